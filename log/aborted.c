@@ -69,17 +69,19 @@ enum err aborted_add(struct segment *s, const struct aborted *a)
 
         return undo_err ? undo_err : err;
     }
-    s->aborted_n++;
+    s->row.aborted_n = ++s->aborted_n;
+    s->row.aborted_crc = crc32c(s->row.aborted_crc, row, sizeof(row));
     if (s == log_active(s->log))
         segment_tail(s)->aborted_last = a->last;
     s->unsynced |= 1 << SEGMENT_ABORTED;
     return E_OK;
 }
 
-enum err aborted_undo_add(struct segment *s)
+enum err aborted_undo_add(struct segment *s, uint32_t old_crc)
 {
     ASSERT(s->aborted_n != INDEX_UNKNOWN && s->aborted_n > 0);
-    return rows_truncate(s, s->aborted_n - 1);
+    s->row.aborted_crc = old_crc;
+    return rows_truncate(s, --s->row.aborted_n);
 }
 
 /* The rows that one read returns. */
@@ -138,7 +140,26 @@ enum err aborted_truncate(struct segment *s, int64_t offset)
     err = offset <= s->base ? E_OK : find_first_row_from(s, offset, &n);
     if (offset <= s->base)
         n = 0;
-    return err || n == s->aborted_n ? err : rows_truncate(s, n);
+    if (!err && n < s->aborted_n)
+        err = rows_truncate(s, n);
+    return err ? err : aborted_adopt(s);
+}
+
+enum err aborted_adopt(struct segment *s)
+{
+    uint8_t bytes[ABORTED_ROW];
+    struct rows rows;
+    enum err err = load_row_count(s);
+
+    s->row.aborted_n = s->row.aborted_crc = 0;
+    for (; !err && s->row.aborted_n < s->aborted_n; s->row.aborted_n += rows.n) {
+        err = rows_read(s, s->row.aborted_n, PAGE_ROWS, &rows);
+        for (uint32_t i = 0; !err && i < rows.n; i++) {
+            aborted_encode(&rows.v[i], bytes);
+            s->row.aborted_crc = crc32c(s->row.aborted_crc, bytes, sizeof(bytes));
+        }
+    }
+    return err;
 }
 
 enum err aborted_check(struct segment *s, int64_t end)

@@ -25,7 +25,8 @@ void aborted_encode(const struct aborted *a, uint8_t row[ABORTED_ROW]);
 /* Appends a row. On an error nothing is added. */
 enum err aborted_add(struct segment *s, const struct aborted *a);
 /* Removes the row that aborted_add() has just added. It reads nothing, so a serving loop may call it. */
-enum err aborted_undo_add(struct segment *s);
+enum err aborted_undo_add(struct segment *s, uint32_t old_crc);
+enum err aborted_adopt(struct segment *s); /* takes the file as it is into the segment's row */
 /* Removes the rows of markers at `offset` or later. */
 enum err aborted_truncate(struct segment *s, int64_t offset);
 /* Validates all rows. E_MALFORMED: a row can't belong to this segment, which ends at offset `end`. */

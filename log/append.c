@@ -17,7 +17,6 @@ struct group {
     size_t len;
     int64_t next; /* offset after the last batch */
     struct batch_view views[GROUP_MAX];
-    struct segment_batch index_info[GROUP_MAX];
     struct slice slices[2 * GROUP_MAX];
     uint8_t heads[GROUP_MAX][BATCH_HEAD];
 };
@@ -302,7 +301,6 @@ static void add_batch_to_group(struct group *g, const struct batch_view *v)
     g->slices[2 * g->n] = slice_of(head, BATCH_HEAD);
     g->slices[2 * g->n + 1] = slice_of(v->p + BATCH_HEAD, v->len - BATCH_HEAD);
     g->views[g->n] = *v;
-    g->index_info[g->n] = (struct segment_batch){v->base_offset, v->last_offset, v->max_timestamp, v->len};
     g->n++;
     g->len += v->len;
     g->next = v->last_offset + 1;
@@ -421,6 +419,7 @@ static void evict_excess_producers(struct log_env *env)
 
 static enum err write_batch_group(struct log *log, struct group *g)
 {
+    const uint32_t aborted_crc = log_active(log)->row.aborted_crc;
     bool aborted;
     enum err err;
 
@@ -428,9 +427,9 @@ static enum err write_batch_group(struct log *log, struct group *g)
         log->epochs_dirty |= epochs_assign(&log->epochs, g->views[0].leader_epoch, g->views[0].base_offset);
     err = write_txn_index_row(log, g, &aborted);
     if (!err)
-        err = segment_append(log_active(log), g->slices, 2 * g->n, g->index_info, g->n);
+        err = segment_append(log_active(log), g->slices, 2 * g->n, g->views, g->n);
     if (err && aborted) {
-        enum err undo_err = aborted_undo_add(log_active(log));
+        enum err undo_err = aborted_undo_add(log_active(log), aborted_crc);
 
         err = undo_err ? log_handle_error(log, undo_err, "appending") : err;
     }
@@ -450,6 +449,8 @@ static enum err write_batch_group(struct log *log, struct group *g)
             evict_excess_producers(log->env);
     }
     producers_advance(&log->producers, g->next);
+    if (log_active(log)->row.compacted)
+        log_set_compacted(log);
     return E_OK;
 }
 

@@ -92,8 +92,7 @@ void log_segment_push(struct log *log, struct segment *s)
     log_segments_splice(log, log->segments_n, 0, &s, 1);
 }
 
-/* Counts the segments whose base offset is <= `offset`. */
-static uint32_t count_segments_up_to(const struct log *log, int64_t offset)
+uint32_t log_count_segments_up_to(const struct log *log, int64_t offset)
 {
     uint32_t low = 0, high = log->segments_n;
 
@@ -119,14 +118,14 @@ enum err log_names_sync(struct log *log)
 
 struct segment *log_segment_at(const struct log *log, int64_t offset)
 {
-    uint32_t n = count_segments_up_to(log, offset);
+    uint32_t n = log_count_segments_up_to(log, offset);
 
     return n > 0 ? log->segments[n - 1] : NULL;
 }
 
 uint32_t log_segment_number(const struct log *log, const struct segment *s)
 {
-    uint32_t n = count_segments_up_to(log, s->base);
+    uint32_t n = log_count_segments_up_to(log, s->base);
 
     ASSERT(n > 0 && log->segments[n - 1] == s);
     return n - 1;

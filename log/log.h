@@ -13,6 +13,7 @@
 #include "log/damage/ranges.h"
 #include "log/dir.h"
 #include "log/epochs.h"
+#include "log/manifest.h"
 #include "log/producers.h"
 #include "proto/batch.h"
 

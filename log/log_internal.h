@@ -72,6 +72,13 @@ struct log_damage {
     struct ranges gaps; /* between segments, where nothing was lost. They have files of their own (gaps.c) */
 };
 
+/* What a log knows of its manifest (manifest.h). */
+struct log_manifest {
+    bool unverified;
+    bool compacted;
+    bool dirty; /* the next LOG_SYNC_ALL has to write it */
+};
+
 struct log {
     struct list link; /* env->logs */
     struct log_env *env;
@@ -112,6 +119,7 @@ struct log {
     struct epochs epochs;
     struct producers producers;
     struct log_damage *damage; /* NULL: there never was any */
+    struct log_manifest manifest;
     struct log_lent lent;
 };
 
@@ -128,6 +136,7 @@ char *log_path(const struct log *log);    /* dir/name; the caller frees it */
 enum err log_names_sync(struct log *log); /* syncs the partition directory */
 struct segment *log_segment_at(const struct log *log,
                                int64_t offset); /* the last with base <= offset; or NULL */
+uint32_t log_count_segments_up_to(const struct log *log, int64_t offset); /* those with base <= offset */
 uint32_t log_segment_number(const struct log *log, const struct segment *s);
 int64_t log_segment_end(const struct log *log, uint32_t i); /* base of the next, or the log's end */
 /* Replaces n segments from `first` on with `fresh`. The caller frees the old ones. */
@@ -200,6 +209,9 @@ static inline bool batch_is_transactional_data(const struct batch_view *v)
 }
 /* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */
 void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);
+
+/* ---- manifest.c ---- */
+enum err segment_read_row(struct segment *s);
 
 /* ---- damage_file.c ---- */
 const struct log_damage *log_damage_state(const struct log *log);

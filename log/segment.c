@@ -11,6 +11,7 @@ struct segment *segment_new(struct log *log, int64_t base, const char *suffix)
 
     *s = (struct segment){.log = log,
                           .suffix = suffix,
+                          .row = manifest_row_empty(base),
                           .base = base,
                           .last_end = base,
                           .max_timestamp = -1,
@@ -33,6 +34,8 @@ struct segment *segment_copy(struct log *log, const struct segment *s)
 {
     struct segment *copy = segment_new(log, s->base, s->suffix);
 
+    copy->row = s->row;
+    copy->unscanned = s->unscanned;
     copy->size = s->size;
     copy->last_end = s->last_end;
     copy->max_timestamp = INT64_MIN;
@@ -80,7 +83,7 @@ int32_t segment_index_interval(const struct segment *s)
     return bytes < INTERVAL_MAX ? bytes : INTERVAL_MAX;
 }
 
-enum err segment_index_batch(struct segment *s, const struct segment_batch *b, int64_t at)
+enum err segment_index_batch(struct segment *s, const struct batch_view *b, int64_t at)
 {
     enum err err = index_load_last_rows(s);
 
@@ -123,8 +126,8 @@ static enum err preallocate(struct segment *s, struct file *file)
     return err;
 }
 
-enum err segment_append(struct segment *s, const struct slice *bytes, int n,
-                        const struct segment_batch *batches, int batches_n)
+enum err segment_append(struct segment *s, const struct slice *bytes, int n, const struct batch_view *batches,
+                        int batches_n)
 {
     int64_t at = s->size, now_ms = io_wall_ms(s->log->env->io);
     struct file *file;
@@ -142,12 +145,13 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n,
         s->preallocated = false;
         return log_handle_error(s->log, undo_err ? undo_err : err, "appending");
     }
-    for (const struct segment_batch *b = batches; b < batches + batches_n; b++) {
+    for (const struct batch_view *b = batches; b < batches + batches_n; b++) {
         recent_add(&segment_tail(s)->recent, b->base_offset, b->last_offset, s->size, b->len, now_ms);
         /* The records are already written. A missing index row only makes searches longer, so the append still succeeds. */
         err = segment_index_batch(s, b, s->size);
         if (err)
             (void)log_handle_error(s->log, err, "indexing");
+        manifest_row_add(&s->row, b);
         s->size += (int64_t)b->len;
     }
     return E_OK;

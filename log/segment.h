@@ -18,7 +18,7 @@
  * Suffixes: .deleted: will be deleted soon; .cleaned: compaction is writing it; .swap: it is replacing other
  *           segments.
  * Loop:   the log's.
- * Memory: under 200 bytes while idle, and 1 KB more while it is appended to. */
+ * Memory: about 200 bytes while idle, and 1 KB more while it is appended to. */
 #pragma once
 #include "log/log.h"
 
@@ -32,7 +32,8 @@ struct index_page;
 
 struct segment {
     struct log *log;
-    const char *suffix; /* "", or one of the above; static */
+    const char *suffix;      /* "", or one of the above; static */
+    struct manifest_row row; /* what its files must contain */
     int64_t base;
     int64_t size;          /* of .log: whole batches */
     int64_t last_end;      /* offset after its last batch; base: it is empty; -1: not known */
@@ -46,6 +47,7 @@ struct segment {
     uint32_t aborted_n;    /* rows of .txnindex; INDEX_UNKNOWN: not loaded */
     uint8_t unsynced;      /* a bit per segment_file */
     uint8_t to_reindex;    /* what log_reindex() has to rebuild: enum reindex (cold.h) */
+    bool unscanned;        /* its row is incomplete until a scan has read all batches (manifest.h) */
     bool rebuilt;          /* this process has tried to rebuild the indexes */
     bool max_indexed;      /* the time index has max_timestamp; loaded with indexed_at */
     uint8_t syncing;       /* the same, for the files that a running sync includes (sync.c) */
@@ -74,18 +76,12 @@ void segment_files_close(struct segment *s);
 
 /* Appends n slices that make up whole batches, which `batches` describes. On an error nothing is appended: the file is truncated again, or
  * the directory goes offline. */
-struct segment_batch {
-    int64_t base_offset;
-    int64_t last_offset;
-    int64_t max_timestamp;
-    size_t len;
-};
-enum err segment_append(struct segment *s, const struct slice *bytes, int n,
-                        const struct segment_batch *batches, int batches_n);
+enum err segment_append(struct segment *s, const struct slice *bytes, int n, const struct batch_view *batches,
+                        int batches_n);
 /* index.interval.bytes, but at most 1 MiB, because each read scans the batch headers from the nearest index entry on. */
 int32_t segment_index_interval(const struct segment *s);
 /* Updates the indexes and timestamps for the batch at position `at` of the .log file. Called by segment_append() and by recovery. */
-enum err segment_index_batch(struct segment *s, const struct segment_batch *b, int64_t at);
+enum err segment_index_batch(struct segment *s, const struct batch_view *b, int64_t at);
 /* Loads all that an append needs to know of the segment's files, so that appends never read. */
 enum err segment_load_for_appends(struct segment *s);
 bool segment_is_loaded_for_appends(const struct segment *s);

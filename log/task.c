@@ -51,6 +51,7 @@ void log_task_view(struct log_task *task, uint32_t first, uint32_t n)
         log_new(fork, log_fork_dir(fork, log->dir), log->name, &log->topic_id, &task->config, false);
     view->is_view = true;
     view->shared_with_kafka = log->shared_with_kafka;
+    view->manifest = log->manifest;
     view->start = log->start;
     view->end = log_segment_end(log, first + n - 1);
     for (int i = 0; i < log_damage_state(log)->gaps.n; i++)

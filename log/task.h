@@ -23,6 +23,7 @@ struct log_task { /* only log/ uses the fields */
     bool needs_reindex;   /* a view has found an index that only log_reindex() can rebuild */
     uint32_t truncations; /* of the log, when the task began */
     log_advance_fn advance;
+    struct log_swap *swap; /* the one that is under way (clean/swap.h) */
     /* What log_task_work() may use. */
     log_work_fn work;
     enum err err;

@@ -121,6 +121,8 @@ enum err log_truncate(struct log *log, int64_t offset)
     err = segment_load_for_appends(s); /* may find a damaged part that extends to the log's end */
     if (!err || err == E_FULL)         /* no space to rebuild an index: the next append tries again */
         err = adjust_state_to_new_end(log);
+    if (!err)
+        err = segment_read_row(s);
     if (err)
         return log_handle_error(log, err, "truncating");
     s->unsynced |= 1 << SEGMENT_LOG;

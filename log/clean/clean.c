@@ -1,11 +1,10 @@
 /* Compacts one log (clean.h). Each call of log_task_work() does one of these, on a view of the log as it was after the sync:
  *
- *     sync ──► open_map ──► map_next_batches … ──► copy_next_batches … ──► seal_group ──► install_group ──► release
+ *     sync ──► open_map ──► map_next_batches … ──► copy_next_batches … ──► the steps of log_task_swap() ──► release
  *                                                        ▲                                     │
  *                                                        └──── segments below map_end are left ┘
  *
- * The log's loop does only splice_group(), between seal_group() and install_group(). A cancellation or an error leads to release(),
- * but a group that is sealed is installed first.
+ * A cancellation or an error leads to release(), but a swap that has begun is finished first.
  *
  * 1. Segments from range.upto on are neither compacted nor replaced. The active segment is one of them.
  * 2. A record is dropped as outdated only if the map has a later record with the same key. The later one
@@ -45,6 +44,7 @@ struct clean {
     uint32_t group_n;
     struct segment *fresh; /* their compacted copy; NULL between groups */
     int64_t fresh_synced;  /* bytes */
+    struct log_swap swap;
     struct bytes out;
 };
 
@@ -299,7 +299,7 @@ static enum err copy_batch(struct clean *c, const struct batch_view *v)
 static enum err write_copied_batches(struct clean *c)
 {
     struct slice rest = bytes_slice(&c->out), all = rest;
-    struct segment_batch *v;
+    struct batch_view *v;
     struct batch_view b;
     int n = 0;
 
@@ -307,10 +307,7 @@ static enum err write_copied_batches(struct clean *c)
         return E_OK;
     v = heap_alloc(c->heap, (all.len / BATCH_HEAD + 1) * sizeof(*v));
     while (!batch_next(&rest, &b))
-        v[n++] = (struct segment_batch){.base_offset = b.base_offset,
-                                        .last_offset = b.last_offset,
-                                        .max_timestamp = b.max_timestamp,
-                                        .len = b.len};
+        v[n++] = b;
     ASSERT(rest.len == 0);
     enum err err = segment_append(c->fresh, &all, 1, v, n);
     heap_free(c->heap, v);
@@ -336,22 +333,6 @@ static enum err copy_next_batches(struct log_task *task)
     return write_copied_batches(c);
 }
 
-static enum err seal_group(struct log_task *task)
-{
-    return clean_swap_seal(clean_of(task)->fresh);
-}
-
-static enum err install_group(struct log_task *task)
-{
-    struct clean *c = clean_of(task);
-    struct segment *fresh = c->fresh;
-
-    c->fresh = NULL;
-    c->segment = c->group_first + 1;
-    c->phase = log_segment_end(task->view, c->group_first + c->group_n - 1) >= c->map_end ? DONE : COPY;
-    return clean_swap_install(task->view, c->group_first, c->group_n, fresh);
-}
-
 /* ---- on the log's loop ---- */
 
 static enum err choose_next_step(struct log_task *task, enum err err);
@@ -369,30 +350,30 @@ static enum err on_released(struct log_task *task, enum err err)
     return E_OK;
 }
 
-static enum err on_group_installed(struct log_task *task, enum err err)
+static void mark_compacted(struct log_task *task)
 {
-    if (!err && !log_task_is_stale(task))
-        task->log->segments[clean_of(task)->group_first]->suffix = "";
-    log_removals_pass_home(task->view->env, task->view->dir); /* a full disk needs the space now */
+    log_set_compacted(task->log);
+}
+
+static enum err on_group_swapped(struct log_task *task, enum err err)
+{
+    struct clean *c = clean_of(task);
+
+    c->fresh = NULL;
+    c->segment = c->group_first + 1;
+    c->phase = c->swap.bases.end >= c->map_end ? DONE : COPY;
     return choose_next_step(task, err);
 }
 
-/* Readers get the compacted segment from now on, and the log opens none of the old files again. */
-static enum err splice_group(struct log_task *task, enum err err)
+static enum err swap_group(struct clean *c)
 {
-    const struct clean *c = clean_of(task);
-    struct log *log = task->log;
-    struct segment *fresh;
-
-    if (err || log_task_is_stale(task))
-        return choose_next_step(task, err);
-    ASSERT(log->segments[c->group_first]->base == c->fresh->base);
-    for (uint32_t i = 0; i < c->group_n; i++)
-        segment_free(log->segments[c->group_first + i]);
-    fresh = segment_copy(log, c->fresh);
-    log_segments_splice(log, c->group_first, c->group_n, &fresh, 1);
-    log->rewrites++;
-    return log_task_continue(task, install_group, on_group_installed);
+    c->swap = (struct log_swap){
+        .bases = {c->fresh->base, log_segment_end(c->task.view, c->group_first + c->group_n - 1)},
+        .fresh = &c->fresh,
+        .fresh_n = 1,
+        .switched = mark_compacted,
+        .then = on_group_swapped};
+    return log_task_swap(&c->task, &c->swap);
 }
 
 static enum err choose_next_step(struct log_task *task, enum err err)
@@ -406,7 +387,7 @@ static enum err choose_next_step(struct log_task *task, enum err err)
         return log_task_continue(task, release, on_released);
     }
     if (c->phase == SWAP)
-        return log_task_continue(task, seal_group, splice_group);
+        return swap_group(c);
     return log_task_continue(task, c->phase == MAP ? map_next_batches : copy_next_batches, choose_next_step);
 }
 

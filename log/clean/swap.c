@@ -62,11 +62,10 @@ enum err clean_swap_seal(struct segment *fresh)
     return err ? err : log_names_sync(fresh->log);
 }
 
-/* Drops the old segments, and the producer snapshots that were taken at their bases. */
-static enum err drop_replaced_segments(struct log *log, struct segment *const *old, uint32_t n)
+/* Drops the old segments, and the producer snapshots that were taken at their bases. After the error `err` it only frees them. */
+static enum err drop_replaced_segments(struct log *log, struct segment *const *old, uint32_t n, enum err err)
 {
     char *path = log_path(log);
-    enum err err = E_OK;
 
     for (uint32_t i = 0; i < n; i++) {
         if (!err && i > 0)
@@ -85,7 +84,7 @@ enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct 
     enum err err;
 
     ASSERT(first + n < log->segments_n && (n == 0 || log->segments[first]->base >= fresh->base));
-    err = drop_replaced_segments(log, log->segments + first, n);
+    err = drop_replaced_segments(log, log->segments + first, n, E_OK);
     log_segments_splice(log, first, n, &fresh, 1);
     if (!err)
         err = log_names_sync(log);
@@ -96,6 +95,99 @@ enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct 
     if (err)
         log_dir_fail(log->env, log->dir, err, "replacing compacted segments");
     return err;
+}
+
+/* ---- the steps of a task ---- */
+
+/* Returns how many segments of `log` the swap replaces, and sets *first to their place. */
+static uint32_t find_replaced(const struct log *log, const struct log_swap *swap, uint32_t *first)
+{
+    *first = log_count_segments_up_to(log, swap->bases.first - 1);
+    return log_count_segments_up_to(log, swap->bases.end - 1) - *first;
+}
+
+/* The first segment is the last to be renamed: see remove_unfinished_swaps(). */
+static enum err seal_segments(struct log_task *task)
+{
+    enum err err = E_OK;
+
+    for (uint32_t i = task->swap->fresh_n; i-- > 0 && !err;)
+        err = clean_swap_seal(task->swap->fresh[i]);
+    return err;
+}
+
+static enum err discard_segments(struct log_task *task)
+{
+    for (uint32_t i = task->swap->fresh_n; i-- > 0;)
+        clean_swap_discard(task->swap->fresh[i]);
+    return task->swap->err;
+}
+
+/* The log can't go back to the old segments. So an error takes the directory offline, and the next start follows the manifest. */
+static enum err install_segments(struct log_task *task)
+{
+    const struct log_swap *swap = task->swap;
+    struct log *view = task->view;
+    uint32_t first, n = find_replaced(view, swap, &first);
+    enum err err = drop_replaced_segments(view, view->segments + first, n, swap->err);
+
+    log_segments_splice(view, first, n, swap->fresh, swap->fresh_n);
+    if (!err)
+        err = log_names_sync(view);
+    for (uint32_t i = 0; i < swap->fresh_n && !err; i++)
+        err = segment_rename(swap->fresh[i], "");
+    if (!err)
+        err = log_names_sync(view);
+    if (err)
+        log_dir_fail(view->env, view->dir, err, "replacing segments");
+    return err;
+}
+
+static enum err on_segments_installed(struct log_task *task, enum err err)
+{
+    const struct log_swap *swap = task->swap;
+
+    for (uint32_t i = 0; i < swap->fresh_n && !err && !log_task_is_stale(task); i++)
+        log_segment_at(task->log, swap->fresh[i]->base)->suffix = "";
+    log_removals_pass_home(task->view->env, task->view->dir); /* a full disk needs the space now */
+    return swap->then(task, err);
+}
+
+static enum err on_manifest_saved(struct log_task *task, enum err err)
+{
+    task->swap->err = err;
+    return log_task_continue(task, install_segments, on_segments_installed);
+}
+
+/* Readers get the new segments from now on, and the log opens none of the old files again. */
+static enum err switch_segments(struct log_task *task, enum err err)
+{
+    struct log_swap *swap = task->swap;
+    struct log *log = task->log;
+    uint32_t first, n = find_replaced(log, swap, &first);
+
+    if (err || log_task_is_stale(task)) {
+        swap->err = err ? err : E_CANCELED;
+        return log_task_continue(task, discard_segments, swap->then);
+    }
+    ASSERT(first + n < log->segments_n);
+    for (uint32_t i = 0; i < n; i++)
+        segment_free(log->segments[first + i]);
+    log_segments_splice(log, first, n, swap->fresh, swap->fresh_n);
+    for (uint32_t i = 0; i < swap->fresh_n; i++)
+        log->segments[first + i] = segment_copy(log, swap->fresh[i]);
+    log->rewrites++;
+    log->manifest.dirty = true;
+    if (swap->switched)
+        swap->switched(task);
+    return on_manifest_saved(task, E_OK);
+}
+
+enum err log_task_swap(struct log_task *task, struct log_swap *swap)
+{
+    ASSERT(swap->fresh_n > 0);
+    task->swap = swap;
+    return log_task_continue(task, seal_segments, switch_segments);
 }
 
 /* ---- recovery at startup ---- */

@@ -15,6 +15,21 @@
  * Loop: any that may block. `log` is a task's view (task.h). */
 #pragma once
 #include "log/segment.h"
+#include "log/task.h"
+
+struct log_swap {
+    struct offset_range bases; /* the segments that begin in it are replaced. The active one must not */
+    /* Segments of the view, from clean_swap_begin(), in order; at least one. The swap takes them, also if it fails. */
+    struct segment **fresh;
+    uint32_t fresh_n;
+    /* Runs on the log's loop when the log has switched to them. What it changes, such as the log's start, epochs or damage, goes into the
+     * same manifest. May be NULL. */
+    void (*switched)(struct log_task *task);
+    log_advance_fn then; /* after E_OK, the log and the view have the new segments */
+    enum err err;        /* for swap.c */
+};
+/* A step of a task, on the log's loop; returns E_BUSY. The view must have the old segments. `swap` is borrowed until swap->then. */
+enum err log_task_swap(struct log_task *task, struct log_swap *swap);
 
 /* Creates the empty segment for step 1, and deletes any files that an earlier attempt left under its names. */
 enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh);

@@ -249,8 +249,7 @@ static enum err write_batch(struct repair *r, struct slice bytes)
         end_transaction(&r->in_source, v.producer_id);
         end_transaction(&r->in_own, v.producer_id);
     }
-    return segment_append(r->fresh, &bytes, 1,
-                          &(struct segment_batch){v.base_offset, v.last_offset, v.max_timestamp, v.len}, 1);
+    return segment_append(r->fresh, &bytes, 1, &v, 1);
 }
 
 static void note_epoch(struct repair *r, int32_t epoch, int64_t offset)

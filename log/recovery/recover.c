@@ -147,9 +147,7 @@ static enum err validate_and_index_batches(struct segment_walk *w, int64_t *good
         if (err == E_CORRUPT_MESSAGE) {
             err = handle_invalid_batch(w, &torn);
         } else if (!err) {
-            struct segment_batch note = {v.base_offset, v.last_offset, v.max_timestamp, v.len};
-
-            err = segment_index_batch(s, &note, w->at - (int64_t)v.len);
+            err = segment_index_batch(s, &v, w->at - (int64_t)v.len);
             if (!err && !s->rebuilding)
                 err = log_record_epoch(s->log, &v, NULL);
         }
@@ -744,6 +742,8 @@ static enum err recover_listed_files(struct log *log, const char *path, const st
     err = log->dir_exists ? log_check_segment_ends(log, listing) : log_create_dir(log);
     if (!err)
         err = state_recover(log, from, path, rewrite_from);
+    for (uint32_t i = 0; i < log->segments_n && !err; i++)
+        err = segment_read_row(log->segments[i]);
     if (!err)
         err = save_damage(log, path, listing);
     if (!err)

@@ -6,7 +6,8 @@
  *     entries at the wrong indexes.
  *  3. A refused pre-vote gets a response with this server's epoch. Otherwise a candidate of an older epoch never learns the newer
  *     one, and nobody is elected.
- *  4. A leader ignores the refusal of an entry that the follower has already confirmed, and never sends it older entries again.
+ *  4. The library can't go back before an entry that a follower has confirmed, so it doesn't get the refusal of one. If the follower has
+ *     really lost such entries, messages.c sends them again.
  *  5. The commit index of this server never decreases, although the library's can.
  *  6. Changes of the configuration are restricted:
  *      a. the leader begins a change only when its own barrier and the configuration before have committed;

@@ -1,9 +1,11 @@
 #include "quorum/messages.h"
+#include "base/cover.h"
 #include "proto/batch.h"
 
 enum {
     LIBRARY_VERSION = 2, /* of the library's messages: the one that has pre-votes */
-    EPOCH_JUMP_MAX = 1 << 20
+    EPOCH_JUMP_MAX = 1 << 20,
+    RESEND_ENTRIES_MAX = 256 /* in response to one refusal */
 };
 
 /* ---- sending ---- */
@@ -81,12 +83,11 @@ static void send_append_result(struct messages *m, struct envelope to,
                                        .on_reserve = m->storage->space.on_reserve));
 }
 
-static void send_install_snapshot(struct messages *m, struct envelope to,
-                                  const struct raft_install_snapshot *r)
+static void send_install_snapshot(struct messages *m, struct envelope to, uint64_t last_index)
 {
     const struct core_snapshot *newest = &m->storage->newest;
 
-    if ((uint64_t)newest->voters.index != r->last_index)
+    if ((uint64_t)newest->voters.index != last_index)
         return; /* a newer snapshot has been written, and the library will learn of it */
     send_message(m, to,
                  MESSAGE_INSTALL_SNAPSHOT(.last_index = newest->voters.index, .last_epoch = newest->id.epoch,
@@ -119,7 +120,7 @@ void messages_send(struct messages *m, const struct raft_message *r)
                                          .pre_vote = r->request_vote_result.pre_vote));
         break;
     case RAFT_INSTALL_SNAPSHOT:
-        send_install_snapshot(m, to, &r->install_snapshot);
+        send_install_snapshot(m, to, r->install_snapshot.last_index);
         break;
     case RAFT_TIMEOUT_NOW:
         send_message(m, to,
@@ -286,6 +287,32 @@ static bool continues_log(const struct core *c, const Quorum__Append *append, co
            entries->base == previous.offset;
 }
 
+/* A follower refuses an append, and its log ends before what it has confirmed: its disk is back at an earlier state. The library never
+ * sends those entries again (rule 4 of core.c), so this does. The follower refuses each heartbeat until it has them all.
+ * A new epoch would reset the library too. But in that election, the follower could vote for a log that lacks committed entries. */
+static void resend_lost_entries(struct messages *m, struct envelope to, uint64_t last)
+{
+    const struct core *c = m->core;
+    const uint64_t confirmed = core_match(c, to.server);
+    const struct snapshot_id previous = core_position_after(c, last);
+
+    if (last >= confirmed)
+        return;
+    COVER(voter_gets_lost_entries_again);
+    TRACE(m->env->io, voter_lost_entries, to.node);
+    if (last + 1 < c->log.first || (last > 0 && previous.offset < 0)) {
+        send_install_snapshot(m, to, (uint64_t)m->storage->newest.voters.index);
+        return;
+    }
+    send_append(m, to,
+                &(struct raft_append_entries){.prev_log_index = last,
+                                              .prev_log_term = (raft_term)previous.epoch,
+                                              .leader_commit = core_committed(c),
+                                              .n_entries = confirmed - last < RESEND_ENTRIES_MAX
+                                                               ? (unsigned)(confirmed - last)
+                                                               : RESEND_ENTRIES_MAX});
+}
+
 /* Converts a message to the library's form, the reverse of messages_send(). Also updates what is known about the sender. */
 static void convert_to_raft_message(struct messages *m, int32_t node, const Quorum__Message *in,
                                     struct raft_message *r)
@@ -360,6 +387,10 @@ bool messages_receive(struct messages *m, int32_t node, struct slice bytes, stru
         !(message_read_entries(in, &out->entries) && continues_log(m->core, in->append, &out->entries)))
         return report_invalid(m, node);
     convert_to_raft_message(m, node, in, &out->raft);
+    if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND_RESULT && in->append_result->rejected_index > 0 &&
+        core_leads(m->core) && in->epoch == our_epoch)
+        resend_lost_entries(m, (struct envelope){node, in->sender, our_epoch},
+                            (uint64_t)in->append_result->last_index);
     out->message = in;
     return true;
 }

@@ -1,6 +1,6 @@
 #include "quorum/observer.h"
 
-enum { PAUSE_MS = 500 };
+enum { PAUSE_MS = 500, CONTRADICTED_ELECTIONS = 25 };
 
 /* Returns the epoch of the last batch in this log, or -1 if it is empty. */
 static int32_t last_epoch(const struct observer *o)
@@ -80,6 +80,13 @@ static bool is_stale_response(const struct observer *o, const struct quorum_fetc
     return f->snapshot.offset >= 0 && (f->snapshot.offset <= f->offset || f->snapshot.epoch < last_epoch(o));
 }
 
+/* Rule 6. */
+static bool is_contradicted_for_long(const struct observer *o)
+{
+    return (int64_t)o->contradictions * PAUSE_MS >
+           (int64_t)CONTRADICTED_ELECTIONS * o->env->settings.election_ms;
+}
+
 enum observer_step observer_on_fetch_response(struct observer *o, const struct quorum_fetched *f,
                                               enum err *err)
 {
@@ -88,7 +95,9 @@ enum observer_step observer_on_fetch_response(struct observer *o, const struct q
     o->fetch_pending = false;
     if (!was_pending || !o->running)
         return OBSERVER_WAIT;
-    if (is_stale_response(o, f)) {
+    o->contradictions =
+        (f->diverges || f->err) && f->leader >= 0 && !o->delivery->loaded ? o->contradictions + 1 : 0;
+    if (is_stale_response(o, f) && !is_contradicted_for_long(o)) {
         observer_fetch_later(o);
         return OBSERVER_WAIT;
     }

@@ -8,10 +8,12 @@
  *  3. One thing at a time: a fetch, a response being written or delivered, a snapshot, or a pause. So the offset of a fetch is the end of
  *     this log, and a duplicate response is ignored.
  *  4. It has caught up when this log has the barrier of the leader's epoch, and everything that had committed when this node first
- *     learned of the leader.
+ *     learned of the leader. So a voter names no leader until it has caught up itself.
  *  5. If a voter's response contradicts this log, the two logs have diverged. That counts only if the voter's epoch isn't older than that
  *     of the last known leader. A voter with an older epoch may be isolated, or a former leader, and lack what has committed since. Only
- *     the leader can report an offset as out of range, because another voter may just be replacing its log with a snapshot. */
+ *     the leader can report an offset as out of range, because another voter may just be replacing its log with a snapshot.
+ *  6. No checksum covers the epoch of a batch, so the disk may have raised that of this log's last one. Therefore, during the start, a
+ *     contradiction from an older epoch counts too if it lasts longer than a former leader could. */
 #pragma once
 #include "quorum/snapshots.h"
 
@@ -26,6 +28,7 @@ struct observer {
 
     /* ---- observer.c's own ---- */
     int64_t goal;       /* the committed offset when this node first learned of this leader */
+    int contradictions; /* the responses in a row that have contradicted this log (rule 6) */
     bool fetch_pending; /* an ops.fetch() awaits its response */
     bool running;
     struct timer pause;

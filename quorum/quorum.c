@@ -55,7 +55,6 @@ struct quorum {
 };
 
 static void deliver_and_advance(struct quorum *q);
-
 static void do_deferred_work(struct msg *msg);
 
 /* Lets do_deferred_work() continue a long delivery, begin a round of confirmations, or go on with a stop. */
@@ -225,7 +224,7 @@ static void handle_core_event(struct quorum *q, const struct core_event *e)
 /* caught_up: this node has everything that the leader had committed. */
 static void report_leader(struct quorum *q, int32_t leader, int32_t epoch, bool self, bool caught_up)
 {
-    q->view.leader = leader;
+    q->view.leader = caught_up || q->delivery.loaded ? leader : -1; /* rule 4 of observer.h */
     q->view.epoch = epoch;
     if (caught_up)
         delivery_caught_up(&q->delivery, leader);
@@ -342,7 +341,8 @@ static void advance_voter(struct quorum *q)
              committed = core_committed(&q->core);
     bool leads = barrier > 0 && delivered >= barrier && !q->membership.transfers;
     int32_t leader = leads ? q->env.settings.node_id : peers_leader(&q->peers), epoch = core_epoch(&q->core);
-    bool has_all = delivered >= q->peers.leader.first_commit && delivered >= q->committed_at_open;
+    bool has_own = delivered >= q->committed_at_open || delivered == core_last_index(&q->core);
+    bool has_all = delivered >= q->peers.leader.first_commit && has_own;
     bool caught_up = leads || (leader >= 0 && has_all && q->delivery.barrier_epoch == epoch);
 
     report_leader(q, leader, epoch, leads, caught_up);
@@ -381,8 +381,7 @@ static void do_deferred_work(struct msg *msg)
     bool requested = q->confirm_requested, paused = q->delivery_paused;
 
     q->later_posted = q->confirm_requested = q->delivery_paused = false;
-    if (!q->delivery.leads ||
-        q->storage.waits_ended) { /* a node that stops is about to be disconnected from the voters */
+    if (!q->delivery.leads || q->storage.waits_ended) { /* a node that stops is about to be disconnected */
         delivery_end_confirms(&q->delivery, INT64_MAX, E_NOT_CONTROLLER);
     } else if (requested) {
         peers_begin_round(&q->peers);

@@ -228,7 +228,7 @@ void quorum_change(struct quorum *q, struct quorum_change *c);
 void quorum_upgrade_kraft_version(struct quorum *q);
 
 struct quorum_view {
-    int32_t leader; /* -1: unknown */
+    int32_t leader; /* -1: unknown, or this node hasn't caught up since its start */
     int32_t epoch;
     int64_t log_start, end, committed;
     int64_t snapshot;                  /* offset of the newest; 0: none */

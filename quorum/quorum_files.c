@@ -22,7 +22,13 @@
 #include <stdlib.h>
 
 #define COPY_NAME METADATA_LOG_NAME "/weir"
-enum { FILES_MAX = 8, INDEX_PAGES_MAX = 8, METADATA_SNAPSHOT_KEPT = 2, FIRST_EPOCH = 1 };
+enum {
+    FILES_MAX = 8,
+    INDEX_PAGES_MAX = 8,
+    METADATA_SNAPSHOT_KEPT = 2,
+    FIRST_EPOCH = 1,
+    CHECK_READERS_MIN = 4
+};
 
 /* ---- weir-log-end ---- */
 
@@ -507,6 +513,7 @@ static enum err prune_after_snapshot(struct quorum_files *d)
     enum err err;
 
     d->newest = d->writer.id;
+    d->snapshot_readers = 0;
     TRACE(d->io, metadata_snapshot_written, (long long)d->newest.offset, d->newest.epoch);
     err = metadata_snapshot_prune(d->io, d->path, METADATA_SNAPSHOT_KEPT, &oldest);
     if (!err && oldest > 0)
@@ -611,12 +618,32 @@ static enum err read_snapshot(struct quorum_files *d, struct quorum_read *r)
     return E_OK;
 }
 
+/* A lagging voter can get a snapshot only from the leader, and begins again and again if the file is damaged. So the file is checked each
+ * time that the number of its readers has doubled. If it is damaged, this node stops: another one leads, and the next start sets it aside. */
+static void check_snapshot_if_read_often(struct quorum_files *d)
+{
+    struct image *image = NULL;
+    struct voters voters;
+    enum err err;
+
+    if (++d->snapshot_readers < CHECK_READERS_MIN || (d->snapshot_readers & (d->snapshot_readers - 1)) != 0)
+        return;
+    err = quorum_files_load_snapshot(d, d->newest, false, &image, &voters);
+    if (!err)
+        image_unref(image, &d->free_list);
+    free_list_drain(&d->free_list);
+    if (is_format_error(err) || err == E_IO || err == E_NOENT || err == E_SNAPSHOT_NOT_FOUND)
+        (void)!quorum_files_record_error(d, err, "reading the newest snapshot for another node");
+}
+
 void quorum_files_read(struct quorum_files *d, struct quorum_read *r)
 {
     if (d->err || !d->log) {
         r->err = E_KAFKA_STORAGE_ERROR;
         return;
     }
+    if (r->is_snapshot && r->offset == 0 && d->newest.offset > 0 && r->snapshot.offset == d->newest.offset)
+        check_snapshot_if_read_often(d);
     r->newest = d->newest;
     r->err = r->is_snapshot ? read_snapshot(d, r) : read_log(d->log, r);
     if (!r->err && r->range.len > 0)

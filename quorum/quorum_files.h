@@ -25,7 +25,9 @@
 /* What a controller says of Kafka's log or snapshot if Kafka's quorum-state has been deleted. */
 #define KAFKA_STATE_MISSING                                                                                  \
     "Apache Kafka has written this metadata, but its file " KAFKA_STATE_FILE                                 \
-    " is missing. Start and stop Kafka here once, then run `weir migrate take-over --config FILE`."
+    " is missing. Start and stop Kafka here once, then run `weir migrate take-over --config FILE`. "         \
+    "If Kafka has never run here, the files are damaged: see \"The metadata is damaged\" in "                \
+    "troubleshooting.md."
 
 struct quorum_files {
     struct io *io;
@@ -47,6 +49,7 @@ struct quorum_files {
     struct free_list free_list;
     struct voters voters;
     struct snapshot_id newest; /* the newest snapshot; offset 0: none */
+    uint64_t snapshot_readers; /* how many have begun to read it */
     struct metadata_snapshot_writer writer;
     bool writing;
     bool on_reserve; /* the disk is full and the reserve in use (log/reserve.h) */

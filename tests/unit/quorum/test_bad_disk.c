@@ -1,0 +1,194 @@
+/* One node's metadata is put back to an earlier state, or damaged. The node catches up, or it stops. */
+#include "tests/unit/quorum/saved_files.h"
+#include "tests/unit/quorum/voters_world.h"
+
+#define LOG_DIR VOTERS_DIR "/__cluster_metadata-0"
+enum { OBSERVER = 4, EPOCH_AT = 12 /* in a batch */ };
+
+static void begin(struct vworld *w, uint64_t seed, bool takes_snapshots)
+{
+    vworld_init_fixed(w, 3, seed);
+    for (int i = 1; i <= OBSERVER; i++) {
+        if (takes_snapshots) {
+            w->nodes[i].settings.snapshot_bytes = 2000;
+            w->nodes[i].settings.trailing_entries = 5;
+        }
+        vworld_start(w, i);
+    }
+    vworld_write(w, 30);
+    vworld_agree(w);
+}
+
+static bool has_failed(struct vworld *w, void *node)
+{
+    return ((struct vnode *)node)->failed != E_OK;
+}
+
+static bool has_loaded_or_failed(struct vworld *w, void *node)
+{
+    return ((struct vnode *)node)->committed || has_failed(w, node);
+}
+
+static void put_back(struct vworld *w, int node, const struct saved_files *files)
+{
+    vworld_crash(w, node, SIM_PROCESS);
+    saved_files_restore(files, w->sim, node);
+}
+
+static const struct rollback_row {
+    int lost;
+    bool takes_snapshots, observes;
+} rollbacks[] = {
+    {1, false, false}, {600, false, false}, {100, true, false}, {100, false, true}, {100, true, true}};
+
+/* A node whose disk is put back to an earlier state catches up without an election, and its first image has all topics. */
+TEST_EACH(bad_disk, a_node_from_an_earlier_state_catches_up, rollbacks)
+{
+    struct vworld w;
+
+    begin(&w, 1, row->takes_snapshots);
+    const struct vnode *leader = vworld_leader(&w);
+    const int32_t epoch = leader->epoch;
+    struct vnode *victim = &w.nodes[row->observes ? OBSERVER : leader->id % 3 + 1];
+    const struct saved_files *earlier = saved_files_new(&w.decoded, w.sim, victim->id, LOG_DIR);
+
+    vworld_write(&w, row->lost);
+    vworld_agree(&w);
+    put_back(&w, victim->id, earlier);
+    vworld_start(&w, victim->id);
+    CHECK(vworld_until(&w, has_loaded_or_failed, victim));
+    CHECK_OK(victim->failed);
+    CHECK_EQ(victim->committed->topics.count, w.acknowledged);
+    w.isolated[(leader->id + 1) % 3 + 1] = true;
+    vworld_write(&w, 5);
+    CHECK_EQ(vworld_leader(&w)->epoch, epoch);
+    vworld_drop(&w);
+}
+
+/* Entries that a voter had truncated, and that are back with an earlier state of its disk, are truncated again. That also holds if it
+ * has lost weir-quorum-state. */
+TEST(bad_disk, entries_that_never_committed_are_truncated_again)
+{
+    for (int loses_state = 0; loses_state <= 1; loses_state++) {
+        struct vworld w;
+
+        begin(&w, 2, false);
+        struct vnode *victim = vworld_leader(&w);
+
+        w.isolated[victim->id] = true;
+        vworld_submit(&w, victim, 12);
+        vworld_run(&w, 3 * NS_PER_S);
+        const struct saved_files *earlier = saved_files_new(&w.decoded, w.sim, victim->id, LOG_DIR);
+
+        vworld_write(&w, 5);
+        w.isolated[victim->id] = false;
+        vworld_agree(&w);
+        put_back(&w, victim->id, earlier);
+        if (loses_state)
+            CHECK_OK(sim_file_remove(w.sim, victim->id, LOG_DIR "/weir-quorum-state"));
+        vworld_start(&w, victim->id);
+        vworld_agree(&w);
+        CHECK_EQ(victim->committed->topics.count, w.acknowledged);
+        vworld_drop(&w);
+    }
+}
+
+enum damage { REMOVED, EMPTIED, HALVED, FLIPPED, EARLIER, DAMAGE_KINDS };
+
+static void damage_file(struct sim *s, int node, const struct saved_file *f, enum damage how,
+                        const struct saved_files *earlier)
+{
+    const int64_t middle = (int64_t)f->bytes.len / 2;
+
+    if (how == REMOVED)
+        CHECK_OK(sim_file_remove(s, node, f->path));
+    if (how == EMPTIED || how == HALVED)
+        CHECK_OK(sim_file_cut(s, node, f->path, how == HALVED ? middle : 0));
+    if (how == FLIPPED && middle > 0)
+        CHECK_OK(sim_file_flip(s, node, f->path, middle, 1));
+    for (const struct saved_file *old = earlier->v; how == EARLIER && old < earlier->v + earlier->n; old++)
+        if (strcmp(old->path, f->path) == 0)
+            CHECK_OK(sim_file_put(s, node, f->path, old->bytes.p, old->bytes.len));
+}
+
+/* Whichever file of a voter or an observer is damaged, the node starts with all topics, or it stops. */
+TEST(bad_disk, no_damaged_file_makes_a_start_hang)
+{
+    for (int observes = 0; observes <= 1; observes++) {
+        struct vworld w;
+
+        begin(&w, 3, true);
+        struct vnode *victim = observes ? &w.nodes[OBSERVER] : vworld_leader(&w);
+        const struct saved_files *earlier = saved_files_new(&w.decoded, w.sim, victim->id, LOG_DIR);
+
+        vworld_stop(&w, victim->id);
+        vworld_write(&w, 3);
+        vworld_start(&w, victim->id);
+        vworld_agree(&w);
+        vworld_write(&w, 40);
+        vworld_agree(&w);
+        const struct saved_files *whole = saved_files_new(&w.decoded, w.sim, victim->id, LOG_DIR);
+
+        for (int i = 0; i < whole->n * DAMAGE_KINDS; i++) {
+            put_back(&w, victim->id, whole);
+            damage_file(w.sim, victim->id, &whole->v[i / DAMAGE_KINDS], i % DAMAGE_KINDS, earlier);
+            vworld_start(&w, victim->id);
+            CHECK(vworld_until(&w, has_loaded_or_failed, victim));
+            CHECK(victim->failed || (int)victim->committed->topics.count == w.acknowledged);
+        }
+        vworld_crash(&w, victim->id, SIM_PROCESS);
+        vworld_drop(&w);
+    }
+}
+
+static const struct saved_file *newest_file(struct vworld *w, int node, const char *suffix)
+{
+    const struct saved_files *files = saved_files_new(&w->decoded, w->sim, node, LOG_DIR);
+    int i = files->n - 1;
+
+    while (!strstr(files->v[i].path, suffix))
+        CHECK(i-- > 0);
+    return &files->v[i];
+}
+
+/* An observer whose last batch has got an epoch that no leader has reached stops, instead of waiting for such a leader. */
+TEST(bad_disk, an_observer_with_a_raised_epoch_stops)
+{
+    struct vworld w;
+
+    begin(&w, 4, false);
+    const struct saved_file *segment = newest_file(&w, OBSERVER, ".log");
+
+    vworld_write(&w, 1);
+    vworld_agree(&w);
+    vworld_crash(&w, OBSERVER, SIM_PROCESS);
+    CHECK_OK(sim_file_flip(w.sim, OBSERVER, segment->path, (int64_t)segment->bytes.len + EPOCH_AT, 1));
+    vworld_start(&w, OBSERVER);
+    CHECK(vworld_until(&w, has_failed, &w.nodes[OBSERVER]));
+    vworld_crash(&w, OBSERVER, SIM_PROCESS);
+    vworld_drop(&w);
+}
+
+/* If a voter needs the leader's snapshot and that is damaged, the leader stops. After its restart, all have caught up. */
+TEST(bad_disk, a_damaged_snapshot_of_the_leader_keeps_no_voter_out)
+{
+    for (enum damage how = REMOVED; how <= FLIPPED; how++) {
+        struct vworld w;
+
+        begin(&w, 5, true);
+        struct vnode *leader = vworld_leader(&w);
+        const int lags = leader->id % 3 + 1;
+
+        vworld_stop(&w, lags);
+        vworld_write(&w, 100);
+        vworld_run(&w, NS_PER_S);
+        damage_file(w.sim, leader->id, newest_file(&w, leader->id, ".checkpoint"), how,
+                    &(struct saved_files){0});
+        vworld_start(&w, lags);
+        CHECK(vworld_until(&w, has_failed, leader));
+        vworld_crash(&w, leader->id, SIM_PROCESS);
+        vworld_start(&w, leader->id);
+        vworld_agree(&w);
+        vworld_drop(&w);
+    }
+}

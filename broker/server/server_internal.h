@@ -76,6 +76,7 @@ struct server {
     enum err why;  /* the reason for the stop */
     char why_text[800];
     struct reloader *reloader; /* NULL: no image has been published yet */
+    struct timer reminder;     /* logs what `waiting_stage` waits for */
     struct timer service_tick; /* service.c */
     struct addr monitor_at;    /* metrics.listener; port 0: there is none */
     bool watchdog_waits;       /* for the loops of node.net */

@@ -82,6 +82,7 @@ void stage_resume(struct server *s)
     struct msg *call = s->waiting_stage;
 
     s->waiting_stage = NULL;
+    timer_stop(&s->reminder);
     if (call)
         loop_return(call);
 }

@@ -19,6 +19,12 @@
 #include "broker/telemetry/telemetry.h"
 #include <stdio.h>
 
+#define COPY_METADATA_ADVICE                                                                                 \
+    "if a restart doesn't help and other controllers work, set metadata.log.dir to a new directory (with "   \
+    "secure=true, copy authority.pem into it), run `weir format --ignore-formatted` and start the node: "    \
+    "it then copies the metadata from them"
+enum { REMIND_MS = 10000 };
+
 /* ---- loops ---- */
 
 /* Checks the limit of open files first. Otherwise an unrelated step would fail later. */
@@ -233,16 +239,20 @@ static void on_dirs_reported(void *arg)
     server_stop(arg, "asked to");
 }
 
-/* An error of the metadata directory, at the start or later. The advice depends on whether the disk has
- * failed. */
-static void on_metadata_dir_failed(void *arg, enum err err, const char *what)
+/* An error of the metadata directory, at the start or later. `advice` applies unless the disk has failed. */
+static void fail_for_metadata_dir(struct server *s, enum err err, const char *what, const char *advice)
 {
     bool disk = err == E_IO || err == E_ACCESS || err == E_READ_ONLY || err == E_KAFKA_STORAGE_ERROR;
 
     if (err == E_UNSUPPORTED_VERSION) /* this error's text is about requests, not files */
-        server_fail_with_message(arg, err, what);
+        server_fail_with_message(s, err, what);
     else
-        server_fail(arg, err, what, disk ? "replace the disk, or set metadata.log.dir to another one" : NULL);
+        server_fail(s, err, what, disk ? "replace the disk, or set metadata.log.dir to another one" : advice);
+}
+
+static void on_metadata_failed(void *arg, enum err err, const char *what)
+{
+    fail_for_metadata_dir(arg, err, what, COPY_METADATA_ADVICE);
 }
 
 static void on_restart(void *arg, const char *why)
@@ -263,13 +273,6 @@ static enum err initial_state_load(struct server *s)
                               dirs->why, sizeof(dirs->why));
 }
 
-static enum err directories_read(struct server *s)
-{
-    enum err err = log_dirs_open(&s->log_dirs, s->node.io, s->node.config);
-
-    return err ? err : initial_state_load(s);
-}
-
 /* Reads the certificates, passwords and keytabs of the listeners and of this node's connections to others. */
 static enum err credentials_read(struct server *s)
 {
@@ -283,8 +286,12 @@ static bool prepare_start(struct server *s)
 {
     enum err err = check_file_limit(s) ? E_OK : E_FILES;
 
-    if (!err && (err = directories_read(s)) != E_OK) {
-        on_metadata_dir_failed(s, err, s->log_dirs.why);
+    if (!err && (err = log_dirs_open(&s->log_dirs, s->node.io, s->node.config)) != E_OK) {
+        fail_for_metadata_dir(s, err, s->log_dirs.why, NULL);
+        return false;
+    }
+    if (!err && (err = initial_state_load(s)) != E_OK) {
+        on_metadata_failed(s, err, s->log_dirs.why);
         return false;
     }
     if (!err)
@@ -346,7 +353,7 @@ static void start_quorum(struct server *s, struct msg *call)
                                     .leader = on_leader,
                                     .quorum_lost = on_quorum_lost,
                                     .published = on_published,
-                                    .failed = on_metadata_dir_failed,
+                                    .failed = on_metadata_failed,
                                     .restart = on_restart,
                                     .arg = s};
     const struct control_settings settings = {.loop = s->control_loop,
@@ -386,8 +393,18 @@ static void open_controller_listeners(struct server *s, struct msg *call)
     loop_return(call);
 }
 
+static void report_metadata_awaited(struct timer *timer)
+{
+    struct server *s = container_of(timer, struct server, reminder);
+
+    TRACE(s->node.io, metadata_awaited, s->node.cluster_id, s->log_dirs.metadata.path);
+    timer_set(s->control_loop, timer, loop_now(s->control_loop) + REMIND_MS * NS_PER_MS);
+}
+
 static void await_metadata(struct server *s, struct msg *call)
 {
+    s->reminder.fire = report_metadata_awaited;
+    timer_set(s->control_loop, &s->reminder, loop_now(s->control_loop) + REMIND_MS * NS_PER_MS);
     s->waiting_stage = call;
     if (s->loaded)
         stage_resume(s);

@@ -8,6 +8,10 @@
 #include "metadata/topic_name.h"
 #include <stdio.h>
 
+#define DAMAGED_META_ADVICE                                                                                  \
+    "Restore the file. Or remove it, and run `weir format --ignore-formatted` with the --cluster-id of the " \
+    "other nodes"
+
 static enum err refuse(struct log_dirs *all, enum err err, const char *path, const char *text)
 {
     snprintf(all->why, sizeof(all->why), "%s: %s", path, text);
@@ -53,9 +57,12 @@ static enum err read_dir(struct log_dirs *all, struct locked_dir *d, enum err er
         return err;
     err = log_meta_read(all->io, d->path, &d->meta);
     if (err == E_NOENT)
-        return refuse(all, err, d->path, "not formatted (no meta.properties); `weir format` does that");
+        return refuse(
+            all, err, d->path,
+            "not formatted (no meta.properties); mount its disk, or run `weir format` if the disk is new");
     if (err == E_MALFORMED)
-        return refuse(all, err, d->path, "meta.properties is damaged: a line is missing or wrong");
+        return refuse(all, err, d->path,
+                      "meta.properties is damaged: a line is missing or wrong. " DAMAGED_META_ADVICE);
     if (!err)
         err = log_dir_last_run_read(all->io, d->path, &d->past);
     return err || !d->past.kafka_has_run ? err : refuse_old_formats(all, d->path);
@@ -69,13 +76,16 @@ static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
 static enum err check_dir_identity(struct log_dirs *all, const struct locked_dir *d, int32_t node_id)
 {
     if (d->meta.node_id != node_id) {
-        snprintf(all->why, sizeof(all->why), "%s: meta.properties says node.id=%d, the settings say %d",
+        snprintf(all->why, sizeof(all->why),
+                 "%s: meta.properties says node.id=%d, the settings say %d. Correct the one that is wrong",
                  d->path, d->meta.node_id, node_id);
         return E_INVALID_CONFIG;
     }
     if (strcmp(d->meta.cluster_id, all->metadata.meta.cluster_id) != 0) {
-        snprintf(all->why, sizeof(all->why), "%s: belongs to cluster %s, %s to cluster %s", d->path,
-                 d->meta.cluster_id, all->metadata.path, all->metadata.meta.cluster_id);
+        snprintf(all->why, sizeof(all->why),
+                 "%s: belongs to cluster %s, %s to cluster %s. Mount the right disk, or correct its "
+                 "meta.properties",
+                 d->path, d->meta.cluster_id, all->metadata.path, all->metadata.meta.cluster_id);
         return E_INCONSISTENT_CLUSTER_ID;
     }
     return E_OK;

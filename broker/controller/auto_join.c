@@ -15,6 +15,9 @@ struct auto_join {
     struct controller_call call;
     struct arena arena;
     bool in_flight, stopped;
+    bool
+        is_expected; /* the settings name this node as a voter, or the voters have had it with another directory */
+    bool has_voted; /* since this process has started */
 };
 
 static void check_later(struct auto_join *j)
@@ -91,6 +94,30 @@ static void on_response(struct controller_call *c)
 
 /* ---- when to send a request ---- */
 
+static bool is_voter_in_settings(const struct node *node)
+{
+    int n;
+    const struct config_voter *voters = config_voters(node->config, &n);
+
+    for (int i = 0; i < n; i++)
+        if (voters[i].id == node->id)
+            return true;
+    return false;
+}
+
+/* voter: the index of the voter that has this node's id; -1: none. */
+static bool should_join(struct auto_join *j, const struct quorum_view *v, int voter)
+{
+    if (v->kraft_version == 0 || v->n_voters == 0 || v->leader < 0 || v->failed)
+        return false;
+    if (voter >= 0 && uuid_eq(v->progress[voter].directory_id, j->directory_id)) {
+        j->has_voted |= v->progress[voter].votes;
+        return false;
+    }
+    j->is_expected |= voter >= 0;
+    return v->observes && (!v->removed || (j->is_expected && !j->has_voted));
+}
+
 static void join_if_needed(struct timer *timer)
 {
     struct auto_join *j = container_of(timer, struct auto_join, timer);
@@ -99,12 +126,8 @@ static void join_if_needed(struct timer *timer)
 
     if (j->in_flight)
         return;
-    if (!v.observes || v.removed || v.kraft_version == 0 || v.n_voters == 0 || v.leader < 0 || v.failed) {
+    if (!should_join(j, &v, old)) {
         check_later(j);
-        return;
-    }
-    if (old >= 0 && uuid_eq(v.progress[old].directory_id, j->directory_id)) {
-        check_later(j); /* this node is a voter, or about to become one */
         return;
     }
     arena_reset(&j->arena);
@@ -134,6 +157,7 @@ struct auto_join *auto_join_new(struct node *node, struct loop *control, struct 
     j->control = control;
     j->channel = channel;
     j->directory_id = *directory_id;
+    j->is_expected = is_voter_in_settings(node);
     j->timer.fire = join_if_needed;
     arena_init(&j->arena, node->heap, SIZE_MAX);
     check_later(j);

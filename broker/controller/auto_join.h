@@ -1,7 +1,10 @@
 /* controller.quorum.auto.join.enable: a controller that isn't a voter asks the active controller to make it
  * one (AddRaftVoter), and repeats that until it is a voter. If the voters still contain this node with
- * another metadata directory, which is lost, it first asks to remove that voter (RemoveRaftVoter). A
- * controller that was removed from the voters doesn't join again by itself.
+ * another metadata directory, which is lost, it first asks to remove that voter (RemoveRaftVoter).
+ *
+ * A controller that was removed from the voters stays out, because an operator may have done that. But this node may have done it
+ * itself, in a run on another directory, as when its disk wasn't mounted. So it joins again if it hasn't voted since its start, and the
+ * cluster still counts on it: controller.quorum.voters names it, or the voters have its node id.
  * Loop:   the control loop.
  * Memory: one request at a time. */
 #pragma once

@@ -6,6 +6,7 @@
 #include "tests/check.h"
 #include "tests/sim/clients/connection.h"
 #include "tests/sim/node/weir_node.h"
+#include "tests/unit/quorum/saved_files.h"
 #include <stdio.h>
 
 enum { N = 3, CLIENT = 9 };
@@ -328,6 +329,53 @@ TEST(raft_voters, auto_join)
     CHECK(wait_for_quorum(&w, 2, 2, true) && log_count(w.v[1], TR_quorum_joins) == 0);
     CHECK_EQ(add_voter(&w, add_in(&w, 2)), 0);
     CHECK(wait_for_quorum(&w, 2, 3, false));
+    voting_drop(&w);
+}
+
+/* A controller runs once without its disk, and its empty directory becomes the voter. When the disk is back, it votes from there again. */
+TEST(raft_voters, a_disk_that_returns_gets_its_vote_back)
+{
+    struct voting w;
+    struct arena a;
+
+    voting_init(&w, 8, "controller.quorum.auto.join.enable=true");
+    arena_init(&a, w.v[2]->heap, SIZE_MAX);
+    for (int id = 1; id <= N; id++) {
+        start(&w, id);
+        CHECK(wait_for_quorum(&w, id, id, false));
+    }
+    weir_node_crash(w.v[2], SIM_PROCESS);
+    const struct saved_files *disk = saved_files_new(&a, w.sim, 3, "/data/0");
+
+    weir_node_new_disk(w.v[2]);
+    start(&w, 3);
+    CHECK(wait_for_quorum(&w, 3, 3, false));
+    weir_node_crash(w.v[2], SIM_PROCESS);
+    saved_files_restore(disk, w.sim, 3);
+    start(&w, 3);
+    CHECK(wait_for_quorum(&w, 3, 3, false) && wait_for_quorum(&w, 2, 3, false));
+    weir_node_crash(w.v[0], SIM_PROCESS);
+    dial(&w, 2, WEIR_NODE_PORT);
+    CHECK_EQ(remove_voter(&w, 1, directory_of(1)), 0); /* that needs the vote of node 3 */
+    arena_drop(&a);
+    voting_drop(&w);
+}
+
+static bool has_said_that_it_waits(void *node)
+{
+    return log_count(node, TR_metadata_awaited) > 0;
+}
+
+/* A node that gets no metadata at its start logs what it waits for, and can still be stopped. */
+TEST(raft_voters, a_start_that_waits_says_so)
+{
+    struct voting w;
+
+    voting_init(&w, 10, NULL);
+    weir_node_start(w.v[1]);
+    CHECK(sim_run(w.sim, has_said_that_it_waits, w.v[1], 20000 * NS_PER_MS));
+    weir_node_stop(w.v[1]);
+    CHECK(sim_run(w.sim, weir_node_over, w.v[1], 20000 * NS_PER_MS));
     voting_drop(&w);
 }
 

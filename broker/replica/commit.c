@@ -64,7 +64,11 @@ struct received partition_received(const struct partition *p)
 
 enum err partition_delete_records(struct partitions *ps, struct partition *p, int64_t offset)
 {
-    return store_delete_records(ps->store, p->open, offset);
+    enum err err = store_delete_records(ps->store, p->open, offset);
+
+    if (!err)
+        partition_note_deleted(p, offset);
+    return err;
 }
 
 void partition_flush(struct partitions *ps, struct partition *p, struct msg *call)

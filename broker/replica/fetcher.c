@@ -127,6 +127,7 @@ static void leave_stream(struct partition *p)
 
 static void join_stream(struct fetch_stream *s, struct partition *p)
 {
+    ASSERT(s->leader == p->following.leader && !p->following.job);
     leave_stream(p);
     list_add(&s->changed, &p->following.link);
     p->following.stream = s;
@@ -231,12 +232,12 @@ static void release_unthrottled(struct fetch_stream *throttled)
 
 /* ---- jobs ---- */
 
-/* `p` is in a stream. */
 static void job_start(struct partitions *ps, struct partition *p, struct follower_work work,
                       const struct FetchResponse_PartitionData *response)
 {
     struct follower_job *job = heap_alloc(ps->heap, sizeof(*job));
 
+    ASSERT(p->following.stream && !p->following.job);
     *job = (struct follower_job){.ps = ps,
                                  .partition = p,
                                  .work = work,
@@ -429,10 +430,13 @@ static void on_response(struct node_call *call)
 static void fill_partition(struct fetch_stream *s, struct partition *p,
                            struct FetchRequest_FetchPartition *out)
 {
+    ASSERT(p->following.stream == s && !p->following.job);                  /* invariant 1 */
+    ASSERT(!log_flush_due(p->log));                                         /* invariant 2 */
+    ASSERT(p->rep.role == ROLE_FOLLOWER && p->rep.leader == s->leader->id); /* invariant 3 */
     out->partition = p->id.index;
     out->current_leader_epoch = p->rep.leader_epoch;
     out->fetch_offset = p->following.sent_offset = follower_fetch_offset(p);
-    out->last_fetched_epoch = follower_last_fetched_epoch(p);
+    out->last_fetched_epoch = epochs_latest(log_epochs(p->log));
     out->log_start_offset = log_start(p->log);
     out->partition_max_bytes = (int32_t)config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
     out->high_watermark = p->rep.hw;
@@ -543,6 +547,7 @@ static void send_request(struct fetch_stream *s)
 {
     const struct FetchRequest *in = build_request(s);
 
+    ASSERT(!s->busy && list_empty(&s->working));
     s->call = (struct node_call){.to = to_node(s->leader->id),
                                  .api_key = API_Fetch,
                                  .version_min = VERSION_MIN,

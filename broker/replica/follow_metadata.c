@@ -55,6 +55,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
                                    .leader_epoch = ip->leader_epoch,
                                    .partition_epoch = ip->partition_epoch,
                                    .log_end = log_end(p->log),
+                                   .in_isr = ids_has(partition_isr(ip), self) && is_registered(ps),
                                    .replicas = others};
     for (int i = 0; i < ip->n_replicas && s.n < REPLICAS_MAX; i++) {
         const int32_t id = partition_replicas(ip).v[i];

@@ -1,10 +1,10 @@
 /* What a leader's fetch responses do to one follower replica: appends, truncations, the high watermark and the log's start.
- * fetcher.h brings the responses, and decides when the partition is fetched again.
+ * log/follow.h decides them. fetcher.h brings the responses, and decides when the partition is fetched again.
  *
  * Loop:  the partition's serving loop. Nothing here waits for the disk: such work is described to the caller, which starts it.
  * Order: between follower_work_start() and follower_work_end(), the partition isn't fetched, and no response is applied to it. */
 #pragma once
-#include "base/io.h"
+#include "log/follow.h"
 
 struct FetchResponse_PartitionData;
 struct channel;
@@ -12,16 +12,16 @@ struct partition;
 struct partitions;
 
 struct follower_work {
-    enum { WORK_NONE, WORK_PREPARE, WORK_FLUSH, WORK_TRUNCATE, WORK_RESTART, WORK_ASK_START } kind;
-    int64_t offset; /* WORK_TRUNCATE, WORK_RESTART; the result of WORK_ASK_START */
-    enum err err;   /* of WORK_ASK_START */
+    enum { WORK_NONE, WORK_PREPARE, WORK_FLUSH, WORK_TRUNCATE, WORK_ASK_START } kind;
+    struct follow_step step; /* WORK_TRUNCATE: a truncation or a restart */
+    int64_t start;           /* the result of WORK_ASK_START */
+    enum err err;            /* of these two */
     /* The response's records aren't appended yet. After the work, apply the response again or fetch them again. */
     bool precedes_append;
 };
 
 void follower_begin_epoch(struct partition *p);
 int64_t follower_fetch_offset(const struct partition *p);
-int32_t follower_last_fetched_epoch(const struct partition *p); /* -1: the leader needn't compare the logs */
 /* False: the last response showed that no committed records are missing. */
 bool follower_lags(const struct partition *p);
 bool follower_agrees_with_leader(const struct partition *p); /* as far as its log reaches */

@@ -148,12 +148,22 @@ enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p,
     /* A later fetch on another connection may have overtaken this one. Its session must then report its offset again. */
     if (offset < f->end)
         watchers_wake_followers(p);
+    if (f->fetches_owed == 1) /* a consumer may wait for partition_confirm_end() */
+        watchers_wake_all(p);
     if (replication_on_follower_fetch(&p->rep, f, broker_epoch, log_start, offset, partitions_now_ms(ps)))
         partition_hw_rose(ps, p);
     waits_follower_fetched(p);
     if (!f->in_isr)
         propose_if_due(ps, p);
     return E_OK;
+}
+
+bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset)
+{
+    if (replication_confirm_end(&p->rep, offset, partitions_now_ms(ps)))
+        return true;
+    watchers_wake_followers(p);
+    return false;
 }
 
 int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,

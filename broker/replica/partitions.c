@@ -1,6 +1,8 @@
 /* Finds, loads and closes the partitions of one serving loop. */
 #include "broker/config/topic_config.h"
 #include "broker/replica/partitions_internal.h"
+#include "log/manifest.h"
+#include "log/set_aside.h"
 
 /* ---- the table of loaded partitions ---- */
 
@@ -96,6 +98,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     p->id = *id;
     p->open = o;
     p->log = open_log_current(p->open);
+    p->from_disk = (struct offset_range){log_start(p->log), log_end(p->log)};
     read_throttle_settings(ps, p, topic->name);
     replication_init(
         &p->rep, ps->owner->node->id, log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log),
@@ -210,21 +213,25 @@ enum err partition_check_prepared(struct partitions *ps, struct partition *p)
 struct truncation_job {
     struct log_job job;
     struct partitions *ps;
-    int64_t offset;
-    enum truncation how;
+    struct follow_step step;
+    int64_t set_aside_room;
     int64_t now_ms;
+    enum err *result;
     struct msg *call;
 };
 
 static enum err truncate_log(struct log_job *job, struct log *log)
 {
     const struct truncation_job *t = container_of(job, struct truncation_job, job);
-    enum err err;
+    const bool restarts = t->step.action == FOLLOW_RESTART;
+    /* Retention may have moved the start meanwhile. */
+    const int64_t from = restarts || t->step.offset < log_start(log) ? log_start(log) : t->step.offset;
+    enum err err = E_OK;
 
-    if (t->how == RESTART_AT)
-        err = log_restart_at(log, t->offset, t->now_ms);
-    else /* retention may have moved the start meanwhile */
-        err = log_truncate(log, t->offset > log_start(log) ? t->offset : log_start(log));
+    if (t->step.sets_aside)
+        err = log_set_aside(log, from, t->step.committed_end, t->set_aside_room);
+    if (!err)
+        err = restarts ? log_restart_at(log, t->step.offset, t->now_ms) : log_truncate(log, from);
     return err ? err : log_prepare_appends(log);
 }
 
@@ -233,8 +240,11 @@ static void on_truncated(struct log_job *job, enum err err)
     struct truncation_job *t = container_of(job, struct truncation_job, job);
     struct partition *p = open_log_user(job->open);
 
+    *t->result = err;
     if (p) {
         p->n_truncations--;
+        if (p->from_disk.end > log_end(p->log))
+            p->from_disk.end = log_end(p->log);
         store_truncated(t->ps->store, p->open, t->call);
         if (replication_follow_leader_hw(&p->rep, log_start(p->log))) /* it may lead from now on */
             partition_hw_rose(t->ps, p);
@@ -245,18 +255,20 @@ static void on_truncated(struct log_job *job, enum err err)
     heap_free(t->ps->heap, t);
 }
 
-void partition_truncate(struct partitions *ps, struct partition *p, int64_t offset, enum truncation how,
-                        struct msg *call)
+void partition_truncate(struct partitions *ps, struct partition *p, const struct follow_step *step,
+                        enum err *result, struct msg *call)
 {
     struct truncation_job *t = heap_alloc(ps->heap, sizeof(*t));
 
     ASSERT(p->rep.role != ROLE_LEADER);
     *t = (struct truncation_job){.job = {.queue = DIR_OPEN, .work = truncate_log, .done = on_truncated},
                                  .ps = ps,
-                                 .offset = offset,
-                                 .how = how,
+                                 .step = *step,
+                                 .set_aside_room = store_set_aside_room(ps->store, p->open),
+                                 .result = result,
                                  .now_ms = io_wall_ms(ps->io),
                                  .call = call};
+    t->step.sets_aside &= config_int(ps->owner->config, C_log_set_aside_retention_ms) > 0;
     p->n_truncations++;
     store_run(ps->store, p->open, &t->job);
 }
@@ -307,15 +319,36 @@ enum err partition_epoch_check(const struct partition *p, int32_t current_leader
 
 struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch)
 {
-    int32_t written = epochs_latest(log_epochs(p->log));
-
     if (epoch < -1) /* Kafka returns such an epoch unchanged */
         return (struct epoch_end){.epoch = epoch, .end = log_start(p->log)};
-    if (epoch == p->rep.leader_epoch)
-        return (struct epoch_end){.epoch = epoch, .end = log_end(p->log)};
-    if (epoch > written && epoch < p->rep.leader_epoch)
-        return (struct epoch_end){.epoch = written >= 0 ? written : epoch, .end = log_end(p->log)};
-    return log_epoch_end(p->log, epoch);
+    return follow_epoch_end(log_claim(p->log), p->rep.leader_epoch, epoch);
+}
+
+void partition_note_deleted(struct partition *p, int64_t offset)
+{
+    if (offset > p->deleted_below)
+        p->deleted_below = offset;
+}
+
+/* A start that has changed since the load was set on purpose. A member of the ISR is never kept waiting: it differs from its leader only
+ * in records that weren't committed. */
+struct follow_answer partition_answer_follower(const struct partition *p, int32_t replica, int64_t offset,
+                                               int32_t last_epoch)
+{
+    struct follow_source source = {.log = log_claim(p->log),
+                                   .leader_epoch = p->rep.leader_epoch,
+                                   .confirmed_start = log_start(p->log),
+                                   .unverified_end = -1};
+
+    if (!log_is_verified(p->log)) {
+        const struct replica *f = replication_follower(&p->rep, replica);
+
+        if (source.log.start == p->from_disk.first && p->deleted_below < source.log.start)
+            source.confirmed_start = p->deleted_below;
+        if (!f || !f->in_isr)
+            source.unverified_end = p->from_disk.end;
+    }
+    return follow_answer(&source, offset, last_epoch);
 }
 
 /* ---- callbacks of the store ---- */

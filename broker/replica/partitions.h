@@ -14,6 +14,7 @@
 #include "base/pool.h"
 #include "broker/node/partition_id.h"
 #include "broker/replica/replication.h"
+#include "log/follow.h"
 #include "log/log.h"
 
 struct partitions;
@@ -66,6 +67,14 @@ enum err partition_epoch_check(const struct partition *p, int32_t current_leader
 /* Where the records of a leader epoch end (OffsetForLeaderEpoch). The current epoch counts even if it has no records yet.
  * The result's epoch is -1 if nothing is known. */
 struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch);
+/* Compares a follower's claim with this leader's. */
+struct follow_answer partition_answer_follower(const struct partition *p, int32_t replica, int64_t offset,
+                                               int32_t last_epoch);
+/* The records before `offset` were deleted on purpose, so an unverified log that starts there hasn't lost any. */
+void partition_note_deleted(struct partition *p, int64_t offset);
+/* True if this leader may tell a consumer that the partition ends before `offset` (replication.h). If not, waiting fetches are woken
+ * when it may. */
+bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset);
 
 /* ---- a leader writes (commit.c) ---- */
 

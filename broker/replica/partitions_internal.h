@@ -84,6 +84,9 @@ struct partition {
     int n_truncations;       /* that haven't ended; the partition keeps its role until then */
     bool throttled_leader;   /* leader.replication.throttled.replicas names it on this broker */
     bool throttled_follower; /* the same for follower.replication.throttled.replicas */
+    struct offset_range
+        from_disk;         /* the log's start and end when it was loaded; a truncation lowers the end */
+    int64_t deleted_below; /* DeleteRecords has named this offset, or another replica starts there */
 
     struct replication rep; /* changed only by the functions of replication.h */
     struct partition_commit commit;
@@ -129,11 +132,10 @@ void partition_configure(struct partitions *ps, struct partition *p, struct slic
 /* Ends the partition's waits with `err`, and frees it. The caller has the store delete its log. */
 void partition_unload(struct partitions *ps, struct partition *p, enum err err);
 
-/* Truncates a follower's log at `offset`, or empties it and lets it begin there. Until `call` is returned, nothing may be appended.
- * Afterwards the partition may be gone, and the log's end shows whether it has worked. */
-enum truncation { TRUNCATE_AT, RESTART_AT };
-void partition_truncate(struct partitions *ps, struct partition *p, int64_t offset, enum truncation how,
-                        struct msg *call);
+/* Truncates or restarts a follower's log, and first sets its records aside if the step says so. Until `call` is returned, nothing may be
+ * appended. Afterwards the partition may be gone. */
+void partition_truncate(struct partitions *ps, struct partition *p, const struct follow_step *step,
+                        enum err *result, struct msg *call);
 
 /* follow_metadata.c */
 /* Returns NULL if the newest image no longer has the partition. */

@@ -3,6 +3,7 @@
 #include "broker/peer/backoff.h"
 
 enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000, DOUBTED_LAG_SHARE = 100 };
+enum { CONFIRMING_FETCHES = 2, CONFIRMATION_MS = 5000 };
 
 void replication_init(struct replication *r, int32_t self, int64_t end, int64_t hw, int32_t lag_max_ms)
 {
@@ -183,6 +184,9 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
         r->epoch_start = s->log_end;
         r->epoch_start_hw = r->hw;
     }
+    if (new_epoch)
+        r->end_asked = INT64_MAX;
+    r->in_isr = s->in_isr;
     r->role = role;
     r->leader = s->leader;
     r->leader_epoch = s->leader_epoch;
@@ -216,6 +220,7 @@ bool replication_on_follower_fetch(struct replication *r, struct replica *f, int
     f->end = offset;
     f->leader_end = r->end;
     f->fetched_ms = now_ms;
+    f->fetches_owed -= f->fetches_owed > 0;
     return hw_advance(r, now_ms);
 }
 
@@ -229,6 +234,28 @@ bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw)
         return false;
     r->hw = to;
     return true;
+}
+
+/* ---- the end of the log ---- */
+
+static bool awaits_fetches(const struct replication *r)
+{
+    for (int i = 0; i < r->n; i++)
+        if ((r->followers[i].in_isr || r->followers[i].proposed) && r->followers[i].fetches_owed > 0)
+            return true;
+    return false;
+}
+
+bool replication_confirm_end(struct replication *r, int64_t offset, int64_t now_ms)
+{
+    ASSERT(r->role == ROLE_LEADER);
+    if (offset < r->end_asked || now_ms - r->end_asked_ms > CONFIRMATION_MS) {
+        r->end_asked = offset;
+        r->end_asked_ms = now_ms;
+        for (int i = 0; i < r->n; i++)
+            r->followers[i].fetches_owed = CONFIRMING_FETCHES;
+    }
+    return replication_enough(r) && !awaits_fetches(r);
 }
 
 /* ---- the ISR ---- */

@@ -42,6 +42,7 @@ struct replica {
     int64_t doubted_ms;   /* rule 6 counts from then; 0: it doesn't apply */
     int64_t retry_ms;     /* rule 7: it isn't proposed to join or leave before then */
     int32_t refusals;     /* since it last joined or left */
+    int8_t fetches_owed;  /* until it has confirmed the leader: replication_confirm_end() */
 };
 
 struct replication {
@@ -56,6 +57,8 @@ struct replication {
     int64_t hw;
     int32_t min_isr; /* min.insync.replicas, at most the number of replicas */
     int32_t lag_max_ms;
+    int64_t end_asked, end_asked_ms; /* the last question of replication_confirm_end(); INT64_MAX: none */
+    bool in_isr;
     bool proposing; /* an ISR was proposed, and neither refused nor seen in an image yet */
     int n;          /* replicas besides this one */
     struct replica *followers;
@@ -72,6 +75,7 @@ struct replication_state {
     int32_t min_isr;                /* as configured */
     int64_t log_end;                /* includes records that aren't synced yet */
     bool is_replica;                /* this broker has a replica */
+    bool in_isr;                    /* this process is, not an earlier one */
     int n;                          /* the number of other replicas */
     const struct replica *replicas; /* of each: id, in_isr, active, image_epoch */
 };
@@ -95,6 +99,14 @@ bool replication_propose_isr(struct replication *r, int64_t now_ms);
 void replication_on_proposal_refused(struct replication *r, int64_t now_ms);
 /* True if the controller has refused each of the proposed changes before. */
 bool replication_repeats_proposal(const struct replication *r);
+
+/* ---- the end of the log ---- */
+
+/* A leader may have been replaced without knowing it, and its successor may have committed `offset`. A consumer that was told that it is
+ * out of range would skip or repeat records. So this returns true only when the ISR has gone on following this leader after the question
+ * was first asked: each member has fetched twice, because its first fetch may have been on its way. Below min.insync.replicas a successor
+ * may come from outside the ISR, so nothing is confirmed. A confirmation also serves higher offsets, for a few seconds. */
+bool replication_confirm_end(struct replication *r, int64_t offset, int64_t now_ms);
 
 /* ---- queries ---- */
 

@@ -46,8 +46,6 @@ response
             DivergingEpoch        EpochEndOffset            12+   tag=0
                 Epoch             int32                     12+   default=-1
                 EndOffset         int64                     12+   default=-1
-                # weir's own. The leader's log is damaged from here up to EndOffset, and it may have lost the epochs that began there.
-                DamagedFrom       int64                     12+   tag=0x7000 default=-1
             CurrentLeader         LeaderIdAndEpoch          12+   tag=1
                 LeaderId          int32                     12+   default=-1 entity=brokerId
                 LeaderEpoch       int32                     12+   default=-1

@@ -84,6 +84,17 @@ static enum err find_committed_records(const struct fetch_read *read)
     return err;
 }
 
+/* The consumer has seen an offset or a leader epoch that this replica lacks. It waits until no other leader can have them. */
+static enum err refuse_beyond_end(const struct fetch_read *read)
+{
+    if (partition_replication(read->partition)->role == ROLE_FOLLOWER)
+        return E_NOT_LEADER_OR_FOLLOWER;
+    if (partition_confirm_end(read->owner->partitions, read->partition, read->part->offset))
+        return E_OFFSET_OUT_OF_RANGE;
+    read->part->is_idle = false;
+    return E_OK;
+}
+
 static enum err consumer_read(const struct fetch_read *read)
 {
     struct fetch_part *part = read->part;
@@ -91,6 +102,18 @@ static enum err consumer_read(const struct fetch_read *read)
     bool in_log = part->offset >= part->log_start && part->offset <= log_end(partition_log(p));
     enum err err;
 
+    if (part->last_fetched_epoch >= 0) {
+        const struct epoch_end end = partition_epoch_end(p, part->last_fetched_epoch);
+
+        if (end.epoch < 0)
+            return refuse_beyond_end(read);
+        if (end.epoch < part->last_fetched_epoch || end.end < part->offset) {
+            part->diverging = end;
+            return E_OK;
+        }
+    }
+    if (part->offset > log_end(partition_log(p)))
+        return refuse_beyond_end(read);
     if (!in_log && partition_replication(p)->role == ROLE_FOLLOWER)
         return E_NOT_LEADER_OR_FOLLOWER; /* the leader may have it */
     if (in_log && part->offset > part->hw)

@@ -78,6 +78,23 @@ static bool has_urgent_offsets(const struct fetch_read *read)
     return part->log_start > part->own_start || (lacks_hw && consumers_may_need_follower_hw(read));
 }
 
+/* Sets part->diverging if the logs differ, and the start that the follower may take over. */
+static enum err compare_logs(const struct fetch_read *read)
+{
+    struct fetch_part *part = read->part;
+    struct follow_answer answer;
+
+    partition_note_deleted(read->partition, part->own_start);
+    answer = partition_answer_follower(read->partition, read->reader->replica, part->offset,
+                                       part->last_fetched_epoch);
+    part->log_start = answer.start;
+    if (answer.verdict == FOLLOW_DIVERGES)
+        part->diverging = answer.diverging;
+    if (answer.verdict == FOLLOW_WITHHELD)
+        return E_REPLICA_NOT_AVAILABLE;
+    return answer.verdict == FOLLOW_OUT_OF_RANGE ? E_OFFSET_OUT_OF_RANGE : E_OK;
+}
+
 /* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost those records. */
 static enum err follower_read(const struct fetch_read *read)
 {
@@ -87,10 +104,10 @@ static enum err follower_read(const struct fetch_read *read)
     const struct replica *follower = replication_follower(partition_replication(p), reader->replica);
     int64_t end = log_end(partition_log(p));
     bool is_throttled, is_urgent;
-    enum err err = E_OK;
+    enum err err = compare_logs(read);
 
-    if (part->offset < part->log_start || part->offset > end)
-        return E_OFFSET_OUT_OF_RANGE;
+    if (err || part->diverging.epoch >= 0)
+        return err;
     if (read->is_first)
         err = partition_on_follower_fetch(read->owner->partitions, p, reader->replica, reader->replica_epoch,
                                           part->own_start, part->offset);
@@ -98,7 +115,7 @@ static enum err follower_read(const struct fetch_read *read)
         return E_NOT_LEADER_OR_FOLLOWER;
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);
-    is_urgent = has_urgent_offsets(read);
+    is_urgent = has_urgent_offsets(read) || follower->fetches_owed > 0;
     read->found->is_urgent |= is_urgent;
     /* A follower outside the ISR joins it by its fetches, so each of them has to count. */
     part->is_idle = follower->in_isr && follower->end == end && part->offset == end && !is_urgent;

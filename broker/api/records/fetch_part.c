@@ -1,5 +1,4 @@
 #include "broker/api/records/fetch_part.h"
-#include "broker/replica/repair.h"
 
 bool fetch_selects_replicas(const struct serving_loop *owner)
 {
@@ -86,34 +85,6 @@ void fetch_part_drop_records(struct fetch_part *part, struct heap *heap, struct 
 
 /* ---- reading ---- */
 
-/* Sets part->diverging if the reader's log differs from this one, judging by its last fetched epoch. */
-static enum err find_divergence(const struct fetch_read *read)
-{
-    const struct partition *p = read->partition;
-    struct fetch_part *part = read->part;
-    struct epoch_end end;
-    bool diverges;
-
-    if (part->last_fetched_epoch < 0)
-        return E_OK;
-    end = partition_epoch_end(p, part->last_fetched_epoch);
-    if (end.epoch < 0)
-        return E_OFFSET_OUT_OF_RANGE;
-    if (partition_may_have_lost_epoch(read->owner->partitions, p, read->reader->replica,
-                                      part->last_fetched_epoch, end.end))
-        end.epoch = part->last_fetched_epoch;
-    diverges = end.epoch < part->last_fetched_epoch || end.end < part->offset;
-    if (read->reader->is_broker && partition_yields_to_follower(read->owner->partitions, read->partition,
-                                                                read->reader->replica, end.end, diverges))
-        return E_REPLICA_NOT_AVAILABLE;
-    part->damaged_from = -1;
-    if (read->reader->is_broker && log_may_lack_epochs(partition_log(p)))
-        part->damaged_from = partition_damaged_from(p, end.end);
-    if (diverges)
-        part->diverging = end;
-    return E_OK;
-}
-
 static enum err check_and_read(const struct fetch_read *read)
 {
     struct fetch_part *part = read->part;
@@ -126,9 +97,7 @@ static enum err check_and_read(const struct fetch_read *read)
     part->last_stable = partition_last_stable(p);
     part->log_start = log_start(partition_log(p));
     err = partition_epoch_check(p, part->leader_epoch);
-    if (!err)
-        err = find_divergence(read);
-    return err || part->diverging.epoch >= 0 ? err : read->reader->kind->read(read);
+    return err ? err : read->reader->kind->read(read);
 }
 
 void fetch_part_read(const struct fetch_read *read, enum err err)

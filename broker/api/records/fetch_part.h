@@ -28,7 +28,6 @@ struct fetch_part {
     struct fetch_records *records; /* NULL: none */
     int64_t hw, last_stable, log_start;
     struct epoch_end diverging; /* epoch -1: none */
-    int64_t damaged_from;       /* DamagedFrom of proto/schema/Fetch.msg */
     int32_t nearest;            /* the replica that the consumer should read from; -1: this one */
     enum err err;
     bool is_refused; /* `err` is from the request's loop, and the partition isn't read */

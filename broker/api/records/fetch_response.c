@@ -120,7 +120,6 @@ static void fill_partition(struct response *x, const struct fetch_part *part,
     if (part->diverging.epoch >= 0) {
         out->diverging_epoch.epoch = part->diverging.epoch;
         out->diverging_epoch.end_offset = part->diverging.end;
-        out->diverging_epoch.damaged_from = part->damaged_from;
     }
 }
 

@@ -35,13 +35,6 @@ static void without_ours(const struct proto_type *t, void *msg)
         for (int i = 0; i < r->brokers.n; i++)
             r->brokers.v[i].broker_epoch = -1;
     }
-    if (t == &FetchResponse_type) {
-        struct FetchResponse *r = msg;
-
-        for (int i = 0; i < r->responses.n; i++)
-            for (int k = 0; k < r->responses.v[i].partitions.n; k++)
-                r->responses.v[i].partitions.v[k].diverging_epoch.damaged_from = -1;
-    }
     if (t == &KRaftVersionRecord_type) {
         struct KRaftVersionRecord *r = msg;
 

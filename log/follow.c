@@ -1,0 +1,165 @@
+#include "log/follow.h"
+#include "base/check.h"
+#include "base/cover.h"
+
+/* ---- at the source ---- */
+
+struct epoch_end follow_epoch_end(struct log_claim log, int32_t leader_epoch, int32_t epoch)
+{
+    const int32_t written = epochs_latest(log.epochs);
+
+    if (epoch == leader_epoch)
+        return (struct epoch_end){.epoch = epoch, .end = log.end};
+    if (epoch > written && epoch < leader_epoch)
+        return (struct epoch_end){.epoch = written >= 0 ? written : epoch, .end = log.end};
+    return epochs_end_of(log.epochs, epoch, log.end);
+}
+
+/* Kafka only asks where the replica's last epoch ends. But no checksum covers that epoch, so it must also have begun before `offset`. */
+static enum follow_verdict compare(const struct follow_source *s, int64_t offset, int32_t last_epoch,
+                                   struct epoch_end *common)
+{
+    if (last_epoch >= 0) {
+        const int32_t own = offset > s->log.start ? epochs_at(s->log.epochs, offset - 1) : -1;
+
+        *common = follow_epoch_end(s->log, s->leader_epoch, last_epoch);
+        if (common->epoch < 0)
+            return FOLLOW_OUT_OF_RANGE;
+        if (own >= 0 && own < common->epoch)
+            *common = follow_epoch_end(s->log, s->leader_epoch, own);
+        if (common->epoch < last_epoch || common->end < offset)
+            return FOLLOW_DIVERGES;
+    }
+    return offset < s->log.start || offset > s->log.end ? FOLLOW_OUT_OF_RANGE : FOLLOW_MATCHES;
+}
+
+/* Invariant 5. */
+static bool rests_on_the_disk(const struct follow_source *s, const struct follow_answer *a, int64_t offset)
+{
+    if (a->verdict == FOLLOW_OUT_OF_RANGE)
+        return offset < s->log.start ? s->confirmed_start < s->log.start : s->unverified_end >= 0;
+    return a->verdict == FOLLOW_DIVERGES && a->diverging.end <= s->unverified_end;
+}
+
+struct follow_answer follow_answer(const struct follow_source *source, int64_t offset, int32_t last_epoch)
+{
+    struct follow_answer a = {.leader_epoch = source->leader_epoch, .start = source->confirmed_start};
+
+    ASSERT(source->confirmed_start <= source->log.start && source->log.start <= source->log.end);
+    a.verdict = compare(source, offset, last_epoch, &a.diverging);
+    if (rests_on_the_disk(source, &a, offset)) {
+        COVER(follower_waits_for_an_unverified_leader);
+        a.verdict = FOLLOW_WITHHELD;
+    }
+    return a;
+}
+
+/* ---- at the replica ---- */
+
+static bool is_empty(const struct follow_replica *r)
+{
+    return r->log.start == r->log.end;
+}
+
+/* The replica's records from `offset` on aren't the source's. If none stays, nothing shows that its start is right, unless it is in the ISR. */
+static struct follow_step remove_from(const struct follow_replica *r, const struct follow_answer *a,
+                                      int64_t offset)
+{
+    const bool restarts = is_empty(r) || offset < r->log.start || (offset == r->log.start && !r->in_isr);
+
+    if (offset < 0 || (!restarts && offset >= r->log.end))
+        return (struct follow_step){.action = FOLLOW_WAIT};
+    if (restarts && a->start < 0)
+        return (struct follow_step){.action = FOLLOW_ASK_START};
+    return (struct follow_step){.action = restarts ? FOLLOW_RESTART : FOLLOW_TRUNCATE,
+                                .offset = restarts ? a->start : offset,
+                                .sets_aside = !is_empty(r) && (!r->in_isr || offset < r->hw),
+                                .committed_end = r->hw};
+}
+
+static struct follow_step decide_for_divergence(const struct follow_replica *r, const struct follow_answer *a)
+{
+    const int64_t own_end = epochs_end_of(r->log.epochs, a->diverging.epoch, r->log.end).end;
+    struct follow_step step = remove_from(r, a, own_end < a->diverging.end ? own_end : a->diverging.end);
+
+    /* A source that was copied from a compacted log lacks the epochs of the removed batches. That looks the same, and is no loss. */
+    if (r->is_compacted && a->diverging.end >= r->log.end)
+        step.committed_end = 0;
+    return step;
+}
+
+static struct follow_step decide_out_of_range(const struct follow_replica *r, const struct follow_answer *a)
+{
+    const int32_t last_epoch = epochs_latest(r->log.epochs);
+
+    if (a->start < 0)
+        return (struct follow_step){.action = FOLLOW_ASK_START};
+    if (a->start > r->log.end) {
+        COVER(replica_ends_before_the_start_of_its_source);
+        return (struct follow_step){.action = FOLLOW_RESTART, .offset = a->start};
+    }
+    /* The source couldn't compare the logs. What stays has an epoch that the source can look up. */
+    return remove_from(
+        r, a, last_epoch < 0 ? r->log.start : epochs_end_of(r->log.epochs, a->leader_epoch, r->log.end).end);
+}
+
+/* A log can't end within a batch. An empty one seems to after DeleteRecords, and begins anew with that batch. A member of the ISR has the
+ * right end, so the batch's offset is wrong: no checksum covers it. */
+static struct follow_step decide_for_batch(const struct follow_replica *r, const struct follow_answer *a)
+{
+    if (a->batch.first >= r->log.end)
+        return (struct follow_step){.action = FOLLOW_APPEND};
+    if (a->batch.first < 0 || a->batch.end <= r->log.end)
+        return (struct follow_step){.action = FOLLOW_WAIT};
+    if (is_empty(r))
+        return (struct follow_step){.action = FOLLOW_RESTART, .offset = a->batch.first};
+    return r->in_isr ? (struct follow_step){.action = FOLLOW_WAIT} : remove_from(r, a, a->batch.first);
+}
+
+static struct follow_step decide(const struct follow_replica *r, const struct follow_answer *a)
+{
+    if (a->verdict == FOLLOW_WITHHELD)
+        return (struct follow_step){.action = FOLLOW_WAIT};
+    if (a->verdict == FOLLOW_DIVERGES)
+        return decide_for_divergence(r, a);
+    if (a->verdict == FOLLOW_OUT_OF_RANGE)
+        return decide_out_of_range(r, a);
+    if (a->batch.first < a->batch.end)
+        return decide_for_batch(r, a);
+    if (a->start > r->log.start && a->start <= r->hw)
+        return (struct follow_step){.action = FOLLOW_RAISE_START, .offset = a->start};
+    return (struct follow_step){.action = FOLLOW_NOTHING};
+}
+
+static void assert_invariants(const struct follow_replica *r, const struct follow_answer *a,
+                              const struct follow_step *s)
+{
+    switch (s->action) {
+    case FOLLOW_APPEND:
+        ASSERT(a->verdict == FOLLOW_MATCHES && a->batch.first >= r->log.end);
+        break;
+    case FOLLOW_RAISE_START:
+        ASSERT(a->verdict == FOLLOW_MATCHES && s->offset == a->start && s->offset <= r->hw);
+        break;
+    case FOLLOW_TRUNCATE:
+        ASSERT(r->log.start <= s->offset && s->offset < r->log.end);
+        ASSERT(s->sets_aside || (r->in_isr && s->offset >= r->hw));
+        break;
+    case FOLLOW_RESTART:
+        ASSERT(s->offset >= 0 && (s->offset == a->start || s->offset < r->log.start));
+        ASSERT(s->sets_aside || is_empty(r) || a->start > r->log.end || (r->in_isr && r->log.start >= r->hw));
+        break;
+    default:
+        ASSERT(!s->sets_aside);
+    }
+}
+
+struct follow_step follow_decide(const struct follow_replica *replica, const struct follow_answer *answer)
+{
+    struct follow_step step;
+
+    ASSERT(replica->log.start <= replica->log.end);
+    step = decide(replica, answer);
+    assert_invariants(replica, answer, &step);
+    return step;
+}

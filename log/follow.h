@@ -1,0 +1,79 @@
+/* How a replica comes to equal its source: a follower its leader, or the copy of a move the log that is moved. Pure.
+ *
+ *     the replica's end and last epoch ─► follow_answer() at the source ─► follow_decide() at the replica ─► one step, and again
+ *
+ * Both look only at claims, never at damage. Two logs that have the same leader epoch at an offset are equal up to it. The source may be
+ * Kafka or a faulty node, so no answer fails an assertion.
+ *
+ * Always: 1. A replica appends, or raises its start, only if the source has found no difference.
+ *         2. A truncation removes at least one offset, and none before the start. So each replica converges, whatever it claims.
+ *         3. Records that leave a replica are set aside, with two exceptions. The source has deleted their offsets. Or the replica is in
+ *            the ISR and they are above its high watermark: its leader then comes from that ISR, and has all committed records.
+ *         4. The start never passes the replica's high watermark, except by a restart at the source's start.
+ *         5. No replica removes records because of what an unverified source has read from its disk. */
+#pragma once
+#include "log/log.h"
+
+struct log_claim {
+    int64_t start, end;
+    const struct epochs *epochs;
+};
+
+static inline struct log_claim log_claim(const struct log *log)
+{
+    return (struct log_claim){log_start(log), log_end(log), log_epochs(log)};
+}
+
+/* ---- at the source ---- */
+
+struct follow_source {
+    struct log_claim log;
+    int32_t leader_epoch;
+    /* The records before it were deleted on purpose. Below log.start only if the log is unverified: it may have lost files. */
+    int64_t confirmed_start;
+    int64_t unverified_end; /* up to here, the claim is only what the disk says; -1: the log is verified */
+};
+
+enum follow_verdict { FOLLOW_MATCHES, FOLLOW_DIVERGES, FOLLOW_OUT_OF_RANGE, FOLLOW_WITHHELD };
+
+struct follow_answer {
+    enum follow_verdict verdict;
+    int32_t leader_epoch;
+    int64_t start; /* -1: not known. Kafka sends no offsets with an error */
+    struct epoch_end
+        diverging; /* FOLLOW_DIVERGES: the last epoch that both may have, and its end at the source */
+    struct offset_range batch; /* FOLLOW_MATCHES: the first batch that the source has read; empty: none */
+};
+
+/* Where `epoch` ends in a leader's log. Unlike epochs_end_of(), it knows the epochs in which nothing was appended. */
+struct epoch_end follow_epoch_end(struct log_claim log, int32_t leader_epoch, int32_t epoch);
+/* Answers a replica that ends at `offset`. last_epoch is -1 if it has none. The caller adds the batch. */
+struct follow_answer follow_answer(const struct follow_source *source, int64_t offset, int32_t last_epoch);
+
+/* ---- at the replica ---- */
+
+struct follow_replica {
+    struct log_claim log;
+    int64_t hw;
+    bool in_isr;
+    bool is_compacted; /* its topic is */
+};
+
+enum follow_action {
+    FOLLOW_NOTHING,
+    FOLLOW_APPEND,
+    FOLLOW_RAISE_START,
+    FOLLOW_TRUNCATE,
+    FOLLOW_RESTART,   /* remove all records, and begin anew */
+    FOLLOW_ASK_START, /* and decide again */
+    FOLLOW_WAIT       /* the answer allows no step; ask again later */
+};
+
+struct follow_step {
+    enum follow_action action;
+    int64_t offset;        /* to raise the start to, truncate at, or restart at */
+    bool sets_aside;       /* the records that it removes */
+    int64_t committed_end; /* of those, the ones before this offset are known to be committed */
+};
+
+struct follow_step follow_decide(const struct follow_replica *replica, const struct follow_answer *answer);

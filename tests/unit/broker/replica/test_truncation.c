@@ -1,0 +1,248 @@
+/* Tests on whose word a replica removes records, and what it keeps of them. */
+#include "log/set_aside.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+#define SEGMENT "/data/0/t-0/00000000000000000000.log"
+
+struct cluster {
+    struct three_nodes nodes;
+    struct uuid topic;
+    uint8_t tail[1024]; /* the batch that only node 0 has */
+    size_t tail_len;
+    int64_t common_len;
+};
+
+struct found {
+    int n;
+    char path[300];
+    struct set_aside_file file;
+};
+
+static void note_if_set_aside(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    struct found *found = arg;
+    struct set_aside_file file;
+
+    if (!set_aside_parse(strrchr(path, '/') + 1, &file) || file.state == SET_ASIDE_PARTIAL)
+        return;
+    found->n++;
+    found->file = file;
+    snprintf(found->path, sizeof(found->path), "%s", path);
+}
+
+static struct found find_set_aside(struct three_nodes *w, int i)
+{
+    struct found found = {0};
+
+    sim_files(w->sim, i + 1, "/data/0", note_if_set_aside, &found);
+    return found;
+}
+
+static void start(struct three_nodes *w, int i)
+{
+    weir_node_start(w->v[i]);
+    three_nodes_run(w, 15000);
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, three_nodes_client_dial, w));
+    three_nodes_run(w, 500);
+}
+
+/* Node 0 commits a batch alone, and is killed. Node 1 then wins an unclean election without it. */
+static void lose_a_batch(struct cluster *c, const char *setting)
+{
+    const char *const sets[] = {"log.flush.offset.checkpoint.interval.ms=300", "log.retention.ms=-1",
+                                setting};
+    struct three_nodes *w = &c->nodes;
+
+    three_nodes_init_with(w, 1, sets, setting ? 3 : 2);
+    c->topic = three_nodes_topic(w, 1, 2, "unclean.leader.election.enable", "true");
+    three_nodes_set(w, "min.insync.replicas", "1");
+    three_nodes_produce(w, 0, c->topic, 0, 1);
+    three_nodes_run(w, 1000);
+    c->common_len = three_nodes_replica_size(w, 1, 0);
+    weir_node_crash(w->v[1], SIM_PROCESS);
+    three_nodes_produce(w, 0, c->topic, 0, 3);
+    three_nodes_run(w, 10000);
+    CHECK_OK(sim_file_read(w->sim, 1, SEGMENT, c->common_len, c->tail, sizeof(c->tail), &c->tail_len));
+    weir_node_crash(w->v[0], SIM_PROCESS);
+    start(w, 1);
+}
+
+static bool has_truncated(void *arg)
+{
+    const struct cluster *c = arg;
+
+    return three_nodes_replica_size(&c->nodes, 0, 0) == c->common_len;
+}
+
+static bool has_alarm(struct three_nodes *w)
+{
+    struct NodeStatusRequest *in = wire_in(&w->requests[0], API_NodeStatus);
+
+    in->node_id = 1;
+    in->brief = true;
+    return ((const struct NodeStatusResponse *)three_nodes_request(w, 0, in))->committed_set_aside;
+}
+
+/* Committed records are on disk in their own file before they leave the log. The alarm outlasts a restart, and ends with the file. */
+TEST(truncation, committed_records_are_set_aside_and_reported)
+{
+    struct cluster c;
+    struct found found;
+    uint8_t kept[sizeof(c.tail)];
+    size_t len;
+
+    lose_a_batch(&c, NULL);
+    weir_node_start(c.nodes.v[0]);
+    CHECK(sim_run(c.nodes.sim, has_truncated, &c, 20 * NS_PER_S));
+    weir_node_crash(c.nodes.v[0], SIM_POWER);
+    found = find_set_aside(&c.nodes, 0);
+    CHECK(found.n == 1 && found.file.state == SET_ASIDE_COMMITTED && found.file.first_offset == 1);
+    CHECK_OK(sim_file_read(c.nodes.sim, 1, found.path, 0, kept, sizeof(kept), &len));
+    CHECK(len == c.tail_len && memcmp(kept, c.tail, len) == 0);
+    start(&c.nodes, 0);
+    CHECK(has_alarm(&c.nodes));
+    while ((found = find_set_aside(&c.nodes, 0)).n > 0)
+        CHECK_OK(sim_file_remove(c.nodes.sim, 1, found.path));
+    three_nodes_run(&c.nodes, 6000);
+    CHECK(!has_alarm(&c.nodes));
+    three_nodes_drop(&c.nodes);
+}
+
+static const struct {
+    const char *setting;
+    bool truncates;
+    int files, files_later;
+} limits[] = {{"log.set.aside.retention.ms=20000", true, 1, 0},
+              {"log.set.aside.retention.ms=0", true, 0, 0},
+              {"log.set.aside.max.bytes=1000", true, 1, 1},
+              {"log.set.aside.max.bytes=100", false, 0, 0}};
+
+/* The settings limit time and space. Records that don't fit stay in the log. */
+TEST_EACH(truncation, what_is_set_aside_is_limited, limits)
+{
+    struct cluster c;
+
+    lose_a_batch(&c, row->setting);
+    start(&c.nodes, 0);
+    CHECK_EQ(has_truncated(&c), row->truncates);
+    CHECK_EQ(find_set_aside(&c.nodes, 0).n, row->files);
+    CHECK_EQ(has_alarm(&c.nodes), row->files > 0);
+    three_nodes_run(&c.nodes, 20000);
+    CHECK_EQ(find_set_aside(&c.nodes, 0).n, row->files_later);
+    three_nodes_drop(&c.nodes);
+}
+
+/* On a full disk the records stay in the log until they can be set aside. */
+TEST(truncation, waits_for_space)
+{
+    struct cluster c;
+
+    lose_a_batch(&c, NULL);
+    sim_disk_limit(c.nodes.sim, 1, sim_disk_used(c.nodes.sim, 1) + (3 << 19));
+    start(&c.nodes, 0);
+    CHECK(!has_truncated(&c) && three_nodes_log_count(&c.nodes, 0, TR_log_set_aside_waits) > 0);
+    sim_disk_limit(c.nodes.sim, 1, -1);
+    CHECK(sim_run(c.nodes.sim, has_truncated, &c, 20 * NS_PER_S));
+    CHECK_EQ(find_set_aside(&c.nodes, 0).n, 1);
+    three_nodes_drop(&c.nodes);
+}
+
+/* The files stay when the replica moves to another broker, and go when the topic is deleted. */
+TEST(truncation, what_is_set_aside_goes_with_its_topic)
+{
+    struct cluster c;
+    struct DeleteTopicsRequest *in;
+
+    lose_a_batch(&c, NULL);
+    start(&c.nodes, 0);
+    CHECK_EQ(three_nodes_reassign(&c.nodes, 0, (struct ids){(const int32_t[]){2, 3}, 2}), 0);
+    three_nodes_run(&c.nodes, 10000);
+    CHECK(three_nodes_replica_size(&c.nodes, 0, 0) < 0 && find_set_aside(&c.nodes, 0).n == 1);
+    in = wire_in(&c.nodes.requests[0], API_DeleteTopics);
+    PROTO_ARRAY_NEW(&c.nodes.requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    in->timeout_ms = 5000;
+    (void)three_nodes_request(&c.nodes, 0, in);
+    three_nodes_run(&c.nodes, 1000);
+    CHECK_EQ(find_set_aside(&c.nodes, 0).n, 0);
+    three_nodes_drop(&c.nodes);
+}
+
+/* In an ordinary failover, a member of the ISR truncates without a copy. The old leader keeps one, and raises no alarm. */
+TEST(truncation, an_ordinary_failover_alarms_nobody)
+{
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, 3, "retention.ms", "-1");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 2000);
+    sim_partition(w.sim, 1, 2, true);
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 100);
+    weir_node_crash(w.v[0], SIM_PROCESS);
+    three_nodes_run(&w, 10000);
+    CHECK(three_nodes_log_count(&w, 2, TR_follower_truncates) == 1 && find_set_aside(&w, 2).n == 0);
+    sim_partition(w.sim, 1, 2, false);
+    start(&w, 0);
+    CHECK(find_set_aside(&w, 0).file.state == SET_ASIDE_UNCONFIRMED && !has_alarm(&w));
+    three_nodes_drop(&w);
+}
+
+/* The names of the files are a format: later versions must still find them. */
+TEST(truncation, a_name_says_what_the_file_has)
+{
+    struct set_aside_file f;
+
+    CHECK(set_aside_parse(
+        "weir-set-aside.committed.1700000000000.AAAAAAAAAAAAAAAAAAAABw.a.b-3.00000000000000000042.log", &f));
+    CHECK(f.state == SET_ASIDE_COMMITTED && f.time_ms == 1700000000000 && f.topic_id.b[15] == 7 &&
+          f.first_offset == 42);
+    CHECK(!set_aside_parse("weir-set-aside.tar.gz", &f));
+}
+
+/* The error of a fetch from node 0 by a consumer that names no leader epoch. */
+static enum err fetch_error(struct three_nodes *w, struct uuid topic, int64_t offset)
+{
+    struct FetchRequest *in = wire_in(&w->requests[0], API_Fetch);
+    const struct FetchResponse *out;
+
+    PROTO_ARRAY_NEW(&w->requests[0].arena, FetchRequest_FetchTopic, in->topics, 1);
+    in->topics.v[0].topic_id = topic;
+    PROTO_ARRAY_NEW(&w->requests[0].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].partitions.v[0].fetch_offset = offset;
+    in->max_wait_ms = 100;
+    in->min_bytes = 1;
+    out = three_nodes_request(w, 0, in);
+    return err_of_wire(out->responses.v[0].partitions.v[0].error_code);
+}
+
+static void cut_off_node_0(struct three_nodes *w, bool on)
+{
+    for (int other = 2; other <= N; other++) {
+        sim_partition(w->sim, 1, other, on);
+        sim_partition(w->sim, other, 1, on);
+    }
+}
+
+/* A leader says promptly that an offset is out of range. One that was replaced without knowing it doesn't: the offset may be committed. */
+TEST(truncation, a_replaced_leader_calls_no_offset_out_of_range)
+{
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "2");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 2000);
+    CHECK_EQ(fetch_error(&w, topic, 3), E_OFFSET_OUT_OF_RANGE);
+    cut_off_node_0(&w, true);
+    three_nodes_run(&w, 6000);
+    three_nodes_produce(&w, 1, topic, 0, 5);
+    for (int i = 0; i < 3; i++)
+        CHECK(fetch_error(&w, topic, 3) != E_OFFSET_OUT_OF_RANGE);
+    cut_off_node_0(&w, false);
+    three_nodes_run(&w, 5000);
+    three_nodes_drop(&w);
+}

@@ -52,7 +52,7 @@ static void set_replica(struct ailment_reports *a, const struct damage_report *n
 {
     struct damage_report *known = map_get(&a->damaged, partition_id_key(&now->partition));
 
-    if (now->damage == REPLICA_WHOLE) {
+    if (now->damage < REPLICA_DAMAGED) {
         heap_free(a->heap, map_remove(&a->damaged, partition_id_key(&now->partition)));
     } else if (known) {
         known->damage = now->damage;

@@ -21,6 +21,30 @@ request
         BlocksFollower     bool     0+
     # Brokers that lead partitions which this one follows, and that don't answer its fetches.
     UnreachableLeaders     []int32  0+  tag=0x7004 entity=brokerId
+    # A list of UNVERIFIED_REPLICAS_MAX stands for all replicas of the broker.
+    UnverifiedReplicas     []UnverifiedReplica  0+  tag=0x7005
+        TopicId            uuid     0+
+        PartitionIndex     int32    0+
+    # The logs of partitions without a leader (struct log_summary in metadata/election.h). Each heartbeat adds to the earlier ones.
+    Logs                   []Log    0+  tag=0x7006
+        TopicId            uuid     0+
+        PartitionIndex     int32    0+
+        LeaderEpoch        int32    0+
+        Offline            bool     0+
+        Verified           bool     0+
+        Damaged            bool     0+
+        WasInSync          bool     0+
+        StoppedCleanly     bool     0+
+        LastEpochInDoubt   bool     0+
+        StartOffset        int64    0+
+        HighWatermark      int64    0+
+        EndOffset          int64    0+
+        Epochs             []Epoch  0+
+            Epoch          int32    0+
+            StartOffset    int64    0+
+        Damage             []Range  0+
+            FirstOffset    int64    0+
+            EndOffset      int64    0+
 
 response
     ThrottleTimeMs  int32  0+

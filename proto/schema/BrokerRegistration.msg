@@ -24,3 +24,5 @@ response
     ThrottleTimeMs  int32  0+
     ErrorCode       int16  0+
     BrokerEpoch     int64  0+  default=-1
+    # weir's own: PreviousBrokerEpoch is the epoch that this registration has replaced.
+    PreviousEpochMatches  bool  0+  tag=0x7000

@@ -1,4 +1,4 @@
-/* sim SEEDS [FIRST [SCENARIO]] [-v | -t]: runs every scenario for every seed. -v prints the traces, -t the tallies.
+/* sim SEEDS [FIRST [SCENARIO]] [-v | -t]: runs every scenario for every seed. -v prints the traces, -t the tallies and coverage marks.
  * A process runs seed after seed until one fails; the next process goes on with the seed after it.
  *
  * sim failover BROKERS PARTITIONS LOOPS[-LOOPS]: runs the scenario `failover` once at that size, and prints its figures. With a range, each
@@ -13,12 +13,6 @@
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-static const char *const tally_names[] = {
-#define TALLY(name) #name,
-#include "tally.def"
-#undef TALLY
-};
 
 struct row {
     const char *name;
@@ -154,8 +148,8 @@ int main(int argc, char **argv)
         if (n < 4 || strcmp(argv[3], rows[i].name) == 0)
             failed += run_all(run, &passed);
     }
-    for (int i = 0; i < TALLIES && tallies; i++)
-        printf("tally %-34s %12llu\n", tally_names[i], (unsigned long long)tally_of((enum tally)i));
+    if (tallies)
+        tally_print();
     printf("%llu passed, %d failed\n", (unsigned long long)passed, failed);
     return failed != 0 || passed == 0;
 }

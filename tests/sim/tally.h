@@ -1,4 +1,4 @@
-/* Counts the events of tally.def over all seeds of a run. */
+/* Counts the events of tally.def and the coverage marks of the product (base/cover.h) over all seeds of a run. */
 #pragma once
 #include <stdint.h>
 
@@ -10,4 +10,4 @@ enum tally {
 };
 void tally_share(void); /* call it before fork() */
 void tally_add(enum tally t, uint64_t n);
-uint64_t tally_of(enum tally t);
+void tally_print(void);

@@ -139,6 +139,8 @@ enum err sim_file_put(struct sim *s, int node, const char *path, const void *p, 
 enum err sim_file_flip(struct sim *s, int node, const char *path, int64_t at, uint8_t bits); /* bit rot */
 /* Bad sectors: reading these pages from the disk fails with E_IO, until one of them is written. The page cache keeps its copies. */
 enum err sim_file_spoil(struct sim *s, int node, const char *path, int64_t at, size_t len);
+bool sim_file_is_spoiled(struct sim *s, int node, const char *path, int64_t at, size_t len);
+bool sim_file_is_synced(struct sim *s, int node, const char *path);
 /* These two are durable at once. */
 enum err sim_file_cut(struct sim *s, int node, const char *path, int64_t size);
 enum err sim_file_remove(struct sim *s, int node, const char *path); /* also a directory with its files */
@@ -173,3 +175,20 @@ void sim_log_hook_set(struct sim *s, sim_log_hook log_hook, void *arg);
 /* A callback after each path_move() and path_remove(), which sees the disk as a kill would leave it. `path` is the old name. */
 typedef void (*sim_path_hook)(void *arg, int node, const char *path);
 void sim_path_hook_set(struct sim *s, sim_path_hook path_hook, void *arg);
+
+/* A watcher follows the whole simulation. Each callback may be NULL. */
+enum sim_change { SIM_WRITES, SIM_RESIZES, SIM_RENAMES, SIM_REMOVES };
+struct sim_watcher {
+    struct list link;                           /* list_remove() ends the watch */
+    void (*after_event)(struct sim_watcher *w); /* outside of loops */
+    /* A node is about to change that path. An open file has the path by which it was opened. */
+    void (*before_change)(struct sim_watcher *w, int node, const char *path, enum sim_change change);
+    /* A power cut or damage changes the node's disk between these two. */
+    void (*before_fault)(struct sim_watcher *w, int node);
+    void (*after_fault)(struct sim_watcher *w, int node, const char *damage); /* NULL: a power cut */
+    void (*log_line)(struct sim_watcher *w, int node, struct slice line);
+};
+void sim_watch(struct sim *s, struct sim_watcher *w);
+/* Call these around damage, to tell the watchers. */
+void sim_damage_begin(struct sim *s, int node);
+void sim_damage_end(struct sim *s, int node, const char *damage);

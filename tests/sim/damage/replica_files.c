@@ -1,23 +1,17 @@
 #include "replica_files.h"
+#include "log/marker.h"
 #include "proto/bigend.h"
+#include "stored_files.h"
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { LOG_DIRS_MAX = 4, INDEX_ROW = 8, TIME_ROW = 12 };
+enum { LOG_DIRS_MAX = 4, INDEX_ROW = 8, TIME_ROW = 12, ABORTED_ROW = 34 };
 
 #define NOTE_FLAW(r, ...) ((r)->flaw = (r)->flaw ? (r)->flaw : arena_printf((r)->arena, __VA_ARGS__))
 
-/* Returns the file's bytes, which a NUL follows. If there is no such file, p is NULL. */
 static struct slice read_file(const struct replica_files *r, const char *path)
 {
-    int64_t size = sim_file_size(r->s, r->node, path);
-    struct slice bytes = SLICE_NULL;
-
-    if (size >= 0) {
-        bytes.p = arena_alloc(r->arena, (size_t)size + 1);
-        (void)sim_file_read(r->s, r->node, path, 0, bytes.p, (size_t)size, &bytes.len);
-    }
-    return bytes;
+    return stored_file_read(r->s, r->arena, r->node, path);
 }
 
 static const char *path_in(const struct replica_files *r, const char *dir, const char *name)
@@ -68,7 +62,7 @@ static void read_batches(struct replica_files *r, int segment)
 {
     const struct stored_segment *s = &r->segments.v[segment];
 
-    if (s->base != r->end)
+    if (s->base != r->end && (segment > 0 || !r->partition->trimmed))
         NOTE_FLAW(r, "%s follows offset %lld", s->path, (long long)r->end - 1);
     r->end = s->base;
     for (size_t at = 0; at < s->bytes.len;) {
@@ -153,6 +147,7 @@ struct replica_files replica_files_read(struct sim *s, struct arena *a, int node
         r.dir = dir;
         r.recovery_point = read_checkpoint(&r, log_dir, "recovery-point-offset-checkpoint");
         r.high_watermark = read_checkpoint(&r, log_dir, "replication-offset-checkpoint");
+        r.log_start = read_checkpoint(&r, log_dir, "log-start-offset-checkpoint");
         r.stopped_cleanly =
             !sim_up(s, node) && sim_file_size(s, node, path_in(&r, log_dir, ".kafka_cleanshutdown")) >= 0;
         sim_files(s, node, dir, on_file_listed, &r);
@@ -227,9 +222,68 @@ const char *replica_check_epochs(const struct replica_files *r)
             next_epoch = rows > 0 ? strtoll(text, &text, 10) : -1;
             next_start = rows-- > 0 ? strtoll(text, &text, 10) : INT64_MAX;
         }
-        if (version != 0 || epoch != v->leader_epoch)
+        if (v->base_offset >= r->log_start && (version != 0 || epoch != v->leader_epoch))
             return arena_printf(r->arena, "%s has epoch %lld for offset %lld, but the batch has %d", path,
                                 (long long)epoch, (long long)v->base_offset, v->leader_epoch);
+    }
+    return NULL;
+}
+
+/* ---- aborted transactions ---- */
+
+/* A producer's batches since its last marker. */
+struct open_transaction {
+    int64_t producer_id;
+    int64_t previous_marker; /* -1: none */
+    int64_t first;           /* INT64_MAX: it has no records */
+};
+
+/* A row has a version, the producer's id, the transaction's first offset, that of its marker, and the last stable offset. */
+static bool lists_abort(struct slice rows, const struct open_transaction *t, int64_t marker, int64_t stable)
+{
+    for (size_t at = 0; at + ABORTED_ROW <= rows.len; at += ABORTED_ROW) {
+        const uint8_t *row = rows.p + at;
+        int64_t first = (int64_t)get_be64(row + 10);
+
+        if (get_be16(row) == 0 && (int64_t)get_be64(row + 2) == t->producer_id &&
+            first > t->previous_marker && first <= t->first && (int64_t)get_be64(row + 18) == marker &&
+            (int64_t)get_be64(row + 26) <= stable)
+            return true;
+    }
+    return false;
+}
+
+const char *replica_check_aborted(const struct replica_files *r)
+{
+    VECTOR(struct open_transaction) open = {0};
+
+    for (int i = 0; i < r->batches.n; i++) {
+        const struct batch_view *v = &r->batches.v[i].view;
+        struct open_transaction *t = NULL;
+        int64_t stable = v->last_offset + 1;
+        struct marker marker;
+
+        if (!(v->attributes & BATCH_TRANSACTIONAL) || v->base_offset < r->log_start)
+            continue;
+        for (int k = 0; k < open.n; k++)
+            if (open.v[k].producer_id == v->producer_id)
+                t = &open.v[k];
+            else if (open.v[k].first < stable)
+                stable = open.v[k].first;
+        if (!t)
+            *(t = vector_add(r->arena, &open)) = (struct open_transaction){v->producer_id, -1, INT64_MAX};
+        if (!(v->attributes & BATCH_CONTROL)) {
+            t->first = v->count > 0 && v->base_offset < t->first ? v->base_offset : t->first;
+            continue;
+        }
+        if (t->first != INT64_MAX && marker_read(v, &marker) && !marker.commit) {
+            const char *path = replica_segment_path(r, r->batches.v[i].segment, ".txnindex");
+
+            if (!lists_abort(read_file(r, path), t, v->base_offset, stable))
+                return arena_printf(r->arena, "%s has no correct row for the abort at %lld", path,
+                                    (long long)v->base_offset);
+        }
+        *t = (struct open_transaction){v->producer_id, v->base_offset, INT64_MAX};
     }
     return NULL;
 }

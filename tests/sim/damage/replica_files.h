@@ -15,6 +15,7 @@ struct partition_name {
     const char *topic;
     int32_t index;
     bool compacted;
+    bool trimmed;                          /* its oldest records may be deleted */
     VECTOR(struct flipped_header) flipped; /* the batches with these headers are damaged */
 };
 
@@ -42,6 +43,7 @@ struct replica_files {
     int64_t end;                         /* the offset after the last of those, or the last segment's base */
     int64_t recovery_point;              /* everything below it is synced */
     int64_t high_watermark;              /* from its checkpoint */
+    int64_t log_start;                   /* from its checkpoint */
     bool stopped_cleanly;
     bool swapping;          /* a segment is being replaced */
     bool has_flipped_epoch; /* in one of its batches */
@@ -58,8 +60,9 @@ int64_t replica_segment_end(const struct replica_files *r, int segment);
 const char *replica_segment_path(const struct replica_files *r, int segment, const char *suffix);
 const char *replica_epochs_path(const struct replica_files *r);
 
-/* These two compare other files with the valid batches. They return what is wrong, or NULL. */
+/* These compare other files with the valid batches. They return what is wrong, or NULL. */
 const char *replica_check_indexes(const struct replica_files *r);
+const char *replica_check_aborted(const struct replica_files *r);
 const char *replica_check_epochs(const struct replica_files *r);
 
 bool is_batch_valid(const struct partition_name *partition, const struct batch_view *v);

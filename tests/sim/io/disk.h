@@ -49,6 +49,7 @@ void inode_spoil(struct inode *ino, int64_t at, size_t len);
 bool inode_is_spoiled(const struct inode *ino, int64_t at, size_t len);
 void inode_flip(struct inode *ino, int64_t at, uint8_t bits); /* flips the bits in the durable copy too */
 
+bool inode_is_synced(const struct inode *ino);
 uint64_t inode_mark(const struct inode *ino);             /* what a sync that begins now must cover */
 void inode_sync(struct inode *ino, uint64_t mark);        /* makes the changes up to the mark durable */
 void inode_write_back(struct inode *ino, struct rng *c);  /* makes some of the oldest changes durable */

@@ -232,6 +232,11 @@ void inode_flip(struct inode *ino, int64_t at, uint8_t bits)
     pages_flip(&ino->durable, at, bits);
 }
 
+bool inode_is_synced(const struct inode *ino)
+{
+    return !ino->first;
+}
+
 uint64_t inode_mark(const struct inode *ino)
 {
     return ino->seq;

@@ -287,7 +287,8 @@ static void walk(struct inode *dir, struct bytes *path, void (*each)(void *, con
 
     for (int i = 0; i < dir->live_names.n; i++) {
         struct inode *ino = dir->live_names.v[i].ino;
-        bytes_printf(path, "/%s", dir->live_names.v[i].name);
+        bytes_add(path, "/", 1);
+        bytes_add(path, dir->live_names.v[i].name, strlen(dir->live_names.v[i].name));
         *bytes_more(path, 1) = 0;
         path->len--;
         each(arg, (const char *)path->p, ino);

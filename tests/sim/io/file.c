@@ -311,6 +311,7 @@ enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
     world_event(f->io->s, "bytes", f->io->node, at, (int64_t)len);
     if (inode_failed(f->ino))
         return call_end(f->io, outcome, E_IO);
+    TELL_WATCHERS(f->io->s, before_change, f->io->node, f->path, SIM_WRITES);
     if (!write_some(f, at, v, n, len) && !outcome.err)
         outcome.err = E_FULL;
     if (inode_is_spoiled(f->ino, at, len))
@@ -325,6 +326,7 @@ enum err file_resize(struct file *f, int64_t size)
 
     if (inode_failed(f->ino) && !outcome.err)
         outcome.err = E_IO;
+    TELL_WATCHERS(f->io->s, before_change, f->io->node, f->path, SIM_RESIZES);
     if (!outcome.err)
         inode_resize(disk_of(f->io), f->ino, size);
     return call_end(f->io, outcome, outcome.err);
@@ -478,6 +480,7 @@ enum err path_move(struct io *io, const char *from, const char *to)
 {
     struct outcome outcome = call_on(io, from, "move", COST_FILE);
 
+    TELL_WATCHERS(io->s, before_change, io->node, from, SIM_RENAMES);
     if (!outcome.err)
         outcome.err = disk_move(disk_of(io), from, to);
     if (io->s->path_hook)
@@ -494,6 +497,7 @@ enum err path_remove(struct io *io, const char *path)
 
     if (names > 0 && (outcome.err || outcome.half))
         names = (int64_t)sim_below(io->s, (uint64_t)names);
+    TELL_WATCHERS(io->s, before_change, io->node, path, SIM_REMOVES);
     err = disk_remove(disk_of(io), path, names);
     if (io->s->path_hook)
         io->s->path_hook(io->s->path_hook_arg, io->node, path);
@@ -626,6 +630,20 @@ enum err sim_file_spoil(struct sim *s, int node, const char *path, int64_t at, s
         return E_NOENT;
     inode_spoil(ino, at, len);
     return E_OK;
+}
+
+bool sim_file_is_spoiled(struct sim *s, int node, const char *path, int64_t at, size_t len)
+{
+    struct inode *ino = disk_find(disk_at(s, node), path);
+
+    return ino && inode_is_spoiled(ino, at, len);
+}
+
+bool sim_file_is_synced(struct sim *s, int node, const char *path)
+{
+    struct inode *ino = disk_find(disk_at(s, node), path);
+
+    return ino && inode_is_synced(ino);
 }
 
 enum err sim_file_cut(struct sim *s, int node, const char *path, int64_t size)

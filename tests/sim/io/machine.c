@@ -15,6 +15,7 @@ struct sim *sim_new_with(const struct sim_options *o)
     s->rng.state = o->seed;
     list_init(&s->ios);
     list_init(&s->conns);
+    list_init(&s->watchers);
     list_init(&s->listeners);
     return s;
 }
@@ -147,8 +148,11 @@ void world_crash(struct sim *s, int node, enum sim_crash how)
         io_kill(io);
     }
     h->fail_at = 0;
-    if (off)
+    if (off) {
+        TELL_WATCHERS(s, before_fault, node);
         disk_power(h->disk, &h->rng);
+        TELL_WATCHERS(s, after_fault, node, NULL);
+    }
 }
 
 void sim_exit(struct sim *s, int node)
@@ -381,6 +385,7 @@ void io_log(struct io *io, int priority, struct slice line)
     bytes_add_line(&io->recent_log, line, RECENT_LOG_BYTES);
     world_event(io->s, "log", io->node, 0, (int64_t)line.len);
     world_fold_bytes(io->s, line.p, line.len);
+    TELL_WATCHERS(io->s, log_line, io->node, line);
     if (io->s->log_hook)
         io->s->log_hook(io->s->log_hook_arg, io->node, line);
     if (io->s->opt.print)
@@ -427,6 +432,22 @@ void sim_log_hook_set(struct sim *s, sim_log_hook log_hook, void *arg)
 {
     s->log_hook = log_hook;
     s->log_hook_arg = arg;
+}
+
+void sim_watch(struct sim *s, struct sim_watcher *w)
+{
+    list_add(&s->watchers, &w->link);
+}
+
+void sim_damage_begin(struct sim *s, int node)
+{
+    TELL_WATCHERS(s, before_fault, node);
+}
+
+void sim_damage_end(struct sim *s, int node, const char *damage)
+{
+    sim_note(s, "FAULT on node %d: %s", node, damage);
+    TELL_WATCHERS(s, after_fault, node, damage);
 }
 
 void io_on_stop(struct io *io, struct loop *loop, struct msg *stop, msg_fn run)

@@ -82,7 +82,17 @@ struct sim {
     void *log_hook_arg;
     sim_path_hook path_hook;
     void *path_hook_arg;
+    struct list watchers;
 };
+
+#define TELL_WATCHERS(s, callback, ...)                                                                      \
+    do {                                                                                                     \
+        list_each (it_, &(s)->watchers) {                                                                    \
+            struct sim_watcher *w_ = container_of(it_, struct sim_watcher, link);                            \
+            if (w_->callback)                                                                                \
+                w_->callback(w_, ##__VA_ARGS__);                                                             \
+        }                                                                                                    \
+    } while (0)
 
 /* One run of a node, from its start to its exit or crash. */
 struct io {

@@ -222,6 +222,7 @@ bool world_step(struct sim *s)
     ev = event_take(s);
     s->now = ev.at;
     ev.run(s, ev.arg, ev.n);
+    TELL_WATCHERS(s, after_event);
     return true;
 }
 

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SETS_MAX = 48, DIRS_MAX = 4, WORDS = 64 };
+enum { SETS_MAX = 96, DIRS_MAX = 4, WORDS = 64 };
 static const int64_t EXIT_NS =
     100000000; /* from the server's `stopped` callback to the end of its last loop */
 
@@ -26,7 +26,7 @@ static void warned(void *arg, const char *line)
 
 /* ---- settings and format ---- */
 
-static void settings_load(struct weir_node *w, const char *const *sets, int n_sets)
+static void settings_load(struct weir_node *w)
 {
     const struct config_world world = {.env = no_env, .read = no_file, .warn = warned};
     static const struct {
@@ -61,9 +61,9 @@ static void settings_load(struct weir_node *w, const char *const *sets, int n_se
     all[n++] = advertised_setting;
     all[n++] = roles;
     all[n++] = listeners;
-    ASSERT(n + n_sets <= SETS_MAX);
-    for (int i = 0; i < n_sets; i++)
-        all[n++] = sets[i];
+    ASSERT(n + w->sets.n <= SETS_MAX);
+    for (int i = 0; i < w->sets.n; i++)
+        all[n++] = w->sets.v[i];
     from.n_sets = n;
     bytes_init(&why, w->heap);
     if (config_load(w->heap, &from, &why, &w->config) != E_OK) {
@@ -71,6 +71,14 @@ static void settings_load(struct weir_node *w, const char *const *sets, int n_se
         ASSERT(false);
     }
     bytes_drop(&why);
+}
+
+void weir_node_set(struct weir_node *w, const char *setting)
+{
+    ASSERT(!w->io);
+    *vector_add(w->heap, &w->sets) = heap_str(w->heap, SLICE(setting));
+    config_drop(w->config);
+    settings_load(w);
 }
 
 /* Writes what `weir format` would, durably. */
@@ -118,7 +126,9 @@ struct weir_node *weir_node_new_as(struct sim *s, int id, enum weir_node_role ro
 
     ASSERT(n_dirs <= DIRS_MAX);
     *w = (struct weir_node){.s = s, .id = id, .role = role, .heap = heap, .n_dirs = n_dirs};
-    settings_load(w, sets, n_sets);
+    for (int i = 0; i < n_sets; i++)
+        *vector_add(heap, &w->sets) = heap_str(heap, SLICE(sets[i]));
+    settings_load(w);
     (void)sim_node(s, id); /* starting the machine once creates its disk */
     sim_exit(s, id);
     dirs_format(w);
@@ -173,6 +183,8 @@ static void begin(struct weir_node *w)
 void weir_node_start(struct weir_node *w)
 {
     ASSERT(!w->io);
+    if (w->prepare)
+        w->prepare(w->prepare_arg, w->id);
     w->io = sim_node(w->s, w->id);
     begin(w);
 }

@@ -7,6 +7,7 @@
  *
  * Memory: the struct and its settings survive restarts; everything else is on the node's heap. */
 #pragma once
+#include "base/vector.h"
 #include "broker/server/server.h"
 #include "tests/sim/sim.h"
 
@@ -18,6 +19,7 @@ struct weir_node {
     enum weir_node_role role;
     struct heap *heap; /* for the settings */
     struct config *config;
+    VECTOR(const char *) sets; /* the additional settings */
     int n_dirs;
     int disks;     /* how often its disk was replaced */
     struct io *io; /* of the current run; NULL: down */
@@ -31,6 +33,9 @@ struct weir_node {
     /* Called at each start, even if the node restarts by itself; may be NULL. */
     void (*begins)(void *arg, int node);
     void *begins_arg;
+    /* Called by weir_node_start() while the node is still down; may be NULL. */
+    void (*prepare)(void *arg, int node);
+    void *prepare_arg;
 };
 
 enum { WEIR_NODE_PORT = 9092, WEIR_NODE_CONTROL_PORT = 9093 };
@@ -45,6 +50,8 @@ struct weir_node *weir_node_new_as(struct sim *s, int id, enum weir_node_role ro
 void weir_node_new_disk(struct weir_node *w);
 /* Formats another directory, for metadata.log.dir. Its id is derived from `mark`, which must be at least 0x20. */
 void weir_node_dir(struct weir_node *w, const char *dir, uint8_t mark);
+/* Adds or overrides a setting, "name=value", of a node that is down. */
+void weir_node_set(struct weir_node *w, const char *setting);
 void weir_node_start(struct weir_node *w);
 void weir_node_stop(struct weir_node *w); /* SIGTERM */
 void weir_node_crash(struct weir_node *w, enum sim_crash how);

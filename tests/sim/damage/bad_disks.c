@@ -1,0 +1,355 @@
+#include "bad_disks.h"
+#include "file_faults.h"
+#include "recipes.h"
+#include "tests/sim/scenario.h"
+#include "tests/sim/tally.h"
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum { TRIES = 20, FAULTS_MAX = 3 };
+static const int64_t LOOK_NS = 1000000000;
+
+struct machine {
+    struct recipes recipes;
+    struct arena arena; /* of `earlier` */
+    struct stored_files earlier;
+    bool must_restart; /* before its turn ends */
+    int64_t bad_until; /* INT64_MAX: it is its turn */
+};
+
+/* Offsets that one of several damaged replicas has lost. */
+struct hole {
+    const struct viewed_partition *partition;
+    int node;
+    int64_t first, end;
+};
+
+struct bad_disks {
+    struct sim_watcher watcher;
+    struct sim *s;
+    struct heap *heap;
+    struct arena scratch;
+    struct cluster_watch view;
+    struct machine machines[VIEW_NODES_MAX + 1];
+    int only_node;
+    uint32_t kinds; /* a bit for each kind of fault that this seed has */
+    bool hits_several;
+    VECTOR(struct hole) holes;
+    int64_t next_look;
+};
+
+uint32_t bad_disks_nodes(const struct bad_disks *b)
+{
+    uint32_t nodes = 0;
+
+    for (int node = 1; node <= b->view.n; node++)
+        nodes |= bad_disks_was_bad(b, node, INT64_MAX) ? NODE_BIT(node) : 0;
+    return nodes;
+}
+
+bool bad_disks_was_bad(const struct bad_disks *b, int node, int64_t since_ns)
+{
+    return b->machines[node].bad_until >= since_ns;
+}
+
+bool bad_disks_has_offline_dir(const struct bad_disks *b, int node)
+{
+    return b->machines[node].recipes.offline;
+}
+
+/* ---- one node: Raft's model ---- */
+
+struct voter_log {
+    int64_t end;
+    int32_t last_epoch, epoch; /* of its last batch, and the newest that it knows */
+    bool is_synced;
+};
+
+static const char *metadata_path(struct bad_disks *b, int node, const char *name)
+{
+    return arena_printf(&b->scratch, "%s/%s", b->machines[node].recipes.metadata_dir, name);
+}
+
+static struct voter_log read_voter_log(struct bad_disks *b, int node)
+{
+    struct stored_files files =
+        stored_files_list(b->s, &b->scratch, node, metadata_path(b, node, "__cluster_metadata-0"), ".log");
+    struct slice state = stored_file_read(b->s, &b->scratch, node,
+                                          metadata_path(b, node, "__cluster_metadata-0/weir-quorum-state"));
+    const char *epoch = state.p ? strstr((const char *)state.p, "\"epoch\":") : NULL;
+    struct voter_log log = {.epoch = epoch ? atoi(strchr(epoch, ':') + 1) : -1, .is_synced = true};
+    struct batch_view v;
+
+    for (int i = 0; i < files.n; i++) {
+        struct slice rest = stored_file_read(b->s, &b->scratch, node, files.v[i].path);
+
+        log.is_synced &= sim_file_is_synced(b->s, node, files.v[i].path);
+        while (path_ends_with(files.v[i].path, ".log") && batch_next(&rest, &v) == E_OK && batch_crc_ok(&v)) {
+            log.end = v.last_offset + 1;
+            log.last_epoch = v.leader_epoch;
+        }
+    }
+    return log;
+}
+
+static bool may_forget(struct bad_disks *b, int voter)
+{
+    struct voter_log own = read_voter_log(b, voter), one = read_voter_log(b, 1 + voter % VIEW_VOTERS),
+                     other = read_voter_log(b, 1 + (voter + 1) % VIEW_VOTERS);
+
+    return one.is_synced && other.is_synced && one.epoch == other.epoch && one.last_epoch == one.epoch &&
+           other.last_epoch == one.epoch && one.end == other.end && own.end <= one.end &&
+           own.epoch <= one.epoch;
+}
+
+static bool is_within_rafts_model(struct bad_disks *b, const struct file_fault *f)
+{
+    const char *log = metadata_path(b, f->node, "__cluster_metadata-0");
+
+    if (f->node > VIEW_VOTERS || f->kind == FILE_FAULT_new_disk)
+        return true;
+    if (!path_is_within(f->first, log) && !file_fault_hits(f, log) &&
+        !file_fault_hits(f, metadata_path(b, f->node, "meta.properties")))
+        return true;
+    if ((f->kind == FILE_FAULT_put_back && sim_up(b->s, f->node)) || !may_forget(b, f->node))
+        return false;
+    tally_add(TALLY_damage_of_metadata, 1);
+    return true;
+}
+
+/* ---- several replicas: different, checkpointed offsets ---- */
+
+/* Returns the offsets that the fault would take from the replica; none if it hits none of its segments. */
+static struct hole predict_hole(const struct file_fault *f, const struct replica_files *r)
+{
+    struct hole h = {.node = f->node};
+    int segment = 0;
+
+    while (segment < r->segments.n && strcmp(r->segments.v[segment].path, f->first) != 0)
+        segment++;
+    if (segment == r->segments.n)
+        return h;
+    h.first = r->segments.v[segment].base;
+    /* A process may go on appending to its last segment. */
+    h.end =
+        segment + 1 == r->segments.n && sim_up(f->s, f->node) ? INT64_MAX : replica_segment_end(r, segment);
+    for (int i = 0; i < r->batches.n && !r->flaw; i++) {
+        const struct stored_batch *batch = &r->batches.v[i];
+
+        if (batch->segment == segment && batch->at + (int64_t)batch->view.len <= f->from)
+            h.first = batch->view.last_offset + 1;
+        if (batch->segment == segment && batch->at >= f->to)
+            h.end = MIN(h.end, batch->view.base_offset);
+    }
+    return h;
+}
+
+static bool is_hole_allowed(struct bad_disks *b, struct hole h)
+{
+    const struct viewed_partition *p = h.partition;
+    uint32_t whole = p->state.isr & ~NODE_BIT(h.node);
+
+    for (int i = 0; i < b->holes.n; i++) {
+        const struct hole *other = &b->holes.v[i];
+
+        if (other->partition != p || other->node == h.node)
+            continue;
+        if (other->first < h.end && h.first < other->end)
+            return false;
+        whole &= ~NODE_BIT(other->node);
+    }
+    for (int node = 1; node <= b->view.n; node++) {
+        struct replica_files r = replica_files_read(b->s, &b->scratch, node, &p->name);
+
+        if (p->state.replicas & NODE_BIT(node) && h.end > MIN(r.recovery_point, r.high_watermark))
+            return false;
+    }
+    return whole || !p->name.compacted;
+}
+
+static bool add_hole(struct bad_disks *b, const struct file_fault *f)
+{
+    /* A bad sector may cost the whole disk, which the operator then replaces. */
+    if (f->first != f->last || !path_ends_with(f->first, ".log") || f->kind == FILE_FAULT_bad_sectors)
+        return false;
+    for (const struct viewed_partition *p = b->view.partitions; p < b->view.partitions + b->view.n_partitions;
+         p++) {
+        if (!strstr(f->first, p->folder))
+            continue;
+        struct replica_files r = replica_files_read(b->s, &b->scratch, f->node, &p->name);
+        struct hole h = predict_hole(f, &r);
+
+        h.partition = p;
+        if (h.first >= h.end || !is_hole_allowed(b, h))
+            return false;
+        for (int i = 0; i < b->holes.n; i++)
+            tally_add(TALLY_damage_of_several_replicas,
+                      b->holes.v[i].partition == p && b->holes.v[i].node != h.node);
+        *vector_add(b->heap, &b->holes) = h;
+        return true;
+    }
+    return false;
+}
+
+/* ---- damage ---- */
+
+static void damage_node(struct bad_disks *b, int node)
+{
+    struct machine *m = &b->machines[node];
+
+    for (int i = 0; i < TRIES; i++) {
+        struct file_fault f = {.s = b->s, .arena = &b->scratch, .node = node, .earlier = &m->earlier};
+
+        arena_reset(&b->scratch);
+        do
+            f.kind = (enum file_fault_kind)sim_below(b->s, FILE_FAULT_KINDS);
+        while (!(b->kinds >> f.kind & 1));
+        if (!file_fault_aim(&f) || !(b->hits_several ? add_hole(b, &f) : is_within_rafts_model(b, &f)))
+            continue;
+        sim_damage_begin(b->s, node); /* what the node has done so far, it has done with intact disks */
+        m->bad_until = INT64_MAX;
+        m->must_restart = !b->hits_several;
+        file_fault_apply(&f);
+        return;
+    }
+}
+
+static int choose_node(struct bad_disks *b)
+{
+    int node = 1 + (int)sim_below(b->s, (uint64_t)b->view.n);
+
+    if (b->hits_several)
+        return node;
+    if (bad_disks_nodes(b))
+        return __builtin_ctz(bad_disks_nodes(b));
+    for (int i = 0; i < b->view.n && sim_up(b->s, node); i++)
+        node = 1 + node % b->view.n;
+    return b->only_node ? b->only_node : node;
+}
+
+void bad_disks_damage(struct bad_disks *b)
+{
+    for (uint64_t n = 1 + sim_below(b->s, b->hits_several ? 2 * FAULTS_MAX : FAULTS_MAX); n > 0; n--)
+        damage_node(b, choose_node(b));
+}
+
+/* ---- turns ---- */
+
+const char *bad_disks_find_flaw(struct bad_disks *b)
+{
+    const char *flaw = NULL;
+
+    arena_reset(&b->scratch);
+    for (int node = 1; node <= b->view.n; node++)
+        if (!b->view.nodes[node]->ready || !sim_up(b->s, node) || b->machines[node].recipes.offline)
+            return arena_printf(&b->scratch, "node %d isn't ready", node);
+    for (int i = 0; i < b->view.n_partitions && !flaw; i++)
+        flaw = cluster_watch_find_flaw(&b->view, &b->view.partitions[i], &b->scratch);
+    return flaw || cluster_watch_has_all_voters(&b->view) ? flaw : "a voter lags, or has no vote";
+}
+
+static void end_turn_if_whole(struct bad_disks *b)
+{
+    for (int node = 1; node <= b->view.n; node++)
+        if (b->machines[node].must_restart)
+            return;
+    if (!bad_disks_nodes(b) || bad_disks_find_flaw(b))
+        return;
+    sim_note(b->s, "FAULTS are repaired: all replicas are whole");
+    tally_add(TALLY_damage_turns_ended, 1);
+    b->holes.n = 0;
+    for (int node = 1; node <= b->view.n; node++)
+        b->machines[node].bad_until = MIN(b->machines[node].bad_until, sim_now(b->s));
+}
+
+static void maybe_copy_disks(struct bad_disks *b, int node, uint64_t one_in)
+{
+    struct machine *m = &b->machines[node];
+
+    if (!(b->kinds >> FILE_FAULT_put_back & 1) || b->view.offset == 0 || sim_below(b->s, one_in) > 0)
+        return;
+    sim_note(b->s, "node %d: a later FAULT may put its disks back to this moment", node);
+    arena_reset(&m->arena);
+    m->earlier = stored_files_copy(b->s, &m->arena, node);
+}
+
+static void after_event(struct sim_watcher *w)
+{
+    struct bad_disks *b = container_of(w, struct bad_disks, watcher);
+
+    if (sim_now(b->s) < b->next_look)
+        return;
+    b->next_look = sim_now(b->s) + LOOK_NS;
+    end_turn_if_whole(b);
+    for (int node = 1; node <= b->view.n; node++) {
+        maybe_copy_disks(b, node, b->machines[node].earlier.n > 0 ? 16 : 2);
+        if ((b->machines[node].recipes.offline || b->machines[node].recipes.has_wrong_cluster_id) &&
+            sim_up(b->s, node))
+            weir_node_stop(b->view.nodes[node]);
+    }
+}
+
+static void on_log_line(struct sim_watcher *w, int node, struct slice line)
+{
+    struct bad_disks *b = container_of(w, struct bad_disks, watcher);
+
+    if (bad_disks_nodes(b) & NODE_BIT(node) && !b->hits_several)
+        recipes_read_log_line(&b->machines[node].recipes, line);
+}
+
+static void before_start(void *arg, int node)
+{
+    struct bad_disks *b = arg;
+
+    if (bad_disks_nodes(b) & NODE_BIT(node) && !b->hits_several) {
+        sim_disk_limit(b->s, node, -1); /* formatting needs space */
+        recipes_follow(&b->machines[node].recipes, &b->scratch);
+    }
+    b->machines[node].must_restart = false;
+    maybe_copy_disks(b, node, 3);
+}
+
+/* ---- the injector ---- */
+
+struct bad_disks *bad_disks_new(struct sim *s, struct weir_node *const *nodes, int n, int only_node)
+{
+    struct heap *heap = heap_new(true);
+    struct bad_disks *b = heap_alloc(heap, sizeof(*b));
+
+    *b = (struct bad_disks){.watcher = {.after_event = after_event, .log_line = on_log_line},
+                            .s = s,
+                            .heap = heap,
+                            .only_node = only_node};
+    b->hits_several = sim_below(s, 4) == 0;
+    b->kinds = b->hits_several ? 1u << sim_below(s, FILE_FAULT_bad_sectors) : 0; /* a narrow one */
+    for (uint64_t draws = 1 + sim_below(s, FILE_FAULT_KINDS); draws > 0; draws--)
+        b->kinds |= 1u << sim_below(s, FILE_FAULT_KINDS);
+    arena_init(&b->scratch, heap, SIZE_MAX);
+    cluster_watch_init(&b->view, s, nodes, n);
+    for (int node = 1; node <= n; node++) {
+        recipes_init(&b->machines[node].recipes, nodes[node]);
+        arena_init(&b->machines[node].arena, heap, SIZE_MAX);
+        b->machines[node].bad_until = -1;
+        nodes[node]->prepare = before_start;
+        nodes[node]->prepare_arg = b;
+    }
+    sim_watch(s, &b->watcher);
+    return b;
+}
+
+void bad_disks_drop(struct bad_disks *b)
+{
+    list_remove(&b->watcher.link);
+    cluster_watch_drop(&b->view);
+    heap_drop(b->heap);
+}
+
+struct cluster_watch *bad_disks_view(struct bad_disks *b)
+{
+    return &b->view;
+}
+
+void bad_disks_separate_metadata(struct bad_disks *b, int node)
+{
+    recipes_use_new_metadata_dir(&b->machines[node].recipes);
+}

@@ -1,0 +1,158 @@
+#include "cluster_watch.h"
+#include "base/check.h"
+#include "broker/controller/control_internal.h"
+#include <stdio.h>
+
+/* ---- the metadata ---- */
+
+static const struct control *control_of(const struct cluster_watch *v, int node)
+{
+    return sim_up(v->s, node) ? weir_node_control(v->nodes[node]) : NULL;
+}
+
+static uint32_t set_of(struct ids ids)
+{
+    uint32_t set = 0;
+
+    for (int i = 0; i < ids.n; i++)
+        set |= NODE_BIT(ids.v[i]);
+    return set;
+}
+
+static void read_image(struct cluster_watch *v, const struct image *image)
+{
+    v->offset = image->offset;
+    for (struct viewed_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
+        const struct image_topic *topic = image_topic_by_name(image, SLICE(p->name.topic));
+        const struct image_partition *now = topic ? image_partition(topic, p->name.index) : NULL;
+
+        if (now)
+            p->state = (struct partition_state){now->leader, now->leader_epoch,
+                                                set_of(partition_replicas(now)), set_of(partition_isr(now))};
+    }
+}
+
+static void after_event(struct sim_watcher *w)
+{
+    struct cluster_watch *v = container_of(w, struct cluster_watch, watcher);
+
+    for (int node = 1; node <= VIEW_VOTERS; node++) {
+        const struct control *c = control_of(v, node);
+
+        if (c && c->leads && ctl_image(c->ctl)->offset > v->offset)
+            read_image(v, ctl_image(c->ctl));
+    }
+}
+
+bool cluster_watch_has_all_voters(const struct cluster_watch *v)
+{
+    for (int node = 1; node <= VIEW_VOTERS; node++) {
+        const struct control *c = v->nodes[node]->ready ? control_of(v, node) : NULL;
+        struct quorum_view q = c ? quorum_view(c->quorum) : (struct quorum_view){0};
+
+        if (q.n_voters != VIEW_VOTERS || q.observes || q.committed != q.end || q.end <= v->offset)
+            return false;
+    }
+    return true;
+}
+
+/* ---- the replicas ---- */
+
+/* Such a batch stands for offsets that compaction has removed, or that an operator has given up. */
+static bool is_filler(const struct batch_view *v)
+{
+    return v->count == 0 && v->max_timestamp < 0;
+}
+
+static const char *compare_replicas(const struct replica_files *r, const struct replica_files *other)
+{
+    int at = 0;
+
+    if (r->end < other->high_watermark && other->batches.n > 0)
+        return arena_printf(r->arena, "it ends at %lld, but node %d has committed up to %lld",
+                            (long long)r->end, other->node, (long long)other->high_watermark);
+    for (int i = 0; i < other->batches.n && other->batches.v[i].view.base_offset < other->high_watermark;
+         i++) {
+        const struct batch_view *theirs = &other->batches.v[i].view, *ours;
+
+        while (at < r->batches.n && r->batches.v[at].view.last_offset < theirs->base_offset)
+            at++;
+        if (is_filler(theirs) || theirs->base_offset < other->log_start)
+            continue;
+        if (at == r->batches.n || r->batches.v[at].view.base_offset > theirs->last_offset ||
+            is_filler(&r->batches.v[at].view)) {
+            if (r->partition->compacted || theirs->max_timestamp < EXPIRED_BEFORE_MS)
+                continue;
+            return arena_printf(r->arena, "it lacks the batch at %lld, which node %d has",
+                                (long long)theirs->base_offset, other->node);
+        }
+        ours = &r->batches.v[at].view;
+        if (theirs->base_offset != ours->base_offset || theirs->last_offset != ours->last_offset ||
+            theirs->leader_epoch != ours->leader_epoch ||
+            (theirs->crc != ours->crc && !r->partition->compacted))
+            return arena_printf(r->arena, "its batch at %lld differs from that of node %d",
+                                (long long)ours->base_offset, other->node);
+    }
+    return NULL;
+}
+
+static const char *find_own_flaw(const struct replica_files *r)
+{
+    if (!r->dir)
+        return NULL; /* a partition without records needs no files */
+    return r->flaw ?: replica_check_indexes(r) ?: replica_check_epochs(r) ?: replica_check_aborted(r);
+}
+
+const char *cluster_watch_find_flaw(const struct cluster_watch *v, const struct viewed_partition *p,
+                                    struct arena *a)
+{
+    struct replica_files replicas[VIEW_NODES_MAX];
+    const char *name = p->folder + 1, *flaw;
+    int n = 0;
+
+    if (p->state.replicas && p->state.leader <= 0)
+        return arena_printf(a, "%s has no leader", name);
+    if (p->state.isr != p->state.replicas)
+        return arena_printf(a, "%s on node %d isn't in the ISR", name,
+                            __builtin_ctz(p->state.replicas & ~p->state.isr));
+    for (int node = 1; node <= v->n; node++) {
+        if (!(p->state.replicas & NODE_BIT(node)))
+            continue;
+        replicas[n] = replica_files_read(v->s, a, node, &p->name);
+        if ((flaw = find_own_flaw(&replicas[n++])))
+            return arena_printf(a, "%s on node %d: %s", name, node, flaw);
+    }
+    for (int i = 0; i < n; i++)
+        for (int k = 0; k < n; k++)
+            if ((flaw = compare_replicas(&replicas[i], &replicas[k])))
+                return arena_printf(a, "%s on node %d: %s", name, replicas[i].node, flaw);
+    return NULL;
+}
+
+/* ---- the view ---- */
+
+void cluster_watch_init(struct cluster_watch *v, struct sim *s, struct weir_node *const *nodes, int n)
+{
+    ASSERT(n <= VIEW_NODES_MAX);
+    *v = (struct cluster_watch){.watcher.after_event = after_event, .s = s, .nodes = nodes, .n = n};
+    sim_watch(s, &v->watcher);
+}
+
+void cluster_watch_drop(struct cluster_watch *v)
+{
+    list_remove(&v->watcher.link);
+}
+
+void cluster_watch_add_topic(struct cluster_watch *v, const char *topic, int partitions, int flags)
+{
+    ASSERT(v->n_partitions + partitions <= VIEW_PARTITIONS_MAX);
+    for (int i = 0; i < partitions; i++) {
+        struct viewed_partition *p = &v->partitions[v->n_partitions++];
+
+        p->name = (struct partition_name){.topic = topic,
+                                          .index = i,
+                                          .compacted = flags & TOPIC_COMPACTED,
+                                          .trimmed = flags & TOPIC_TRIMMED};
+        snprintf(p->folder, sizeof(p->folder), "/%s-%d", topic, i);
+    }
+}

@@ -1,0 +1,28 @@
+/* Draws and applies the faults of file_faults.def. It knows files and not their formats, except that it likes to aim at the headers and
+ * boundaries of batches. It doesn't ask whether anybody could notice or repair a fault. */
+#pragma once
+#include "stored_files.h"
+
+enum file_fault_kind {
+#define FILE_FAULT(name) FILE_FAULT_##name,
+#include "file_faults.def"
+#undef FILE_FAULT
+    FILE_FAULT_KINDS
+};
+
+struct file_fault {
+    /* The caller sets these. */
+    struct sim *s;
+    struct arena *arena;
+    int node;
+    enum file_fault_kind kind;
+    const struct stored_files *earlier; /* a copy of the node's disks */
+
+    const char *first, *last; /* it hits the paths from `first` to `last`, and what is below them */
+    int64_t from, to;         /* and these bytes of each file */
+};
+
+/* Chooses where the fault hits. Returns false if it has found no place. */
+bool file_fault_aim(struct file_fault *f);
+bool file_fault_hits(const struct file_fault *f, const char *path);
+void file_fault_apply(const struct file_fault *f);

@@ -1,0 +1,76 @@
+#include "stored_files.h"
+#include "tests/sim/io/disk.h"
+#include <sys/param.h>
+
+struct listing {
+    struct arena *arena;
+    const char *part;
+    struct stored_files files;
+};
+
+static void on_file_listed(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    struct listing *l = arg;
+
+    if (strstr(path, l->part))
+        *vector_add(l->arena, &l->files) =
+            (struct stored_file){.path = arena_str(l->arena, SLICE(path)), .is_dir = is_dir};
+}
+
+struct stored_files stored_files_list(struct sim *s, struct arena *a, int node, const char *dir,
+                                      const char *part)
+{
+    struct listing l = {.arena = a, .part = part};
+
+    sim_files(s, node, dir, on_file_listed, &l);
+    return l.files;
+}
+
+struct stored_files stored_files_copy(struct sim *s, struct arena *a, int node)
+{
+    struct stored_files files = stored_files_list(s, a, node, DISKS_ROOT, "");
+
+    for (int i = 0; i < files.n; i++)
+        files.v[i].bytes = stored_file_read(s, a, node, files.v[i].path);
+    return files;
+}
+
+struct slice stored_file_read(struct sim *s, struct arena *a, int node, const char *path)
+{
+    int64_t size = sim_file_size(s, node, path);
+    struct slice bytes = SLICE_NULL;
+
+    if (size < 0)
+        return bytes;
+    bytes.p = arena_alloc(a, (size_t)size + 1);
+    (void)sim_file_read(s, node, path, 0, bytes.p, (size_t)size, &bytes.len);
+    if (sim_file_is_spoiled(s, node, path, 0, bytes.len))
+        for (int64_t at = 0; at < size; at += DISK_PAGE)
+            if (sim_file_is_spoiled(s, node, path, at, 1))
+                memset(bytes.p + at, 0, (size_t)MIN(size - at, DISK_PAGE));
+    return bytes;
+}
+
+bool find_next_batch(struct slice *rest, struct batch_view *v)
+{
+    for (; rest->len >= BATCH_HEAD; rest->p++, rest->len--)
+        if (rest->p[BATCH_MAGIC_AT] == 2 && batch_view(*rest, v) == E_OK && batch_crc_ok(v)) {
+            *rest = slice_of(rest->p + v->len, rest->len - v->len);
+            return true;
+        }
+    return false;
+}
+
+bool path_is_within(const char *path, const char *dir)
+{
+    size_t n = strlen(dir);
+
+    return strncmp(path, dir, n) == 0 && (path[n] == '/' || !path[n]);
+}
+
+bool path_ends_with(const char *path, const char *ending)
+{
+    size_t len = strlen(path), n = strlen(ending);
+
+    return len >= n && strcmp(path + len - n, ending) == 0;
+}

@@ -1,0 +1,589 @@
+#include "ledger_internal.h"
+#include "tests/sim/scenario.h"
+#include "tests/sim/tally.h"
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+static const int64_t LOOK_NS = 20000000;
+static const int64_t COMMIT_NS =
+    1000000000; /* the controller may decide so much earlier than the ledger sees it */
+
+/* ---- messages ---- */
+
+static const char *name_of(const struct account *a)
+{
+    return a->partition->folder + 1;
+}
+
+/* Returns 13 for the nodes 1 and 3. */
+static int digits_of(uint32_t nodes)
+{
+    int digits = 0;
+
+    for (int node = 1; node <= VIEW_NODES_MAX; node++)
+        digits = nodes & NODE_BIT(node) ? 10 * digits + node : digits;
+    return digits;
+}
+
+__attribute__((format(printf, 3, 4))) static void tell(struct ledger *l, const struct account *a,
+                                                       const char *format, ...)
+{
+    char text[400];
+    va_list ap;
+
+    va_start(ap, format);
+    vsnprintf(text, sizeof(text), format, ap);
+    va_end(ap);
+    sim_note(l->s, "JUDGE %s: %s", a ? name_of(a) : "all", text);
+    *vector_add(l->heap, &l->story) =
+        (struct story_line){a, arena_printf(&l->arena, "%9.3f s  %s", (double)sim_now(l->s) / 1e9, text)};
+}
+
+void ledger_print_story(const struct ledger *l, const char *text)
+{
+    fflush(stdout);
+    for (int i = 0; i < l->story.n; i++)
+        if (!l->story.v[i].account || strstr(text, name_of(l->story.v[i].account)))
+            fprintf(stderr, "%s\n", l->story.v[i].text);
+}
+
+static const char *describe(struct ledger *l, const struct account *a, const struct entry *e, int node,
+                            const char *verb)
+{
+    return arena_printf(&l->scratch,
+                        "%s: node %d %s the record at %lld of epoch %d (acknowledged at %.3f s by the ISR "
+                        "%d, now on the nodes %d)",
+                        name_of(a), node, verb, (long long)e->offset, e->epoch,
+                        (double)e->acknowledged_ns / 1e9, digits_of(e->acknowledged_by),
+                        digits_of(e->holders));
+}
+
+static void convict(struct ledger *l, const char *text)
+{
+    ledger_print_story(l, text);
+    SIM_CHECK(false, "at %.3f s, %s", (double)sim_now(l->s) / 1e9, text);
+}
+
+/* ---- the promise ---- */
+
+/* The loss of a marker or of a coordinator's record can change the outcome of a transaction. */
+static bool may_be_aborted(const struct ledger *l, const struct entry *e)
+{
+    return e->commit && (*e->commit != COMMIT_ACKNOWLEDGED || ledger_has_any_loss(l));
+}
+
+static bool may_be_committed(const struct ledger *l, const struct entry *e)
+{
+    return !e->commit || *e->commit != COMMIT_NOT_REQUESTED || ledger_has_any_loss(l);
+}
+
+static bool may_be_deleted(const struct ledger *l, const struct account *a, const struct entry *e)
+{
+    if (!a->partition->name.compacted)
+        return e->offset < a->deleted_below || e->timestamp < EXPIRED_BEFORE_MS;
+    for (int i = a->entries.n - 1; i >= 0; i--) {
+        const struct entry *newer = a->entries.v[i];
+
+        if (newer->key == e->key && newer->offset > e->offset && !newer->forged_on &&
+            (newer->holders || newer->exception) && may_be_committed(l, newer))
+            return true;
+    }
+    return may_be_aborted(l, e);
+}
+
+static bool is_demanded(const struct ledger *l, const struct account *a, const struct entry *e)
+{
+    return e->acknowledged_by && !e->exception && !may_be_deleted(l, a, e);
+}
+
+static void grant_exception(struct ledger *l, struct account *a, struct entry *e, enum exception exception)
+{
+    if (e->exception)
+        return;
+    sim_note(l->s, "%s: exception %d applies to the record at %lld of epoch %d", name_of(a), exception,
+             (long long)e->offset, e->epoch);
+    tally_add(TALLY_outages_records_destroyed_by_faults + exception - DESTROYED, e->acknowledged_by != 0);
+    e->exception = exception;
+    a->has_loss |=
+        e->was_replicated || l->rules.min_isr == 1 || e->acknowledged_by || bad_disks_nodes(l->disks);
+}
+
+static void add_keepers(struct account *a, struct entry *e, uint32_t nodes)
+{
+    if (!e->forged_on)
+        e->keepers |= e->holders & a->state.isr & nodes;
+    e->was_replicated |= __builtin_popcount(e->keepers) > 1;
+}
+
+/* ---- what a node does to its replica ---- */
+
+static void check_set_aside(struct ledger *l, struct account *a, const struct entry *e, int node)
+{
+    if (e->seen != l->pass) {
+        struct stored_files files =
+            stored_files_list(l->s, &l->scratch, node, DISKS_ROOT, "/weir-set-aside.");
+
+        for (int i = 0; i < files.n; i++)
+            if (strstr(files.v[i].path, name_of(a)))
+                ledger_see_file(l, a, node, files.v[i].path, node);
+    }
+    if (e->seen != l->pass)
+        convict(l, describe(l, a, e, node, "is intact, and hasn't set aside"));
+    tally_add(TALLY_outages_records_set_aside, 1);
+    a->replicas[node].has_set_aside = true;
+}
+
+static void review_replica(struct ledger *l, struct account *a, int node)
+{
+    struct replica *r = &a->replicas[node];
+    bool told = false;
+
+    if (!r->has_changed)
+        return;
+    ledger_see_replica(l, a, node, false);
+    struct losses lost = ledger_update_holders(l, a, node);
+
+    for (int i = 0; i < lost.n; i++) {
+        const struct entry *e = lost.v[i];
+
+        if (!e->acknowledged_by || may_be_deleted(l, a, e))
+            continue;
+        if (!told)
+            tell(l, a, "node %d drops offsets %lld to %lld: it %s", node, (long long)lost.first,
+                 (long long)lost.last, r->removal ?: "overwrites them");
+        told = true;
+        if (is_intact(l, node) && !e->exception)
+            convict(l, describe(l, a, e, node, "is intact, and has deleted"));
+        if (is_intact(l, node) && e->exception != DESTROYED)
+            check_set_aside(l, a, e, node);
+    }
+    for (int i = 0; i < a->entries.n; i++) {
+        struct entry *e = a->entries.v[i];
+
+        add_keepers(a, e, NODE_BIT(node));
+        if (e->forged_on && e->forged_on != node && e->holders & NODE_BIT(node) && is_intact(l, node) &&
+            !a->has_loss)
+            convict(l, describe(l, a, e, node, "has copied what damage has made up:"));
+    }
+    r->has_changed = false;
+    r->removal = NULL;
+}
+
+static void review_account(struct ledger *l, struct account *a)
+{
+    for (int node = 1; node <= l->view->n; node++)
+        review_replica(l, a, node);
+}
+
+static void before_change(struct sim_watcher *w, int node, const char *path, enum sim_change change)
+{
+    static const char *const verbs[] = {
+        [SIM_RESIZES] = "truncates", [SIM_RENAMES] = "renames", [SIM_REMOVES] = "removes"};
+    struct ledger *l = container_of(w, struct ledger, watcher);
+
+    for (struct account *a = l->accounts; a < l->accounts_end; a++) {
+        const char *folder = strstr(path, a->partition->folder);
+        struct replica *r = &a->replicas[node];
+
+        if (!folder || (strchr(folder + 1, '/') && !ledger_is_segment(path)))
+            continue;
+        if (change != SIM_WRITES || r->removal)
+            review_replica(l, a, node);
+        if (change != SIM_WRITES)
+            r->removal =
+                arena_printf(&l->arena, "%s %s at %.3f s", verbs[change], path, (double)sim_now(l->s) / 1e9);
+        r->has_changed = true;
+    }
+}
+
+static void on_log_line(struct sim_watcher *w, int node, struct slice line)
+{
+    static const char report[] = "are set aside in";
+    struct ledger *l = container_of(w, struct ledger, watcher);
+
+    if (!memmem(line.p, line.len, report, strlen(report)))
+        return;
+    for (struct account *a = l->accounts; a < l->accounts_end; a++) {
+        a->replicas[node].has_reported |= memmem(line.p, line.len, name_of(a), strlen(name_of(a))) != NULL;
+    }
+}
+
+/* ---- what a fault does to it: exception 1 ---- */
+
+static void before_fault(struct sim_watcher *w, int node)
+{
+    struct ledger *l = container_of(w, struct ledger, watcher);
+
+    for (struct account *a = l->accounts; a < l->accounts_end; a++) {
+        review_account(l, a);
+    }
+}
+
+static void note_tears(struct ledger *l, struct account *a, int node)
+{
+    int64_t checkpoint = -1;
+
+    for (int i = 0; i < a->entries.n; i++) {
+        struct entry *e = a->entries.v[i];
+
+        if (!(e->holders & NODE_BIT(node)) || e->seen == l->pass || e->forged_on)
+            continue;
+        if (checkpoint < 0)
+            checkpoint = replica_files_read(l->s, &l->scratch, node, &a->partition->name).recovery_point;
+        if (e->offset >= checkpoint && (!is_intact(l, node) || e->keepers & NODE_BIT(node)))
+            e->torn |= NODE_BIT(node);
+    }
+}
+
+static void assess_fault(struct ledger *l, struct account *a, int node, const char *damage)
+{
+    ledger_see_replica(l, a, node, true);
+    note_tears(l, a, node);
+    struct losses lost = ledger_update_holders(l, a, node);
+
+    if (lost.n > 0)
+        tell(l, a, "  that destroys %d records on node %d, from %lld to %lld", lost.n, node,
+             (long long)lost.first, (long long)lost.last);
+    for (int i = 0; i < lost.n; i++) {
+        struct entry *e = lost.v[i];
+
+        if (l->rules.durable && is_intact(l, node) && is_demanded(l, a, e))
+            convict(l, describe(l, a, e, node, "has log.durable, and hadn't synced"));
+        e->was_hit = true;
+        if (!e->keepers)
+            grant_exception(l, a, e, DESTROYED);
+    }
+    for (int i = 0; damage && i < a->entries.n;
+         i++) /* with an ISR of one, only intact disks promise anything */
+        if (a->entries.v[i]->keepers == NODE_BIT(node) &&
+            __builtin_popcount(a->entries.v[i]->acknowledged_by) == 1)
+            grant_exception(l, a, a->entries.v[i], DESTROYED);
+}
+
+static void after_fault(struct sim_watcher *w, int node, const char *damage)
+{
+    struct ledger *l = container_of(w, struct ledger, watcher);
+
+    tell(l, NULL, "node %d: %s", node, damage ?: "power cut");
+    for (struct account *a = l->accounts; a < l->accounts_end; a++) {
+        assess_fault(l, a, node, damage);
+    }
+}
+
+/* ---- elections: exceptions 2 and 3 ---- */
+
+static uint32_t find_late_nodes(const struct ledger *l, const struct account *a)
+{
+    int64_t due = a->leaderless_ns + l->rules.election_timeout_ns;
+    uint32_t late = 0;
+
+    if (a->state.leader > 0 || sim_now(l->s) < due - COMMIT_NS)
+        return 0;
+    for (int node = 1; node <= l->view->n; node++)
+        late |= l->absent_ns[node] + l->rules.return_ns >= due ? NODE_BIT(node) : 0;
+    return late;
+}
+
+/* The new leader wasn't in the ISR. */
+static void assess_election(struct ledger *l, struct account *a, int leader)
+{
+    bool is_unclean = l->rules.allows_unclean || a->forced_elections > 0;
+    uint32_t late = find_late_nodes(l, a) & ~NODE_BIT(leader);
+
+    if (is_unclean || late)
+        tell(l, a, "  that election %s be unclean; late nodes: %d", is_unclean ? "may" : "must not",
+             digits_of(late));
+    for (int i = 0; i < a->entries.n; i++) {
+        struct entry *e = a->entries.v[i];
+
+        if (!e->keepers || (e->holders & NODE_BIT(leader) && is_intact(l, leader)))
+            continue;
+        if (is_unclean)
+            grant_exception(l, a, e, UNCLEAN_ELECTION);
+        else if (e->was_hit && !(e->keepers & ~late))
+            grant_exception(l, a, e, RETURNED_LATE);
+    }
+}
+
+static void change_state(struct ledger *l, struct account *a, struct partition_state now)
+{
+    uint32_t joined = now.isr & ~a->state.isr;
+
+    review_account(l, a);
+    tell(l, a, "leader %d in epoch %d, ISR %d of %d", now.leader, now.leader_epoch, digits_of(now.isr),
+         digits_of(now.replicas));
+    tally_add(TALLY_outages_finished_moves, (a->state.replicas & ~now.replicas) != 0);
+    if (now.leader > 0 && a->state.replicas && (a->state.leader <= 0 || joined & NODE_BIT(now.leader)))
+        assess_election(l, a, now.leader);
+    if (now.leader <= 0 && a->state.leader > 0)
+        a->leaderless_ns = sim_now(l->s);
+    if (now.leader > 0 && __builtin_popcount(now.isr) >= l->rules.min_isr)
+        a->replicas[now.leader].led_isr = now.isr;
+    a->state = now;
+    for (int i = 0; i < a->entries.n; i++) {
+        struct entry *e = a->entries.v[i];
+
+        e->keepers &= now.replicas;
+        e->torn &= ~joined | l->bad | l->absent;
+        add_keepers(a, e, joined);
+    }
+}
+
+static void look_at_nodes(struct ledger *l)
+{
+    uint32_t repaired = l->bad & ~bad_disks_nodes(l->disks);
+
+    l->bad = bad_disks_nodes(l->disks);
+    l->absent = l->unreachable;
+    for (int node = 1; node <= l->view->n; node++) {
+        if (!l->view->nodes[node]->ready || !sim_up(l->s, node) || bad_disks_has_offline_dir(l->disks, node))
+            l->absent |= NODE_BIT(node);
+        if (l->absent & NODE_BIT(node))
+            l->absent_ns[node] = sim_now(l->s);
+    }
+    if (repaired)
+        tell(l, NULL, "all replicas are whole");
+    for (struct account *a = l->accounts; a < l->accounts_end; a++) {
+        for (int i = 0; repaired && i < a->entries.n; i++)
+            a->entries.v[i]->torn = 0;
+        for (int node = 1; node <= l->view->n; node++)
+            if (a->replicas[node].removal)
+                review_replica(l, a, node);
+    }
+}
+
+static void after_event(struct sim_watcher *w)
+{
+    struct ledger *l = container_of(w, struct ledger, watcher);
+
+    if (sim_now(l->s) < l->next_look && l->view->offset == l->metadata_offset)
+        return;
+    l->next_look = sim_now(l->s) + LOOK_NS;
+    l->metadata_offset = l->view->offset;
+    look_at_nodes(l);
+    for (struct account *a = l->accounts; a < l->accounts_end; a++) {
+        if (memcmp(&a->state, &a->partition->state, sizeof(a->state)) != 0)
+            change_state(l, a, a->partition->state);
+    }
+}
+
+/* ---- clients and the operator ---- */
+
+void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const struct record *r,
+                              const enum commit *commit)
+{
+    struct account *a = &l->accounts[partition];
+    uint32_t isr = a->replicas[leader].led_isr, bad = bad_disks_nodes(l->disks);
+    struct entry *e = ledger_find_record(a, r);
+
+    for (int node = 1; node <= l->view->n && !e; node++) {
+        review_replica(l, a, node);
+        e = ledger_find_record(a, r);
+    }
+    if (!e && commit && ledger_has_any_loss(l))
+        return; /* a coordinator that has lost its state gives out an epoch again, so a batch can look like a retry */
+    if (!e && isr & ~bad)
+        convict(l, arena_printf(&l->scratch, "%s: node %d has acknowledged a record at %lld that no disk has",
+                                name_of(a), leader, (long long)r->offset));
+    tally_add(TALLY_outages_records_acknowledged, 1);
+    if (!e) { /* it went into a file that a fault had removed */
+        a->has_loss = true;
+        return;
+    }
+    e->acknowledged_by = isr;
+    e->acknowledged_ns = sim_now(l->s);
+    e->commit = commit;
+    e->keepers &= isr | a->state.isr;
+    e->was_hit |= (isr & bad) != 0;
+    a->has_loss |= e->exception != NO_EXCEPTION;
+    if (e->was_hit && !e->keepers)
+        review_account(l, a);
+    if ((e->was_hit && !e->keepers) || (isr == NODE_BIT(leader) && isr & bad))
+        grant_exception(l, a, e, DESTROYED);
+}
+
+void ledger_note_deletion(struct ledger *l, int partition, int64_t below)
+{
+    struct account *a = &l->accounts[partition];
+
+    tell(l, a, "a user deletes the records below %lld", (long long)below);
+    a->deleted_below = MAX(a->deleted_below, below);
+}
+
+void ledger_note_forced_election(struct ledger *l, int partition, int change)
+{
+    l->accounts[partition].forced_elections += change;
+}
+
+/* The command counts as a user's deletion only for the records on bad disks. */
+void ledger_note_given_up(struct ledger *l, int partition, int64_t first, int64_t last)
+{
+    struct account *a = &l->accounts[partition];
+
+    review_account(l, a);
+    tell(l, a, "the operator gives up offsets %lld to %lld", (long long)first, (long long)last);
+    tally_add(TALLY_outages_records_given_up, 1);
+    for (int i = 0; i < a->entries.n; i++) {
+        struct entry *e = a->entries.v[i];
+
+        if (e->offset >= first && e->offset <= last && !(e->keepers & ~bad_disks_nodes(l->disks)))
+            grant_exception(l, a, e, DESTROYED);
+    }
+}
+
+void ledger_note_unreachable(struct ledger *l, uint32_t nodes)
+{
+    l->unreachable = nodes;
+}
+
+/* ---- consumers ---- */
+
+/* As a client decides it: a transaction that the response lists lasts until its producer's next marker. */
+static bool is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch)
+{
+    struct slice before = slice_of(p->records.p, (size_t)(batch->p - p->records.p));
+    int64_t marker = -1;
+    struct batch_view v;
+
+    while (batch_next(&before, &v) == E_OK)
+        if (v.attributes & BATCH_CONTROL && v.producer_id == batch->producer_id)
+            marker = v.base_offset;
+    for (int i = 0; i < p->aborted_transactions.n; i++)
+        if (p->aborted_transactions.v[i].producer_id == batch->producer_id &&
+            p->aborted_transactions.v[i].first_offset > marker &&
+            p->aborted_transactions.v[i].first_offset <= batch->last_offset)
+            return true;
+    return false;
+}
+
+/* Checks the batch, and the gap from `next` to it. */
+static void check_batch(struct ledger *l, struct account *a, const struct fetched *f,
+                        const struct batch_view *v, int64_t next)
+{
+    if (!batch_crc_ok(v) || ledger_is_smuggled(v))
+        convict(l, arena_printf(&l->scratch, "%s: node %d is intact, and serves %s at %lld", name_of(a),
+                                f->node, batch_crc_ok(v) ? "a batch from inside a value" : "a damaged batch",
+                                (long long)v->base_offset));
+    tally_add(TALLY_outages_records_read, (uint64_t)v->count);
+    l->pass++;
+    ledger_see_batch(l, a, v, 0);
+    for (int i = 0; i < a->entries.n; i++) {
+        const struct entry *e = a->entries.v[i];
+
+        if (e->offset < next || e->offset > v->last_offset)
+            continue;
+        /* After a loss, a replaced leader may have other records at these offsets. */
+        if (e->seen != l->pass && (!a->has_loss || e->epoch <= v->leader_epoch) && is_demanded(l, a, e))
+            convict(l, describe(l, a, e, f->node, "moves a consumer past"));
+        if (e->seen != l->pass || !e->commit || !f->read_committed)
+            continue;
+        tally_add(TALLY_outages_transactions_checked, !ledger_has_any_loss(l));
+        if (is_listed_as_aborted(f->data, v) ? !may_be_aborted(l, e) : !may_be_committed(l, e))
+            convict(l, describe(l, a, e, f->node, "reverses the transaction of"));
+    }
+}
+
+int64_t ledger_check_fetched(struct ledger *l, int partition, const struct fetched *f)
+{
+    bool is_trusted = !bad_disks_was_bad(l->disks, f->node, f->asked_ns);
+    struct slice rest = f->data->records;
+    int64_t next = f->offset;
+    struct batch_view v;
+
+    while (batch_next(&rest, &v) == E_OK && (is_trusted || batch_crc_ok(&v))) {
+        if (is_trusted)
+            check_batch(l, &l->accounts[partition], f, &v, next);
+        next = MAX(next, v.last_offset + 1);
+    }
+    return next;
+}
+
+/* ---- verdicts ---- */
+
+bool ledger_has_loss(const struct ledger *l, int partition)
+{
+    return l->accounts[partition].has_loss;
+}
+
+bool ledger_has_any_loss(const struct ledger *l)
+{
+    for (int i = 0; i < l->view->n_partitions; i++)
+        if (ledger_has_loss(l, i))
+            return true;
+    return false;
+}
+
+void ledger_check_range(struct ledger *l, int partition, int64_t start, int64_t end)
+{
+    struct account *a = &l->accounts[partition];
+
+    for (int i = 0; i < a->entries.n; i++) {
+        const struct entry *e = a->entries.v[i];
+
+        if ((e->offset < start || e->offset >= end) && is_demanded(l, a, e))
+            convict(l, describe(l, a, e, a->state.leader,
+                                e->offset < start ? "begins its log after" : "ends its log before"));
+    }
+}
+
+const char *ledger_find_missing(struct ledger *l)
+{
+    for (struct account *a = l->accounts; a < l->accounts_end; a++) {
+        for (int node = 1; node <= l->view->n; node++) {
+            if (!(a->state.replicas & NODE_BIT(node)))
+                continue;
+            review_replica(l, a, node);
+            ledger_see_replica(l, a, node, false);
+            for (int i = 0; i < a->entries.n; i++)
+                if (a->entries.v[i]->seen != l->pass && is_demanded(l, a, a->entries.v[i]))
+                    return describe(l, a, a->entries.v[i], node, "lacks");
+        }
+    }
+    return NULL;
+}
+
+void ledger_check_reports(struct ledger *l)
+{
+    for (struct account *a = l->accounts; a < l->accounts_end; a++) {
+        for (int node = 1; node <= l->view->n; node++)
+            if (a->replicas[node].has_set_aside && !a->replicas[node].has_reported)
+                convict(l, arena_printf(&l->scratch, "%s: node %d has set records aside, and hasn't said so",
+                                        name_of(a), node));
+    }
+}
+
+/* ---- the ledger ---- */
+
+struct ledger *ledger_new(struct bad_disks *disks, struct ledger_rules rules)
+{
+    struct heap *heap = heap_new(true);
+    struct ledger *l = heap_alloc(heap, sizeof(*l));
+
+    l->watcher = (struct sim_watcher){.after_event = after_event,
+                                      .before_change = before_change,
+                                      .before_fault = before_fault,
+                                      .after_fault = after_fault,
+                                      .log_line = on_log_line};
+    l->heap = heap;
+    l->disks = disks;
+    l->view = bad_disks_view(disks);
+    l->s = l->view->s;
+    l->rules = rules;
+    l->accounts_end = l->accounts + l->view->n_partitions;
+    arena_init(&l->arena, heap, SIZE_MAX);
+    arena_init(&l->scratch, heap, SIZE_MAX);
+    for (int i = 0; i < l->view->n_partitions; i++)
+        l->accounts[i].partition = &l->view->partitions[i];
+    tell(l, NULL, "%d nodes, min.insync.replicas=%d%s%s", l->view->n, rules.min_isr,
+         rules.durable ? ", log.durable" : "", rules.allows_unclean ? ", unclean elections are allowed" : "");
+    sim_watch(l->s, &l->watcher);
+    return l;
+}
+
+void ledger_drop(struct ledger *l)
+{
+    list_remove(&l->watcher.link);
+    heap_drop(l->heap);
+}

@@ -1,0 +1,138 @@
+/* Finds the copies of records on the disks, also behind damage. */
+#include "ledger_internal.h"
+#include <sys/param.h>
+
+static uint64_t hash_of(struct slice bytes)
+{
+    return bytes.p ? sim_hash(bytes) : 0;
+}
+
+static struct entry **bucket_of(struct account *a, int64_t offset)
+{
+    return &a->buckets[(uint64_t)offset % BUCKETS];
+}
+
+void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, int forged_on)
+{
+    struct record_iter it;
+    struct record r;
+
+    record_iter_open(&it, NULL, NULL, v, v->len);
+    while (record_next(&it, &r) == E_OK) {
+        struct entry **bucket = bucket_of(a, r.offset), *e = *bucket;
+        uint64_t value = hash_of(r.value);
+
+        while (e && (e->offset != r.offset || e->epoch != v->leader_epoch || e->value != value ||
+                     e->timestamp != r.timestamp))
+            e = e->next;
+        if (!e) {
+            e = arena_alloc(&l->arena, sizeof(*e));
+            *e = (struct entry){.next = *bucket,
+                                .offset = r.offset,
+                                .timestamp = r.timestamp,
+                                .epoch = v->leader_epoch,
+                                .key = hash_of(r.key),
+                                .value = value,
+                                .forged_on = forged_on};
+            *vector_add(l->heap, &a->entries) = *bucket = e;
+        }
+        e->seen = l->pass;
+    }
+    record_iter_close(&it);
+}
+
+bool ledger_is_smuggled(const struct batch_view *v)
+{
+    struct record_iter it;
+    struct record r;
+    bool is;
+
+    record_iter_open(&it, NULL, NULL, v, v->len);
+    is = record_next(&it, &r) == E_OK && slice_eq(r.key, SLICE(SMUGGLED_KEY));
+    record_iter_close(&it);
+    return is;
+}
+
+void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, int forged_on)
+{
+    struct slice rest = stored_file_read(l->s, &l->scratch, node, path);
+    struct batch_view v;
+
+    while (find_next_batch(&rest, &v))
+        if (!ledger_is_smuggled(&v))
+            ledger_see_batch(l, a, &v, forged_on);
+}
+
+bool ledger_is_segment(const char *path)
+{
+    return (path_ends_with(path, ".log") || path_ends_with(path, ".log.swap") ||
+            path_ends_with(path, ".log.cleaned")) &&
+           !strstr(path, "-delete/") && !strstr(path, "-stray/");
+}
+
+void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault)
+{
+    struct stored_files files;
+
+    arena_reset(&l->scratch);
+    files = stored_files_list(l->s, &l->scratch, node, DISKS_ROOT, a->partition->folder);
+    l->pass++;
+    for (int i = 0; i < files.n; i++) {
+        const char *path = files.v[i].path;
+        bool is_unfinished = strstr(path, "-future/") || path_ends_with(path, ".cleaned");
+
+        /* On a bad disk, an unfinished copy doesn't make up for the original. */
+        if (ledger_is_segment(path) && (!is_unfinished || !after_fault || is_intact(l, node)))
+            ledger_see_file(l, a, node, path, after_fault ? node : 0);
+    }
+}
+
+/* Returns the offset at which the replica's unbroken run of batches ends, after ledger_see_replica(). */
+static int64_t find_tear(const struct ledger *l, struct account *a, int node)
+{
+    int64_t tear = INT64_MAX;
+
+    for (int i = 0; i < a->entries.n; i++) {
+        struct entry *e = a->entries.v[i];
+
+        for (struct entry *same = *bucket_of(a, e->offset); same && e->torn & NODE_BIT(node);
+             same = same->next)
+            if (same->offset == e->offset && same->seen == l->pass && !same->forged_on)
+                e->torn &= ~NODE_BIT(node);
+        if (e->torn & NODE_BIT(node))
+            tear = MIN(tear, e->offset);
+    }
+    return tear;
+}
+
+struct losses ledger_update_holders(struct ledger *l, struct account *a, int node)
+{
+    struct losses lost = {.first = INT64_MAX};
+    int64_t tear = find_tear(l, a, node);
+
+    for (int i = 0; i < a->entries.n; i++) {
+        struct entry *e = a->entries.v[i];
+
+        if (e->seen == l->pass && e->offset < tear) {
+            e->holders |= NODE_BIT(node);
+            continue;
+        }
+        if (e->keepers & NODE_BIT(node)) {
+            *vector_add(&l->scratch, &lost) = e;
+            lost.first = MIN(lost.first, e->offset);
+            lost.last = MAX(lost.last, e->offset);
+        }
+        e->holders &= ~NODE_BIT(node);
+        e->keepers &= ~NODE_BIT(node);
+    }
+    return lost;
+}
+
+struct entry *ledger_find_record(struct account *a, const struct record *r)
+{
+    struct entry *e = *bucket_of(a, r->offset);
+
+    while (e && (e->offset != r->offset || e->value != hash_of(r->value) || e->forged_on))
+        e = e->next;
+    return e;
+}

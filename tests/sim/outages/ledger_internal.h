@@ -1,0 +1,90 @@
+/* ledger_disks.c finds the copies of records, and ledger.c judges them. */
+#pragma once
+#include "ledger.h"
+#include "tests/sim/damage/stored_files.h"
+
+enum { BUCKETS = 1024 };
+enum exception { NO_EXCEPTION, DESTROYED, RETURNED_LATE, UNCLEAN_ELECTION };
+
+/* A record that has been on a disk. */
+struct entry {
+    struct entry *next; /* in its bucket */
+    int64_t offset, timestamp;
+    int32_t epoch;
+    uint64_t key, value; /* hashes */
+    int forged_on;       /* the node on which a fault has made it up; 0: a leader wrote it */
+    /* Sets of nodes: */
+    uint32_t holders; /* have a copy */
+    uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
+    uint32_t
+        torn;     /* a fault has taken their copy beyond the checkpoint, so their later records don't count */
+    bool was_hit; /* a fault has destroyed a copy */
+    bool was_replicated;      /* two members of the ISR have had it */
+    uint32_t acknowledged_by; /* the ISR; 0: it wasn't acknowledged */
+    int64_t acknowledged_ns;
+    const enum commit *commit;
+    enum exception exception;
+    uint64_t seen; /* in which pass over some batches */
+};
+
+struct replica {
+    bool has_changed;    /* since it was read */
+    const char *removal; /* a file call since then that may have removed records */
+    uint32_t led_isr;    /* the last ISR with which it could acknowledge records */
+    bool has_set_aside, has_reported;
+};
+
+struct account {
+    const struct viewed_partition *partition;
+    struct partition_state state;
+    int64_t leaderless_ns;
+    VECTOR(struct entry *) entries;
+    struct entry *buckets[BUCKETS]; /* by offset */
+    struct replica replicas[VIEW_NODES_MAX + 1];
+    int64_t deleted_below;
+    int forced_elections; /* requests that may still take effect */
+    bool has_loss;
+};
+
+struct story_line {
+    const struct account *account; /* NULL: it concerns all */
+    const char *text;
+};
+
+struct ledger {
+    struct sim_watcher watcher;
+    struct sim *s;
+    struct heap *heap;
+    struct arena arena, scratch;
+    struct bad_disks *disks;
+    const struct cluster_watch *view;
+    struct ledger_rules rules;
+    struct account accounts[VIEW_PARTITIONS_MAX], *accounts_end;
+    VECTOR(struct story_line) story;
+    uint64_t pass;
+    int64_t metadata_offset, next_look;
+    uint32_t unreachable, absent, bad;     /* sets of nodes */
+    int64_t absent_ns[VIEW_NODES_MAX + 1]; /* when each node was last down or unreachable */
+};
+
+/* The records that a replica has lost at one time. */
+struct losses {
+    VECTOR(struct entry *); /* those of which it was a keeper */
+    int64_t first, last;
+};
+
+static inline bool is_intact(const struct ledger *l, int node)
+{
+    return !bad_disks_was_bad(l->disks, node, INT64_MAX);
+}
+
+bool ledger_is_segment(const char *path);
+bool ledger_is_smuggled(const struct batch_view *v);
+/* By its offset and value. NULL: no disk has had it. */
+struct entry *ledger_find_record(struct account *a, const struct record *r);
+/* These mark records as seen in this pass, and enter new ones. ledger_see_replica() begins a pass. */
+void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, int forged_on);
+void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, int forged_on);
+void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault);
+/* Call it after ledger_see_replica(). */
+struct losses ledger_update_holders(struct ledger *l, struct account *a, int node);

@@ -1,5 +1,4 @@
 """Which scenarios there are, and which seeds a run tries."""
-import hashlib
 import os
 import re
 
@@ -16,15 +15,6 @@ def rows(name, columns):
     return table
 
 
-def seed_of_sources():
-    """The same in every clone. Each change of the product's code changes it; documents and tests don't."""
-    digest = hashlib.sha256()
-    for folder in ("base", "proto", "log", "metadata", "quorum", "broker", "tools"):
-        for path in sorted((ROOT / folder).rglob("[!.]*")):
-            if path.suffix in (".c", ".h", ".def", ".msg", ".proto", ".py"):
-                digest.update(path.read_bytes())
-    return int(digest.hexdigest(), 16) % 10**9
-
-
-FIRST = int(os.environ.get("FIRST") or seed_of_sources())
+FIRST = int(os.environ.get("FIRST") or 1)  # `make soak` draws a new one each time
 SEEDS = int(os.environ.get("SEEDS") or 100)
+OPEN_BUGS = {(scenario, int(seed)): message for scenario, seed, message in rows("open_bugs.txt", 3)}

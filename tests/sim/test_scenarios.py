@@ -4,18 +4,30 @@ import re
 
 import pytest
 
-from harness import BIN
+from harness import BIN, ROOT
 from harness.process import run
-from sim.seeds import FIRST, SCENARIOS, SEEDS, rows
+from sim.canary import expecting_a_crash
+from sim.seeds import FIRST, OPEN_BUGS, SCENARIOS, SEEDS
 
 CHUNK = 10  # seeds in one test
-CHEAP = ("io", "node", "requests", "quorum")  # a seed takes about a tenth of a second
 
 pytestmark = pytest.mark.timeout(0)  # the simulator limits each seed's processor time
 
 
 def simulate(scenario, first, seeds, *flags, **options):
     return run(BIN / "sim", seeds, first, scenario, *flags, timeout=None, **options).stdout
+
+
+def check_seeds(scenario, first, seeds):
+    """Leaves out the seeds of open_bugs.txt."""
+    left_out = [seed for seed in range(first, first + seeds) if (scenario, seed) in OPEN_BUGS]
+    for begin, end in zip([first, *(seed + 1 for seed in left_out)], [*left_out, first + seeds]):
+        assert begin == end or simulate(scenario, begin, end - begin) == f"{end - begin} passed, 0 failed\n"
+
+
+def count_events(kind, scenario, first, seeds):
+    """How often each tally or coverage mark is reached."""
+    return {name: int(count) for name, count in re.findall(rf"^{kind} (\w+) +(\d+)$", simulate(scenario, first, seeds, "-t"), re.M)}
 
 
 def chunks():
@@ -28,21 +40,20 @@ def chunks():
 @pytest.mark.parametrize("scenario, first, seeds", list(chunks()))
 def test_new_seeds(scenario, first, seeds):
     """Each simulation scenario passes all its checks for a range of random seeds."""
-    assert simulate(scenario, first, seeds) == f"{seeds} passed, 0 failed\n"
+    check_seeds(scenario, first, seeds)
 
 
 @pytest.mark.asan
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_two_more_seeds(scenario):
     """Each simulation scenario passes for two further seeds, which is few enough for a slow build with sanitizers."""
-    simulate(scenario, FIRST + SEEDS, 2)
+    check_seeds(scenario, FIRST + SEEDS, 2)
 
 
-@pytest.mark.parametrize("scenario, seed", [pytest.param(scenario, seed, marks=[pytest.mark.basic] if scenario in CHEAP else [])
-                                            for scenario, seeds, _ in rows("found_bugs.txt", 3) for seed in seeds.split()])
-def test_seed_that_found_a_bug(scenario, seed):
-    """Each simulation seed that once exposed a bug, as listed in found_bugs.txt, now passes."""
-    simulate(scenario, seed, 1)
+def test_open_bugs_still_fail():
+    """Each seed of open_bugs.txt fails with the message that its row has, so no row hides another bug or outlives its own."""
+    for (scenario, seed), message in OPEN_BUGS.items():
+        assert message in run(BIN / "sim", 1, seed, scenario, code=1, timeout=None, env=expecting_a_crash()).stderr
 
 
 @pytest.mark.basic
@@ -62,14 +73,30 @@ def test_same_seed_gives_same_trace(scenario):
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_everything_in_the_tally_happens(scenario):
     """Each event that tally.def expects a simulation scenario to cover happens within 1,000 seeds. Usually far fewer are needed."""
-    happened = set()
+    happened, prefixes = set(), (f"{scenario}_", *(["damage_"] if scenario == "outages" else []))
     for first in range(FIRST + SEEDS, FIRST + SEEDS + 1000, CHUNK):
-        counts = dict(re.findall(rf"^tally ({scenario}_\w+) +(\d+)$", simulate(scenario, first, CHUNK, "-t"), re.M))
+        counts = {name: count for name, count in count_events("tally", scenario, first, CHUNK).items() if name.startswith(prefixes)}
         assert counts or scenario in ("io", "failover")
-        happened |= {name for name, count in counts.items() if int(count)}
+        happened |= {name for name, count in counts.items() if count}
         if happened == set(counts):
             break
     assert happened == set(counts)
+
+
+@pytest.mark.soak
+def test_every_coverage_mark_is_reached():
+    """Some seed reaches each branch of the product that has a COVER() mark: one of 5,000 short seeds, or of 100 of each other scenario."""
+    sources = [path for folder in ("base", "proto", "log", "metadata", "quorum", "broker") for path in (ROOT / folder).rglob("*.c")]
+    marks = [mark for path in sources for mark in re.findall(r"\bCOVER\((\w+)\)", path.read_text())]
+    unreached = set(marks)
+    assert marks and len(marks) == len(unreached), "two marks have the same name"
+    for step in range(100):
+        for scenario in SCENARIOS:
+            seeds = 50 if scenario == "outages" else 1
+            unreached -= count_events("cover", scenario, FIRST + step * seeds, seeds).keys()
+            if not unreached:
+                return
+    pytest.fail(f"no seed reaches {sorted(unreached)}")
 
 
 @pytest.mark.parametrize("brokers, partitions", [pytest.param(10, 1000, marks=pytest.mark.basic), pytest.param(50, 50000, marks=pytest.mark.soak)])

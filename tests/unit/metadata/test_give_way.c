@@ -127,6 +127,20 @@ TEST_EACH(give_way, the_healthiest_replicas_lead_and_stay, CASES)
     cluster_stop(&c);
 }
 
+/* A preferred replica doesn't get its partition back while it ails, even if the others ail as much. */
+TEST(give_way, an_ailing_replica_is_not_preferred)
+{
+    struct cluster c;
+
+    start(&c, "3");
+    report(&c, 1, "H");
+    CHECK_STR(give_way(&c), "1 2 3/1 2 3 L2 E1");
+    report(&c, 2, "H");
+    report(&c, 3, "H");
+    CHECK_EQ(elect_preferred_leaders(&c), 0);
+    cluster_stop(&c);
+}
+
 /* An ailing follower can't join the ISR until it reports that it is well. Then it may lead again. */
 TEST(give_way, a_follower_is_refused_while_it_ails)
 {

@@ -339,7 +339,17 @@ static void older_and_short(struct observer_world *w, struct quorum_fetched *f)
     older(f, w);
 }
 
-static const struct refused_row stale[] = {{older_history, 0}, {older_and_short, 0}};
+/* A voter that no longer leads may just be replacing its log by a snapshot. */
+static void short_and_following(struct observer_world *w, struct quorum_fetched *f)
+{
+    f->err = E_OFFSET_OUT_OF_RANGE;
+    f->leader = -1;
+    f->batches = SLICE_NULL;
+    w->tamper = NULL;
+}
+
+static const struct refused_row stale[] = {
+    {older_history, 0}, {older_and_short, 0}, {short_and_following, 0}};
 
 /* A deposed leader may lack entries that have committed since. The observer ignores its response and fetches again. This also holds
  * after a restart, when the observer knows the newer epoch only from its log. */

@@ -325,6 +325,28 @@ TEST_EACH(takeover, a_late_voter_restores_the_majority, quorums)
     vworld_drop(&w);
 }
 
+/* A voter closes its files to join a takeover. It survives that while it is watching a nearly full disk. */
+TEST(takeover, a_voter_with_a_nearly_full_disk_takes_part)
+{
+    for (int64_t ms = 0; ms < 1000; ms += 100) {
+        struct vworld w;
+
+        start_three(&w, true);
+        kill_all(&w);
+        sim_disk_limit(w.sim, 3, sim_disk_used(w.sim, 3) + 100000);
+        vworld_start(&w, 3);
+        vworld_run(&w, ms * NS_PER_MS);
+        start_after_kafka(&w, 2, 0);
+        sim_disk_speed(w.sim, 3, &(struct sim_range){100 * NS_PER_MS, 100 * NS_PER_MS});
+        report_addresses(&w, E_REFUSED);
+        vworld_run(&w, 5 * NS_PER_S);
+        sim_disk_speed(w.sim, 3, NULL);
+        sim_disk_limit(w.sim, 3, -1);
+        check_quorum_works(&w);
+        vworld_drop(&w);
+    }
+}
+
 /* Kafka was started by mistake on one of the two voters with the last commits. They survive although the other one is down. */
 TEST_EACH(takeover, a_voter_of_weirs_takes_part_if_it_is_needed, quorums)
 {

@@ -485,3 +485,41 @@ TEST(long_response, encodes_a_prebuilt_response)
     raw_free(r);
     net_world_drop(w);
 }
+
+static bool has_run(void *w)
+{
+    return ((struct net_world *)w)->n_ran > 0;
+}
+
+static void count_wakeup(struct request *r)
+{
+    net_world_of(r)->n_closed++;
+}
+
+static void respond_after_waiting(struct request *r)
+{
+    static const char name[TOPIC_BYTES] = "topic";
+    struct MetadataResponse *out = r->out;
+
+    r->on_close = r->on_shutdown = count_wakeup;
+    PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics, 10000);
+    for (int i = 0; i < out->topics.n; i++)
+        out->topics.v[i].name = slice_of(name, sizeof(name));
+    request_respond(r);
+}
+
+/* A handler that has responded isn't called again by a stop, although its response is still being encoded. */
+TEST(long_response, a_stop_wakes_no_handler_that_has_responded)
+{
+    struct net_world *w = world(1, 64 << 20);
+    struct raw *r = raw_dial(w, 2);
+
+    w->run = respond_after_waiting;
+    r->reads_nothing = true;
+    send_request(r, 0, 1);
+    CHECK(sim_run(w->sim, has_run, w, NS_PER_S));
+    net_world_stop(w);
+    CHECK_EQ(w->n_closed, 0);
+    raw_free(r);
+    net_world_drop(w);
+}

@@ -1,5 +1,6 @@
 /* A leader notes how far each follower has fetched, and proposes another ISR to the controller when one lags or has caught up.
  * replication.h has the rules. */
+#include "base/cover.h"
 #include "broker/node/reports.h"
 #include "broker/replica/partitions_internal.h"
 
@@ -36,9 +37,11 @@ static void on_proposal_returned(struct msg *call)
         p && p->rep.leader_epoch == c->leader_epoch && p->rep.partition_epoch == c->partition_epoch;
 
     if (is_current && c->refused && !c->repeated) {
+        COVER(proposed_isr_is_refused);
         replication_on_proposal_refused(&p->rep, partitions_now_ms(ps));
         partition_advance_hw(ps, p);
     } else if (is_current && c->refused && !ps->stopping) {
+        COVER(repeated_proposal_is_withdrawn);
         send_isr(ps, p, false);
     }
     heap_free(ps->heap, c);
@@ -146,8 +149,10 @@ enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p,
     if (!f || broker_epoch < f->image_epoch)
         return E_NOT_LEADER_OR_FOLLOWER;
     /* A later fetch on another connection may have overtaken this one. Its session must then report its offset again. */
-    if (offset < f->end)
+    if (offset < f->end) {
+        COVER(fetch_offset_goes_back);
         watchers_wake_followers(p);
+    }
     if (f->fetches_owed == 1) /* a consumer may wait for partition_confirm_end() */
         watchers_wake_all(p);
     if (replication_on_follower_fetch(&p->rep, f, broker_epoch, log_start, offset, partitions_now_ms(ps)))
@@ -162,6 +167,7 @@ bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t o
 {
     if (replication_confirm_end(&p->rep, offset, partitions_now_ms(ps)))
         return true;
+    COVER(consumer_waits_for_a_confirmed_end);
     watchers_wake_followers(p);
     return false;
 }

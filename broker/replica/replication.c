@@ -1,5 +1,6 @@
 #include "broker/replica/replication.h"
 #include "base/check.h"
+#include "base/cover.h"
 #include "broker/peer/backoff.h"
 
 enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000, DOUBTED_LAG_SHARE = 100 };
@@ -126,11 +127,15 @@ static void update_follower(const struct replication *r, struct replica *f, cons
     }
     /* A restarted follower has to catch up again: its disk may be full now. */
     if (f->image_epoch != now->image_epoch && !now->in_isr) {
+        if (f->end >= 0)
+            COVER(restarted_follower_catches_up_again);
         f->caught_up_ms = INT64_MIN / 2;
         f->leader_end = INT64_MAX;
     }
-    if (removed_by_controller && now->active)
+    if (removed_by_controller && now->active) {
+        COVER(controller_removes_a_running_follower);
         doubt_follower(f, now_ms + REFUSED_BACKOFF_MS);
+    }
     f->in_isr = now->in_isr;
     f->active = now->active;
     f->image_epoch = now->image_epoch;
@@ -201,8 +206,10 @@ bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms)
 {
     ASSERT(end >= r->end || r->role != ROLE_LEADER);
     r->end = end;
-    if (r->hw > end) /* after an unclean election a follower may have had more than the new leader */
+    if (r->hw > end) { /* after an unclean election a follower may have had more than the new leader */
+        COVER(high_watermark_falls_with_the_end);
         r->hw = end;
+    }
     return hw_advance(r, now_ms);
 }
 

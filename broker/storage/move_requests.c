@@ -113,8 +113,10 @@ bool found_copies_take_back(struct found_copies *all, int dir, const char *name)
         err = path_move(st->io, from, to); /* replaces only an empty directory: the placeholder */
         heap_free(st->heap, from);
         heap_free(st->heap, to);
-        if (!err)
+        if (!err) {
+            COVER(start_finds_a_renamed_copy_beside_its_replica);
             return true;
+        }
     }
     return false;
 }

@@ -32,6 +32,7 @@ void stale_rows_replace(struct store *st, int dir, const struct stored_partition
         loop_return(call);
         return;
     }
+    COVER(log_waits_for_stale_checkpoint_rows);
     *vector_add(st->heap, &st->dirs[dir].stale_rows.calls) = call;
     checkpointer_request(st->checkpointer, dir);
 }

@@ -2,6 +2,7 @@
 #pragma once
 #include "base/call.h"
 #include "base/check.h"
+#include "base/cover.h"
 #include "base/trace.h"
 #include "broker/storage/checkpointer.h"
 #include "broker/storage/cleaner.h"

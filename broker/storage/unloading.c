@@ -58,8 +58,10 @@ void store_follow_removal(struct store *st, struct open_log *o)
 {
     struct unload *u = map_get(&st->removals, o->stored->name);
 
-    if (u && store_job_begin(o))
+    if (u && store_job_begin(o)) {
+        COVER(new_log_waits_for_the_removal_of_its_name);
         u->successor = o;
+    }
 }
 
 /* ---- in the pool ---- */

@@ -25,6 +25,7 @@ Part = collections.namedtuple("Part", "weight variant build jobs tests")
 PARTS = {
     "seeds": Part(15, "opt", ["test-build"], 2, ["tests/sim/test_scenarios.py", "-m", "not soak"]),
     "canaries": Part(10, "opt", ["test-build"], 2, ["tests/sim", "-m", "soak"]),
+    "model": Part(5, "opt", ["requirements"], 0, ["tests/model"]),
     "fuzzers": Part(15, "fuzz", ["fuzz-build"], 2, ["tests/fuzz"]),
     "tsan": Part(5, "tsan", ["tsan-build"], 2, ["tests", "-m", "tsan"]),
     "asan": Part(10, "asan", ["asan-build"], 3, ["tests/real", "-m", "not soak and not quiet"]),
@@ -37,7 +38,7 @@ PARTS = {
     "arm64": Part(15, "opt", ["requirements"], 0, ["tests/toolchain/test_arm64.py"]),
     "faults": Part(30, "opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
     "long": Part(20, "opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka", "--ignore=tests/sim", "--ignore=tests/fuzz",
-                                                       "--ignore=tests/applications", "--ignore=tests/deploy",
+                                                       "--ignore=tests/applications", "--ignore=tests/deploy", "--ignore=tests/model",
                                                        "--ignore=tests/toolchain", f"--ignore={RANDOM_FAULTS}"]),
 }
 

@@ -1,0 +1,188 @@
+/* A model of metadata/witnesses.h and metadata/election.h for the model checker spin: one partition on three brokers, in all orders of
+ * events. test_election.py sets these parameters:
+ *
+ *   MIN_ISR   min.insync.replicas: 1 or 2
+ *   FAULT     what happens to the log of a broker that is down
+ *   RULE      weir's rule, or a simpler one
+ *   MOVES     1: reassignments remove and add replicas
+ *   MARKS     1: a replica has stored its high watermark when it goes down. 0: it never has
+ *   BUSY      1: a leader commits records of older epochs only together with one of its own
+ *
+ * Left out: damage within a log, compaction, retention, unclean elections, and a single witness that has stopped cleanly. */
+
+#define KILLS     0 /* nothing */
+#define BAD_DISK  1 /* broker 0 loses any number of its last records, and doesn't know */
+#define OLD_DISK  2 /* broker 0 is put back to an earlier state, and doesn't know */
+#define POWER_CUT 3 /* every broker loses last records. Only what a witness has kept is demanded */
+
+#define WEIR            0
+#define ANY_WITNESS     1 /* no log is looked at */
+#define KEEP_BELOW_MARK 2 /* the same, but nobody truncates below its own high watermark */
+#define BEST_OF_ALL     3 /* all replicas are ranked */
+#define ONE_WITNESS     4 /* one of several witnesses suffices after the timeout */
+#define STALE_WITNESSES 5 /* a leader commits without a witness that has left the ISR */
+#define STALE_REPORTS   6 /* a report outlives its broker epoch */
+#define ONLY_WITNESSES  7 /* no other replica may lead */
+#define HASTY_MOVES     8 /* a reassignment removes a replica whatever the ISR is */
+
+#define RECORDS 2
+#define EPOCHS  3 /* in which something is written */
+#define NOBODY  3
+
+/* A set of brokers has a bit for each. */
+#define ONLY(i)     (1 << (i))
+#define HAS(set, i) (((set) >> (i)) & 1)
+#define COUNT(set)  (HAS(set, 0) + HAS(set, 1) + HAS(set, 2))
+
+/* A log has two bits for each record: its epoch, counted from 1. */
+#define LENGTH(l)     (((l) > 0) + ((l) > 3))
+#define FIRST(n, l)   ((l) % (1 << 2 * (n)))
+#define EXTENDS(l, m) (FIRST(LENGTH(m), l) == (m))
+#define LAST_EPOCH(l) ((l) > 3 -> (l) / 4 : (l))
+#define COMMON(l, m)  ((l) == (m) -> LENGTH(l) : (l) % 4 == (m) % 4)
+#define HOLDERS(l)    (EXTENDS(disk[0], l) | EXTENDS(disk[1], l) << 1 | EXTENDS(disk[2], l) << 2)
+
+/* The brokers. */
+byte disk[3], mark[3], old_disk, old_mark;
+byte up = 7, was_in_sync = 7;
+byte epoch;
+bool leader_has_written;
+
+/* The controller. It may use a report long after it was made. */
+byte replicas = 7, isr = 7, witnesses = 7, leader;
+byte reported, report[3], reported_mark[3], reported_in_sync;
+
+/* What clients know. */
+byte committed, promised;
+
+/* Zero between two steps. */
+byte i, best, winner, ranked, target;
+
+#define LEADER_RUNS (leader != NOBODY && HAS(up, leader))
+#define FOLLOWS(b)  (LEADER_RUNS && HAS(up & replicas, b))
+
+/* ---- the election ---- */
+
+#define NEWER(a, b)          (LAST_EPOCH(report[a]) > LAST_EPOCH(report[b]))
+#define COMMITTED_MORE(a, b) (reported_mark[a] > COMMON(report[a], report[b]))
+#define OLDER_PREVAILS(a, b) (COMMITTED_MORE(a, b) && !COMMITTED_MORE(b, a))
+#define BETTER(a, b)         (!EXTENDS(report[b], report[a]) && \
+                              (EXTENDS(report[a], report[b]) || (NEWER(a, b) -> !OLDER_PREVAILS(b, a) : OLDER_PREVAILS(a, b))))
+#define MAY_LEAD(a, w)       (EXTENDS(report[a], report[w]) || (COUNT(ranked) == 1 && NEWER(a, w) && COMMITTED_MORE(a, w)))
+
+/* The timeout may pass at any moment, unless the only copy may be on the replica that is away. */
+#define PRESENT     (reported & witnesses)
+#define MAY_TIME_OUT (RULE != BEST_OF_ALL && FAULT != POWER_CUT)
+#define ENOUGH      (COUNT(PRESENT) >= 2 - (RULE == ONE_WITNESS) || (PRESENT == witnesses && FAULT == KILLS))
+
+inline forget_report(b) {
+    reported = reported & ~ONLY(b); reported_in_sync = reported_in_sync & ~ONLY(b); report[b] = 0; reported_mark[b] = 0
+}
+
+inline elect(b) {
+    leader = b; leader_has_written = false;
+    isr = isr | ONLY(b); witnesses = witnesses | ONLY(b); was_in_sync = was_in_sync | (up & ONLY(b));
+    forget_report(0); forget_report(1); forget_report(2);
+    printf("%d is elected\n", b)
+}
+
+/* Of equal logs, that of the broker `first` wins. */
+inline compare_logs(first) {
+    ranked = (RULE == BEST_OF_ALL -> reported : PRESENT);
+    best = first;
+    for (i : 0 .. 2) { best = (HAS(ranked, i) && BETTER(i, best) -> i : best) }
+    winner = best;
+    for (i : 0 .. 2) { winner = (RULE != ONLY_WITNESSES && HAS(reported, i) && MAY_LEAD(i, best) && BETTER(i, winner) -> i : winner) }
+    elect(winner);
+    i = 0; best = 0; winner = 0; ranked = 0
+}
+
+/* ---- replication ---- */
+
+inline leave_isr(b) {
+    isr = isr & ~ONLY(b);
+    leader_has_written = leader_has_written && leader != b;
+    leader = (leader == b -> NOBODY : leader)
+}
+
+inline propose(members) {
+    isr = members;
+    witnesses = (COUNT(isr) >= MIN_ISR -> isr : witnesses | isr);
+    was_in_sync = was_in_sync & witnesses
+}
+
+#define AWAITED       (RULE == STALE_WITNESSES -> isr : witnesses)
+#define MAY_COMMIT(n) (COUNT(isr) >= MIN_ISR && LENGTH(disk[leader]) >= n && \
+                       (HOLDERS(FIRST(n, disk[leader])) & up & AWAITED) == AWAITED && \
+                       (!BUSY || (leader_has_written && LAST_EPOCH(FIRST(n, disk[leader])) == epoch)))
+
+inline commit(n) {
+    target = FIRST(n, disk[leader]);
+    committed = (EXTENDS(committed, target) -> committed : target);
+    promised = ((COUNT(isr) >= 2 || FAULT == KILLS) && n > LENGTH(promised) -> target : promised);
+    for (i : 0 .. 2) { mark[i] = (MARKS && HAS(isr, i) && n > mark[i] -> n : mark[i]) }
+    i = 0; target = 0; printf("%d commits %d records\n", leader, n)
+}
+
+inline drop_last_record(b) {
+    disk[b] = FIRST(LENGTH(disk[b]) - 1, disk[b]);
+    mark[b] = (mark[b] > LENGTH(disk[b]) -> LENGTH(disk[b]) : mark[b])
+}
+
+inline excuse_power_cut() {
+    for (i : 1 .. RECORDS) {
+        promised = (FAULT == POWER_CUT && !(HOLDERS(promised) & witnesses) -> FIRST(LENGTH(promised) - 1, promised) : promised)
+    }
+    i = 0
+}
+
+active [3] proctype broker() {
+#define me _pid
+#define LEADS (leader == me && HAS(up, me))
+    do
+    :: d_step { LEADS && LENGTH(disk[me]) < RECORDS && (leader_has_written || epoch < EPOCHS) ->
+           epoch = epoch + !leader_has_written; leader_has_written = true;
+           disk[me] = disk[me] + (epoch << 2 * LENGTH(disk[me])); printf("%d appends in epoch %d\n", me, epoch) }
+    :: d_step { LEADS && MAY_COMMIT(1) -> commit(1) }
+    :: d_step { LEADS && MAY_COMMIT(2) -> commit(2) }
+    :: d_step { LEADS && witnesses != isr -> propose(isr); printf("%d proposes its ISR\n", me) }
+    :: d_step { FOLLOWS(me) && disk[me] != disk[leader] && EXTENDS(disk[leader], disk[me]) ->
+           disk[me] = FIRST(LENGTH(disk[me]) + 1, disk[leader]); printf("%d fetches\n", me) }
+    :: d_step { FOLLOWS(me) && !EXTENDS(disk[leader], disk[me]) && (RULE != KEEP_BELOW_MARK || LENGTH(disk[me]) > mark[me]) ->
+           drop_last_record(me); printf("%d truncates\n", me) }
+    :: d_step { FOLLOWS(me) && !HAS(isr, me) && EXTENDS(disk[leader], disk[me]) && LENGTH(disk[me]) >= COMMON(committed, disk[leader]) ->
+           mark[me] = (MARKS -> COMMON(committed, disk[leader]) : 0);
+           was_in_sync = was_in_sync | ONLY(me); propose(isr | ONLY(me)); printf("%d joins the ISR\n", me) }
+
+    /* Faults. */
+    :: d_step { HAS(isr, me) -> leave_isr(me); printf("%d is fenced\n", me) }
+    :: d_step { HAS(up, me) -> up = up & ~ONLY(me); was_in_sync = was_in_sync & up; printf("%d goes down\n", me) }
+    :: d_step { !HAS(up, me) && disk[me] && (FAULT == POWER_CUT || (FAULT == BAD_DISK && me == 0)) ->
+           drop_last_record(me); excuse_power_cut(); printf("%d loses a record\n", me) }
+    :: d_step { FAULT == OLD_DISK && me == 0 -> old_disk = disk[0]; old_mark = mark[0]; printf("0 is copied\n") }
+    :: d_step { FAULT == OLD_DISK && me == 0 && !HAS(up, 0) -> disk[0] = old_disk; mark[0] = old_mark; printf("0 is put back\n") }
+    :: d_step { !HAS(up, me) ->
+           if :: RULE != STALE_REPORTS -> forget_report(me) :: else fi;
+           leave_isr(me); up = up | ONLY(me); printf("%d registers\n", me) }
+
+    /* Elections. The controller doesn't know who is down. */
+    :: d_step { HAS(isr, me) && leader != me -> elect(me) }
+    :: d_step { isr == 0 && HAS(up & replicas & ~reported, me) ->
+           reported = reported | ONLY(me); reported_in_sync = reported_in_sync | (was_in_sync & ONLY(me));
+           report[me] = disk[me]; reported_mark[me] = mark[me]; printf("%d reports\n", me) }
+    :: d_step { HAS(PRESENT, me) && (HAS(reported_in_sync, me) || RULE == ANY_WITNESS || RULE == KEEP_BELOW_MARK) -> elect(me) }
+    :: d_step { HAS(PRESENT, me) && !(PRESENT & reported_in_sync) && (reported == replicas || (MAY_TIME_OUT && ENOUGH)) ->
+           compare_logs(me) }
+
+    /* Reassignments. */
+    :: d_step { MOVES && replicas == 7 && COUNT(isr & ~ONLY(me)) >= (HAS(witnesses, me) && RULE != HASTY_MOVES -> MIN_ISR : 1) ->
+           leave_isr(me); replicas = replicas & ~ONLY(me); witnesses = witnesses & replicas; was_in_sync = was_in_sync & replicas;
+           disk[me] = 0; mark[me] = 0; printf("%d is removed\n", me) }
+    :: d_step { !HAS(replicas, me) -> replicas = 7; printf("%d is added\n", me) }
+
+    /* The promises: the records are on some disk, and a leader that runs has them. */
+    :: d_step { me == 0 ->
+           assert(HOLDERS(promised));
+           assert(RULE == KEEP_BELOW_MARK || !LEADER_RUNS || EXTENDS(disk[leader], promised)) }
+    od
+}

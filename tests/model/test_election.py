@@ -1,0 +1,65 @@
+"""spin searches all states of election.pml, which describes the parameters."""
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+pytestmark = [pytest.mark.soak, pytest.mark.needs("spin", "cc")]
+
+MODEL = Path(__file__).with_name("election.pml")
+DEFAULTS = "MIN_ISR=2 FAULT=BAD_DISK RULE=WEIR MOVES=0 MARKS=0 BUSY=0"
+
+
+def find_loss(folder, parameters):
+    """Returns the shortest history in which a promised record is lost, or None."""
+    def run(*command):
+        return subprocess.run(command, cwd=folder, check=True, capture_output=True, text=True).stdout
+
+    values = dict(word.split("=") for word in f"{DEFAULTS} {parameters}".split())
+    spin = ["spin", *(f"-D{name}={value}" for name, value in values.items())]
+    shutil.copy(MODEL, folder)
+    run(*spin, "-a", MODEL.name)
+    run("cc", "-O1", "-w", "-DSAFETY", "-DBFS", "-DNOREDUCE", "-DMEMLIM=4000", "-o", "pan", "pan.c")
+    result = run("./pan")
+    if "assertion violated" in result:
+        return "; ".join(re.findall(r"^\d [a-z].*", run(*spin, "-T", "-t", MODEL.name), re.M))
+    assert "errors: 0" in result and "Search not completed" not in result and "too small" not in result, result
+    return None
+
+
+@pytest.mark.parametrize("parameters", [
+    "MOVES=1",
+    "FAULT=POWER_CUT",
+    "FAULT=OLD_DISK BUSY=1",
+    "FAULT=OLD_DISK MARKS=1",
+    "MIN_ISR=1 FAULT=KILLS",
+    "MIN_ISR=1 MARKS=1",
+    "MIN_ISR=1 FAULT=OLD_DISK MARKS=1 BUSY=1",
+])
+def test_the_election_loses_no_record(tmp_path, parameters):
+    """In every order of events, each leader has all promised records."""
+    loss = find_loss(tmp_path, parameters)
+    assert loss is None, loss
+
+
+@pytest.mark.parametrize("parameters", [
+    "RULE=ANY_WITNESS",
+    "RULE=KEEP_BELOW_MARK",
+    "RULE=BEST_OF_ALL FAULT=KILLS",
+    "RULE=ONE_WITNESS",
+    "RULE=STALE_WITNESSES",
+    "RULE=STALE_REPORTS",
+    "RULE=ONLY_WITNESSES MIN_ISR=1 MARKS=1",
+    "RULE=HASTY_MOVES MOVES=1",
+])
+def test_each_simpler_rule_loses_records(tmp_path, parameters):
+    """No part of the election can be left out."""
+    assert find_loss(tmp_path, parameters)
+
+
+@pytest.mark.parametrize("parameters", ["FAULT=OLD_DISK", "MIN_ISR=1", "MIN_ISR=1 FAULT=OLD_DISK BUSY=1"])
+def test_diverged_logs_need_a_stored_high_watermark(tmp_path, parameters):
+    """The known limit: if no disk says which of two diverged logs was committed, a bad disk can make the wrong one win."""
+    assert find_loss(tmp_path, parameters)

@@ -11,7 +11,7 @@ struct set {
     int n;
 };
 
-struct damaged_replica {
+struct listed_replica {
     struct uuid topic;
     int32_t index;
     int32_t blocks_follower;
@@ -25,7 +25,8 @@ struct broker_report {
     int n_dirs;             /* as registered */
     int n_cuts;             /* that it takes part in, at either end */
     struct set unwritable;  /* struct uuid */
-    struct set damaged;     /* struct damaged_replica */
+    struct set damaged;     /* struct listed_replica */
+    struct set unverified;  /* struct listed_replica */
     struct set unreachable; /* int32_t */
 };
 
@@ -57,12 +58,12 @@ static int compare_dirs(const void *a, const void *b)
 
 static int compare_replicas(const void *a, const void *b)
 {
-    return memcmp(a, b, offsetof(struct damaged_replica, blocks_follower));
+    return memcmp(a, b, offsetof(struct listed_replica, blocks_follower));
 }
 
 static const struct set_kind BROKERS = {sizeof(struct broker_report), compare_ids},
                              IDS = {sizeof(int32_t), compare_ids}, DIRS = {sizeof(struct uuid), compare_dirs},
-                             REPLICAS = {sizeof(struct damaged_replica), compare_replicas};
+                             REPLICAS = {sizeof(struct listed_replica), compare_replicas};
 
 static void *set_find(struct set s, const struct set_kind *kind, const void *key)
 {
@@ -113,6 +114,7 @@ static void remove_broker(struct ailments *a, int at)
 {
     heap_free(a->heap, a->brokers.v[at].unwritable.v);
     heap_free(a->heap, a->brokers.v[at].damaged.v);
+    heap_free(a->heap, a->brokers.v[at].unverified.v);
     heap_free(a->heap, a->brokers.v[at].unreachable.v);
     vector_remove(&a->brokers, at, 1);
 }
@@ -189,13 +191,24 @@ static struct set unwritable_dirs(struct heap *h, const struct BrokerHeartbeatRe
 static struct set damaged_replicas(struct heap *h, const struct BrokerHeartbeatRequest *beat)
 {
     struct set s = set_new(h, &REPLICAS, beat->damaged_replicas.n, DAMAGED_REPLICAS_MAX);
-    struct damaged_replica *v = s.v;
+    struct listed_replica *v = s.v;
 
     for (int i = 0; i < s.n; i++) {
         const struct BrokerHeartbeatRequest_DamagedReplica *r = &beat->damaged_replicas.v[i];
 
-        v[i] = (struct damaged_replica){r->topic_id, r->partition_index, r->blocks_follower};
+        v[i] = (struct listed_replica){r->topic_id, r->partition_index, r->blocks_follower};
     }
+    return s;
+}
+
+static struct set unverified_replicas(struct heap *h, const struct BrokerHeartbeatRequest *beat)
+{
+    struct set s = set_new(h, &REPLICAS, beat->unverified_replicas.n, UNVERIFIED_REPLICAS_MAX);
+    struct listed_replica *v = s.v;
+
+    for (int i = 0; i < s.n; i++)
+        v[i] = (struct listed_replica){.topic = beat->unverified_replicas.v[i].topic_id,
+                                       .index = beat->unverified_replicas.v[i].partition_index};
     return s;
 }
 
@@ -216,6 +229,9 @@ enum ailments_news ailments_note(struct ailments *a, const struct BrokerHeartbea
     /* A heartbeat without an offset only announces a connection, and has no report. */
     if (!b || b->epoch != beat->broker_epoch || beat->current_metadata_offset < 0)
         return NEWS_NONE;
+    if (set_replace(a->heap, &b->unverified, &REPLICAS, unverified_replicas(a->heap, beat)) ||
+        b->state == REPORT_AWAITED)
+        news = NEWS_FOR_MOVES;
     if (set_replace(a->heap, &b->unreachable, &IDS, unreachable_leaders(a->heap, beat)))
         news = NEWS_OF_CUTS;
     if (set_replace(a->heap, &b->damaged, &REPLICAS, damaged_replicas(a->heap, beat)))
@@ -278,18 +294,24 @@ int ailments_count_cuts(const struct ailments *a, int32_t broker)
     return b ? b->n_cuts : 0;
 }
 
-static const struct damaged_replica *find_damage(const struct broker_report *b,
-                                                 const struct record_partition *p)
+static const struct listed_replica *find_replica(struct set s, const struct record_partition *p)
 {
-    return set_find(b->damaged, &REPLICAS, &(struct damaged_replica){.topic = p->topic, .index = p->index});
+    return set_find(s, &REPLICAS, &(struct listed_replica){.topic = p->topic, .index = p->index});
 }
 
-bool ailments_blocks_follower(const struct ailments *a, const struct record_partition *p, int32_t broker)
+bool ailments_is_whole(const struct ailments *a, const struct record_partition *p, int32_t broker)
 {
-    const struct broker_report *b = find_report(a, broker);
-    const struct damaged_replica *damage = b ? find_damage(b, p) : NULL;
+    const struct broker_report *b = a ? find_broker(a, broker) : NULL;
 
-    return damage && damage->blocks_follower;
+    return !b || (b->state == REPORT_RECEIVED && b->damaged.n < DAMAGED_REPLICAS_MAX &&
+                  !find_replica(b->damaged, p));
+}
+
+bool ailments_is_unverified(const struct ailments *a, const struct record_partition *p, int32_t broker)
+{
+    const struct broker_report *b = a ? find_broker(a, broker) : NULL;
+
+    return b && (b->unverified.n == UNVERIFIED_REPLICAS_MAX || find_replica(b->unverified, p));
 }
 
 /* The directory of a new replica isn't known yet. Its broker chooses a writable one if it has any. */
@@ -312,6 +334,7 @@ enum replica_health ailments_health(const struct ailments *a, const struct recor
                                     int32_t broker, struct uuid dir)
 {
     const struct broker_report *b = find_report(a, broker);
+    const struct listed_replica *damage;
 
     if (!b)
         return HEALTH_GOOD;
@@ -319,7 +342,10 @@ enum replica_health ailments_health(const struct ailments *a, const struct recor
         return HEALTH_UNWRITABLE;
     if (is_cut_off(a, b, p->replicas))
         return HEALTH_CUT_OFF;
-    return find_damage(b, p) ? HEALTH_DAMAGED : HEALTH_GOOD;
+    damage = find_replica(b->damaged, p);
+    if (damage && damage->blocks_follower)
+        return HEALTH_BLOCKING;
+    return damage ? HEALTH_DAMAGED : HEALTH_GOOD;
 }
 
 /* ---- start and end ---- */

@@ -8,18 +8,19 @@
  * 1. Each heartbeat replaces the broker's last report. A report ends with its broker epoch.
  * 2. A node stores its vote before it learns of a new controller, so a hanging disk keeps it from reporting. Therefore a broker joins no
  *    ISR before its first report, and its directories count as hanging once that report is overdue.
- * 3. A replica's health doesn't depend on the partition's leader or ISR. So acting on it doesn't change it, and nothing swings back.
+ * 3. A replica's health doesn't depend on the partition's leader or ISR, except that only a leader blocks. So nothing swings back.
  *
  * Loop: the control loop. The queries accept NULL, which means that nothing ails. */
 #pragma once
 #include "metadata/image.h"
 
-enum { DAMAGED_REPLICAS_MAX = 1000 }; /* in one heartbeat */
+enum { DAMAGED_REPLICAS_MAX = 1000, UNVERIFIED_REPLICAS_MAX = 1000 }; /* in one heartbeat */
 
 /* From best to worst. */
 enum replica_health {
     HEALTH_GOOD,
     HEALTH_DAMAGED,   /* it takes appends, but can't serve some of its records */
+    HEALTH_BLOCKING,  /* damaged, and a follower can't catch up because it needs these records */
     HEALTH_CUT_OFF,   /* its broker is blamed for a cut that another replica reports */
     HEALTH_UNWRITABLE /* its log directory is full or hangs, or its broker's first report is overdue */
 };
@@ -31,7 +32,12 @@ struct ailments *ailments_new(struct heap *h);
 void ailments_drop(struct ailments *a);
 void ailments_clear(struct ailments *a); /* forgets the brokers too, until the next image */
 
-enum ailments_news { NEWS_NONE, NEWS_OF_CUTS, NEWS_OF_REPLICAS };
+enum ailments_news {
+    NEWS_NONE,
+    NEWS_FOR_MOVES, /* nothing ails anew, but a reassignment may have waited for this report */
+    NEWS_OF_CUTS,
+    NEWS_OF_REPLICAS
+};
 /* Call it with each committed image, to keep the list of registered brokers current. Returns true if the set of active ones has changed. */
 bool ailments_set_image(struct ailments *a, const struct image *image);
 /* Notes the report in a heartbeat. Ignores a broker epoch that the last image doesn't have. Returns the most urgent kind of change. */
@@ -48,8 +54,10 @@ bool ailments_has_writable_dir(const struct ailments *a, int32_t broker);
 /* The health of the replica that `broker` keeps in `dir`. Of `p` it reads topic, index and replicas. */
 enum replica_health ailments_health(const struct ailments *a, const struct record_partition *p,
                                     int32_t broker, struct uuid dir);
-/* True if the replica is damaged, and a follower can't catch up because it needs the damaged records. */
-bool ailments_blocks_follower(const struct ailments *a, const struct record_partition *p, int32_t broker);
+/* True if the broker has reported, and no damage of this replica. A full list stands for all replicas of the broker, here and below. */
+bool ailments_is_whole(const struct ailments *a, const struct record_partition *p, int32_t broker);
+/* That is no ailment: after an upgrade all replicas are unverified. */
+bool ailments_is_unverified(const struct ailments *a, const struct record_partition *p, int32_t broker);
 /* True if `follower` reports that it can't fetch from `leader`. */
 bool ailments_has_cut(const struct ailments *a, int32_t follower, int32_t leader);
 /* Counts the cuts that the broker reports, and those that others report about it. */

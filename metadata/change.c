@@ -2,6 +2,8 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "metadata/invariant.h"
+#include "metadata/reported_logs.h"
+#include "metadata/witnesses.h"
 #include <stdio.h>
 
 /* ---- lists of brokers ---- */
@@ -22,13 +24,7 @@ struct ids ids_copy(struct arena *a, struct ids v)
 
 struct ids ids_without(struct ctl_out *o, struct ids from, struct ids gone)
 {
-    int32_t *to = arena_alloc(o->work, ((size_t)from.n + 1) * sizeof(*to));
-    int n = 0;
-
-    for (int i = 0; i < from.n; i++)
-        if (!ids_has(gone, from.v[i]))
-            to[n++] = from.v[i];
-    return (struct ids){to, n};
+    return ids_except(o->work, from, gone);
 }
 
 static struct ids single_id(struct ctl_out *o, int32_t id)
@@ -164,7 +160,7 @@ void changer_set_topic(struct changer *c, const struct image_topic *t)
 
 static bool has_lost_records(const struct changer *c, int32_t id)
 {
-    return id == c->unclean && !c->durable;
+    return id == c->unregistered || (id == c->unclean && !c->durable);
 }
 
 /* ---- starting a change ---- */
@@ -181,6 +177,7 @@ void changer_init(struct changer *c, const struct image *tip, struct ctl_out *o,
                           .removed = NOBODY,
                           .added = NOBODY,
                           .unclean = NOBODY,
+                          .unregistered = NOBODY,
                           .elr = image_feature(tip, FEATURE_ELR) > 0,
                           .remembers = remembers};
     if (remembers)
@@ -262,15 +259,42 @@ bool changer_begin_change(struct changer *c, int32_t index, struct change *ch)
 
 /* ---- the new state ---- */
 
+/* As the leader computes it. */
+static int effective_min_isr(const struct changer *c, const struct change *ch)
+{
+    return c->min_isr < ch->replicas.n ? c->min_isr : ch->replicas.n;
+}
+
+/* One whole replica beside damaged ones isn't enough: its disk may be the next to fail. */
+static bool are_enough_whole(const struct changer *c, const struct change *ch, struct ids staying,
+                             bool must_be_verified)
+{
+    const struct ailments *a = c->out->rules->ailments;
+    int whole = 0;
+
+    for (int i = 0; i < staying.n; i++)
+        whole += ailments_is_whole(a, &ch->old, staying.v[i]) &&
+                 !(must_be_verified && ailments_is_unverified(a, &ch->old, staying.v[i]));
+    return whole == staying.n || (whole >= 2 && whole >= c->min_isr);
+}
+
 bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone)
 {
-    int in_sync = ids_without(c->out, ch->isr, gone).n;
-    bool is_enough = in_sync >= c->min_isr || in_sync == ids_without(c->out, ch->replicas, gone).n;
+    const struct ids staying = ids_without(c->out, ch->isr, gone),
+                     witnesses = witnesses_of(c->out->work, &ch->old);
+    const bool is_enough = staying.n >= c->min_isr || staying.n == ids_without(c->out, ch->replicas, gone).n;
 
-    for (int i = 0; i < gone.n && !is_enough; i++)
-        if (ids_has(ch->old.isr, gone.v[i]) || ids_has(ch->old.elr, gone.v[i]))
+    for (int i = 0; i < gone.n; i++) {
+        const bool is_witness = ids_has(witnesses, gone.v[i]);
+        const bool may_have_only_copy = is_witness || !ids_has(ch->old.adding, gone.v[i]);
+
+        if (is_witness && !is_enough)
             return false;
-    return in_sync > 0;
+        if (may_have_only_copy && image_broker(c->tip, gone.v[i]) &&
+            !are_enough_whole(c, ch, staying, ids_has(ch->isr, gone.v[i])))
+            return false;
+    }
+    return staying.n > 0;
 }
 
 /* A reassignment is complete when all added replicas are in sync. If it reduces the number of replicas, all remaining
@@ -301,7 +325,7 @@ static struct ids compute_elr(struct changer *c, const struct change *ch)
     int32_t *v;
     int n = 0;
 
-    if (c->elr ? ch->isr.n >= c->min_isr : ch->old.isr.n > 0 || ch->isr.n > 0)
+    if (c->elr ? ch->isr.n >= effective_min_isr(c, ch) : ch->old.isr.n > 0 || ch->isr.n > 0)
         return (struct ids){0};
     v = arena_alloc(c->out->work, (size_t)(ch->old.elr.n + ch->old.isr.n + 1) * sizeof(*v));
     for (int i = 0; i < ch->old.elr.n + ch->old.isr.n; i++) {
@@ -364,13 +388,23 @@ static bool is_healthier(const struct changer *c, const struct change *ch, int32
     return changer_health(c, ch, id, NOBODY) < changer_health(c, ch, than, NOBODY);
 }
 
+/* Kafka and weir 0.1.0 call no replica unverified. That must not bring them all leaders during an upgrade. */
+static bool is_unverified(const struct changer *c, const struct change *ch, int32_t id)
+{
+    return ailments_is_unverified(c->out->rules->ailments, &ch->old, id) &&
+           witnesses_are_kept(c->tip, ch->replicas);
+}
+
 /* Of two replicas with the same health, the one with fewer cuts is more likely to be reached. */
 static bool is_better_leader(const struct changer *c, const struct change *ch, int32_t id, int32_t than)
 {
     const struct ailments *a = c->out->rules->ailments;
 
-    return is_healthier(c, ch, id, than) ||
-           (!is_healthier(c, ch, than, id) && ailments_count_cuts(a, id) < ailments_count_cuts(a, than));
+    if (is_healthier(c, ch, id, than) || is_healthier(c, ch, than, id))
+        return is_healthier(c, ch, id, than);
+    if (ailments_count_cuts(a, id) != ailments_count_cuts(a, than))
+        return ailments_count_cuts(a, id) < ailments_count_cuts(a, than);
+    return is_unverified(c, ch, than) && !is_unverified(c, ch, id);
 }
 
 static bool is_candidate(const struct changer *c, const struct change *ch, struct ids among, int32_t id)
@@ -409,11 +443,13 @@ static int32_t elect_clean_leader(const struct changer *c, const struct change *
 /* Returns true if ISR and ELR are empty and the last known leader can take over. */
 static bool last_leader_can_lead(const struct changer *c, const struct change *ch, struct ids elr)
 {
-    return c->elr && ch->isr.n == 0 && elr.n == 0 && ch->old.last_elr.n == 1 &&
+    return c->elr && ch->isr.n == 0 && elr.n == 0 && ch->old.leader == NOBODY && ch->old.last_elr.n > 0 &&
            ids_has(ch->replicas, ch->old.last_elr.v[0]) && replica_available(c, ch, ch->old.last_elr.v[0]);
 }
 
-static int32_t elect_leader(const struct changer *c, const struct change *ch, struct ids elr, bool *unclean)
+/* Kafka's election, which looks at no log. */
+static int32_t elect_from_lists(const struct changer *c, const struct change *ch, struct ids elr,
+                                bool *unclean)
 {
     int32_t leader = elect_clean_leader(c, ch, ch->isr.n > 0 ? ch->isr : elr);
 
@@ -422,10 +458,54 @@ static int32_t elect_leader(const struct changer *c, const struct change *ch, st
         return leader;
     if (last_leader_can_lead(c, ch, elr))
         leader = ch->old.last_elr.v[0];
-    else if (ch->election == ELECT_UNCLEAN)
+    else if (ch->election >= ELECT_UNCLEAN)
         leader = best_candidate(c, ch, ch->replicas);
     *unclean = leader != NOBODY;
     return leader;
+}
+
+/* Returns false if the replica's report is younger than the timeout. */
+static bool describe_contender(const struct changer *c, const struct change *ch, const struct image_broker *b,
+                               struct contender *out)
+{
+    const struct reported_log *report = reported_logs_find(c->out->rules->logs, &ch->old, b);
+
+    out->health = changer_health(c, ch, out->id, NOBODY);
+    if (!directory_is_online(b, replica_directory(c, ch, out->id)))
+        out->state = CONTENDER_OFFLINE;
+    else if (!replica_available(c, ch, out->id))
+        out->state = CONTENDER_AWAY;
+    else if (!report)
+        out->state = out->health == HEALTH_UNWRITABLE ? CONTENDER_AWAY : CONTENDER_LOADING;
+    else
+        out->state = report->log.offline ? CONTENDER_OFFLINE : CONTENDER_REPORTED;
+    out->log = out->state == CONTENDER_REPORTED ? &report->log : NULL;
+    return !report || report->timed_out || (!out->log && !broker_is_active(c->tip, out->id));
+}
+
+static int32_t elect_by_logs(struct changer *c, const struct change *ch, struct ids elr, bool *unclean)
+{
+    const struct ids witnesses = witnesses_of(c->out->work, &ch->old);
+    struct log_election e = {.v = arena_alloc(c->out->work, (size_t)ch->replicas.n * sizeof(*e.v)),
+                             .timed_out = true};
+    struct election_result result;
+
+    if (ch->election >= ELECT_UNCLEAN)
+        e.unclean = ch->election == ELECT_UNCLEAN ? UNCLEAN_ALLOWED : UNCLEAN_REQUESTED;
+    for (const int32_t *id = ch->replicas.v; id < ch->replicas.v + ch->replicas.n; id++) {
+        const struct image_broker *b = image_broker(c->tip, *id);
+
+        if (!b || *id == c->unregistered)
+            continue;
+        e.v[e.n] = (struct contender){
+            .id = *id, .is_witness = ids_has(witnesses, *id), .is_eligible = ids_has(elr, *id)};
+        e.timed_out &= describe_contender(c, ch, b, &e.v[e.n++]);
+    }
+    result = election_decide(&e);
+    c->out->cost++;
+    c->timed_out += result.outcome == ELECTION_TIMED_OUT;
+    *unclean = result.outcome == ELECTION_UNCLEAN;
+    return result.leader;
 }
 
 /* ---- ailing replicas ---- */
@@ -468,18 +548,18 @@ bool changer_filter_proposal(struct changer *c, struct change *ch)
     return ch->isr.n == proposed || ch->isr.n != ch->old.isr.n || !is_subset(ch->isr, ch->old.isr);
 }
 
-/* Rule 3. A member of the ELR has all committed records, and what it lacks was never acknowledged with acks=all. */
-static bool must_elect_from_elr(const struct changer *c, const struct change *ch)
+/* Rule 3. What a witness lacks was never acknowledged with acks=all. */
+void changer_depose_blocking_leader(struct changer *c, struct change *ch)
 {
-    int32_t in_isr, in_elr;
+    int32_t in_isr, other;
 
-    if (!c->elr || ch->is_proposal || ch->isr.n >= c->min_isr ||
-        !ailments_blocks_follower(c->out->rules->ailments, &ch->old, ch->old.leader))
-        return false;
+    if (!c->elr || ch->isr.n >= c->min_isr ||
+        changer_health(c, ch, ch->old.leader, NOBODY) != HEALTH_BLOCKING)
+        return;
     in_isr = best_candidate(c, ch, ch->isr);
-    in_elr = best_candidate(c, ch, ch->old.elr);
-    return in_isr != NOBODY && changer_health(c, ch, in_isr, NOBODY) != HEALTH_GOOD && in_elr != NOBODY &&
-           in_elr != ch->emptied && changer_health(c, ch, in_elr, NOBODY) == HEALTH_GOOD;
+    other = best_candidate(c, ch, witnesses_of(c->out->work, &ch->old));
+    if (in_isr == ch->old.leader && changer_health(c, ch, other, NOBODY) == HEALTH_GOOD)
+        ch->isr = (struct ids){0};
 }
 
 /* ---- the record ---- */
@@ -489,15 +569,18 @@ static void put_leader(struct changer *c, struct change *ch, struct record_parti
                        struct ids *elr)
 {
     bool unclean;
-    int32_t leader = elect_leader(c, ch, *elr, &unclean);
+    bool compares = ch->isr.n == 0 && ch->election != ELECT_EMPTY && witnesses_are_kept(c->tip, ch->replicas);
+    int32_t leader =
+        compares ? elect_by_logs(c, ch, *elr, &unclean) : elect_from_lists(c, ch, *elr, &unclean);
 
     if (leader != ch->old.leader) {
         r->leader = leader;
-        if (ids_has(*elr, leader)) {
+        if (leader != NOBODY && ch->isr.n == 0) {
             ch->isr = single_id(c->out, leader);
-            *elr = ids_without(c->out, *elr, ch->isr);
+            *elr = compares ? compute_elr(c, ch) : ids_without(c->out, *elr, ch->isr);
         }
         if (unclean) {
+            ch->is_unclean = true;
             r->isr = single_id(c->out, leader);
             r->recovering = ch->old.recovering ? -1 : 1;
         }
@@ -523,10 +606,26 @@ static void put_isr_and_elr(struct changer *c, struct change *ch, struct record_
     /* Without ELR, the last in-sync replica stays in the ISR when its broker is fenced, so that only it may lead again. */
     if (r->isr.n < 0 && (ch->isr.n > 0 || c->elr))
         put_ids_if_changed(&r->isr, ch->isr, ch->old.isr);
-    if (c->elr && r->leader == NOBODY && ch->old.last_elr.n == 0 && ch->old.leader >= 0)
-        r->last_elr = single_id(c->out, ch->old.leader);
-    else if (r->leader >= 0 && ch->old.last_elr.n > 0)
-        r->last_elr = (struct ids){0};
+}
+
+/* The rules of witnesses.h. `r` has all other changes. Where no witnesses are kept, the list names the last leader, as in Kafka. */
+static void put_last_elr(struct changer *c, const struct change *ch, struct record_partition_change *r)
+{
+    struct record_partition now = ch->old;
+    struct ids list = {0};
+
+    partition_merge(&now, r);
+    if (witnesses_are_kept(c->tip, now.replicas)) {
+        const int32_t gone[] = {c->unregistered, ch->emptied};
+        const bool goes_on = ch->is_unclean || (ch->is_proposal && now.isr.n >= effective_min_isr(c, ch));
+
+        now.last_elr = ids_without(c->out, witnesses_of(c->out->work, &ch->old), (struct ids){gone, 2});
+        list = witnesses_as_last_elr(c->out->work, goes_on ? now.isr : witnesses_of(c->out->work, &now),
+                                     &ch->old, &now);
+    } else if (now.leader == NOBODY) {
+        list = c->elr && ch->old.leader != NOBODY ? single_id(c->out, ch->old.leader) : ch->old.last_elr;
+    }
+    put_ids_if_changed(&r->last_elr, list, ch->old.last_elr);
 }
 
 static void put_replicas_and_dirs(struct changer *c, struct change *ch, struct record_partition_change *r)
@@ -562,12 +661,11 @@ bool changer_emit_change(struct changer *c, struct change *ch)
 
     complete_reassignment(c, ch);
     remove_ailing_followers(c, ch);
-    if (must_elect_from_elr(c, ch))
-        ch->isr = (struct ids){0}; /* its members move to the ELR */
     elr = compute_elr(c, ch);
     put_leader(c, ch, &r, &elr);
     put_isr_and_elr(c, ch, &r, elr);
     put_replicas_and_dirs(c, ch, &r);
+    put_last_elr(c, ch, &r);
     ch->now = ch->old;
     if (changes_nothing(&r) && !ch->is_proposal)
         return false;
@@ -581,17 +679,17 @@ bool changer_emit_change(struct changer *c, struct change *ch)
 
 /* ---- changing many partitions ---- */
 
-static bool matches_walk(const struct changer *c, int32_t leader, struct ids isr, struct ids elr,
-                         enum change_walk what)
+static bool matches_walk(const struct changer *c, const struct record_partition *p, enum change_walk what)
 {
     const int32_t gone[] = {c->removed, c->unclean};
 
     if (what == WALK_NO_LEADER)
-        return leader == NOBODY;
+        return p->leader == NOBODY;
     for (int i = 0; i < 2; i++)
-        if (gone[i] != NOBODY && (leader == gone[i] || ids_has(isr, gone[i]) || ids_has(elr, gone[i])))
+        if (gone[i] != NOBODY &&
+            (p->leader == gone[i] || ids_has(p->isr, gone[i]) || ids_has(p->elr, gone[i])))
             return true;
-    return false;
+    return ids_has(p->last_elr, c->unregistered);
 }
 
 static bool replica_in_dirs(const struct changer *c, const struct change *ch, struct uuids dirs)
@@ -618,8 +716,12 @@ static void bump_leader_epoch(struct changer *c, const struct change *ch)
 static bool may_match_walk(const struct changer *c, const struct image_partition *p, enum change_walk what,
                            struct uuids dirs)
 {
-    return dirs.n ? ids_has(partition_replicas(p), c->removed)
-                  : matches_walk(c, p->leader, partition_isr(p), partition_elr(p), what);
+    const struct record_partition lists = {.leader = p->leader,
+                                           .isr = partition_isr(p),
+                                           .elr = partition_elr(p),
+                                           .last_elr = partition_last_elr(p)};
+
+    return dirs.n ? ids_has(partition_replicas(p), c->removed) : matches_walk(c, &lists, what);
 }
 
 static void remove_from_isr(struct changer *c, const struct image_partition *p, enum change_walk what,
@@ -629,8 +731,7 @@ static void remove_from_isr(struct changer *c, const struct image_partition *p, 
     struct change ch;
 
     change_begin(c, p, &ch);
-    if (dirs.n ? !replica_in_dirs(c, &ch, dirs)
-               : !matches_walk(c, ch.old.leader, ch.old.isr, ch.old.elr, what))
+    if (dirs.n ? !replica_in_dirs(c, &ch, dirs) : !matches_walk(c, &ch.old, what))
         return;
     if (ch.old.replicas.n == 1 && c->alone != ALONE_AS_OTHERS) {
         bump_leader_epoch(c, &ch);

@@ -5,19 +5,20 @@
  *
  * changer_emit_change() writes one record, or none if nothing has changed and ch->is_proposal isn't set.
  *
- * A replica may lead if it is in the ISR (or in the ELR, if the ISR is empty), its broker is active and its
- * directory is online. A leader stays as long as it may lead, except in a preferred election.
+ * A replica may lead if it is in the ISR, its broker is active and its directory is online. A leader stays as long as it may lead, except
+ * in a preferred election. If the ISR is empty, the logs are compared (election.h). Where no witnesses are kept (witnesses.h), a member of
+ * the ELR leads instead, as in Kafka; if there is none, the last leader does.
  *
  * Every change also acts on the health of the replicas (ailments.h):
  *  1. Of the replicas that may lead, one with the best health does. So a leader hands over only to a healthier replica, and an ailing one
- *     leads rather than none. A preferred election doesn't choose a worse replica.
+ *     leads rather than none. A preferred election doesn't choose a worse replica. Verified replicas go first, but nobody
+ *     hands over or leaves the ISR for being unverified.
  *  2. A follower that is less healthy than its leader, or can't reach it, leaves the ISR, the worst first. But the ISR keeps
  *     min.insync.replicas: below that the high watermark stands still, which is no better than waiting for an ailing follower.
- *  3. If no replica in the ISR is healthy, and the leader's damage keeps a follower from catching up, a healthy member of the ELR leads.
+ *  3. If the leader's damage keeps a follower from catching up, and only a witness outside the ISR is healthier, the ISR is emptied.
  *
- * An unclean election must be allowed by the request or by unclean.leader.election.enable. It takes any active
- * replica, makes it the whole ISR and marks the partition as recovering. With ELR, the last leader may lead again
- * without that permission if ISR and ELR are empty.
+ * An unclean election must be allowed by the request or by unclean.leader.election.enable. It may take any active
+ * replica, makes it the whole ISR and marks the partition as recovering.
  *
  * Memory: the lists in a record aren't copies. They belong to the tip, the request or the decision's work
  *         arena.
@@ -39,6 +40,8 @@ struct changer {
     /* This broker may have lost unsynced records: it leaves every ISR, and the ELR unless the topic is
      * durable. */
     int32_t unclean;
+    int32_t unregistered; /* this broker is gone for good: it leaves the ELR, and is no witness any more */
+    int timed_out;        /* counts the leaders that were elected without a witness that is away */
     enum {
         ALONE_AS_OTHERS,
         ALONE_STAYS,    /* partitions with one replica aren't changed */
@@ -54,7 +57,13 @@ struct changer {
     int moving; /* how many of its partitions are being reassigned; counted only if the topic has throttles */
 };
 
-enum election { ELECT_ONLINE, ELECT_PREFERRED, ELECT_UNCLEAN };
+enum election {
+    ELECT_ONLINE,
+    ELECT_PREFERRED,
+    ELECT_UNCLEAN, /* the topic allows it */
+    ELECT_FORCED,  /* an unclean one, on request */
+    ELECT_EMPTY    /* the same, and the leader begins an empty log */
+};
 
 /* The new state of a partition; fields that aren't set stay as they are. */
 struct change {
@@ -71,7 +80,9 @@ struct change {
     struct uuid dir;
     int32_t
         emptied; /* this broker copies its replica again, so the replica isn't eligible any more; or NOBODY */
-    struct record_partition now; /* the result of changer_emit_change() */
+    /* The results of changer_emit_change(). */
+    struct record_partition now;
+    bool is_unclean;
 };
 
 /* remembers: set it if the decision may change a partition twice. */
@@ -81,12 +92,14 @@ void changer_set_topic(struct changer *c, const struct image_topic *t);
 bool changer_begin_change(struct changer *c, int32_t index, struct change *ch); /* false: no such partition */
 /* Applies rule 2 to ch->isr, which a leader has proposed. Returns false if that undoes all of the proposed changes. */
 bool changer_filter_proposal(struct changer *c, struct change *ch);
+void changer_depose_blocking_leader(struct changer *c, struct change *ch); /* applies rule 3 to ch->isr */
 /* The health of replica `id` as a follower of `leader`: it also counts as cut off if it can't fetch from that broker. With NOBODY, its
  * health as a leader. */
 enum replica_health changer_health(const struct changer *c, const struct change *ch, int32_t id,
                                    int32_t leader);
 /* False if removing these replicas would empty the ISR, or would delete a copy of the acknowledged records and leave fewer than
- * min.insync.replicas in sync. One power cut could then lose those records. */
+ * min.insync.replicas in sync. One power cut could then lose those records. Also false while too few of those that stay are whole:
+ * they may need the others for their repair. An unregistered broker isn't waited for. */
 bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone);
 /* Completes a reassignment if possible, elects a leader, and writes the record. false: nothing has changed. */
 bool changer_emit_change(struct changer *c, struct change *ch);

@@ -34,6 +34,7 @@ enum { CTL_FLIGHT_MAX = 4, CTL_BATCH_MAX = 1000, CTL_STEP_MAX = 300, CTL_BATCH_B
 
 struct ctl_out;
 struct ctl_request;
+struct reported_logs;
 
 /* One setting of a topic in the response to CreateTopics. */
 struct ctl_topic_config {
@@ -56,7 +57,8 @@ struct ctl_rules {
     bool from_kafka;          /* the cluster was taken over from Kafka */
     int32_t mutation_burst_s; /* controller.quota.window.num times controller.quota.window.size.seconds */
     size_t memory_max;        /* for the metadata on one node: reserve_memory() in decide.h; 0: no limit */
-    const struct ailments *ailments; /* as of now; they may change between the steps of a decision */
+    const struct ailments *ailments;  /* as of now; they may change between the steps of a decision */
+    const struct reported_logs *logs; /* likewise */
     /* Checks that the resource type has this setting and that the value is valid (null: unset). After an error such as E_INVALID_CONFIG
      * or E_INVALID_REQUEST, `why` has Kafka's message. */
     enum err (*check)(const void *arg, enum config_resource type, struct slice resource, struct slice name,
@@ -251,16 +253,18 @@ struct balance {
 };
 struct balance_done {
     int32_t elected;
-    bool more; /* there are more: call again */
+    int32_t timed_out; /* how many of them without a witness that is away */
+    bool more;         /* there are more: call again */
 };
 void decide_balance_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 /* Elects leaders of partitions without one whose topic allows unclean elections. in, out: as above. */
 void decide_unclean_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
-/* Elects leaders of partitions that have none though a replica may lead. That happens if a controller fails in the middle of fencing or
- * unfencing a broker. in: unused; out: struct balance_done, zeroed. */
+/* Elects leaders of partitions that have none though a replica may lead. That happens when logs have been reported
+ * (reported_logs.h), or a controller has failed in the middle of fencing or unfencing a broker. in: unused; out: struct balance_done, zeroed. */
 void decide_stranded_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
-/* Moves leaders off ailing replicas, and takes such replicas out of ISRs (change.h). in: unused; out: struct gave_way, zeroed. */
+/* Moves leaders off ailing replicas, takes such replicas out of ISRs, and completes the reassignments that have waited for a
+ * repair (change.h). in: unused; out: struct gave_way, zeroed. */
 struct gave_way {
     int32_t leaders, isrs;      /* how many have changed */
     int32_t broker;             /* of the first replica that gave way */

@@ -232,13 +232,14 @@ void decide_broker_registration(const struct image *tip, const void *in, void *o
     if (!same && !begin_incarnation(tip, old, req, o))
         return;
     resp->broker_epoch = same ? old->reg.epoch : o->base_offset + o->records.n;
+    resp->previous_epoch_matches = old && !same && req->previous_broker_epoch == old->reg.epoch;
     r.register_broker.epoch = resp->broker_epoch;
     *ctl_emit(o, r.type, false) = r;
 }
 
 /* ---- UnregisterBroker ---- */
 
-/* Unlike in Kafka, the broker leaves the ELR too: the next broker with this id has other disks. */
+/* Unlike in Kafka, the broker leaves the ELR too, and no election waits for it: the next broker with this id has other disks. */
 void decide_unregister_broker(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
     const struct UnregisterBrokerRequest *req = in;
@@ -255,7 +256,7 @@ void decide_unregister_broker(const struct image *tip, const void *in, void *out
         return;
     }
     changer_init(&c, tip, o, false);
-    c.removed = c.unclean = req->broker_id;
+    c.removed = c.unregistered = req->broker_id;
     over = changer_walk(&c, walk_get_state(o), WALK_ISR);
     changer_end(&c);
     if (!over)

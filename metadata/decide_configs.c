@@ -7,6 +7,8 @@
 #include "metadata/decide.h"
 #include "metadata/list_value.h"
 #include "metadata/mentions.h"
+#include "metadata/reported_logs.h"
+#include "metadata/witnesses.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 
@@ -180,6 +182,36 @@ static bool clear_elr(const struct image *tip, struct ctl_out *o, const struct t
     return true;
 }
 
+/* CLEAR_ELR forgets the witnesses too. A partition without a leader has acknowledged nothing meanwhile, and needs them. */
+static void restore_witnesses(const struct image *tip, struct ctl_out *o, const struct image_topic *t)
+{
+    struct image_partitions partitions = image_partitions_from(t, 0);
+    const struct image_partition *p;
+
+    while ((p = image_partitions_next(&partitions))) {
+        struct record_partition_change change = partition_unchanged(t->id, partition_index(p));
+        struct meta_record old;
+
+        if (!partition_awaits_comparison(tip, p))
+            continue;
+        partition_record(t, p, &old);
+        change.last_elr =
+            witnesses_as_last_elr(o->work, witnesses_of(o->work, &old.partition), &old.partition,
+                                  &(struct record_partition){.leader = LEADER_NONE});
+        ctl_emit(o, RECORD_PARTITION_CHANGE, false)->partition_change = change;
+    }
+}
+
+static void restore_all_witnesses(const struct image *tip, struct ctl_out *o, const struct target *target)
+{
+    struct image_topics topics = image_topics_from(tip, target->name);
+    const struct image_topic *t;
+
+    while ((t = image_topics_next(&topics)) &&
+           (target->type != CONFIG_TOPIC || slice_eq(t->name, target->name)))
+        restore_witnesses(tip, o, t);
+}
+
 /* Writes a record if the value changes. For BROKER it always writes one, so that brokers load their certificates
  * again. */
 static void emit_config(const struct image *tip, struct ctl_out *o, const struct target *t,
@@ -187,12 +219,16 @@ static void emit_config(const struct image *tip, struct ctl_out *o, const struct
 {
     struct slice now = image_config_slice(tip, t->type, t->name, c->name);
     struct meta_record *r;
+    bool clears_elr;
 
     if (t->type != CONFIG_BROKER && !now.p == !c->value.p && slice_eq(now, c->value))
         return;
-    r = ctl_emit(o, RECORD_CONFIG, clear_elr(tip, o, t, c->name));
+    clears_elr = clear_elr(tip, o, t, c->name);
+    r = ctl_emit(o, RECORD_CONFIG, clears_elr);
     r->config = (struct ConfigRecord){
         .resource_type = (int8_t)t->type, .resource_name = t->name, .name = c->name, .value = c->value};
+    if (clears_elr)
+        restore_all_witnesses(tip, o, t);
 }
 
 /* ELR needs one min.insync.replicas for all brokers. So with ELR on, the common value can't be removed, and a single

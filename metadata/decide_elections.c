@@ -1,7 +1,7 @@
 /* Decides ElectLeaders, and the elections that the controller starts itself:
  *  - of preferred leaders, when a broker leads too few of the partitions that prefer it;
  *  - unclean ones, for topics with unclean.leader.election.enable;
- *  - of partitions that have no leader because a controller failed while it fenced or unfenced a broker;
+ *  - of partitions that have no leader, when their logs have been reported or a controller has failed in the middle of a decision;
  *  - of healthier replicas, when a leader ails. */
 #include "base/check.h"
 #include "metadata/change.h"
@@ -15,18 +15,18 @@ static bool has_preferred_leader(const struct record_partition *p)
     return p->leader == p->replicas.v[0];
 }
 
-static enum err elect_partition_leader(struct changer *c, int32_t index, int type)
+static enum err elect_partition_leader(struct changer *c, int32_t index, enum election type)
 {
     struct change ch;
 
     if (!changer_begin_change(c, index, &ch))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    if (type == PREFERRED ? has_preferred_leader(&ch.old) : ch.old.leader != NOBODY)
+    if (type == ELECT_PREFERRED ? has_preferred_leader(&ch.old) : ch.old.leader != NOBODY)
         return E_ELECTION_NOT_NEEDED;
-    ch.election = type == PREFERRED ? ELECT_PREFERRED : ELECT_UNCLEAN;
+    ch.election = type;
     if (changer_emit_change(c, &ch) && ch.now.leader != ch.old.leader)
         return E_OK;
-    return type == PREFERRED ? E_PREFERRED_LEADER_NOT_AVAILABLE : E_ELIGIBLE_LEADERS_NOT_AVAILABLE;
+    return type == ELECT_PREFERRED ? E_PREFERRED_LEADER_NOT_AVAILABLE : E_ELIGIBLE_LEADERS_NOT_AVAILABLE;
 }
 
 /* A requested unclean election may lose records. If every replica is in a directory that its broker no longer has,
@@ -34,15 +34,16 @@ static enum err elect_partition_leader(struct changer *c, int32_t index, int typ
  * because it may have the records. */
 static enum err elect_on_request(struct changer *c, int32_t index, int type)
 {
-    enum err err = elect_partition_leader(c, index, type);
+    enum err err = elect_partition_leader(c, index, type == PREFERRED ? ELECT_PREFERRED : ELECT_FORCED);
     struct change ch;
 
     if (err != E_ELIGIBLE_LEADERS_NOT_AVAILABLE || !changer_begin_change(c, index, &ch))
         return err;
     for (int i = 0; i < ch.old.replicas.n; i++)
-        if (!broker_is_active(c->tip, ch.old.replicas.v[i]))
+        if (!broker_is_active(c->tip, ch.old.replicas.v[i]) ||
+            directory_is_online(image_broker(c->tip, ch.old.replicas.v[i]), ch.old.dirs.v[i]))
             return err;
-    ch.election = ELECT_UNCLEAN;
+    ch.election = ELECT_EMPTY;
     ch.dir_broker = ch.old.replicas.v[0];
     ch.dir = directory_for_new_replica(c->tip, ch.dir_broker);
     return changer_emit_change(c, &ch) ? E_OK : err;
@@ -237,16 +238,17 @@ static bool out_of_balance(const struct elections *s, const struct image_partiti
 }
 
 /* Elects at most b->max leaders: preferred leaders of unbalanced brokers, or unclean leaders. */
-static void elect_up_to_limit(struct elections *s, struct changer *c, const struct balance *b, int type)
+static void elect_up_to_limit(struct elections *s, struct changer *c, const struct balance *b,
+                              enum election type)
 {
     const struct image_partition *p;
 
     walk_resume(&s->electing, c->tip, c->out);
     while ((p = walk_next(&s->electing))) {
-        if (type == PREFERRED ? !out_of_balance(s, p, b->percent) : p->leader != NOBODY)
+        if (type == ELECT_PREFERRED ? !out_of_balance(s, p, b->percent) : p->leader != NOBODY)
             continue;
         changer_set_topic(c, s->electing.topic);
-        if (type == UNCLEAN && !c->unclean_allowed)
+        if (type == ELECT_UNCLEAN && !c->unclean_allowed)
             continue;
         if (s->done.elected == b->max) {
             s->done.more = true;
@@ -264,7 +266,7 @@ void decide_balance_leaders(const struct image *tip, const void *in, void *out, 
     if (!count_leader_shares(s, tip, o))
         return;
     changer_init(&c, tip, o, false);
-    elect_up_to_limit(s, &c, in, PREFERRED);
+    elect_up_to_limit(s, &c, in, ELECT_PREFERRED);
     changer_end(&c);
     *(struct balance_done *)out = s->done;
 }
@@ -275,7 +277,7 @@ void decide_unclean_leaders(const struct image *tip, const void *in, void *out, 
     struct changer c;
 
     changer_init(&c, tip, o, false);
-    elect_up_to_limit(s, &c, in, UNCLEAN);
+    elect_up_to_limit(s, &c, in, ELECT_UNCLEAN);
     changer_end(&c);
     *(struct balance_done *)out = s->done;
 }
@@ -290,6 +292,7 @@ void decide_stranded_leaders(const struct image *tip, const void *in, void *out,
     (void)changer_walk(&c, walk_get_state(o), WALK_NO_LEADER); /* o->more says whether there is more to do */
     changer_end(&c);
     done->elected += o->records.n - before;
+    done->timed_out += c.timed_out;
 }
 
 /* ---- ailing replicas give way ---- */
@@ -301,6 +304,8 @@ static bool has_ailing_member(const struct ailments *a, const struct image_topic
     struct ids isr = partition_isr(p);
     struct meta_record r;
 
+    if (!ailments_any(a))
+        return false;
     partition_record(t, p, &r);
     for (int i = 0; i < isr.n; i++)
         if (ailments_has_cut(a, isr.v[i], p->leader) ||
@@ -316,7 +321,12 @@ static void give_way(struct changer *c, int32_t index, struct gave_way *done)
     bool moved;
 
     c->out->cost++;
-    if (!changer_begin_change(c, index, &ch) || !changer_emit_change(c, &ch))
+    if (!changer_begin_change(c, index, &ch))
+        return;
+    changer_depose_blocking_leader(c, &ch);
+    if (!changer_emit_change(c, &ch))
+        return;
+    if (ch.now.replicas.n < ch.old.replicas.n) /* a reassignment has ended */
         return;
     left = ids_without(c->out, ch.old.isr, ch.now.isr);
     moved = ch.now.leader != ch.old.leader;
@@ -336,8 +346,9 @@ void decide_give_way(const struct image *tip, const void *in, void *out, struct 
 
     changer_init(&c, tip, o, false);
     walk_resume(w, tip, o);
-    while (ailments_any(o->rules->ailments) && (p = walk_next(w))) {
-        if (p->leader == NOBODY || p->n_replicas == 1 || !has_ailing_member(o->rules->ailments, w->topic, p))
+    while ((p = walk_next(w))) {
+        if (p->leader == NOBODY || p->n_replicas == 1 ||
+            (p->n_removing == 0 && !has_ailing_member(o->rules->ailments, w->topic, p)))
             continue;
         changer_set_topic(&c, w->topic);
         give_way(&c, partition_index(p), out);

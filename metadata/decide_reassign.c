@@ -2,6 +2,7 @@
  * old and its new replicas; change.c finishes the move as soon as the new ones are in sync. */
 #include "base/check.h"
 #include "metadata/change.h"
+#include "metadata/witnesses.h"
 #include "proto_gen.h"
 
 typedef struct AlterPartitionReassignmentsRequest_ReassignablePartition move;
@@ -98,12 +99,13 @@ static struct api_error cancel_reassignment(struct changer *c, struct change *ch
                              "Unable to revert partition assignment for %.*s:%d because it would require an "
                              "unclean leader election.",
                              SLICE_ARG(name), ch->old.index);
-        ch->isr = (struct ids){ch->replicas.v, 1};
+        if (!witnesses_are_kept(c->tip, ch->replicas))
+            ch->isr = (struct ids){ch->replicas.v, 1};
     } else if (!c->unclean_allowed && !changer_may_remove(c, ch, ch->old.adding)) {
         return api_error(
             c->out, E_INVALID_REPLICA_ASSIGNMENT,
             "Unable to revert partition assignment for %.*s:%d because fewer than min.insync.replicas "
-            "of its original replicas are in sync. Wait for them, or reassign it to them.",
+            "of its original replicas are in sync and whole. Wait for them, or reassign it to them.",
             SLICE_ARG(name), ch->old.index);
     }
     ch->removing = ch->adding = (struct ids){0};

@@ -245,6 +245,10 @@ static inline struct ids partition_elr(const struct image_partition *p)
 {
     return (struct ids){p->ids + p->n_replicas + p->n_isr + p->n_removing + p->n_adding, p->n_elr};
 }
+static inline struct ids partition_last_elr(const struct image_partition *p)
+{
+    return (struct ids){partition_elr(p).v + p->n_elr, p->n_last_elr};
+}
 struct uuids partition_dirs(const struct image_partition *p);
 struct uuid partition_dir_of(const struct image_partition *p, int32_t broker); /* zero: it has no replica */
 /* Returns true for the first hundred ids, which Kafka reserves. They name no directory. */
@@ -254,6 +258,7 @@ void partition_record(const struct image_topic *t, const struct image_partition 
 enum { PARTITION_KEY_BYTES = 20 };
 struct slice partition_key_write(uint8_t to[PARTITION_KEY_BYTES], struct uuid topic, int32_t index);
 bool ids_has(struct ids ids, int32_t id);
+struct ids ids_except(struct arena *a, struct ids from, struct ids gone);
 /* A change record that changes nothing yet. */
 struct record_partition_change partition_unchanged(struct uuid topic, int32_t index);
 /* Applies a change record. It doesn't contain the epochs: as in Kafka, each change raises the partition epoch, and one with a

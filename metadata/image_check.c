@@ -4,6 +4,7 @@
 #include "metadata/invariant.h"
 #include "metadata/kinds/kinds.h"
 #include "metadata/topic_name.h"
+#include "metadata/witnesses.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -173,6 +174,8 @@ static int count_candidates(const struct faults *f, const struct record_partitio
     const struct ids *v = p->isr.n == 0 && image_feature(f->image, FEATURE_ELR) > 0 ? &p->elr : &p->isr;
     int count = 0;
 
+    if (p->isr.n == 0 && witnesses_are_kept(f->image, p->replicas)) /* that depends on their logs */
+        return 0;
     for (int n = v->n - 1; n >= 0; n--)
         if (ids_has(p->replicas, v->v[n]) && could_lead(f->image, p, v->v[n])) {
             *first = v->v[n];

@@ -1,6 +1,7 @@
 #include "quorum/recover.h"
 #include "base/check.h"
 #include "metadata/image_check.h"
+#include "metadata/witnesses.h"
 #include "quorum/opening.h"
 #include "quorum/takeover_log.h"
 
@@ -82,7 +83,8 @@ static int32_t raised_epoch(int32_t epoch, int32_t by)
 }
 
 /* A transaction that is still open is aborted first. Otherwise the next leader would abort these records with it. */
-static void append_raised_numbers(struct quorum_files *d, struct image *newest, int32_t epoch)
+static void append_raised_numbers(struct quorum_files *d, struct image *newest, int32_t epoch,
+                                  struct ids lost)
 {
     const struct image *image = image_settled(newest);
     const int32_t changes = count_lost_changes(newest->append_ms, io_wall_ms(d->io));
@@ -91,13 +93,17 @@ static void append_raised_numbers(struct quorum_files *d, struct image *newest, 
     struct appender x = {.files = d, .epoch = epoch};
     struct meta_record r = {.type = RECORD_ABORT_TRANSACTION,
                             .abort_transaction.reason = SLICE("the quorum was recovered")};
+    struct arena lists;
 
+    arena_init(&lists, io_heap(d->io), SIZE_MAX);
     bytes_init(&x.values, io_heap(d->io));
     if (newest->before)
         add_record(&x, &r);
     while (image_records_next(&walk, &r)) {
         if (r.type != RECORD_PARTITION)
             continue;
+        arena_reset(&lists);
+        witnesses_give_up(&lists, &r.partition, lost);
         r.partition.leader_epoch = raised_epoch(r.partition.leader_epoch, changes);
         r.partition.partition_epoch = raised_epoch(r.partition.partition_epoch, changes);
         add_record(&x, &r);
@@ -109,6 +115,7 @@ static void append_raised_numbers(struct quorum_files *d, struct image *newest, 
     add_record(&x, &r);
     append_batch(&x);
     bytes_drop(&x.values);
+    arena_drop(&lists);
 }
 
 /* Returns a draft with all entries. An error is in d->err. */
@@ -126,12 +133,18 @@ static struct image *replay_log(struct quorum_files *d, const struct opened *o)
     return draft;
 }
 
-static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, int32_t epoch)
+static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, int32_t epoch,
+                              const struct voters *before)
 {
     struct image *draft = replay_log(d, o);
+    int32_t lost[sizeof(before->v) / sizeof(before->v[0])];
+    int n_lost = 0;
 
+    for (int i = 0; i < before->n; i++)
+        if (before->v[i].node != d->settings->node_id)
+            lost[n_lost++] = before->v[i].node;
     if (!d->err)
-        append_raised_numbers(d, draft, epoch);
+        append_raised_numbers(d, draft, epoch, (struct ids){lost, n_lost});
     image_unref(draft, &d->free_list);
     (void)!quorum_files_sync(d);
 }
@@ -187,7 +200,7 @@ static void rewrite(struct quorum_files *d, struct opened *o, struct recovery *o
         (void)!quorum_files_record_error(d, quorum_files_append_voters(d, &v, now.epoch, io_wall_ms(d->io)),
                                          "writing the configuration");
     if (!d->err)
-        skip_lost_numbers(d, o, now.epoch);
+        skip_lost_numbers(d, o, now.epoch, &out->voters);
     if (!d->err && !out->alone)
         write_snapshot(d, o, v);
 }

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/controller/give_way.h"
+#include "broker/controller/log_elections.h"
 #include "broker/liveness/broker_liveness.h"
 #include "broker/liveness/liveness_client.h"
 #include "broker/peer/dial.h"
@@ -41,6 +42,7 @@ struct controller_tasks {
     struct controller_tasks_ops ops;
     struct broker_liveness *liveness;
     struct give_way *give_way;
+    struct log_elections *log_elections;
     struct port_prober *prober;
     struct timer check_brokers;
     struct periodic_task periodic[PERIODIC_TASKS];
@@ -156,6 +158,7 @@ void controller_tasks_set_image(struct controller_tasks *t, const struct image *
 {
     broker_liveness_set_image(t->liveness, image);
     give_way_set_image(t->give_way, image);
+    log_elections_set_image(t->log_elections, image);
     if (t->leads)
         check_broker_liveness(t);
 }
@@ -163,6 +166,11 @@ void controller_tasks_set_image(struct controller_tasks *t, const struct image *
 const struct ailments *controller_tasks_ailments(const struct controller_tasks *t)
 {
     return give_way_ailments(t->give_way);
+}
+
+const struct reported_logs *controller_tasks_logs(const struct controller_tasks *t)
+{
+    return log_elections_logs(t->log_elections);
 }
 
 void controller_tasks_set_own_epoch(struct controller_tasks *t, int64_t epoch)
@@ -179,6 +187,7 @@ void controller_tasks_before_decision(struct controller_tasks *t, const struct c
 
         broker_liveness_before_heartbeat(t->liveness, beat, now_ms(t));
         give_way_on_heartbeat(t->give_way, beat->request);
+        log_elections_on_heartbeat(t->log_elections, beat->request);
     } else if (call->decide == decide_create_token || call->decide == decide_renew_token ||
                call->decide == decide_expire_token) {
         ((struct token_request *)call->in)->index = &t->tokens;
@@ -402,6 +411,7 @@ void controller_tasks_set_active(struct controller_tasks *t, bool leads)
     t->leads = leads;
     broker_liveness_set_active(t->liveness, leads, now_ms(t));
     give_way_set_active(t->give_way, leads && !t->ended);
+    log_elections_set_active(t->log_elections, leads && !t->ended);
     if (!leads)
         token_index_clear(&t->tokens);
     check_broker_liveness(t);
@@ -424,6 +434,7 @@ void controller_tasks_stop(struct controller_tasks *t, struct msg *ended)
 {
     t->ended = true;
     give_way_set_active(t->give_way, false);
+    log_elections_set_active(t->log_elections, false);
     timer_stop(&t->check_brokers);
     for (int i = 0; i < PERIODIC_TASKS; i++)
         timer_stop(&t->periodic[i].timer);
@@ -462,6 +473,7 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
     t->check_brokers.fire = on_check_timer;
     t->liveness = broker_liveness_new(node->heap, node->id, &rules, &liveness);
     t->give_way = give_way_new(node, control, ops);
+    t->log_elections = log_elections_new(node, control, ops);
     t->prober = port_prober_new(node, control);
     periodic_init(t, &t->periodic[ELECT_PREFERRED], decide_balance_leaders, "preferred replicas",
                   config_bool(c, C_auto_leader_rebalance_enable) ? every_ms : 0);
@@ -483,6 +495,7 @@ void controller_tasks_drop(struct controller_tasks *t)
     token_index_clear(&t->tokens);
     broker_liveness_drop(t->liveness);
     give_way_drop(t->give_way);
+    log_elections_drop(t->log_elections);
     port_prober_drop(t->prober);
     heap_free(t->node->heap, t);
 }

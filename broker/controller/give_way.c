@@ -31,6 +31,7 @@ struct decision {
 static const char *const REASONS[] = {
     [HEALTH_GOOD] = "was being reassigned",
     [HEALTH_DAMAGED] = "has a damaged replica",
+    [HEALTH_BLOCKING] = "has a damaged replica that a follower can't copy",
     [HEALTH_CUT_OFF] = "is cut off from other brokers",
     [HEALTH_UNWRITABLE] = "has a log directory that is full or hangs, or doesn't report its state"};
 
@@ -38,7 +39,7 @@ static void decide_within(struct give_way *g, int64_t ms)
 {
     int64_t due_ns = loop_now(g->loop) + ms * NS_PER_MS;
 
-    if (!ailments_any(g->ailments) || due_ns >= g->due_ns)
+    if (!g->active || due_ns >= g->due_ns)
         return;
     g->due_ns = due_ns;
     timer_set(g->loop, &g->decide, due_ns);
@@ -73,7 +74,8 @@ static void on_reports_overdue(struct timer *timer)
     struct give_way *g = container_of(timer, struct give_way, reports_overdue);
 
     ailments_set_overdue(g->ailments);
-    decide_within(g, GATHER_MS);
+    if (ailments_any(g->ailments))
+        decide_within(g, GATHER_MS);
 }
 
 /* ---- events ---- */
@@ -81,7 +83,7 @@ static void on_reports_overdue(struct timer *timer)
 void give_way_set_image(struct give_way *g, const struct image *image)
 {
     g->image = image;
-    if (g->active && ailments_set_image(g->ailments, image))
+    if (g->active && ailments_set_image(g->ailments, image) && ailments_any(g->ailments))
         decide_within(g, GATHER_MS);
 }
 
@@ -106,12 +108,13 @@ void give_way_on_heartbeat(struct give_way *g, const struct BrokerHeartbeatReque
     enum ailments_news news = ailments_note(g->ailments, beat);
 
     if (news != NEWS_NONE)
-        decide_within(g, news == NEWS_OF_CUTS ? GATHER_CUTS_MS : GATHER_MS);
+        decide_within(g, news == NEWS_OF_REPLICAS ? GATHER_MS : GATHER_CUTS_MS);
 }
 
 void give_way_on_settings_changed(struct give_way *g)
 {
-    decide_within(g, GATHER_MS);
+    if (ailments_any(g->ailments))
+        decide_within(g, GATHER_MS);
 }
 
 /* ---- start and end ---- */

@@ -108,6 +108,24 @@ static void add_share_group(struct arena *a, struct view *v, const struct NodeSt
         g->stuck_reason = from->stuck_reason;
 }
 
+static void add_leaderless_log(struct arena *a, struct view *v, int32_t broker,
+                               const struct NodeStatusResponse_LeaderlessLog *log)
+{
+    const struct view_partition *p = view_partition(v, log->topic, log->partition);
+    struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
+
+    if (!r)
+        return;
+    if (log->offline)
+        r->holds = "no usable log directory";
+    else if (log->start_offset >= log->end_offset)
+        r->holds = "no records";
+    else
+        r->holds =
+            arena_printf(a, "offsets %lld-%lld (last epoch %d%s)", (long long)log->start_offset,
+                         (long long)log->end_offset - 1, log->last_epoch, log->damaged ? ", damaged" : "");
+}
+
 void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                      const struct NodeStatusResponse *status)
 {
@@ -137,6 +155,8 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
         *vector_add(a, &v->lost) =
             (struct view_loss){r->topic, r->partition, r->first_offset, r->last_offset};
     }
+    for (int i = 0; i < status->leaderless_logs.n; i++)
+        add_leaderless_log(a, v, b->id, &status->leaderless_logs.v[i]);
     for (int i = 0; i < status->share_groups.n; i++)
         add_share_group(a, v, &status->share_groups.v[i]);
     for (int i = 0; i < status->lagging_groups.n; i++)

@@ -52,11 +52,12 @@ struct view_broker {
 struct view_replica {
     int32_t broker;
     bool in_sync, adding, removing;
-    bool eligible;  /* its partition has no leader, and it has all records; only view_read_all() reads this */
+    bool eligible;  /* its partition has no leader, and it had all records; only view_read_all() reads this */
     bool in_repair; /* it is damaged, and is being repaired or waits for another replica */
     int64_t size;   /* bytes on its disk; -1: unknown */
     struct slice dir;  /* null: unknown */
     struct slice next; /* the directory that it is moving to; null: none */
+    const char *holds; /* its log in words, if its partition has no leader. NULL: unknown */
 };
 
 struct view_partition {

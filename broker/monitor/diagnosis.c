@@ -378,7 +378,7 @@ static void quorum_check(struct examination *x)
 
 /* ---- partitions ---- */
 
-/* True if the replica could lead its leaderless partition without a loss, but its broker is down. Without eligible leader replicas, the
+/* True if the replica had all records of its leaderless partition, but its broker is down. Without eligible leader replicas, the
  * last one in sync stays in the ISR. */
 static bool is_awaited(const struct view *v, const struct view_replica *r)
 {
@@ -431,13 +431,39 @@ struct affected {
     struct slice last_topic;
     VECTOR(int32_t) awaited; /* brokers */
     bool has_other_replica;  /* of a partition that waits, on a broker that runs */
+    VECTOR(const struct view_partition *)
+    compared; /* the first few whose replicas have reported their logs */
 };
+
+static bool has_reported_log(const struct view_partition *p)
+{
+    for (int i = 0; i < p->n; i++)
+        if (p->v[i].holds)
+            return true;
+    return false;
+}
+
+static void describe_logs(struct examination *x, enum finding_id cause, const struct view_partition *p)
+{
+    struct subjects logs = {0};
+
+    for (const struct view_replica *r = p->v; r < p->v + p->n; r++)
+        if (is_broker_up(x->view, r->broker))
+            SUBJECT_PRINTF(x, &logs, "broker %d has %s", r->broker,
+                           r->holds ? r->holds : "not reported its log");
+    add_advice(
+        x, cause, FINDING_PRESENT_LOGS,
+        (struct values){.names = arena_printf(x->arena, "%.*s-%d", (int)p->topic.len, p->topic.p, p->id),
+                        .detail = subjects_text(x->arena, &logs)});
+}
 
 static void affected_add(struct examination *x, struct affected *to, const struct view_partition *p)
 {
     if (to->n++ == 0 || !slice_eq(to->last_topic, p->topic))
         subject_add(&to->topics, p->topic);
     to->last_topic = p->topic;
+    if (p->leader < 0 && to->compared.n < NAMED_MAX && has_reported_log(p))
+        *vector_add(x->arena, &to->compared) = p;
     for (int i = 0; i < p->n && to->problem == FINDING_LEADER_AWAITED; i++) {
         int at = 0;
 
@@ -451,6 +477,7 @@ static void affected_add(struct examination *x, struct affected *to, const struc
 
 static void affected_report(struct examination *x, const struct affected *all)
 {
+    const enum finding_id advised = all->cause == NO_FINDING ? all->problem : all->cause;
     struct subjects awaited = {0};
 
     for (int i = 0; i < all->awaited.n; i++)
@@ -459,8 +486,12 @@ static void affected_report(struct examination *x, const struct affected *all)
     const struct values values = {all->n, subjects_with_noun(x->arena, "topic", &all->topics), brokers};
     add_finding(x, all->cause, all->problem, values)->topics = subjects_copy(x->arena, &all->topics);
     if (all->has_other_replica && x->view->controller >= 0)
-        add_advice(x, all->cause == NO_FINDING ? all->problem : all->cause, FINDING_MAY_ELECT_UNCLEANLY,
+        add_advice(x, advised, FINDING_MAY_ELECT_UNCLEANLY,
                    (struct values){.n = awaited.n, .names = brokers});
+    else if (all->compared.n > 0 && x->view->controller >= 0)
+        add_advice(x, advised, FINDING_MAY_ELECT_BEST_LOG, (struct values){0});
+    for (int i = 0; i < all->compared.n; i++)
+        describe_logs(x, advised, all->compared.v[i]);
 }
 
 static void partitions_check(struct examination *x)

@@ -4,6 +4,7 @@
 #include "broker/coordinator/coordinator.h"
 #include "broker/monitor/status.h"
 #include "broker/net/net.h"
+#include "broker/registration/log_reports.h"
 
 void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in)
 {
@@ -91,6 +92,7 @@ void node_report_add_ailments(struct node_report *r, const struct node *node)
     const struct quorum_view quorum = node_report_quorum(node);
 
     add_ailments(r, node, loop_now(control_loop(node->control)), &ailments);
+    log_reports_describe(node->log_reports, control_image(node->control), &r->arena, &r->out);
     add_quorum(r, &quorum, control_lacks_quorum(node->control, control_loop(node->control)));
 }
 

@@ -79,12 +79,12 @@ static struct view_replica *replicas_of(struct arena *a, const struct image_topi
 
     partition_record(t, p, &record);
     for (int i = 0; i < p->n_replicas; i++)
-        v[i] = (struct view_replica){.broker = p->ids[i],
-                                     .in_sync = ids_has(r->isr, p->ids[i]),
-                                     .adding = ids_has(r->adding, p->ids[i]),
-                                     .eligible = p->leader < 0 &&
-                                                 ids_has(r->elr.n > 0 ? r->elr : r->last_elr, p->ids[i]),
-                                     .size = -1};
+        v[i] = (struct view_replica){
+            .broker = p->ids[i],
+            .in_sync = ids_has(r->isr, p->ids[i]),
+            .adding = ids_has(r->adding, p->ids[i]),
+            .eligible = p->leader < 0 && (ids_has(r->elr, p->ids[i]) || ids_has(r->last_elr, p->ids[i])),
+            .size = -1};
     return v;
 }
 

@@ -170,16 +170,17 @@ struct node {
     struct unpacker *unpacker; /* base/unpacker.h; NULL if `serving` is */
 
     /* shared by the control plane and the data plane */
-    struct net_shared *net_shared;                  /* net/net.h: listeners, limits and the table of APIs */
-    const struct authorizer *authorizer;            /* security/authorize.h; NULL: everything is allowed */
-    struct quotas *quotas;                          /* security/quotas.h */
-    struct client_security *to_brokers;             /* peer/dial.h; NULL: plain text */
-    struct client_security *to_controllers;         /* peer/dial.h; NULL: plain text */
-    struct leader_apis *leader_apis;                /* peer/leader_apis.h */
-    struct lost_brokers *lost_brokers;              /* node/lost_brokers.h */
-    struct state_memory state_memory;               /* node/state_memory.h */
-    struct report_inbox isr_inbox, directory_inbox; /* node/reports.h */
-    struct report_inbox ailment_inbox;              /* node/reports.h */
+    struct net_shared *net_shared;          /* net/net.h: listeners, limits and the table of APIs */
+    const struct authorizer *authorizer;    /* security/authorize.h; NULL: everything is allowed */
+    struct quotas *quotas;                  /* security/quotas.h */
+    struct client_security *to_brokers;     /* peer/dial.h; NULL: plain text */
+    struct client_security *to_controllers; /* peer/dial.h; NULL: plain text */
+    struct leader_apis *leader_apis;        /* peer/leader_apis.h */
+    struct lost_brokers *lost_brokers;      /* node/lost_brokers.h */
+    struct state_memory state_memory;       /* node/state_memory.h */
+    struct log_reports *log_reports;        /* the control loop's */
+    struct report_inbox isr_inbox, directory_inbox, log_inbox; /* node/reports.h */
+    struct report_inbox ailment_inbox;                         /* node/reports.h */
 
     struct control *control;          /* the control plane: controller/control.h */
     struct ailment_reports *ailments; /* what ails this broker: registration/ailment_reports.h */

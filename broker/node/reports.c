@@ -39,6 +39,17 @@ void report_resignation(struct node *node, struct partition_id partition, struct
         node, (struct directory_report){.dir = dir, .partition = partition, .step = RESIGNATION_LOSE_DIR});
 }
 
+void report_log(struct node *node, struct partition_id partition, const struct log_summary *log)
+{
+    struct log_report *r = heap_alloc(node->heap, sizeof(*r));
+
+    r->partition = partition;
+    r->is_withdrawn = !log;
+    if (log)
+        r->log = *log;
+    post_report(&node->log_inbox, &r->report);
+}
+
 static void report_ailment(struct node *node, struct ailment_report content)
 {
     struct ailment_report *r = heap_alloc(node->heap, sizeof(*r));

@@ -4,6 +4,7 @@
 #pragma once
 #include "base/list.h"
 #include "broker/node/partition_id.h"
+#include "metadata/election.h"
 
 /* The common header of all reports. */
 struct report {
@@ -25,7 +26,7 @@ struct isr_change {
     struct partition_id partition;
     int32_t leader_epoch, partition_epoch;
     /* The result. */
-    bool refused;  /* by the controller */
+    bool accepted, refused; /* by the controller. Kafka's does both if the ISR is unchanged */
     bool repeated; /* it was sent more than once, so a late copy may be accepted in spite of a refusal */
     int32_t n;
     struct isr_member isr[];
@@ -53,6 +54,19 @@ void report_directory_chosen(struct node *node, struct partition_id partition, s
 void report_directory_failed(struct node *node, struct uuid dir); /* may be repeated */
 /* Asks Kafka's controllers to take the replica in `dir` out of the ISR. weir's aren't asked: they decide that from the ailments. */
 void report_resignation(struct node *node, struct partition_id partition, struct uuid dir);
+
+/* ---- the log of a partition without a leader ---- */
+
+/* The receiver frees it. */
+struct log_report {
+    struct report report;
+    struct partition_id partition;
+    bool is_withdrawn;
+    struct log_summary log;
+};
+
+/* Replaces the partition's last report. NULL withdraws that. */
+void report_log(struct node *node, struct partition_id partition, const struct log_summary *log);
 
 /* ---- ailments: each report says that one has begun, changed or ended ---- */
 

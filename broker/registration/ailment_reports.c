@@ -15,7 +15,8 @@ struct ailment_reports {
     struct loop *loop;
     VECTOR(struct directory_health) directories;
     VECTOR(struct unreachable_leader) leaders;
-    struct map damaged; /* partition id → struct damage_report, oldest first */
+    struct map damaged;    /* partition id → struct damage_report, oldest first */
+    struct map unverified; /* likewise */
     void (*changed)(void *arg);
     void *arg;
 };
@@ -48,25 +49,37 @@ static void set_leader(struct ailment_reports *a, const struct leader_health *he
     }
 }
 
-static void set_replica(struct ailment_reports *a, const struct damage_report *now)
+static void list_replica(struct ailment_reports *a, struct map *list, const struct damage_report *now,
+                         bool belongs)
 {
-    struct damage_report *known = map_get(&a->damaged, partition_id_key(&now->partition));
+    struct damage_report *known = map_get(list, partition_id_key(&now->partition));
 
-    if (now->damage < REPLICA_DAMAGED) {
-        heap_free(a->heap, map_remove(&a->damaged, partition_id_key(&now->partition)));
+    if (!belongs) {
+        heap_free(a->heap, map_remove(list, partition_id_key(&now->partition)));
     } else if (known) {
         known->damage = now->damage;
     } else {
         known = heap_alloc(a->heap, sizeof(*known));
         *known = *now;
-        map_put(&a->damaged, partition_id_key(&known->partition), known);
+        map_put(list, partition_id_key(&known->partition), known);
     }
+}
+
+/* Returns false if the next periodic heartbeat is early enough: after an upgrade, thousands of replicas are verified one by one. */
+static bool set_replica(struct ailment_reports *a, const struct damage_report *now)
+{
+    const uint32_t n_damaged = a->damaged.count;
+
+    list_replica(a, &a->damaged, now, now->damage >= REPLICA_DAMAGED);
+    list_replica(a, &a->unverified, now, now->damage == REPLICA_UNVERIFIED);
+    return now->damage != REPLICA_WHOLE || a->damaged.count != n_damaged || a->unverified.count == 0;
 }
 
 static void report_receive(struct msg *msg)
 {
     struct ailment_report *r = container_of(msg, struct ailment_report, report.call);
     struct ailment_reports *a = r->report.receiver;
+    bool is_urgent = true;
 
     switch (r->about) {
     case ABOUT_DIRECTORY:
@@ -76,18 +89,19 @@ static void report_receive(struct msg *msg)
         set_leader(a, &r->leader);
         break;
     case ABOUT_REPLICA:
-        set_replica(a, &r->replica);
+        is_urgent = set_replica(a, &r->replica);
         break;
     }
     heap_free(a->heap, r);
-    a->changed(a->arg);
+    if (is_urgent)
+        a->changed(a->arg);
 }
 
 /* ---- reading ---- */
 
 bool ailment_reports_any(const struct ailment_reports *a)
 {
-    return a->directories.n > 0 || a->leaders.n > 0 || a->damaged.count > 0;
+    return a->directories.n > 0 || a->leaders.n > 0 || a->damaged.count > 0 || a->unverified.count > 0;
 }
 
 static void fill_directories(const struct ailment_reports *a, struct arena *arena,
@@ -130,6 +144,22 @@ static void fill_replicas(const struct ailment_reports *a, struct arena *arena,
     }
 }
 
+static void fill_unverified(const struct ailment_reports *a, struct arena *arena,
+                            struct BrokerHeartbeatRequest *out)
+{
+    int n =
+        a->unverified.count < UNVERIFIED_REPLICAS_MAX ? (int)a->unverified.count : UNVERIFIED_REPLICAS_MAX;
+    uint32_t at = 0;
+
+    PROTO_ARRAY_NEW(arena, BrokerHeartbeatRequest_UnverifiedReplica, out->unverified_replicas, n);
+    for (int i = 0; i < n; i++) {
+        const struct damage_report *r = map_next(&a->unverified, &at);
+
+        out->unverified_replicas.v[i].topic_id = r->partition.topic_id;
+        out->unverified_replicas.v[i].partition_index = r->partition.index;
+    }
+}
+
 void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
                           struct BrokerHeartbeatRequest *out)
 {
@@ -137,6 +167,7 @@ void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
         return;
     fill_directories(a, arena, out);
     fill_replicas(a, arena, out);
+    fill_unverified(a, arena, out);
     out->unreachable_leaders.v = copy_leader_ids(a, arena);
     out->unreachable_leaders.n = a->leaders.n;
 }
@@ -164,6 +195,7 @@ struct ailment_reports *ailment_reports_new(struct node *node, struct loop *cont
         .io = node->io, .heap = node->heap, .loop = control, .changed = changed, .arg = arg};
     io_random(node->io, &seed, sizeof(seed));
     map_init(&a->damaged, a->heap, seed);
+    map_init(&a->unverified, a->heap, seed);
     return a;
 }
 
@@ -176,7 +208,10 @@ void ailment_reports_drop(struct ailment_reports *a)
 {
     map_each (struct damage_report, r, &a->damaged)
         heap_free(a->heap, r);
+    map_each (struct damage_report, r, &a->unverified)
+        heap_free(a->heap, r);
     map_drop(&a->damaged);
+    map_drop(&a->unverified);
     vector_drop(a->heap, &a->directories);
     vector_drop(a->heap, &a->leaders);
     heap_free(a->heap, a);

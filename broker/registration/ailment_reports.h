@@ -1,5 +1,5 @@
-/* Keeps what ails this broker, for its heartbeats and for the monitor: directories that are full or hang, damaged replicas, and leaders that
- * it can't fetch from.
+/* Keeps what ails this broker, for its heartbeats and for the monitor: directories that are full or hang, damaged and unverified
+ * replicas, and leaders that it can't fetch from.
  * Loop:   the control loop. The changes arrive in node.ailment_inbox (node/reports.h).
  * Memory: one entry for each ailment that is present. */
 #pragma once

@@ -64,10 +64,10 @@ static void finish_first_change(struct isr_changes *s, const struct AlterPartiti
 {
     struct isr_change *c = list_first(&s->changes, struct isr_change, report.link);
     const struct AlterPartitionResponse_TopicData *t = &out->topics.v[i];
-    const bool is_unchanged = s->call.forwarded.from_kafka && t->partitions.n == 1 &&
-                              !partition_error(out, i) &&
+    const bool is_unchanged = t->partitions.n == 1 && !partition_error(out, i) &&
                               t->partitions.v[0].partition_epoch == c->partition_epoch;
 
+    c->accepted = t->partitions.n == 1 && !partition_error(out, i);
     c->repeated &= !is_unchanged;
     finish_isr_change(c, is_unchanged || is_refusal(partition_error(out, i)));
 }

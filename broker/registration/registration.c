@@ -4,6 +4,7 @@
 #include "broker/liveness/liveness_client.h"
 #include "broker/registration/ailment_reports.h"
 #include "broker/registration/broker_session.h"
+#include "broker/registration/log_reports.h"
 #include "proto_gen.h"
 #include <stdio.h>
 
@@ -100,12 +101,16 @@ static void heartbeat_done(struct control_call *c)
 {
     struct registration *r = c->arg;
 
+    if (call_error(c, r->heartbeat_response.error_code))
+        log_reports_repeat(r->node->log_reports);
     handle_session_event(
         r, (struct broker_session_event){.type = SESSION_HEARTBEAT_RESPONSE,
                                          .err = call_error(c, r->heartbeat_response.error_code),
                                          .from_kafka = c->forwarded.from_kafka,
                                          .fenced = r->heartbeat_response.is_fenced,
                                          .should_shut_down = r->heartbeat_response.should_shut_down});
+    if (log_reports_are_due(r->node->log_reports))
+        registration_send_ailments(r);
 }
 
 static void send_heartbeat(struct registration *r, bool want_shut_down)
@@ -118,6 +123,8 @@ static void send_heartbeat(struct registration *r, bool want_shut_down)
     r->heartbeat_send.current_metadata_offset = r->session.offset;
     r->heartbeat_send.want_shut_down = want_shut_down;
     ailment_reports_fill(r->node->ailments, &r->arena, &r->heartbeat_send);
+    log_reports_fill(r->node->log_reports, r->registration_response.previous_epoch_matches, &r->arena,
+                     &r->heartbeat_send);
     r->heartbeat_in = (struct broker_heartbeat){.request = &r->heartbeat_send, .lowest_offset = INT64_MAX};
     send_request(r, API_BrokerHeartbeat, decide_broker_heartbeat, &r->heartbeat_in, &r->heartbeat_send,
                  &r->heartbeat_response, config_int(r->node->config, C_broker_session_timeout_ms) / 2,
@@ -276,6 +283,7 @@ void registration_set_image(struct registration *r, const struct image *image)
 
 void registration_set_leader(struct registration *r, bool local)
 {
+    log_reports_repeat(r->node->log_reports);
     handle_session_event(r, (struct broker_session_event){.type = SESSION_LEADER, .local = local});
 }
 

@@ -32,7 +32,7 @@ void registration_set_image(struct registration *m, const struct image *image);
 void registration_set_leader(struct registration *m, bool local);
 /* quorum_lost: too many voters are dead to elect a leader, so a shutdown doesn't wait for a hand-over. */
 void registration_set_quorum_lost(struct registration *m, bool quorum_lost);
-/* node.ailments has changed, so the next heartbeat is due. */
+/* node.ailments or node.log_reports has changed, so the next heartbeat is due. */
 void registration_send_ailments(struct registration *m);
 void registration_leave(struct registration *m);
 /* Sends no more requests. One in progress ends with control_end_calls(). */

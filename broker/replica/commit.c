@@ -68,6 +68,7 @@ enum err partition_delete_records(struct partitions *ps, struct partition *p, in
 
     if (!err)
         partition_note_deleted(p, offset);
+    isr_release_witnesses(ps, p); /* one that is down would keep the records */
     return err;
 }
 
@@ -102,6 +103,7 @@ void partition_advance_hw(struct partitions *ps, struct partition *p)
         to = p->rep.end;
     if (replication_set_log_end(&p->rep, to, partitions_now_ms(ps)))
         partition_hw_rose(ps, p);
+    isr_check_witnesses(ps, p);
     ASSERT(not_synced || invariants_hold(p));
 }
 

@@ -65,6 +65,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         if (id != self)
             others[s.n++] = (struct replica){.id = id,
                                              .in_isr = ids_has(partition_isr(ip), id),
+                                             .witness = ids_has(partition_last_elr(ip), id),
                                              .active = b && !b->reg.fenced && !b->reg.in_controlled_shutdown,
                                              .image_epoch = b ? b->reg.epoch : -1};
     }
@@ -83,9 +84,13 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         watchers_wake_followers(p); /* a follower that has left the ISR may join with its next fetch */
         isr_start_lag_timer(ps);
     }
+    isr_check_witnesses(ps, p);
+    if (ids_has(partition_isr(ip), self) && is_registered(ps))
+        leaderless_note_in_sync(p);
+    leaderless_check(ps, topic, ip);
 }
 
-/* A replica that follows another broker is loaded, because it has to fetch from now on. A leader is loaded when it is used. */
+/* A single replica is loaded when it is used. Others are loaded at once: a member of the ISR must know its end from memory. */
 static void apply_replica_change(struct partitions *ps, const struct image_topic *topic,
                                  const struct image_partition *ip, bool is_new)
 {
@@ -98,7 +103,9 @@ static void apply_replica_change(struct partitions *ps, const struct image_topic
         store_place_new(ps->store, topic, index);
     if (p)
         partition_apply_metadata(ps, p);
-    else if (ip->leader >= 0 && ip->leader != self)
+    else if (ip->leader < 0)
+        leaderless_check(ps, topic, ip);
+    else if (ip->n_replicas > 1)
         store_load_later(ps->store, topic, index);
 }
 

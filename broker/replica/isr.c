@@ -26,6 +26,19 @@ static void send_isr(struct partitions *ps, const struct partition *p, bool prop
     report_isr_change(c, on_proposal_returned);
 }
 
+static void release_witnesses(struct partitions *ps, struct partition *p, const struct isr_change *accepted)
+{
+    for (struct replica *f = p->rep.followers; f < p->rep.followers + p->rep.n; f++) {
+        bool is_member = false;
+
+        for (int i = 0; i < accepted->n; i++)
+            is_member |= accepted->isr[i].id == f->id;
+        if (!is_member)
+            replication_release_witness(&p->rep, f, accepted->n);
+    }
+    partition_advance_hw(ps, p);
+}
+
 /* A late copy of a refused proposal could still add a follower that has fallen behind since. So the high watermark goes on waiting for that
  * follower, and the leader sends its current ISR. That raises the partition epoch, which makes every copy invalid. */
 static void on_proposal_returned(struct msg *call)
@@ -36,6 +49,8 @@ static void on_proposal_returned(struct msg *call)
     bool is_current =
         p && p->rep.leader_epoch == c->leader_epoch && p->rep.partition_epoch == c->partition_epoch;
 
+    if (p && p->rep.leader_epoch == c->leader_epoch && c->accepted && replication_awaits_release(&p->rep))
+        release_witnesses(ps, p, c);
     if (is_current && c->refused && !c->repeated) {
         COVER(proposed_isr_is_refused);
         replication_on_proposal_refused(&p->rep, partitions_now_ms(ps));
@@ -67,6 +82,40 @@ static void propose_if_due(struct partitions *ps, struct partition *p)
         return;
     log_proposal(ps, p);
     send_isr(ps, p, true);
+}
+
+/* ---- witnesses outside the ISR ---- */
+
+enum { IDLE_RELEASE_MS = 1000 };
+
+void isr_release_witnesses(struct partitions *ps, struct partition *p)
+{
+    if (replication_awaits_release(&p->rep))
+        propose_if_due(ps, p);
+}
+
+void isr_check_witnesses(struct partitions *ps, struct partition *p)
+{
+    if (!replication_awaits_release(&p->rep) || ps->stopping)
+        return;
+    if (p->rep.hw < log_end(p->log))
+        propose_if_due(ps, p);
+    if (!ps->isr.is_release_due)
+        timer_set(ps->owner->loop, &ps->isr.release, loop_now(ps->owner->loop) + IDLE_RELEASE_MS * NS_PER_MS);
+    ps->isr.is_release_due = true;
+}
+
+static void release_all_witnesses(struct timer *t)
+{
+    struct partitions *ps = container_of(t, struct partitions, isr.release);
+
+    ps->isr.is_release_due = false;
+    list_each (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
+        isr_release_witnesses(ps, p);
+        isr_check_witnesses(ps, p); /* after a refusal, it may be too early */
+    }
 }
 
 /* ---- resigning ---- */
@@ -122,6 +171,7 @@ void isr_init(struct partitions *ps)
 {
     list_init(&ps->isr.timer.link);
     ps->isr.timer.fire = check_lagging_followers;
+    ps->isr.release.fire = release_all_witnesses;
 }
 
 void isr_start_lag_timer(struct partitions *ps)
@@ -137,6 +187,7 @@ void isr_start_lag_timer(struct partitions *ps)
 void isr_stop(struct partitions *ps)
 {
     timer_stop(&ps->isr.timer);
+    timer_stop(&ps->isr.release);
 }
 
 /* ---- a fetch ---- */

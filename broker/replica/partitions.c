@@ -413,6 +413,7 @@ struct partitions *partitions_new(struct serving_loop *owner)
     map_init(&ps->topics, ps->heap, seed);
     waits_init(ps);
     isr_init(ps);
+    leaderless_init(ps, seed);
     verifications_init(ps);
     ps->fetchers = fetchers_new(ps);
     ps->repairer = repairer_new(ps);
@@ -433,6 +434,7 @@ void partitions_stop_replication(struct partitions *ps, struct msg *call)
     struct call_group *g = call_group_new(ps->heap, ps->owner->loop, call);
 
     ps->stopping = true;
+    leaderless_stop(ps);
     end_all_waits(ps);
     fetchers_stop(ps->fetchers, call_group_add(g, NULL));
     repairer_stop(ps->repairer, call_group_add(g, NULL));
@@ -452,6 +454,7 @@ void partitions_drop(struct partitions *ps)
 {
     ASSERT(ps->n_loaded == 0);
     map_drop(&ps->topics);
+    leaderless_drop(ps);
     fetchers_drop(ps->fetchers);
     repairer_drop(ps->repairer);
     heap_free(ps->heap, ps);

@@ -1,7 +1,7 @@
 /* The replicas of one serving loop: their roles, their high watermarks, and the requests that wait for them.
  *
  * Loop:   the serving loop that owns the partitions (node/partition_id.h).
- * Memory: a partition is loaded when it is first used, or soon after it begins to follow. A pointer to it is valid until the callback
+ * Memory: a partition is loaded when it is first used, or at once if it has other replicas. A pointer to it is valid until the callback
  *         returns; a caller that waits keeps its id.
  * Order:  the loop writes all appends of one turn, the pool syncs those that must be on disk, then the loop responds. With acks=all, the
  *         high watermark rises before the response is sent. An append wakes the waiting followers. A rise of the high

@@ -42,6 +42,8 @@ struct loop_isr {
     /* ---- isr.c's own ---- */
     struct timer timer;
     bool ticking;
+    struct timer release;
+    bool is_release_due;
     int shrinks, expansions; /* proposed since the last tick */
 };
 
@@ -66,6 +68,16 @@ struct partition_follower {
 struct loop_follower {
     /* ---- follower.c's own ---- */
     uint64_t replicated_bytes;
+};
+
+struct partition_leaderless {
+    /* ---- leaderless.c's own ---- */
+    bool was_in_sync;
+};
+struct loop_leaderless {
+    /* ---- leaderless.c's own ---- */
+    struct map ids;      /* struct partition_id: those that had no leader at the last look */
+    struct timer repeat; /* set while there are any */
 };
 
 struct loop_follow_metadata {
@@ -95,6 +107,7 @@ struct partition {
     struct partition_resignation resignation;
     struct partition_verification verification;
     struct partition_follower follower;
+    struct partition_leaderless leaderless;
     struct following following;      /* fetcher.c */
     struct damaged_replica *damaged; /* repair.c; NULL as a rule */
 };
@@ -114,6 +127,7 @@ struct partitions {
     struct loop_follow_metadata follow_metadata;
     struct loop_waits waits;
     struct loop_isr isr;
+    struct loop_leaderless leaderless;
     struct loop_verification verification;
     struct loop_follower follower;
     struct fetchers *fetchers;
@@ -168,6 +182,19 @@ void isr_start_lag_timer(struct partitions *ps); /* starts the periodic check fo
 void isr_stop(struct partitions *ps);
 /* Call it whenever this replica holds its partition up. It then leaves the ISR, if the other replicas can go on without it. */
 void isr_resign(struct partitions *ps, struct partition *p);
+/* Proposes the ISR if a witness is outside of it (replication.h). The first does so at once only if records wait for that, so that idle
+ * partitions don't delay a failover. */
+void isr_check_witnesses(struct partitions *ps, struct partition *p);
+void isr_release_witnesses(struct partitions *ps, struct partition *p);
+
+/* leaderless.c */
+void leaderless_init(struct partitions *ps, uint64_t seed);
+/* Call it when the metadata of a replica has changed, whether it is loaded or not. */
+void leaderless_check(struct partitions *ps, const struct image_topic *topic,
+                      const struct image_partition *ip);
+void leaderless_note_in_sync(struct partition *p); /* this process is in its ISR */
+void leaderless_stop(struct partitions *ps);
+void leaderless_drop(struct partitions *ps);
 
 /* verification.c */
 void verifications_init(struct partitions *ps);

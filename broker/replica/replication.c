@@ -65,6 +65,20 @@ static bool is_caught_up(const struct replication *r, const struct replica *f, i
     return f->end == r->end || now_ms - f->caught_up_ms <= r->lag_max_ms;
 }
 
+/* Rule 8. */
+static bool is_witness_outside_isr(const struct replica *f)
+{
+    return f->witness && !f->in_isr && !f->released;
+}
+
+bool replication_awaits_release(const struct replication *r)
+{
+    for (int i = 0; i < r->n; i++)
+        if (is_witness_outside_isr(&r->followers[i]))
+            return r->role == ROLE_LEADER && replication_enough(r);
+    return false;
+}
+
 /* ---- the high watermark ---- */
 
 /* Rule 6. */
@@ -77,7 +91,7 @@ static bool is_doubted(const struct replica *f, int64_t now_ms)
  * of it, and it could never join. */
 static bool hw_waits_for(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
-    return f->in_isr || f->proposed ||
+    return f->in_isr || f->proposed || is_witness_outside_isr(f) ||
            (may_join_isr(f) && !is_doubted(f, now_ms) && is_caught_up(r, f, now_ms));
 }
 
@@ -137,6 +151,7 @@ static void update_follower(const struct replication *r, struct replica *f, cons
         doubt_follower(f, now_ms + REFUSED_BACKOFF_MS);
     }
     f->in_isr = now->in_isr;
+    f->witness = now->witness;
     f->active = now->active;
     f->image_epoch = now->image_epoch;
     if (!r->proposing)
@@ -182,8 +197,10 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
 
     if (s->leader_epoch < r->leader_epoch || s->partition_epoch < r->partition_epoch)
         return false;
-    if (new_epoch || s->partition_epoch > r->partition_epoch)
+    if (new_epoch || s->partition_epoch > r->partition_epoch) {
         r->proposing = false;
+        r->release_retry_ms = 0;
+    }
     update_followers(r, h, s, new_epoch, now_ms);
     if (role == ROLE_LEADER && new_epoch) {
         r->epoch_start = s->log_end;
@@ -284,8 +301,15 @@ bool replication_propose_isr(struct replication *r, int64_t now_ms)
 
         f->proposed = now_ms < f->retry_ms ? f->in_isr : belongs_in_isr(r, f, now_ms);
         r->proposing |= f->proposed != f->in_isr;
+        f->released &= !f->proposed;
     }
+    r->proposing |= now_ms >= r->release_retry_ms && replication_awaits_release(r);
     return r->proposing;
+}
+
+void replication_release_witness(struct replication *r, struct replica *f, int size)
+{
+    f->released |= size >= r->min_isr && !f->in_isr && !f->proposed;
 }
 
 bool replication_repeats_proposal(const struct replication *r)
@@ -299,11 +323,13 @@ bool replication_repeats_proposal(const struct replication *r)
 void replication_on_proposal_refused(struct replication *r, int64_t now_ms)
 {
     r->proposing = false;
+    r->release_retry_ms = now_ms + REFUSED_BACKOFF_MS;
     for (int i = 0; i < r->n; i++) {
         struct replica *f = &r->followers[i];
 
         if (f->proposed == f->in_isr)
             continue;
+        r->release_retry_ms = 0; /* this change may have been the reason */
         f->proposed = f->in_isr;
         f->retry_ms = now_ms + backoff_ms(f->refusals++, REFUSED_BACKOFF_MS, REFUSED_BACKOFF_MAX_MS);
         if (!f->in_isr)

@@ -10,7 +10,7 @@
  *  1. The high watermark is never above the end of the log. A leader's high watermark never goes back. Neither
  *     does a leader epoch or a partition epoch.
  *  2. A leader's high watermark rises only to an offset that all of these have reached: the replicas in the ISR,
- *     those in a proposed ISR, and followers that are about to join.
+ *     those in a proposed ISR, followers that are about to join, and witnesses (metadata/witnesses.h).
  *  3. One ISR at a time is proposed. It contains the leader.
  *  4. A follower is proposed to join the ISR only when it has reached the high watermark and the start of the
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
@@ -19,6 +19,8 @@
  *     only if its lag is less than 1/100 of the time since the back-off after that ended: 10 ms after a second. So a quick follower soon
  *     joins a busy leader, and a slow one seldom holds up writes.
  *  7. A refused change is proposed again after a back-off that doubles, or when the partition has changed.
+ *  8. A follower that the controller has taken out of the ISR stays a witness until the leader has proposed an ISR without it. Kafka's
+ *     controllers and those of weir 0.1.0 leave it listed, so it also suffices that they accept the proposal.
  *
  * Not every fetch is an event: most leave out partitions that haven't changed (fetch_session.h). So fetched_ms and caught_up_ms may be
  * some seconds old, a small part of replica.lag.time.max.ms. */
@@ -31,6 +33,8 @@ struct replica {
     int32_t id;
     bool in_isr;          /* as the controller has decided */
     bool proposed;        /* in the proposed ISR; the same as in_isr if none is proposed */
+    bool witness;         /* LastKnownElr lists it */
+    bool released;        /* by rule 8 */
     bool active;          /* neither fenced nor about to shut down, by the image */
     int64_t image_epoch;  /* its broker epoch in the image */
     int64_t broker_epoch; /* broker epoch of its last fetch; -1: no fetch in this leader epoch */
@@ -59,8 +63,9 @@ struct replication {
     int32_t lag_max_ms;
     int64_t end_asked, end_asked_ms; /* the last question of replication_confirm_end(); INT64_MAX: none */
     bool in_isr;
-    bool proposing; /* an ISR was proposed, and neither refused nor seen in an image yet */
-    int n;          /* replicas besides this one */
+    bool proposing;           /* an ISR was proposed, and neither refused nor seen in an image yet */
+    int64_t release_retry_ms; /* an unchanged ISR isn't proposed before then */
+    int n;                    /* replicas besides this one */
     struct replica *followers;
 };
 
@@ -77,7 +82,7 @@ struct replication_state {
     bool is_replica;                /* this broker has a replica */
     bool in_isr;                    /* this process is, not an earlier one */
     int n;                          /* the number of other replicas */
-    const struct replica *replicas; /* of each: id, in_isr, active, image_epoch */
+    const struct replica *replicas; /* of each: id, in_isr, witness, active, image_epoch */
 };
 /* Applies new metadata, unless it is older than the known state. Returns true if the role or the leader epoch has changed. */
 bool replication_apply_state(struct replication *r, struct heap *h, const struct replication_state *s,
@@ -97,6 +102,10 @@ bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw);
 bool replication_propose_isr(struct replication *r, int64_t now_ms);
 /* The controller has refused the proposed ISR. Don't call this if another copy of the request may have been accepted, or may still be. */
 void replication_on_proposal_refused(struct replication *r, int64_t now_ms);
+/* The controller has accepted an ISR of `size` members without this follower, in the current leader epoch. */
+void replication_release_witness(struct replication *r, struct replica *f, int size);
+/* True if a proposal would free the high watermark from a witness outside the ISR. */
+bool replication_awaits_release(const struct replication *r);
 /* True if the controller has refused each of the proposed changes before. */
 bool replication_repeats_proposal(const struct replication *r);
 

@@ -1,5 +1,6 @@
 /* Registers this node with its cluster, and asks for a controlled shutdown before a broker stops. */
 #include "broker/controller/controller_tasks.h"
+#include "broker/registration/log_reports.h"
 #include "broker/server/server_internal.h"
 
 static uint16_t advertised_port_of(const struct listener_open *o)
@@ -160,6 +161,8 @@ void server_registration_new(struct server *s)
     s->registration = registration_new(&s->node, s->control_loop, &ops);
     s->node.ailments = ailment_reports_new(&s->node, s->control_loop, on_ailments_changed, s);
     s->node.ailment_inbox = ailment_reports_inbox(s->node.ailments);
+    s->node.log_reports = log_reports_new(&s->node, s->control_loop, on_ailments_changed, s);
+    s->node.log_inbox = log_reports_inbox(s->node.log_reports);
 }
 
 void server_register(struct server *s, struct msg *call)

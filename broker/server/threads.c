@@ -9,6 +9,7 @@
 #include "broker/coordinator/share_state_calls.h"
 #include "broker/coordinator/transaction_check.h"
 #include "broker/peer/channel.h"
+#include "broker/registration/log_reports.h"
 #include "broker/server/server_internal.h"
 #include "broker/share/shares.h"
 #include "broker/telemetry/telemetry.h"
@@ -164,5 +165,6 @@ void loops_free(struct server *s)
     heap_free(n->heap, n->lost_brokers);
     directory_reports_drop(s->directory_reports);
     ailment_reports_drop(n->ailments);
+    log_reports_drop(n->log_reports);
     leader_apis_drop(n->leader_apis);
 }

@@ -286,6 +286,11 @@ int64_t open_log_checkpointed_hw(const struct open_log *o)
     return o->stored->hw;
 }
 
+bool store_was_closed_cleanly(const struct store *st, const struct open_log *o)
+{
+    return st->dirs[o->stored->dir].past.clean;
+}
+
 struct uuid store_dir_id(const struct store *st, const struct open_log *o)
 {
     return st->dirs[o->stored->dir].id;

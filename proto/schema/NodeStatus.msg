@@ -50,3 +50,12 @@ response
         StuckReason     string          0+
     FollowsKafka        bool            0+  tag=13
     CommittedSetAside   bool            0+  tag=14
+    # Only with Brief: what this broker has of partitions that wait for a comparison of logs.
+    LeaderlessLogs      []LeaderlessLog  0+  tag=15
+        Topic           string          0+  entity=topicName
+        Partition       int32           0+
+        Offline         bool            0+
+        Damaged         bool            0+
+        LastEpoch       int32           0+
+        StartOffset     int64           0+
+        EndOffset       int64           0+

@@ -62,7 +62,7 @@ def test_the_advice_of_the_page_and_of_status_works_as_printed(tmp_path):
     printed = until("`weir status` does too", lambda: advises(status(), "unclean"), state=status)
     assert printed["what"] == on_page["what"] == f"broker 3 ({third.bootstrap}) is down"
     assert printed["effects"][0] == on_page["effects"][0]["what"]
-    assert printed["effects"][0].endswith("(topic t); only broker 3 had all its records")
+    assert printed["effects"][0].endswith("(topic t); broker 3 had all its records")
     run_advice(on_page)
     run_advice(until("`weir status` advises a drain", lambda: advises(status(), "drain"), state=status))
     until("the replicas have moved", lambda: sorted(clients.partitions(first, "t")[0].replicas) == [1, 2])

@@ -175,7 +175,7 @@ static void eligible_fill(
         struct view_partition *p = view_partition(v, topic->name, from->partition_index);
 
         for (int r = 0; p && p->leader < 0 && r < p->n; r++)
-            p->v[r].eligible = ids_has(elr.n > 0 ? elr : last_elr, p->v[r].broker);
+            p->v[r].eligible = ids_has(elr, p->v[r].broker) || ids_has(last_elr, p->v[r].broker);
     }
 }
 

@@ -27,13 +27,24 @@ static void hide_forbidden_groups(const struct request *r, struct NodeStatusResp
     out->share_groups.n = n;
 }
 
+static void hide_forbidden_logs(const struct request *r, struct NodeStatusResponse *out)
+{
+    int n = 0;
+
+    for (int i = 0; i < out->leaderless_logs.n; i++)
+        if (may(r, OP_DESCRIBE, RES_TOPIC, out->leaderless_logs.v[i].topic))
+            out->leaderless_logs.v[n++] = out->leaderless_logs.v[i];
+    out->leaderless_logs.n = n;
+}
+
 static void respond_with_report(struct msg *call)
 {
     struct status_call *c = container_of(call, struct status_call, call);
     struct request *r = c->request;
 
-    if (c->report.in->brief) /* the full report is for other nodes, and only it names topics */
+    if (c->report.in->brief) /* the full report is for other nodes */
         hide_forbidden_groups(r, &c->report.out);
+    hide_forbidden_logs(r, &c->report.out);
     *(struct NodeStatusResponse *)r->out = c->report.out;
     arena_take(&r->arena, &c->report.arena);
     request_respond(r);

@@ -21,11 +21,14 @@ static void without_ours(const struct proto_type *t, void *msg)
         ((struct EnvelopeResponse *)msg)->visible_from = 0;
     if (t == &BrokerRegistrationRequest_type)
         ((struct BrokerRegistrationRequest *)msg)->has_read_metadata = false;
+    if (t == &BrokerRegistrationResponse_type)
+        ((struct BrokerRegistrationResponse *)msg)->previous_epoch_matches = false;
     if (t == &BrokerHeartbeatRequest_type) {
         struct BrokerHeartbeatRequest *r = msg;
 
         r->heartbeat_interval_ms = 0;
         r->full_log_dirs.n = r->hanging_log_dirs.n = r->damaged_replicas.n = r->unreachable_leaders.n = 0;
+        r->unverified_replicas.n = r->logs.n = 0;
     }
     if (t == &TransactionLogValue_type)
         ((struct TransactionLogValue *)msg)->last_producer_epoch = -1;

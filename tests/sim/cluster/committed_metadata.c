@@ -147,9 +147,10 @@ static void check_election(const struct model *t, const struct model_topic *topi
 {
     const struct model_part *was = part_now(topic, index);
     bool is_leader_removed = was->leader > 0 && !(now->replicas >> was->leader & 1);
+    bool are_logs_compared = was->isr == 0 && (was->elr || was->has_last_elr);
 
     SIM_CHECK(now->leader <= 0 || now->leader == was->leader || now->recovering ||
-                  (was->isr | was->elr) >> now->leader & 1 || is_leader_removed,
+                  (was->isr | was->elr) >> now->leader & 1 || is_leader_removed || are_logs_compared,
               "%s-%d: at %lld %d is elected, the ISR was %x, eligible were %x", topic->name, index,
               (long long)t->offset, now->leader, was->isr, was->elr);
 }

@@ -5,7 +5,7 @@
  *         no incarnation has two epochs, and no epoch has two incarnations;
  *         the ISR and the ELR are disjoint subsets of the replicas, and the leader is in the ISR;
  *         a broker that joins an ISR is registered and not fenced;
- *         a new leader was in the ISR or ELR, or the partition is marked as recovering;
+ *         a new leader was in the ISR or ELR, or the ISR was empty and had left witnesses, or the partition is marked as recovering;
  *         with ELR on, a broker that registers with new disks is in no ISR or ELR, unless it is the only replica;
  *         a leader is registered and not fenced, unless it is the only replica;
  *         no topic name is used twice (see create_pending in admin_client_internal.h), unless reuses_names is set.

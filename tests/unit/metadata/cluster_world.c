@@ -2,6 +2,8 @@
 #include "base/check.h"
 #include "metadata/image_check.h"
 
+enum { ELECTION_TIMEOUT_MS = 5000 };
+
 static void follower_propose(void *arg, struct ctl_batch *b)
 {
     struct cluster *c = arg;
@@ -28,8 +30,10 @@ void cluster_start_at(struct cluster *c, int16_t metadata_version)
 
     memset(c, 0, sizeof(*c));
     c->dirs = 1;
+    c->kafka_broker = NOBODY;
     ctl_world_start_empty(&c->w);
     c->w.rules.ailments = c->ailments = ailments_new(c->w.heap);
+    c->w.rules.logs = c->logs = reported_logs_new(c->w.heap, 1, ELECTION_TIMEOUT_MS);
     c->follower = ctl_new(c->w.heap, &c->w.rules, &FOLLOWER_OPS, c);
     cluster_call(c, decide_bootstrap, &b, NULL, 0);
 }
@@ -38,6 +42,7 @@ void cluster_stop(struct cluster *c)
 {
     image_unref(c->before, ctl_free_list(c->w.c));
     ctl_drop(c->follower);
+    reported_logs_drop(c->logs);
     ailments_drop(c->ailments);
     ctl_world_stop(&c->w);
 }
@@ -140,6 +145,8 @@ enum err cluster_register(struct cluster *c, int32_t id, const char *rack, bool 
     for (int i = 0; i < FEATURE_COUNT; i++)
         req.features.v[i] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURES[i].name),
                                                                        FEATURES[i].min, FEATURES[i].max};
+    if (id == c->kafka_broker)
+        req.features.n = KAFKA_FEATURE_COUNT;
     req.log_dirs.n = c->dirs;
     req.log_dirs.v = arena_alloc(&c->w.arena, (size_t)c->dirs * sizeof(struct uuid));
     for (int i = 0; i < c->dirs; i++)
@@ -179,6 +186,51 @@ struct gave_way cluster_give_way(struct cluster *c)
 
     cluster_call(c, decide_give_way, NULL, &done, 0);
     return done;
+}
+
+void cluster_report_logs(struct cluster *c, int32_t id, struct log_summary log)
+{
+    const struct image *image = ctl_image(c->w.c);
+    struct BrokerHeartbeatRequest_Log sent;
+    const struct BrokerHeartbeatRequest beat = {
+        .broker_id = id, .broker_epoch = image_broker(image, id)->reg.epoch, .logs = {.v = &sent, .n = 1}};
+    struct image_records records = image_records(image);
+    struct meta_record r;
+
+    while (image_records_next(&records, &r)) {
+        if (r.type != RECORD_PARTITION)
+            continue;
+        log.topic = r.partition.topic;
+        log.index = r.partition.index;
+        log.leader_epoch = r.partition.leader_epoch;
+        log_summary_write(&log, &c->w.arena, &sent);
+        (void)reported_logs_note(c->logs, image, &beat, c->now_ms);
+    }
+    cluster_call(c, decide_stranded_leaders, NULL, &(struct balance_done){0}, 0);
+}
+
+void cluster_time_out(struct cluster *c)
+{
+    (void)reported_logs_age(c->logs, ctl_image(c->w.c), c->now_ms += ELECTION_TIMEOUT_MS);
+    cluster_call(c, decide_stranded_leaders, NULL, &(struct balance_done){0}, 0);
+}
+
+enum err cluster_propose(struct cluster *c, const char *isr)
+{
+    const struct record_partition *p = cluster_part(c, "t", 0);
+    int32_t ids[9];
+    struct AlterPartitionRequest_PartitionData partition = {
+        .leader_epoch = p->leader_epoch, .partition_epoch = p->partition_epoch, .new_isr.v = ids};
+    struct AlterPartitionRequest_TopicData topic = {.topic_id = p->topic, .partitions = {&partition, 1}};
+    struct AlterPartitionRequest req = {.broker_id = p->leader,
+                                        .broker_epoch = image_broker(ctl_image(c->w.c), p->leader)->reg.epoch,
+                                        .topics = {&topic, 1}};
+    struct AlterPartitionResponse resp = {0};
+
+    for (; *isr; isr++)
+        ids[partition.new_isr.n++] = *isr - '0';
+    cluster_call(c, decide_alter_partition, &req, &resp, 2);
+    return err_of_wire(resp.topics.v[0].partitions.v[0].error_code);
 }
 
 bool cluster_fence(struct cluster *c, int32_t id)

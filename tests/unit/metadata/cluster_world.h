@@ -3,16 +3,20 @@
 #pragma once
 #include "metadata/change.h"
 #include "metadata/invariant.h"
+#include "metadata/reported_logs.h"
 #include "tests/unit/metadata/meta_world.h"
 
 struct cluster {
     struct ctl_world w;
     struct controller *follower;
     struct ailments *ailments;
+    struct reported_logs *logs;
+    int64_t now_ms;       /* for their ages */
     struct image *before; /* the image before the last decision */
     uint8_t incarnations;
-    int dirs;      /* log directories of each broker; 1 by default */
-    int dirs_gone; /* skips this many directory ids, as if the disks were replaced */
+    int dirs;             /* log directories of each broker; 1 by default */
+    int dirs_gone;        /* skips this many directory ids, as if the disks were replaced */
+    int32_t kafka_broker; /* it registers as Kafka does */
     int takeovers;
     bool midway; /* a takeover left a decision unfinished; the test clears this flag */
 };
@@ -37,6 +41,11 @@ struct BrokerHeartbeatResponse cluster_beat(struct cluster *c, int32_t id,
                                             struct BrokerHeartbeatRequest *beat);
 void cluster_join(struct cluster *c, int32_t id, const char *rack); /* registers, unfences */
 struct gave_way cluster_give_way(struct cluster *c);
+/* The broker reports `log` for each of its leaderless partitions, and the controller compares the logs. */
+void cluster_report_logs(struct cluster *c, int32_t id, struct log_summary log);
+void cluster_time_out(struct cluster *c); /* leader.election.timeout.ms passes */
+/* The leader of t-0 proposes an ISR, given as digits. */
+enum err cluster_propose(struct cluster *c, const char *isr);
 bool cluster_fence(struct cluster *c, int32_t id);
 int16_t cluster_create(struct cluster *c, const char *name, int partitions, int factor);
 /* Creates a topic with one partition on these brokers. */

@@ -14,8 +14,8 @@ static void start(struct cluster *c, const char *min_isr)
     cluster_set(c, CONFIG_BROKER, "", SETTING_MIN_ISR, min_isr);
 }
 
-/* A heartbeat with a report of one letter for each ailment: Full, Hanging, Damaged (t-0), Blocks a follower (of t-0). A digit is an
- * unreachable leader. */
+/* A heartbeat with a report of one letter for each ailment: Full, Hanging, Damaged (t-0), Blocks a follower (of t-0), Unverified.
+ * A digit is an unreachable leader. */
 static void report(struct cluster *c, int32_t id, const char *what)
 {
     struct uuid dir = image_broker(ctl_image(c->w.c), id)->reg.dirs.v[0];
@@ -27,41 +27,33 @@ static void report(struct cluster *c, int32_t id, const char *what)
     proto_defaults(&BrokerHeartbeatRequest_type, &beat);
     beat.full_log_dirs.v = beat.hanging_log_dirs.v = &dir;
     beat.damaged_replicas.v = &damaged;
+    beat.unverified_replicas.v =
+        &(struct BrokerHeartbeatRequest_UnverifiedReplica){.topic_id = damaged.topic_id};
     beat.unreachable_leaders.v = leaders;
     for (; *what; what++) {
         beat.full_log_dirs.n += *what == 'F';
         beat.hanging_log_dirs.n += *what == 'H';
         beat.damaged_replicas.n += *what == 'D' || *what == 'B';
+        beat.unverified_replicas.n += *what == 'U';
         if (*what >= '1' && *what <= '9')
             leaders[beat.unreachable_leaders.n++] = *what - '0';
     }
     (void)cluster_beat(c, id, &beat);
 }
 
-/* Returns partition t-0 after the controller has acted. */
+/* Returns partition t-0 after the controller has acted, and the leader has gone on without those that have left the ISR. */
 static const char *give_way(struct cluster *c)
 {
+    const struct record_partition *p;
+    char isr[9] = "";
+
     (void)cluster_give_way(c);
+    p = cluster_part(c, "t", 0);
+    for (int i = 0; i < p->isr.n; i++)
+        isr[i] = (char)('0' + p->isr.v[i]);
+    if (p->leader != NOBODY && p->last_elr.n > 0)
+        CHECK_OK(cluster_propose(c, isr));
     return cluster_text(c, "t", 0);
-}
-
-/* The leader of t-0 proposes an ISR, given as digits. */
-static enum err propose(struct cluster *c, const char *isr)
-{
-    const struct record_partition *p = cluster_part(c, "t", 0);
-    int32_t ids[9];
-    struct AlterPartitionRequest_PartitionData partition = {
-        .leader_epoch = p->leader_epoch, .partition_epoch = p->partition_epoch, .new_isr.v = ids};
-    struct AlterPartitionRequest_TopicData topic = {.topic_id = p->topic, .partitions = {&partition, 1}};
-    struct AlterPartitionRequest req = {.broker_id = p->leader,
-                                        .broker_epoch = image_broker(ctl_image(c->w.c), p->leader)->reg.epoch,
-                                        .topics = {&topic, 1}};
-    struct AlterPartitionResponse resp = {0};
-
-    for (; *isr; isr++)
-        ids[partition.new_isr.n++] = *isr - '0';
-    cluster_call(c, decide_alter_partition, &req, &resp, 2);
-    return err_of_wire(resp.topics.v[0].partitions.v[0].error_code);
 }
 
 static int elect_preferred_leaders(struct cluster *c)
@@ -149,9 +141,9 @@ TEST(give_way, a_follower_is_refused_while_it_ails)
     start(&c, "2");
     report(&c, 1, "F");
     CHECK_STR(give_way(&c), "1 2 3/2 3 L2 E1");
-    CHECK_EQ(propose(&c, "231"), E_INELIGIBLE_REPLICA);
+    CHECK_EQ(cluster_propose(&c, "231"), E_INELIGIBLE_REPLICA);
     report(&c, 1, "");
-    CHECK_OK(propose(&c, "231"));
+    CHECK_OK(cluster_propose(&c, "231"));
     CHECK_EQ(elect_preferred_leaders(&c), 1);
     cluster_stop(&c);
 }
@@ -164,10 +156,10 @@ TEST(give_way, a_new_controller_waits_for_the_report_of_a_follower)
     start(&c, "2");
     ailments_clear(c.ailments);
     (void)ailments_set_image(c.ailments, ctl_image(c.w.c));
-    CHECK_OK(propose(&c, "12"));
-    CHECK_EQ(propose(&c, "123"), E_INELIGIBLE_REPLICA);
+    CHECK_OK(cluster_propose(&c, "12"));
+    CHECK_EQ(cluster_propose(&c, "123"), E_INELIGIBLE_REPLICA);
     report(&c, 3, "");
-    CHECK_OK(propose(&c, "123"));
+    CHECK_OK(cluster_propose(&c, "123"));
     cluster_stop(&c);
 }
 
@@ -195,9 +187,9 @@ TEST(give_way, the_rest_of_a_proposal_is_accepted)
     struct cluster c;
 
     start(&c, "1");
-    CHECK_OK(propose(&c, "1"));
+    CHECK_OK(cluster_propose(&c, "1"));
     report(&c, 2, "H");
-    CHECK_OK(propose(&c, "123"));
+    CHECK_OK(cluster_propose(&c, "123"));
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 3 L1 E0");
     cluster_stop(&c);
 }
@@ -208,13 +200,13 @@ TEST(give_way, min_isr_may_need_a_damaged_follower)
     struct cluster c;
 
     start(&c, "2");
-    CHECK_OK(propose(&c, "1"));
+    CHECK_OK(cluster_propose(&c, "1"));
     report(&c, 2, "D");
     report(&c, 3, "D");
-    CHECK_OK(propose(&c, "12"));
-    CHECK_EQ(propose(&c, "123"), E_INELIGIBLE_REPLICA);
+    CHECK_OK(cluster_propose(&c, "12"));
+    CHECK_EQ(cluster_propose(&c, "123"), E_INELIGIBLE_REPLICA);
     report(&c, 3, "");
-    CHECK_OK(propose(&c, "123"));
+    CHECK_OK(cluster_propose(&c, "123"));
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 3 L1 E0");
     cluster_stop(&c);
 }
@@ -225,11 +217,11 @@ TEST(give_way, a_healthy_replica_leads_as_soon_as_it_joins)
     struct cluster c;
 
     start(&c, "1");
-    CHECK_OK(propose(&c, "1"));
+    CHECK_OK(cluster_propose(&c, "1"));
     report(&c, 1, "D");
     CHECK_STR(give_way(&c), "1 2 3/1 L1 E0");
-    CHECK_EQ(propose(&c, "13"), E_NEW_LEADER_ELECTED);
-    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E1");
+    CHECK_EQ(cluster_propose(&c, "13"), E_NEW_LEADER_ELECTED);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E1 last 3 1");
     CHECK_EQ(cluster_part(&c, "t", 0)->partition_epoch, 3);
     cluster_stop(&c);
 }
@@ -292,15 +284,53 @@ TEST(give_way, a_leader_that_blocks_a_follower_hands_over_to_the_elr)
     struct cluster c;
 
     start(&c, "2");
-    CHECK_OK(propose(&c, "13"));
-    CHECK_OK(propose(&c, "1"));
+    CHECK_OK(cluster_propose(&c, "13"));
+    CHECK_OK(cluster_propose(&c, "1"));
     report(&c, 1, "D");
     CHECK_STR(give_way(&c), "1 2 3/1 L1 E0 elr 3");
     report(&c, 1, "B");
     report(&c, 3, "D");
     CHECK_STR(give_way(&c), "1 2 3/1 L1 E0 elr 3");
     report(&c, 3, "");
-    CHECK_STR(give_way(&c), "1 2 3/3 L3 E1 elr 1");
+    CHECK_STR(give_way(&c), "1 2 3/ L-1 E1 elr 1 3 last 1");
+    cluster_report_logs(&c, 3, (struct log_summary){.was_in_sync = true});
+    CHECK_STR(give_way(&c), "1 2 3/3 L3 E2 elr 1");
+    cluster_stop(&c);
+}
+
+/* An unverified replica keeps its role. But when a leader has to be chosen, a verified one goes first. */
+TEST(give_way, verified_replicas_are_elected_first)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    report(&c, 1, "U");
+    report(&c, 2, "U");
+    CHECK_STR(give_way(&c), "1 2 3/1 2 3 L1 E0");
+    CHECK(cluster_fence(&c, 1));
+    CHECK_EQ(cluster_part(&c, "t", 0)->leader, 3);
+    cluster_stop(&c);
+}
+
+static const char *const NOT_WHOLE[] = {"D", "U"};
+
+/* A reassignment removes no replica while one of the two that stay is damaged or unverified. It ends when that is over. */
+TEST_EACH(give_way, a_move_waits_for_whole_replicas, NOT_WHOLE)
+{
+    struct AlterPartitionReassignmentsRequest_ReassignablePartition move = {
+        .replicas = {(int32_t[]){1, 2}, 2}};
+    struct AlterPartitionReassignmentsRequest_ReassignableTopic topic = {.name = SLICE("t"),
+                                                                         .partitions = {&move, 1}};
+    struct AlterPartitionReassignmentsRequest req = {.allow_replication_factor_change = true,
+                                                     .topics = {&topic, 1}};
+    struct cluster c;
+
+    start(&c, "3");
+    report(&c, 2, *row);
+    cluster_call(&c, decide_alter_reassignments, &req, &(struct AlterPartitionReassignmentsResponse){0}, 1);
+    CHECK_STR(give_way(&c), "1 2 3/1 2 3 L1 E0 removing 3");
+    report(&c, 2, "");
+    CHECK_STR(give_way(&c), "1 2/1 2 L1 E1");
     cluster_stop(&c);
 }
 

@@ -1,13 +1,14 @@
 #include "tests/unit/metadata/cluster_world.h"
 
 /* How fencing, unfencing, AlterPartition and ElectLeaders change the ISR and the leader, with and without ELR. cluster_text() returns
- * "replicas/ISR leader epoch …". */
+ * "replicas/ISR leader epoch …". One replica is on Kafka, so no logs are compared; test_witnesses.c has that. */
 
 static const int32_t ONE_TWO_THREE[] = {1, 2, 3};
 
 static void start_with_topic(struct cluster *c)
 {
     cluster_start(c);
+    c->kafka_broker = 3;
     for (int i = 1; i <= 4; i++)
         cluster_join(c, i, NULL);
     cluster_place(c, "t", 3, ONE_TWO_THREE);

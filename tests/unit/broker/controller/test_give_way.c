@@ -112,7 +112,7 @@ TEST_EACH(sick_node, a_full_disk_costs_clients_a_moment, ROLES)
     fill_disk(&w, w.sick);
     CHECK(longest_gap_ms(&w, 10000) < FULL_MS);
     CHECK(!is_sick_node_in_isr(&w));
-    CHECK_EQ(partition(&w)->partition_epoch, epoch + 1);
+    CHECK_EQ(partition(&w)->partition_epoch, epoch + 2); /* the second is the leader's confirmation */
     CHECK_EQ(count_log_lines(&w, TR_replicas_gave_way), 1);
     sim_disk_limit(w.nodes.sim, w.sick + 1, -1);
     CHECK(sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 30 * NS_PER_S));
@@ -179,7 +179,7 @@ TEST(sick_node, an_unreachable_leader_hands_over_for_good)
     CHECK(longest_gap_ms(&w, 10000) < CUT_MS);
     three_nodes_run(&w.nodes, 60000);
     CHECK(!is_sick_node_in_isr(&w));
-    CHECK_EQ(partition(&w)->partition_epoch, 1);
+    CHECK_EQ(partition(&w)->partition_epoch, 2); /* the change, and the new leader's confirmation */
     CHECK(count_log_lines(&w, TR_isr_proposed) <= 1);
     three_nodes_drop(&w.nodes);
 }

@@ -311,7 +311,7 @@ static const struct {
     {eligible_replica_down,
      VERDICT_CRITICAL,
      "broker 3 (h:0) is down",
-     {"only broker 3 had all its records", "if one more controller fails"},
+     {"broker 3 had all its records", "if one more controller fails"},
      "loses the records that they lack"},
     {disk_takes_a_replica,
      VERDICT_CRITICAL,

@@ -116,11 +116,13 @@ TEST(replica_log, a_follower_learns_the_high_watermark_soon)
  * partition's last record. */
 TEST(replica_log, a_silent_follower_of_a_quiet_partition_stays_in_sync_for_a_while)
 {
-    static const char *const lag[] = {"replica.lag.time.max.ms=4000"};
+    /* The controller must not act first, also if the follower was the previous controller. */
+    static const char *const lag[] = {"replica.lag.time.max.ms=4000", "broker.session.timeout.ms=20000",
+                                      "log.dir.hang.timeout.ms=20000"};
     struct uuid topic;
     struct three_nodes w;
 
-    three_nodes_init_with(&w, 3, lag, 1);
+    three_nodes_init_with(&w, 3, lag, 3);
     topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1");
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_run(&w, 20000);

@@ -387,3 +387,26 @@ TEST(replication, commits_alone_only_without_followers)
     CHECK(!replication_commits_alone(&w.r, w.now_ms));
     fixture_drop(&w);
 }
+
+static const bool STAYS_LISTED[] = {false, true};
+
+/* Nothing commits without a fenced witness before the controller has accepted an ISR without it. Older controllers leave it listed. */
+TEST_EACH(replication, the_high_watermark_waits_for_a_witness, STAYS_LISTED)
+{
+    struct fixture w;
+    char text[8];
+
+    fixture_init(&w);
+    w.replicas[1] = (struct replica){.id = 3, .witness = true};
+    apply_image(&w);
+    follower_fetch(&w, 2, 10);
+    CHECK_STR(proposal(&w, text), "12");
+    CHECK_EQ(w.r.hw, 0);
+    w.replicas[1].witness = *row;
+    if (*row)
+        replication_release_witness(&w.r, replication_follower(&w.r, 3), 2);
+    apply_image(&w);
+    CHECK_EQ(w.r.hw, 10);
+    CHECK_STR(proposal(&w, text), "");
+    fixture_drop(&w);
+}

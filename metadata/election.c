@@ -1,0 +1,275 @@
+#include "metadata/election.h"
+#include "base/check.h"
+#include "base/cover.h"
+
+#define each_reported(c, e)                                                                                  \
+    for (struct contender *c = (e)->v; c < (e)->v + (e)->n; c++)                                             \
+        if (c->log)
+
+static int64_t lower(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* ---- two logs ---- */
+
+static bool is_empty(const struct log_summary *log)
+{
+    return log->start >= log->end;
+}
+
+static int64_t epoch_end(const struct log_summary *log, int row)
+{
+    return row + 1 < log->n_epochs ? log->epochs[row + 1].start : log->end;
+}
+
+/* Returns the offset up to which nothing shows that the logs differ. One leader wrote each epoch, so they agree as far as both have it. */
+static int64_t common_end(const struct log_summary *a, const struct log_summary *b)
+{
+    const int64_t shorter = lower(a->end, b->end);
+
+    if (a->n_epochs == 0 || b->n_epochs == 0)
+        return shorter;
+    for (int i = a->n_epochs - 1; i >= 0; i--)
+        for (int j = b->n_epochs - 1; j >= 0; j--)
+            if (a->epochs[i].epoch == b->epochs[j].epoch)
+                return lower(epoch_end(a, i), epoch_end(b, j));
+    return lower(shorter, a->epochs[0].start > b->epochs[0].start ? a->epochs[0].start : b->epochs[0].start);
+}
+
+/* ---- how far a log counts (rule 6) ---- */
+
+/* Returns the end of the records from `offset` on that `source` could give to `log`. */
+static int64_t supply_end(const struct log_summary *source, const struct log_summary *log, int64_t offset)
+{
+    int64_t end = common_end(source, log);
+
+    for (int i = 0; i < source->n_damage; i++)
+        if (source->damage[i].end > offset)
+            end = lower(end, source->damage[i].first);
+    return end;
+}
+
+static int64_t first_unsupplied(const struct log_election *e, const struct contender *c, int64_t offset)
+{
+    int64_t before;
+
+    do {
+        before = offset;
+        each_reported (other, e)
+            if (other != c && supply_end(other->log, c->log, offset) > offset)
+                offset = supply_end(other->log, c->log, offset);
+    } while (offset > before);
+    return offset;
+}
+
+static bool is_uncommitted(const struct log_election *e, const struct contender *c, int64_t offset)
+{
+    each_reported (other, e)
+        if (other->is_witness && common_end(other->log, c->log) <= offset)
+            return offset >= c->log->hw;
+    return false;
+}
+
+/* Retention may have deleted all records of a witness. Its offsets must not be used again. */
+static int64_t reach_of_empty_log(const struct log_election *e, const struct contender *c)
+{
+    bool is_confirmed = c->log->verified;
+
+    each_reported (other, e)
+        is_confirmed |= other != c && other->log->end >= c->log->end;
+    return c->is_witness && is_confirmed ? c->log->end : 0;
+}
+
+/* Good records behind lost ones count if they may be committed: only an operator gives those up. */
+static int64_t reach_of(const struct log_election *e, const struct contender *c)
+{
+    const struct log_summary *log = c->log;
+    int64_t reach = log->end;
+
+    if (is_empty(log))
+        return reach_of_empty_log(e, c);
+    for (int i = 0; i < log->n_epochs; i++)
+        if (log->epochs[i].epoch >= log->leader_epoch) /* no leader has had that epoch */
+            reach = lower(reach, log->epochs[i].start);
+    for (const struct summary_range *r = log->damage; r < log->damage + log->n_damage; r++) {
+        const int64_t lost = first_unsupplied(e, c, r->first);
+
+        if (lost < r->end && (r->end >= log->end || is_uncommitted(e, c, lost)))
+            reach = lower(reach, lost);
+    }
+    return reach;
+}
+
+/* ---- the better of two logs ---- */
+
+static int32_t last_epoch(const struct contender *c)
+{
+    for (int i = c->log->n_epochs - 1; i >= 0; i--)
+        if (c->log->epochs[i].start < c->reach)
+            return c->log->epochs[i].epoch;
+    return -1;
+}
+
+/* The last condition is for logs that have no offset in common. */
+static bool extends(const struct contender *c, const struct contender *base)
+{
+    return c->reach >= base->reach && common_end(c->log, base->log) >= base->reach &&
+           (last_epoch(c) >= last_epoch(base) || (c->is_witness && c->log->n_epochs == 0));
+}
+
+static bool matches_manifest(const struct contender *c)
+{
+    return c->log->verified && !c->log->damaged;
+}
+
+static bool is_epoch_in_doubt(const struct log_election *e, const struct contender *c)
+{
+    each_reported (other, e)
+        if (other != c && last_epoch(other) == last_epoch(c))
+            return false;
+    return c->log->last_epoch_in_doubt;
+}
+
+static bool has_committed_more(const struct contender *c, const struct contender *than)
+{
+    return c->log->hw > common_end(c->log, than->log);
+}
+
+/* Rule 7. */
+static bool older_prevails(const struct log_election *e, const struct contender *older,
+                           const struct contender *newer)
+{
+    if (!matches_manifest(older))
+        return false;
+    return (older->is_witness && is_epoch_in_doubt(e, newer)) ||
+           (has_committed_more(older, newer) && !has_committed_more(newer, older));
+}
+
+static bool is_flawed(const struct contender *c)
+{
+    return c->log->damaged || c->reach < c->log->end || (is_empty(c->log) && !c->log->verified);
+}
+
+/* For logs that agree and reach equally far. With the higher start, deleted records stay deleted. */
+static bool wins_tie(const struct contender *a, const struct contender *b)
+{
+    if (is_flawed(a) != is_flawed(b))
+        return is_flawed(b);
+    if (a->log->verified != b->log->verified)
+        return a->log->verified;
+    if (a->health != b->health)
+        return a->health < b->health;
+    if (a->is_witness != b->is_witness)
+        return a->is_witness;
+    if (a->log->end != b->log->end)
+        return a->log->end > b->log->end;
+    return a->log->verified && a->log->start > b->log->start;
+}
+
+static bool is_better(const struct log_election *e, const struct contender *a, const struct contender *b)
+{
+    if (extends(a, b) || extends(b, a))
+        return a->reach != b->reach ? a->reach > b->reach : wins_tie(a, b);
+    COVER(election_compares_diverged_logs);
+    return last_epoch(a) > last_epoch(b) ? !older_prevails(e, b, a) : older_prevails(e, a, b);
+}
+
+/* ---- who leads ---- */
+
+/* Rule 8. */
+static bool overrules(const struct log_election *e, const struct contender *c,
+                      const struct contender *witness)
+{
+    return last_epoch(c) > last_epoch(witness) && !is_epoch_in_doubt(e, c) &&
+           (has_committed_more(c, witness) || !witness->is_eligible || !matches_manifest(witness));
+}
+
+/* Rules 4 and 5. NULL: no replica has reported a log. */
+static const struct contender *best_log(const struct log_election *e)
+{
+    const struct contender *witness = NULL, *best;
+    int n_witnesses = 0;
+
+    each_reported (c, e)
+        if (c->is_witness && (n_witnesses++ == 0 || is_better(e, c, witness)))
+            witness = c;
+    best = witness;
+    each_reported (c, e) {
+        const bool may_lead =
+            !witness || extends(c, witness) || (n_witnesses == 1 && overrules(e, c, witness));
+
+        if (may_lead && (!best || is_better(e, c, best)))
+            best = c;
+    }
+    if (witness && !best->is_witness)
+        COVER(election_prefers_a_replica_that_is_no_witness);
+    return best;
+}
+
+/* Rule 1. */
+static const struct contender *running_witness(const struct log_election *e)
+{
+    const struct contender *best = NULL;
+
+    each_reported (c, e)
+        if (c->is_witness && c->log->was_in_sync && !c->log->damaged && (!best || is_better(e, c, best)))
+            best = c;
+    return best;
+}
+
+/* ---- when ---- */
+
+static bool suffices_alone(const struct contender *c)
+{
+    return c->log->was_in_sync || (c->log->stopped_cleanly && c->is_eligible && matches_manifest(c));
+}
+
+/* Rules 2 and 3. An offline witness counts as the one with the bad disk, but only after the timeout: it may just lack a mount. */
+static enum election_outcome outcome_of(const struct log_election *e)
+{
+    int witnesses = 0, answers = 0, logs = 0; /* the last two count witnesses too */
+    bool is_complete = true, is_loading = false, one_suffices = false;
+
+    for (const struct contender *c = e->v; c < e->v + e->n; c++) {
+        const bool has_answered = c->state == CONTENDER_OFFLINE || c->state == CONTENDER_REPORTED;
+
+        is_complete &= has_answered;
+        is_loading |= c->state == CONTENDER_LOADING;
+        witnesses += c->is_witness;
+        answers += c->is_witness && has_answered;
+        logs += c->is_witness && c->log;
+        one_suffices |= c->is_witness && c->log && suffices_alone(c);
+    }
+    if (is_loading)
+        return e->unclean == UNCLEAN_REQUESTED && e->timed_out ? ELECTION_UNCLEAN : ELECTION_WAITS;
+    if (is_complete && (logs >= 2 || logs == witnesses))
+        return witnesses > 0 ? ELECTION_CLEAN : ELECTION_UNCLEAN;
+    if (!e->timed_out && e->unclean != UNCLEAN_REQUESTED)
+        return ELECTION_WAITS;
+    if (logs > 0 && answers == witnesses)
+        return ELECTION_CLEAN;
+    if (logs > 0 && (answers >= 2 || one_suffices))
+        return ELECTION_TIMED_OUT;
+    return e->unclean == UNCLEAN_FORBIDDEN ? ELECTION_WAITS : ELECTION_UNCLEAN;
+}
+
+struct election_result election_decide(struct log_election *e)
+{
+    const enum election_outcome outcome = outcome_of(e);
+    const struct contender *leader;
+
+    for (struct contender *c = e->v; c < e->v + e->n; c++) {
+        ASSERT((c->state == CONTENDER_REPORTED) == (c->log != NULL));
+        c->reach = c->log ? reach_of(e, c) : 0;
+    }
+    if ((leader = running_witness(e))) {
+        COVER(election_takes_a_running_witness);
+        return (struct election_result){ELECTION_CLEAN, leader->id};
+    }
+    if (outcome == ELECTION_WAITS || !(leader = best_log(e)))
+        return (struct election_result){ELECTION_WAITS, -1};
+    if (outcome == ELECTION_TIMED_OUT)
+        COVER(election_goes_on_without_a_witness);
+    return (struct election_result){outcome, leader->id};
+}

@@ -1,0 +1,184 @@
+#include "metadata/reported_logs.h"
+#include "base/map.h"
+#include "metadata/decide.h"
+#include "metadata/witnesses.h"
+#include "proto_gen.h"
+
+struct replica_key {
+    struct uuid topic;
+    int32_t index, broker;
+};
+
+struct entry {
+    struct replica_key key;
+    int64_t broker_epoch;
+    int64_t since_ms;
+    struct reported_log report;
+};
+
+struct reported_logs {
+    struct heap *heap;
+    int64_t timeout_ms;
+    struct map entries;
+};
+
+/* ---- a summary ---- */
+
+bool partition_awaits_comparison(const struct image *image, const struct image_partition *p)
+{
+    return p->leader == LEADER_NONE && witnesses_are_kept(image, partition_replicas(p));
+}
+
+bool log_summary_is_current(const struct log_summary *log, const struct image *image, int32_t broker)
+{
+    const struct image_topic *t = image_topic_by_id(image, log->topic);
+    const struct image_partition *p = t && log->index >= 0 ? image_partition(t, log->index) : NULL;
+
+    return p && p->leader == LEADER_NONE && p->leader_epoch == log->leader_epoch &&
+           ids_has(partition_replicas(p), broker);
+}
+
+void log_summary_write(const struct log_summary *log, struct arena *a, struct BrokerHeartbeatRequest_Log *out)
+{
+    *out = (struct BrokerHeartbeatRequest_Log){.topic_id = log->topic,
+                                               .partition_index = log->index,
+                                               .leader_epoch = log->leader_epoch,
+                                               .offline = log->offline,
+                                               .verified = log->verified,
+                                               .damaged = log->damaged,
+                                               .was_in_sync = log->was_in_sync,
+                                               .stopped_cleanly = log->stopped_cleanly,
+                                               .last_epoch_in_doubt = log->last_epoch_in_doubt,
+                                               .start_offset = log->start,
+                                               .high_watermark = log->hw,
+                                               .end_offset = log->end};
+    PROTO_ARRAY_NEW(a, BrokerHeartbeatRequest_Epoch, out->epochs, log->n_epochs);
+    for (int i = 0; i < log->n_epochs; i++)
+        out->epochs.v[i] = (struct BrokerHeartbeatRequest_Epoch){.epoch = log->epochs[i].epoch,
+                                                                 .start_offset = log->epochs[i].start};
+    PROTO_ARRAY_NEW(a, BrokerHeartbeatRequest_Range, out->damage, log->n_damage);
+    for (int i = 0; i < log->n_damage; i++)
+        out->damage.v[i] = (struct BrokerHeartbeatRequest_Range){.first_offset = log->damage[i].first,
+                                                                 .end_offset = log->damage[i].end};
+}
+
+static struct log_summary summary_read(const struct BrokerHeartbeatRequest_Log *in)
+{
+    struct log_summary log = {.topic = in->topic_id,
+                              .index = in->partition_index,
+                              .leader_epoch = in->leader_epoch,
+                              .offline = in->offline,
+                              .verified = in->verified,
+                              .damaged = in->damaged,
+                              .was_in_sync = in->was_in_sync,
+                              .stopped_cleanly = in->stopped_cleanly,
+                              .last_epoch_in_doubt = in->last_epoch_in_doubt,
+                              .start = in->start_offset,
+                              .hw = in->high_watermark,
+                              .end = in->end_offset};
+
+    for (int i = in->epochs.n > SUMMARY_EPOCHS_MAX ? in->epochs.n - SUMMARY_EPOCHS_MAX : 0; i < in->epochs.n;
+         i++)
+        log.epochs[log.n_epochs++] =
+            (struct summary_epoch){in->epochs.v[i].epoch, in->epochs.v[i].start_offset};
+    for (int i = 0; i < in->damage.n && i < SUMMARY_DAMAGE_MAX; i++)
+        log.damage[log.n_damage++] =
+            (struct summary_range){in->damage.v[i].first_offset, in->damage.v[i].end_offset};
+    return log;
+}
+
+/* ---- the reports ---- */
+
+static struct slice key_bytes(const struct replica_key *key)
+{
+    return slice_of(key, sizeof(*key));
+}
+
+static bool is_registered(const struct image *image, int32_t broker, int64_t epoch)
+{
+    const struct image_broker *b = image_broker(image, broker);
+
+    return b && b->reg.epoch == epoch;
+}
+
+static bool note_log(struct reported_logs *all, const struct BrokerHeartbeatRequest *beat,
+                     const struct log_summary *log, int64_t now_ms)
+{
+    const struct replica_key key = {log->topic, log->index, beat->broker_id};
+    struct entry *e = map_get(&all->entries, key_bytes(&key));
+
+    if (e && e->broker_epoch == beat->broker_epoch && e->report.log.leader_epoch == log->leader_epoch) {
+        e->report.log = *log;
+        return false;
+    }
+    e = heap_alloc(all->heap, sizeof(*e));
+    *e = (struct entry){
+        .key = key, .broker_epoch = beat->broker_epoch, .since_ms = now_ms, .report.log = *log};
+    heap_free(all->heap, map_put(&all->entries, key_bytes(&e->key), e));
+    return true;
+}
+
+bool reported_logs_note(struct reported_logs *all, const struct image *image,
+                        const struct BrokerHeartbeatRequest *beat, int64_t now_ms)
+{
+    bool has_news = false;
+
+    if (!is_registered(image, beat->broker_id, beat->broker_epoch))
+        return false;
+    for (int i = 0; i < beat->logs.n; i++) {
+        const struct log_summary log = summary_read(&beat->logs.v[i]);
+
+        if (log_summary_is_current(&log, image, beat->broker_id))
+            has_news |= note_log(all, beat, &log, now_ms);
+    }
+    return has_news;
+}
+
+bool reported_logs_age(struct reported_logs *all, const struct image *image, int64_t now_ms)
+{
+    map_each (struct entry, e, &all->entries) {
+        if (!broker_is_active(image, e->key.broker))
+            e->since_ms = now_ms;
+        e->report.timed_out = now_ms - e->since_ms >= all->timeout_ms;
+        if (!is_registered(image, e->key.broker, e->broker_epoch) ||
+            !log_summary_is_current(&e->report.log, image, e->key.broker))
+            heap_free(all->heap, map_remove(&all->entries, key_bytes(&e->key)));
+    }
+    return all->entries.count > 0;
+}
+
+const struct reported_log *reported_logs_find(const struct reported_logs *all,
+                                              const struct record_partition *p,
+                                              const struct image_broker *broker)
+{
+    const struct replica_key key = {p->topic, p->index, broker->reg.id};
+    const struct entry *e = all ? map_get(&all->entries, key_bytes(&key)) : NULL;
+
+    if (!e || e->broker_epoch != broker->reg.epoch || e->report.log.leader_epoch != p->leader_epoch)
+        return NULL;
+    return &e->report;
+}
+
+/* ---- start and end ---- */
+
+struct reported_logs *reported_logs_new(struct heap *h, uint64_t seed, int64_t timeout_ms)
+{
+    struct reported_logs *all = heap_alloc(h, sizeof(*all));
+
+    *all = (struct reported_logs){.heap = h, .timeout_ms = timeout_ms};
+    map_init(&all->entries, h, seed);
+    return all;
+}
+
+void reported_logs_clear(struct reported_logs *all)
+{
+    map_each (struct entry, e, &all->entries)
+        heap_free(all->heap, map_remove(&all->entries, key_bytes(&e->key)));
+}
+
+void reported_logs_drop(struct reported_logs *all)
+{
+    reported_logs_clear(all);
+    map_drop(&all->entries);
+    heap_free(all->heap, all);
+}

@@ -1,0 +1,76 @@
+#include "metadata/witnesses.h"
+
+static int32_t *ids_new(struct arena *a, int n)
+{
+    return arena_alloc(a, ((size_t)n + 1) * sizeof(int32_t));
+}
+
+static bool reports_logs(const struct image_broker *b)
+{
+    for (int i = b->reg.n_features - 1; i >= 0; i--)
+        if (slice_eq(b->reg.features[i].name, SLICE(FEATURE_WEIR)))
+            return true;
+    return false;
+}
+
+bool witnesses_are_kept(const struct image *image, struct ids replicas)
+{
+    if (replicas.n < 2 || image_feature(image, FEATURE_ELR) == 0)
+        return false;
+    for (int i = 0; i < replicas.n; i++) {
+        const struct image_broker *b = image_broker(image, replicas.v[i]);
+
+        if (b && !reports_logs(b))
+            return false;
+    }
+    return true;
+}
+
+struct ids witnesses_of(struct arena *a, const struct record_partition *p)
+{
+    int32_t *v = ids_new(a, p->replicas.n);
+    int n = 0;
+
+    for (const int32_t *id = p->replicas.v; id < p->replicas.v + p->replicas.n; id++)
+        if (ids_has(p->isr, *id) || ids_has(p->elr, *id) || ids_has(p->last_elr, *id))
+            v[n++] = *id;
+    return (struct ids){v, n};
+}
+
+static int32_t newest_leader(const struct record_partition *old, const struct record_partition *now)
+{
+    if (now->leader != LEADER_NONE)
+        return now->leader;
+    return old->leader == LEADER_NONE && old->last_elr.n > 0 ? old->last_elr.v[0] : old->leader;
+}
+
+struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const struct record_partition *old,
+                                 const struct record_partition *now)
+{
+    const int32_t leader = newest_leader(old, now);
+    const bool has_leader = ids_has(witnesses, leader);
+    int32_t *v = ids_new(a, witnesses.n);
+    bool lists_all = false;
+    int n = 0;
+
+    if (has_leader)
+        v[n++] = leader;
+    for (int i = 0; i < witnesses.n; i++) {
+        if (witnesses.v[i] == leader)
+            continue;
+        v[n++] = witnesses.v[i];
+        lists_all |= !ids_has(now->isr, witnesses.v[i]) && !ids_has(now->elr, witnesses.v[i]);
+    }
+    return (struct ids){v, lists_all ? n : has_leader && now->leader == LEADER_NONE};
+}
+
+void witnesses_give_up(struct arena *a, struct record_partition *p, struct ids lost)
+{
+    if (ids_except(a, witnesses_of(a, p), lost).n == 0)
+        return;
+    p->isr = ids_except(a, p->isr, lost);
+    p->elr = ids_except(a, p->elr, lost);
+    p->last_elr = ids_except(a, p->last_elr, lost);
+    if (ids_has(lost, p->leader))
+        p->leader = p->isr.n > 0 ? p->isr.v[0] : LEADER_NONE;
+}

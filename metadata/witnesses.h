@@ -1,0 +1,23 @@
+/* The witnesses of a partition: the replicas that have received every committed record. If the ISR becomes empty, their logs are compared
+ * (election.h). Pure.
+ *
+ *  1. A replica becomes a witness when it joins the ISR or is elected.
+ *  2. It stays one when the controller takes it out of the ISR, because the leader may have died with it. The leader commits nothing that a
+ *     witness lacks (broker/replica/replication.h).
+ *  3. When a leader proposes an ISR of min.insync.replicas or more, only its members stay witnesses. After an unclean election only the
+ *     leader does. A replica that is removed, unregistered or copied anew is no witness any more.
+ *  4. The witnesses are the ISR, the ELR and LastKnownElr together. So the ELR means what it means in Kafka. Kafka and weir 0.1.0 elect
+ *     from LastKnownElr only if it has one entry, which they take for the last leader. If there are further witnesses, it lists all.
+ *
+ * Memory: results are in the arena, or lent by the arguments. */
+#pragma once
+#include "metadata/image.h"
+
+/* False if the partition keeps Kafka's election: the ELR feature is off, it has one replica, or one on Kafka or weir 0.1.0. */
+bool witnesses_are_kept(const struct image *image, struct ids replicas);
+struct ids witnesses_of(struct arena *a, const struct record_partition *p); /* in the order of the replicas */
+/* Returns LastKnownElr by rule 4 for a partition that changes from `old` to `now`. The newest leader is its first entry. */
+struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const struct record_partition *old,
+                                 const struct record_partition *now);
+/* Lets the partition go on without the brokers `lost`, unless they are all its witnesses. The caller raises its epochs. */
+void witnesses_give_up(struct arena *a, struct record_partition *p, struct ids lost);

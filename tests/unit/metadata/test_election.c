@@ -1,0 +1,136 @@
+/* Which log wins when the ISR is empty (metadata/election.h). */
+#include "metadata/election.h"
+#include "tests/check.h"
+#include <ctype.h>
+
+/* A replica is "log flags". The log has a character for each offset: its epoch, or '_' if it is deleted. The letters a, b, … are damaged
+ * records of the epochs 1, 2, …, and '|' is the high watermark. The partition is in epoch 8.
+ * Flags: Witness, Eligible, Running since it was in sync, Cleanly stopped, Unverified, last epoch in Doubt; Away, Loading, Offline. */
+static struct contender parse_replica(const char *text, struct log_summary *log)
+{
+    struct contender c = {.is_witness = strchr(text, 'W'), .is_eligible = strchr(text, 'E')};
+
+    *log = (struct log_summary){.leader_epoch = 8,
+                                .verified = !strchr(text, 'U'),
+                                .was_in_sync = strchr(text, 'R'),
+                                .stopped_cleanly = strchr(text, 'C'),
+                                .last_epoch_in_doubt = strchr(text, 'D')};
+    for (const char *at = text; *at && *at != ' ' && !isupper(*at); at++) {
+        const int32_t epoch = islower(*at) ? *at - 'a' + 1 : *at - '0';
+
+        if (*at == '|' || *at == '_') {
+            log->start += *at == '_';
+            log->hw = log->end += *at == '_';
+            continue;
+        }
+        if (log->n_epochs == 0 || log->epochs[log->n_epochs - 1].epoch != epoch)
+            log->epochs[log->n_epochs++] = (struct summary_epoch){epoch, log->end};
+        if (islower(*at) && (at == text || !islower(at[-1])))
+            log->damage[log->n_damage++].first = log->end;
+        if (islower(*at))
+            log->damage[log->n_damage - 1].end = log->end + 1;
+        log->end++;
+    }
+    log->damaged = log->n_damage > 0;
+    c.state = strchr(text, 'A')   ? CONTENDER_AWAY
+              : strchr(text, 'L') ? CONTENDER_LOADING
+              : strchr(text, 'O') ? CONTENDER_OFFLINE
+                                  : CONTENDER_REPORTED;
+    c.log = c.state == CONTENDER_REPORTED ? log : NULL;
+    return c;
+}
+
+/* Returns the outcome. Unless the election waits, the first replica must win, in whatever order they are. */
+static enum election_outcome elect(const char *const replicas[3], struct log_election e)
+{
+    static const int ORDERS[][3] = {{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}};
+    struct election_result result;
+    struct log_summary logs[3];
+    struct contender v[3];
+
+    e.v = v;
+    e.n = 3;
+    for (int order = 0; order < 6; order++) {
+        for (int i = 0; i < 3; i++) {
+            v[i] = parse_replica(replicas[ORDERS[order][i]], &logs[i]);
+            v[i].id = ORDERS[order][i];
+        }
+        result = election_decide(&e);
+        CHECK_EQ(result.leader, result.outcome == ELECTION_WAITS ? -1 : 0);
+    }
+    return result.outcome;
+}
+
+static const struct {
+    const char *replicas[3];
+} WINNERS[] = {
+    /* witnesses, and logs that extend theirs */
+    {{"111 W", "11 W", "W"}},
+    {{"12 W", "111 W", "1"}},
+    {{"111 W", "11 W", "12"}},
+    {{"1112", "111 W", "1 W"}},
+    {{"12", "W", "111"}},
+    {{"22 W", "2 W", "___111"}},
+    /* ties */
+    {{"11 W", "11", "1 W"}},
+    {{"11", "1a W", "11 WU"}},
+    {{"_1 W", "11 W", "11 W"}},
+    /* empty logs */
+    {{"___ W", "11", "W"}},
+    {{"11 W", "___ WU", "1"}},
+    {{"11 W", "1 W", "____"}},
+    {{"111 WU", "___ WU", "1"}},
+    /* damage */
+    {{"1a11 W", "111 W", "1"}},
+    {{"111 W", "1aaa| W", "1"}},
+    {{"11 W", "11|a1 W", "1"}},
+    {{"11a1| W", "11 W", "1"}},
+    {{"1a11 W", "1a1 W", "1"}},
+    {{"1aa1 W", "11 W", "1a1"}},
+    /* wrong epochs, and disks that were put back */
+    {{"1111 W", "12 WD", "1"}},
+    {{"12 WD", "111 W", "12"}},
+    {{"11 WU", "119 WU", "1"}},
+    {{"11| W", "1|22 W", "1"}},
+    {{"1|1 WE", "1|22", "1"}},
+    {{"122|", "1|1 WE", "1"}},
+    {{"1|22", "1|1 WEU", "1"}},
+    {{"11| W", "1|22", "1"}},
+    {{"11 WR", "122 W", "1"}},
+};
+
+/* When all replicas have reported, the best log leads at once. */
+TEST_EACH(election, the_best_log_leads, WINNERS)
+{
+    CHECK_EQ(elect(row->replicas, (struct log_election){0}), ELECTION_CLEAN);
+}
+
+static const struct {
+    const char *replicas[3];
+    enum election_outcome before, after, on_request;
+} WAITS[] = {
+    {{"11 WR", "WA", "WL"}, ELECTION_CLEAN, ELECTION_CLEAN, ELECTION_CLEAN},
+    {{"11 W", "1 W", "WO"}, ELECTION_CLEAN, ELECTION_CLEAN, ELECTION_CLEAN},
+    {{"11 W", "1 W", "WA"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
+    {{"11 W", "1 W", "WL"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_WAITS},
+    {{"11 W", "A", "A"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
+    {{"11 W", "WO", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
+    {{"11 WE", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
+    {{"11 WEC", "WA", "1"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
+    {{"11 WECU", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
+    {{"11 WC", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
+    {{"11", "WO", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
+    {{"11", "", "1"}, ELECTION_UNCLEAN, ELECTION_UNCLEAN, ELECTION_UNCLEAN},
+    {{"WO", "WO", "WA"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_WAITS},
+};
+
+/* Who must have reported before the timeout, after it, and for an unclean election. A topic's permission counts after the timeout. */
+TEST_EACH(election, waits_for_enough_witnesses, WAITS)
+{
+    CHECK_EQ(elect(row->replicas, (struct log_election){0}), row->before);
+    CHECK_EQ(elect(row->replicas, (struct log_election){.timed_out = true}), row->after);
+    CHECK_EQ(elect(row->replicas, (struct log_election){.unclean = UNCLEAN_REQUESTED}), row->on_request);
+    CHECK_EQ(elect(row->replicas, (struct log_election){.unclean = UNCLEAN_ALLOWED}), row->before);
+    CHECK_EQ(elect(row->replicas, (struct log_election){.unclean = UNCLEAN_ALLOWED, .timed_out = true}),
+             row->on_request);
+}

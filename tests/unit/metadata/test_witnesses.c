@@ -1,0 +1,153 @@
+/* Who is a witness (metadata/witnesses.h), and which reports of logs the controller uses (metadata/reported_logs.h). */
+#include "metadata/witnesses.h"
+#include "tests/unit/metadata/cluster_world.h"
+
+static void start(struct cluster *c, const char *min_isr)
+{
+    cluster_start(c);
+    for (int i = 1; i <= 3; i++)
+        cluster_join(c, i, NULL);
+    cluster_place(c, "t", 3, (const int32_t[]){1, 2, 3});
+    CHECK_EQ(cluster_feature(c, FEATURE_ELR, 1, 1), 0);
+    cluster_set(c, CONFIG_BROKER, "", SETTING_MIN_ISR, min_isr);
+}
+
+static void report(struct cluster *c, int32_t id, int64_t end)
+{
+    cluster_report_logs(c, id, (struct log_summary){.verified = true, .end = end, .n_epochs = end > 0});
+}
+
+static void return_with(struct cluster *c, int32_t id, int64_t end)
+{
+    cluster_join(c, id, NULL);
+    report(c, id, end);
+}
+
+static int32_t leader(struct cluster *c)
+{
+    return cluster_part(c, "t", 0)->leader;
+}
+
+/* The leader goes on without broker 3. Then the two others fail, and 1 and 3 return. */
+static void wait_for_broker_2(struct cluster *c)
+{
+    CHECK(cluster_fence(c, 3));
+    CHECK_OK(cluster_propose(c, "12"));
+    CHECK(cluster_fence(c, 2) && cluster_fence(c, 1));
+    return_with(c, 1, 5);
+    return_with(c, 3, 7);
+    cluster_time_out(c);
+    CHECK_STR(cluster_text(c, "t", 0), "1 2 3/ L-1 E1 elr 1 2 last 1");
+}
+
+static const char *const MIN_ISRS[] = {"1", "2", "3"};
+
+/* After a power cut, two replicas go on without the third, although that one was the last in the ISR. Neither joins the ELR. */
+TEST_EACH(witnesses, replicas_that_fail_together_all_stay_witnesses, MIN_ISRS)
+{
+    struct cluster c;
+
+    start(&c, *row);
+    CHECK_OK(cluster_register(&c, 1, NULL, false));
+    CHECK_OK(cluster_register(&c, 2, NULL, false));
+    CHECK(cluster_fence(&c, 3));
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/ L-1 E3 elr 3 last 3 1 2");
+    return_with(&c, 1, 0);
+    cluster_time_out(&c);
+    return_with(&c, 2, 9);
+    CHECK_EQ(leader(&c), NOBODY);
+    cluster_time_out(&c);
+    CHECK(leader(&c) == 2 && !cluster_part(&c, "t", 0)->recovering);
+    cluster_stop(&c);
+}
+
+/* A replica without which the leader has gone on is no second witness. A new min.insync.replicas doesn't change that. */
+TEST(witnesses, a_replica_that_was_left_behind_is_no_witness)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    wait_for_broker_2(&c);
+    cluster_set(&c, CONFIG_TOPIC, "t", SETTING_MIN_ISR, "1");
+    cluster_time_out(&c);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/ L-1 E1 last 1 2");
+    return_with(&c, 2, 9);
+    CHECK_EQ(leader(&c), 2);
+    cluster_stop(&c);
+}
+
+/* Unregistering a witness ends the wait for it, also with log.durable. */
+TEST(witnesses, an_unregistered_broker_is_not_awaited)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    cluster_set(&c, CONFIG_TOPIC, "t", "log.durable", "true");
+    wait_for_broker_2(&c);
+    cluster_call(&c, decide_unregister_broker, &(struct UnregisterBrokerRequest){.broker_id = 2},
+                 &(struct UnregisterBrokerResponse){0}, 0);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E2 elr 1");
+    cluster_stop(&c);
+}
+
+/* An unclean election on request takes the best log, and leaves no other witness. */
+TEST(witnesses, an_unclean_election_takes_the_best_log)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    wait_for_broker_2(&c);
+    cluster_call(&c, decide_elect_leaders,
+                 &(struct ElectLeadersRequest){.election_type = 1, .topic_partitions.n = -1},
+                 &(struct ElectLeadersResponse){0}, 2);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E2 recovering");
+    cluster_stop(&c);
+}
+
+/* A report counts neither after its broker has restarted, nor after the partition has had a leader. */
+TEST(witnesses, a_report_ends_with_its_epochs)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    wait_for_broker_2(&c);
+    cluster_join(&c, 3, NULL);
+    return_with(&c, 2, 6);
+    CHECK_EQ(leader(&c), NOBODY);
+    report(&c, 3, 0);
+    CHECK_EQ(leader(&c), 2);
+    return_with(&c, 2, 6);
+    CHECK_EQ(leader(&c), NOBODY);
+    cluster_stop(&c);
+}
+
+/* If a replica goes back to Kafka during an outage, a member of the ELR leads without any report, and no witness stays listed. */
+TEST(witnesses, a_replica_on_kafka_brings_back_its_election)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK(cluster_fence(&c, 3) && cluster_fence(&c, 2) && cluster_fence(&c, 1));
+    c.kafka_broker = 3;
+    cluster_join(&c, 3, NULL);
+    CHECK_EQ(leader(&c), NOBODY);
+    cluster_join(&c, 2, NULL);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/2 L2 E2 elr 1");
+    cluster_stop(&c);
+}
+
+/* A recovery of the quorum gives up the lost brokers, but never the last witness. */
+TEST(witnesses, lost_brokers_are_given_up_if_a_witness_is_left)
+{
+    struct record_partition p;
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK(cluster_fence(&c, 3));
+    p = *cluster_part(&c, "t", 0);
+    witnesses_give_up(&c.w.arena, &p, p.replicas);
+    CHECK_EQ(witnesses_of(&c.w.arena, &p).n, 3);
+    witnesses_give_up(&c.w.arena, &p, p.isr);
+    CHECK(partition_is_valid(&p) && ids_equal(witnesses_of(&c.w.arena, &p), (struct ids){&(int32_t){3}, 1}));
+    cluster_stop(&c);
+}

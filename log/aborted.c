@@ -24,19 +24,6 @@ static bool row_decode(const uint8_t row[ABORTED_ROW], struct aborted *a)
     return row[0] == 0 && row[1] == 0 && a->producer_id >= 0 && a->first >= 0 && a->first <= a->last;
 }
 
-static enum err load_row_count(struct segment *s)
-{
-    int64_t size;
-    enum err err;
-
-    if (s->aborted_n != INDEX_UNKNOWN)
-        return E_OK;
-    err = segment_file_size(s, SEGMENT_ABORTED, &size);
-    if (!err)
-        s->aborted_n = (uint32_t)(size / ABORTED_ROW);
-    return err;
-}
-
 static enum err rows_truncate(struct segment *s, uint32_t n)
 {
     struct file *file;
@@ -56,11 +43,9 @@ enum err aborted_add(struct segment *s, const struct aborted *a)
     uint8_t row[ABORTED_ROW] = {0};
     struct slice bytes = slice_of(row, sizeof(row));
     struct file *file;
-    enum err err = load_row_count(s);
+    enum err err = segment_file(s, SEGMENT_ABORTED, &file);
 
     aborted_encode(a, row);
-    if (!err)
-        err = segment_file(s, SEGMENT_ABORTED, &file);
     if (err)
         return err;
     err = file_write(file, (int64_t)s->aborted_n * ABORTED_ROW, &bytes, 1);
@@ -79,7 +64,7 @@ enum err aborted_add(struct segment *s, const struct aborted *a)
 
 enum err aborted_undo_add(struct segment *s, uint32_t old_crc)
 {
-    ASSERT(s->aborted_n != INDEX_UNKNOWN && s->aborted_n > 0);
+    ASSERT(s->aborted_n > 0);
     s->row.aborted_crc = old_crc;
     return rows_truncate(s, --s->row.aborted_n);
 }
@@ -130,66 +115,84 @@ static enum err find_first_row_from(struct segment *s, int64_t offset, uint32_t 
     return E_OK;
 }
 
-enum err aborted_truncate(struct segment *s, int64_t offset)
-{
-    uint32_t n;
-    enum err err = load_row_count(s);
-
-    if (err || s->aborted_n == 0)
-        return err;
-    err = offset <= s->base ? E_OK : find_first_row_from(s, offset, &n);
-    if (offset <= s->base)
-        n = 0;
-    if (!err && n < s->aborted_n)
-        err = rows_truncate(s, n);
-    return err ? err : aborted_adopt(s);
-}
-
-enum err aborted_adopt(struct segment *s)
+/* Extends *row by the file's rows that follow it, up to `n` in all, while their markers are before `offset`. */
+static enum err extend_row(struct segment *s, uint32_t n, int64_t offset, struct manifest_row *row)
 {
     uint8_t bytes[ABORTED_ROW];
+    int64_t last = s->base - 1;
     struct rows rows;
-    enum err err = load_row_count(s);
 
-    s->row.aborted_n = s->row.aborted_crc = 0;
-    for (; !err && s->row.aborted_n < s->aborted_n; s->row.aborted_n += rows.n) {
-        err = rows_read(s, s->row.aborted_n, PAGE_ROWS, &rows);
-        for (uint32_t i = 0; !err && i < rows.n; i++) {
+    while (row->aborted_n < n) {
+        const uint32_t left = n - row->aborted_n;
+        enum err err = rows_read(s, row->aborted_n, left < PAGE_ROWS ? left : PAGE_ROWS, &rows);
+
+        for (uint32_t i = 0; !err && i < rows.n; last = rows.v[i++].last) {
+            if (rows.v[i].last >= offset || rows.v[i].last <= last)
+                return rows.v[i].last >= offset ? E_OK : E_MALFORMED;
             aborted_encode(&rows.v[i], bytes);
-            s->row.aborted_crc = crc32c(s->row.aborted_crc, bytes, sizeof(bytes));
+            row->aborted_crc = crc32c(row->aborted_crc, bytes, sizeof(bytes));
+            row->aborted_n++;
         }
+        if (err)
+            return err;
+    }
+    return E_OK;
+}
+
+enum err aborted_describe_before(struct segment *s, int64_t offset, struct manifest_row *row)
+{
+    struct manifest_row all;
+    enum err err;
+
+    row->aborted_n = row->aborted_crc = 0;
+    if (offset <= s->base)
+        return E_OK;
+    err = s->aborted_n < s->row.aborted_n ? E_MALFORMED : extend_row(s, s->row.aborted_n, offset, row);
+    all = *row;
+    if (!err)
+        err = extend_row(s, s->row.aborted_n, INT64_MAX, &all);
+    return !err && all.aborted_crc != s->row.aborted_crc ? E_MALFORMED : err;
+}
+
+enum err aborted_keep(struct segment *s, const struct manifest_row *row)
+{
+    enum err err = s->aborted_n > row->aborted_n ? rows_truncate(s, row->aborted_n) : E_OK;
+
+    if (!err) {
+        s->row.aborted_n = row->aborted_n;
+        s->row.aborted_crc = row->aborted_crc;
     }
     return err;
 }
 
-enum err aborted_check(struct segment *s, int64_t end)
+enum err aborted_truncate(struct segment *s, int64_t offset)
 {
-    int64_t last = s->base - 1;
-    struct rows rows;
-    int64_t size;
-    enum err err;
+    struct manifest_row row = s->row;
+    enum err err = aborted_describe_before(s, offset, &row);
 
-    if (s->aborted_n == 0)
-        return E_OK;
-    err = segment_file_size(s, SEGMENT_ABORTED, &size);
-    if (!err && size % ABORTED_ROW != 0)
-        err = E_MALFORMED;
-    if (!err)
-        err = load_row_count(s);
-    for (uint32_t i = 0; !err && i < s->aborted_n; i += rows.n) {
-        err = rows_read(s, i, PAGE_ROWS, &rows);
-        for (uint32_t j = 0; !err && j < rows.n; last = rows.v[j++].last)
-            if (rows.v[j].last <= last || rows.v[j].last >= end)
-                err = E_MALFORMED;
-    }
-    return err;
+    return err ? err : aborted_keep(s, &row);
+}
+
+enum err aborted_load(struct segment *s, bool has_row)
+{
+    int64_t size;
+    enum err err = segment_file_size(s, SEGMENT_ABORTED, &size);
+
+    if (err)
+        return err;
+    s->aborted_n = (uint32_t)((size + ABORTED_ROW - 1) / ABORTED_ROW); /* so a torn row is truncated too */
+    if (has_row)
+        return aborted_truncate(s, INT64_MAX);
+    s->unsynced |= s->row.end >= s->log->recovered ? 1 << SEGMENT_ABORTED : 0;
+    err = extend_row(s, s->aborted_n, s->row.end, &s->row);
+    return !err && s->row.aborted_n < s->aborted_n ? E_MALFORMED : err;
 }
 
 enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct aborted_list *out, bool *more)
 {
     struct rows rows;
     uint32_t i = 0;
-    enum err err = load_row_count(s);
+    enum err err = E_OK;
 
     *more = true;
     if (s->tail && from > s->tail->aborted_last)

@@ -26,11 +26,12 @@ void aborted_encode(const struct aborted *a, uint8_t row[ABORTED_ROW]);
 enum err aborted_add(struct segment *s, const struct aborted *a);
 /* Removes the row that aborted_add() has just added. It reads nothing, so a serving loop may call it. */
 enum err aborted_undo_add(struct segment *s, uint32_t old_crc);
-enum err aborted_adopt(struct segment *s); /* takes the file as it is into the segment's row */
-/* Removes the rows of markers at `offset` or later. */
-enum err aborted_truncate(struct segment *s, int64_t offset);
-/* Validates all rows. E_MALFORMED: a row can't belong to this segment, which ends at offset `end`. */
-enum err aborted_check(struct segment *s, int64_t end);
+/* Sets the .txnindex fields of *row to the rows of markers before `offset`. E_MALFORMED: the file differs from the segment's row. */
+enum err aborted_describe_before(struct segment *s, int64_t offset, struct manifest_row *row);
+enum err aborted_keep(struct segment *s, const struct manifest_row *row); /* removes all later rows */
+enum err aborted_truncate(struct segment *s, int64_t offset);             /* both of these */
+/* When the log is opened: cuts the file to the segment's row, or makes that row from it. E_MALFORMED: the file has to be rebuilt. */
+enum err aborted_load(struct segment *s, bool has_row);
 /* Adds to `out` the aborted transactions that have records in [from, upto) and their marker in this segment. Sets *more if later segments
  * must be searched too. */
 enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct aborted_list *out, bool *more);

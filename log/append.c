@@ -128,7 +128,7 @@ static bool is_roll_due_by_size(const struct log *log, size_t len, int64_t now_m
 /* Compaction keeps the aborted transactions of a whole segment in memory. */
 static bool is_txn_index_full(const struct segment *s)
 {
-    return s->aborted_n != INDEX_UNKNOWN && s->aborted_n >= SEGMENT_ABORTED_MAX;
+    return s->aborted_n >= SEGMENT_ABORTED_MAX;
 }
 
 /* ROLL_NEAR_BYTES is small, because the sync that follows writes all of the segment. */
@@ -160,14 +160,6 @@ enum err log_prepare_roll(struct log *log)
     return err ? log_handle_error(log, err, "rolling a segment") : E_OK;
 }
 
-/* The leader's log has a gap that no segment can span. */
-static enum err skip_gap(struct log *log, int64_t offset, int64_t now_ms)
-{
-    enum err err = log->segments_n == 0 ? log_roll(log, log->end, now_ms) : E_OK;
-
-    return err ? err : log_skip_to(log, offset, now_ms);
-}
-
 static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t last_offset, int64_t now_ms)
 {
     struct segment *s = log_active(log);
@@ -176,8 +168,8 @@ static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t
 
     if (roll_needs_sync(log) && log->env->config.never_wait)
         return too_far ? E_FULL : E_OK;
-    if (last_offset - log->end > INT32_MAX)
-        return skip_gap(log, v->base_offset, now_ms);
+    if (last_offset - log->end > INT32_MAX) /* the leader's log has a gap that no segment can span */
+        return log_skip_to(log, v->base_offset, now_ms);
     if (!s)
         return log_roll(log, log->end, now_ms);
     err = segment_load_timestamps(s);
@@ -214,7 +206,7 @@ static void create_index(struct segment *s)
 }
 
 /* Creates an empty segment file, whose name preserves the end offset across a restart. A power cut may lose records of the old segment and
- * keep the new one. Recovery detects that gap and drops what follows it. A missing first segment would count as damage, so its name has
+ * keep the new one. Recovery detects that gap and drops what follows it. A missing first segment would leave the log unverified, so its name has
  * to be on disk before records go into a second one. A loop that may wait calls log_prepare_roll(). On other loops the first segment grows
  * until a sync has ended. That is rare, because log_sync_due() asks for the sync early, and is_next_roll_held_up() makes producers wait. */
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
@@ -229,7 +221,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         err = log_create_dir(log);
     if (!err && old)
         err = segment_finish(old);
-    if (!err && old && old->size > 0) { /* it also shows that records precede the new segment (missing.h) */
+    if (!err && old && old->size > 0) {
         path = log_path(log);
         err = snapshot_write(&log->producers, log->env->io, path);
         heap_free(log->env->heap, path);
@@ -244,6 +236,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
     if (old && !log->config->durable) /* a new descriptor may not report a failed write */
         segment_files_close(old);
     log_segment_push(log, fresh);
+    log->manifest.dirty = true;
     log->first_name_unsynced |= !old;
     log->active_ms = now_ms;
     if (log->config->segment_jitter_ms > 0) {
@@ -420,11 +413,12 @@ static void evict_excess_producers(struct log_env *env)
 static enum err write_batch_group(struct log *log, struct group *g)
 {
     const uint32_t aborted_crc = log_active(log)->row.aborted_crc;
-    bool aborted;
+    bool aborted, continues = log_is_continued_by(log, log->end, &g->views[0]);
     enum err err;
 
-    if (g->views[0].leader_epoch >= 0)
-        log->epochs_dirty |= epochs_assign(&log->epochs, g->views[0].leader_epoch, g->views[0].base_offset);
+    if (g->views[0].leader_epoch >= 0 &&
+        epochs_assign(&log->epochs, g->views[0].leader_epoch, g->views[0].base_offset))
+        log->epochs_dirty = log->manifest.dirty = true;
     err = write_txn_index_row(log, g, &aborted);
     if (!err)
         err = segment_append(log_active(log), g->slices, 2 * g->n, g->views, g->n);
@@ -440,6 +434,7 @@ static enum err write_batch_group(struct log *log, struct group *g)
     for (int i = 0; i < g->n; i++) {
         struct producer_batch b;
 
+        continues &= i == 0 || log_is_continued_by(log, g->views[i - 1].last_offset + 1, &g->views[i]);
         if (g->views[i].producer_id < 0)
             continue;
         uint32_t had = log->producers.n;
@@ -451,6 +446,9 @@ static enum err write_batch_group(struct log *log, struct group *g)
     producers_advance(&log->producers, g->next);
     if (log_active(log)->row.compacted)
         log_set_compacted(log);
+    if (!continues)
+        log_require_manifest(log, g->next);
+    log_set_unconfirmed(log, INT64_MAX);
     return E_OK;
 }
 
@@ -548,8 +546,6 @@ enum err log_append(struct log *log, struct log_append *a)
         a->flush_due = log->config->durable && past.last_offset >= log->synced;
         return E_OK;
     }
-    if (!err)
-        err = log_limit_recovery_point(log);
     while (!err) {
         err = fill_batch_group(log, a, &rest, &g);
         if (!err)

@@ -9,8 +9,8 @@
  * A topic may have been deleted and created again since the files were written. So there is one more file, which
  * Kafka doesn't have: weir-topic-checkpoint. It has the beginning of the topic's id in place of the offset, and
  * is written last. If the topic has another id now, the rows of its partitions are ignored. That file says nothing about a file without the
- * checksum row, which Kafka has written since. A partition that Kafka has written last has no row there, and while there is such a
- * partition, the file has the row `#foreign 0 0`.
+ * checksum row, which Kafka has written since. A partition that may have gaps between its segments has no row there, or
+ * weir 0.1.0 would take them for damage.
  *
  * Loop:   one at a time.
  * Memory: one row for each partition, until checkpoint_drop(). */
@@ -23,7 +23,6 @@
 #define CHECKPOINT_HW        "replication-offset-checkpoint"
 #define CHECKPOINT_CLEANER   "cleaner-offset-checkpoint"
 #define CHECKPOINT_TOPICS    "weir-topic-checkpoint"
-#define CHECKPOINT_FOREIGN   SLICE("#foreign")
 
 /* The checkpoint files of a log directory, in the order in which they are written. */
 enum { ROWS_RECOVERY, ROWS_START, ROWS_HW, ROWS_CLEANED, ROWS_TOPICS, ROWS_KINDS };

@@ -9,6 +9,7 @@
  *       weir-boot-id          the kernel's boot id when the last process started
  *       weir-set-aside.*      records that a replica has truncated (set_aside.h)
  *       weir-topic-checkpoint which topics the rows of Kafka's checkpoints belong to (checkpoint.h)
+ *       weir-manifest-checkpoint   how far each log reaches (manifest_file.h)
  *       weir-from-kafka       empty: Kafka has used the directory at some time. So indexes may be coarse (segment.h), and
  *                             partition.metadata is synced at once (log.c)
  *       <topic>-<n>/          a partition
@@ -75,8 +76,7 @@ struct log_dir_last_run {
 enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out);
 /* Durably removes the clean-shutdown marker, and writes the boot id if it has changed. */
 enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_dir_last_run *past);
-/* Call it before Kafka's checkpoints are replaced. It removes weir-topic-checkpoint, so every partition counts as foreign (log.h) until
- * weir has loaded it. */
+/* Call it before Kafka's checkpoints are replaced. It removes weir-topic-checkpoint, which says nothing about their rows. */
 enum err log_dir_take_from_kafka(struct io *io, const char *dir);
 /* Writes the clean-shutdown marker. Call it after all logs are closed. */
 enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation);

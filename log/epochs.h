@@ -10,9 +10,8 @@
  * Memory: a log without epochs allocates nothing; 16 bytes a row.
  * Always: epochs and start offsets rise strictly from row to row, none is negative.
  *
- * The sync that advances the recovery point replaces the file (sync.c). So after a crash the rows before that point
- * are right. Later ones may be missing or out of date, and opening the log finds them by its scan. If the file is
- * missing or wrong, opening the log rebuilds it (recover_epochs.c). */
+ * The sync that advances the recovery point replaces the file (sync.c). The manifest has the same rows with a checksum, so the file
+ * counts only for Kafka, and in a log without a manifest (recover_epochs.c). */
 #pragma once
 #include "base/io.h"
 #include "base/vector.h"
@@ -27,13 +26,6 @@ struct epoch_row {
 struct epochs {
     struct heap *heap;
     VECTOR(struct epoch_row);
-};
-
-/* How far opening a log has come with its epochs. */
-enum epochs_state {
-    EPOCHS_UNCHECKED, /* the file isn't checked yet, so only batches after the recovery point are judged */
-    EPOCHS_LOST,      /* the file is missing or wrong, so a batch's epoch is compared with its neighbours */
-    EPOCHS_KNOWN      /* a batch's epoch is compared with the rows */
 };
 
 /* Both fields are -1 if the epoch is unknown. */

@@ -1,20 +1,22 @@
 /* Opens the files of segments when they are needed, and closes those that were unused for longest. */
 #include "base/check.h"
 #include "log/log_internal.h"
+#include "log/recovery/reader.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define REBUILD_SUFFIX ".tmp" /* of indexes that are being rebuilt; startup deletes such files */
 
+const char *const segment_file_endings[SEGMENT_FILES] = {".log", ".index", ".timeindex", ".txnindex"};
+
 char *segment_path(const struct segment *s, enum segment_file kind, const char *suffix)
 {
-    static const char *const ends[SEGMENT_FILES] = {".log", ".index", ".timeindex", ".txnindex"};
     struct bytes path;
 
     bytes_init(&path, s->log->env->heap);
-    bytes_printf(&path, "%s/%s/%020" PRId64 "%s%s", s->log->dir->path, s->log->name, s->base, ends[kind],
-                 suffix);
+    bytes_printf(&path, "%s/%s/%020" PRId64 "%s%s", s->log->dir->path, s->log->name, s->base,
+                 segment_file_endings[kind], suffix);
     return (char *)path.p;
 }
 
@@ -246,4 +248,26 @@ enum err segment_file_size(struct segment *s, enum segment_file kind, int64_t *s
     enum err err = segment_file(s, kind, &file);
 
     return err ? err : file_size(file, size);
+}
+
+enum err segment_open_reader(struct segment *s, struct batch_reader *out)
+{
+    struct file *file;
+    enum err err = segment_file(s, SEGMENT_LOG, &file);
+
+    return err ? err : batch_reader_open(out, s->log->env->heap, file);
+}
+
+enum err segment_remove_files(struct segment *s)
+{
+    enum err err = E_OK;
+
+    segment_files_close(s);
+    for (int kind = 0; kind < SEGMENT_FILES && (!err || err == E_NOENT); kind++) {
+        char *path = segment_path(s, (enum segment_file)kind, "");
+
+        err = path_remove(s->log->env->io, path);
+        heap_free(s->log->env->heap, path);
+    }
+    return err == E_NOENT ? E_OK : err;
 }

@@ -78,8 +78,6 @@ static void make_stand_in(struct log *log, const struct log *lent)
     log->damage = NULL;
     if (lent->damage)
         ranges_add_all(&log_damage_edit(log)->ranges, heap, log_damage(lent));
-    if (log_may_lack_epochs(lent))
-        log_damage_edit(log)->hides_epochs = true;
     producers_init(&log->producers, heap, log->env->seed);
     if (p->unstable_from < p->unstable_n) /* the last stable offset stays where it is */
         producers_unstable_put(&log->producers, p->unstable[p->unstable_from].first, -1);
@@ -116,8 +114,6 @@ static void take_back(struct borrowed *b)
     struct log *log = b->stand_in;
     struct heap *heap = log->env->heap;
 
-    if (log->checkpointed > b->log.checkpointed) /* a checkpoint was written meanwhile */
-        b->log.checkpointed = log->checkpointed;
     heap_free(heap, log->name);
     epochs_drop(&log->epochs);
     producers_drop(&log->producers);

@@ -6,7 +6,7 @@
  *  2. recovered <= synced <= end.
  *  3. Each segment has a higher base offset than the one before. The first segment begins at or before
  *     `start`. Only the last segment grows.
- *  4. The active segment's base <= end, and end is after its last batch.
+ *  4. The active segment's base <= end, and its row has the log's end.
  *  5. Offsets in a segment fit its index: end - base of the active one <= 2^31.
  *  6. The producers' state includes every batch up to the end.
  *  7. No leader epoch starts at or after the end, unless the log is empty.
@@ -16,8 +16,6 @@
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
 #include "log/whole_file.h"
-#include <inttypes.h>
-#include <stdio.h>
 
 void log_config_init(struct log_config *c)
 {
@@ -57,7 +55,7 @@ void log_assert_valid(const struct log *log)
         return;
     ASSERT(log->segments[0]->base <= log->start || log->segments_n == 1);
     ASSERT(s->base <= log->end && log->end - s->base <= (int64_t)INT32_MAX + 1);
-    ASSERT(s->last_end <= log->end && (s->size > 0 || s->last_end == s->base));
+    ASSERT(s->last_end <= log->end && s->row.end == log->end && s->row.size == s->size);
     ASSERT(log->segments_n < 2 || log->segments[log->segments_n - 2]->base < s->base);
 }
 
@@ -185,46 +183,6 @@ enum err log_create_dir(struct log *log)
     return err;
 }
 
-/* Two random topic ids have almost nothing in common, so an id that differs in a single character is a damaged copy. */
-static bool is_damaged_topic_id(struct uuid a, struct uuid b)
-{
-    char one[UUID_TEXT_LEN + 1], other[UUID_TEXT_LEN + 1];
-    int differ = 0;
-
-    uuid_text(a, one);
-    uuid_text(b, other);
-    for (int i = 0; i < UUID_TEXT_LEN; i++)
-        differ += one[i] != other[i];
-    return differ == 1;
-}
-
-/* Checks partition.metadata. E_MALFORMED: it names another topic. A damaged, incomplete or missing file is written
- * again, unless only that file could tell whose the records are. */
-static enum err verify_partition_metadata(struct log *log)
-{
-    const struct log_start *from = log->opening;
-    struct uuid found;
-    char *path;
-    enum err err = log_dir_topic_id(log->env->io, log->dir->path, log->name, &found);
-
-    if (err && err != E_NOENT && err != E_MALFORMED)
-        return err;
-    if (uuid_is_zero(log->topic_id))
-        return E_OK;
-    /* The last process may never have synced this partition. The metadata log doesn't depend on its id. */
-    if (!from->past.clean && from->recovery_point == 0 && !from->promised)
-        log->id_dirty = log->names_dirty = log->parent_dirty = true;
-    if (!err && !is_damaged_topic_id(found, log->topic_id))
-        return uuid_eq(found, log->topic_id) ? E_OK : E_MALFORMED;
-    if (err && from->needs_id && log_size(log) > 0)
-        return E_MALFORMED;
-    path = log_path(log);
-    err = write_partition_metadata(log, path);
-    heap_free(log->env->heap, path);
-    log->names_dirty = true;
-    return err;
-}
-
 /* Makes the log empty, as log_new() returns it. Its files stay as they are. */
 static void log_clear(struct log *log)
 {
@@ -236,7 +194,7 @@ static void log_clear(struct log *log)
     producers_clear(&log->producers, 0);
     log_damage_clear(log);
     log->start = log->end = log->synced = log->recovered = 0;
-    log->limit = INT64_MAX;
+    log->manifest = (struct log_manifest){.unconfirmed_from = INT64_MAX};
     log->dir_exists = log->names_dirty = log->parent_dirty = log->id_dirty = log->epochs_dirty = false;
     log->first_name_unsynced = false;
 }
@@ -253,7 +211,7 @@ void log_abandon(struct log *log)
 }
 
 struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
-                    const struct log_config *config, bool new_copy)
+                    const struct log_config *config)
 {
     struct log *log = heap_alloc(env->heap, sizeof *log);
 
@@ -262,8 +220,7 @@ struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, 
     log->name = heap_str(env->heap, SLICE(name));
     log->config = config;
     log->topic_id = *topic_id;
-    log->checkpointed = new_copy ? INT64_MAX : 0;
-    log->limit = INT64_MAX;
+    log->manifest.unconfirmed_from = INT64_MAX;
     list_add(&env->logs, &log->link);
     epochs_init(&log->epochs, env->heap);
     producers_init(&log->producers, env->heap, env->seed);
@@ -273,20 +230,16 @@ struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, 
 
 enum err log_load(struct log *log, const struct log_start *from)
 {
-    struct log_start start = *from;
     enum err err;
 
     ASSERT(!log->loaded);
     if (log->dir->offline)
         return E_KAFKA_STORAGE_ERROR;
-    if (from->new_copy || from->recovery_point > log->checkpointed)
-        log->checkpointed = from->new_copy ? INT64_MAX : from->recovery_point;
     log->promised = from->promised;
     log->shared_with_kafka = from->past.kafka_has_ever_run;
-    log->opening = &start;
-    log->end = INT64_MAX; /* until recovery has found the end */
+    log->opening = from;
     log->active_ms = io_wall_ms(log->env->io);
-    err = log_recover(log, &start, verify_partition_metadata);
+    err = log_recover(log, from);
     log->opening = NULL;
     log->loaded = !err;
     if (err && err != E_MALFORMED && err != E_OFFSET_OUT_OF_RANGE)
@@ -305,7 +258,7 @@ bool log_is_loaded(const struct log *log)
 enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
                   const struct log_config *config, const struct log_start *from, struct log **out)
 {
-    struct log *log = log_new(env, dir, name, topic_id, config, from->new_copy);
+    struct log *log = log_new(env, dir, name, topic_id, config);
     enum err err = log_load(log, from);
 
     if (err)
@@ -314,16 +267,11 @@ enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, co
     return err;
 }
 
-static bool is_recovery_point_too_high(const struct log *log)
-{
-    return log->checkpointed > log->end && log->limit > log->end;
-}
-
 bool log_is_prepared(const struct log *log)
 {
     const struct segment *s = log_active(log);
 
-    return s && segment_is_loaded_for_appends(s) && !is_recovery_point_too_high(log);
+    return s && segment_is_loaded_for_appends(s);
 }
 
 enum err log_prepare_appends(struct log *log)
@@ -339,13 +287,11 @@ enum err log_prepare_appends(struct log *log)
     if (log->segments_n == 0) {
         err = log_is_still_full(log, now_ms) ? E_FULL : log_check_space(log, CREATION_BYTES, now_ms);
         if (!err)
-            err = log_limit_recovery_point(log);
-        if (!err)
             err = log_roll(log, log->end, now_ms);
     } else if ((err = segment_load_for_appends(log_active(log)))) {
         return log_handle_error(log, err, "reading timestamps");
     }
-    return err ? err : log_limit_recovery_point(log);
+    return err;
 }
 
 /* Completes the indexes, and writes a snapshot of the producers. *snapshot is that file if it needs a sync. */
@@ -356,8 +302,6 @@ static enum err write_final_state(struct log *log, struct file **snapshot)
     enum err err = !s || s->finished ? E_OK : segment_finish(s);
     char *path;
 
-    if (!err)
-        err = log_damage_save(log);
     if (!err && s && (p->n > 0 || p->snapshot > 0)) {
         path = log_path(log);
         err = snapshot_write(p, log->env->io, path);
@@ -432,67 +376,6 @@ int64_t log_synced(const struct log *log)
 int64_t log_recovery_point(const struct log *log)
 {
     return log->recovered;
-}
-
-/* ---- the .recovery file, which overrides a recovery point that is too high ---- */
-
-char *log_limit_path(const struct log *log)
-{
-    char *dir = log_path(log), *path, name[BASE_DIGITS + sizeof(LIMIT_SUFFIX)];
-
-    (void)snprintf(name, sizeof(name), "%0*" PRId64 LIMIT_SUFFIX, BASE_DIGITS, log->limit);
-    path = path_join(log->env->heap, dir, name);
-    heap_free(log->env->heap, dir);
-    return path;
-}
-
-/* The old file goes only when the new one is on disk. If it stays, the next start removes it. */
-static enum err write_recovery_file(struct log *log, int64_t offset)
-{
-    int64_t old = log->limit;
-    char *old_path = log_limit_path(log), *path;
-    struct file *file;
-    enum err err = log->dir_exists ? E_OK : log_create_dir(log);
-
-    log->limit = offset;
-    path = log_limit_path(log);
-    if (!err && !(err = file_open(log->env->io, path, FILE_WRITE | FILE_CREATE, &file))) {
-        file_unref(file);
-        err = log_names_sync(log);
-    }
-    if (err)
-        log->limit = old;
-    else if (old < INT64_MAX && (err = path_remove(log->env->io, old_path)) == E_NOENT)
-        err = E_OK;
-    heap_free(log->env->heap, path);
-    heap_free(log->env->heap, old_path);
-    return err ? log_handle_error(log, err, "limiting the recovery point") : E_OK;
-}
-
-enum err log_limit_recovery_point(struct log *log)
-{
-    return is_recovery_point_too_high(log) ? write_recovery_file(log, log->end) : E_OK;
-}
-
-/* A full disk must not prevent the removal. */
-enum err log_limit_before_removal(struct log *log, int64_t offset)
-{
-    enum err err = log->limit > offset && !log->promised ? write_recovery_file(log, offset) : E_OK;
-
-    return err == E_FULL ? E_OK : err;
-}
-
-void log_checkpointed(struct log *log, int64_t recovery_point)
-{
-    ASSERT(recovery_point <= log->recovered);
-    log->checkpointed = recovery_point;
-}
-
-void log_will_checkpoint(struct log *log, int64_t recovery_point)
-{
-    ASSERT(recovery_point <= log->recovered);
-    if (recovery_point > log->checkpointed)
-        log->checkpointed = recovery_point;
 }
 
 uint32_t log_truncations(const struct log *log)

@@ -100,36 +100,33 @@ void log_config_init(struct log_config *c); /* Kafka's defaults */
 
 /* ---- open, close ---- */
 struct log_start {
+    struct manifest_tip tip; /* from the checkpoint: the last log_manifest_tip() */
+    /* The next two count only without a manifest. */
     int64_t recovery_point; /* from the checkpoint; 0: unknown */
-    bool new_copy; /* the checkpoint may still have the recovery point of another copy of this partition */
-    int64_t start; /* log start offset from its checkpoint; -1: the first segment's */
-    int64_t hw;    /* high watermark from its checkpoint; markers after it may not be replicated */
+    int64_t start;          /* log start offset from its checkpoint; -1: the first segment's */
+    int64_t hw;             /* high watermark from its checkpoint; markers after it may not be replicated */
     /* If `promised` is set, other nodes rely on the synced records. Recovery may then only truncate an incomplete last append, and the log
      * must reach the offset `synced`. */
     bool promised;
     int64_t synced;
     /* The directory may be a deleted topic's, so its records count only if partition.metadata names this topic. */
     bool needs_id;
-    bool foreign; /* Kafka may have written the files last, so gaps between segments prove no loss */
-    enum epochs_state epochs; /* set during recovery; callers leave it zero */
     struct log_dir_last_run past;
 };
 /* Opens the log at dir->path/name. If it has never existed, it is empty, and its first append creates the directory.
- * After a clean shutdown nothing is scanned. After a process crash the scan starts at the last index row or the recovery point,
- * whichever is earlier. After a reboot it starts at the recovery point.
- * Only an incomplete last append is truncated. Damaged batches stay where they are, and new records go to a new segment. Their offsets
- * are in log_damage(), and so are those that the files have lost (missing.h). Missing or wrong indexes are rebuilt.
+ * It has what its manifest and the tip say, and the good batches that follow them without a break; the rest is set aside. Offsets whose
+ * files are missing or too short are in log_damage(), and new records go to a new segment. Missing or wrong indexes are rebuilt.
  * E_CORRUPT_MESSAGE      promised, and a batch is damaged: the log line says where; the directory stays online
  * E_OFFSET_OUT_OF_RANGE  promised, and the log ends before `synced`; nothing is truncated
- * E_MALFORMED            partition.metadata names another topic, or none although `needs_id` is set
+ * E_MALFORMED            there is no manifest, and partition.metadata names another topic, or none although `needs_id` is set
  * E_FULL                 no space for what recovery has to write
  * E_KAFKA_STORAGE_ERROR  the directory is offline now */
 enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
                   const struct log_config *config, const struct log_start *from, struct log **out);
 /* The two halves of log_open(). log_new() makes no file call; its log is empty, and may be read. Nothing is written to it before log_load()
- * has succeeded. After an error the log is empty again. `new_copy` is as in struct log_start. */
+ * has succeeded. After an error the log is empty again. */
 struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
-                    const struct log_config *config, bool new_copy);
+                    const struct log_config *config);
 enum err log_load(struct log *log, const struct log_start *from);
 bool log_is_loaded(const struct log *log);
 /* Does what the next append would wait for the disk for: above all, it creates the directory and the first segment. */
@@ -178,10 +175,6 @@ int64_t log_end(const struct log *log);
 int64_t log_synced(const struct log *log); /* records before it are on disk */
 /* For the checkpoint: everything before it is on disk, also the indexes. */
 int64_t log_recovery_point(const struct log *log);
-/* The log has to know the highest recovery point that the checkpoint file may have. Call the first before a write that may raise it, and
- * the second after a write has succeeded. */
-void log_will_checkpoint(struct log *log, int64_t recovery_point);
-void log_checkpointed(struct log *log, int64_t recovery_point);
 uint32_t log_truncations(
     const struct log *log);                   /* how often it was truncated or restarted at another offset */
 uint32_t log_rewrites(const struct log *log); /* how often compaction or a repair has replaced segments */
@@ -202,8 +195,6 @@ struct epoch_end log_epoch_end(const struct log *log, int32_t epoch);
 /* ---- damage ---- */
 /* The offsets whose batches are known to be damaged or missing. Reading one returns E_CORRUPT_MESSAGE until repair.h has replaced it. */
 const struct ranges *log_damage(const struct log *log);
-/* True if leader epochs that began within the damage may be unknown, because leader-epoch-checkpoint was lost or didn't have them yet. */
-bool log_may_lack_epochs(const struct log *log);
 /* Adds to them, as far as the log reaches. It is for whoever reads a batch and finds its CRC wrong. A lent log ignores it. */
 void log_note_damage(struct log *log, struct offset_range r);
 
@@ -243,7 +234,7 @@ enum err log_append(struct log *log, struct log_append *a);
 /* ---- flush ---- */
 enum log_sync_how {
     LOG_SYNC_DATA, /* only the records */
-    LOG_SYNC_ALL   /* also the indexes and the leader epochs; advances the recovery point to the log's end */
+    LOG_SYNC_ALL /* also the indexes, leader epochs and manifest; advances the recovery point to the log's end */
 };
 /* Syncs many logs together. If a sync fails, its directory goes offline, and the logs in other directories are still synced. Returns the
  * first error. E_FULL: there was no space or no descriptor; try again. */
@@ -262,7 +253,7 @@ enum err log_sync_end(struct log_sync *sync); /* advances the logs' offsets, and
 
 bool log_needs_sync(const struct log *log, enum log_sync_how how);
 bool log_has_much_to_sync(const struct log *log); /* a sync may take long */
-/* True if log.durable or flush.messages requires a sync before the last records are acknowledged. */
+/* True if log.durable, flush.messages or the manifest requires a sync before the last records are acknowledged. */
 bool log_flush_due(const struct log *log);
 /* The wall time at which flush.ms, or the first roll of a new log, requires a sync; INT64_MAX: never. */
 int64_t log_sync_due(const struct log *log);

@@ -61,19 +61,22 @@ struct log_lent {
     int64_t size;
 };
 
-/* What damage has left to do (damage_file.c). */
+/* What damage has left to do. The manifest keeps it. */
 struct log_damage {
     struct ranges ranges; /* log_damage() */
     /* A repair has put batches back from these offsets on; INT64_MAX: it hasn't. */
     int64_t reindex_from; /* producers and .txnindex don't have them yet */
     int64_t compact_from; /* compaction hasn't seen them yet */
-    bool hides_epochs;    /* log_may_lack_epochs() */
-    bool unsaved;
-    struct ranges gaps; /* between segments, where nothing was lost. They have files of their own (gaps.c) */
 };
 
 /* What a log knows of its manifest (manifest.h). */
 struct log_manifest {
+    struct manifest_tip tip;  /* it is on disk, and so is its manifest */
+    int64_t generation;       /* of the last one whose writing has begun */
+    int64_t described_end;    /* no manifest or tip reaches further */
+    int64_t required_end;     /* the records before it need a manifest to survive a crash */
+    int64_t unconfirmed_from; /* log_vouched_end(); INT64_MAX: all epochs are confirmed */
+    uint8_t n_writers;        /* running syncs that write one */
     bool unverified;
     bool compacted;
     bool dirty; /* the next LOG_SYNC_ALL has to write it */
@@ -92,24 +95,22 @@ struct log {
     int64_t end;
     int64_t synced;
     int64_t recovered;
-    int64_t checkpointed; /* the recovery point that the checkpoint has, or may have */
-    int64_t limit;        /* offset in the name of the .recovery file; INT64_MAX: no such file */
-    int64_t unsynced_ms;  /* time of the oldest unsynced append */
-    int64_t active_ms;    /* when the active segment was created, or the log was opened */
+    int64_t unsynced_ms; /* time of the oldest unsynced append */
+    int64_t active_ms;   /* when the active segment was created, or the log was opened */
     int32_t jitter_ms;
-    uint32_t truncations;      /* counts truncations and restarts; a change cancels a running compaction */
-    struct log_start *opening; /* set only while the log is being opened */
-    bool loaded;               /* log_load() has succeeded */
-    bool is_view;              /* a task's copy of another log (task.h); it rebuilds no index */
-    bool shared_with_kafka;    /* Kafka has used its log directory at some time (dir.h) */
-    bool producers_missed;     /* log_producers_incomplete() */
-    bool dir_exists;           /* the partition directory exists */
-    bool promised;             /* as in struct log_start */
-    bool names_dirty;          /* the partition directory needs a sync */
-    bool parent_dirty;         /* its parent directory needs a sync */
-    bool id_dirty;             /* partition.metadata needs a sync */
-    bool epochs_dirty;         /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
-    bool first_name_unsynced;  /* a power cut may lose the first segment: see log_roll() */
+    uint32_t truncations; /* counts truncations and restarts; a change cancels a running compaction */
+    const struct log_start *opening; /* set only while the log is being opened */
+    bool loaded;                     /* log_load() has succeeded */
+    bool is_view;                    /* a task's copy of another log (task.h); it rebuilds no index */
+    bool shared_with_kafka;          /* Kafka has used its log directory at some time (dir.h) */
+    bool producers_missed;           /* log_producers_incomplete() */
+    bool dir_exists;                 /* the partition directory exists */
+    bool promised;                   /* as in struct log_start */
+    bool names_dirty;                /* the partition directory needs a sync */
+    bool parent_dirty;               /* its parent directory needs a sync */
+    bool id_dirty;                   /* partition.metadata needs a sync */
+    bool epochs_dirty;               /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
+    bool first_name_unsynced;        /* a power cut may lose the first segment: see log_roll() */
     /* The syncs that are running (sync.c). */
     bool saving_epochs;
     uint8_t syncing; /* which of the flags above they have taken over */
@@ -155,13 +156,6 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms);
 enum err log_roll_durably(struct log *log);   /* at its end, and syncs all; it waits for the disk */
 enum err log_prepare_roll(struct log *log);   /* syncs the first segment's name, if a roll needs that */
 bool log_roll_is_near(const struct log *log); /* the first segment may be full before the next checkpoint */
-/* After a truncation, or if the replica is a new copy, the checkpoint may have a recovery point after the log's end. Then a start would
- * assume that new records before that point had been synced. The .recovery file prevents that. log_prepare_appends() and truncations
- * write it. E_FULL: try again. */
-enum err log_limit_recovery_point(struct log *log);
-/* Call it before records from `offset` on are removed. Otherwise a crash in between would make them count as lost. */
-enum err log_limit_before_removal(struct log *log, int64_t offset);
-char *log_limit_path(const struct log *log); /* of the .recovery file; the caller frees it */
 /* Renames the segment's files to .deleted, schedules their removal after file.delete.delay.ms, and frees the segment. */
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
 /* These schedule a removal for after file.delete.delay.ms, or for now if the disk is nearly full or REMOVALS_MAX files are already waiting.
@@ -181,24 +175,20 @@ enum err log_handle_error(struct log *log, enum err err, const char *doing);
 void log_assert_valid(const struct log *log); /* the invariants of log.c */
 enum { BASE_DIGITS = 20 };                    /* of the offset in a file's name */
 #define METADATA_FILE "partition.metadata"
-#define LIMIT_SUFFIX  ".recovery"
 void log_segment_push(struct log *log, struct segment *s);
-enum err log_create_dir(struct log *log); /* creates the partition directory for the first append */
-/* recover.c: recovers the log from its files. If the directory exists, `verify` is called after leftovers of a crash are removed and before
- * segments are read. */
-enum err log_recover(struct log *log, const struct log_start *from, enum err (*verify)(struct log *log));
+enum err log_create_dir(struct log *log); /* creates the partition directory, and writes partition.metadata */
+enum err log_recover(struct log *log, const struct log_start *from);
 /* Calls `each` for the batches from offset `from` on. Only headers are checked, so a batch with damaged records counts. But the
  * CRC is checked where `needs_batch` says so, and for markers. `needs_batch` may be NULL. */
 typedef enum err (*log_batch_fn)(struct log *log, const struct batch_view *v, void *arg);
 enum err log_visit_headers(struct log *log, int64_t from,
                            bool (*needs_batch)(const struct log *log, const struct batch_view *v),
                            log_batch_fn each, void *arg);
-/* recover_epochs.c: the scan calls the first for each batch. The second adds the epochs of the file. */
-enum err log_record_epoch(struct log *log, const struct batch_view *v, void *unused);
-enum err log_recover_epochs(struct log *log, const char *path);
 /* Rebuilds the producer state from the newest snapshot and the batches after it. Rewrites the .txnindex rows of the markers from offset
  * `rewrite_from` on. */
 enum err log_producers_rebuild(struct log *log, int64_t rewrite_from);
+/* Syncs rows of .txnindex that were written again before the recovery point, because later syncs begin there. */
+enum err log_sync_rewritten_txn_indexes(struct log *log);
 enum err log_reindex_repaired(struct log *log);  /* from log_damage.reindex_from on, durably */
 enum err log_rebuild_aborted(struct segment *s); /* because a row of its .txnindex is invalid */
 /* Adds the aborted transactions that have records in [from, upto) to `out`. */
@@ -211,25 +201,36 @@ static inline bool batch_is_transactional_data(const struct batch_view *v)
 void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);
 
 /* ---- manifest.c ---- */
-enum err segment_read_row(struct segment *s);
+struct manifest;
+static inline bool log_has_manifest(const struct log *log)
+{
+    return log->manifest.tip.generation > 0;
+}
+int32_t log_partition_index(const struct log *log);
+int64_t log_batches_end(const struct log *log, uint32_t i); /* of segment i; a gap may follow */
+/* True if recovery would take the batch after offset `end` without a manifest. Otherwise its append calls the second. */
+bool log_is_continued_by(const struct log *log, int64_t end, const struct batch_view *v);
+void log_require_manifest(struct log *log, int64_t end);
+bool log_manifest_is_required(const struct log *log); /* any sync writes it */
+bool log_manifest_is_due(const struct log *log);      /* a LOG_SYNC_ALL writes it */
+void log_set_unconfirmed(struct log *log, int64_t from);
+struct manifest_tip log_current_tip(const struct log *log); /* what a sync that begins now makes durable */
+/* Encodes the next generation, for the log from `start` to *tip, and makes *tip extend it. */
+void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *tip, struct bytes *out);
+void log_manifest_restore(struct log *log, const struct manifest *m); /* into an empty log */
+/* These two wait for the disk. The first saves what will be left after a truncation, which must be synced. */
+enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_segment last);
+enum err log_manifest_remove(struct log *log);
 
-/* ---- damage_file.c ---- */
+/* ---- log_damage.c ---- */
 const struct log_damage *log_damage_state(const struct log *log);
-struct log_damage *log_damage_edit(struct log *log); /* the next log_damage_save() writes the change */
-void log_damage_trim(struct log *log);  /* after the log's start has risen, or its end has fallen */
-void log_damage_clear(struct log *log); /* in memory */
-enum err log_damage_load(struct log *log, const char *dir);
-enum err log_damage_save(struct log *log); /* durably, if it has changed */
+struct log_damage *log_damage_edit(struct log *log); /* the next LOG_SYNC_ALL saves the change */
+void log_damage_trim(struct log *log);          /* after the log's start has risen, or its end has fallen */
+void log_damage_clear(struct log *log);         /* in memory */
+enum err log_damage_save(struct log *log);      /* durably, if it has changed */
+bool log_end_is_damaged(const struct log *log); /* its active segment, so new records need another */
 void log_note_missing(struct log *log,
                       struct offset_range r); /* log_note_damage(), and logs it if it is new */
-
-/* ---- gaps.c ---- */
-/* Where the batches of segment i should end: at log_segment_end(), unless a known gap ends there. */
-int64_t log_batches_end(const struct log *log, uint32_t i);
-void log_add_gap(struct log *log, struct offset_range gap); /* in memory */
-void log_forget_gaps_from(struct log *log, int64_t offset);
-enum err log_write_gap_file(struct log *log, struct offset_range gap); /* without a sync */
-bool log_parse_gap_file(const char *name, struct offset_range *gap);
 
 /* ---- files.c ---- */
 void files_close(struct log_file *f);

@@ -1,7 +1,10 @@
 #include "log/manifest.h"
 #include "base/check.h"
-#include "log/aborted.h"
+#include "base/cover.h"
 #include "log/log_internal.h"
+#include "log/manifest_file.h"
+#include "log/task.h"
+#include "log/whole_file.h"
 #include "proto/bigend.h"
 
 /* ---- rows ---- */
@@ -61,9 +64,35 @@ bool log_was_compacted(const struct log *log)
     return log->manifest.compacted;
 }
 
+const struct manifest_tip *log_manifest_tip(const struct log *log)
+{
+    return &log->manifest.tip;
+}
+
+int64_t log_batches_end(const struct log *log, uint32_t i)
+{
+    return log->segments[i]->row.end;
+}
+
+bool log_has_gap_between_segments(const struct log *log)
+{
+    for (uint32_t i = 0; i + 1 < log->segments_n; i++)
+        if (log_batches_end(log, i) < log_segment_end(log, i))
+            return true;
+    return false;
+}
+
 int64_t log_vouched_end(const struct log *log)
 {
-    return log->manifest.unverified ? log->start : log->end;
+    if (log->manifest.unverified)
+        return log->start;
+    return log->manifest.unconfirmed_from < log->end ? log->manifest.unconfirmed_from : log->end;
+}
+
+void log_set_unconfirmed(struct log *log, int64_t from)
+{
+    log->manifest.dirty |= log->manifest.unconfirmed_from != from;
+    log->manifest.unconfirmed_from = from;
 }
 
 void log_set_verified(struct log *log)
@@ -71,9 +100,9 @@ void log_set_verified(struct log *log)
     ASSERT(!log_is_lent(log));
     for (uint32_t i = 0; i < log->segments_n; i++) {
         ASSERT(!log->segments[i]->unscanned);
-        log->manifest.compacted |=
-            log->segments[i]->row.compacted || log->segments[i]->row.end < log_segment_end(log, i);
+        log->manifest.compacted |= log->segments[i]->row.compacted;
     }
+    log->manifest.compacted |= log_has_gap_between_segments(log);
     log->manifest.unverified = false;
     log->manifest.dirty = true;
 }
@@ -84,26 +113,204 @@ void log_set_compacted(struct log *log)
     log->manifest.compacted = true;
 }
 
-/* Until the manifest is kept on disk, rows are read from the files. */
-enum err segment_read_row(struct segment *s)
+enum err log_inherit_claim(struct log *copy, const struct log *original)
 {
-    struct segment_walk w;
-    struct batch_view v;
-    enum err err = segment_walk_open(&w, s, 0);
+    copy->manifest.dirty |= original->manifest.unverified;
+    copy->manifest.unverified |= original->manifest.unverified;
+    if (original->manifest.compacted)
+        log_set_compacted(copy);
+    log_set_unconfirmed(copy, original->manifest.unconfirmed_from);
+    return log_start_set(copy, original->start, original->start);
+}
 
-    if (err)
-        return err;
-    s->row = manifest_row_empty(s->base);
-    for (int64_t at = 0; at < s->size && !err; at += (int64_t)v.len) {
-        size_t got;
+bool log_is_continued_by(const struct log *log, int64_t end, const struct batch_view *v)
+{
+    return v->base_offset == end && v->leader_epoch >= epochs_latest(&log->epochs);
+}
 
-        if ((err = file_read(w.file, at, w.near, BATCH_HEAD, &got)) || batch_head(slice_of(w.near, got), &v))
-            break;
-        manifest_row_add(&s->row, &v);
+void log_require_manifest(struct log *log, int64_t end)
+{
+    log->manifest.required_end = end;
+    log->manifest.dirty = true;
+}
+
+bool log_manifest_is_required(const struct log *log)
+{
+    return !log->promised && log->manifest.required_end > log->synced;
+}
+
+bool log_manifest_is_due(const struct log *log)
+{
+    const struct log_manifest *m = &log->manifest;
+
+    return !log->promised && log->segments_n > 0 && (m->dirty || m->generation != m->tip.generation);
+}
+
+/* ---- from memory to the file's content, and back ---- */
+
+int32_t log_partition_index(const struct log *log)
+{
+    enum log_dir_kind kind;
+    struct slice topic;
+    int32_t index;
+
+    return log_dir_parse(log->name, &kind, &topic, &index) ? index : -1;
+}
+
+static struct manifest_segment describe_segment(const struct segment *s)
+{
+    return (struct manifest_segment){s->row, s->unscanned};
+}
+
+struct manifest_tip log_current_tip(const struct log *log)
+{
+    struct manifest_tip tip = log->manifest.tip;
+
+    tip.active = describe_segment(log_active(log));
+    tip.has_producers = log->producers.n > 0;
+    tip.snapshot = log->producers.snapshot;
+    tip.snapshot_crc = log->producers.snapshot_crc;
+    return tip;
+}
+
+void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *tip, struct bytes *out)
+{
+    const struct log_damage *damage = log_damage_state(log);
+    const struct manifest_row *last = &tip->active.row;
+    struct log_manifest *own = &log->manifest;
+    struct heap *heap = log->env->heap;
+    struct manifest m = {.topic_id = log->topic_id,
+                         .partition = log_partition_index(log),
+                         .unverified = own->unverified || tip->active.unscanned,
+                         .compacted = own->compacted,
+                         .start = start,
+                         .unconfirmed_from = own->unconfirmed_from,
+                         .reindex_from = damage->reindex_from,
+                         .compact_from = damage->compact_from,
+                         .tip = *tip,
+                         .epochs.heap = heap};
+
+    if (own->generation == 0)
+        io_random(log->env->io, &own->tip.log_id, sizeof(own->tip.log_id));
+    m.tip.log_id = own->tip.log_id;
+    m.tip.generation = ++own->generation;
+    for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base < last->base; i++)
+        if (start < last->base && start < log_segment_end(log, i))
+            *vector_add(heap, &m.closed) = describe_segment(log->segments[i]);
+    if (start < last->end) {
+        epochs_merge(&m.epochs, &log->epochs);
+        (void)epochs_truncate_end(&m.epochs, last->end);
+        ranges_add_all(&m.damage, heap, &damage->ranges);
     }
-    s->row.end = w.next_base;
-    s->row.size = s->size;
-    s->log->manifest.compacted |= s->row.compacted;
-    segment_walk_close(&w);
-    return err ? err : aborted_adopt(s);
+    manifest_encode(&m, out);
+    *tip = m.tip;
+    manifest_drop(&m);
+}
+
+void log_manifest_restore(struct log *log, const struct manifest *m)
+{
+    bool unverified = m->unverified;
+
+    for (int i = 0; i <= m->closed.n; i++) {
+        const struct manifest_segment *saved = i < m->closed.n ? &m->closed.v[i] : &m->tip.active;
+        struct segment *s = segment_new(log, saved->row.base, "");
+
+        s->row = saved->row;
+        s->unscanned = saved->unscanned;
+        unverified |= saved->unscanned;
+        log_segment_push(log, s);
+    }
+    log->start = m->start;
+    epochs_merge(&log->epochs, &m->epochs);
+    if (m->damage.n > 0 || m->reindex_from < INT64_MAX || m->compact_from < INT64_MAX) {
+        ranges_add_all(&log_damage_edit(log)->ranges, log->env->heap, &m->damage);
+        log->damage->reindex_from = m->reindex_from;
+        log->damage->compact_from = m->compact_from;
+    }
+    log->manifest = (struct log_manifest){.tip = m->tip,
+                                          .generation = m->tip.generation,
+                                          .described_end = m->tip.active.row.end,
+                                          .unconfirmed_from = m->unconfirmed_from,
+                                          .unverified = unverified,
+                                          .compacted = m->compacted};
+}
+
+/* ---- before files are truncated, deleted or replaced ---- */
+
+enum err log_manifest_remove(struct log *log)
+{
+    char *dir = log_path(log);
+    enum err err = manifest_remove_before(log->env->io, dir, INT64_MAX);
+
+    heap_free(log->env->heap, dir);
+    return err ? err : log_names_sync(log);
+}
+
+static enum err write_manifest(struct log *log, int64_t generation, struct slice bytes)
+{
+    struct io *io = log->env->io;
+    char *dir = log_path(log), *path = manifest_temporary_path(log->env->heap, dir, generation);
+    enum err err = log->dir_exists ? whole_file_write(io, path, bytes, true) : E_NOENT;
+
+    if (err == E_NOENT && !(err = log_create_dir(log)))
+        err = whole_file_write(io, path, bytes, true);
+    if (err || (err = manifest_install(io, dir, generation)))
+        (void)!path_remove(io, path);
+    else if (!(err = dir_sync(io, dir)))
+        err = manifest_remove_before(io, dir, generation);
+    heap_free(log->env->heap, path);
+    heap_free(log->env->heap, dir);
+    return err;
+}
+
+enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_segment last)
+{
+    struct manifest_tip tip = {.active = last, .has_producers = true};
+    struct bytes bytes;
+    enum err err;
+
+    if (log->promised)
+        return E_OK;
+    log->manifest.dirty = true;
+    bytes_init(&bytes, log->env->heap);
+    log_manifest_encode(log, start, &tip, &bytes);
+    err = write_manifest(log, tip.generation, bytes_slice(&bytes));
+    bytes_drop(&bytes);
+    if (!err)
+        log->manifest.tip = tip;
+    if (err == E_FULL && log->dir_exists)
+        err = log_manifest_remove(log);
+    if (!err)
+        log->manifest.described_end = last.row.end;
+    return err;
+}
+
+static enum err remove_manifest(struct log_task *task)
+{
+    char *dir = log_path(task->view);
+    enum err err = manifest_remove_before(task->view->env->io, dir, task->manifest_generation);
+
+    heap_free(task->view->env->heap, dir);
+    return err ? err : log_names_sync(task->view);
+}
+
+static enum err on_manifest_synced(struct log_task *task, enum err err)
+{
+    struct log *log = task->log;
+
+    if (err != E_FULL || log->promised)
+        return task->after_manifest(task, err);
+    if (log->manifest.n_writers > 0) /* a checkpoint's older manifest could appear after the removal */
+        return log_task_sync(task, LOG_SYNC_ALL, on_manifest_synced);
+    COVER(full_disk_removes_a_manifest);
+    return log_task_continue(task, remove_manifest, task->after_manifest);
+}
+
+enum err log_task_save_manifest(struct log_task *task, log_advance_fn then)
+{
+    ASSERT(task->view);
+    task->log->manifest.dirty = true;
+    task->manifest_generation = task->log->manifest.generation + 1;
+    task->after_manifest = then;
+    return log_task_sync(task, LOG_SYNC_ALL, on_manifest_synced);
 }

@@ -4,7 +4,14 @@
  * 2. The offsets between a row's end and the next row's base never had batches in this log.
  * 3. A row of a verified log is taken from the disk only if the bytes were checked against the row before.
  * 4. Only an unverified log has `unscanned` segments. Their rows have the size and the end that were found on the disk; max_timestamp and
- *    headers_crc mean nothing. */
+ *    headers_crc mean nothing.
+ * 5. The file (manifest_file.h) describes only synced bytes. A LOG_SYNC_ALL writes it if anything but the active segment's row has changed.
+ *    That row is in the tip, which the owner saves with its checkpoint.
+ * 6. It is written before files that it describes are truncated, deleted or replaced. If a full disk refuses that, it is removed instead, and
+ *    a crash before the next one leaves the log unverified.
+ * 7. Beyond it, recovery believes no gap and no falling leader epoch. After such an append log_flush_due() is true, and any sync writes it.
+ *
+ * The metadata log has no manifest, because the quorum keeps its end. It is always unverified. */
 #pragma once
 #include "proto/batch.h"
 
@@ -28,14 +35,34 @@ void manifest_row_add(struct manifest_row *row, const struct batch_view *header)
 /* True if both describe the same batches. .txnindex isn't compared: it depends on where the log began when a marker was appended. */
 bool manifest_rows_match(const struct manifest_row *a, const struct manifest_row *b);
 
-/* ---- the manifest of a log; on the log's loop. The first three also work on a lent log and on a view ---- */
+struct manifest_segment {
+    struct manifest_row row;
+    bool unscanned;
+};
 
+/* The end of a log as of its last LOG_SYNC_ALL. It extends one manifest. A zeroed tip says that there is none. */
+struct manifest_tip {
+    int64_t generation; /* of that manifest; from 1 on */
+    uint32_t manifest_crc;
+    uint32_t log_id; /* random; tells the copies of a partition apart, whose generations can't be compared */
+    struct manifest_segment active;
+    int64_t snapshot; /* the offset of the producers' newest snapshot */
+    uint32_t snapshot_crc;
+    bool has_producers;
+};
+
+/* ---- the manifest of a log; on the log's loop. Those that change nothing also work on a lent log ---- */
+
+const struct manifest_tip *log_manifest_tip(const struct log *log);
+bool log_has_gap_between_segments(const struct log *log);
 bool log_is_verified(const struct log *log);
 /* True if compaction has changed the log, or it has copied a gap or a compacted batch. It stays true. */
 bool log_was_compacted(const struct log *log);
-/* The leader epochs before this offset come from the manifest or from appends. Later ones were read from the batches after a crash, where no
- * CRC covers them. The next append confirms them. It is log_start() for an unverified log. */
+/* log_end(), unless the last batch was found after a crash and begins a leader epoch, which no CRC covers. Then it is that batch's offset,
+ * until the next append or truncation. It is log_start() for an unverified log. */
 int64_t log_vouched_end(const struct log *log);
 /* The next checkpoint saves these two. No segment may be `unscanned` for the first. */
 void log_set_verified(struct log *log);
 void log_set_compacted(struct log *log);
+/* A copy of a log that has caught up takes its start. It is no more verified, and no less compacted, than the original. */
+enum err log_inherit_claim(struct log *copy, const struct log *original);

@@ -88,10 +88,11 @@ struct producers {
     uint32_t unstable_from; /* the entries before this index are replicated */
     uint32_t unstable_n;
     uint32_t unstable_capacity;
-    int64_t replicated;  /* the last known high watermark */
-    int64_t end;         /* the state reflects the log below this offset */
-    int64_t snapshot;    /* offset of the newest snapshot file; 0: none */
-    bool snapshot_dirty; /* that file may not be synced */
+    int64_t replicated;    /* the last known high watermark */
+    int64_t end;           /* the state reflects the log below this offset */
+    int64_t snapshot;      /* offset of the newest snapshot file; 0: none */
+    uint32_t snapshot_crc; /* the CRC in that file */
+    bool snapshot_dirty;   /* that file may not be synced */
 };
 
 /* Where an append came from. That decides how much is checked. */

@@ -7,7 +7,9 @@
  * 1. Each rename is synced before the next one. If that fails, the segment returns to the log, and the next task begins with it.
  * 2. A segment is on disk before it leaves the log. Later syncs of the log skip it, and a power cut may still bring it back.
  * 3. The next segment's name is on disk before that. It preserves the end offset.
- * 4. The snapshot at the next segment's base is gone before the rename. Otherwise recovery would take the segment for lost (missing.h). */
+ * 4. A manifest with the new start is on disk before the segment leaves the log (manifest.h, 6).
+ *
+ * A segment's age and size are those of its row. Only an unscanned one is dated by its batches. */
 #include "log/retention.h"
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
@@ -22,7 +24,7 @@ static uint32_t find_dating_segment(const struct log *log)
 {
     uint32_t i = 0;
 
-    while (has_damaged_end(log, i) && i + 1 < log->segments_n)
+    while (log->segments[i]->unscanned && has_damaged_end(log, i) && i + 1 < log->segments_n)
         i++;
     return i;
 }
@@ -31,13 +33,15 @@ static uint32_t find_dating_segment(const struct log *log)
 static enum err find_deletion_reason(const struct log *log, int64_t now_ms, int64_t up_to, const char **why)
 {
     const struct log_config *c = log->config;
+    const struct segment *dating;
     int64_t size, largest_ms;
 
     *why = NULL;
     if (log->segments_n == 0 || log_segment_end(log, 0) > up_to)
         return E_OK;
     size = log->segments[0]->size;
-    largest_ms = log->segments[find_dating_segment(log)]->max_timestamp;
+    dating = log->segments[find_dating_segment(log)];
+    largest_ms = dating->unscanned ? dating->max_timestamp : dating->row.max_timestamp;
     if (log->segments_n > 1 && log->segments[1]->base <= log->start)
         *why = "it lies before the log's start";
     else if (!c->cleanup_delete)
@@ -65,12 +69,8 @@ bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
 static enum err rename_segment(struct log_task *task)
 {
     struct log *view = task->view;
-    char *path = log_path(view);
-    enum err err = snapshot_remove(view->env->io, path, view->end);
+    enum err err = log_names_sync(view);
 
-    heap_free(view->env->heap, path);
-    if (!err)
-        err = log_names_sync(view);
     if (!err)
         err = segment_mark_deleted(view->segments[0]);
     return err ? err : log_names_sync(view);
@@ -114,11 +114,16 @@ static enum err take_out_segment(struct log_task *task, enum err err)
     if (err || task->canceled)
         return err ? err : E_CANCELED;
     log_task_view(task, 0, 1);
-    if (task->log->producers.snapshot == task->view->end)
-        task->log->producers.snapshot_dirty = false;
     segment_free(task->log->segments[0]);
     log_segments_splice(task->log, 0, 1, NULL, 0);
     return log_task_continue(task, rename_segment, on_segment_renamed);
+}
+
+static enum err sync_records(struct log_task *task, enum err err)
+{
+    if (err || task->canceled || task->log->segments[1]->base <= task->log->synced)
+        return take_out_segment(task, err);
+    return log_task_sync(task, LOG_SYNC_DATA, take_out_segment);
 }
 
 static enum err delete_first_segment(struct log_task *task)
@@ -130,9 +135,10 @@ static enum err delete_first_segment(struct log_task *task)
         err = log_start_set(log, log->segments[1]->base, log->end);
     if (err)
         return err;
-    if (log->segments[1]->base >= log->recovered) /* writing the indexes may need space */
-        return log_task_sync(task, log->dir->full ? LOG_SYNC_DATA : LOG_SYNC_ALL, take_out_segment);
-    return take_out_segment(task, E_OK);
+    if (!log_manifest_is_due(log))
+        return sync_records(task, E_OK);
+    log_task_view(task, 0, 1);
+    return log_task_save_manifest(task, sync_records);
 }
 
 static enum err choose_segment(struct log_task *task, enum err err)

@@ -208,32 +208,23 @@ void segment_indexes_close(struct segment *s)
     segment_indexes_forget(s);
 }
 
-enum err segment_truncate(struct segment *s, int64_t offset)
+enum err segment_truncate(struct segment *s, const struct manifest_row *row)
 {
-    struct batch_view head;
     struct file *file;
-    int64_t at;
-    enum err err = segment_find(s, offset, &at, &head);
+    enum err err = segment_file(s, SEGMENT_LOG, &file);
 
-    if (err == E_EOF) /* the whole segment is below `offset` */
-        return E_OK;
-    if (err == E_CORRUPT_MESSAGE && (!s->log->promised || head.base_offset == offset))
-        err = E_OK; /* remove the whole damaged part */
-    if (!err && (err = index_truncate(s, head.base_offset)) == E_MALFORMED)
-        err = index_keep_rows(s, 0, 0); /* an index has lost rows; a search rebuilds it if it needs them */
     if (!err)
-        err = aborted_truncate(s, head.base_offset);
+        err = file_resize(file, row->size);
     if (!err)
-        err = segment_file(s, SEGMENT_LOG, &file);
-    if (!err)
-        err = file_resize(file, at);
+        err = aborted_keep(s, row);
     if (err)
         return err;
-    s->size = at;
-    s->preallocated = false;
-    s->last_end = head.base_offset < offset ? head.base_offset : offset;
+    s->row = *row;
+    s->size = row->size;
+    s->last_end = row->end;
+    s->preallocated = s->finished = false;
     damage_forget(s);
-    s->max_timestamp = at > 0 ? INT64_MIN : -1;
+    s->max_timestamp = s->size > 0 ? INT64_MIN : -1;
     s->max_timestamp_offset = s->base;
     s->first_timestamp = INT64_MIN;
     s->unsynced |= 1 << SEGMENT_LOG;

@@ -5,8 +5,7 @@
  *     <base>.timeindex  12 bytes a row: the largest timestamp so far, last offset of its batch - base
  *     <base>.txnindex   aborted transactions whose markers are in .log (aborted.h); none where nothing was aborted
  *     <offset>.snapshot producers at that offset (snapshot_files.h)
- *     <a>-<b>.gap       empty: the offsets from a on, up to the segment at b, have no batches, and none was lost (gaps.c)
- *     <offset>.recovery empty: recovery scans from this offset on, overriding the checkpoint (log_limit_recovery_point())
+ *     <offset>.recovery empty: without a manifest, the recovery point is at most this offset (adopt.c)
  *
  * The indexes get a row for the first batch after each index.interval.bytes. Rows wait in memory (the tail) until
  * there are INDEX_TAIL_MAX, a sync, a roll or an idle time. Losing them makes a search longer, never wrong. The next row is due by
@@ -26,6 +25,9 @@ enum segment_file { SEGMENT_LOG, SEGMENT_INDEX, SEGMENT_TIME, SEGMENT_ABORTED, S
 enum { INDEX_ROW = 8, TIME_ROW = 12, INDEX_TAIL_MAX = 32 };
 #define INDEX_UNKNOWN UINT32_MAX
 
+extern const char *const segment_file_endings[SEGMENT_FILES];
+
+struct batch_reader;
 struct log_file;
 struct segment_tail;
 struct index_page;
@@ -35,7 +37,7 @@ struct segment {
     const char *suffix;      /* "", or one of the above; static */
     struct manifest_row row; /* what its files must contain */
     int64_t base;
-    int64_t size;          /* of .log: whole batches */
+    int64_t size;          /* that .log should have */
     int64_t last_end;      /* offset after its last batch; base: it is empty; -1: not known */
     int64_t max_timestamp; /* -1: none; INT64_MIN: not loaded */
     int64_t max_timestamp_offset;
@@ -44,7 +46,7 @@ struct segment {
     int32_t indexed_at;       /* position in the last index row; 0: no row; -1: not loaded */
     uint32_t index_n;         /* rows, those in the tail included; INDEX_UNKNOWN: not loaded */
     uint32_t time_n;
-    uint32_t aborted_n;    /* rows of .txnindex; INDEX_UNKNOWN: not loaded */
+    uint32_t aborted_n;    /* rows of .txnindex */
     uint8_t unsynced;      /* a bit per segment_file */
     uint8_t to_reindex;    /* what log_reindex() has to rebuild: enum reindex (cold.h) */
     bool unscanned;        /* its row is incomplete until a scan has read all batches (manifest.h) */
@@ -72,6 +74,8 @@ char *segment_path(const struct segment *s, enum segment_file kind, const char *
 enum err segment_file(struct segment *s, enum segment_file kind, struct file **out);
 enum err segment_create_log(struct segment *s); /* the empty .log of a new segment */
 enum err segment_file_size(struct segment *s, enum segment_file kind, int64_t *size);
+enum err segment_open_reader(struct segment *s, struct batch_reader *out); /* of its .log */
+enum err segment_remove_files(struct segment *s); /* those without a suffix; no sync */
 void segment_files_close(struct segment *s);
 
 /* Appends n slices that make up whole batches, which `batches` describes. On an error nothing is appended: the file is truncated again, or
@@ -87,8 +91,8 @@ enum err segment_load_for_appends(struct segment *s);
 bool segment_is_loaded_for_appends(const struct segment *s);
 enum err segment_tail_write(struct segment *s); /* writes the buffered index rows */
 enum err segment_finish(struct segment *s); /* on roll or close: completes the indexes, trims preallocation */
-/* Truncates the segment at the start of the batch that contains `offset`. Call segment_load_for_appends() after updating the log's end. */
-enum err segment_truncate(struct segment *s, int64_t offset);
+/* Truncates .log and .txnindex to `row`, after index_truncate(). Call segment_load_for_appends() after updating the log's end. */
+enum err segment_truncate(struct segment *s, const struct manifest_row *row);
 void segment_release_files(
     struct segment *s); /* for an idle segment: closes its files, and frees its buffers */
 void segment_indexes_forget(

@@ -81,23 +81,10 @@ static enum err read_header_at(struct segment_walk *w, int64_t at, struct batch_
     return err_damaged(err) ? E_CORRUPT_MESSAGE : err;
 }
 
-/* True if only leader-epoch-checkpoint can tell whether the batch's epoch is wrong. That holds below the recovery point. It also holds
- * for the first batch after that point if its epoch is lower than `before`, because `before` may be the wrong one. */
-static bool must_wait_for_epochs_file(const struct segment_walk *w, const struct batch_view *v,
-                                      int32_t before)
-{
-    const struct log_start *from = w->s->log->opening;
-
-    if (from->epochs != EPOCHS_UNCHECKED || w->next > from->recovery_point)
-        return false;
-    return v->last_offset < from->recovery_point || (v->leader_epoch >= 0 && v->leader_epoch < before);
-}
-
 /* E_CORRUPT_MESSAGE: the leader epoch of the batch at w->at is damaged. The log may lack the epochs that began within damage. */
 static enum err check_leader_epoch(struct segment_walk *w, const struct batch_view *v)
 {
     const struct log *log = w->s->log;
-    const bool has_rows = !log->opening || log->opening->epochs == EPOCHS_KNOWN;
     struct epoch_context c = {.before = w->epoch, .after = {-1, -1}, .expected = -1};
     struct batch_view after = *v;
     int64_t at = w->at;
@@ -105,11 +92,7 @@ static enum err check_leader_epoch(struct segment_walk *w, const struct batch_vi
 
     if (v->leader_epoch == w->epoch || log->promised)
         return E_OK;
-    if (!has_rows && c.before < 0)
-        c.before = epochs_at(&log->epochs, v->base_offset - 1);
-    if (!has_rows && must_wait_for_epochs_file(w, v, c.before))
-        return E_OK;
-    if (has_rows && !ranges_contain(log_damage(log), v->last_offset))
+    if (!ranges_contain(log_damage(log), v->last_offset))
         c.expected = epochs_at(&log->epochs, v->last_offset);
     for (int i = 0; i < 2 && v->leader_epoch != c.expected && !err; i++) {
         at += (int64_t)after.len;
@@ -119,7 +102,7 @@ static enum err check_leader_epoch(struct segment_walk *w, const struct batch_vi
     if (err && err != E_EOF && err != E_CORRUPT_MESSAGE)
         return err;
     /* If the log's first batch has too high an epoch, the rebuilt epochs begin after it. Compare it with their first row. */
-    if (c.after[0] < 0 && has_rows && log->epochs.n > 0 && v->last_offset < log->epochs.v[0].start)
+    if (c.after[0] < 0 && log->epochs.n > 0 && v->last_offset < log->epochs.v[0].start)
         c.after[0] = log->epochs.v[0].epoch;
     return epochs_is_outlier(&log->epochs, v->leader_epoch, &c) ? E_CORRUPT_MESSAGE : E_OK;
 }

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/codec.h"
 #include "log/whole_file.h"
+#include "proto/bigend.h"
 #include <stdio.h>
 
 enum {
@@ -156,6 +157,7 @@ enum err snapshot_write(struct producers *p, struct io *io, const char *dir)
     enum err err = whole_file_write(io, path, bytes_slice(&out), false);
     if (!err) {
         p->snapshot = p->end;
+        p->snapshot_crc = get_be32(out.p + 2);
         p->snapshot_dirty = true;
     }
     bytes_drop(&out);
@@ -221,6 +223,13 @@ static enum err load_snapshot_file(struct producers *p, struct io *io, const cha
     enum err err = whole_file_read(io, path, SNAPSHOT_FILE_MAX, &text);
     if (!err)
         err = snapshot_decode(p, bytes_slice(&text));
+    for (uint32_t i = 0; i < p->n && !err; i++)
+        if (producer_last_offset(&p->rows[i]) >= offset || p->rows[i].txn_first >= offset)
+            err = E_MALFORMED;
+    if (err)
+        producers_clear(p, p->end);
+    else
+        p->snapshot_crc = get_be32(text.p + 2);
     bytes_drop(&text);
     heap_free(p->heap, path);
     return err;

@@ -6,9 +6,11 @@
  * 1. log_sync_add() moves the marks of what has changed from `unsynced` to `syncing`. So a later write marks its file again.
  * 2. A sync includes both kinds of marks. So it never relies on another sync that is still running.
  * 3. The last of a log's running syncs clears `syncing`. A sync that fails moves those marks back.
- * 4. An open file is synced through the descriptor that wrote it, because a new one may not report a failed write. */
+ * 4. An open file is synced through the descriptor that wrote it, because a new one may not report a failed write.
+ * 5. A manifest gets its name only when all that it describes is on disk, names included. */
 #include "base/check.h"
 #include "log/log_internal.h"
+#include "log/manifest_file.h"
 #include "log/whole_file.h"
 
 enum {
@@ -27,13 +29,16 @@ struct sync_file {
 /* What a sync covers of one log. */
 struct sync_part {
     struct log *log; /* not for log_sync_run() */
+    enum log_sync_how how;
     int64_t end;
     uint32_t truncations;
-    bool recovers;       /* it advances the recovery point */
-    bool names_first;    /* it makes the name of the first segment durable */
-    char *dir;           /* the partition's directory, if that needs a sync */
-    struct bytes epochs; /* the new leader-epoch-checkpoint; empty: it is unchanged */
-    char *limit;         /* a .recovery file to remove */
+    bool promised;           /* as in struct log_start */
+    bool recovers;           /* it advances the recovery point */
+    bool names_first;        /* it makes the name of the first segment durable */
+    char *dir;               /* the partition's directory, if that needs a sync */
+    struct bytes epochs;     /* the new leader-epoch-checkpoint; empty: it is unchanged */
+    struct bytes manifest;   /* the same */
+    struct manifest_tip tip; /* of a LOG_SYNC_ALL */
 };
 
 struct log_sync {
@@ -41,7 +46,8 @@ struct log_sync {
     struct heap *heap;
     enum log_sync_how how;
     int64_t began_ms;
-    const char *parent; /* the log directory, if that needs a sync */
+    const char *log_dir;
+    bool syncs_log_dir;
     VECTOR(struct sync_part) parts;
     VECTOR(struct sync_file) files;
     enum err add_err; /* the first error of a log that was left out */
@@ -62,12 +68,6 @@ static uint32_t first_changed_segment(const struct log *log, int64_t recovered)
     return s ? log_segment_number(log, s) : 0;
 }
 
-/* The .recovery file has served its purpose once everything before the checkpoint's recovery point is on disk. */
-static bool is_limit_obsolete(const struct log *log)
-{
-    return log->limit < INT64_MAX && log->checkpointed <= log->recovered;
-}
-
 bool log_needs_sync(const struct log *log, enum log_sync_how how)
 {
     if (log_unsynced(log) || log->names_dirty || log->id_dirty || log->syncing)
@@ -77,7 +77,7 @@ bool log_needs_sync(const struct log *log, enum log_sync_how how)
     for (uint32_t i = first_changed_segment(log, log->recovered); i < log->segments_n; i++)
         if (log->segments[i]->unsynced | log->segments[i]->syncing)
             return true;
-    return log->recovered < log->end || log->epochs_dirty || is_limit_obsolete(log);
+    return log->recovered < log->end || log->epochs_dirty || log_manifest_is_due(log);
 }
 
 /* ---- the beginning, on the logs' loop ---- */
@@ -90,9 +90,9 @@ struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how)
     return sync;
 }
 
-static void add_segment_files(struct log_sync *sync, struct segment *s)
+static void add_segment_files(struct log_sync *sync, struct segment *s, enum log_sync_how how)
 {
-    uint8_t kinds = (s->unsynced | s->syncing) & file_kinds_to_sync(sync->how);
+    uint8_t kinds = (s->unsynced | s->syncing) & file_kinds_to_sync(how);
 
     s->unsynced &= (uint8_t)~kinds;
     s->syncing |= kinds;
@@ -108,7 +108,7 @@ static void add_segment_files(struct log_sync *sync, struct segment *s)
 }
 
 /* Only one sync at a time may write the epochs file. A second one leaves the recovery point to the first. */
-static void add_recovery_files(struct log_sync *sync, struct sync_part *part)
+static void add_epochs(struct sync_part *part)
 {
     struct log *log = part->log;
 
@@ -118,10 +118,22 @@ static void add_recovery_files(struct log_sync *sync, struct sync_part *part)
         log->epochs_dirty = false;
         log->saving_epochs = log->names_dirty = true;
     }
-    if (is_limit_obsolete(log)) {
-        part->limit = log_limit_path(log);
-        log->limit = INT64_MAX;
-    }
+}
+
+static void add_manifest(struct sync_part *part)
+{
+    struct log *log = part->log;
+
+    if (log->promised || log->segments_n == 0)
+        return;
+    part->tip = log_current_tip(log);
+    log->manifest.described_end = log->end;
+    if (!log_manifest_is_due(log))
+        return;
+    log_manifest_encode(log, log->start, &part->tip, &part->manifest);
+    log->manifest.dirty = false;
+    log->manifest.n_writers++;
+    log->names_dirty = true;
 }
 
 static void add_names(struct log_sync *sync, struct sync_part *part)
@@ -134,12 +146,15 @@ static void add_names(struct log_sync *sync, struct sync_part *part)
     part->names_first = log->first_name_unsynced;
     if (log->syncing)
         part->dir = log_path(log);
-    if (log->syncing & SYNCING_PARENT)
-        sync->parent = log->dir->path;
+    sync->log_dir = log->dir->path;
+    sync->syncs_log_dir |= (log->syncing & SYNCING_PARENT) != 0;
     if (log->syncing & SYNCING_ID)
         vector_add(sync->heap, &sync->files)->path = path_join(sync->heap, part->dir, METADATA_FILE);
     if (part->epochs.len > 0)
         vector_add(sync->heap, &sync->files)->path = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
+    if (part->manifest.len > 0)
+        vector_add(sync->heap, &sync->files)->path =
+            manifest_temporary_path(sync->heap, part->dir, part->tip.generation);
 }
 
 static enum err write_index_rows(struct log *log)
@@ -153,49 +168,104 @@ static enum err write_index_rows(struct log *log)
 
 void log_sync_add(struct log_sync *sync, struct log *log)
 {
+    const enum log_sync_how how = log_manifest_is_required(log) ? LOG_SYNC_ALL : sync->how;
     enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
 
     ASSERT(sync->parts.n == 0 || sync->parts.v[0].log->dir == log->dir);
-    if (!err && sync->how == LOG_SYNC_ALL)
+    if (!err && how == LOG_SYNC_ALL)
         err = write_index_rows(log);
     if (!sync->add_err)
         sync->add_err = err;
-    if (err || !log_needs_sync(log, sync->how))
+    if (err || !log_needs_sync(log, how))
         return;
 
     struct sync_part *part = vector_add(sync->heap, &sync->parts);
     part->log = log;
+    part->how = how;
+    part->promised = log->promised;
     part->end = log->end;
     part->truncations = log->truncations;
     bytes_init(&part->epochs, sync->heap);
+    bytes_init(&part->manifest, sync->heap);
     log->syncs_n++;
     for (uint32_t i = first_changed_segment(log, log->recovered); i < log->segments_n; i++)
-        add_segment_files(sync, log->segments[i]);
-    if (sync->how == LOG_SYNC_ALL)
-        add_recovery_files(sync, part);
+        add_segment_files(sync, log->segments[i], how);
+    if (how == LOG_SYNC_ALL) {
+        add_epochs(part);
+        add_manifest(part);
+    }
     add_names(sync, part);
 }
 
 /* ---- the wait for the disk, on any thread that may block ---- */
 
-static enum err write_epochs_file(const struct log_sync *sync, const struct sync_part *part)
+/* A partition's directory that has vanished is made again: the log is damaged then, but the disk works. Frees `path`. */
+static enum err write_small_file(const struct log_sync *sync, const char *dir, char *path,
+                                 const struct bytes *content)
 {
-    char *path = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
-    enum err err = whole_file_write(sync->io, path, bytes_slice(&part->epochs), false);
+    enum err err = content->len > 0 ? whole_file_write(sync->io, path, bytes_slice(content), false) : E_OK;
 
+    if (err == E_NOENT && (!(err = dir_make(sync->io, dir)) || err == E_EXISTS))
+        err = whole_file_write(sync->io, path, bytes_slice(content), false);
     heap_free(sync->heap, path);
     return err;
+}
+
+static enum err write_small_files(const struct log_sync *sync, const struct sync_part *part)
+{
+    const char *dir = part->dir;
+    enum err err = write_small_file(sync, dir, path_join(sync->heap, dir, EPOCHS_TMP_FILE), &part->epochs);
+
+    return err ? err
+               : write_small_file(sync, dir, manifest_temporary_path(sync->heap, dir, part->tip.generation),
+                                  &part->manifest);
+}
+
+static enum err sync_names(const struct log_sync *sync, const struct sync_part *part)
+{
+    enum err err = dir_sync(sync->io, part->dir);
+
+    return err == E_NOENT && !part->promised ? dir_sync(sync->io, sync->log_dir) : err;
+}
+
+static enum err sync_manifest_name(const struct log_sync *sync, const struct sync_part *part)
+{
+    return part->manifest.len > 0 ? sync_names(sync, part) : E_OK;
+}
+
+static enum err remove_old_manifests(const struct log_sync *sync, const struct sync_part *part)
+{
+    return part->manifest.len > 0 ? manifest_remove_before(sync->io, part->dir, part->tip.generation) : E_OK;
+}
+
+static enum err install_manifest(const struct log_sync *sync, const struct sync_part *part)
+{
+    enum err err =
+        part->manifest.len > 0 ? manifest_install(sync->io, part->dir, part->tip.generation) : E_OK;
+
+    return err == E_NOENT ? E_OK : err; /* the disk has lost it, as it could have a moment later */
+}
+
+/* The next attempt has another name. */
+static enum err discard_manifest(const struct log_sync *sync, const struct sync_part *part)
+{
+    char *path = manifest_temporary_path(sync->heap, part->dir, part->tip.generation);
+
+    if (part->manifest.len > 0)
+        (void)!path_remove(sync->io, path);
+    heap_free(sync->heap, path);
+    return E_OK;
 }
 
 static enum err rename_epochs_file(const struct log_sync *sync, const struct sync_part *part)
 {
     char *from = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
     char *to = path_join(sync->heap, part->dir, EPOCHS_FILE);
-    enum err err = path_move(sync->io, from, to);
+    enum err err = part->epochs.len > 0 ? path_move(sync->io, from, to) : E_OK;
 
     heap_free(sync->heap, from);
     heap_free(sync->heap, to);
-    return err;
+    return err == E_NOENT ? E_OK : err;
 }
 
 /* Syncs some of the files from number *next on, and advances *next. A missing file belongs to a segment that was deleted meanwhile. */
@@ -226,30 +296,40 @@ static enum err sync_next_files(const struct log_sync *sync, int *next)
     return err;
 }
 
+static enum err in_each_directory(const struct log_sync *sync,
+                                  enum err (*step)(const struct log_sync *sync, const struct sync_part *part))
+{
+    enum err err = E_OK;
+
+    for (int i = 0; i < sync->parts.n && !err; i++)
+        if (sync->parts.v[i].dir)
+            err = step(sync, &sync->parts.v[i]);
+    return err;
+}
+
 /* Each step is done for all logs before the next one begins, so that they share the commits of the file system's journal. If a full
- * disk refuses an epochs file, the sync fails, but records and truncations still reach the disk. */
+ * disk refuses a small file, the sync fails, but records and truncations still reach the disk. */
 void log_sync_run(struct log_sync *sync)
 {
-    const struct sync_part *parts = sync->parts.v;
-    enum err err = E_OK, epochs_err = E_OK;
+    enum err err = E_OK, small_err = in_each_directory(sync, write_small_files);
 
-    for (int i = 0; i < sync->parts.n; i++) {
-        if (parts[i].limit) /* if it stays, the next recovery only scans more */
-            (void)!path_remove(sync->io, parts[i].limit);
-        if (parts[i].epochs.len > 0 && !epochs_err)
-            epochs_err = write_epochs_file(sync, &parts[i]);
-    }
     for (int next = 0; next < sync->files.n && !err;)
         err = sync_next_files(sync, &next);
-    for (int i = 0; i < sync->parts.n && !err; i++)
-        if (parts[i].epochs.len > 0 && !epochs_err)
-            epochs_err = rename_epochs_file(sync, &parts[i]);
-    for (int i = 0; i < sync->parts.n && !err; i++)
-        if (parts[i].dir)
-            err = dir_sync(sync->io, parts[i].dir);
-    if (!err && sync->parent)
-        err = dir_sync(sync->io, sync->parent);
-    sync->err = err ? err : epochs_err;
+    if (!err && !small_err)
+        small_err = in_each_directory(sync, rename_epochs_file);
+    if (!err)
+        err = in_each_directory(sync, sync_names);
+    if (!err && sync->syncs_log_dir)
+        err = dir_sync(sync->io, sync->log_dir);
+    if (!err)
+        err = small_err ? small_err : in_each_directory(sync, install_manifest);
+    if (!err)
+        err = in_each_directory(sync, sync_manifest_name);
+    if (!err)
+        err = in_each_directory(sync, remove_old_manifests);
+    if (err)
+        (void)!in_each_directory(sync, discard_manifest);
+    sync->err = err;
 }
 
 /* Closed files are skipped, because nobody appends to them. An error shows in the sync of the file. */
@@ -266,7 +346,7 @@ void log_sync_write_back(struct log_sync *sync)
 
 /* ---- the end, on the logs' loop ---- */
 
-static void end_syncing_marks(const struct log_sync *sync, const struct sync_part *part, bool failed)
+static void end_syncing_marks(const struct sync_part *part, bool failed)
 {
     struct log *log = part->log;
     bool last = --log->syncs_n == 0;
@@ -277,7 +357,7 @@ static void end_syncing_marks(const struct log_sync *sync, const struct sync_par
             !failed && part->recovers && log_segment_end(log, i) < part->end; /* no later sync looks at it */
 
         if (failed)
-            s->unsynced |= s->syncing & file_kinds_to_sync(sync->how);
+            s->unsynced |= s->syncing & file_kinds_to_sync(part->how);
         if (last || complete)
             s->syncing = 0;
     }
@@ -290,16 +370,23 @@ static void end_syncing_marks(const struct log_sync *sync, const struct sync_par
         log->syncing = 0;
 }
 
+static bool is_newer_tip(const struct manifest_tip *a, const struct manifest_tip *b)
+{
+    return a->generation == b->generation ? a->active.row.end >= b->active.row.end
+                                          : a->generation > b->generation;
+}
+
 static enum err end_part(const struct log_sync *sync, const struct sync_part *part)
 {
     struct log *log = part->log;
     enum err err = sync->err || log->dir->offline ? log_handle_error(log, sync->err, "syncing") : E_OK;
 
-    end_syncing_marks(sync, part, err != E_OK);
+    end_syncing_marks(part, err != E_OK);
     if (part->epochs.len > 0) {
         log->saving_epochs = false;
         log->epochs_dirty |= err != E_OK;
     }
+    log->manifest.n_writers -= part->manifest.len > 0;
     log->env->counters.syncs++;
     if (err || part->truncations != log->truncations)
         return err;
@@ -307,6 +394,8 @@ static enum err end_part(const struct log_sync *sync, const struct sync_part *pa
         log->synced = part->end;
         log->unsynced_ms = sync->began_ms; /* what is unsynced now was appended since then */
     }
+    if (part->tip.generation > 0 && is_newer_tip(&part->tip, &log->manifest.tip))
+        log->manifest.tip = part->tip;
     if (part->names_first)
         log->first_name_unsynced = false;
     if (part->recovers && part->end > log->recovered)
@@ -326,7 +415,7 @@ enum err log_sync_end(struct log_sync *sync)
 
         first = first ? first : err;
         heap_free(h, part->dir);
-        heap_free(h, part->limit);
+        bytes_drop(&part->manifest);
         bytes_drop(&part->epochs);
     }
     for (int i = 0; i < sync->files.n; i++) {
@@ -372,8 +461,8 @@ bool log_has_much_to_sync(const struct log *log)
 
 bool log_flush_due(const struct log *log)
 {
-    return log_unsynced(log) &&
-           (log->config->durable || log->end - log->synced >= log->config->flush_messages);
+    return log_unsynced(log) && (log->config->durable || log_manifest_is_required(log) ||
+                                 log->end - log->synced >= log->config->flush_messages);
 }
 
 int64_t log_sync_due(const struct log *log)

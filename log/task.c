@@ -47,15 +47,12 @@ void log_task_view(struct log_task *task, uint32_t first, uint32_t n)
     fork = log_env_fork(log->env);
     fork->config.files_max = 2 * SEGMENT_FILES;
     task->config = *log->config;
-    task->view = view =
-        log_new(fork, log_fork_dir(fork, log->dir), log->name, &log->topic_id, &task->config, false);
+    task->view = view = log_new(fork, log_fork_dir(fork, log->dir), log->name, &log->topic_id, &task->config);
     view->is_view = true;
     view->shared_with_kafka = log->shared_with_kafka;
     view->manifest = log->manifest;
     view->start = log->start;
     view->end = log_segment_end(log, first + n - 1);
-    for (int i = 0; i < log_damage_state(log)->gaps.n; i++)
-        log_add_gap(view, log_damage_state(log)->gaps.v[i]);
     epochs_merge(&view->epochs, &log->epochs);
     for (uint32_t i = first; i < first + n; i++)
         log_segment_push(view, segment_copy(view, log->segments[i]));

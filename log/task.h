@@ -23,7 +23,9 @@ struct log_task { /* only log/ uses the fields */
     bool needs_reindex;   /* a view has found an index that only log_reindex() can rebuild */
     uint32_t truncations; /* of the log, when the task began */
     log_advance_fn advance;
-    struct log_swap *swap; /* the one that is under way (clean/swap.h) */
+    struct log_swap *swap;         /* the one that is under way (clean/swap.h) */
+    log_advance_fn after_manifest; /* log_task_save_manifest() */
+    int64_t manifest_generation;   /* the first one that will do for it */
     /* What log_task_work() may use. */
     log_work_fn work;
     enum err err;
@@ -48,6 +50,8 @@ void log_task_init(struct log_task *task, struct log *log, const char *doing, lo
 enum err log_task_continue(struct log_task *task, log_work_fn work, log_advance_fn then);
 enum err log_task_sync(struct log_task *task, enum log_sync_how how,
                        log_advance_fn then); /* the work is a sync */
+/* After E_OK, no manifest on disk is older than this call (manifest.h, 6). The task must have a view. */
+enum err log_task_save_manifest(struct log_task *task, log_advance_fn then);
 /* Replaces the view by one of n segments from `first` on. */
 void log_task_view(struct log_task *task, uint32_t first, uint32_t n);
 /* Frees the view. The log keeps the timestamps and the damage that the view has found, and its removals. */

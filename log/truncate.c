@@ -1,34 +1,23 @@
 /* Removes records: at the end of a log (truncation), at its start (DeleteRecords), or all of them.
  *
- * Segments are renamed before they are deleted, newest first, so a crash leaves no gap. But a power cut may undo an earlier rename and keep
- * a later one, which leaves a gap. Recovery drops everything after a gap, which is correct after a truncation. */
+ * The manifest is cut first (manifest.h, 6). What a crash then leaves of the old records lies beyond it, and counts as far as it is unbroken.
+ * Segments are renamed newest first, which leaves Kafka no gap either. */
 #include "base/check.h"
+#include "base/cover.h"
+#include "log/aborted.h"
 #include "log/log_internal.h"
+#include "log/recovery/reader.h"
 #include "log/whole_file.h"
 #include <stdio.h>
-
-/* Removes the files of an old segment that a full disk didn't let us rename. */
-static enum err files_remove(struct segment *s)
-{
-    enum err err = E_OK;
-
-    for (int kind = 0; kind < SEGMENT_FILES && !err; kind++) {
-        char *path = segment_path(s, (enum segment_file)kind, "");
-
-        err = path_remove(s->log->env->io, path);
-        if (err == E_NOENT)
-            err = E_OK;
-        heap_free(s->log->env->heap, path);
-    }
-    s->suffix = ".deleted";
-    return err;
-}
 
 enum err segment_mark_deleted(struct segment *s)
 {
     enum err err = *s->suffix ? E_OK : segment_rename(s, ".deleted");
 
-    return err == E_FULL ? files_remove(s) : err;
+    if (err != E_FULL)
+        return err;
+    s->suffix = ".deleted";
+    return segment_remove_files(s);
 }
 
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms)
@@ -52,13 +41,19 @@ static enum err segments_drop(struct log *log, uint32_t first, int64_t now_ms)
     return err;
 }
 
+/* Once records are gone the log can't go back, so even a lack of space takes the directory offline. */
+static enum err fail_halfway(struct log *log, enum err err)
+{
+    log_dir_fail(log->env, log->dir, err, "truncating");
+    return E_KAFKA_STORAGE_ERROR;
+}
+
 /* After a truncation, adjusts the synced offsets, the leader epochs and the producer state to the new end. */
 static enum err adjust_state_to_new_end(struct log *log)
 {
     log->synced = log->synced < log->end ? log->synced : log->end;
     log->recovered = log->recovered < log->end ? log->recovered : log->end;
     log->epochs_dirty |= epochs_truncate_end(&log->epochs, log->end);
-    log_forget_gaps_from(log, log->end);
     log_damage_trim(log);
     return log_producers_rebuild(log, log->end);
 }
@@ -66,40 +61,101 @@ static enum err adjust_state_to_new_end(struct log *log)
 /* Syncs a truncation immediately. Otherwise a power cut could bring the old bytes back after newly appended ones. */
 static enum err truncation_sync(struct log *log)
 {
-    enum err err;
+    log->names_dirty = log->manifest.dirty = true;
+    if (log->manifest.required_end > log->end)
+        log->manifest.required_end = log->end;
+    log_set_unconfirmed(log, INT64_MAX);
+    return log_sync(&log, 1, LOG_SYNC_ALL);
+}
 
-    log->names_dirty = true;
-    err = log_sync(&log, 1, LOG_SYNC_ALL);
+/* Extends cut->row by the headers before `offset`. They count only if they, or all headers, match a row that is known. */
+static enum err read_row_before(struct segment *s, int64_t offset, struct manifest_segment *cut)
+{
+    struct manifest_row all;
+    struct batch_reader reader;
+    enum err err = segment_open_reader(s, &reader);
+
+    if (err)
+        return err;
+    err = batch_reader_extend_row(&reader, &cut->row, offset);
+    all = cut->row;
     if (!err)
-        err = log_limit_recovery_point(log);
-    if (!err && (err = log_damage_save(log)))
-        err = log_handle_error(log, err, "truncating");
+        err = batch_reader_extend_row(&reader, &all, s->row.end);
+    batch_reader_close(&reader);
+    cut->unscanned =
+        s->unscanned ||
+        !(manifest_rows_match(&all, &s->row) ||
+          (cut->row.end == offset && manifest_rows_match(&cut->row, &s->log->manifest.tip.active.row)));
     return err;
 }
 
-/* Removes the batches from `offset` on, and sets the log's end to that of the last batch that stays. It may lie before a gap. */
-static enum err cut_segments(struct log *log, struct segment *s, int64_t offset)
+/* Damaged offsets may have been committed, so the log still ends at `offset`. */
+static enum err find_unchecked_cut(struct segment *s, int64_t offset, struct manifest_row *row)
 {
-    uint32_t i = log_segment_number(log, s);
-    int64_t end = log_batches_end(log, i);
-    enum err err = segments_drop(log, i + 1, log->env->now_ms);
+    struct batch_view head = {.base_offset = offset};
+    int64_t at = s->size;
+    enum err err = segment_find(s, offset, &at, &head);
 
-    if (!err && offset < end)
-        err = segment_truncate(s, offset);
+    if (err && err != E_EOF && (err != E_CORRUPT_MESSAGE || (s->log->promised && head.base_offset != offset)))
+        return err;
+    if (err || at != row->size || ranges_contain(log_damage(s->log), offset - 1))
+        row->end = !err && head.base_offset < offset ? head.base_offset : offset;
+    row->size = at;
+    return E_OK;
+}
+
+/* Finds what is left of the segment without the batches from `offset` on. Its last batch may lie before a gap. */
+static enum err find_cut(struct segment *s, int64_t offset, struct manifest_segment *cut)
+{
+    enum err err = E_OK;
+
+    *cut = (struct manifest_segment){.row = manifest_row_empty(s->base)};
+    if (offset >= s->row.end)
+        *cut = (struct manifest_segment){s->row, s->unscanned};
+    else if (offset > s->base && !(err = read_row_before(s, offset, cut)) && cut->unscanned)
+        err = find_unchecked_cut(s, offset, &cut->row);
+    if (!err && (err = aborted_describe_before(s, cut->row.end, &cut->row)) == E_MALFORMED &&
+        !(err = log_rebuild_aborted(s)))
+        err = aborted_describe_before(s, cut->row.end, &cut->row);
+    return err;
+}
+
+static enum err cut_manifest(struct log *log, const struct manifest_segment *cut)
+{
+    enum err err = E_OK;
+
+    if (cut->row.end >= log->manifest.described_end)
+        return E_OK;
+    if (cut->row.end > log->recovered)
+        err = log_sync(&log, 1, LOG_SYNC_ALL);
+    return err ? err : log_manifest_save_cut(log, log->start, *cut);
+}
+
+static enum err cut_files(struct log *log, struct segment *s, const struct manifest_segment *cut)
+{
+    enum err err = index_truncate(s, cut->row.end);
+
+    if (err == E_MALFORMED) /* an index has lost rows; a search rebuilds it if it needs them */
+        err = index_keep_rows(s, 0, 0);
     if (err)
         return err;
-    end = offset < end ? offset : end;
-    log->end = s->last_end >= s->base && s->last_end < end ? s->last_end : end;
-    err = segment_find_end(s, &end);
-    s->last_end = s->size > 0 ? end : s->base;
-    log->end = s->last_end > log->start ? s->last_end : log->start;
-    return err;
+    log->truncations++;
+    if ((err = segments_drop(log, log_segment_number(log, s) + 1, log->env->now_ms)) ||
+        (err = segment_truncate(s, &cut->row)))
+        return fail_halfway(log, err);
+    if (cut->unscanned && log_is_verified(log))
+        COVER(truncation_in_damage_leaves_the_log_unverified);
+    s->unscanned = cut->unscanned;
+    log->manifest.unverified |= cut->unscanned;
+    log->manifest.dirty = true;
+    log->end = cut->row.end;
+    return E_OK;
 }
 
 enum err log_truncate(struct log *log, int64_t offset)
 {
     struct segment *s;
-    bool ends_in_damage;
+    struct manifest_segment cut;
     enum err err;
 
     if (log->dir->offline)
@@ -107,29 +163,21 @@ enum err log_truncate(struct log *log, int64_t offset)
     ASSERT(offset >= log->start);
     if (offset >= log->end)
         return E_OK;
-    if (offset < log->checkpointed && (err = log_limit_before_removal(log, offset)))
-        return err;
-    ends_in_damage = ranges_contain(log_damage(log), offset - 1);
-    log->truncations++;
     s = log_segment_at(log, offset);
-    err = cut_segments(log, s, offset);
-    if (err)
+    err = find_cut(s, offset, &cut);
+    if (!err && cut.row.end < log->start)
+        return log_restart_at(log, log->start, log->env->now_ms);
+    if (err || (err = cut_manifest(log, &cut)) || (err = cut_files(log, s, &cut)))
         return log_handle_error(log, err, "truncating");
-    /* Damaged offsets may have been committed. A log that ended before them could become leader, and the others would truncate. */
-    if (ends_in_damage)
-        log->end = offset;
     err = segment_load_for_appends(s); /* may find a damaged part that extends to the log's end */
     if (!err || err == E_FULL)         /* no space to rebuild an index: the next append tries again */
         err = adjust_state_to_new_end(log);
-    if (!err)
-        err = segment_read_row(s);
     if (err)
-        return log_handle_error(log, err, "truncating");
-    s->unsynced |= 1 << SEGMENT_LOG;
+        return fail_halfway(log, err);
     log->env->counters.truncations++;
     TRACE(log->env->io, log_truncated, log->name, (long long)log->end);
     err = truncation_sync(log);
-    if (!err && ends_in_damage)
+    if (!err && log_end_is_damaged(log))
         err = log_roll_durably(log);
     log_assert_valid(log);
     return err;
@@ -154,13 +202,14 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     if (offset > OFFSET_MAX)
         return E_OFFSET_OUT_OF_RANGE;
     log->env->now_ms = now_ms;
-    if ((log->segments_n > 0 || log->checkpointed > 0) && (err = log_limit_before_removal(log, 0)))
-        return err;
-    log->truncations++;
-    log_forget_gaps_from(log, 0);
-    err = segments_drop(log, 0, now_ms);
-    if (err)
+    if ((err = log_manifest_save_cut(log, offset,
+                                     (struct manifest_segment){.row = manifest_row_empty(offset)})))
         return log_handle_error(log, err, "resetting a log");
+    log->truncations++;
+    if ((err = segments_drop(log, 0, now_ms)))
+        return fail_halfway(log, err);
+    log->manifest.unverified = log->promised;
+    log->manifest.compacted = false;
     log->start = log->end = log->synced = log->recovered = offset;
     log->epochs_dirty |= epochs_truncate_end(&log->epochs, 0);
     log_damage_trim(log);
@@ -169,8 +218,6 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     producers_clear(&log->producers, offset);
     if (!err)
         err = log_roll(log, offset, now_ms);
-    if (!err && log->limit < INT64_MAX) /* the next sync removes the .recovery file */
-        err = log_names_sync(log);
     if (err)
         return log_handle_error(log, err, "resetting a log");
     err = truncation_sync(log);
@@ -198,21 +245,21 @@ enum err log_align_start_to_batch(struct log *log, struct slice batches, int64_t
 
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
 {
-    const struct offset_range gap = {log->segments_n > 0 ? log->end : offset, offset};
     enum err err;
 
     if (log->dir->offline)
         return E_KAFKA_STORAGE_ERROR;
     ASSERT(offset >= log->end);
     log->env->now_ms = now_ms;
-    err = log_prepare_roll(log);
-    if (!err && gap.first < gap.end && (err = log_write_gap_file(log, gap)))
-        return log_handle_error(log, err, "rolling a segment");
+    err = log->segments_n == 0 ? log_roll(log, log->end, now_ms) : log_prepare_roll(log);
     if (!err)
         err = log_roll(log, offset, now_ms);
     if (err)
         return err;
-    log_add_gap(log, gap);
+    if (offset > log->end) {
+        log_set_compacted(log);
+        log_require_manifest(log, offset);
+    }
     log->end = offset;
     producers_advance(&log->producers, offset);
     log_assert_valid(log);
@@ -228,6 +275,7 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
     if (offset <= log->start)
         return E_OK;
     log->start = offset;
+    log->manifest.dirty = true;
     log_damage_trim(log);
     log->epochs_dirty |= epochs_truncate_start(&log->epochs, offset);
     log_assert_valid(log);

@@ -38,7 +38,7 @@ struct dir_checkpoint {
     uint32_t at;                /* position in that loop's partitions */
     bool changed;               /* the files have to be written */
     bool saved;                 /* they have the rows that were last added */
-    struct checkpoint rows[ROWS_KINDS];
+    struct dir_rows rows;
     enum err err;
 };
 
@@ -47,16 +47,18 @@ static struct dir_checkpoint *checkpoint_of(struct msg *call)
     return container_of(call, struct dir_checkpoint, sync.job.call);
 }
 
-static void rows_init(struct checkpoint rows[ROWS_KINDS], struct heap *heap)
+static void rows_init(struct dir_rows *rows, struct heap *heap)
 {
     for (int i = 0; i < ROWS_KINDS; i++)
-        checkpoint_init(&rows[i], heap, 0);
+        checkpoint_init(&rows->files[i], heap, 0);
+    bytes_init(&rows->tips, heap);
 }
 
-static void rows_drop(struct checkpoint rows[ROWS_KINDS])
+static void rows_drop(struct dir_rows *rows)
 {
     for (int i = 0; i < ROWS_KINDS; i++)
-        checkpoint_drop(&rows[i]);
+        checkpoint_drop(&rows->files[i]);
+    bytes_drop(&rows->tips);
 }
 
 static enum err rows_save(struct dir_checkpoint *d)
@@ -64,8 +66,10 @@ static enum err rows_save(struct dir_checkpoint *d)
     enum err err = d->is_kafkas ? log_dir_take_from_kafka(d->all->node->io, d->path) : E_OK;
 
     d->is_kafkas = err != E_OK;
+    if (!err)
+        err = manifest_checkpoint_save(d->all->node->io, d->path, bytes_slice(&d->rows.tips));
     for (int i = 0; i < ROWS_KINDS && !err; i++)
-        err = checkpoint_save(&d->rows[i], d->all->node->io, d->path, checkpoint_names[i]);
+        err = checkpoint_save(&d->rows.files[i], d->all->node->io, d->path, checkpoint_names[i]);
     return err;
 }
 
@@ -161,7 +165,7 @@ static void write_files(struct pool_job *job)
 
     log_dirs_update_reserve(d->all->dirs, d->path);
     d->err = d->changed ? rows_save(d) : E_OK;
-    rows_drop(d->rows);
+    rows_drop(&d->rows);
 }
 
 static void begin_writing(struct msg *call)
@@ -170,7 +174,7 @@ static void begin_writing(struct msg *call)
     struct checkpointer *c = d->all;
 
     if (d->stopped || (d->dir != METADATA_DIR && store_dir_is_offline(c->first->store, d->dir))) {
-        rows_drop(d->rows);
+        rows_drop(&d->rows);
         d->err = E_CANCELED;
         tell_loops(call);
     } else {
@@ -185,7 +189,7 @@ static void add_rows(struct msg *call)
     struct dir_checkpoint *d = checkpoint_of(call);
 
     if (!atomic_load(&d->all->stopping) &&
-        store_add_rows(d->owner->store, d->dir, d->saved, d->rows, &d->at, ROWS_STEP))
+        store_add_rows(d->owner->store, d->dir, d->saved, &d->rows, &d->at, ROWS_STEP))
         loop_post(d->owner->loop, call, add_rows);
     else
         visit_next_loop(d, add_rows, begin_writing);
@@ -268,7 +272,7 @@ static void begin_checkpoint(struct timer *t)
     d->owner = d->all->first;
     d->changed = !d->saved || d->is_requested;
     d->is_requested = false;
-    rows_init(d->rows, d->all->node->heap);
+    rows_init(&d->rows, d->all->node->heap);
     if (d->dir == METADATA_DIR)
         begin_writing(&d->sync.job.call);
     else if (is_regular)
@@ -355,11 +359,11 @@ enum err checkpointer_write_last(struct checkpointer *c, int dir)
     struct dir_checkpoint *d = &c->v[dir];
     enum err err;
 
-    rows_init(d->rows, c->node->heap);
+    rows_init(&d->rows, c->node->heap);
     for (int i = 0; i < c->node->serving->n; i++)
-        (void)store_add_rows(c->node->serving->v[i]->store, dir, false, d->rows, &(uint32_t){0}, INT32_MAX);
+        (void)store_add_rows(c->node->serving->v[i]->store, dir, false, &d->rows, &(uint32_t){0}, INT32_MAX);
     err = rows_save(d);
-    rows_drop(d->rows);
+    rows_drop(&d->rows);
     return err;
 }
 

@@ -140,13 +140,11 @@ static enum err open_copy(struct directory_move *m, struct log *copy)
 {
     const struct log_dir_last_run *past = &m->store->dirs[m->target->dir].past;
     struct log_start from = {
-        .new_copy = true,
         .start = -1,
-        .foreign = past->kafka_has_run,
         .past = {.clean = true, .same_boot = true, .kafka_has_ever_run = past->kafka_has_ever_run}};
     enum err err = log_load(copy, &from);
 
-    m->starts_over = log_damage(copy)->n > 0;
+    m->starts_over = log_damage(copy)->n > 0 || !log_is_verified(copy);
     if (!err)
         err = log_skip_to(copy, log_end(copy), io_wall_ms(m->store->io)); /* creates its directory */
     return err ? err : log_sync_name(copy);
@@ -459,7 +457,7 @@ static enum err switch_logs(struct directory_move *m)
     enum err err = copy_rest(m);
 
     if (!err)
-        err = log_start_set(m->log, log_start(old), log_start(old));
+        err = log_inherit_claim(m->log, old);
     if (!err)
         err = log_rename(old, name);
     heap_free(st->heap, name);
@@ -541,7 +539,10 @@ static void end_phase(struct directory_move *m)
                       call_begin(m->store->owner->loop, &m->job.call, on_source_reserved));
         break;
     case RESERVED:
-        run_job(m, rename_copy, enter_next_phase);
+        if ((err = log_inherit_claim(m->log, m->source->log)))
+            end_step(m, err);
+        else
+            run_job(m, rename_copy, enter_next_phase);
         break;
     default:
         err = switch_logs(m);
@@ -690,7 +691,7 @@ static void move_begin(struct store *st, struct open_log *o, int dir, const char
                                  .truncations = log_truncations(o->log) - 1,
                                  .config = *log_settings(o->log),
                                  .name = heap_str(st->heap, o->stored->name)};
-    m->log = log_new(st->env, st->dirs[dir].log_dir, name ? name : fresh, &o->topic_id, &m->config, true);
+    m->log = log_new(st->env, st->dirs[dir].log_dir, name ? name : fresh, &o->topic_id, &m->config);
     heap_free(st->heap, fresh);
     bytes_init(&m->piece, st->heap);
     list_init(&m->requests);

@@ -65,8 +65,10 @@ static void work_on_lent_log(struct pool_job *pool)
 {
     struct log_job *job = container_of(pool, struct log_job, pool);
 
-    job->err = log_is_loaded(job->lent) ? E_OK : store_read_files(job->store->io, job->lent, &job->from);
-    if (!job->err && !job->from.new_copy)
+    job->err = log_is_loaded(job->lent)
+                   ? E_OK
+                   : store_read_files(job->store->io, job->lent, &job->from, &job->was_stray);
+    if (!job->err && !job->was_stray)
         job->err = job->work(job, job->lent);
 }
 
@@ -79,12 +81,12 @@ static void on_work_done(struct msg *call)
     struct open_log *o = job->open;
 
     log_env_join(job->fork);
-    if (job->from.new_copy) { /* the checkpoint files may have the rows of the directory that was set aside */
+    if (job->was_stray) { /* the checkpoint files may have the rows of the directory that was set aside */
         stale_rows_add_above(st, o->stored, 0, 0);
         o->stored->recovery_point = o->stored->hw = 0;
         o->stored->start = -1;
     }
-    if (job->from.new_copy && !job->err) { /* its own work is still to do */
+    if (job->was_stray && !job->err) { /* its own work is still to do */
         on_log_reserved(call);
         return;
     }
@@ -105,6 +107,7 @@ static void begin_job(struct msg *call)
         return;
     }
     job->from = store_log_start(st, job->open);
+    job->was_stray = false;
     job->fork = log_env_fork(st->env);
     job->lent = log_lend(job->open->log, job->fork);
     pool_call(st->owner->loop, store_queue(st, job->open, job->queue), &job->pool, work_on_lent_log,

@@ -49,16 +49,10 @@ void store_configure(struct store *st, struct open_log *o)
 
 struct open_log *open_log_new(struct store *st, struct stored_partition *s, const struct image_topic *topic)
 {
-    const struct image_partition *ip = image_partition(topic, s->index);
-    /* A replica may have been here before, unless its partition is new. The checkpoint files may still have its rows. */
-    bool new_copy = s->fresh && stale_rows_have(st, s->dir, s) && ip && ip->partition_epoch > 0;
     struct open_log *o = heap_alloc(st->heap, sizeof(*o));
 
     *o = (struct open_log){.store = st, .stored = s, .topic_id = topic->id};
-    o->log = log_new(st->env, st->dirs[s->dir].log_dir, stored_name(s), &topic->id, settings_read(st, o),
-                     new_copy);
-    if (new_copy)
-        s->recovery_point = INT64_MAX;
+    o->log = log_new(st->env, st->dirs[s->dir].log_dir, stored_name(s), &topic->id, settings_read(st, o));
     list_init(&o->reservations);
     list_init(&o->to_retain);
     flush_init_log(st->flusher, o);
@@ -73,7 +67,7 @@ static void hand_to_replica(struct store *st, struct open_log *o)
 
     s->open = o;
     s->opening = NULL;
-    s->fresh = s->foreign = false;
+    s->fresh = false;
     st->dirty = true;
     cleaner_track_log(st->cleaner, o);
     st->ops->loaded(st->owner, o, &(struct partition_id){o->topic_id, s->index});
@@ -120,7 +114,7 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     from.recovery_point = s->recovery_point;
     from.start = s->start;
     from.hw = s->hw;
-    from.foreign = s->foreign;
+    from.tip = s->tip;
     /* A power cut may undo the rename that has deleted a topic of this name, and lose a partition.metadata that was never synced.
      * A log's first sync includes that file, so this sets no synced records aside. */
     from.needs_id = !from.past.clean && !from.past.same_boot && s->recovery_point == 0;
@@ -129,7 +123,7 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
 
 /* A directory that is, or may be, that of another topic with the same name is renamed and left to the operator. This partition
  * begins empty. */
-enum err store_read_files(struct io *io, struct log *log, struct log_start *from)
+enum err store_read_files(struct io *io, struct log *log, struct log_start *from, bool *is_stray)
 {
     const char *dir = log_directory(log)->path;
     enum err err = log_load(log, from);
@@ -138,7 +132,8 @@ enum err store_read_files(struct io *io, struct log *log, struct log_start *from
         return err;
     err = log_dir_mark_stray(io, dir, log_name(log));
     TRACE(io, partition_stray, dir, log_name(log), err_text(err));
-    *from = (struct log_start){.new_copy = true, .start = -1, .past = from->past};
+    *is_stray = true;
+    *from = (struct log_start){.tip = from->tip, .start = -1, .past = from->past};
     return err ? err : log_load(log, from);
 }
 
@@ -160,7 +155,7 @@ static bool begin_load(struct log_job *job)
 
     if (!o->user)
         return !l->store->stopping;
-    if (!log_is_loaded(o->log) && o->stored->recovery_point != INT64_MAX) /* a new copy needs a sync */
+    if (!log_is_loaded(o->log))
         job->queue = DIR_CREATE;
     return l->use == FOR_APPENDING && !log_is_prepared(o->log);
 }

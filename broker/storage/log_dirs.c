@@ -384,37 +384,6 @@ static struct misplaced *add_misplaced(struct search *s, const char *name, const
     return e;
 }
 
-/* A partition that has just moved here may have no row in this directory's checkpoint yet. Then the row in another directory tells
- * how far DeleteRecords has got. */
-static int64_t log_start_in_other_dirs(const struct search *s, struct slice topic, int32_t index,
-                                       int64_t topic_id)
-{
-    int64_t start = -1;
-
-    for (int i = 0; i < s->log_dirs->n; i++) {
-        const struct checkpoint *rows = &s->rows[i * ROWS_KINDS];
-        int64_t row = checkpoint_get(&rows[ROWS_START], topic, index);
-
-        if (row > start && checkpoint_get(&rows[ROWS_TOPICS], topic, index) == topic_id)
-            start = row;
-    }
-    return start;
-}
-
-/* True if Kafka may have written the partition last. A missing row in weir-topic-checkpoint suggests that. But a crash during a new
- * replica's first checkpoint also leaves none. */
-static bool is_foreign(const struct search *s, int dir, const int64_t rows[ROWS_KINDS])
-{
-    const struct log_dir_last_run *past = &s->log_dirs->dirs[dir].past;
-    const struct checkpoint *topics = &s->rows[dir * ROWS_KINDS + ROWS_TOPICS];
-    const bool has_foreign = checkpoint_get(topics, CHECKPOINT_FOREIGN, 0) >= 0 ||
-                             (past->kafka_has_ever_run && topics->rows.count == 0);
-
-    if (past->kafka_has_run)
-        return true;
-    return rows[ROWS_TOPICS] < 0 && (past->clean || (has_foreign && rows[ROWS_RECOVERY] >= 0));
-}
-
 /* Gets a partition's rows in the checkpoint files of a directory; -1: none. */
 static void get_rows(const struct search *s, int dir, const struct image_topic *t, int32_t index,
                      int64_t rows[ROWS_KINDS])
@@ -427,10 +396,8 @@ static void get_rows(const struct search *s, int dir, const struct image_topic *
         if (rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id) &&
             !(past->kafka_checkpoints & 1 << i))
             rows[i] = -1; /* the row belongs to a deleted topic */
-    if (rows[ROWS_START] < 0 && s->log_dirs->n > 1)
-        rows[ROWS_START] = log_start_in_other_dirs(s, t->name, index, checkpoint_topic(&t->id));
-    if (is_foreign(s, dir, rows))
-        rows[ROWS_TOPICS] = ROW_FOREIGN;
+    if (past->kafka_has_run)
+        rows[ROWS_TOPICS] = -1;
 }
 
 static void on_copy_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
@@ -512,6 +479,29 @@ static void checkpoints_open(struct search *s)
             TRACE(all->io, checkpoint_unreadable, dir->path, name, err_text(err));
         for (int k = 0; k < s->node->serving->n && s->rows[i].rows.count > 0; k++)
             store_offsets_changed(s->node->serving->v[k]->store);
+    }
+}
+
+static void on_tip_found(void *arg, struct uuid topic_id, int32_t index, const struct manifest_tip *tip)
+{
+    const struct search *s = arg;
+    const struct image_topic *t = image_topic_by_id(s->image, topic_id);
+    struct stored_partition *p =
+        t ? store_find(store_for_partition(s, t->name, index), t->name, index) : NULL;
+
+    if (p && p->dir == s->dir)
+        p->tip = *tip;
+}
+
+static void load_tips(struct search *s)
+{
+    for (s->dir = 0; s->dir < s->log_dirs->n; s->dir++) {
+        const struct locked_dir *dir = &s->log_dirs->dirs[s->dir];
+        enum err err =
+            dir->offline ? E_OK : manifest_checkpoint_load(s->log_dirs->io, dir->path, on_tip_found, s);
+
+        if (err)
+            TRACE(s->log_dirs->io, checkpoint_unreadable, dir->path, MANIFEST_CHECKPOINT, err_text(err));
     }
 }
 
@@ -670,6 +660,7 @@ void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const str
                 adopt_misplaced(&s, &s.misplaced.v[i]);
     if (all_read) /* else it may be the directory that can't be read, which was logged */
         find_missing_dirs(&s);
+    load_tips(&s);
     find_stale_rows(&s, ROWS_START);
     find_stale_rows(&s, ROWS_RECOVERY);
     checkpoints_drop(&s);

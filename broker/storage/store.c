@@ -44,6 +44,7 @@ static void on_log_damaged(void *store, struct log *log)
     struct store *st = store;
     const struct stored_partition *s = map_get(&st->partitions, SLICE(log_name(log)));
 
+    st->dirty = true;
     if (s && s->open && s->open->log == log && s->open->user)
         st->ops->log_damaged(st->owner, s->open->user);
 }
@@ -193,7 +194,7 @@ bool store_add_found(struct store *st, int dir, const char *name, const int64_t 
         return false;
     s = stored_add(st, dir, SLICE(name), topic.len, index);
     s->recovery_point = rows[ROWS_RECOVERY] < 0 ? 0 : rows[ROWS_RECOVERY];
-    s->foreign = rows[ROWS_TOPICS] == ROW_FOREIGN;
+    s->may_have_gaps = rows[ROWS_TOPICS] < 0;
     s->start = rows[ROWS_START];
     s->hw = rows[ROWS_HW] < 0 ? 0 : rows[ROWS_HW];
     if (rows[ROWS_CLEANED] >= 0)
@@ -375,48 +376,40 @@ bool store_begin_checkpoint(struct store *st, int dir)
 }
 
 /* If the partition isn't open, the image has its topic's id. */
-static void topic_row_add(const struct store *st, const struct stored_partition *s, struct checkpoint *topics)
+static const struct uuid *find_topic_id(const struct store *st, const struct stored_partition *s)
 {
     const struct image_topic *t = s->open ? NULL : image_topic_by_name(st->owner->image, s->topic);
 
-    if (s->foreign)
-        checkpoint_set(topics, CHECKPOINT_FOREIGN, 0, 0);
-    else if (s->open || t)
-        checkpoint_set(topics, s->topic, s->index, checkpoint_topic(s->open ? &s->open->topic_id : &t->id));
+    return s->open ? &s->open->topic_id : t ? &t->id : NULL;
 }
 
 static void add_partition_rows(struct store *st, struct stored_partition *s, int dir, bool saved,
-                               struct checkpoint rows[ROWS_KINDS])
+                               struct dir_rows *rows)
 {
     const struct open_log *o = s->open;
+    const struct uuid *topic_id = find_topic_id(st, s);
     int64_t start = o ? log_start(o->log) : s->start, recovery;
 
-    if (s->fresh || (s->dir != dir && start <= 0))
+    if (s->fresh || s->dir != dir)
         return;
-    /* Each directory also has the starts of partitions in other directories. So if a partition has moved, and a crash comes after
-     * its old directory's file was written and before its new one's, the records that were deleted stay deleted. */
     if (start >= 0)
-        checkpoint_set(&rows[ROWS_START], s->topic, s->index, start);
+        checkpoint_set(&rows->files[ROWS_START], s->topic, s->index, start);
     s->start = start;
-    topic_row_add(st, s, &rows[ROWS_TOPICS]);
-    if (s->dir != dir)
-        return;
+    if (topic_id && (o || !s->may_have_gaps))
+        checkpoint_set(&rows->files[ROWS_TOPICS], s->topic, s->index, checkpoint_topic(topic_id));
     recovery = o ? recovery_point_to_save(st, o) : s->recovery_point;
-    if (o && saved && s->recovery_point <= log_recovery_point(o->log))
-        log_checkpointed(o->log, s->recovery_point);
-    if (o)
-        log_will_checkpoint(o->log, recovery);
-    /* The next checkpoint tells the log that the file's recovery point has fallen, and syncs what this one has left out. */
-    if (o && (!saved || recovery < s->recovery_point || log_needs_sync(o->log, LOG_SYNC_ALL)))
+    if (topic_id)
+        manifest_checkpoint_add(&rows->tips, *topic_id, s->index, o ? log_manifest_tip(o->log) : &s->tip);
+    /* The next checkpoint syncs what this one has left out. */
+    if (o && (!saved || log_needs_sync(o->log, LOG_SYNC_ALL)))
         st->dirs[dir].changed = true;
     if (saved || recovery > s->recovery_point)
         s->recovery_point = recovery;
-    checkpoint_set(&rows[ROWS_RECOVERY], s->topic, s->index, recovery);
-    checkpoint_set(&rows[ROWS_HW], s->topic, s->index, o ? st->ops->high_watermark(o->user) : s->hw);
+    checkpoint_set(&rows->files[ROWS_RECOVERY], s->topic, s->index, recovery);
+    checkpoint_set(&rows->files[ROWS_HW], s->topic, s->index, o ? st->ops->high_watermark(o->user) : s->hw);
 }
 
-bool store_add_rows(struct store *st, int dir, bool saved, struct checkpoint rows[ROWS_KINDS], uint32_t *at,
-                    int max)
+bool store_add_rows(struct store *st, int dir, bool saved, struct dir_rows *rows, uint32_t *at, int max)
 {
     if (*at == 0)
         stale_rows_begin_checkpoint(&st->dirs[dir].stale_rows);
@@ -424,7 +417,7 @@ bool store_add_rows(struct store *st, int dir, bool saved, struct checkpoint row
         struct stored_partition *s = map_next(&st->partitions, at);
 
         if (!s) {
-            cleaner_add_rows(st->cleaner, dir, &rows[ROWS_CLEANED]);
+            cleaner_add_rows(st->cleaner, dir, &rows->files[ROWS_CLEANED]);
             return false;
         }
         add_partition_rows(st, s, dir, saved, rows);

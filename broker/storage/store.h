@@ -122,6 +122,7 @@ struct log_job {
     struct log_env *fork;
     struct log *lent;
     struct log_start from;
+    bool was_stray; /* its directory was another topic's, and was renamed */
     enum err err;
 };
 void store_run(struct store *st, struct open_log *o, struct log_job *job);

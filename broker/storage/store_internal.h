@@ -18,6 +18,7 @@
 #include "broker/storage/store.h"
 #include "broker/storage/tasks.h"
 #include "log/checkpoint.h"
+#include "log/manifest_file.h"
 
 /* One of log.dirs, as one loop sees it. */
 struct store_dir {
@@ -47,12 +48,13 @@ struct stored_partition {
     int32_t index;
     int dir;                /* index in log.dirs */
     bool fresh;             /* placed since this start and never loaded */
-    bool foreign;           /* Kafka may have written its files, and they weren't loaded since */
+    bool may_have_gaps;     /* between its segments; then CHECKPOINT_TOPICS has no row for it */
     bool closed;            /* by store_close() */
     bool retention_due;     /* maintenance.c waits for its load */
     int64_t recovery_point; /* while it is open: as the checkpoint file has it */
     int64_t start;          /* the same */
     int64_t hw;
+    struct manifest_tip tip;
     struct open_log *open;    /* NULL: not loaded, and the offsets above are current */
     struct open_log *opening; /* its load has begun, or has failed */
     struct list backlog;
@@ -134,7 +136,6 @@ bool store_dir_is_clean(const struct store *st, int dir);
 
 /* ---- partitions ---- */
 
-enum { ROW_FOREIGN = -2 }; /* in rows[ROWS_TOPICS]: Kafka may have written the partition last */
 /* Adds a partition that the start has found. rows: from the checkpoint files; -1: none. Returns false if it is known already. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS]);
 struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index); /* or NULL */
@@ -156,8 +157,8 @@ bool store_load_files_later(struct store *st, const struct stored_partition *s);
 void store_leave_backlog(struct store *st, struct stored_partition *s);
 void store_stop_loading(struct store *st);
 struct log_start store_log_start(const struct store *st, const struct open_log *o);
-/* In the pool: log_load(). Sets from->new_copy if it has set the directory aside. */
-enum err store_read_files(struct io *io, struct log *log, struct log_start *from);
+/* In the pool: log_load(). Sets *is_stray if it has set the directory aside. */
+enum err store_read_files(struct io *io, struct log *log, struct log_start *from, bool *is_stray);
 
 /* ---- unloading.c ---- */
 
@@ -170,10 +171,14 @@ bool store_reindex(void *store, struct log *log); /* log_env_config.needs_reinde
 
 /* ---- checkpoints ---- */
 
+struct dir_rows {
+    struct checkpoint files[ROWS_KINDS];
+    struct bytes tips; /* for MANIFEST_CHECKPOINT */
+};
+
 /* Returns true if a log or a row may have changed since the last call. */
 bool store_begin_checkpoint(struct store *st, int dir);
 /* Adds the rows of up to `max` partitions from *at on, and returns true if there are more. saved: the rows that were last added for this
  * directory were written. */
-bool store_add_rows(struct store *st, int dir, bool saved, struct checkpoint rows[ROWS_KINDS], uint32_t *at,
-                    int max);
+bool store_add_rows(struct store *st, int dir, bool saved, struct dir_rows *rows, uint32_t *at, int max);
 int64_t checkpoint_topic(const struct uuid *topic_id); /* the number that CHECKPOINT_TOPICS has for a topic */

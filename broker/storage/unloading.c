@@ -129,6 +129,8 @@ static void record_closed(struct store *st, const struct unload *u)
     if (u->was_open) {
         s->start = log_start(u->open->log);
         s->recovery_point = recovered < s->hw ? recovered : s->hw;
+        s->tip = *log_manifest_tip(u->open->log);
+        s->may_have_gaps = log_has_gap_between_segments(u->open->log);
         s->closed = true;
     }
     if (u->err) {

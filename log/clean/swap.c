@@ -1,6 +1,9 @@
 #include "log/clean/swap.h"
 #include "base/check.h"
+#include "base/cover.h"
 #include "log/log_internal.h"
+#include "log/manifest_file.h"
+#include "log/recovery/reader.h"
 #include "log/snapshot_files.h"
 #include "log/whole_file.h"
 #include <stdio.h>
@@ -177,10 +180,9 @@ static enum err switch_segments(struct log_task *task, enum err err)
     for (uint32_t i = 0; i < swap->fresh_n; i++)
         log->segments[first + i] = segment_copy(log, swap->fresh[i]);
     log->rewrites++;
-    log->manifest.dirty = true;
     if (swap->switched)
         swap->switched(task);
-    return on_manifest_saved(task, E_OK);
+    return log_task_save_manifest(task, on_manifest_saved);
 }
 
 enum err log_task_swap(struct log_task *task, struct log_swap *swap)
@@ -249,29 +251,20 @@ static enum err remove_swap_suffix(struct io *io, const char *dir, const char *n
     return err == E_NOENT ? E_OK : err;
 }
 
-/* The offset after the segment's last batch, or after the last valid one if it was damaged since. */
-static enum err read_swap_end_offset(struct io *io, const char *dir, const char *name, int64_t base,
-                                     int64_t *end)
+/* Extends *row by the file's batches, up to the first damaged header. */
+static enum err read_swap_row(struct io *io, const char *dir, const char *name, struct manifest_row *row)
 {
-    uint8_t head[BATCH_HEAD];
-    struct batch_view v;
+    struct batch_reader reader;
     struct file *f;
-    size_t got;
-    int64_t size;
     char *path = path_join(io_heap(io), dir, name);
     enum err err = file_open(io, path, 0, &f);
 
-    *end = base;
     heap_free(io_heap(io), path);
     if (err)
         return err;
-    err = file_size(f, &size);
-    for (int64_t at = 0; at < size && !err; at += (int64_t)v.len) {
-        err = file_read(f, at, head, sizeof(head), &got);
-        if (!err && batch_head(slice_of(head, got), &v))
-            break;
-        if (!err)
-            *end = v.last_offset + 1;
+    if (!(err = batch_reader_open(&reader, io_heap(io), f))) {
+        err = batch_reader_extend_row(&reader, row, INT64_MAX);
+        batch_reader_close(&reader);
     }
     file_unref(f);
     return err;
@@ -284,17 +277,27 @@ static bool is_segment_file(const char *name)
 
 /* Finishes one swap with the .log file alone. The crash may have left only some of the indexes, and a missing .txnindex would mean
  * that nothing was aborted. Recovery rebuilds all three if it finds none. */
-static enum err finish_swap(struct io *io, const char *dir, const struct names *l, const char *swap)
+static enum err finish_swap(struct io *io, const char *dir, const struct names *l, const char *swap,
+                            const struct manifest *m)
 {
-    int64_t base, end, at;
-    enum err err = E_OK;
+    const struct manifest_row *expected;
+    struct manifest_row row;
+    int64_t base, at;
+    enum err err;
 
     if (!parse_base_offset(swap, &base))
         return E_MALFORMED;
-    err = read_swap_end_offset(io, dir, swap, base, &end);
+    row = manifest_row_empty(base);
+    if ((err = read_swap_row(io, dir, swap, &row)))
+        return err;
+    expected = m ? manifest_find_row(m, base) : &row;
+    if (!expected || expected->size != row.size || expected->headers_crc != row.headers_crc) {
+        COVER(swap_without_its_manifest_is_undone);
+        return remove_file_if_exists(io, dir, swap);
+    }
     for (int i = 0; i < l->n && !err; i++)
         if (is_segment_file(l->v[i]) && parse_base_offset(l->v[i], &at) &&
-            (at == base || (at > base && at < end)))
+            (at == base || (at > base && at < row.end)))
             err = remove_file_if_exists(io, dir, l->v[i]);
     if (!err)
         err = dir_sync(io, dir);
@@ -311,7 +314,7 @@ static enum err remove_swap_indexes(struct io *io, const char *dir, const struct
     return err;
 }
 
-/* Kafka may replace a segment by several, and renames the first one last. So a .swap after a .cleaned is part of an unfinished set. */
+/* Of several new segments, the first is renamed last, as in Kafka. So a .swap after a .cleaned is part of an unfinished set. */
 static enum err remove_unfinished_swaps(struct io *io, const char *dir, struct names *l)
 {
     bool is_unfinished = false;
@@ -329,7 +332,7 @@ static enum err remove_unfinished_swaps(struct io *io, const char *dir, struct n
     return err;
 }
 
-enum err clean_swap_recover(struct io *io, const char *path, bool foreign)
+enum err clean_swap_recover(struct io *io, const char *path, const struct manifest *m)
 {
     struct names l = {0};
     bool found = false;
@@ -337,7 +340,7 @@ enum err clean_swap_recover(struct io *io, const char *path, bool foreign)
 
     arena_init(&l.arena, io_heap(io), SIZE_MAX);
     err = dir_list(io, path, collect_file_name, &l);
-    if (!err && foreign)
+    if (!err && !m)
         err = remove_unfinished_swaps(io, path, &l);
     for (int i = 0; i < l.n && !err; i++)
         if (ends_with(l.v[i], ".cleaned")) {
@@ -346,7 +349,7 @@ enum err clean_swap_recover(struct io *io, const char *path, bool foreign)
         }
     for (int i = 0; i < l.n && !err; i++)
         if (ends_with(l.v[i], ".log.swap")) {
-            err = finish_swap(io, path, &l, l.v[i]);
+            err = finish_swap(io, path, &l, l.v[i], m);
             found = true;
         }
     if (!err)

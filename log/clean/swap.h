@@ -2,7 +2,7 @@
  * all old segments or the new one, never a mixture. The steps and file names are Kafka's, so a Kafka broker can finish them too:
  *
  *     1  <base>.{log,index,timeindex}.cleaned   written and synced          after a crash: removed
- *     2  … .swap                                renamed, directory synced   after a crash: finished, from here on
+ *     2  … .swap                                renamed, directory synced   after a crash: finished, if the manifest has its row or there is none
  *     3  the old segments' files … .deleted     renamed, directory synced
  *     4  <base>.log …                           renamed, directory synced
  *
@@ -10,12 +10,15 @@
  * between the base and the last batch of the .swap segment. Old segments that begin later stay, and are
  * compacted again. The indexes of the new segment are rebuilt.
  *
- * The log switches to the new segment between steps 2 and 3. Until step 4 is done, its files have either name (segment_file()).
+ * The log switches to the new segment between steps 2 and 3, and writes its manifest.
+ * Until step 4 is done, its files have either name (segment_file()).
  *
  * Loop: any that may block. `log` is a task's view (task.h). */
 #pragma once
 #include "log/segment.h"
 #include "log/task.h"
+
+struct manifest;
 
 struct log_swap {
     struct offset_range bases; /* the segments that begin in it are replaced. The active one must not */
@@ -39,5 +42,6 @@ enum err clean_swap_seal(struct segment *fresh); /* steps 1 and 2, when it is fu
 enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct segment *fresh);
 /* Deletes the files of a segment that isn't installed, and frees it. If a .swap file may remain, the directory goes offline. */
 void clean_swap_discard(struct segment *fresh);
-/* Call at startup, before listing the segments in `path`. Deletes .cleaned files and completes interrupted swaps. It is idempotent. */
-enum err clean_swap_recover(struct io *io, const char *path, bool foreign);
+/* Call at startup, before listing the segments in `path`. Deletes .cleaned files and completes interrupted swaps. It is idempotent.
+ * `m` is NULL if the log has no manifest. */
+enum err clean_swap_recover(struct io *io, const char *path, const struct manifest *m);

@@ -627,6 +627,7 @@ static enum err splice_segment(struct log_task *task, enum err err)
     fresh = segment_copy(log, r->written.v[0]);
     log_segments_splice(log, i, n, &fresh, 1);
     log->rewrites++;
+    log->manifest.dirty = true;
     r->installing = fresh->base;
     return log_task_continue(task, install_segment, on_segment_installed);
 }
@@ -635,7 +636,7 @@ static enum err splice_segment(struct log_task *task, enum err err)
  * that isn't in that file, nothing is swapped in. In a compacted log the batches before that damage haven't been merged, either. */
 static bool has_found_more_damage(const struct repair *r)
 {
-    return log_damage_state(r->task.view)->unsaved;
+    return r->task.view->manifest.dirty;
 }
 
 /* Once segments are being swapped in, a cancellation waits for all of them. */
@@ -669,7 +670,7 @@ static enum err begin_pass(struct log_task *task, enum err err)
         return err ? err : E_CANCELED;
     log_task_view(task, 0, log->segments_n);
     ranges_add_all(&log_damage_edit(task->view)->ranges, r->heap, log_damage(log));
-    task->view->damage->unsaved = false;
+    task->view->manifest.dirty = false;
     r->compacted = log->config->cleanup_compact;
     r->own_compacted_below = clean_known_offset(log, r->options.compacted_below);
     r->offset = r->old_end = log->segments[0]->base;
@@ -746,7 +747,7 @@ static bool is_active_damaged(const struct log *log)
 
 bool repair_is_prepared(const struct log *log)
 {
-    return log_active(log) && !is_active_damaged(log) && !log_damage_state(log)->unsaved;
+    return log_active(log) && !is_active_damaged(log) && !log->manifest.dirty;
 }
 
 enum err repair_prepare(struct log *log)

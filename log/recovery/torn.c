@@ -3,7 +3,7 @@
 #include "log/old_format.h"
 #include "proto/batch.h"
 
-enum { SECTOR = 512, AHEAD_MAX = INT32_MAX };
+enum { SECTOR = 512 };
 
 static bool is_all_zero(struct slice s)
 {
@@ -36,62 +36,53 @@ static bool batch_has_zeroed_sector(struct slice batch, int64_t at)
            has_zeroed_sector(slice_of(batch.p + BATCH_HEAD, batch.len - BATCH_HEAD), at + BATCH_HEAD);
 }
 
-/* Returns true if a valid batch that could follow begins somewhere after the first byte. */
-static bool valid_batch_follows(struct slice bytes, int64_t next)
+/* True if all records of the batch are there, and only its length says otherwise. That can't be told of a compressed batch. */
+static bool has_all_records(struct heap *h, struct slice rest, struct batch_view v)
 {
-    for (size_t i = 1; i + BATCH_HEAD <= bytes.len; i++) {
-        struct slice rest = slice_of(bytes.p + i, bytes.len - i);
-        struct batch_view v;
+    struct record_iter it;
+    struct record record;
+    int32_t n = 0;
 
-        if (rest.p[BATCH_MAGIC_AT] != 2 || batch_view(rest, &v))
-            continue;
-        if (v.base_offset > next && v.base_offset - next < AHEAD_MAX && batch_crc_ok(&v))
-            return true;
-    }
-    return false;
+    if (batch_codec(&v) != CODEC_NONE)
+        return false;
+    v.len = rest.len;
+    record_iter_open(&it, h, NULL, &v, rest.len);
+    while (n < v.count && !record_next(&it, &record))
+        n++;
+    record_iter_close(&it);
+    return n == v.count;
 }
 
-/* True if the batch is complete, and only its length says otherwise. */
-static bool has_wrong_length(struct slice rest, const struct batch_view *v)
-{
-    return crc32c(0, rest.p + BATCH_CRC_FROM, rest.len - BATCH_CRC_FROM) == v->crc;
-}
-
-static bool looks_partly_written(struct slice rest, const struct tail *t)
+static enum tail classify_bytes(struct heap *h, struct slice rest, int64_t at)
 {
     struct batch_view v;
-    enum err err = batch_head(rest, &v);
 
     if (is_old_format(rest))
-        return false;
+        return TAIL_DAMAGED;
     if (rest.len < BATCH_HEAD)
-        return true;
-    if (!t->may_have_holes && valid_batch_follows(rest, t->next))
-        return false;
-    if (err)
-        return has_zeroed_sector(slice_of(rest.p, BATCH_HEAD), t->at);
+        return TAIL_CUT_SHORT;
+    if (batch_head(rest, &v))
+        return has_zeroed_sector(slice_of(rest.p, BATCH_HEAD), at) ? TAIL_HAS_HOLE : TAIL_DAMAGED;
     if (v.len <= rest.len)
-        return (t->may_have_holes || v.len < rest.len) &&
-               batch_has_zeroed_sector(slice_of(rest.p, v.len), t->at);
-    return !has_wrong_length(rest, &v) &&
-           (batch_has_zeroed_sector(rest, t->at) || !valid_batch_follows(rest, t->next));
+        return batch_has_zeroed_sector(slice_of(rest.p, v.len), at) ? TAIL_HAS_HOLE : TAIL_DAMAGED;
+    return v.count > 0 && has_all_records(h, rest, v) ? TAIL_DAMAGED : TAIL_CUT_SHORT;
 }
 
 /* Reads the header, and more only if that is needed: a preallocated file has only zeros here. */
-enum err tail_check_torn(struct heap *h, const struct tail *t, bool *torn)
+enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out)
 {
-    size_t len = t->size - t->at < TORN_READ_BYTES ? (size_t)(t->size - t->at) : TORN_READ_BYTES, got;
+    size_t len = size - at < TORN_READ_BYTES ? (size_t)(size - at) : TORN_READ_BYTES, got;
     uint8_t *buf = heap_alloc(h, BATCH_HEAD);
     enum err err;
 
-    ASSERT(t->size > t->at);
-    err = file_read(t->file, t->at, buf, len < BATCH_HEAD ? len : BATCH_HEAD, &got);
-    if (!err && (!t->may_have_holes || !is_all_zero(slice_of(buf, got)))) {
+    ASSERT(size > at);
+    err = file_read(file, at, buf, len < BATCH_HEAD ? len : BATCH_HEAD, &got);
+    if (!err && !is_all_zero(slice_of(buf, got))) {
         buf = heap_resize(h, buf, len);
-        err = file_read(t->file, t->at, buf, len, &got);
+        err = file_read(file, at, buf, len, &got);
     }
     if (!err)
-        *torn = looks_partly_written(slice_of(buf, got), t);
+        *out = classify_bytes(h, slice_of(buf, got), at);
     heap_free(h, buf);
     return err;
 }

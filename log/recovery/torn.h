@@ -1,14 +1,8 @@
-/* After a crash, distinguishes an incomplete (torn) append from a damaged batch. Only a torn append may be truncated.
+/* Says whether a crash can explain a bad batch. A partition ends there in any case, and this only decides what the operator is told. The
+ * metadata log doesn't open unless a crash explains it.
  *
  *  1. A killed process leaves a file that ends too early, never wrong bytes.
  *  2. A power cut loses whole sectors that weren't synced. They read as zeros, because the file only grows.
- *
- * So a batch is incomplete if one of its sectors is all zeros. It is also incomplete if it reaches past the
- * file's end, unless another batch follows it or its CRC is right: then its length is damaged. Without a power cut,
- * zeros can only be at the file's end.
- *
- * One case is misclassified: if the last bytes of a complete batch are zeros and alone in their sector, the
- * batch is taken for incomplete.
  *
  * Loop: the log's. Memory: up to TORN_READ_BYTES, during the call. */
 #pragma once
@@ -16,12 +10,10 @@
 
 enum { TORN_READ_BYTES = 8 << 20 };
 
-/* The rest of a file, from an invalid batch on. */
-struct tail {
-    struct file *file;
-    int64_t at, size;
-    int64_t next;        /* the batch's expected base offset */
-    bool may_have_holes; /* after a power cut, or if the file is preallocated */
+enum tail {
+    TAIL_CUT_SHORT, /* the file ends within the batch */
+    TAIL_HAS_HOLE,  /* a sector of the batch is all zeros */
+    TAIL_DAMAGED
 };
-
-enum err tail_check_torn(struct heap *h, const struct tail *t, bool *torn);
+/* The bad batch is at position `at` of a file with `size` bytes. */
+enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out);

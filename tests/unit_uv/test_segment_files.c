@@ -25,7 +25,7 @@ TEST(segment_files, a_renamed_swap_file_is_found_without_a_free_descriptor)
     struct log_env *env =
         log_env_new(&(struct log_env_config){.io = io, .files_max = 100, .index_pages_max = 1});
     struct log_config config = {0};
-    struct log *log = log_new(env, log_env_dir(env, test_dir()), ".", &(struct uuid){0}, &config, false);
+    struct log *log = log_new(env, log_env_dir(env, test_dir()), ".", &(struct uuid){0}, &config);
     struct slice text = SLICE("records");
     struct rlimit limit;
     struct file *file;

@@ -59,7 +59,6 @@ void clean_world_maintenance(struct clean_world *w)
         CHECK_OK(log_sync(&w->log, 1, LOG_SYNC_ALL));
         w->synced = log_synced(w->log);
         w->recovery = log_recovery_point(w->log);
-        log_checkpointed(w->log, w->recovery);
         break;
     default:
         w->now_ms += (int64_t)test_random_below(&w->random, 6000);

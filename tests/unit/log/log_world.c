@@ -1,4 +1,5 @@
 #include "tests/unit/log/log_world.h"
+#include "log/manifest_file.h"
 #include "log/marker.h"
 
 void world_config(struct log_world *w)
@@ -39,6 +40,11 @@ enum err world_read(struct log *log, int64_t offset, const struct log_limits *li
     return err;
 }
 
+static void take_tip(void *arg, struct uuid topic_id, int32_t partition, const struct manifest_tip *tip)
+{
+    ((struct log_start *)arg)->tip = *tip;
+}
+
 enum err world_start(struct log_world *w, struct io *io)
 {
     struct log_env_config config = {.io = io,
@@ -76,6 +82,8 @@ enum err world_start(struct log_world *w, struct io *io)
     checkpoint_drop(&points);
     if (from.recovery_point < 0)
         from.recovery_point = 0;
+    if (!err && (err = manifest_checkpoint_load(io, WORLD_DIR, take_tip, &from)) == E_MALFORMED)
+        err = E_OK;
     if (!err)
         err = log_dir_mark_running(io, WORLD_DIR, &from.past);
     if (!err)
@@ -86,15 +94,25 @@ enum err world_start(struct log_world *w, struct io *io)
 enum err world_checkpoint(struct log_world *w)
 {
     struct checkpoint points;
+    struct bytes tips;
     enum err err;
 
+    bytes_init(&tips, io_heap(w->io));
+    manifest_checkpoint_add(&tips, (struct uuid){{1, 2, 3}}, 0, log_manifest_tip(w->log));
+    err = manifest_checkpoint_save(w->io, WORLD_DIR, bytes_slice(&tips));
+    bytes_drop(&tips);
     checkpoint_init(&points, io_heap(w->io), 1);
     checkpoint_set(&points, SLICE("events"), 0, log_recovery_point(w->log));
-    err = checkpoint_save(&points, w->io, WORLD_DIR, CHECKPOINT_RECOVERY);
-    checkpoint_drop(&points);
     if (!err)
-        log_checkpointed(w->log, log_recovery_point(w->log));
+        err = checkpoint_save(&points, w->io, WORLD_DIR, CHECKPOINT_RECOVERY);
+    checkpoint_drop(&points);
     return err;
+}
+
+void world_remove_manifest(struct log_world *w)
+{
+    CHECK_OK(manifest_remove_before(w->io, WORLD_DIR "/" WORLD_LOG, INT64_MAX));
+    CHECK_OK(dir_sync(w->io, WORLD_DIR "/" WORLD_LOG));
 }
 
 void world_drop(struct log_world *w)
@@ -108,14 +126,10 @@ void world_drop(struct log_world *w)
 
 enum err world_stop(struct log_world *w)
 {
-    enum err err = log_sync(&w->log, 1, LOG_SYNC_ALL), closed;
+    enum err err = log_finish(&w->log, 1);
 
     if (!err)
         err = world_checkpoint(w);
-    closed = log_close(w->log);
-    w->log = NULL;
-    if (!err)
-        err = closed;
     if (!err)
         err = log_dir_mark_clean(w->io, WORLD_DIR, 7, (struct uuid){{0}});
     world_drop(w);

@@ -41,6 +41,7 @@ enum err world_start(struct log_world *w, struct io *io);
 enum err world_stop(struct log_world *w); /* a clean shutdown */
 void world_drop(struct log_world *w);     /* frees everything without syncing */
 enum err world_checkpoint(struct log_world *w);
+void world_remove_manifest(struct log_world *w); /* as Kafka does when it opens the log */
 void world_batch(struct heap *h, int i, int64_t base, struct bytes *out);
 int64_t world_time(int i);                  /* the timestamp of all records in batch i */
 enum err world_append(struct log_world *w); /* the model's next batch */

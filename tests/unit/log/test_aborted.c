@@ -155,7 +155,7 @@ static void verify_and_stop(struct run *r)
 {
     CHECK(sim_file_size(r->sim, 1, FIRST_SEGMENT ".txnindex") > ABORTED_ROW);
     CHECK(r->w.log->segments_n > 1);
-    CHECK_OK(aborted_check(r->w.log->segments[0], r->w.log->segments[1]->base));
+    CHECK_OK(aborted_truncate(r->w.log->segments[0], INT64_MAX));
     world_verify(&r->w);
     CHECK_OK(world_stop(&r->w));
 }

@@ -223,14 +223,14 @@ static void cancel_at_each_step(struct loop *loop, void *arg)
         }
         clean_drop(c);
         sim_files(sim_of(w->io), 1, "d", count_temporary_file, &left);
-        CHECK(after <= 2 && left == 0);
+        CHECK(after <= 3 && left == 0);
         clean_world_check(w, 0, w->n);
     }
     CHECK_OK(err);
     CHECK_OK(clean_world_close(w));
 }
 
-/* A compaction that is canceled ends within two steps, leaves no temporary file, and the log stays intact. */
+/* A compaction that is canceled ends within three steps, leaves no temporary file, and the log stays intact. */
 TEST(clean, cancellation_is_prompt_at_every_step)
 {
     struct clean_world w;

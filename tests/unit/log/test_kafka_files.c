@@ -1,5 +1,4 @@
 /* A partition's files as Kafka leaves them, and as Kafka needs them. tests/migration/test_data.py has the real Kafka. */
-#include "log/clean/swap.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/old_format.h"
@@ -67,6 +66,7 @@ static void end_like_kafka(struct run *r)
     int64_t base = log_active(r->w.log)->base;
 
     world_drop(&r->w);
+    world_remove_manifest(&r->w);
     resize(r, path_of(r, base, ".index"), INDEX_BYTES);
     resize(r, path_of(r, base, ".timeindex"), INDEX_BYTES - INDEX_BYTES % TIME_ROW);
 }
@@ -89,6 +89,7 @@ static void open_with_coarse_index(struct run *r)
         put_be32(rows + at + 4, get_be32(rows + 4 * at + 4));
     }
     CHECK_OK(whole_file_write(r->io, r->path, slice_of(rows, len), false));
+    world_remove_manifest(w);
     CHECK_OK(log_dir_take_from_kafka(r->io, WORLD_DIR));
     CHECK_OK(world_start(w, r->io));
     world_verify(w);
@@ -167,7 +168,7 @@ static void recover_half_a_split(struct run *r)
     CHECK_OK(world_stop(&r->w));
     resize(r, path_of(r, 0, ".log.cleaned"), 0);
     resize(r, path_of(r, 3, ".log.swap"), 0);
-    CHECK_OK(clean_swap_recover(r->io, DIR, true));
+    world_remove_manifest(&r->w);
     CHECK_OK(world_start(&r->w, r->io));
     world_verify(&r->w);
     CHECK_OK(world_stop(&r->w));

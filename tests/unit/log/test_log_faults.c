@@ -146,6 +146,7 @@ static void check_before_restart(struct sweep *s, struct fault_run *r)
         CHECK_EQ(log_append(w->log, &a), E_KAFKA_STORAGE_ERROR);
     } else if (s->err == E_FULL) {
         (void)world_search(w->log, world_time(0), log_end(w->log));
+        CHECK_OK(world_sync(w, LOG_SYNC_ALL));
     }
 }
 
@@ -202,6 +203,9 @@ static void fault_after(struct sweep *s)
         return;
     }
     CHECK_OK(world_start(w, s->io));
+    CHECK(r->deleted || log_damage(w->log)->n == 0);
+    CHECK(r->deleted || log_is_verified(w->log) ||
+          (s->acted && (r->fault == SIM_FULL || r->op == OP_RECOVER)));
     check_after_restart(s, r);
     CHECK_OK(world_stop(w));
     CHECK_OK(world_start(w, s->io));
@@ -236,6 +240,9 @@ static const struct fault_row rows[] = {
     {OP_TRUNCATE, SIM_CRASH_PROCESS, 10},
     {OP_TRUNCATE, SIM_CRASH_POWER, 10},
     {OP_TRUNCATE, SIM_EIO, 10},
+    {OP_TRUNCATE, SIM_FULL, 10},
+    {OP_RETAIN, SIM_FULL, 8},
+    {OP_RESTART_AT, SIM_FULL, 8},
     {OP_RETAIN, SIM_CRASH_PROCESS, 8},
     {OP_RETAIN, SIM_CRASH_POWER, 8},
     {OP_RETAIN, SIM_EIO, 8},

@@ -79,7 +79,7 @@ static void run_until_crash(struct loop *loop, void *arg)
     (void)loop;
     CHECK_OK(world_start(&h->w, h->io));
     CHECK(log_end(h->w.log) >= h->min_end && log_end(h->w.log) <= h->w.attempted);
-    CHECK(log_start(h->w.log) <= h->start);
+    CHECK(log_start(h->w.log) == h->start && log_is_verified(h->w.log) && log_damage(h->w.log)->n == 0);
     h->w.terms++;
     world_adopt_end(&h->w);
     world_verify(&h->w);

@@ -1,6 +1,5 @@
 /* What a log's files have lost is in log_damage() once the log is opened, and a healthy log has nothing there. */
 #include "log/damage/scrub.h"
-#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "tests/unit/log/log_world.h"
 #include <inttypes.h>
@@ -17,6 +16,7 @@ struct run {
     void (*fn)(struct run *r);
     enum ending ending;
     bool skips_checkpoint;
+    bool loses_manifest;      /* before each start */
     int64_t segment[BATCHES]; /* the base offset of each batch's segment */
     int64_t at[BATCHES];      /* and its position there */
     struct offset_range lost; /* what log_damage() must have */
@@ -99,7 +99,10 @@ static void open_and_check(struct run *r)
 {
     struct log_world *w = &r->w;
 
+    if (r->loses_manifest)
+        world_remove_manifest(w);
     CHECK_OK(world_start(w, r->io));
+    CHECK_EQ(log_is_verified(w->log), !r->loses_manifest);
     CHECK_EQ(log_damage(w->log)->n, r->lost.first < r->lost.end);
     CHECK(r->lost.first == r->lost.end || memcmp(log_damage(w->log)->v, &r->lost, sizeof(r->lost)) == 0);
     CHECK_EQ(log_end(w->log), w->base[w->n]);
@@ -110,7 +113,7 @@ static void open_and_check(struct run *r)
 
         CHECK_EQ(err, ranges_contain(log_damage(w->log), w->base[i]) ? E_CORRUPT_MESSAGE : E_OK);
         CHECK(err || range.base_offset == w->base[i]);
-        CHECK((err && r->skips_checkpoint) || epochs_at(log_epochs(w->log), w->base[i]) == w->epoch[i]);
+        CHECK(epochs_at(log_epochs(w->log), w->base[i]) == w->epoch[i]);
         log_range_drop(&range);
     }
     end_process(r);
@@ -179,56 +182,6 @@ TEST_EACH(missing, lost_offsets_are_damage, batches)
     }
 }
 
-static void open_and_end(struct run *r)
-{
-    CHECK_OK(world_start(&r->w, r->io));
-    end_process(r);
-}
-
-/* Rebuilding the producers, after a lost index or a repair, removes their snapshots. A first segment that is lost later is still noticed. */
-TEST(missing, first_segment_is_missed_after_producers_were_rebuilt)
-{
-    struct run *r = run_filled(KILL, false);
-
-    (void)path_of(r, 0, ".index");
-    step(r, remove_path);
-    step(r, open_and_end);
-    reboot(r);
-    lose(r, 0, ALL_FILES);
-    check_and_end(r);
-}
-
-/* A repair leaves the files of the old segment as .deleted, and no snapshot after it. If the new .log is lost, its indexes show that. */
-TEST(missing, replaced_segment_does_not_hide_a_lost_one)
-{
-    static const char *const leftovers[] = {".log.deleted", ".index.deleted", ".timeindex.deleted"};
-    struct run *r = run_filled(KILL, false);
-    int second = 0;
-
-    while (r->segment[second] == 0)
-        second++;
-    CHECK_OK(sim_file_remove(r->sim, 1, path_of(r, second, ".snapshot")));
-    for (size_t i = 0; i < sizeof(leftovers) / sizeof(*leftovers); i++)
-        CHECK_OK(sim_file_put(r->sim, 1, path_of(r, 0, leftovers[i]), "", 0));
-    lose(r, 0, LOG_FILE);
-    check_and_end(r);
-}
-
-/* After kill -9 the index shows what an active segment has lost, even without a checkpoint. */
-TEST(missing, index_shows_the_end_of_a_cut_segment)
-{
-    struct run *r = run_new(KILL);
-
-    r->skips_checkpoint = true;
-    r->w.config.index_interval_bytes = 1;
-    step(r, fill);
-    step(r, end_process);
-    reboot(r);
-    lose(r, BATCHES - 1, LAST_BATCH);
-    r->lost.first = r->w.base[BATCHES - 1];
-    check_and_end(r);
-}
-
 /* The bits that flip in an index row: four bytes of offset, and four of position. */
 static const struct {
     uint8_t masks[8];
@@ -250,21 +203,6 @@ TEST_EACH(missing, wrong_last_index_row_is_no_loss, wrong_rows)
     for (int i = 0; i < 8; i++)
         CHECK_OK(sim_file_flip(r->sim, 1, index, sim_file_size(r->sim, 1, index) - 8 + i, row->masks[i]));
     check_and_end(r);
-}
-
-/* After kill -9 a damaged last batch keeps its offsets, whichever field of its header has the wrong bit. */
-TEST(missing, damaged_last_batch_keeps_its_offsets)
-{
-    static const int bytes[] = {0, 7, 9, 11, 12, BATCH_MAGIC_AT, BATCH_CRC_FROM - 1, BATCH_HEAD + 1};
-
-    for (size_t i = 0; i < sizeof(bytes) / sizeof(*bytes); i++) {
-        struct run *r = run_filled(KILL, true);
-
-        CHECK_OK(
-            sim_file_flip(r->sim, 1, path_of(r, BATCHES - 1, ".log"), r->at[BATCHES - 1] + bytes[i], 0x10));
-        r->lost = (struct offset_range){r->w.base[BATCHES - 1], r->w.base[BATCHES]};
-        check_and_end(r);
-    }
 }
 
 static void open_and_retain(struct run *r)
@@ -289,13 +227,14 @@ TEST(missing, retention_keeps_a_lost_first_segment)
 
 /* ---- leader epochs ---- */
 
-/* A wrong digit in leader-epoch-checkpoint damages no batch, and the log gets its epochs back. */
+/* Without a manifest, a wrong digit in leader-epoch-checkpoint damages no batch, and the log gets its epochs back. */
 TEST(missing, wrong_epochs_file_is_rebuilt)
 {
     struct run *r = run_filled(STOP, false);
     uint8_t text[FILE_MAX];
     size_t len;
 
+    r->loses_manifest = true;
     CHECK_OK(sim_file_read(r->sim, 1, DIR "/" EPOCHS_FILE, 0, text, sizeof(text), &len));
     for (size_t i = 0; i < 4 * len; i++) {
         text[i / 4] ^= (uint8_t)(1 << i % 4);
@@ -321,6 +260,7 @@ static void append_three_records(struct run *r)
 
 static void open_and_check_first_epoch(struct run *r)
 {
+    world_remove_manifest(&r->w);
     CHECK_OK(world_start(&r->w, r->io));
     CHECK_EQ(epochs_at(log_epochs(r->w.log), 0), 0);
     end_process(r);
@@ -377,33 +317,6 @@ TEST(missing, scrub_finds_a_plausible_leader_epoch)
     }
 }
 
-/* The last but one batch of a leader epoch takes the next epoch. The file shows that it is the damaged one, and not the batch after it. */
-TEST(missing, epochs_file_decides_between_two_batches)
-{
-    for (int i = EPOCH_BATCHES - 2; i + 2 < BATCHES; i += EPOCH_BATCHES) {
-        struct run *r = run_filled(STOP, false);
-
-        CHECK_OK(sim_file_flip(r->sim, 1, path_of(r, i, ".log"), r->at[i] + LAST_EPOCH_BYTE - 1,
-                               (uint8_t)((r->w.epoch[i] ^ r->w.epoch[i + 2]) >> 8)));
-        r->lost = (struct offset_range){r->w.base[i], r->w.base[i + 1]};
-        check_and_end(r);
-    }
-}
-
-/* The scan after a crash takes a batch whose leader epoch is out of order for damaged, and not for the beginning of an epoch. */
-TEST(missing, scan_finds_a_wrong_leader_epoch)
-{
-    for (int i = 1; i < BATCHES - 1; i++) {
-        struct run *r = run_filled(KILL, true);
-
-        if (r->segment[i + 1] == r->segment[i] && (i + 1) % EPOCH_BATCHES != 0) {
-            CHECK_OK(sim_file_flip(r->sim, 1, path_of(r, i, ".log"), r->at[i] + LAST_EPOCH_BYTE, 4));
-            r->lost = (struct offset_range){r->w.base[i], r->w.base[i + 1]};
-        }
-        check_and_end(r);
-    }
-}
-
 /* ---- gaps that are no loss ---- */
 
 static void append_after_gap(struct run *r, int64_t base)
@@ -456,96 +369,4 @@ TEST(missing, truncation_leaves_no_gap_at_the_end)
 
     step(r, truncate_in_gap);
     check_and_end(r);
-}
-
-static void open_as_foreign_and_as_own(struct run *r)
-{
-    struct log_world *w = &r->w;
-    struct log_start from = {.recovery_point = w->base[BATCHES], .start = -1, .past.clean = true};
-    struct log_env *env =
-        log_env_new(&(struct log_env_config){.io = r->io, .files_max = 6, .index_pages_max = 4});
-
-    for (int i = 0; i < 2; i++) {
-        from.foreign = i == 0;
-        CHECK_OK(log_open(env, log_env_dir(env, WORLD_DIR), WORLD_LOG, &(struct uuid){{1, 2, 3}}, &w->config,
-                          &from, &w->log));
-        CHECK_EQ(log_damage(w->log)->n, 0);
-        CHECK_OK(log_close(w->log));
-    }
-    log_env_drop(env);
-}
-
-/* Kafka leaves gaps between segments. They are no damage, at the first start on its files or later. */
-TEST(missing, gaps_of_kafka_are_not_damage)
-{
-    struct run *r = run_filled(STOP, false);
-
-    lose(r, BATCHES / 2, ALL_FILES);
-    step(r, open_as_foreign_and_as_own);
-    sim_drop(r->sim);
-    free(r);
-}
-
-static void open_as_foreign_after_crash(struct run *r)
-{
-    struct log_world *w = &r->w;
-    const struct log_start from = {.recovery_point = w->base[BATCHES], .start = -1, .foreign = true};
-    struct log_env *env =
-        log_env_new(&(struct log_env_config){.io = r->io, .files_max = 6, .index_pages_max = 4});
-
-    CHECK_OK(log_open(env, log_env_dir(env, WORLD_DIR), WORLD_LOG, &(struct uuid){{1, 2, 3}}, &w->config,
-                      &from, &w->log));
-    CHECK(log_start(w->log) == 0 && ranges_contain(log_damage(w->log), 0));
-    CHECK_OK(log_close(w->log));
-    log_env_drop(env);
-}
-
-/* After a crash in its first checkpoint, a log looks as if Kafka had written it. An index without its .log still shows a lost start. */
-TEST(missing, lost_first_segment_is_found_in_a_log_of_kafka)
-{
-    struct run *r = run_filled(KILL, false);
-
-    lose(r, 0, LOG_FILE);
-    step(r, open_as_foreign_after_crash);
-    sim_drop(r->sim);
-    free(r);
-}
-
-/* ---- what readers take ---- */
-
-struct response {
-    int64_t base[4]; /* of batches with one record */
-    int32_t epoch[4];
-    int n_taken;
-};
-
-/* The follower's log ends at offset 10 with epoch 2, the leader has epoch 5, and it has compacted below offset 100. */
-static const struct response responses[] = {
-    {{10, 11, 12, 13}, {2, 2, 2, 2}, 4},    {{20, 30, 40, 41}, {2, 3, 3, 3}, 4},
-    {{10, 11, 12, 77}, {2, 2, 2, 2}, 3},    {{10, 75, 12, 13}, {2, 2, 2, 2}, 1},
-    {{10, 11, 4, 13}, {2, 2, 2, 2}, 2},     {{74, 11, 12, 13}, {2, 2, 2, 2}, 0},
-    {{10, 11, 12, 13}, {2, 3, 2, 2}, 1},    {{10, 11, 12, 13}, {2, 2, 2, 3}, 3},
-    {{10, 11, 12, 13}, {0, 2, 2, 2}, 0},    {{10, 11, 12, 13}, {2, 6, 6, 6}, 1},
-    {{138, 139, 140, 141}, {2, 2, 2, 2}, 0}};
-
-/* A follower stops before a batch whose offset or leader epoch neither continues the batch before it nor is confirmed by the next. */
-TEST_EACH(missing, follower_stops_before_a_suspect_batch, responses)
-{
-    const struct follower_position at = {.end = 10, .last_epoch = 2, .leader_epoch = 5, .gaps_below = 100};
-    struct run *r = run_new(STOP);
-    struct bytes all, b;
-    struct batch_view v;
-
-    bytes_init(&all, io_heap(r->io));
-    for (int i = 0; i < 4; i++) {
-        world_batch(io_heap(r->io), 0, row->base[i], &b);
-        CHECK_OK(batch_view(bytes_slice(&b), &v));
-        batch_leader_epoch_set(&v, row->epoch[i]);
-        bytes_add(&all, b.p, b.len);
-        bytes_drop(&b);
-    }
-    CHECK_EQ(batches_from_leader(bytes_slice(&all), &at).len, row->n_taken * v.len);
-    bytes_drop(&all);
-    sim_drop(r->sim);
-    free(r);
 }

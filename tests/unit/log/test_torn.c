@@ -1,4 +1,4 @@
-/* Checks that tail_check_torn() distinguishes a torn write from corruption, at every position in a batch. */
+/* Checks that tail_classify() distinguishes a torn write from corruption, at every position in a batch. */
 #include "log/recovery/torn.h"
 #include "metadata/batches.h"
 #include "tests/check.h"
@@ -13,8 +13,7 @@ struct torn_world {
     struct bytes log;
     size_t at[BATCHES + 1]; /* file position of each batch */
     size_t from;            /* index of the batch to examine */
-    bool killed;            /* false: a power cut */
-    bool torn;
+    enum tail tail;
 };
 
 static void run_tail_torn(struct loop *loop, void *arg)
@@ -25,17 +24,16 @@ static void run_tail_torn(struct loop *loop, void *arg)
     CHECK_OK(file_open(w->io, "log", 0, &f));
     int64_t size;
     CHECK_OK(file_size(f, &size));
-    struct tail t = {f, (int64_t)w->at[w->from], size, (int64_t)w->from, .may_have_holes = !w->killed};
-    CHECK_OK(tail_check_torn(io_heap(w->io), &t, &w->torn));
+    CHECK_OK(tail_classify(io_heap(w->io), f, (int64_t)w->at[w->from], size, &w->tail));
     file_unref(f);
 }
 
-/* Writes these bytes to the file, and returns whether tail_check_torn() considers the batch torn. */
+/* Writes these bytes to the file, and returns whether tail_classify() considers the batch torn. */
 static bool torn(struct torn_world *w, const uint8_t *p, size_t len)
 {
     CHECK_OK(sim_file_put(w->sim, 1, "log", p, len));
     CHECK(sim_call(w->sim, w->io, LOOP_DISK, run_tail_torn, w));
-    return w->torn;
+    return w->tail != TAIL_DAMAGED;
 }
 
 static void world_init(struct torn_world *w)
@@ -77,7 +75,7 @@ TEST(torn, truncated_batch_is_torn)
     world_drop(&w);
 }
 
-/* After a power cut, a batch with a zeroed sector counts as a torn write, even if valid batches follow it. After kill -9 it is damaged. */
+/* After a power cut, a batch with a zeroed sector counts as a torn write, even if valid batches follow it. */
 TEST(torn, batch_with_a_zeroed_sector_is_torn)
 {
     struct torn_world w;
@@ -91,10 +89,7 @@ TEST(torn, batch_with_a_zeroed_sector_is_torn)
 
         memcpy(p, w.log.p, w.log.len);
         memset(p + begin, 0, end - begin);
-        for (int killed = 0; killed < 2; killed++) {
-            w.killed = killed;
-            CHECK_EQ(torn(&w, p, w.log.len), !killed);
-        }
+        CHECK(torn(&w, p, w.log.len) && w.tail == TAIL_HAS_HOLE);
         free(p);
         lost++;
     }

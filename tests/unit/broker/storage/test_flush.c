@@ -128,27 +128,3 @@ TEST(flush, slow_directory_delays_no_other)
     node_run(w, MINUTES_MS);
     end(w);
 }
-
-/* If the checkpoint has a recovery point that is too high, the file that limits it stays until a lower one was really saved. */
-TEST(checkpointer, full_disk_keeps_the_limit_of_a_recovery_point)
-{
-    enum { CHECKPOINTS_MS = 200000 };
-    static const char too_high[] = "0\n1\nt 0 200\n";
-    const char *limit = "/data/0/t-0/00000000000000000001.recovery";
-    struct node_world *w = begin(1);
-
-    make_flushed_topic(w, 1);
-    node_run(w, CHECKPOINTS_MS);
-    node_world_crash(w, SIM_PROCESS);
-    CHECK_OK(sim_file_put(w->sim, 1, "/data/0/" CHECKPOINT_RECOVERY, too_high, strlen(too_high)));
-    CHECK_OK(sim_file_put(w->sim, 1, limit, "", 0)); /* as a truncation leaves it */
-    node_world_start(w);
-    CHECK_EQ(node_produce(w, "t", 0, &RECORD)->error_code, 0);
-    sim_disk_limit(w->sim, 1, 0);
-    node_run(w, CHECKPOINTS_MS);
-    CHECK_EQ(sim_file_size(w->sim, 1, limit), 0);
-    sim_disk_limit(w->sim, 1, -1);
-    node_run(w, CHECKPOINTS_MS);
-    CHECK_EQ(sim_file_size(w->sim, 1, limit), -1);
-    end(w);
-}

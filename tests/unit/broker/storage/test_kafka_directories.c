@@ -5,7 +5,7 @@
 #define SEGMENT "/data/0/t-0/00000000000000000000.log"
 enum { LATEST = -1, EARLIEST = -2, TEXT_SIZE = 256 };
 
-/* The topic t has ten records, and the node is stopped. */
+/* The topic t has ten records, and the node is stopped. Kafka has opened the log since. */
 static struct node_world *stopped_node(int n_dirs)
 {
     struct node_world *w = node_world_new(1, n_dirs, NULL, 0);
@@ -13,6 +13,7 @@ static struct node_world *stopped_node(int n_dirs)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     CHECK_EQ(node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 10})->error_code, 0);
     node_world_stop(w);
+    CHECK(!sim_file_remove(w->sim, 1, "/data/0/t-0/weir-manifest.1.deleted") || n_dirs > 1);
     return w;
 }
 
@@ -46,16 +47,8 @@ TEST(kafka_directories, a_stale_topic_checkpoint_does_not_count)
     node_world_drop(w);
 }
 
-static const struct {
-    const char *topic_checkpoint;
-    bool has_kafka_ever_run;
-    int64_t end;
-} unlisted[] = {
-    {"", false, 10}, {"0\n1\nu 0 5\n", true, 10}, {"", true, 20}, {"0\n1\n#foreign 0 0\n", true, 20}};
-
-/* After a power cut, a compacted log has a gap beyond its recovery point, and no row in weir-topic-checkpoint. The log ends at the gap,
- * unless the directory still has partitions that Kafka has written last. */
-TEST_EACH(kafka_directories, an_interrupted_checkpoint_is_no_sign_of_kafka, unlisted)
+/* After a power cut, a compacted log ends at a gap beyond its manifest, even if a checkpoint looks like Kafka's. */
+TEST(kafka_directories, a_checkpoint_of_kafka_excuses_no_gap)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
 
@@ -66,11 +59,9 @@ TEST_EACH(kafka_directories, an_interrupted_checkpoint_is_no_sign_of_kafka, unli
     node_world_start(w);
     node_world_crash(w, SIM_POWER);
     put_text(w, "/data/0/t-0/00000000000000000020.log", "");
-    put_text(w, "/data/0/" CHECKPOINT_TOPICS, row->topic_checkpoint);
-    if (row->has_kafka_ever_run)
-        put_text(w, "/data/0/weir-from-kafka", "");
+    put_text(w, "/data/0/" CHECKPOINT_RECOVERY, "");
     node_world_start(w);
-    CHECK_EQ(node_offset(w, "t", 0, LATEST), row->end);
+    CHECK_EQ(node_offset(w, "t", 0, LATEST), 10);
     node_world_drop(w);
 }
 

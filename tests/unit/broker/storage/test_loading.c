@@ -274,7 +274,7 @@ TEST(loading, a_killed_process_leaves_no_topic_id_unsynced)
     }
 }
 
-/* A topic id with one wrong character still shows whose the records are. */
+/* If partition.metadata is damaged, the manifest still shows whose the records are. */
 TEST(loading, a_damaged_topic_id_sets_nothing_aside)
 {
     static const char *const sets[] = {"num.serving.threads=1", "log.durable=true"};
@@ -283,6 +283,7 @@ TEST(loading, a_damaged_topic_id_sets_nothing_aside)
     size_t len;
 
     fill_topic(w, 1);
+    node_run(w, 70000); /* until the first checkpoint */
     node_world_crash(w, SIM_POWER);
     CHECK_OK(sim_file_read(w->sim, 1, ID_FILE, 0, text, sizeof(text), &len));
     text[len - 5] = text[len - 5] == 'a' ? 'b' : 'a';

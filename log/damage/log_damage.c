@@ -1,0 +1,84 @@
+/* The offsets that a log has lost. Its manifest keeps them across restarts. */
+#include "log/log_internal.h"
+
+static const struct log_damage NO_DAMAGE = {.reindex_from = INT64_MAX, .compact_from = INT64_MAX};
+
+const struct log_damage *log_damage_state(const struct log *log)
+{
+    return log->damage ? log->damage : &NO_DAMAGE;
+}
+
+const struct ranges *log_damage(const struct log *log)
+{
+    return &log_damage_state(log)->ranges;
+}
+
+bool log_end_is_damaged(const struct log *log)
+{
+    const struct segment *s = log_active(log);
+
+    return s->damage || (s->size == 0 && s->row.end > s->base) ||
+           ranges_next(log_damage(log), s->base).first < INT64_MAX;
+}
+
+struct log_damage *log_damage_edit(struct log *log)
+{
+    if (!log->damage) {
+        log->damage = heap_alloc(log->env->heap, sizeof(*log->damage));
+        *log->damage = NO_DAMAGE;
+    }
+    log->manifest.dirty = true;
+    return log->damage;
+}
+
+void log_note_damage(struct log *log, struct offset_range r)
+{
+    const struct log_env_config *config = &log->env->config;
+    struct offset_range known;
+
+    if (log->promised)
+        TRACE(log->env->io, metadata_log_damaged, (long long)r.first);
+    r.first = r.first > log->start ? r.first : log->start;
+    r.end = r.end < log->end ? r.end : log->end;
+    known = ranges_next(log_damage(log), r.first);
+    if (log->promised || log_is_lent(log) || r.first >= r.end ||
+        (known.first <= r.first && r.end <= known.end))
+        return;
+    ranges_add(&log_damage_edit(log)->ranges, log->env->heap, r);
+    if (config->damaged && log->loaded)
+        config->damaged(config->arg, log);
+}
+
+void log_note_missing(struct log *log, struct offset_range r)
+{
+    struct offset_range known;
+
+    r.first = r.first > log->start ? r.first : log->start;
+    known = ranges_next(log_damage(log), r.first);
+    if (r.first < r.end && (known.first > r.first || known.end < r.end))
+        TRACE(log->env->io, log_offsets_missing, log->name, (long long)r.first, (long long)r.end - 1);
+    log_note_damage(log, r);
+}
+
+void log_damage_trim(struct log *log)
+{
+    const struct ranges *set = log_damage(log);
+
+    if (set->n == 0 || (set->v[0].first >= log->start && set->v[set->n - 1].end <= log->end))
+        return;
+    ranges_remove(&log_damage_edit(log)->ranges, log->env->heap, (struct offset_range){0, log->start});
+    ranges_remove(&log->damage->ranges, log->env->heap, (struct offset_range){log->end, INT64_MAX});
+}
+
+void log_damage_clear(struct log *log)
+{
+    if (log->damage)
+        vector_drop(log->env->heap, &log->damage->ranges);
+    heap_free(log->env->heap, log->damage);
+    log->damage = NULL;
+}
+
+enum err log_damage_save(struct log *log)
+{
+    return log_manifest_is_due(log) ? log_sync(&log, 1, LOG_SYNC_ALL) : E_OK;
+}

@@ -1,0 +1,196 @@
+/* Recovers what was appended since the last checkpoint. No CRC covers a batch's offset and leader epoch, so a batch counts only if it
+ * continues the offsets, and its epoch doesn't fall. The log ends at the first one that doesn't count. */
+#include "base/cover.h"
+#include "log/recovery/reader.h"
+#include "log/recovery/recovery.h"
+#include "log/recovery/torn.h"
+#include "log/set_aside.h"
+
+enum { HEADS_AHEAD = 65536 };
+
+/* ---- removing the rest ---- */
+
+/* Other nodes rely on the metadata log, so it may lose only what a crash has torn. */
+static enum err check_promise(const struct recovery *r, const struct segment *s, enum tail tail)
+{
+    const bool was_synced = s->row.end < r->from->synced;
+    char *path;
+
+    if (tail == TAIL_CUT_SHORT || (tail == TAIL_HAS_HOLE && !was_synced))
+        return was_synced ? E_OFFSET_OUT_OF_RANGE : E_OK;
+    path = segment_path(s, SEGMENT_LOG, "");
+    TRACE(r->log->env->io, log_batch_damaged, path, (long long)s->row.size, (long long)s->row.end);
+    heap_free(r->log->env->heap, path);
+    return E_CORRUPT_MESSAGE;
+}
+
+/* Keeps what follows the segment's row. What a crash explains was never synced, and must not prevent a start on a full disk. */
+static enum err set_rest_aside(const struct recovery *r, struct segment *s, bool is_torn)
+{
+    enum err err = segment_set_aside(s, s->row.size, s->row.end, !is_torn && s->row.end < r->from->hw);
+
+    return err == E_FULL && is_torn ? E_OK : err;
+}
+
+static enum err keep_rest(const struct recovery *r, struct segment *s, enum tail tail, int64_t bytes)
+{
+    const struct log *log = r->log;
+    const bool has_lost_power = !r->from->past.clean && !r->from->past.same_boot;
+    const bool is_last_append = (tail == TAIL_CUT_SHORT && bytes <= log->config->max_message_bytes) ||
+                                (tail == TAIL_HAS_HOLE && log->config->preallocate);
+    enum err err = log->promised ? check_promise(r, s, tail) : E_OK;
+
+    if (err)
+        return err;
+    if (!is_last_append && (tail == TAIL_DAMAGED || (tail == TAIL_HAS_HOLE && !has_lost_power))) {
+        COVER(log_ends_at_a_damaged_batch);
+        TRACE(log->env->io, log_tail_damaged, log->name, (long long)s->row.end);
+        return set_rest_aside(r, s, false);
+    }
+    TRACE(log->env->io, log_tail_truncated, log->name, (long long)s->row.end, (long long)bytes);
+    return log->promised || is_last_append ? E_OK : set_rest_aside(r, s, true);
+}
+
+/* Syncs at once, or a power cut could bring the old bytes back after new ones. */
+enum err recovery_cut_segment(struct recovery *r, struct segment *s)
+{
+    struct file *file;
+    enum tail tail;
+    int64_t size = 0;
+    enum err err = segment_file(s, SEGMENT_LOG, &file);
+
+    if (!err)
+        err = file_size(file, &size);
+    if (size <= s->row.size)
+        return err;
+    err = tail_classify(r->log->env->heap, file, s->row.size, size, &tail);
+    if (!err)
+        err = keep_rest(r, s, tail, size - s->row.size);
+    if (!err)
+        err = file_resize(file, s->row.size);
+    return err ? err : file_sync(&file, 1);
+}
+
+/* The deletion is synced, or another power cut could bring them back when the log has other records at their offsets. */
+enum err recovery_drop_segments(struct recovery *r, uint32_t first)
+{
+    struct log *log = r->log;
+
+    if (first == log->segments_n)
+        return E_OK;
+    if (log->promised && log->segments[first - 1]->row.end < r->from->synced)
+        return E_OFFSET_OUT_OF_RANGE;
+    for (; log->segments_n > first; log->segments_n--) {
+        struct segment *s = log_active(log);
+        enum err err = log->promised ? E_OK : set_rest_aside(r, s, s->base >= r->from->recovery_point);
+
+        TRACE(log->env->io, log_segment_lost, log->name, (long long)s->base);
+        if (err || (err = segment_remove_files(s)))
+            return err;
+        segment_free(s);
+    }
+    return log_names_sync(log);
+}
+
+/* ---- the scan ---- */
+
+static void add_batch(struct segment *s, const struct batch_view *v)
+{
+    struct log *log = s->log;
+    const bool begins_epoch =
+        v->leader_epoch >= 0 && epochs_assign(&log->epochs, v->leader_epoch, v->base_offset);
+
+    manifest_row_add(&s->row, v);
+    log_set_unconfirmed(log, begins_epoch ? v->base_offset : INT64_MAX);
+    if (s->row.compacted)
+        log_set_compacted(log);
+    log->env->counters.recovered_bytes += v->len;
+}
+
+static enum err scan_segment(struct segment *s)
+{
+    struct batch_reader reader;
+    struct batch_view v;
+    enum err err = segment_open_reader(s, &reader);
+
+    if (err)
+        return err;
+    while (!(err = batch_reader_head(&reader, s->row.size, &v)) &&
+           log_is_continued_by(s->log, s->row.end, &v) && v.last_offset - s->base <= INT32_MAX &&
+           !(err = batch_reader_check_crc(&reader, s->row.size, &v)))
+        add_batch(s, &v);
+    batch_reader_close(&reader);
+    return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
+}
+
+enum err recovery_scan_tail(struct recovery *r, uint32_t i)
+{
+    struct log *log = r->log;
+
+    for (;; i++) {
+        struct segment *s = log->segments[i];
+        enum err err = listing_has_file(&r->listing, s->base, SEGMENT_LOG) ? E_OK : segment_create_log(s);
+
+        if (err || (err = scan_segment(s)) || (err = recovery_cut_segment(r, s)))
+            return err;
+        if (i + 1 == log->segments_n || log->segments[i + 1]->base != s->row.end)
+            return recovery_drop_segments(r, i + 1);
+        log->manifest.dirty = true;
+    }
+}
+
+/* ---- indexes ---- */
+
+/* Time rows count only before the last index row that does, because indexing goes on from there. */
+enum err recovery_count_index_rows(struct segment *s, int64_t limit, uint32_t *index_n, uint32_t *time_n)
+{
+    struct index_row row, last = {.offset = s->base - 1, .at = 0};
+    struct time_row time, before = {.timestamp = -1, .offset = s->base - 1};
+    enum err err = index_load_row_counts(s);
+
+    for (*index_n = 0; !err && *index_n < s->index_n; ++*index_n, last = row) {
+        err = index_get(s, *index_n, &row);
+        if (err || row.offset <= last.offset || row.at <= last.at || row.at >= s->size || row.offset >= limit)
+            break;
+    }
+    for (*time_n = 0; !err && *time_n < s->time_n; ++*time_n, before = time) {
+        err = time_get(s, *time_n, &time);
+        if (err || time.timestamp <= before.timestamp || time.offset < before.offset ||
+            time.offset >= last.offset)
+            break;
+    }
+    return err;
+}
+
+/* Opens a walk at the last index row below `from`, and loads the times before it. E_MALFORMED: a row doesn't match its batch. */
+static enum err open_walk_below(struct segment *s, int64_t from, struct segment_walk *w)
+{
+    uint32_t index_n = 0, time_n = 0;
+    enum err err = s->no_index ? E_OK : recovery_count_index_rows(s, from, &index_n, &time_n);
+
+    if (!err)
+        err = index_keep_rows(s, index_n, time_n);
+    if (!err)
+        err = segment_walk_row(w, s, INT64_MAX, HEADS_AHEAD);
+    if (!err && (err = segment_load_timestamps_below(s, w->at)))
+        segment_walk_close(w);
+    return err;
+}
+
+enum err recovery_index_tail(struct segment *s, int64_t from)
+{
+    struct segment_walk w;
+    struct batch_view v;
+    enum err err = open_walk_below(s, from, &w);
+
+    s->no_index = false;
+    s->unsynced |= 1 << SEGMENT_LOG;
+    if (err)
+        return err == E_MALFORMED ? segment_rebuild_indexes(s) : err;
+    while (!err && !(err = segment_walk_head(&w, &v)))
+        err = segment_index_batch(s, &v, w.at - (int64_t)v.len);
+    segment_walk_close(&w);
+    if (err != E_EOF)
+        return err;
+    return s == log_active(s->log) ? E_OK : segment_finish(s);
+}

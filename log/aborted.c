@@ -188,6 +188,24 @@ enum err aborted_load(struct segment *s, bool has_row)
     return !err && s->row.aborted_n < s->aborted_n ? E_MALFORMED : err;
 }
 
+enum err aborted_verify(struct segment *s)
+{
+    struct manifest_row all = s->row;
+    enum err err = aborted_describe_before(s, INT64_MAX, &all);
+
+    if (s->files[SEGMENT_ABORTED])
+        s->files[SEGMENT_ABORTED]->is_verified = !err;
+    return err;
+}
+
+/* A compaction deletes records on the word of these rows, so a view always verifies them. */
+static bool must_verify(const struct segment *s)
+{
+    const struct log_file *f = s->files[SEGMENT_ABORTED];
+
+    return s->log->is_view || s->row.aborted_n <= PAGE_ROWS || !f || !f->is_verified;
+}
+
 enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct aborted_list *out, bool *more)
 {
     struct rows rows;
@@ -197,6 +215,8 @@ enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct abor
     *more = true;
     if (s->tail && from > s->tail->aborted_last)
         return err;
+    if (must_verify(s))
+        err = aborted_verify(s);
     if (!err && s->aborted_n > 0)
         err = find_first_row_from(s, from, &i);
     for (; !err && *more && i < s->aborted_n; i += rows.n) {

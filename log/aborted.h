@@ -32,6 +32,8 @@ enum err aborted_keep(struct segment *s, const struct manifest_row *row); /* rem
 enum err aborted_truncate(struct segment *s, int64_t offset);             /* both of these */
 /* When the log is opened: cuts the file to the segment's row, or makes that row from it. E_MALFORMED: the file has to be rebuilt. */
 enum err aborted_load(struct segment *s, bool has_row);
+/* Compares the rows that the segment should have with their CRC. E_MALFORMED: they differ. */
+enum err aborted_verify(struct segment *s);
 /* Adds to `out` the aborted transactions that have records in [from, upto) and their marker in this segment. Sets *more if later segments
- * must be searched too. */
+ * must be searched too. E_MALFORMED: aborted_verify() has failed. Fetches repeat that for a long file only when it is opened. */
 enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct aborted_list *out, bool *more);

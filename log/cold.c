@@ -23,7 +23,7 @@ enum err cold_end(struct log *log, enum err err, struct log_range *needed)
     if (env->cold.needed.file) {
         ASSERT(err == E_COLD);
         *needed = env->cold.needed;
-    } else if (err == E_COLD) {
+    } else if (err == E_COLD || (err == E_NOENT && env->config.never_wait)) {
         return env->config.needs_reindex(env->config.arg, log) ? E_BUSY : E_KAFKA_STORAGE_ERROR;
     }
     return err;
@@ -131,6 +131,19 @@ enum err cold_read(struct segment *s, enum segment_file kind, struct file *file,
     return err == E_COLD ? ask_for_range(cold, kind, file, at, len) : err;
 }
 
+void cold_expect(struct segment *s, size_t bytes)
+{
+    s->log->env->cold.peeked += bytes;
+}
+
+enum err cold_pause(struct segment *s, int64_t at)
+{
+    struct file *file;
+    enum err err = segment_file(s, SEGMENT_LOG, &file);
+
+    return err ? err : ask_for_range(&s->log->env->cold, SEGMENT_LOG, file, at, 1);
+}
+
 enum err cold_defer_reindex(struct segment *s, enum reindex what)
 {
     ASSERT(cold_is_active(s));
@@ -161,6 +174,8 @@ static enum err reindex_segment(struct segment *s)
         err = segment_rebuild_indexes(s);
     if (!err && what & REINDEX_TIMESTAMPS)
         err = reindex_timestamps(s);
+    if (what & REINDEX_ABORTED && s->files[SEGMENT_ABORTED]) /* its name may lead to another file by now */
+        files_close(s->files[SEGMENT_ABORTED]);
     if (!err && what & REINDEX_ABORTED)
         err = log_rebuild_aborted(s);
     return err;
@@ -168,7 +183,7 @@ static enum err reindex_segment(struct segment *s)
 
 enum err log_reindex(struct log *log)
 {
-    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
+    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : log_restore_dir(log);
 
     for (uint32_t i = 0; i < log->segments_n && !err; i++)
         err = reindex_segment(log->segments[i]);

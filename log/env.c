@@ -70,12 +70,17 @@ void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const 
 
 enum err log_handle_error(struct log *log, enum err err, const char *doing)
 {
+    const struct log_env_config *config = &log->env->config;
     struct log_dir *dir = log->dir;
 
     if (err == E_KAFKA_STORAGE_ERROR || dir->offline)
         return E_KAFKA_STORAGE_ERROR;
     if (err_damaged(err))
         return E_CORRUPT_MESSAGE;
+    if (err == E_NOENT && log->is_view) /* its task hands this to the log */
+        return err;
+    if (err == E_NOENT && log->loaded && config->never_wait && config->needs_reindex(config->arg, log))
+        return E_FULL; /* log_restore_dir() follows */
     if (err == E_FULL || err == E_FILES) {
         if (!dir->full && err == E_FULL)
             TRACE(log->env->io, log_dir_full, dir->path);

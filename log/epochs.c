@@ -124,34 +124,6 @@ struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t lo
     return (struct epoch_end){.epoch = n ? e->v[n - 1].epoch : epoch, .end = e->v[n].start};
 }
 
-bool epochs_contain(const struct epochs *e, int32_t epoch)
-{
-    int n = count_up_to(e, epoch, true);
-
-    return n > 0 && e->v[n - 1].epoch == epoch;
-}
-
-bool epochs_differ_in_one_high_bit(int32_t a, int32_t b)
-{
-    enum { HIGH_BIT_MIN = 65536 };
-    uint32_t bits = (uint32_t)(a ^ b);
-
-    return bits >= HIGH_BIT_MIN && (bits & (bits - 1)) == 0;
-}
-
-bool epochs_is_outlier(const struct epochs *e, int32_t epoch, const struct epoch_context *c)
-{
-    if (epoch == -1 || epoch == c->expected || epoch == c->before || epoch == c->after[0])
-        return false;
-    if (c->expected >= 0)
-        return true;
-    if (epoch == c->after[1]) /* the next batch is the damaged one */
-        return false;
-    if (epoch < c->before || (c->after[0] >= 0 && c->after[0] >= c->before && epoch > c->after[0]))
-        return true;
-    return !epochs_contain(e, epoch) && epochs_differ_in_one_high_bit(epoch, c->before);
-}
-
 /* Reads a decimal number and the byte after it. */
 static bool take_number(struct slice *s, char after, int64_t max, int64_t *out)
 {

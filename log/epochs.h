@@ -53,19 +53,6 @@ int32_t epochs_at(const struct epochs *e, int64_t offset); /* of the batch at th
  * older than all known ones is returned as it is, with the start of the first known one. A newer epoch is unknown. */
 struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t log_end);
 
-bool epochs_contain(const struct epochs *e, int32_t epoch);
-/* True if exactly one bit differs, bit 16 or higher. That suggests a flipped bit, and neither elections nor a wrong digit in the file. */
-bool epochs_differ_in_one_high_bit(int32_t a, int32_t b);
-
-/* The leader epochs around a batch; -1: not known. */
-struct epoch_context {
-    int32_t before;
-    int32_t after[2];
-    int32_t expected; /* by the rows */
-};
-/* True if a batch's leader epoch, which no CRC covers, must be damaged: nothing around it agrees with it, and it can't be a new epoch. */
-bool epochs_is_outlier(const struct epochs *e, int32_t epoch, const struct epoch_context *c);
-
 /* Loads the file. Returns E_NOENT if it is missing and E_MALFORMED if it can't be parsed. `e` is empty after any error. */
 enum err epochs_load(struct epochs *e, struct io *io, const char *dir);
 void epochs_encode(const struct epochs *e, struct bytes *out); /* the text of the file */

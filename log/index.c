@@ -188,7 +188,7 @@ enum err index_load_last_rows(struct segment *s)
         err = index_get(s, s->index_n - 1, &row);
     if (!err && s->time_n > 0)
         err = time_get(s, s->time_n - 1, &time);
-    if (err)
+    if (err && err != E_MALFORMED) /* an index that has lost rows must not stop appends */
         return err;
     s->indexed_at =
         row.at < s->size && row.at <= INT32_MAX ? (int32_t)row.at : 0; /* the row may be damaged */
@@ -276,20 +276,9 @@ enum err index_floor(struct segment *s, int64_t offset, struct index_row *out)
     return err || n == 0 ? err : index_get(s, n - 1, out);
 }
 
-/* An offset that is too low would hide aborted transactions, and no checksum covers a row. So the offset is taken from the second row
- * after `at`, and only if the two rows are in order. */
-enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset)
+enum err index_count_rows_before(struct segment *s, int64_t at, uint32_t *n)
 {
-    struct index_row first, second;
-    uint32_t n;
-    enum err err = count_rows_up_to(s, INDEX_POSITION, at - 1, &n);
-
-    *offset = INT64_MAX;
-    if (err || n + 1 >= s->index_n || (err = index_get(s, n, &first)) || (err = index_get(s, n + 1, &second)))
-        return err;
-    if (first.at < second.at && first.offset < second.offset)
-        *offset = second.offset;
-    return E_OK;
+    return count_rows_up_to(s, INDEX_POSITION, at - 1, n);
 }
 
 enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out)

@@ -299,9 +299,11 @@ static enum err write_final_state(struct log *log, struct file **snapshot)
 {
     struct producers *p = &log->producers;
     struct segment *s = log_active(log);
-    enum err err = !s || s->finished ? E_OK : segment_finish(s);
+    enum err err = log_restore_dir(log);
     char *path;
 
+    if (!err && s && !s->finished)
+        err = segment_finish(s);
     if (!err && s && (p->n > 0 || p->snapshot > 0)) {
         path = log_path(log);
         err = snapshot_write(p, log->env->io, path);

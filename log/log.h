@@ -197,6 +197,9 @@ struct epoch_end log_epoch_end(const struct log *log, int32_t epoch);
 const struct ranges *log_damage(const struct log *log);
 /* Adds to them, as far as the log reaches. It is for whoever reads a batch and finds its CRC wrong. A lent log ignores it. */
 void log_note_damage(struct log *log, struct offset_range r);
+/* Makes the log's directory again if it has vanished; all records are damaged then. It waits for the disk. Call it before other work on a
+ * lent log. A serving loop that misses the directory asks for log_reindex(), which calls it, and returns E_BUSY or E_FULL meanwhile. */
+enum err log_restore_dir(struct log *log);
 
 /* ---- append ---- */
 enum log_origin {
@@ -268,7 +271,9 @@ struct log_limits {
     int64_t up_to;    /* only batches that end before this offset: the high watermark or last stable offset */
     size_t max_bytes; /* may end the range inside a batch */
     bool min_one;     /* return the whole first batch even if it exceeds max_bytes */
-    bool checks_header; /* of the first batch, even if its place is known from a recent append (suspect.h) */
+    /* For a reader that copies or replays the batches, and checks their CRCs: the log checks what those don't cover, the offset and the
+     * epoch in each header. E_CORRUPT_MESSAGE then also means that damage elsewhere in the segment makes that impossible (scan.h). */
+    bool checks_header;
     /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
      * frees aborted->v. Such a read treats a transactional batch as damaged if there is damage after it, which may hide its marker. */
     struct aborted_list *aborted;
@@ -290,6 +295,10 @@ struct log_range {
  * E_BUSY: call again after log_reindex(). Only an environment with `never_wait` has these two. */
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 void log_range_drop(struct log_range *r);
+/* Notes that the first batch of `range` has a wrong CRC, and logs it. The range may have been dropped. */
+void log_note_bad_batch(struct log *log, const struct log_range *range);
+/* Looks for damage in about `max_bytes` of batches from `offset` on, as far as they are in the page cache. Returns the bytes that it read. */
+int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes);
 /* Does the long work that reads have left to it (`needs_reindex`), such as rebuilding a wrong index. It waits for the disk. */
 enum err log_reindex(struct log *log);
 

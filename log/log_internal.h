@@ -15,6 +15,7 @@ struct log_file {
     struct list link;
     struct segment *segment;
     enum segment_file kind;
+    bool is_verified; /* by aborted_verify() */
     struct file *file;
     int64_t used_ms;
 };
@@ -127,6 +128,11 @@ struct log {
 static inline struct segment *log_active(const struct log *log)
 {
     return log->segments_n ? log->segments[log->segments_n - 1] : NULL;
+}
+/* True if the segment's row says what its batches must be. The metadata log has no manifest. */
+static inline bool segment_has_row(const struct segment *s)
+{
+    return !s->unscanned && !s->log->promised;
 }
 static inline bool log_unsynced(const struct log *log)
 {
@@ -267,9 +273,9 @@ enum err time_row_add(struct segment *s); /* does nothing unless max_timestamp h
 enum err index_floor(struct segment *s, int64_t offset, struct index_row *out);
 enum err index_count_rows_below(struct segment *s, int64_t offset, uint32_t *index_n, uint32_t *time_n);
 enum err index_get(struct segment *s, uint32_t i, struct index_row *out);
-/* Sets *offset to an upper bound for the offsets of all batches that begin before position `at`. The bound comes from the index, so it may
- * be higher than necessary. INT64_MAX: the index gives none. */
-enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset);
+enum err index_count_rows_before(struct segment *s, int64_t at, uint32_t *n); /* that position */
+/* Moves a walk to the batch of an index row. E_CORRUPT_MESSAGE: that batch isn't there. */
+enum err segment_walk_seek(struct segment_walk *w, struct index_row row);
 enum err time_get(struct segment *s, uint32_t i, struct time_row *out);
 /* Finds the last time index row whose timestamp is <= `timestamp`. Returns {-1, base} if there is none. */
 enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out);

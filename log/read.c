@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "log/aborted.h"
 #include "log/damage/damage.h"
-#include "log/damage/suspect.h"
+#include "log/damage/scan.h"
 #include "log/headers.h"
 #include "log/log_internal.h"
 
@@ -30,15 +30,16 @@ static enum err find_read_end_position(struct log *log, uint32_t i, int64_t at, 
 {
     struct segment *s = log->segments[i];
     struct batch_view head;
-    int64_t damaged = damage_next(s, at);
     enum err err = E_OK;
 
     *end = s->size;
     if (up_to < log_segment_end(log, i))
         err = find_batch(s, up_to, end, &head);
-    if (*end > damaged)
-        *end = damaged;
-    return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
+    if (err && err != E_EOF && err != E_CORRUPT_MESSAGE)
+        return err;
+    if (*end > damage_next(s, at))
+        *end = damage_next(s, at);
+    return *end > at ? E_OK : E_CORRUPT_MESSAGE; /* that search may have found the first batch damaged */
 }
 
 enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out)
@@ -49,7 +50,7 @@ enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct
     for (uint32_t i = first ? log_segment_number(log, first) : 0; more && i < log->segments_n;) {
         uint32_t n = out->n;
         enum err err =
-            log->segments[i]->aborted_n ? aborted_find(log->segments[i], from, upto, out, &more) : E_OK;
+            log->segments[i]->row.aborted_n ? aborted_find(log->segments[i], from, upto, out, &more) : E_OK;
 
         if (err == E_MALFORMED && !rebuilt) {
             out->n = n;
@@ -64,16 +65,39 @@ enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct
     return E_OK;
 }
 
+/* Lowers *offset to that of a batch at or after the position `at`, if the index has one. A wrong row would hide aborted transactions, so
+ * it counts only if its batch is there. */
+static enum err limit_to_position(struct segment *s, int64_t at, int64_t *offset)
+{
+    struct segment_walk w;
+    struct index_row row;
+    uint32_t n;
+    enum err err = index_count_rows_before(s, at, &n);
+
+    if (!err && n < s->index_n && !(err = index_get(s, n, &row)) && !(err = segment_walk_open(&w, s, 0))) {
+        if (!(err = segment_walk_seek(&w, row)) && w.at >= at && row.offset < *offset)
+            *offset = row.offset;
+        segment_walk_close(&w);
+    }
+    return err_damaged(err) ? E_OK : err;
+}
+
+static bool has_aborted_from(const struct log *log, uint32_t i)
+{
+    while (i < log->segments_n && log->segments[i]->row.aborted_n == 0)
+        i++;
+    return i < log->segments_n;
+}
+
 /* Collects the aborted transactions that have records from `offset` to the position `cut`. If max_bytes has cut the range before `end`, the
  * index maps that position to an offset. */
 static enum err collect_aborted_in_range(struct log *log, uint32_t i, int64_t offset,
                                          const struct log_limits *limits, int64_t cut, int64_t end)
 {
-    int64_t upto = INT64_MAX;
-    enum err err = cut < end ? index_offset_at_position(log->segments[i], cut, &upto) : E_OK;
+    int64_t upto = log_segment_end(log, i);
+    enum err err =
+        cut < end && has_aborted_from(log, i) ? limit_to_position(log->segments[i], cut, &upto) : E_OK;
 
-    if (upto > log_segment_end(log, i))
-        upto = log_segment_end(log, i);
     if (upto > limits->up_to)
         upto = limits->up_to;
     return err ? err : log_collect_aborted(log, offset, upto, limits->aborted);
@@ -108,7 +132,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     struct segment *s = log->segments[i];
     struct batch_view head;
     struct file *file;
-    int64_t at, end = 0;
+    int64_t at, cut, end = 0;
     size_t max_len;
     enum err err = (limits->checks_header ? segment_find : find_batch)(s, offset, &at, &head);
 
@@ -119,12 +143,15 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     err = find_read_end_position(log, i, at, limits->up_to, &end);
     if (!err && limits->aborted && ranges_next(log_damage(log), offset).first < INT64_MAX)
         err = stop_before_transactions(s, at, head.base_offset, &end);
+    max_len = limits->min_one && head.len > limits->max_bytes ? head.len : limits->max_bytes;
+    cut = end - at < (int64_t)max_len ? end : at + (int64_t)max_len;
+    if (!err && limits->checks_header)
+        err = segment_check_headers(s, offset, &head, at, &cut);
     if (!err)
         err = segment_file(s, SEGMENT_LOG, &file);
     if (err)
         return err;
-    max_len = limits->min_one && head.len > limits->max_bytes ? head.len : limits->max_bytes;
-    out->len = end - at < (int64_t)max_len ? (size_t)(end - at) : max_len;
+    out->len = (size_t)(cut - at);
     out->at = at;
     out->base_offset = head.base_offset;
     out->first_end = head.last_offset + 1;
@@ -134,7 +161,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     out->file = file_ref(file);
     out->warm = s->tail && recent_is_warm(&s->tail->recent, at, io_wall_ms(log->env->io));
     if (limits->aborted)
-        err = collect_aborted_in_range(log, i, offset, limits, at + (int64_t)out->len, end);
+        err = collect_aborted_in_range(log, i, offset, limits, cut, end);
     if (err)
         log_range_drop(out);
     return err;
@@ -229,6 +256,42 @@ enum err log_read_headers(struct log *log, const struct log_range *range, log_he
     cold_begin(log);
     err = cold_end(log, walk_headers(log, range, each, arg), cold);
     return err && err != E_COLD && err != E_BUSY ? log_handle_error(log, err, "reading") : err;
+}
+
+/* A response fails as a whole if the file ends within its range. So this also looks at the end of a file that is too short. */
+static enum err check_batches(struct segment *s, int64_t offset, int64_t max_bytes)
+{
+    struct segment_walk w;
+    struct batch_view v;
+    int64_t size;
+    enum err err = segment_file_size(s, SEGMENT_LOG, &size);
+
+    if (!err && size < s->size && !damage_at_position(s, size))
+        err = cold_is_active(s) ? cold_defer_reindex(s, REINDEX_INDEXES) : segment_rebuild_indexes(s);
+    if (err || (err = segment_walk_to(&w, s, offset, TIME_AHEAD)))
+        return err;
+    while (max_bytes > 0 && !err && !(err = segment_walk_head(&w, &v))) {
+        if (v.last_offset < offset)
+            continue;
+        err = check_passed_batch(&w, &v);
+        max_bytes -= (int64_t)v.len;
+    }
+    segment_walk_close(&w);
+    return err;
+}
+
+/* The read that follows reports a failing disk. */
+int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes)
+{
+    struct log_range cold = {0};
+
+    if (log->dir->offline || offset < log->start || offset >= log->end ||
+        ranges_contain(log_damage(log), offset))
+        return 0;
+    cold_begin(log);
+    (void)!cold_end(log, check_batches(log_segment_at(log, offset), offset, max_bytes), &cold);
+    log_range_drop(&cold);
+    return (int64_t)log->env->cold.peeked;
 }
 
 /* ---- search by timestamp ---- */

@@ -1,53 +1,71 @@
-/* Rebuilds .index and .timeindex of a segment. */
+/* Rebuilds .index and .timeindex of a segment. A wrong index proves no loss. */
+#include "log/damage/scan.h"
 #include "log/log_internal.h"
 
 enum { REBUILD_AHEAD = 256 << 10 };
 
+/* The first batch after damage always gets a row, which leads the next process to it. */
 static enum err index_batches(struct segment *s)
 {
+    struct manifest_row seen = manifest_row_empty(s->base);
     struct segment_walk w;
     struct batch_view v;
-    enum err err = segment_walk_open(&w, s, REBUILD_AHEAD);
+    enum err err = segment_scan_open(&w, s, &seen, REBUILD_AHEAD);
 
     if (err)
         return err;
-    while (!err && w.at < s->size) {
-        err = segment_walk_batch(&w, &v);
-        if (err == E_CORRUPT_MESSAGE)
-            err = segment_walk_skip_damage(&w);
-        else if (!err)
-            err = segment_index_batch(s, &v, w.at - (int64_t)v.len);
+    while (!err || err == E_CORRUPT_MESSAGE) {
+        const bool follows_damage = err == E_CORRUPT_MESSAGE;
+        const int64_t at = w.at;
+
+        err = segment_scan_next(&w, &seen, &v);
+        if (!err)
+            err = segment_index_batch(s, &v, at);
+        if (!err && follows_damage && s->indexed_at < at && at <= INT32_MAX)
+            err = index_row_add(s, (struct index_row){.offset = v.last_offset, .at = at});
     }
     s->log->env->counters.recovered_bytes += (uint64_t)w.at;
     segment_walk_close(&w);
-    return err;
+    return err == E_EOF ? E_OK : err;
 }
 
 /* The new files replace the old ones when they are on disk, because no later sync includes an old segment. */
-static enum err rebuild_indexes(struct segment *s)
+static enum err replace_indexes(struct segment *s)
 {
     enum err err;
 
-    TRACE(s->log->env->io, log_index_rebuilt, s->log->name, (long long)s->base);
     segment_indexes_close(s);
     s->rebuilding = true;
     s->max_timestamp = -1;
     s->max_timestamp_offset = s->base;
-    if (!(err = index_keep_rows(s, 0, 0)) && !(err = index_batches(s)) && !(err = segment_finish(s)))
-        err = segment_indexes_install(s);
-    s->unsynced &= 1 << SEGMENT_LOG | 1 << SEGMENT_ABORTED;
-    s->no_index = false;
-    return err;
+    err = index_keep_rows(s, 0, 0);
+    if (!err)
+        err = index_batches(s);
+    if (!err)
+        err = segment_finish(s);
+    return err ? err : segment_indexes_install(s);
 }
 
 enum err segment_rebuild_indexes(struct segment *s)
 {
+    struct manifest_row seen = manifest_row_empty(s->base);
     enum err err;
 
     if (cold_is_active(s))
         return s->rebuilt ? E_OK : cold_defer_reindex(s, REINDEX_INDEXES);
+    if (s->log->is_view) { /* the log's loop may be using the files */
+        s->to_reindex |= REINDEX_INDEXES;
+        s->rebuilt = true;
+        return E_OK;
+    }
+    TRACE(s->log->env->io, log_index_rebuilt, s->log->name, (long long)s->base);
     s->rebuilt = true;
-    err = rebuild_indexes(s);
+    err =
+        segment_scan_to(s, &seen, INT64_MAX); /* finds the damage while the old rows can still lead past it */
+    if (!err)
+        err = replace_indexes(s);
+    s->unsynced &= 1 << SEGMENT_LOG | 1 << SEGMENT_ABORTED;
+    s->no_index = false;
     if (err) { /* keep the old indexes */
         segment_indexes_close(s);
         s->rebuilding = false;

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "log/aborted.h"
 #include "log/damage/damage.h"
+#include "log/damage/scan.h"
 #include "log/log_internal.h"
 
 struct segment *segment_new(struct log *log, int64_t base, const char *suffix)
@@ -69,6 +70,7 @@ void segment_free(struct segment *s)
     index_pages_drop(s);
     tail_drop(s);
     damage_forget(s);
+    segment_scans_drop(s);
     s->log->env->segments_n--;
     heap_free(s->log->env->heap, s);
 }

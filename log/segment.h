@@ -46,18 +46,19 @@ struct segment {
     int32_t indexed_at;       /* position in the last index row; 0: no row; -1: not loaded */
     uint32_t index_n;         /* rows, those in the tail included; INDEX_UNKNOWN: not loaded */
     uint32_t time_n;
-    uint32_t aborted_n;    /* rows of .txnindex */
-    uint8_t unsynced;      /* a bit per segment_file */
-    uint8_t to_reindex;    /* what log_reindex() has to rebuild: enum reindex (cold.h) */
-    bool unscanned;        /* its row is incomplete until a scan has read all batches (manifest.h) */
-    bool rebuilt;          /* this process has tried to rebuild the indexes */
-    bool max_indexed;      /* the time index has max_timestamp; loaded with indexed_at */
-    uint8_t syncing;       /* the same, for the files that a running sync includes (sync.c) */
-    bool finished;         /* the indexes are complete and written to their files */
-    bool no_index;         /* an index is missing; recovery rebuilds both */
-    bool rebuilding;       /* the indexes are being rebuilt in ".tmp" files */
-    bool preallocated;     /* the file is longer than `size` */
-    struct damage *damage; /* its known damaged parts (damage.h) */
+    uint32_t aborted_n;          /* rows of .txnindex */
+    uint8_t unsynced;            /* a bit per segment_file */
+    uint8_t to_reindex;          /* what log_reindex() has to rebuild: enum reindex (cold.h) */
+    bool unscanned;              /* its row is incomplete until a scan has read all batches (manifest.h) */
+    bool rebuilt;                /* this process has tried to rebuild the indexes */
+    bool max_indexed;            /* the time index has max_timestamp; loaded with indexed_at */
+    uint8_t syncing;             /* the same, for the files that a running sync includes (sync.c) */
+    bool finished;               /* the indexes are complete and written to their files */
+    bool no_index;               /* an index is missing; recovery rebuilds both */
+    bool rebuilding;             /* the indexes are being rebuilt in ".tmp" files */
+    bool preallocated;           /* the file is longer than `size` */
+    struct damage *damage;       /* its known damaged parts (damage.h) */
+    struct segment_scans *scans; /* scan.h; NULL as a rule */
     struct log_file *files[SEGMENT_FILES];
     struct segment_tail *tail; /* what the latest appends have left in memory; NULL while idle */
 };
@@ -116,19 +117,13 @@ int64_t segment_sparse_bytes(const struct segment *s);
  * wrong or far too sparse is rebuilt. */
 enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct batch_view *head);
 
-/* Sets *end to the offset after the segment's last batch or damaged part, without asking whether offsets are missing after it. */
-enum err segment_find_end(struct segment *s, int64_t *end);
-
 /* Iterates over the batches of a segment, with read-ahead. It begins at the segment's start; set `at` and `next` to begin elsewhere. */
 struct segment_walk {
     struct segment *s;
     struct file *file;
     int64_t at;   /* file position of the next batch */
     int64_t next; /* the offset after the last batch */
-    int64_t end;  /* all offsets are below it */
-    int64_t
-        next_base; /* offset at which its batches should end; -1: not known, because the log is being opened */
-    int32_t epoch; /* of the last batch; -1: none */
+    int64_t end;  /* where its batches should end */
     int64_t buf_at;
     size_t buf_len;
     size_t ahead; /* how much is read at once */

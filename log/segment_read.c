@@ -1,11 +1,15 @@
 /* Finds batches in one segment, by offset or by time, and reads them in order.
  *
- * A batch's offset and length aren't covered by its checksum. So a header is trusted if it fits between the
- * batch before it and the batch after it. If it doesn't fit, the checksum decides whether this batch or the
- * next one is damaged. Its leader epoch isn't covered either, and is compared with its neighbours and the log's epochs. */
+ * 1. A batch is good if its CRC holds, its offset follows the batch before, and its leader epoch is the one that the log has for that offset.
+ *    Only a segment that is compacted, or has no row yet, may have gaps.
+ * 2. A walk over headers believes a length if the next header is where it points. Otherwise the CRC decides.
+ * 3. After damage a walk goes on only where the damaged header or an index row points to a good batch. It never searches, because a
+ *    record's value may look like a batch. */
 #include "base/check.h"
+#include "base/cover.h"
 #include "log/damage/damage.h"
 #include "log/log_internal.h"
+#include "proto/bigend.h"
 
 enum { FIND_AHEAD = sizeof((struct segment_walk *)0)->near, LARGE_BATCH = 8 << 20, SPARSE_BYTES = 128 << 10 };
 enum { COARSE_BYTES = 16 << 20 }; /* more than Kafka's followers fetch at once */
@@ -14,7 +18,7 @@ enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahe
 {
     const struct log *log = s->log;
     uint32_t i = log_segment_number(log, s);
-    int64_t end = log_segment_end(log, i), max_end = s->base + INT32_MAX + 1;
+    int64_t end = log_batches_end(log, i), max_end = s->base + INT32_MAX + 1;
     struct file *file = NULL;
     enum err err = s->size > 0 ? segment_file(s, SEGMENT_LOG, &file) : E_OK;
 
@@ -25,8 +29,6 @@ enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahe
     w->file = file ? file_ref(file) : NULL;
     w->next = s->base;
     w->end = end < max_end ? end : max_end;
-    w->next_base = end < INT64_MAX ? log_batches_end(log, i) : -1;
-    w->epoch = -1;
     ahead = (int64_t)ahead < s->size ? ahead : (size_t)s->size;
     w->ahead = ahead > FIND_AHEAD ? ahead : FIND_AHEAD;
     w->buf = ahead > FIND_AHEAD ? heap_alloc(log->env->heap, ahead) : w->near;
@@ -48,14 +50,17 @@ static enum err fill_walk_buffer(struct segment_walk *w, int64_t at, size_t len,
     size_t want;
     enum err err;
 
+    *out = SLICE("");
+    if (left <= 0)
+        return E_OK;
     if ((int64_t)len > left)
-        len = left < 0 ? 0 : (size_t)left;
+        len = (size_t)left;
     if (at < w->buf_at || at + (int64_t)len > w->buf_at + (int64_t)w->buf_len) {
         if (len > w->ahead) {
             w->buf = heap_resize(w->s->log->env->heap, w->buf == w->near ? NULL : w->buf, len);
             w->ahead = len;
         }
-        want = (int64_t)w->ahead < left ? w->ahead : (size_t)(left < 0 ? 0 : left);
+        want = (int64_t)w->ahead < left ? w->ahead : (size_t)left;
         err = cold_read(w->s, SEGMENT_LOG, w->file, at, w->buf, want, &w->buf_len);
         w->buf_at = at;
         if (err) {
@@ -67,120 +72,93 @@ static enum err fill_walk_buffer(struct segment_walk *w, int64_t at, size_t len,
     return E_OK;
 }
 
-/* Reads the header at `at`. E_CORRUPT_MESSAGE: it doesn't fit after the last batch, or into the segment. */
+/* ---- good batches ---- */
+
+/* Reads the header at `at`. E_CORRUPT_MESSAGE: the segment can't have such a batch. The log knows no epochs before its start. */
 static enum err read_header_at(struct segment_walk *w, int64_t at, struct batch_view *v)
 {
     struct slice in;
-    enum err err = at < w->s->size ? fill_walk_buffer(w, at, BATCH_HEAD, &in) : E_EOF;
+    int32_t epoch;
+    enum err err = fill_walk_buffer(w, at, BATCH_HEAD, &in);
 
-    if (!err)
-        err = batch_head(in, v);
-    if (!err && (v->base_offset < w->next || v->last_offset >= w->end ||
-                 v->count - 1 > v->last_offset_delta || (int64_t)v->len > w->s->size - at))
-        err = E_CORRUPT_MESSAGE;
-    return err_damaged(err) ? E_CORRUPT_MESSAGE : err;
+    if (err)
+        return err;
+    if (batch_head(in, v) || v->base_offset < w->s->base || v->last_offset >= w->end ||
+        v->count - 1 > v->last_offset_delta || (int64_t)v->len > w->s->size - at)
+        return E_CORRUPT_MESSAGE;
+    epoch = epochs_at(&w->s->log->epochs, v->last_offset);
+    return v->leader_epoch == epoch || epoch < 0 || w->s->log->promised ? E_OK : E_CORRUPT_MESSAGE;
 }
 
-/* E_CORRUPT_MESSAGE: the leader epoch of the batch at w->at is damaged. The log may lack the epochs that began within damage. */
-static enum err check_leader_epoch(struct segment_walk *w, const struct batch_view *v)
+static bool does_follow(const struct segment *s, int64_t next, const struct batch_view *v)
 {
-    const struct log *log = w->s->log;
-    struct epoch_context c = {.before = w->epoch, .after = {-1, -1}, .expected = -1};
-    struct batch_view after = *v;
-    int64_t at = w->at;
-    enum err err = E_OK;
-
-    if (v->leader_epoch == w->epoch || log->promised)
-        return E_OK;
-    if (!ranges_contain(log_damage(log), v->last_offset))
-        c.expected = epochs_at(&log->epochs, v->last_offset);
-    for (int i = 0; i < 2 && v->leader_epoch != c.expected && !err; i++) {
-        at += (int64_t)after.len;
-        if (!(err = read_header_at(w, at, &after)))
-            c.after[i] = after.leader_epoch;
-    }
-    if (err && err != E_EOF && err != E_CORRUPT_MESSAGE)
-        return err;
-    /* If the log's first batch has too high an epoch, the rebuilt epochs begin after it. Compare it with their first row. */
-    if (c.after[0] < 0 && log->epochs.n > 0 && v->last_offset < log->epochs.v[0].start)
-        c.after[0] = log->epochs.v[0].epoch;
-    return epochs_is_outlier(&log->epochs, v->leader_epoch, &c) ? E_CORRUPT_MESSAGE : E_OK;
+    return v->base_offset == next || (v->base_offset > next && (s->row.compacted || !segment_has_row(s)));
 }
 
 /* Reads the header at w->at. E_CORRUPT_MESSAGE also if the file ends here, and the segment's offsets don't. */
 static enum err read_next_header(struct segment_walk *w, struct batch_view *v)
 {
-    const struct log *log = w->s->log;
+    const struct segment *s = w->s;
     enum err err;
 
-    if (w->at >= w->s->size)
-        return w->next < w->next_base && log->start < w->next_base && !log->promised ? E_CORRUPT_MESSAGE
-                                                                                     : E_EOF;
-    err = damage_at_position(w->s, w->at) ? E_CORRUPT_MESSAGE : read_header_at(w, w->at, v);
-    return err ? err : check_leader_epoch(w, v);
+    if (w->at >= s->size)
+        return w->next < w->end && !s->log->promised ? E_CORRUPT_MESSAGE : E_EOF;
+    err = damage_at_position(s, w->at) ? E_CORRUPT_MESSAGE : read_header_at(w, w->at, v);
+    return err || does_follow(s, w->next, v) ? err : E_CORRUPT_MESSAGE;
 }
 
-/* True if the last batch of a log that is being opened leaves a gap only because its base offset is damaged. Either the recovery point shows
- * where it ends, or the log isn't compacted and a single bit makes the gap. */
-static bool has_last_batch_moved(const struct segment_walk *w, const struct batch_view *v)
+/* Reads the batch at w->at in pieces, because a damaged length may be a gigabyte. */
+static enum err check_crc_in_pieces(struct segment_walk *w, const struct batch_view *v)
 {
-    const struct log *log = w->s->log;
-    int64_t point = log->opening->recovery_point;
+    enum { PIECE = 64 << 10 };
+    struct slice in;
+    uint32_t crc = 0;
+    enum err err = cold_check_scan(w->s, (int64_t)v->len);
 
-    if (v->base_offset == w->next || v->last_offset + 1 == point)
-        return false;
-    return w->next + v->last_offset_delta + 1 == point ||
-           (!log->config->cleanup_compact && __builtin_popcountll((uint64_t)(v->base_offset ^ w->next)) == 1);
-}
+    for (size_t done = BATCH_CRC_FROM; done < v->len && !err; done += PIECE) {
+        const size_t len = v->len - done < PIECE ? v->len - done : PIECE;
 
-/* Reads the header at w->at, and compares it with the next one. */
-static enum err read_and_verify_header(struct segment_walk *w, struct batch_view *v)
-{
-    const struct log *log = w->s->log;
-    struct batch_view after;
-    int64_t end;
-    bool whole;
-    enum err err = read_next_header(w, v);
-
-    if (err)
-        return err;
-    end = w->at + (int64_t)v->len;
-    err = read_header_at(w, end, &after);
-    if (err == E_EOF && w->next_base < 0 && has_last_batch_moved(w, v))
-        return E_CORRUPT_MESSAGE;
-    if (err == E_EOF) {
-        after.base_offset =
-            w->next_base < 0 && log->opening->past.clean ? log->opening->recovery_point : w->next_base;
-        err = E_OK;
+        err = fill_walk_buffer(w, w->at + (int64_t)done, len, &in);
+        if (!err && in.len < len)
+            err = E_CORRUPT_MESSAGE;
+        if (!err)
+            crc = crc32c(crc, in.p, len);
     }
+    return err || crc == v->crc ? err : E_CORRUPT_MESSAGE;
+}
+
+/* Compares `v`, the header at w->at, with what comes after it. If two batches overlap, the one after a gap has nothing to vouch for it. */
+static enum err confirm_header(struct segment_walk *w, const struct batch_view *v)
+{
+    const int64_t end = w->at + (int64_t)v->len;
+    struct batch_view after = {.base_offset = w->end};
+    enum err err = end < w->s->size ? read_header_at(w, end, &after) : E_OK;
+
     if (err && err != E_CORRUPT_MESSAGE)
         return err;
-    if (err && v->base_offset > w->next && !log->config->cleanup_compact)
-        return err; /* neither neighbour confirms its offset */
-    if ((end < w->s->size && damage_at_position(w->s, end)) ||
-        (!err && after.base_offset == v->last_offset + 1))
+    if (!err && does_follow(w->s, v->last_offset + 1, &after))
         return E_OK;
-    if (!err && end < w->s->size && after.base_offset > v->last_offset && log->config->cleanup_compact)
-        return E_OK; /* compaction leaves gaps */
-    if (!err && end < w->s->size && after.base_offset > w->next && after.base_offset <= v->last_offset &&
-        v->base_offset > w->next)
-        return E_CORRUPT_MESSAGE; /* its offset is wrong, which no checksum covers */
-    err = segment_batch_check_crc(w, w->at, v, &whole);
-    return !err && !whole ? E_CORRUPT_MESSAGE : err;
+    return !err && v->base_offset > w->next ? E_CORRUPT_MESSAGE : check_crc_in_pieces(w, v);
 }
 
 static void walk_advance(struct segment_walk *w, const struct batch_view *v)
 {
     w->at += (int64_t)v->len;
     w->next = v->last_offset + 1;
-    w->epoch = v->leader_epoch;
+}
+
+static enum err read_confirmed_header(struct segment_walk *w, struct batch_view *v)
+{
+    enum err err = read_next_header(w, v);
+
+    return err ? err : confirm_header(w, v);
 }
 
 enum err segment_walk_head(struct segment_walk *w, struct batch_view *v)
 {
     enum err err;
 
-    while ((err = read_and_verify_header(w, v)) == E_CORRUPT_MESSAGE)
+    while ((err = read_confirmed_header(w, v)) == E_CORRUPT_MESSAGE)
         if ((err = segment_walk_skip_damage(w)))
             return err;
     if (err)
@@ -190,47 +168,122 @@ enum err segment_walk_head(struct segment_walk *w, struct batch_view *v)
     return E_OK;
 }
 
-enum err segment_walk_skip_damage(struct segment_walk *w)
-{
-    const struct damage *d;
-    enum err err;
-
-    if (w->at >= w->s->size) {
-        damage_add_missing_end(w);
-        w->next = w->next_base;
-        return E_OK;
-    }
-    if ((err = damage_find(w, &d)))
-        return err;
-    w->at = d->end;
-    w->next = d->last + 1 > w->next ? d->last + 1 : w->next;
-    return E_OK;
-}
-
 void segment_walk_back(struct segment_walk *w, const struct batch_view *v)
 {
     w->at -= (int64_t)v->len;
     w->next = v->base_offset;
 }
 
-/* The CRC covers everything but the offset, which is trusted if it continues the previous batch. */
+/* The file may change between two reads, so the batch must have the header that was checked. */
 enum err segment_walk_batch(struct segment_walk *w, struct batch_view *v)
 {
+    struct batch_view head;
     struct slice in;
-    bool whole = true;
-    enum err err = read_next_header(w, v);
+    enum err err = read_next_header(w, &head);
 
-    if (!err && v->base_offset != w->next)
-        err = read_and_verify_header(w, v);
-    if (!err && v->len > LARGE_BATCH)
-        err = segment_batch_check_crc(w, w->at, v, &whole);
-    if (!err && whole)
-        err = fill_walk_buffer(w, w->at, v->len, &in);
+    if (!err && (head.base_offset > w->next || head.len > LARGE_BATCH))
+        err = confirm_header(w, &head);
+    if (!err)
+        err = fill_walk_buffer(w, w->at, head.len, &in);
     if (err)
         return err;
-    if (!whole || batch_view(in, v) || !batch_crc_ok(v))
+    if (batch_view(in, v) || !batch_crc_ok(v) || v->last_offset != head.last_offset ||
+        v->leader_epoch != head.leader_epoch)
         return E_CORRUPT_MESSAGE;
     walk_advance(w, v);
+    return E_OK;
+}
+
+enum err segment_walk_seek(struct segment_walk *w, struct index_row row)
+{
+    struct batch_view v;
+    enum err err = read_header_at(w, row.at, &v);
+
+    for (int64_t end = row.at + COARSE_BYTES;
+         w->s->log->shared_with_kafka && !err && v.last_offset < row.offset && row.at < end;) {
+        row.at += (int64_t)v.len;
+        err = read_header_at(w, row.at, &v);
+    }
+    if (err || v.last_offset != row.offset)
+        return err ? err : E_CORRUPT_MESSAGE;
+    w->at = row.at;
+    w->next = v.base_offset;
+    return E_OK;
+}
+
+/* ---- the way past damage ---- */
+
+/* Ends the part where the walk is, if a good batch is there. */
+static enum err try_to_end_part(struct segment_walk *w, struct damage *part)
+{
+    struct batch_view v;
+    enum err err = w->at > part->at && w->at < part->end && w->next > part->first ? segment_walk_batch(w, &v)
+                                                                                  : E_CORRUPT_MESSAGE;
+
+    if (!err) {
+        part->end = w->at - (int64_t)v.len;
+        part->last = v.base_offset - 1;
+    }
+    return err;
+}
+
+/* Most damage leaves the length and the number of offsets as they were. A count of 0 may be a zeroed sector, and then so may they. */
+static enum err follow_lengths(struct segment_walk *w, struct damage *part)
+{
+    enum { LENGTH_AT = 8, DELTA_AT = 23, COUNT_AT = 57 };
+    struct slice in;
+    enum err err;
+
+    w->at = part->at;
+    w->next = part->first;
+    do {
+        if ((err = fill_walk_buffer(w, w->at, BATCH_HEAD, &in)))
+            return err;
+        if (in.len < BATCH_HEAD || get_be32(in.p + COUNT_AT) == 0 || w->at >= part->end ||
+            w->next > part->last)
+            return E_OK;
+        w->at += BATCH_PREFIX + (int64_t)get_be32(in.p + LENGTH_AT);
+        w->next += 1 + (int64_t)get_be32(in.p + DELTA_AT);
+    } while ((err = try_to_end_part(w, part)) == E_CORRUPT_MESSAGE);
+    return err;
+}
+
+static enum err follow_index(struct segment_walk *w, struct damage *part)
+{
+    struct index_row row;
+    uint32_t i;
+    enum err err = index_count_rows_before(w->s, part->at + 1, &i);
+
+    for (int64_t bytes = 0; !err && i < w->s->index_n && part->end == w->s->size; i++, bytes += FIND_AHEAD) {
+        err = cold_check_scan(w->s, bytes);
+        if (!err)
+            err = index_get(w->s, i, &row);
+        if (!err)
+            err = segment_walk_seek(w, row);
+        if (!err)
+            err = try_to_end_part(w, part);
+        if (!err)
+            COVER(index_leads_past_damage);
+        err = err == E_CORRUPT_MESSAGE ? E_OK : err;
+    }
+    return err == E_MALFORMED ? E_OK : err;
+}
+
+enum err segment_walk_skip_damage(struct segment_walk *w)
+{
+    const struct damage *known = damage_at_position(w->s, w->at);
+    struct damage part = {.at = w->at, .end = w->s->size, .first = w->next, .last = w->end - 1};
+    enum err err;
+
+    if (known) {
+        part.end = known->end;
+        part.last = known->last;
+    } else if (part.at < part.end && ((err = follow_index(w, &part)) || (err = follow_lengths(w, &part)))) {
+        return err;
+    }
+    damage_add(w->s, &part);
+    w->at = part.end;
+    w->next = part.last + 1;
     return E_OK;
 }
 
@@ -238,27 +291,21 @@ enum err segment_walk_batch(struct segment_walk *w, struct batch_view *v)
 
 enum err segment_walk_row(struct segment_walk *w, struct segment *s, int64_t offset, size_t ahead)
 {
+    const struct damage *d;
     struct index_row row;
-    struct batch_view v;
     enum err err = index_floor(s, offset, &row);
 
     if (!err)
         err = segment_walk_open(w, s, ahead);
     if (err || row.at == 0)
         return err;
-    err = read_header_at(w, row.at, &v);
-    for (int64_t end = row.at + COARSE_BYTES;
-         s->log->shared_with_kafka && !err && v.last_offset < row.offset && row.at < end;) {
-        row.at += (int64_t)v.len;
-        err = read_header_at(w, row.at, &v);
+    if ((d = damage_with_offset(s, row.offset))) {
+        w->at = d->at;
+        w->next = d->first;
+    } else if ((err = segment_walk_seek(w, row))) {
+        segment_walk_close(w);
     }
-    if (!err && v.last_offset == row.offset) {
-        w->at = row.at;
-        w->next = v.base_offset;
-        return E_OK;
-    }
-    segment_walk_close(w);
-    return !err || err == E_EOF || err == E_CORRUPT_MESSAGE ? E_MALFORMED : err;
+    return err == E_CORRUPT_MESSAGE ? E_MALFORMED : err;
 }
 
 enum err segment_walk_to(struct segment_walk *w, struct segment *s, int64_t offset, size_t ahead)
@@ -313,22 +360,6 @@ enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct bat
     *at = d->at;
     head->base_offset = d->first;
     return E_CORRUPT_MESSAGE;
-}
-
-enum err segment_find_end(struct segment *s, int64_t *end)
-{
-    struct segment_walk w;
-    struct batch_view v;
-    enum err err = segment_walk_to(&w, s, INT64_MAX, FIND_AHEAD);
-
-    *end = s->base;
-    if (err)
-        return err;
-    while (!err && w.at < s->size)
-        err = segment_walk_head(&w, &v);
-    *end = w.next;
-    segment_walk_close(&w);
-    return err == E_EOF ? E_OK : err;
 }
 
 /* ---- timestamps ---- */

@@ -27,6 +27,8 @@ void log_task_drop_view(struct log_task *task)
             continue;
         if (s->size == copy->size)
             segment_learn_from(s, copy);
+        else
+            damage_learn_from(s, copy);
         s->to_reindex |= copy->to_reindex;
         task->needs_reindex |= copy->to_reindex != 0;
     }

@@ -6,7 +6,6 @@
 #include "broker/coordinator/calls.h"
 #include "broker/step/java_hash.h"
 #include "broker/storage/store.h"
-#include "log/damage/suspect.h"
 
 enum {
     STEP_BYTES = 256 << 10, /* bytes of records that one step of loading replays */
@@ -547,7 +546,7 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
     if (!err)
         err = file_peek(range.file, range.at, set->buf, range.len, &got);
     if (!err)
-        set->rest = batches_trim_suspect(slice_of(set->buf, got));
+        set->rest = batches_trim_partial(slice_of(set->buf, got));
     if (!err && (batch_view(set->rest, &first) || !batch_crc_ok(&first))) {
         log_note_bad_batch(partition_log(p), &range);
         err = E_CORRUPT_MESSAGE;

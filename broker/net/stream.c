@@ -111,6 +111,8 @@ static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, s
         return n;
     }
     err = file_peek(p->file, p->at + (int64_t)l->off, to, n, &n);
+    if (n > 0 && p->observer)
+        p->observer->copied(p->observer, slice_of(to, n));
     if (n > 0)
         return n;
     if (err == E_COLD && l->file_reads) {

@@ -1,6 +1,6 @@
 #include "broker/peer/channel.h"
+#include "broker/replica/leader_batches.h"
 #include "broker/replica/partitions_internal.h"
-#include "log/damage/suspect.h"
 #include "log/old_format.h"
 #include "proto_gen.h"
 
@@ -88,11 +88,10 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
 static enum err append_records(struct partitions *ps, struct partition *p, struct slice records,
                                struct follower_work *work)
 {
-    const struct follower_position at = {
-        .end = follower_fetch_offset(p),
-        .last_epoch = epochs_latest(log_epochs(p->log)),
-        .leader_epoch = p->rep.leader_epoch,
-        .gaps_below = log_settings(p->log)->cleanup_compact ? INT64_MAX : p->follower.leader_hw};
+    const struct follower_position at = {.end = follower_fetch_offset(p),
+                                         .last_epoch = epochs_latest(log_epochs(p->log)),
+                                         .leader_epoch = p->rep.leader_epoch,
+                                         .leader_hw = p->follower.leader_hw};
     struct log_append a = {.bytes = batches_from_leader(records, &at),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(ps->io),

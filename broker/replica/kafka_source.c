@@ -1,5 +1,5 @@
 #include "broker/replica/kafka_source.h"
-#include "log/damage/suspect.h"
+#include "proto/batch.h"
 
 struct FetchRequest *kafka_source_request(struct arena *a, const struct ReadReplicaRequest *read)
 {
@@ -34,7 +34,7 @@ struct ReadReplicaResponse *kafka_source_response(struct arena *a, const struct 
     out->compacted_below = 0; /* unknown */
     out->end_offset = v.last_offset + 1;
     out->records = slice_of(part->records.p, 0);
-    for (rest = batches_trim_suspect(part->records); !batch_next(&rest, &v) && batch_crc_ok(&v);) {
+    for (rest = batches_trim_partial(part->records); !batch_next(&rest, &v) && batch_crc_ok(&v);) {
         out->records.len += v.len;
         out->end_offset = v.last_offset + 1;
     }

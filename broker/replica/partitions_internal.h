@@ -33,6 +33,17 @@ struct partition_watchers {
     struct list watches[WATCH_KINDS]; /* struct watch.of_partition: those that haven't seen a change yet */
 };
 
+struct partition_read_checks {
+    /* ---- read_checks.c's own ---- */
+    int64_t fetched_below;   /* all fetch offsets so far */
+    int64_t refetched_below; /* the same when this period began; 0: it has had its check */
+    int64_t period_end_ns;
+};
+struct loop_read_checks {
+    /* ---- read_checks.c's own ---- */
+    int64_t next_check_ns;
+};
+
 struct partition_resignation {
     /* ---- isr.c's own ---- */
     int64_t next_epoch;     /* the first partition epoch in which it may resign again */
@@ -104,6 +115,7 @@ struct partition {
     struct partition_commit commit;
     struct partition_waits waits;
     struct partition_watchers watchers;
+    struct partition_read_checks read_checks[WATCH_KINDS];
     struct partition_resignation resignation;
     struct partition_verification verification;
     struct partition_follower follower;
@@ -126,6 +138,7 @@ struct partitions {
 
     struct loop_follow_metadata follow_metadata;
     struct loop_waits waits;
+    struct loop_read_checks read_checks;
     struct loop_isr isr;
     struct loop_leaderless leaderless;
     struct loop_verification verification;

@@ -9,7 +9,6 @@
 #include "broker/replica/partitions.h"
 #include "broker/share/dead_letter_batch.h"
 #include "broker/storage/store.h"
-#include "log/damage/suspect.h"
 #include "metadata/features.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
@@ -256,7 +255,7 @@ static void fail_read(struct letter_write *w, enum err err)
 
 static struct slice trim_damaged_batches(struct slice batches)
 {
-    struct slice rest = batches_trim_suspect(batches), intact = slice_of(batches.p, 0);
+    struct slice rest = batches, intact = slice_of(batches.p, 0);
     struct batch_view v;
 
     while (!batch_next(&rest, &v) && batch_crc_ok(&v))

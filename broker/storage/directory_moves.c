@@ -14,7 +14,6 @@
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
-#include "log/damage/suspect.h"
 #include "log/whole_file.h"
 
 enum {
@@ -166,7 +165,7 @@ static enum err restart_copy(struct directory_move *m, struct log *copy)
 /* An empty piece: the offsets up to the replica's end have no records any more. */
 static enum err append_piece(struct directory_move *m, struct log *copy)
 {
-    struct log_append a = {.bytes = batches_trim_suspect(bytes_slice(&m->piece)),
+    struct log_append a = {.bytes = batches_trim_partial(bytes_slice(&m->piece)),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(m->store->io)};
     enum err err;
@@ -439,7 +438,7 @@ static enum err copy_rest(struct directory_move *m)
         p = heap_resize(m->store->heap, NULL, r->len);
         err = file_peek(r->file, r->at, p, r->len, &got);
     }
-    a.bytes = batches_trim_suspect(slice_of(p, got));
+    a.bytes = batches_trim_partial(slice_of(p, got));
     if (!err && a.bytes.len > 0)
         err = log_append(m->log, &a);
     log_range_drop(r);

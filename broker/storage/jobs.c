@@ -66,7 +66,7 @@ static void work_on_lent_log(struct pool_job *pool)
     struct log_job *job = container_of(pool, struct log_job, pool);
 
     job->err = log_is_loaded(job->lent)
-                   ? E_OK
+                   ? log_restore_dir(job->lent)
                    : store_read_files(job->store->io, job->lent, &job->from, &job->was_stray);
     if (!job->err && !job->was_stray)
         job->err = job->work(job, job->lent);
@@ -90,6 +90,8 @@ static void on_work_done(struct msg *call)
         on_log_reserved(call);
         return;
     }
+    if (o->stored->open == o)
+        scrubber_check_log(st->scrubber, o->stored, false);
     if (o->user)
         st->ops->log_synced(st->owner, o->user);
     end_job(job, job->err);

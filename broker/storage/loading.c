@@ -70,6 +70,7 @@ static void hand_to_replica(struct store *st, struct open_log *o)
     s->fresh = false;
     st->dirty = true;
     cleaner_track_log(st->cleaner, o);
+    scrubber_check_log(st->scrubber, s, !st->dirs[s->dir].past.clean);
     st->ops->loaded(st->owner, o, &(struct partition_id){o->topic_id, s->index});
     if (s->retention_due)
         retention_check(st->retention, o);

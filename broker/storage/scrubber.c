@@ -361,6 +361,17 @@ static struct throttle_rate max_rate(const struct scrubber *sc)
         .windows = THROTTLE_WINDOWS};
 }
 
+/* The log may still be unscanned, after a truncation or on a full disk. */
+static void end_urgent_scrub(struct scrubber *sc, struct stored_partition *s, bool failed)
+{
+    if (!s->open || !s->open->user || store_dir_is_offline(sc->store, s->dir))
+        return;
+    if (failed)
+        sc->rest_until_ns = loop_now(sc->loop) + LOG_BUSY_NS;
+    scrubber_check_log(sc, s, false);
+    sc->store->ops->log_synced(sc->store->owner, s->open->user);
+}
+
 static void on_stretch_ended(struct store_task *t, enum err err)
 {
     struct scrubber *sc = container_of(t, struct scrubber, task);
@@ -369,7 +380,8 @@ static void on_stretch_ended(struct store_task *t, enum err err)
     struct log_scrub *x = &sc->stretch;
     const struct throttle_rate rate = max_rate(sc);
     int64_t now = loop_now(sc->loop);
-    bool failed = err && err != E_CANCELED, ended = s && (failed || (!err && x->next >= q->end));
+    bool failed = err && err != E_CANCELED,
+         ended = s && (failed || (!err && !x->is_partial && x->next >= q->end));
 
     throttle_add(&sc->store->owner->node->throttles->scrubber, &rate, x->bytes_read, now);
     sc->numbers.bytes += (uint64_t)x->bytes;
@@ -389,6 +401,8 @@ static void on_stretch_ended(struct store_task *t, enum err err)
     else if (s &&
              log_settings(s->open->log)->cleanup_compact) /* the cleaner passes over a log that has a task */
         sc->rest_until_ns = now + (now - sc->began_ns);
+    if (ended && sc->serving == SCRUB_URGENT)
+        end_urgent_scrub(sc, s, failed);
     if (sc->serving == SCRUB_PASS)
         pause_pass(sc, x->bytes + (ended ? PARTITION_BYTES : 0));
     else
@@ -401,6 +415,8 @@ static void start_stretch(struct scrubber *sc, enum scrub_queue kind, struct ope
     struct queue *q = &sc->queues[kind];
     int64_t rate = max_rate(sc).bytes;
 
+    if (kind == SCRUB_URGENT && q->end == INT64_MAX)
+        q->offset = log_scrub_urgent_offset(o->log);
     q->end = q->end < log_end(o->log) ? q->end : log_end(o->log);
     sc->serving = kind;
     sc->began_ns = loop_now(sc->loop);
@@ -452,6 +468,8 @@ static void take_step(struct scrubber *sc)
         loop_return(sc->stopped);
     } else if (!list_empty(&sc->queues[SCRUB_REQUESTS].partitions)) {
         serve_queue(sc, SCRUB_REQUESTS);
+    } else if (!list_empty(&sc->queues[SCRUB_URGENT].partitions)) {
+        serve_queue(sc, SCRUB_URGENT);
     } else if (p->pace.interval_ms == 0) {
         sc->state = SLEEPING;
     } else if (loop_now(sc->loop) < p->due_ns) {
@@ -477,6 +495,18 @@ void store_scrub(struct store *st, struct slice topic, int32_t index)
     drop_result(st->scrubber, s);
     list_add(&st->scrubber->queues[SCRUB_REQUESTS].partitions, &s->to_scrub[SCRUB_REQUESTS]);
     wake_up(st->scrubber);
+}
+
+void scrubber_check_log(struct scrubber *sc, struct stored_partition *s, bool after_crash)
+{
+    const struct log *log = s->open->log;
+    const bool scrubs = config_int(sc->store->owner->config, C_log_scrub_interval_ms) > 0;
+
+    if (!list_empty(&s->to_scrub[SCRUB_URGENT]) ||
+        (log_is_scanned(log) && !(after_crash && scrubs && log_size(log) > 0)))
+        return;
+    list_add(&sc->queues[SCRUB_URGENT].partitions, &s->to_scrub[SCRUB_URGENT]);
+    wake_up(sc);
 }
 
 struct scrub_status store_scrub_status(const struct store *st, struct slice topic, int32_t index)
@@ -530,8 +560,8 @@ void scrubber_configure(struct scrubber *sc)
 
 void scrubber_forget(struct scrubber *sc, struct stored_partition *s)
 {
-    dequeue(sc, SCRUB_PASS, s);
-    dequeue(sc, SCRUB_REQUESTS, s);
+    for (enum scrub_queue kind = 0; kind < SCRUB_QUEUES; kind++)
+        dequeue(sc, kind, s);
     drop_result(sc, s);
 }
 

@@ -1,7 +1,8 @@
-/* Reads the logs of one serving loop to find damage (log/damage/scrub.h), one short stretch at a time. It has two queues of partitions:
+/* Reads the logs of one serving loop to find damage (log/damage/scrub.h), one short stretch at a time. It has three queues of partitions:
  *
  *     the pass   all partitions, by name, once in log.scrub.interval.ms. Pauses spread the stretches evenly over that time
  *     requests   those that `weir scrub` has asked for. They go first, without pauses
+ *     urgent     unscanned logs (log/manifest.h), and the active segments after a crash. They go second, without pauses
  *
  * All loops together read at most log.scrub.io.max.bytes.per.second.
  *
@@ -19,12 +20,14 @@
 
 struct scrubber;
 struct stored_partition;
-enum scrub_queue { SCRUB_PASS, SCRUB_REQUESTS, SCRUB_QUEUES };
+enum scrub_queue { SCRUB_PASS, SCRUB_REQUESTS, SCRUB_URGENT, SCRUB_QUEUES };
 
 struct scrubber *scrubber_new(struct store *st);
 void scrubber_load(struct scrubber *sc); /* reads the file; on the control loop, before the start */
 void scrubber_start(struct scrubber *sc);
 void scrubber_configure(struct scrubber *sc); /* the settings may have changed */
+/* Call it when a log was loaded or has come back from a job. Its owner's log_synced() follows once it is scanned. */
+void scrubber_check_log(struct scrubber *sc, struct stored_partition *s, bool after_crash);
 void scrubber_forget(struct scrubber *sc, struct stored_partition *s);
 void scrubber_stop(struct scrubber *sc, struct msg *call);
 void scrubber_drop(struct scrubber *sc);

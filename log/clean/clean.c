@@ -9,7 +9,8 @@
  * 1. Segments from range.upto on are neither compacted nor replaced. The active segment is one of them.
  * 2. A record is dropped as outdated only if the map has a later record with the same key. The later one
  *    stays.
- * 3. The later one is on disk, and so is the marker that has committed it. Otherwise a power cut could take both records. */
+ * 3. The later one is on disk, and so is the marker that has committed it. Otherwise a power cut could take both records.
+ * 4. Both passes scan each segment to its end, so it has matched its row before anything is replaced because of it. */
 #include "log/clean/clean.h"
 #include "base/check.h"
 #include "log/aborted.h"
@@ -17,6 +18,7 @@
 #include "log/clean/map.h"
 #include "log/clean/swap.h"
 #include "log/clean/txns.h"
+#include "log/damage/scan.h"
 #include "log/log_internal.h"
 
 enum phase { MAP, COPY, SWAP, DONE };
@@ -36,9 +38,9 @@ struct clean {
     struct clean_progress progress;
     enum phase phase;
     enum err result;
-    uint32_t segment;     /* the view's segment that is being read */
-    int64_t at;           /* read position in its file */
-    int64_t next;         /* offset expected at that position */
+    uint32_t segment;         /* the view's segment that is being read */
+    struct manifest_row seen; /* its scan; size 0: it hasn't begun */
+    bool is_map_full;
     int64_t map_end;      /* the map covers the dirty offsets below this one */
     uint32_t group_first; /* the view's segments that become one */
     uint32_t group_n;
@@ -182,73 +184,70 @@ static enum err load_aborted(struct clean *c)
     return err;
 }
 
-/* Calls `each` for the segment's batches from c->at on, until it fails or about step_bytes are read. At the segment's end it goes to the
+/* Calls `each` for the segment's next batches, until it fails or about step_bytes are read. At the segment's end it goes to the
  * next segment and returns E_EOF. */
 static enum err visit_next_batches(struct clean *c,
                                    enum err (*each)(struct clean *c, const struct batch_view *v))
 {
+    struct segment *s = c->task.view->segments[c->segment];
     struct segment_walk w;
     struct batch_view v;
-    int64_t began = c->at;
-    enum err err = c->at == 0 ? load_aborted(c) : E_OK;
+    const int64_t began = c->seen.size;
+    enum err err = began == 0 ? load_aborted(c) : E_OK;
 
-    if (!err)
-        err = segment_walk_open(&w, c->task.view->segments[c->segment], (size_t)c->step_bytes);
-    if (err)
+    if (began == 0)
+        c->seen = manifest_row_empty(s->base);
+    if (err || (err = segment_scan_open(&w, s, &c->seen, (size_t)c->step_bytes)))
         return err;
-    if (c->at > 0) {
-        w.at = c->at;
-        w.next = c->next;
-    }
     while (!err && w.at - began < c->step_bytes) {
-        err = segment_walk_batch(&w, &v);
+        err = segment_scan_next(&w, &c->seen, &v);
         if (!err)
             err = each(c, &v);
-        else if (err == E_CORRUPT_MESSAGE && segment_walk_skip_damage(&w) == E_OK)
-            err = E_CORRUPT_MESSAGE; /* segment_walk_skip_damage() has logged the damage */
+        else if (err == E_CORRUPT_MESSAGE)
+            err = segment_refuse_damaged(s);
     }
     c->progress.bytes_read += w.at - began;
-    c->segment += err == E_EOF;
-    c->at = err == E_EOF ? 0 : w.at;
-    c->next = w.next;
+    if (err == E_EOF) {
+        c->segment++;
+        c->seen.size = 0;
+    }
     segment_walk_close(&w);
     return err;
 }
 
 /* ---- work: the first pass ---- */
 
-/* E_NOMEM: the map is full. The mapped range ends inside a batch only if that is its first batch. */
+/* E_NOMEM: not even one record can be mapped. The mapped range ends inside a batch only if that is its first batch. */
 static enum err map_batch(struct clean *c, const struct batch_view *v)
 {
     int64_t end = v->last_offset + 1;
     enum err err = E_OK;
 
-    if (v->last_offset < c->range.from)
+    if (v->last_offset < c->range.from || c->is_map_full)
         return E_OK;
     if (!clean_txns_is_aborted(&c->txns, v))
         err = clean_batch_map(&c->map, c->heap, c->rules.codecs, v, c->range.from, CLEAN_RECORD_MAX, &end);
-    if (err)
+    if (err && err != E_NOMEM)
         return err;
-    if (end > v->last_offset || c->map_end == c->range.from)
+    c->is_map_full = err || end <= v->last_offset;
+    if (!err && (!c->is_map_full || c->map_end == c->range.from))
         c->map_end = end;
-    return end > v->last_offset ? E_OK : E_NOMEM;
+    return c->map_end > c->range.from ? E_OK : E_NOMEM;
 }
 
 static enum err map_next_batches(struct log_task *task)
 {
     struct clean *c = clean_of(task);
     enum err err = visit_next_batches(c, map_batch);
-    bool full = err == E_NOMEM && c->map_end > c->range.from;
 
-    if (err == E_EOF)
-        c->map_end = task->view->segments[c->segment]->base;
-    else if (!full)
+    if (err != E_EOF)
         return err;
-    if (full || c->map_end >= c->range.upto) {
+    if (!c->is_map_full)
+        c->map_end = task->view->segments[c->segment]->base;
+    if (c->is_map_full || c->map_end >= c->range.upto) {
         c->phase = COPY;
         c->rules.map_end = c->map_end;
         c->segment = 0;
-        c->at = 0;
     }
     return E_OK;
 }

@@ -1,5 +1,6 @@
 #include "log/damage/scrub.h"
 #include "log/aborted.h"
+#include "log/damage/scan.h"
 #include "log/log_internal.h"
 
 enum { SCRUB_AHEAD = 256 << 10 };
@@ -71,12 +72,12 @@ static enum err defer_if_malformed(struct segment *s, enum err err, enum reindex
     return err == E_MALFORMED ? E_OK : err;
 }
 
-/* ---- .txnindex ---- */
+/* ---- the .txnindex of an unscanned segment ---- */
 
 /* Compaction removes the records and markers of aborted transactions. Kafka keeps their rows, and weir doesn't. */
 static bool is_compacted(const struct stretch *x)
 {
-    return x->s->log->config->cleanup_compact;
+    return x->s->log->config->cleanup_compact || x->scrub->seen.compacted;
 }
 
 static void follow_transaction(struct stretch *x, const struct batch_view *v)
@@ -179,19 +180,28 @@ static enum err check_next_batch(struct stretch *x)
 
     if (err == E_CORRUPT_MESSAGE && x->s->log->env->cold.inspect == INSPECT_DISK)
         err = restore_from_cache(x, &v);
+    err = segment_scan_count(&x->walk, &x->scrub->seen, err, &v);
     if (err == E_CORRUPT_MESSAGE) {
         x->damaged = true;
-        err = segment_walk_skip_damage(&x->walk);
-        return err ? err : seek_rows(x, x->walk.next > x->first ? x->walk.next : x->first);
+        return seek_rows(x, x->walk.next);
     }
     if (err == E_EOF && !x->scrub->active && (x->index_i < x->s->index_n || x->time_i < x->s->time_n))
         x->s->to_reindex |= REINDEX_INDEXES;
-    if (err || v.last_offset < x->first)
+    if (err)
         return err;
-    if (v.producer_id >= 0 && v.attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL))
+    if (x->s->unscanned && v.producer_id >= 0 && v.attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL))
         follow_transaction(x, &v);
     err = check_index_row(x, &v, at);
     return err ? err : check_time_row(x, &v);
+}
+
+static enum err check_txn_index(const struct stretch *x)
+{
+    const struct log_scrub *scrub = x->scrub;
+
+    if (x->s->unscanned)
+        return x->damaged ? E_OK : check_aborted_rows(x, scrub->is_partial ? x->walk.next : x->s->log->end);
+    return scrub->is_partial || x->s->damage || !scrub->check_aborts ? E_OK : aborted_verify(x->s);
 }
 
 static enum err walk_stretch(struct stretch *x)
@@ -200,21 +210,21 @@ static enum err walk_stretch(struct stretch *x)
     struct segment_walk *w = &x->walk;
     enum err err = defer_if_malformed(x->s, seek_rows(x, x->first), REINDEX_INDEXES);
 
-    while (!err && (scrub->bytes < scrub->max_bytes || w->at == x->s->size)) {
+    for (const int64_t began = w->at; !err && (w->at - began < scrub->max_bytes || w->at == x->s->size);) {
         int64_t at = w->at;
 
         err = defer_if_malformed(x->s, check_next_batch(x), REINDEX_INDEXES);
-        if (w->next > x->first)
+        if (w->next > scrub->next)
             scrub->bytes += w->at - at;
     }
     if (err && err != E_EOF)
         return err;
-    scrub->next = err ? x->s->log->end : w->next;
+    scrub->is_partial = !err;
+    if (err || w->next > scrub->next)
+        scrub->next = err ? x->s->log->end : w->next;
     if (w->file)
         file_drop_differing_cache(w->file, w->at);
-    if (x->damaged || !scrub->check_aborts)
-        return E_OK;
-    return defer_if_malformed(x->s, check_aborted_rows(x, scrub->next), REINDEX_ABORTED);
+    return defer_if_malformed(x->s, check_txn_index(x), REINDEX_ABORTED);
 }
 
 static enum err load_saved_epochs(struct log_scrub *scrub)
@@ -231,20 +241,15 @@ static enum err scrub_stretch(struct log_task *task)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
     struct log_env *env = task->view->env;
-    struct stretch x = {.scrub = scrub, .s = task->view->segments[0], .first = scrub->next};
+    struct stretch x = {.scrub = scrub, .s = task->view->segments[0], .first = scrub->seen.end};
     int64_t most = scrub->max_bytes < x.s->size ? scrub->max_bytes : x.s->size;
     size_t ahead = most < SCRUB_AHEAD ? (size_t)most : SCRUB_AHEAD;
-    enum err err = segment_walk_row(&x.walk, x.s, x.first, ahead);
-    bool is_row_suspect = err == E_MALFORMED;
+    enum err err = log_restore_dir(task->view);
 
-    if (is_row_suspect)
-        err = segment_walk_open(&x.walk, x.s, ahead);
-    if (err)
+    if (err || (err = segment_scan_open(&x.walk, x.s, &scrub->seen, ahead)))
         return err;
     producers_init(&x.producers, env->heap, env->seed);
     err = walk_stretch(&x);
-    if (is_row_suspect && !x.damaged && !scrub->restored) /* otherwise its batch may be what is wrong */
-        x.s->to_reindex |= REINDEX_INDEXES;
     vector_drop(env->heap, &x.aborts);
     producers_drop(&x.producers);
     segment_walk_close(&x.walk);
@@ -252,6 +257,64 @@ static enum err scrub_stretch(struct log_task *task)
 }
 
 /* ---- on the log's loop ---- */
+
+/* Gives an unscanned segment its row. The page cache has what was appended during the stretch; otherwise the next stretch reads it. */
+static void adopt_row(struct log_scrub *scrub, struct segment *s)
+{
+    struct manifest_row *seen = &scrub->seen;
+    struct log_range cold = {0};
+
+    if (seen->size < s->size && s->size - seen->size <= COLD_SCAN_MAX) {
+        cold_begin(s->log);
+        (void)!cold_end(s->log, segment_scan_to(s, seen, INT64_MAX), &cold);
+        log_range_drop(&cold);
+    }
+    scrub->is_partial = seen->size < s->size;
+    if (scrub->is_partial)
+        return;
+    seen->aborted_n = s->row.aborted_n;
+    seen->aborted_crc = s->row.aborted_crc;
+    s->row = *seen;
+    s->unscanned = false;
+    s->log->manifest.dirty = true;
+    if (seen->compacted)
+        log_set_compacted(s->log);
+}
+
+/* Cuts off what a file has after the bytes that have just matched. No other replica is needed for that. */
+static enum err trim_file(struct segment *copy, enum segment_file kind, int64_t expected)
+{
+    struct file *file = copy->files[kind] ? copy->files[kind]->file : NULL;
+    int64_t size = 0;
+    enum err err = file ? file_size(file, &size) : E_OK;
+    char *path;
+
+    if (err || size <= expected)
+        return err;
+    path = segment_path(copy, kind, copy->suffix);
+    TRACE(copy->log->env->io, log_junk, copy->log->name, path, (long long)expected, (long long)size);
+    heap_free(copy->log->env->heap, path);
+    return file_resize(file, expected);
+}
+
+static enum err save_progress(struct log_scrub *scrub)
+{
+    struct segment *copy = scrub->task.view->segments[0], *s = log_segment_at(scrub->task.log, copy->base);
+    enum err err;
+
+    if (s->unscanned && !scrub->is_partial)
+        adopt_row(scrub, s);
+    if (scrub->is_partial) {
+        segment_scans(s)->scrubbed = scrub->seen;
+        s->scans->scrub_next = scrub->next;
+        return E_OK;
+    }
+    segment_scans_drop(s);
+    if (copy->damage || s->preallocated)
+        return E_OK;
+    err = trim_file(copy, SEGMENT_LOG, s->size);
+    return err ? err : trim_file(copy, SEGMENT_ABORTED, (int64_t)s->row.aborted_n * ABORTED_ROW);
+}
 
 /* A stretch that was read counts, even if the task was canceled meanwhile. */
 static enum err end_stretch(struct log_task *task, enum err err)
@@ -271,23 +334,38 @@ static enum err end_stretch(struct log_task *task, enum err err)
     if (scrub->time_row_offset >= task->log->end) /* the walk took it for the row of a later append */
         view->segments[0]->to_reindex |= REINDEX_INDEXES;
     scrub->wrong_index = view->segments[0]->to_reindex != 0;
-    return err;
+    return err ? err : save_progress(scrub);
+}
+
+/* Returns NULL if there is nothing to scrub. An unscanned segment needs its row even if it lies before the log's start. */
+static struct segment *choose_segment(struct log_scrub *scrub)
+{
+    const struct log *log = scrub->task.log;
+    struct segment *s = log_segment_at(log, scrub->next);
+
+    if (s && s->unscanned)
+        return s;
+    scrub->next = scrub->next > log->start ? scrub->next : log->start;
+    return scrub->next < log->end ? log_segment_at(log, scrub->next) : NULL;
 }
 
 static enum err begin_stretch(struct log_task *task, enum err err)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
     const struct log *log = task->log;
-    const struct segment *s;
+    const int64_t offset = scrub->next;
+    struct segment *s;
 
     if (err || task->canceled)
         return err ? err : E_CANCELED;
-    scrub->next = scrub->next > log->start ? scrub->next : log->start;
-    s = log_segment_at(log, scrub->next);
-    if (!s || scrub->next >= log->end) {
+    if (!(s = choose_segment(scrub))) {
         scrub->next = log->end;
         return E_OK;
     }
+    scrub->seen = manifest_row_empty(s->base);
+    if (offset > 0 && s->scans && segment_scans(s)->scrub_next == offset)
+        scrub->seen = s->scans->scrubbed;
+    (void)!segment_tail_write(s); /* these index rows may lead past damage */
     scrub->active = s == log_active(log);
     scrub->check_epochs = scrub->next == log->start;
     scrub->check_aborts = log_damage(log)->n == 0 && log_damage_state(log)->reindex_from == INT64_MAX;
@@ -316,4 +394,25 @@ int64_t log_scrub_bytes_left(const struct log *log, int64_t offset)
                      : (int64_t)((double)s->size * (double)(offset - s->base) / (double)(end - s->base));
     }
     return bytes;
+}
+
+static const struct segment *first_unscanned(const struct log *log)
+{
+    for (uint32_t i = 0; i < log->segments_n && !log_is_verified(log); i++)
+        if (log->segments[i]->unscanned)
+            return log->segments[i];
+    return NULL;
+}
+
+bool log_is_scanned(const struct log *log)
+{
+    return !log_is_lent(log) && !first_unscanned(log);
+}
+
+int64_t log_scrub_urgent_offset(const struct log *log)
+{
+    const struct segment *s = first_unscanned(log);
+
+    s = s ? s : log_segment_at(log, log->end - 1);
+    return s ? s->base : log->end;
 }

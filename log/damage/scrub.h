@@ -1,7 +1,10 @@
 /* Looks for damage in a log before a consumer finds it. One task (task.h) reads one stretch: some megabytes of one segment.
  *
- * It checks each batch, and the rows of .index, .timeindex and .txnindex against the batches. Damaged batches go to log_damage(), and wrong
- * indexes to log_reindex(). A transaction that began before the stretch may lack its row in .txnindex without being noticed.
+ * The stretches of a segment make one scan (scan.h), of the files that its names lead to. So a stretch that doesn't continue the last one
+ * goes back to the segment's start. Damaged batches go to log_damage(), and wrong indexes to log_reindex().
+ *
+ * An unscanned segment (manifest.h) gets its row from that scan. Its .txnindex is compared with the markers instead of a CRC. There a
+ * transaction whose records all precede the stretch may lack its row without being noticed.
  *
  * The first stretch also compares leader-epoch-checkpoint with the epochs in memory. If it differs, the next full sync writes it again.
  *
@@ -17,13 +20,15 @@ struct log_scrub {
     struct log_task task;
     /* The results, once the task has ended with E_OK. */
     int64_t next;         /* where the next stretch begins; at least log_end() if there is none */
-    int64_t bytes;        /* of the batches that were checked */
+    bool is_partial;      /* the segment needs that stretch too, however far `next` is */
+    int64_t bytes;        /* of the batches that were checked, from the given offset on */
     int64_t bytes_read;   /* from all files, with the read-ahead */
     struct ranges damage; /* that wasn't known before; the caller drops it, however the task has ended */
     bool restored;        /* some of that was written back from the page cache, and isn't in log_damage() */
     bool wrong_index;
     /* ---- scrub.c's own ---- */
     int64_t max_bytes;
+    struct manifest_row seen;
     bool active;             /* the segment may grow, and its last index rows may still be in memory */
     int64_t time_row_offset; /* the last that .timeindex was seen to name */
     bool check_epochs;
@@ -34,3 +39,6 @@ struct log_scrub {
 /* The stretch begins at `offset`. It ends with its segment, or with the batch that reaches `max_bytes`. */
 void log_scrub_init(struct log_scrub *s, struct log *log, int64_t offset, int64_t max_bytes);
 int64_t log_scrub_bytes_left(const struct log *log, int64_t offset); /* from `offset` on; an estimate */
+bool log_is_scanned(const struct log *log); /* no segment is unscanned; false while the log is lent */
+/* Where the scrub that can't wait begins: at the first unscanned segment, or else at the one with the newest records. */
+int64_t log_scrub_urgent_offset(const struct log *log);

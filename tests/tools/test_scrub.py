@@ -6,8 +6,10 @@ import pytest
 from confluent_kafka import TopicPartition
 
 from harness import clients
+from harness.certificates import Authority
 from harness.disks import Image
 from harness.node import Node, weir
+from harness.ports import free_port
 from harness.replica_files import NotWhole, compare_replicas, flip_bit, read_replica
 from harness.wait import LIMIT, until
 from interop.command_lines import CLASSES
@@ -63,6 +65,18 @@ def test_a_flipped_bit_is_found_and_repaired(cluster):
     assert compare_replicas([directory_of(node) for node in cluster.nodes]) == RECORDS
     shown = on_terminal(cluster, "scrub --topic t --partition 0")
     assert "3 of 3 replicas" in shown and shown.endswith("no damage was found.\n")
+
+
+def test_one_read_over_tls_finds_a_flipped_bit(tmp_path):
+    authority, tls = Authority(tmp_path / "keys"), f"127.0.0.1:{free_port()}"
+    settings = [f"listeners=PLAINTEXT://127.0.0.1:0,SSL://{tls},CONTROLLER://127.0.0.1:0", f"ssl.keystore.location={authority.issue('node')}"]
+    with Node(tmp_path, settings) as node:
+        fill_topic(node, [1])
+        damage(node)
+        consumer = clients.consumer(tls, {"security.protocol": "SSL", "ssl.ca.location": authority.file})
+        consumer.assign([TopicPartition("t", 0, 0)])
+        until("the damage is logged", lambda: f"offsets {DAMAGED} to {DAMAGED} can't be read" in node.log())
+        consumer.close()
 
 
 def test_a_broker_that_is_down_is_named_and_may_have_the_records(cluster):

@@ -10,7 +10,8 @@
  *   fetch_session.h    which partitions a request has to look at
  *   fetch_set.h        takes them to their loops, and learns of their changes
  *   fetch_part.h       reads one of them, by the rules in fetch_consumer.c or fetch_follower.c
- *   fetch_response.h   divides max.bytes, and builds the response */
+ *   fetch_response.h   divides max.bytes, and builds the response
+ *   fetch_tls.h        checks the records that TLS reads anyway */
 #include "broker/api/handlers.h"
 #include "broker/api/records/fetch_response.h"
 #include "broker/node/lost_brokers.h"

@@ -1,4 +1,6 @@
 #include "broker/api/records/fetch_part.h"
+#include "broker/replica/leader_batches.h"
+#include "broker/replica/read_checks.h"
 
 bool fetch_selects_replicas(const struct serving_loop *owner)
 {
@@ -46,6 +48,16 @@ static void count_records(struct fetch_found *found, const struct fetch_records 
     found->aborted_rows += sign * (int64_t)records->aborted.rows_read;
 }
 
+static bool must_check_headers(const struct fetch_read *read)
+{
+    const struct follower_position at = {.end = read->part->offset,
+                                         .last_epoch = read->part->last_fetched_epoch,
+                                         .leader_epoch = partition_replication(read->partition)->leader_epoch,
+                                         .leader_hw = read->part->hw};
+
+    return read->reader->is_broker && !follower_is_at_tail(&at);
+}
+
 enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, int64_t max_bytes)
 {
     struct fetch_part *part = read->part;
@@ -54,10 +66,14 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     const struct log_limits limits = {.up_to = up_to,
                                       .max_bytes = (size_t)max_bytes,
                                       .min_one = true,
+                                      .checks_header = must_check_headers(read),
                                       .aborted = read->reader->reads_committed ? &aborted : NULL};
     struct log_range range;
-    enum err err = log_read(partition_log(read->partition), part->offset, &limits, &range);
+    enum err err;
 
+    partition_check_if_refetched(read->owner->partitions, read->partition, read->reader->kind->watches,
+                                 part->offset);
+    err = log_read(partition_log(read->partition), part->offset, &limits, &range);
     if (!range.file) {
         vector_drop(heap, &aborted);
         return err;

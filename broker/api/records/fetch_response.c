@@ -1,4 +1,5 @@
 #include "broker/api/records/fetch_response.h"
+#include "broker/api/records/fetch_tls.h"
 #include "broker/api/records/new_leaders.h"
 #include "broker/metrics/net_counts.h"
 #include "broker/net/net.h"
@@ -79,6 +80,7 @@ struct response {
     struct request *r;
     const struct fetch_reader *reader;
     int8_t isolation_level;
+    bool observes; /* fetch_tls.h; a follower checks the CRCs itself, and tells its leader */
     struct new_leaders leaders;
     VECTOR(struct FetchResponse_FetchableTopicResponse) topics;
     const struct fetch_part *first; /* of the last topic */
@@ -138,8 +140,10 @@ static void fill_records(struct response *x, struct fetch_part *part, struct Fet
 {
     struct request *r = x->r;
     const struct fetch_records *records = part->records;
-    const struct part range = {
-        .file = file_ref(records->range.file), .at = records->range.at, .len = records->len};
+    const struct part range = {.file = file_ref(records->range.file),
+                               .at = records->range.at,
+                               .len = records->len,
+                               .observer = x->observes ? fetch_tls_observer(r, part) : NULL};
 
     out->records = request_attach_range(r, &range);
     if (records->aborted.n > 0)
@@ -169,8 +173,12 @@ void fetch_build_response(struct request *r, struct fetch_session *session, cons
 {
     const struct FetchRequest *in = r->in;
     struct FetchResponse *out = r->out;
-    struct response x = {
-        .r = r, .reader = reader, .isolation_level = in->isolation_level, .leaders = {.request = r}};
+    struct response x = {.r = r,
+                         .reader = reader,
+                         .isolation_level = in->isolation_level,
+                         .observes =
+                             !reader->is_broker && r->listener && strstr(r->listener->protocol, "SSL"),
+                         .leaders = {.request = r}};
     struct FetchResponse_PartitionData *next =
         proto_new(&FetchResponse_PartitionData_type, &r->arena, session->set.n_active);
 

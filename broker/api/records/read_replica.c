@@ -12,7 +12,6 @@
 #include "broker/replica/repair.h"
 #include "broker/replica/scatter.h"
 #include "broker/storage/store.h"
-#include "log/damage/suspect.h"
 #include "proto_gen.h"
 
 enum { READ_BYTES_MAX = 4 << 20 };
@@ -52,7 +51,7 @@ static enum err check_batches(struct warm_job *job)
 
     read->range.len = 0;
     read->end = job->range.first_end;
-    for (rest = batches_trim_suspect(all); !err && !batch_next(&rest, &v) && batch_crc_ok(&v);) {
+    for (rest = batches_trim_partial(all); !err && !batch_next(&rest, &v) && batch_crc_ok(&v);) {
         read->range.len += v.len;
         read->end = v.last_offset + 1;
     }

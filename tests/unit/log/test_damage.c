@@ -214,14 +214,24 @@ static bool is_framing_byte(int at)
     return at <= BATCH_MAGIC_AT || (at >= 23 && at < 27);
 }
 
-/* A flipped bit anywhere in a batch header affects only that batch. The other batches stay readable, and after a clean shutdown the log
+/* True if a walk needs header byte `at` to find the next batch: the length, the last offset delta and the count. */
+static bool leads_to_next_batch(int at)
+{
+    return (at >= 8 && at < BATCH_PREFIX) || (at >= 23 && at < 27) || at >= 57;
+}
+
+/* A flipped bit in a batch header affects only that batch, if the header or the index still leads to the next one.
+ * The other batches stay readable, and after a clean shutdown the log
  * keeps its end offset. */
 TEST_EACH(damage, flipped_header_bit_affects_only_its_batch, places)
 {
     for (int at = 0; at < BATCH_HEAD; at++)
         for (int bit = 0; bit < (is_framing_byte(at) ? 8 : 1); bit++) {
-            struct run *r = run_new(fill_and_stop);
+            struct run *r = run_new(NULL);
 
+            if (leads_to_next_batch(at))
+                r->w.config.index_interval_bytes = 1;
+            run_step(r, fill_and_stop);
             r->bad = row->batch;
             r->bad_n = 1;
             r->must_detect = is_framing_byte(at);

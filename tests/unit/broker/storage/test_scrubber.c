@@ -52,6 +52,41 @@ TEST(scrubber, finds_damage_that_nobody_reads)
     node_world_drop(w);
 }
 
+static bool is_damage_known(const struct node_world *w)
+{
+    const struct open_log *o = store_find(store_of(w), SLICE("t"), 3)->open;
+
+    return o && log_damage(o->log)->n > 0;
+}
+
+/* After a crash, damage in the synced part of an active segment is found at once. */
+TEST(scrubber, begins_with_the_active_segments_after_a_crash)
+{
+    struct node_world *w = begin(NULL);
+
+    node_world_crash(w, SIM_PROCESS);
+    CHECK_OK(sim_file_flip(w->sim, 1, SEGMENT, 3 * BATCH_BYTES / 2, 1));
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "t", 3, -1), BATCHES);
+    node_run(w, 500);
+    CHECK(is_damage_known(w));
+    node_world_drop(w);
+}
+
+/* A fetch isn't checked. But if a consumer still asks for the same offset a second later, the damage that stops it is found. */
+TEST(scrubber, is_not_needed_for_a_batch_that_is_fetched_again)
+{
+    struct node_world *w = begin(NULL);
+
+    CHECK_OK(sim_file_flip(w->sim, 1, SEGMENT, 3 * BATCH_BYTES / 2, 1));
+    for (int i = 0; i < 2; i++) {
+        node_run(w, 1000);
+        (void)node_request(w, 0, 12, node_fetch_in(w, 0, "t", 3, 1, 0, 0));
+        CHECK_EQ(is_damage_known(w), i == 1);
+    }
+    node_world_drop(w);
+}
+
 /* A start sets off no burst: the logs are read once in each interval, evenly spread. */
 TEST(scrubber, spreads_each_pass_over_the_interval)
 {
@@ -66,7 +101,7 @@ TEST(scrubber, spreads_each_pass_over_the_interval)
     node_world_drop(w);
 }
 
-/* A node that is killed again and again still completes its pass, and then waits for the next one. */
+/* A node that is restarted again and again still completes its pass, and then waits for the next one. */
 TEST(scrubber, continues_after_a_restart)
 {
     struct node_world *w = begin(NULL);
@@ -75,7 +110,7 @@ TEST(scrubber, continues_after_a_restart)
     for (int i = 0; i < PARTITIONS + 1; i++) {
         node_run(w, 2000);
         scrubbed += partitions_scrubbed(w);
-        node_world_crash(w, SIM_PROCESS);
+        node_world_stop(w);
         node_world_start(w);
     }
     CHECK(scrubbed == PARTITIONS && numbers(w).completed_ms > 0);

@@ -1,0 +1,43 @@
+/* Compares the batches of a segment with its row of the manifest.
+ *
+ * 1. A scan begins at the segment's start, and adds each good batch to a row of its own, `seen`. That is also its position, so a scan can
+ *    be closed and opened again.
+ * 2. If the two rows differ in the end, and no batch was found damaged, then the whole segment is.
+ * 3. A batch after a gap may have a wrong offset and still look good. So nothing is copied or compacted from a compacted segment before a
+ *    scan has confirmed its headers.
+ *
+ * Loop:   the log's.
+ * Memory: a segment that segment_check_headers() had to scan keeps a row for each 256 KB. */
+#pragma once
+#include "log/segment.h"
+
+/* `seen` is manifest_row_empty(s->base) at first. End with segment_walk_close(). */
+enum err segment_scan_open(struct segment_walk *w, struct segment *s, const struct manifest_row *seen,
+                           size_t ahead);
+/* Reads the next good batch. E_CORRUPT_MESSAGE: it has noted and skipped a damaged part instead. E_EOF: the scan is complete. */
+enum err segment_scan_next(struct segment_walk *w, struct manifest_row *seen, struct batch_view *v);
+/* The second half of that, for a caller that has got `err` and `v` from segment_walk_batch(). */
+enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, enum err err,
+                            const struct batch_view *v);
+/* Scans on to the position `end` at least. With INT64_MAX it completes the scan. Damage is no error here. */
+enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t end);
+/* For a reader that needs the whole segment and has met damage. Makes sure that a repair follows, and returns E_CORRUPT_MESSAGE. */
+enum err segment_refuse_damaged(struct segment *s);
+
+/* log_limits.checks_header, for a read from `offset` that has found `first` at the position `at`, and ends at *end.
+ * It may lower *end. */
+enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
+                               int64_t *end);
+/* Scans all segments, and waits for the disk. E_CORRUPT_MESSAGE: the log has damage. */
+enum err log_check_segments(struct log *log);
+
+/* What the scans of a segment keep between calls. A truncation of the log clears it. */
+struct segment_scans {
+    uint32_t truncations;
+    VECTOR(struct manifest_row) marks; /* `seen` at rising positions */
+    int n_confirmed;                   /* the marks of a scan that has ended with a match */
+    struct manifest_row scrubbed;      /* `seen` of the scrub */
+    int64_t scrub_next;                /* the stretch that continues it; 0: none */
+};
+struct segment_scans *segment_scans(struct segment *s); /* creates it if there is none */
+void segment_scans_drop(struct segment *s);

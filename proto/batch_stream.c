@@ -1,0 +1,33 @@
+#include "proto/batch_stream.h"
+
+/* Takes bytes off `rest` until the stream has seen `len` of the current batch. */
+static struct slice take_up_to(struct batch_stream *s, struct slice *rest, size_t len)
+{
+    struct slice taken = slice_of(rest->p, len - s->seen < rest->len ? len - s->seen : rest->len);
+
+    *rest = slice_of(rest->p + taken.len, rest->len - taken.len);
+    s->seen += taken.len;
+    return taken;
+}
+
+void batch_stream_add(struct batch_stream *s, struct slice bytes)
+{
+    while (bytes.len > 0 && !s->is_bad) {
+        struct batch_view v;
+        struct slice piece;
+
+        if (s->seen < BATCH_HEAD) {
+            piece = take_up_to(s, &bytes, BATCH_HEAD);
+            memcpy(s->head + s->seen - piece.len, piece.p, piece.len);
+            s->crc = crc32c(0, s->head + BATCH_CRC_FROM, BATCH_HEAD - BATCH_CRC_FROM);
+        }
+        if (s->seen < BATCH_HEAD || (s->is_bad = batch_head(slice_of(s->head, BATCH_HEAD), &v) != E_OK))
+            return;
+        piece = take_up_to(s, &bytes, v.len);
+        s->crc = crc32c(s->crc, piece.p, piece.len);
+        if (s->seen < v.len || (s->is_bad = s->crc != v.crc))
+            return;
+        s->next = v.last_offset + 1;
+        s->seen = 0;
+    }
+}

@@ -1,9 +1,9 @@
-/* Segments are deleted one at a time, oldest first. Steps in brackets are taken only if they are needed:
+/* The log's start moves past all segments that are due, and then they are deleted one at a time. Steps in brackets may be skipped:
  *
- *     loop   choose_segment ─────────────────────► start offset moves ──────► take_out_segment ─────────► on_segment_renamed
- *     work                  [load its timestamps]                    [sync the log]             rename it
+ *     loop   choose_segments ─────────────────► move_start ─────────────────────► take_out_segment ─────────► on_segment_renamed
+ *     work                   [load timestamps]             [save the manifest]                      rename it
  *
- * A power cut may undo any rename that isn't synced, and recovery drops everything after a gap. Therefore:
+ * A power cut may undo any rename that isn't synced, and Kafka must find no gap. Therefore:
  * 1. Each rename is synced before the next one. If that fails, the segment returns to the log, and the next task begins with it.
  * 2. A segment is on disk before it leaves the log. Later syncs of the log skip it, and a power cut may still bring it back.
  * 3. The next segment's name is on disk before that. It preserves the end offset.
@@ -14,54 +14,59 @@
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
 
-static bool has_damaged_end(const struct log *log, uint32_t i)
+/* True if nothing tells the age of the segment's newest records. In an unverified log, a gap may be records that were lost. */
+static bool is_undated(const struct log *log, uint32_t i)
 {
-    return ranges_contain(log_damage(log), log_segment_end(log, i) - 1);
+    const int64_t end = log_segment_end(log, i);
+
+    return !log_is_verified(log) &&
+           (log_batches_end(log, i) < end || ranges_contain(log_damage(log), end - 1));
 }
 
-/* Returns the segment whose largest timestamp counts for the first one: itself, or a later one if its newest records are unreadable. */
-static uint32_t find_dating_segment(const struct log *log)
+/* Returns the segment whose largest timestamp counts for number i: itself, or a later one if its newest records are unreadable. */
+static uint32_t find_dating_segment(const struct log *log, uint32_t i)
 {
-    uint32_t i = 0;
-
-    while (log->segments[i]->unscanned && has_damaged_end(log, i) && i + 1 < log->segments_n)
+    while (is_undated(log, i) && i + 1 < log->segments_n)
         i++;
     return i;
 }
 
-/* Sets *why if the first segment should be deleted. E_COLD: that depends on timestamps that aren't loaded. */
-static enum err find_deletion_reason(const struct log *log, int64_t now_ms, int64_t up_to, const char **why)
+/* Sets *why if segment i should be deleted once it is the first, and the log has `size` bytes. E_COLD: that depends on timestamps that aren't
+ * loaded. */
+static enum err find_deletion_reason(const struct log_retention *r, const struct log *log, uint32_t i,
+                                     int64_t size, const char **why)
 {
     const struct log_config *c = log->config;
+    const bool is_closed = i + 1 < log->segments_n;
     const struct segment *dating;
-    int64_t size, largest_ms;
+    int64_t largest_ms;
 
     *why = NULL;
-    if (log->segments_n == 0 || log_segment_end(log, 0) > up_to)
+    if (i >= log->segments_n || log_segment_end(log, i) > r->up_to)
         return E_OK;
-    size = log->segments[0]->size;
-    dating = log->segments[find_dating_segment(log)];
+    dating = log->segments[find_dating_segment(log, i)];
     largest_ms = dating->unscanned ? dating->max_timestamp : dating->row.max_timestamp;
-    if (log->segments_n > 1 && log->segments[1]->base <= log->start)
+    if (is_closed && log_segment_end(log, i) <= log->start)
         *why = "it lies before the log's start";
     else if (!c->cleanup_delete)
         return E_OK;
-    else if (size == 0 && !has_damaged_end(log, 0))
-        *why = log->segments_n > 1 ? "it is empty" : NULL; /* compaction has removed its records */
+    else if (log->segments[i]->size == 0 && !(is_closed && is_undated(log, i)))
+        *why = is_closed ? "it is empty" : NULL; /* compaction has removed its records */
     else if (c->retention_ms >= 0 && largest_ms == INT64_MIN)
         return E_COLD;
-    else if (c->retention_ms >= 0 && largest_ms >= 0 && now_ms - largest_ms > c->retention_ms)
+    else if (c->retention_ms >= 0 && largest_ms >= 0 && r->now_ms - largest_ms > c->retention_ms)
         *why = "retention.ms";
-    else if (c->retention_bytes >= 0 && log_size(log) - size >= c->retention_bytes)
+    else if (c->retention_bytes >= 0 && size - log->segments[i]->size >= c->retention_bytes)
         *why = "retention.bytes";
     return E_OK;
 }
 
 bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
 {
+    const struct log_retention r = {.now_ms = now_ms, .up_to = up_to};
     const char *why;
 
-    return !log->dir->offline && (find_deletion_reason(log, now_ms, up_to, &why) == E_COLD || why);
+    return !log->dir->offline && (find_deletion_reason(&r, log, 0, log_size(log), &why) == E_COLD || why);
 }
 
 /* ---- work ---- */
@@ -88,7 +93,7 @@ static enum err remove_old_snapshots(struct log_task *task)
 
 /* ---- on the log's loop ---- */
 
-static enum err choose_segment(struct log_task *task, enum err err);
+static enum err choose_segments(struct log_task *task, enum err err);
 
 static enum err on_snapshots_removed(struct log_task *task, enum err err)
 {
@@ -106,7 +111,7 @@ static enum err on_segment_renamed(struct log_task *task, enum err err)
         log_remove_segment_later(task->log, s, task->log->env->now_ms);
         container_of(task, struct log_retention, task)->removed++;
     }
-    return choose_segment(task, err);
+    return choose_segments(task, err);
 }
 
 static enum err take_out_segment(struct log_task *task, enum err err)
@@ -126,14 +131,12 @@ static enum err sync_records(struct log_task *task, enum err err)
     return log_task_sync(task, LOG_SYNC_DATA, take_out_segment);
 }
 
-static enum err delete_first_segment(struct log_task *task)
+static enum err move_start(struct log_task *task, uint32_t n)
 {
     struct log *log = task->log;
-    enum err err = log->segments_n == 1 ? log_roll(log, log->end, log->env->now_ms) : E_OK;
+    enum err err = n == log->segments_n ? log_roll(log, log->end, log->env->now_ms) : E_OK;
 
-    if (!err)
-        err = log_start_set(log, log->segments[1]->base, log->end);
-    if (err)
+    if (err || (err = log_start_set(log, log->segments[n]->base, log->end)))
         return err;
     if (!log_manifest_is_due(log))
         return sync_records(task, E_OK);
@@ -141,22 +144,28 @@ static enum err delete_first_segment(struct log_task *task)
     return log_task_save_manifest(task, sync_records);
 }
 
-static enum err choose_segment(struct log_task *task, enum err err)
+static enum err choose_segments(struct log_task *task, enum err err)
 {
     struct log_retention *r = container_of(task, struct log_retention, task);
     struct log *log = task->log;
     const char *why;
+    uint32_t n = 0;
 
     if (err || task->canceled)
         return err ? err : E_CANCELED;
     log_task_drop_view(task);
-    if (find_deletion_reason(log, r->now_ms, r->up_to, &why) == E_COLD) {
-        log_task_view(task, find_dating_segment(log), 1);
-        return log_task_continue(task, log_task_load_timestamps, choose_segment);
+    if (r->removed < r->chosen)
+        return sync_records(task, E_OK);
+    for (int64_t size = log_size(log); !(err = find_deletion_reason(r, log, n, size, &why)) && why; n++) {
+        TRACE(log->env->io, log_segment_retired, log->name, (long long)log->segments[n]->base, why);
+        size -= log->segments[n]->size;
+        r->chosen++;
     }
-    if (why) {
-        TRACE(log->env->io, log_segment_retired, log->name, (long long)log->segments[0]->base, why);
-        return delete_first_segment(task);
+    if (n > 0)
+        return move_start(task, n);
+    if (err == E_COLD) {
+        log_task_view(task, find_dating_segment(log, 0), 1);
+        return log_task_continue(task, log_task_load_timestamps, choose_segments);
     }
     if (r->removed == 0)
         return E_OK;
@@ -167,7 +176,7 @@ static enum err choose_segment(struct log_task *task, enum err err)
 void log_retention_init(struct log_retention *r, struct log *log, int64_t now_ms, int64_t up_to)
 {
     *r = (struct log_retention){.now_ms = now_ms, .up_to = up_to};
-    log_task_init(&r->task, log, "retention", choose_segment);
+    log_task_init(&r->task, log, "retention", choose_segments);
 }
 
 enum err log_apply_retention(struct log *log, int64_t now_ms, int64_t up_to, int *removed)

@@ -7,6 +7,7 @@ struct log_retention {
     struct log_task task;
     int64_t now_ms;
     int64_t up_to;
+    int chosen;  /* segments */
     int removed; /* segments so far */
 };
 

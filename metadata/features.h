@@ -12,7 +12,7 @@
  * To store something of our own: raise WEIR_VERSION, say here what the level adds, write that only from this level
  * on, and name what a downgrade would lose in check_downgrade_losses() (decide_features.c).
  *
- * A new format of the files weir-quorum-state, weir-log-end or weir-damage needs a new weir.version too.
+ * A new format of the files weir-quorum-state or weir-log-end needs a new weir.version too.
  *
  * A node stops if the cluster has a level that the node doesn't support (broker/registration/registration.c). */
 #pragma once

@@ -4,9 +4,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define LIMIT_SUFFIX ".recovery"
-#define OLD_DAMAGE_FILE                                                                                      \
-    "weir-damage" /* of weir 0.1.0. The scan of an unverified log finds that damage again */
+#define LIMIT_SUFFIX    ".recovery"
+/* Of weir 0.1.0. The scan of an unverified log finds that damage again. */
+#define OLD_DAMAGE_FILE "weir-damage"
 
 static bool ends_with(const char *name, const char *end)
 {

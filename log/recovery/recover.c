@@ -187,6 +187,7 @@ static enum err check_segment(struct recovery *r, struct segment *s, bool is_tai
 
     if (!err && !listing_has_file(&r->listing, s->base, SEGMENT_LOG)) {
         if (s->row.end > s->base) {
+            TRACE(log->env->io, log_segment_missing, log->name, (long long)s->base);
             COVER(segment_is_missing_at_the_start);
             log_note_missing(log, (struct offset_range){s->base, s->row.end});
         }

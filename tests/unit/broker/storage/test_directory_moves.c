@@ -713,6 +713,7 @@ TEST(directory_moves, the_target_forgets_a_deleted_topic_first)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, 1);
     delete_before(w, 20);
+    CHECK_EQ(move_to(w, other_dir(dir_in_metadata(w)), "t"), 0);
     node_run(w, 61000); /* a checkpoint */
     delete_topic(w);
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);

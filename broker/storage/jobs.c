@@ -81,6 +81,7 @@ static void on_work_done(struct msg *call)
     struct open_log *o = job->open;
 
     log_env_join(job->fork);
+    st->dirty = true;
     if (job->was_stray) { /* the checkpoint files may have the rows of the directory that was set aside */
         stale_rows_add_above(st, o->stored, 0, 0);
         o->stored->recovery_point = o->stored->hw = 0;

@@ -394,8 +394,6 @@ static void on_stretch_ended(struct store_task *t, enum err err)
     vector_drop(sc->store->heap, &x->damage);
     if (!err)
         q->offset = x->next;
-    if (s && s->open && log_needs_sync(s->open->log, LOG_SYNC_ALL)) /* perhaps only its leader epochs */
-        sc->store->dirty = true;
     if (ended)
         dequeue(sc, sc->serving, s);
     else if (s &&

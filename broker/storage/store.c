@@ -398,8 +398,10 @@ static void add_partition_rows(struct store *st, struct stored_partition *s, int
     if (topic_id && (o || !s->may_have_gaps))
         checkpoint_set(&rows->files[ROWS_TOPICS], s->topic, s->index, checkpoint_topic(topic_id));
     recovery = o ? recovery_point_to_save(st, o) : s->recovery_point;
+    if (o)
+        s->tip = *log_manifest_tip(o->log);
     if (topic_id)
-        manifest_checkpoint_add(&rows->tips, *topic_id, s->index, o ? log_manifest_tip(o->log) : &s->tip);
+        manifest_checkpoint_add(&rows->tips, *topic_id, s->index, &s->tip);
     /* The next checkpoint syncs what this one has left out. */
     if (o && (!saved || log_needs_sync(o->log, LOG_SYNC_ALL)))
         st->dirs[dir].changed = true;

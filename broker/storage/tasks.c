@@ -33,7 +33,8 @@ static void advance_task(struct msg *call)
     int64_t start = log_start(o->log), synced = log_synced(o->log);
     enum err err = log_task_advance(t->task, io_wall_ms(st->io));
 
-    st->dirty |= log_start(o->log) != start;
+    st->dirty |= log_start(o->log) != start || log_needs_sync(o->log, LOG_SYNC_ALL) ||
+                 log_manifest_tip(o->log)->generation != o->stored->tip.generation;
     if (log_synced(o->log) != synced && o->user)
         st->ops->log_synced(st->owner, o->user);
     if (err == E_BUSY) {

@@ -2,6 +2,7 @@
 #include "log/aborted.h"
 #include "log/damage/scan.h"
 #include "log/log_internal.h"
+#include "log/manifest_file.h"
 
 enum { SCRUB_AHEAD = 256 << 10 };
 
@@ -237,6 +238,20 @@ static enum err load_saved_epochs(struct log_scrub *scrub)
     return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
 }
 
+/* A checkpoint may have replaced the manifest since the view was made. Then it is only written once more. */
+static enum err check_manifest(struct log_scrub *scrub)
+{
+    const struct log *view = scrub->task.view;
+    char *path = log_path(view);
+    struct manifest m;
+    enum err err = manifest_read(view->env->io, path, view->manifest.tip.generation, &m);
+
+    scrub->wrong_manifest = err || m.tip.manifest_crc != view->manifest.tip.manifest_crc;
+    manifest_drop(&m);
+    heap_free(view->env->heap, path);
+    return err == E_MALFORMED ? E_OK : err;
+}
+
 static enum err scrub_stretch(struct log_task *task)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
@@ -253,6 +268,8 @@ static enum err scrub_stretch(struct log_task *task)
     vector_drop(env->heap, &x.aborts);
     producers_drop(&x.producers);
     segment_walk_close(&x.walk);
+    if (!err && scrub->check_epochs)
+        err = check_manifest(scrub);
     return !err && scrub->check_epochs ? load_saved_epochs(scrub) : err;
 }
 
@@ -326,6 +343,7 @@ static enum err end_stretch(struct log_task *task, enum err err)
     if (!is_stale && !err && scrub->check_epochs &&
         !epochs_are_equal(&scrub->saved_epochs, &task->log->epochs))
         task->log->epochs_dirty = true;
+    task->log->manifest.dirty |= scrub->wrong_manifest;
     epochs_drop(&scrub->saved_epochs);
     if (is_stale)
         return E_CANCELED;

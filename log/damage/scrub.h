@@ -31,7 +31,8 @@ struct log_scrub {
     struct manifest_row seen;
     bool active;             /* the segment may grow, and its last index rows may still be in memory */
     int64_t time_row_offset; /* the last that .timeindex was seen to name */
-    bool check_epochs;
+    bool check_epochs;       /* and the manifest */
+    bool wrong_manifest;
     struct epochs saved_epochs; /* empty if the file is missing or malformed */
     bool check_aborts;          /* false: the log is damaged, so .txnindex has to wait for the repair */
 };

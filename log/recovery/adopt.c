@@ -3,7 +3,7 @@
  *
  * 1. Of what was synced, only the headers after each segment's last index row are read.
  * 2. A bad batch ends the log only if a crash may have torn it. Otherwise it stays, and reads find it damaged.
- * 3. Gaps are believed, because compaction leaves them. So the log is unverified, unless nothing says that it has had a checkpoint, and it
+ * 3. Gaps are believed if compaction can have left them. So the log is unverified, unless nothing says that it has had a checkpoint, and it
  *    is one unbroken run of good batches from offset 0. That is all that an empty manifest would demand. */
 #include "base/cover.h"
 #include "log/recovery/reader.h"
@@ -223,6 +223,8 @@ static enum err adopt_segment(struct adoption *a, uint32_t i)
     if (is_torn || (log->promised && a->next_base > a->point) ||
         (may_have_hole_at(a, s->row.end) && !(a->by_kafka && log->config->cleanup_compact)))
         return recovery_drop_segments(a->recovery, i + 1);
+    if (s->row.end >= a->synced && !log->config->cleanup_compact) /* nothing has compacted such new records */
+        s->row.end = a->next_base;
     a->is_unbroken = false;
     return E_OK;
 }

@@ -1,4 +1,5 @@
 /* Opening a log against its manifest, whatever has become of its files. test_missing.c has lost segments, and test_log_faults.c crashes. */
+#include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/set_aside.h"
@@ -456,4 +457,45 @@ static void sync_without_directory(struct run *r, struct log_world *w)
 TEST(manifest, it_outlives_a_vanished_directory)
 {
     run_variants(sync_without_directory, 1);
+}
+
+static void scrub_without_manifest(struct run *r, struct log_world *w)
+{
+    struct log_scrub scrub;
+
+    checkpoint_at(r, BATCHES);
+    world_remove_manifest(w);
+    log_scrub_init(&scrub, w->log, 0, INT32_MAX);
+    CHECK_OK(log_task_run(&scrub.task, WORLD_T0));
+    checkpoint_at(r, BATCHES);
+    kill_and_start(w);
+    check_whole(w, true);
+}
+
+/* If the scrub misses the manifest, the next checkpoint writes it again. */
+TEST(manifest, the_scrub_restores_it)
+{
+    run_variants(scrub_without_manifest, 1);
+}
+
+static void retain_on_full_disk(struct run *r, struct log_world *w)
+{
+    int removed;
+
+    checkpoint_at(r, BATCHES);
+    sim_disk_limit(r->sim, 1, 0);
+    w->config.retention_bytes = 3000;
+    CHECK_OK(log_apply_retention(w->log, WORLD_T0, log_end(w->log), &removed));
+    CHECK(removed > 0);
+    sim_disk_limit(r->sim, 1, -1);
+    if (r->variant == 1)
+        checkpoint_at(r, BATCHES);
+    kill_and_start(w);
+    check_whole(w, r->variant == 1);
+}
+
+/* Retention works without a free byte. A crash before the next checkpoint then leaves the log unverified, but not damaged. */
+TEST(manifest, a_full_disk_does_not_stop_retention)
+{
+    run_variants(retain_on_full_disk, 2);
 }

@@ -336,6 +336,8 @@ static void check_beside_slow_syncs(int nodes, const char *slow)
     if (strcmp(slow, SLOW) == 0)
         (void)add_client(w, "a durable Produce to the healthy directory", produce, &healthy);
     run_and_check(w);
+    if (trace_count(io_trace(w->nodes[1]->io), TR_log_compacted) == 0) /* a swap takes seven syncs */
+        run_and_check(w);
     CHECK(syncs->longest_ns >= DISK_NS && topics->actions > 0); /* the slow work has gone on */
     CHECK(w->plain_start > 0 && trace_count(io_trace(w->nodes[1]->io), TR_log_compacted) > 0);
     world_drop(w);

@@ -336,11 +336,6 @@ enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_
 enum err log_truncate(struct log *log, int64_t offset);
 /* Deletes all records; the next append is at `offset`. */
 enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms);
-/* Call it before batches are appended FROM_LEADER. After DeleteRecords the leader's log may start within its first batch; an empty log
- * then begins where that batch does. */
-enum err log_align_start_to_batch(struct log *log, struct slice batches, int64_t now_ms);
-/* True if that would restart the log, at *base. */
-bool log_starts_inside_batch(const struct log *log, struct slice batches, int64_t *base);
 /* Advances the end offset to `offset` without appending. Used when copying a log whose last offsets no longer have records. */
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms);
 /* DeleteRecords: hides everything before `offset`; log_apply_retention() later deletes whole segments. E_OFFSET_OUT_OF_RANGE: past up_to. An

@@ -115,12 +115,23 @@ void log_set_compacted(struct log *log)
 
 enum err log_inherit_claim(struct log *copy, const struct log *original)
 {
-    copy->manifest.dirty |= original->manifest.unverified;
-    copy->manifest.unverified |= original->manifest.unverified;
-    if (original->manifest.compacted)
+    enum err err;
+
+    ASSERT(copy->start <= original->start && copy->end <= original->end);
+    if (log_damage(copy)->n > 0 || log_damage(original)->n > 0 || !log_is_verified(copy) ||
+        !log_is_verified(original))
+        return E_CORRUPT_MESSAGE;
+    if (log_was_compacted(original))
         log_set_compacted(copy);
     log_set_unconfirmed(copy, original->manifest.unconfirmed_from);
-    return log_start_set(copy, original->start, original->start);
+    err = log_start_set(copy, original->start, original->start);
+    if (err || copy->end < original->end || epochs_are_equal(&copy->epochs, &original->epochs))
+        return err;
+    (void)epochs_truncate_end(&copy->epochs, 0);
+    for (int i = 0; i < original->epochs.n; i++)
+        (void)epochs_assign(&copy->epochs, original->epochs.v[i].epoch, original->epochs.v[i].start);
+    copy->epochs_dirty = copy->manifest.dirty = true;
+    return E_OK;
 }
 
 bool log_is_continued_by(const struct log *log, int64_t end, const struct batch_view *v)

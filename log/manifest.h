@@ -64,5 +64,6 @@ int64_t log_vouched_end(const struct log *log);
 /* The next checkpoint saves these two. No segment may be `unscanned` for the first. */
 void log_set_verified(struct log *log);
 void log_set_compacted(struct log *log);
-/* A copy of a log that has caught up takes its start. It is no more verified, and no less compacted, than the original. */
+/* Gives a copy that has caught up what batches don't tell: the start, that the log was compacted, and the leader epochs of removed batches.
+ * E_CORRUPT_MESSAGE: one of the two is damaged or unverified, so the copy must not replace the original. */
 enum err log_inherit_claim(struct log *copy, const struct log *original);

@@ -225,24 +225,6 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     return err;
 }
 
-bool log_starts_inside_batch(const struct log *log, struct slice batches, int64_t *base)
-{
-    struct batch_view v;
-
-    if (log->start < log->end || batch_next(&batches, &v) || v.base_offset >= log->end ||
-        v.last_offset < log->end)
-        return false;
-    *base = v.base_offset;
-    return true;
-}
-
-enum err log_align_start_to_batch(struct log *log, struct slice batches, int64_t now_ms)
-{
-    int64_t base;
-
-    return log_starts_inside_batch(log, batches, &base) ? log_restart_at(log, base, now_ms) : E_OK;
-}
-
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
 {
     enum err err;

@@ -10,10 +10,13 @@
  * 1. A move does one thing at a time, and then calls end_step(). A cancellation and the stop take effect there.
  * 2. A piece is read by a job of the old directory, and appended by a job of the new one, to which the copy is lent.
  * 3. The replica's log is never lent. A piece is discarded if a truncation may have run while it was read.
- * 4. A move waits while its replica is damaged. Then it starts over, because the repair may also change what was copied. */
+ * 4. A move waits while its replica is damaged or unverified. After damage it starts over: the repair may change what was copied.
+ * 5. The new disk may be the bad one. So the copy is read back once it has caught up, and a copy that lacks anything starts over. */
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
+#include "log/damage/scan.h"
+#include "log/follow.h"
 #include "log/whole_file.h"
 
 enum {
@@ -43,6 +46,7 @@ struct directory_move {
     enum phase phase;
     bool busy;
     bool canceled;
+    bool waits;           /* rule 4 */
     bool starts_over;     /* the replica or the copy was found damaged */
     bool caught_up;       /* in this phase, a piece has reached what was the replica's end */
     int reserved_pieces;  /* copied under this reservation */
@@ -62,6 +66,7 @@ struct directory_move {
     struct log_range range;
     struct bytes piece;
     int64_t unsynced; /* bytes */
+    int64_t checked;  /* the copy was read back up to this offset; INT64_MAX: to its end */
 };
 
 /* The moves into one log directory. */
@@ -143,7 +148,6 @@ static enum err open_copy(struct directory_move *m, struct log *copy)
         .past = {.clean = true, .same_boot = true, .kafka_has_ever_run = past->kafka_has_ever_run}};
     enum err err = log_load(copy, &from);
 
-    m->starts_over = log_damage(copy)->n > 0 || !log_is_verified(copy);
     if (!err)
         err = log_skip_to(copy, log_end(copy), io_wall_ms(m->store->io)); /* creates its directory */
     return err ? err : log_sync_name(copy);
@@ -162,17 +166,35 @@ static enum err restart_copy(struct directory_move *m, struct log *copy)
     return err;
 }
 
+static enum err check_copy(struct directory_move *m, struct log *copy)
+{
+    enum err err = log_sync(&copy, 1, LOG_SYNC_DATA);
+
+    if (!err)
+        err = log_release_files(copy); /* an open descriptor would hide that a file is gone */
+    return err ? err : log_check_segment(copy, &m->checked);
+}
+
+/* Nothing of a copy is set aside, because the replica has set it aside itself. */
+static struct follow_step decide(const struct log *copy, struct follow_answer answer)
+{
+    return follow_decide(&(struct follow_replica){.log = log_claim(copy)}, &answer);
+}
+
 /* An empty piece: the offsets up to the replica's end have no records any more. */
 static enum err append_piece(struct directory_move *m, struct log *copy)
 {
     struct log_append a = {.bytes = batches_trim_partial(bytes_slice(&m->piece)),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(m->store->io)};
-    enum err err;
+    const struct follow_step step = decide(
+        copy, (struct follow_answer){.start = -1, .batch = {m->range.base_offset, m->range.first_end}});
+    enum err err = E_OK;
 
     if (m->piece.len == 0)
         return log_skip_to(copy, m->offset, a.now_ms);
-    err = log_align_start_to_batch(copy, a.bytes, a.now_ms);
+    if (step.action == FOLLOW_RESTART) /* the replica starts within this batch */
+        err = log_restart_at(copy, step.offset, a.now_ms);
     if (!err)
         err = log_prepare_appends(copy);
     if (!err)
@@ -490,36 +512,34 @@ static void on_source_reserved(struct msg *call)
     enter_next_phase(m, E_OK);
 }
 
-/* Returns the offset at which the copy must be truncated, or its end if it needn't be. -1: it must start over. Both logs are equal up to
- * the first offset at which the records of a common epoch end in one of them. */
-static int64_t find_divergence(const struct log *log, const struct log *copy)
-{
-    int32_t epoch = epochs_latest(log_epochs(copy));
-    struct epoch_end there = log_epoch_end(log, epoch), here = log_epoch_end(copy, there.epoch);
-    int64_t to = here.end < there.end ? here.end : there.end;
-
-    if (log_start(copy) == log_end(copy))
-        return log_end(copy) <= log_end(log) ? log_end(copy) : -1;
-    if (there.epoch == epoch && there.end >= log_end(copy))
-        return log_end(copy);
-    return epoch < 0 || there.epoch < 0 || to <= log_start(copy) ? -1 : to;
-}
-
-/* Starts a job if the copy has records that the replica lacks, or ends before the replica's start. */
+/* Starts a job if the copy has to remove records. Until the replica is truncated, only their offsets need to be compared. */
 static bool start_realigning(struct directory_move *m)
 {
     const struct log *log = m->source->log;
-    int64_t to = m->truncations == log_truncations(log) ? log_end(m->log) : find_divergence(log, m->log);
+    const struct follow_source source = {.log = log_claim(log),
+                                         .leader_epoch = INT32_MAX,
+                                         .confirmed_start = log_start(log),
+                                         .unverified_end = -1};
+    const int32_t last_epoch =
+        m->truncations == log_truncations(log) ? -1 : epochs_latest(log_epochs(m->log));
+    const struct follow_step step = decide(m->log, follow_answer(&source, log_end(m->log), last_epoch));
 
-    if (m->starts_over)
-        to = -1;
-    if (to == log_end(m->log) && to >= log_start(log)) {
+    if (!m->starts_over &&
+        (log_damage(m->log)->n > 0 || !log_is_verified(m->log) || log_start(m->log) > log_start(log))) {
+        COVER(copy_of_a_move_lacks_records);
+        TRACE(m->store->io, replica_move_starts_over, m->name, dir_path(m->store, m->target->dir));
+        m->starts_over = true;
+    }
+    if (step.action == FOLLOW_NOTHING && !m->starts_over) {
         m->truncations = log_truncations(log);
         return false;
     }
+    m->starts_over |= step.action != FOLLOW_TRUNCATE;
     m->caught_up = false;
-    m->offset = to < log_start(log) ? log_start(log) : to;
-    run_job(m, to < log_start(log) ? restart_copy : truncate_copy, end_step);
+    m->offset = m->starts_over ? log_start(log) : step.offset;
+    m->checked = m->checked < m->offset ? m->checked : m->offset;
+    release_source(m);
+    run_job(m, m->starts_over ? restart_copy : truncate_copy, end_step);
     return true;
 }
 
@@ -552,12 +572,15 @@ static void end_phase(struct directory_move *m)
 
 static bool awaits_repair(struct directory_move *m)
 {
-    bool is_damaged = m->phase != SWITCHED && m->source && log_damage(m->source->log)->n > 0;
+    const struct log *log = m->phase != SWITCHED && m->source ? m->source->log : NULL;
+    const bool is_damaged = log && log_damage(log)->n > 0,
+               waits = is_damaged || (log && !log_is_verified(log));
 
-    if (is_damaged && !m->starts_over)
+    if (waits && !m->waits)
         TRACE(m->store->io, replica_move_waits, m->name, dir_path(m->store, m->target->dir));
     m->starts_over |= is_damaged;
-    return is_damaged;
+    m->waits = waits;
+    return waits;
 }
 
 static void begin_step(struct directory_move *m)
@@ -576,10 +599,12 @@ static void begin_step(struct directory_move *m)
         end_step(m, E_BUSY);
     else if (start_realigning(m))
         return;
-    else if (m->caught_up || log_end(m->log) == log_end(log))
-        end_phase(m);
-    else
+    else if (!m->caught_up && log_end(m->log) < log_end(log))
         copy_next_piece(m);
+    else if (m->checked < INT64_MAX)
+        run_job(m, check_copy, end_step);
+    else
+        end_phase(m);
 }
 
 static void pause_target(struct target *t, int64_t ns)

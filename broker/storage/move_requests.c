@@ -155,24 +155,25 @@ static void discard_found_copy(struct msg *call)
               found_copy_free);
 }
 
-/* An intact copy continues. If the replica can't be loaded, it stays: the replica's directory may come back. After a crash, a copy may be
- * damaged. Then the move starts over with a new copy, and only then is the old one removed. */
+/* After a clean stop, a copy continues. After a crash, the move starts over with a new copy, and only then is the old one removed. But a copy stays
+ * while its replica is offline or damaged, because it may have records that the replica's disk has lost. */
 static void resume_found_move(struct msg *call)
 {
     struct found_copy *f = container_of(call, struct found_copy, job.call);
     struct store *st = f->all->store;
     const struct stored_partition *s = map_get(&st->partitions, replica_name_of_copy(f));
     struct open_log *o = s && s->dir != f->dir ? usable_log(st, s) : NULL;
-    bool intact = st->dirs[f->dir].past.clean;
+    const bool is_needed = s && s->dir != f->dir && (!o || (!o->move && log_damage(o->log)->n > 0));
+    const bool is_kept = st->dirs[f->dir].past.clean || is_needed;
 
     if (f->all->stopped) {
-        st->dirs[f->dir].close_failed |= !intact;
+        st->dirs[f->dir].close_failed |= !is_kept;
         found_copy_free(call);
     } else if (o && !o->move) {
-        f->request = (struct move_request){.dir = f->dir, .store = st, .copy_name = intact ? f->name : NULL};
-        f->request.call = call_begin(st->owner->loop, call, intact ? found_copy_free : discard_found_copy);
+        f->request = (struct move_request){.dir = f->dir, .store = st, .copy_name = is_kept ? f->name : NULL};
+        f->request.call = call_begin(st->owner->loop, call, is_kept ? found_copy_free : discard_found_copy);
         directory_move_start(&f->request, o);
-    } else if (intact && !(s && s->dir == f->dir)) {
+    } else if (is_kept && !(s && s->dir == f->dir)) {
         TRACE(st->io, copy_not_resumed, dir_path(st, f->dir), f->name, err_text(E_KAFKA_STORAGE_ERROR));
         found_copy_free(call);
     } else {

@@ -56,17 +56,17 @@ enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t e
     return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
 }
 
-enum err log_check_segments(struct log *log)
+enum err log_check_segment(struct log *log, int64_t *offset)
 {
-    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
+    struct segment *s = log_segment_at(log, *offset > log->start ? *offset : log->start);
+    struct manifest_row seen = manifest_row_empty(s ? s->base : 0);
+    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR
+                   : s               ? segment_scan_to(s, &seen, INT64_MAX)
+                                     : E_OK;
 
-    for (uint32_t i = 0; i < log->segments_n && !err; i++) {
-        struct manifest_row seen = manifest_row_empty(log->segments[i]->base);
-
-        err = segment_scan_to(log->segments[i], &seen, INT64_MAX);
-    }
     if (err)
         return log_handle_error(log, err, "reading");
+    *offset = s == log_active(log) ? INT64_MAX : log_segment_end(log, log_segment_number(log, s));
     return log_damage(log)->n > 0 ? E_CORRUPT_MESSAGE : E_OK;
 }
 

@@ -28,8 +28,9 @@ enum err segment_refuse_damaged(struct segment *s);
  * It may lower *end. */
 enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
                                int64_t *end);
-/* Scans all segments, and waits for the disk. E_CORRUPT_MESSAGE: the log has damage. */
-enum err log_check_segments(struct log *log);
+/* Scans the segment at *offset, and advances that to the next one, or to INT64_MAX. It waits for the disk.
+ * E_CORRUPT_MESSAGE: the log has damage. */
+enum err log_check_segment(struct log *log, int64_t *offset);
 
 /* What the scans of a segment keep between calls. A truncation of the log clears it. */
 struct segment_scans {

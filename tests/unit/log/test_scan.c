@@ -205,7 +205,8 @@ static void destroy_header_before_inner_batch(struct run *r)
         append(r, i * GAP, 0, bytes_slice(&inner));
     for (int i = 0; i < BATCH_HEAD; i++)
         flip(r, 0, i, 0x55);
-    CHECK_EQ(log_check_segments(r->w.log), E_CORRUPT_MESSAGE);
+    for (int64_t offset = 0; log_check_segment(r->w.log, &offset) != E_CORRUPT_MESSAGE;)
+        CHECK(offset < INT64_MAX);
     check_damage(r, 0, GAP);
     bytes_drop(&inner);
 }

@@ -190,6 +190,87 @@ TEST(truncation, an_ordinary_failover_alarms_nobody)
     three_nodes_drop(&w);
 }
 
+enum loss { LAST_BATCHES = 1, EPOCHS = 2, MANIFEST = 4, FIRST_SEGMENT = 8, FOLDER = 16 };
+
+static void find_manifest(void *found, const char *path, bool is_dir, int64_t size)
+{
+    if (strstr(path, "weir-manifest"))
+        snprintf(found, 128, "%s", path);
+}
+
+static void add_size(void *sum, const char *path, bool is_dir, int64_t size)
+{
+    *(int64_t *)sum += !is_dir && strcmp(path + strlen(path) - 4, ".log") == 0 ? size : 0;
+}
+
+static int64_t log_bytes(struct three_nodes *w, int i)
+{
+    int64_t sum = 0;
+
+    sim_files(w->sim, i + 1, "/data/0/t-0", add_size, &sum);
+    return sum;
+}
+
+static void lose_files(struct sim *sim, int losses)
+{
+    char manifest[128] = "";
+
+    sim_files(sim, 1, "/data/0/t-0", find_manifest, manifest);
+    if (losses & LAST_BATCHES)
+        CHECK_OK(sim_file_cut(sim, 1, "/data/0/t-0/00000000000000000001.log", 0));
+    if (losses & EPOCHS)
+        CHECK_OK(sim_file_remove(sim, 1, "/data/0/t-0/" EPOCHS_FILE));
+    if (losses & MANIFEST)
+        CHECK_OK(sim_file_remove(sim, 1, manifest));
+    if (losses & FIRST_SEGMENT)
+        CHECK_OK(sim_file_remove(sim, 1, SEGMENT));
+    if (losses & FOLDER)
+        CHECK_OK(sim_file_remove(sim, 1, "/data/0/t-0"));
+}
+
+static const struct {
+    int replicas, losses;
+} lost_files[] = {{2, LAST_BATCHES},
+                  {3, LAST_BATCHES},
+                  {2, LAST_BATCHES | EPOCHS},
+                  {2, LAST_BATCHES | EPOCHS | MANIFEST},
+                  {2, FIRST_SEGMENT},
+                  {2, FIRST_SEGMENT | EPOCHS | MANIFEST},
+                  {2, FOLDER}};
+
+/* All nodes are killed, and the first to return has lost files. No other replica removes a record, and it gets all of them back. */
+TEST_EACH(truncation, lost_files_cost_other_replicas_nothing, lost_files)
+{
+    static const char *const sets[] = {"log.flush.offset.checkpoint.interval.ms=1000", "log.roll.ms=10000",
+                                       "log.message.timestamp.type=LogAppendTime"};
+    struct three_nodes w;
+    struct uuid topic;
+    int64_t bytes;
+
+    three_nodes_init_with(&w, 1, sets, 3);
+    topic = three_nodes_topic(&w, 1, row->replicas, "min.insync.replicas", "2");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_run(&w, 1000);
+    weir_node_crash(w.v[0], SIM_PROCESS);
+    start(&w, 0);
+    three_nodes_produce(&w, 1, topic, 0, 1); /* in a new epoch and a new segment */
+    three_nodes_run(&w, 3000);
+    three_nodes_produce(&w, 1, topic, 0, 1); /* after the last checkpoint */
+    three_nodes_run(&w, 50);
+    bytes = log_bytes(&w, 1);
+    for (int i = 0; i < N; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    lose_files(w.sim, row->losses);
+    weir_node_start(w.v[2]);
+    start(&w, 0);
+    start(&w, 1);
+    for (int i = 0; i < row->replicas; i++) {
+        CHECK_EQ(log_bytes(&w, i), bytes);
+        CHECK(i == 0 || find_set_aside(&w, i).n == 0);
+    }
+    three_nodes_drop(&w);
+}
+
 /* The names of the files are a format: later versions must still find them. */
 TEST(truncation, a_name_says_what_the_file_has)
 {

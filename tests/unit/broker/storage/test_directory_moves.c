@@ -616,6 +616,42 @@ static int cordoned(struct node_world *w)
     return bits;
 }
 
+static void find_copied_segment(void *found, const char *path, bool is_dir, int64_t size)
+{
+    if (strstr(path, "-future/00000000000000000000.log"))
+        snprintf(found, 128, "%s", path);
+}
+
+static const struct {
+    bool is_removed, is_stopped;
+} bad_copies[] = {{false, false}, {true, false}, {false, true}, {true, true}};
+
+/* The new disk damages or loses a part of the copy. The move starts over, and the replica arrives whole. */
+TEST_EACH(directory_moves, a_damaged_copy_never_replaces_the_replica, bad_copies)
+{
+    struct node_world *w = world(3, "replica.alter.log.dirs.io.max.bytes.per.second=200000");
+    char path[128] = "";
+    int64_t size;
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, &(struct node_setting){"retention.ms", "-1"}, 1), 0);
+    append(w, BATCHES / 2);
+    from = dir_in_metadata(w);
+    size = size_in(w, from);
+    CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+    node_run(w, 1000);
+    if (row->is_stopped)
+        node_world_stop(w);
+    sim_files(w->sim, 1, other_dir(from), find_copied_segment, path);
+    CHECK_OK(row->is_removed ? sim_file_remove(w->sim, 1, path) : sim_file_flip(w->sim, 1, path, 500, 1));
+    if (row->is_stopped)
+        node_world_start(w);
+    node_run(w, 20000);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_replica_move_starts_over), 1);
+    CHECK(size_in(w, 1 - from) == size && size_in(w, from) < 0);
+    node_world_drop(w);
+}
+
 /* cordoned.log.dirs keeps new replicas out of a directory or of the whole broker. Existing replicas stay. */
 TEST(directory_moves, cordoned_directories_get_nothing_new)
 {

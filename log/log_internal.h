@@ -233,7 +233,6 @@ const struct log_damage *log_damage_state(const struct log *log);
 struct log_damage *log_damage_edit(struct log *log); /* the next LOG_SYNC_ALL saves the change */
 void log_damage_trim(struct log *log);          /* after the log's start has risen, or its end has fallen */
 void log_damage_clear(struct log *log);         /* in memory */
-enum err log_damage_save(struct log *log);      /* durably, if it has changed */
 bool log_end_is_damaged(const struct log *log); /* its active segment, so new records need another */
 void log_note_missing(struct log *log,
                       struct offset_range r); /* log_note_damage(), and logs it if it is new */

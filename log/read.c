@@ -104,7 +104,7 @@ static enum err collect_aborted_in_range(struct log *log, uint32_t i, int64_t of
 }
 
 /* Damage may hide the marker of a transaction, and .txnindex may have been built without it. So before damage, a read of committed records
- * ends at the first batch of a transaction. Lowers *end to that batch. */
+ * ends at the first batch of a transaction. So it does until a repair has rebuilt .txnindex. Lowers *end to that batch. */
 static enum err stop_before_transactions(struct segment *s, int64_t at, int64_t base_offset, int64_t *end)
 {
     struct segment_walk w;
@@ -141,7 +141,9 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     if (head.last_offset >= limits->up_to)
         return E_OK;
     err = find_read_end_position(log, i, at, limits->up_to, &end);
-    if (!err && limits->aborted && ranges_next(log_damage(log), offset).first < INT64_MAX)
+    if (!err && limits->aborted &&
+        (ranges_next(log_damage(log), offset).first < INT64_MAX ||
+         log_damage_state(log)->reindex_from < INT64_MAX))
         err = stop_before_transactions(s, at, head.base_offset, &end);
     max_len = limits->min_one && head.len > limits->max_bytes ? head.len : limits->max_bytes;
     cut = end - at < (int64_t)max_len ? end : at + (int64_t)max_len;

@@ -45,6 +45,7 @@ struct view_broker {
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
     bool metadata_damaged, committed_set_aside;
+    int unverified_replicas;
     int replicas_in_repair;   /* those that aren't marked in their partitions */
     const char *status_error; /* why it has refused to report; NULL: it hasn't */
 };

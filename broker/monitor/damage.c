@@ -1,12 +1,14 @@
 #include "broker/monitor/damage.h"
 #include "broker/replica/partitions.h"
 #include "broker/replica/repair.h"
+#include "log/manifest.h"
 
 void damage_numbers_add(struct damage_numbers *d, struct slice topic, const struct partition *p)
 {
     const struct ranges *damage = log_damage(partition_log(p));
     enum repair_state state = partition_repair_state(p);
 
+    d->unverified_replicas += !log_is_verified(partition_log(p));
     if (state != REPAIR_IMPOSSIBLE || partition_replication(p)->role != ROLE_LEADER) {
         d->replicas_in_repair += state != REPAIR_NONE;
         return;
@@ -20,6 +22,7 @@ void damage_numbers_merge(struct damage_numbers *to, const struct damage_numbers
 {
     to->found += from->found;
     to->replicas_in_repair += from->replicas_in_repair;
+    to->unverified_replicas += from->unverified_replicas;
     to->partitions_with_loss += from->partitions_with_loss;
     for (int i = 0; i < from->n_lost && to->n_lost < LOST_RANGES_MAX; i++)
         to->lost[to->n_lost++] = from->lost[i];

@@ -18,6 +18,7 @@ struct lost_range {
 struct damage_numbers {
     uint64_t found; /* since the start */
     int replicas_in_repair;
+    int unverified_replicas;
     int partitions_with_loss;
     int n_lost; /* further ranges are left out */
     struct lost_range lost[LOST_RANGES_MAX];

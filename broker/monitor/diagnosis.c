@@ -307,7 +307,7 @@ static void limits_check(struct examination *x)
 static void repairs_check(struct examination *x)
 {
     const struct view *v = x->view;
-    struct subjects s = {0}, metadata = {0}, set_aside = {0};
+    struct subjects s = {0}, unverified = {0}, metadata = {0}, set_aside = {0};
     int n = 0;
 
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
@@ -320,6 +320,8 @@ static void repairs_check(struct examination *x)
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
         if (b->replicas_in_repair > 0 && !__builtin_add_overflow(n, b->replicas_in_repair, &n))
             SUBJECT_PRINTF(x, &s, "on broker %d", b->id);
+        if (b->unverified_replicas > 0)
+            SUBJECT_PRINTF(x, &unverified, "%d", b->id);
         if (b->metadata_damaged)
             subject_add(&metadata, SLICE(node_name(x, b)));
         if (b->committed_set_aside)
@@ -328,6 +330,7 @@ static void repairs_check(struct examination *x)
     if (s.n > 0)
         add_finding(x, NO_FINDING, FINDING_REPLICAS_IN_REPAIR,
                     (struct values){n, subjects_text(x->arena, &s), NULL});
+    add_cause(x, FINDING_REPLICAS_UNVERIFIED, &unverified, NULL);
     add_cause(x, FINDING_METADATA_DAMAGED, &metadata, NULL);
     add_cause(x, FINDING_RECORDS_SET_ASIDE, &set_aside, NULL);
 }

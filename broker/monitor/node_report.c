@@ -118,6 +118,7 @@ static void add_disks_and_threads(struct node_report *r, const struct numbers *n
                                                                        .first_offset = lost->offsets.first,
                                                                        .last_offset = lost->offsets.end - 1};
     }
+    out->unverified_replicas = n->damage.unverified_replicas;
     out->replicas_in_repair = n->damage.replicas_in_repair;
     out->late_threads.v = arena_alloc(a, (size_t)n->n_loops * sizeof(struct slice));
     for (int i = 0; i < n->n_loops; i++)

@@ -3,8 +3,6 @@
 #include "broker/config/topic_config.h"
 #include "broker/replica/partitions_internal.h"
 
-enum { REPLICAS_MAX = 64 };
-
 static struct partition *find_loaded_partition(struct partitions *ps, const struct image_topic *topic,
                                                int32_t index)
 {

@@ -27,6 +27,7 @@
 #pragma once
 #include "base/mem.h"
 
+enum { REPLICAS_MAX = 64 };
 enum partition_role { ROLE_NONE, ROLE_LEADER, ROLE_FOLLOWER };
 
 struct replica {

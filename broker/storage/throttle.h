@@ -23,6 +23,7 @@ struct throttles {
     struct throttle directories; /* for copying between log directories */
     struct throttle cleaner;     /* for compaction */
     struct throttle scrubber;    /* for the search for damage */
+    struct throttle repairs;     /* for replacing damaged segments */
     atomic_bool
         large_batch_taken; /* one fetch stream at a time may take memory for a very large batch: replica/fetcher.h */
 };

@@ -48,7 +48,3 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
  * fit. */
 enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
                          const struct batch_view *v, int64_t from, size_t record_max, int64_t *end);
-/* Appends what two compacted copies of one batch come to together: the values that both have, and the tombstones and markers that either
- * has. One copy may be NULL, if compaction has removed it. If neither is, at least the header stays. */
-enum err clean_batch_merge(struct heap *h, struct codec_cache *const codecs[2], const struct batch_view *own,
-                           const struct batch_view *other, struct bytes *out);

@@ -42,7 +42,8 @@ void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes);
  * because the key has a later record or was deleted. Only for a log without transactions, and with a key in each record. */
 void clean_leave_no_empty_batches(struct clean *c);
 /* Segments that the task has replaced stay compacted, however it ends.
- * E_NOMEM: a record is too large. E_CORRUPT_MESSAGE: a batch is damaged or invalid. A log with log_damage() is never due. */
+ * E_NOMEM: a record is too large. E_CORRUPT_MESSAGE: a batch is damaged or invalid. A log with log_damage() is never due.
+ * Nor is an unverified one, because compaction would hide that it lacks a segment. */
 struct log_task *clean_task(struct clean *c);
 /* The offset below which the log is compacted. Valid once the task has ended with E_OK. */
 int64_t clean_reached_offset(const struct clean *c);

@@ -51,7 +51,7 @@ void clean_swap_discard(struct segment *fresh)
 }
 
 /* The .log file is created even if it is empty, because recovery looks for it. */
-enum err clean_swap_seal(struct segment *fresh)
+static enum err seal_segment(struct segment *fresh)
 {
     struct file *f;
     enum err err = segment_file(fresh, SEGMENT_LOG, &f);
@@ -82,24 +82,6 @@ static enum err drop_replaced_segments(struct log *log, struct segment *const *o
     return err;
 }
 
-enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct segment *fresh)
-{
-    enum err err;
-
-    ASSERT(first + n < log->segments_n && (n == 0 || log->segments[first]->base >= fresh->base));
-    err = drop_replaced_segments(log, log->segments + first, n, E_OK);
-    log_segments_splice(log, first, n, &fresh, 1);
-    if (!err)
-        err = log_names_sync(log);
-    if (!err)
-        err = segment_rename(fresh, "");
-    if (!err)
-        err = log_names_sync(log);
-    if (err)
-        log_dir_fail(log->env, log->dir, err, "replacing compacted segments");
-    return err;
-}
-
 /* ---- the steps of a task ---- */
 
 /* Returns how many segments of `log` the swap replaces, and sets *first to their place. */
@@ -115,7 +97,7 @@ static enum err seal_segments(struct log_task *task)
     enum err err = E_OK;
 
     for (uint32_t i = task->swap->fresh_n; i-- > 0 && !err;)
-        err = clean_swap_seal(task->swap->fresh[i]);
+        err = seal_segment(task->swap->fresh[i]);
     return err;
 }
 

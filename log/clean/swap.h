@@ -36,10 +36,6 @@ enum err log_task_swap(struct log_task *task, struct log_swap *swap);
 
 /* Creates the empty segment for step 1, and deletes any files that an earlier attempt left under its names. */
 enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh);
-enum err clean_swap_seal(struct segment *fresh); /* steps 1 and 2, when it is fully written */
-/* Steps 3 and 4. Removes n segments, beginning with number `first`, and puts `fresh` in their place. If n is 0, `fresh` is inserted before
- * that segment. The log owns `fresh` from now on. An error takes the directory offline, and the next start finishes the swap. */
-enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct segment *fresh);
 /* Deletes the files of a segment that isn't installed, and frees it. If a .swap file may remain, the directory goes offline. */
 void clean_swap_discard(struct segment *fresh);
 /* Call at startup, before listing the segments in `path`. Deletes .cleaned files and completes interrupted swaps. It is idempotent.

@@ -77,8 +77,3 @@ void log_damage_clear(struct log *log)
     heap_free(log->env->heap, log->damage);
     log->damage = NULL;
 }
-
-enum err log_damage_save(struct log *log)
-{
-    return log_manifest_is_due(log) ? log_sync(&log, 1, LOG_SYNC_ALL) : E_OK;
-}

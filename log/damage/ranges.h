@@ -20,3 +20,7 @@ static inline bool ranges_contain(const struct ranges *set, int64_t offset)
 {
     return ranges_next(set, offset).first <= offset;
 }
+static inline bool ranges_overlap(const struct ranges *set, struct offset_range r)
+{
+    return r.first < r.end && ranges_next(set, r.first).first < r.end;
+}

@@ -8,8 +8,9 @@ enum { SCRUB_AHEAD = 256 << 10 };
 
 /* An abort marker, and what the stretch shows of its transaction. */
 struct abort {
-    struct aborted row; /* first is -1 if the stretch has none of its records */
-    bool complete;      /* the stretch also has the producer's marker before it */
+    struct aborted row;     /* first is -1 if the stretch has none of its records */
+    bool complete;          /* the stretch also has the producer's marker before it */
+    bool may_abort_earlier; /* records before the stretch */
 };
 
 /* A walk over a stretch. The rows of the indexes are read along with the batches. */
@@ -94,7 +95,9 @@ static void follow_transaction(struct stretch *x, const struct batch_view *v)
     producer_batch_from_view(v, &b);
     if (!b.control && v->count == 0 && is_compacted(x))
         return;
-    if (producers_describe_abort(&x->producers, &b, &a.row) || (b.aborts && !is_compacted(x)))
+    a.may_abort_earlier = !a.complete && x->first > x->s->log->start;
+    if (producers_describe_abort(&x->producers, &b, &a.row) ||
+        (b.aborts && (!is_compacted(x) || a.may_abort_earlier)))
         *vector_add(x->producers.heap, &x->aborts) = a;
     producers_apply(&x->producers, &b);
     (void)producers_last_stable_offset(&x->producers, v->last_offset + 1); /* forgets ended transactions */
@@ -102,14 +105,14 @@ static void follow_transaction(struct stretch *x, const struct batch_view *v)
 
 static bool is_row_of(const struct stretch *x, const struct aborted *row, const struct abort *a)
 {
-    bool may_begin_earlier =
-        is_compacted(x) ? row->first < a->row.first : row->first < x->first && !a->complete;
+    bool may_begin_earlier = is_compacted(x) && a->row.first >= 0 ? row->first < a->row.first
+                                                                  : row->first < x->first && !a->complete;
 
     return row->producer_id == a->row.producer_id && row->stable <= a->row.stable &&
            (row->first == a->row.first || may_begin_earlier);
 }
 
-/* Each row must belong to a marker, and each marker that aborts records must have a row. Both lists are sorted by the marker's offset. */
+/* Each row must belong to a marker, and each marker that may abort records must have a row. Both lists are sorted by the marker's offset. */
 static bool do_rows_match_aborts(const struct stretch *x, const struct aborted_list *rows, int64_t end)
 {
     int i = 0;
@@ -123,7 +126,7 @@ static bool do_rows_match_aborts(const struct stretch *x, const struct aborted_l
         if (a && i < rows->n && rows->v[i].last == a->row.last) {
             if (!is_row_of(x, &rows->v[i++], a))
                 return false;
-        } else if (a && a->row.first >= 0) {
+        } else if (a && (a->row.first >= 0 || a->may_abort_earlier)) {
             return false;
         }
     }

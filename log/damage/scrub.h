@@ -3,8 +3,8 @@
  * The stretches of a segment make one scan (scan.h), of the files that its names lead to. So a stretch that doesn't continue the last one
  * goes back to the segment's start. Damaged batches go to log_damage(), and wrong indexes to log_reindex().
  *
- * An unscanned segment (manifest.h) gets its row from that scan. Its .txnindex is compared with the markers instead of a CRC. There a
- * transaction whose records all precede the stretch may lack its row without being noticed.
+ * An unscanned segment (manifest.h) gets its row from that scan. Its .txnindex is compared with the markers instead of a CRC. It is also
+ * rebuilt if a marker has no row, and the stretch doesn't show that its transaction had no records.
  *
  * The first stretch also compares leader-epoch-checkpoint with the epochs in memory. If it differs, the next full sync writes it again.
  *

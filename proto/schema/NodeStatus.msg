@@ -59,3 +59,4 @@ response
         LastEpoch       int32           0+
         StartOffset     int64           0+
         EndOffset       int64           0+
+    UnverifiedReplicas  int32           0+  tag=16

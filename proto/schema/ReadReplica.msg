@@ -1,4 +1,4 @@
-# A broker whose replica is damaged reads committed batches from another replica, leader or follower: see broker/replica/repair.h.
+# A broker whose replica is damaged or unverified reads batches from another replica, leader or follower: see broker/replica/repair.h.
 # The response describes the offsets from Offset to EndOffset. broker/api/records/read_replica.c has the meaning of the fields.
 api ReadReplica key=28676 versions=0 flexible=0+ listeners=broker
 
@@ -10,6 +10,7 @@ request
     Offset          int64  0+
     MaxBytes        int32  0+
     HoldCompaction  bool   0+
+    AcceptsUncommitted  bool  0+  tag=0
 
 response
     ErrorCode       int16  0+
@@ -18,3 +19,9 @@ response
     CompactedBelow  int64  0+
     Generation      int64  0+
     Records         records  0+
+    LogStartOffset    int64  0+  tag=0 default=-1
+    LogEndOffset      int64  0+  tag=1 default=-1
+    AgreesWithLeader  bool   0+  tag=2
+    IsVerified        bool   0+  tag=3
+    IsDamaged         bool   0+  tag=4
+    MayBeCompacted    bool   0+  tag=5

@@ -23,3 +23,4 @@ response
         Outcome      int8    0+
         FirstOffset  int64   0+
         LastOffset   int64   0+
+    UnverifiedReplicas  int32  0+  tag=0

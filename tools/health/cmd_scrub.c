@@ -48,7 +48,7 @@ struct broker_finding {
 
 /* The sums over the last responses. */
 struct totals {
-    int64_t partitions, partitions_left;
+    int64_t partitions, partitions_left, unverified;
     double bytes_left;
     int64_t outcomes[SCRUB_OUTCOMES];
 };
@@ -163,6 +163,7 @@ static struct totals add_up(const struct run *run)
             continue;
         sum.partitions += b->partitions;
         sum.partitions_left += b->out->partitions_left > 0 ? b->out->partitions_left : 0;
+        sum.unverified += b->out->unverified_replicas > 0 ? b->out->unverified_replicas : 0;
         sum.bytes_left += b->out->bytes_left > 0 ? (double)b->out->bytes_left : 0;
         for (int i = 0; i < b->out->findings.n; i++)
             sum.outcomes[b->out->findings.v[i].outcome]++;
@@ -328,6 +329,9 @@ static const char *shortfall_text(struct tool *t, const struct polled_broker *b)
     if (b->out->findings_left_out > 0)
         return arena_printf(&t->arena, "%d more findings aren't listed; --topic narrows them",
                             b->out->findings_left_out);
+    if (b->out->unverified_replicas > 0)
+        return arena_printf(&t->arena, "the other brokers have yet to confirm %d of its replicas",
+                            b->out->unverified_replicas);
     return NULL;
 }
 
@@ -376,10 +380,11 @@ static void scrub_and_wait(struct run *run)
             t, "Reading: %lld of %lld replicas and %s are left. After Ctrl-C the brokers go on.",
             (long long)sum.partitions_left, (long long)sum.partitions,
             text_of_bytes(session_arena(t), sum.bytes_left < 1e18 ? (int64_t)sum.bytes_left : INT64_MAX));
-    for (int64_t until = deadline_ns(t); count_repairs(&sum) > 0 && session_now(t) < until;
+    for (int64_t until = deadline_ns(t); count_repairs(&sum) + sum.unverified > 0 && session_now(t) < until;
          sum = poll_again(run))
-        screen_progress(t, "Waiting for %lld repair%s.", (long long)count_repairs(&sum),
-                        count_repairs(&sum) == 1 ? "" : "s");
+        screen_progress(t, "Waiting for %lld repair%s, and for %lld comparison%s of replicas.",
+                        (long long)count_repairs(&sum), count_repairs(&sum) == 1 ? "" : "s",
+                        (long long)sum.unverified, sum.unverified == 1 ? "" : "s");
     screen_progress(t, "%s", "");
     print_results(run, &sum);
 }

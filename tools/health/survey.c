@@ -68,8 +68,12 @@ static const char *throttles_text(struct tool *t, const struct DescribeConfigsRe
     return text;
 }
 
-static void damage_fill(struct tool *t, struct view *v, int32_t broker, const struct ScrubResponse *out)
+static void damage_fill(struct tool *t, struct view *v, struct view_broker *b,
+                        const struct ScrubResponse *out)
 {
+    const int32_t broker = b->id;
+
+    b->unverified_replicas = out->unverified_replicas;
     for (int i = 0; i < out->findings.n; i++) {
         const struct ScrubResponse_Finding *f = &out->findings.v[i];
         const struct view_partition *p = view_partition(v, f->topic, f->partition);
@@ -108,7 +112,7 @@ bool survey_cluster(struct tool *t, struct view *v)
         if (calls[i].throttles && !calls[i].throttles->err)
             v->brokers[i].throttles = throttles_text(t, calls[i].throttles->out);
         if (calls[i].damage && !calls[i].damage->err)
-            damage_fill(t, v, v->brokers[i].id, calls[i].damage->out);
+            damage_fill(t, v, &v->brokers[i], calls[i].damage->out);
     }
     return true;
 }

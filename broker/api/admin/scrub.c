@@ -6,13 +6,14 @@
 #include "broker/replica/partitions.h"
 #include "broker/replica/repair.h"
 #include "broker/storage/scrubber.h"
+#include "log/manifest.h"
 #include "proto_gen.h"
 
 enum { STEP_PARTITIONS = 1024, FINDINGS_PER_LOOP_MAX = 1000 };
 
 struct loop_status {
     uint32_t at; /* store_next() */
-    int32_t offline_dirs, partitions_left, findings_left_out;
+    int32_t offline_dirs, partitions_left, findings_left_out, unverified;
     int64_t bytes_left, bytes_scrubbed;
     VECTOR(struct ScrubResponse_Finding) findings;
 };
@@ -89,6 +90,8 @@ static void visit_partition(struct shard *shard, const struct stored_summary *s)
     state = store_scrub_status(shard->owner->store, s->topic, s->index);
     status->partitions_left += state.pending;
     status->bytes_left += state.bytes_left;
+    status->unverified +=
+        s->user && !log_is_verified(partition_log(s->user)) && partition_repair_state(s->user) == REPAIR_NONE;
     if (s->user)
         add_ranges(shard, s, outcomes[partition_repair_state(s->user)], log_damage(partition_log(s->user)));
     if (state.result)
@@ -155,6 +158,7 @@ static void respond_with_status(struct scatter *s)
 
         out->offline_log_dirs = status->offline_dirs;
         out->partitions_left += status->partitions_left;
+        out->unverified_replicas += status->unverified;
         out->bytes_left += status->bytes_left;
         out->bytes_scrubbed += status->bytes_scrubbed;
         out->findings_left_out += status->findings_left_out;

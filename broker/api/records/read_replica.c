@@ -1,12 +1,13 @@
-/* ReadReplica: another broker repairs its replica from this one (replica/repair.h). The response describes Offset … EndOffset:
+/* ReadReplica: another broker repairs or verifies its replica (replica/repair.h). The response describes Offset … EndOffset:
  *
  *     IsLacking        this replica doesn't have these offsets: they are damaged, deleted or beyond its end
- *     Records          otherwise, all batches that it has there. Their CRCs were checked just now, and a wrong one is noted as damage
- *     CompactedBelow   see struct repair_piece
+ *     Records          otherwise, all batches that it has there. Their CRCs and headers were checked just now, and a wrong one is noted
+ *                      as damage. Only a compacted log that IsDamaged can't vouch for the headers
  *     Generation       changes when a segment is rewritten. HoldCompaction asks that this doesn't happen for a while
+ *     the tagged ones  see struct replica_facts
  *
- * Only committed batches leave: those below this replica's high watermark, or below the sender's. OFFSET_NOT_AVAILABLE: the offset isn't
- * committed, or this follower hasn't compared its log with the leader's yet. */
+ * weir 0.1.0 doesn't send AcceptsUncommitted. It gets only the batches below this replica's high watermark or below its own, and needs
+ * CompactedBelow. OFFSET_NOT_AVAILABLE: the offset isn't committed, or this follower hasn't compared its log with the leader's yet. */
 #include "broker/api/handlers.h"
 #include "broker/replica/partitions.h"
 #include "broker/replica/repair.h"
@@ -24,7 +25,7 @@ struct replica_read {
     struct msg step;
     struct warm_job job;
     struct log_range range;
-    bool has_prepared, is_committed;
+    bool has_prepared, may_send;
     int64_t end; /* of the range's good batches; if there is none, of the bad one */
 };
 
@@ -71,10 +72,10 @@ static void on_batches_checked(struct msg *call)
         if (p)
             log_note_bad_batch(partition_log(p), &read->range);
         log_range_drop(&read->range);
-        read->out->is_lacking = true;
+        read->out->is_lacking = read->out->is_damaged = true;
     }
     read->out->end_offset = read->end;
-    end_read(read, err || read->is_committed ? err : E_OFFSET_NOT_AVAILABLE);
+    end_read(read, err || read->may_send ? err : E_OFFSET_NOT_AVAILABLE);
 }
 
 static void on_range_warmed(struct msg *call)
@@ -107,32 +108,42 @@ static enum err find_batches(struct replica_read *read, struct partition *p)
     int64_t committed = in->high_watermark > partition_hw(p) ? in->high_watermark : partition_hw(p);
     struct log_limits limits = {.max_bytes =
                                     (size_t)(in->max_bytes < READ_BYTES_MAX ? in->max_bytes : READ_BYTES_MAX),
-                                .min_one = true,
-                                .checks_header = true};
+                                .min_one = true};
     int64_t damaged;
     enum err err;
 
-    read->is_committed = in->offset < committed && partition_agrees_with_leader(p);
-    limits.up_to = read->is_committed && committed < log_end(log) ? committed : log_end(log);
+    limits.checks_header = !(in->accepts_uncommitted && read->out->is_damaged && read->out->may_be_compacted);
+    read->may_send = in->accepts_uncommitted || (in->offset < committed && partition_agrees_with_leader(p));
+    limits.up_to =
+        !in->accepts_uncommitted && read->may_send && committed < log_end(log) ? committed : log_end(log);
     err =
         lacking_until(log, in->offset) > in->offset ? E_OK : log_read(log, in->offset, &limits, &read->range);
     read->out->end_offset = lacking_until(log, in->offset);
     read->out->is_lacking = read->out->end_offset > in->offset;
     damaged = ranges_next(log_damage(log), in->offset).first;
-    if (err == E_CORRUPT_MESSAGE && damaged < limits.up_to)
+    read->out->is_damaged = log_damage(log)->n > 0;
+    if (err == E_CORRUPT_MESSAGE && damaged < limits.up_to &&
+        (read->out->is_lacking || !limits.checks_header))
         err = E_OK;
     if (err || read->range.file || read->out->is_lacking)
         return err;
     read->out->end_offset =
         damaged < limits.up_to ? damaged : limits.up_to; /* compaction has left nothing before */
-    return read->is_committed ? E_OK : E_OFFSET_NOT_AVAILABLE;
+    return read->may_send ? E_OK : E_OFFSET_NOT_AVAILABLE;
 }
 
-static void describe_compaction(struct replica_read *read, struct partition *p)
+static void describe_replica(struct replica_read *read, struct partition *p)
 {
     const struct serving_loop *owner = read->shard->owner;
     const struct image_broker *self = image_broker(owner->image, owner->node->id);
+    const struct replica_facts facts = partition_facts(owner->partitions, p);
 
+    read->out->log_start_offset = facts.start;
+    read->out->log_end_offset = facts.end;
+    read->out->agrees_with_leader = facts.agrees;
+    read->out->is_verified = facts.is_verified;
+    read->out->is_damaged = facts.is_damaged;
+    read->out->may_be_compacted = facts.may_be_compacted;
     read->out->compacted_below = partition_compacted_below(owner->partitions, p);
     read->out->generation =
         (int64_t)((uint64_t)(self ? self->reg.epoch : 0) << 24) ^ log_rewrites(partition_log(p));
@@ -144,17 +155,19 @@ static void read_next_step(struct msg *step)
 {
     struct replica_read *read = container_of(step, struct replica_read, step);
     const struct serving_loop *owner = read->shard->owner;
-    struct partition *p;
+    struct partition *p = NULL;
     enum err err = partition_is_ready(owner->partitions, &read->item.id, FOR_READING)
                        ? partition_find_replica(owner->partitions, &read->item.id, &p)
                        : E_BUSY;
 
     if (err == E_BUSY && read->has_prepared) /* its load has failed, or other work came first */
         err = E_REPLICA_NOT_AVAILABLE;
+    if (err == E_NOT_LEADER_OR_FOLLOWER && p) /* the partition has no leader */
+        err = E_OK;
     if (!err)
         err = partition_epoch_check(p, read->in->leader_epoch);
     if (!err) {
-        describe_compaction(read, p);
+        describe_replica(read, p);
         err = find_batches(read, p);
     }
     if (err == E_BUSY) {

@@ -1,4 +1,5 @@
 #include "tests/unit/log/repair_world.h"
+#include "broker/replica/repair_rules.h"
 #include "log/clean/clean.h"
 #include "log/log_internal.h"
 #include "log/marker.h"
@@ -248,13 +249,12 @@ static enum err read_piece(struct repair_world *w, int source, int64_t offset, s
     struct batch_view v;
     enum err err;
 
-    *out = (struct repair_piece){.kind = PIECE_LACKING,
-                                 .end = damage.end,
-                                 .compacted_below = clean_known_offset(log, w->compacted_below[source])};
-    if (damage.first <= offset)
+    *out = (struct repair_piece){.is_lacking = true,
+                                 .end = offset < log_start(log) ? log_start(log) : damage.end};
+    if (damage.first <= offset || offset < log_start(log))
         return E_OK;
     err = read_batches(log, offset, (struct log_limits){.max_bytes = PIECE_BYTES}, buffer);
-    out->kind = PIECE_BATCHES;
+    out->is_lacking = false;
     out->end = damage.first < log_end(log) ? damage.first : log_end(log);
     for (rest = out->batches = bytes_slice(buffer); !batch_next(&rest, &v);)
         out->end = v.last_offset + 1;
@@ -263,50 +263,86 @@ static enum err read_piece(struct repair_world *w, int source, int64_t offset, s
     return err == E_CORRUPT_MESSAGE ? E_OK : err;
 }
 
-/* source: -1 is the operator. */
-static enum err run_pass(struct repair_world *w, int i, int source)
+static enum err run_pass(struct repair_world *w, int i, const struct repair_order *order)
 {
     struct log *log = w->logs[i];
     struct bytes buffer;
     struct repair *r;
-    enum err err = repair_prepare(log), finished;
+    enum err err = repair_prepare(log, order);
 
     if (err)
         return err;
     bytes_init(&buffer, io_heap(w->io));
-    r = repair_new(log, &(struct repair_options){w->epoch, w->compacted_below[i], w->may_revive_keys});
+    r = repair_new(log, order);
     while ((err = log_task_advance(repair_task(r), w->now_ms)) == E_BUSY) {
-        struct repair_piece piece = {.kind = PIECE_GIVEN_UP, .end = INT64_MAX};
+        struct repair_piece piece;
         int64_t offset;
+        int source;
 
-        if (repair_needs(r, &offset) && source >= 0 && read_piece(w, source, offset, &buffer, &piece))
+        if (repair_needs(r, &source, &offset) && read_piece(w, 1 - i, offset, &buffer, &piece))
             log_task_cancel(repair_task(r));
-        else if (repair_needs(r, &offset))
+        else if (repair_needs(r, &source, &offset))
             repair_supply(r, &piece);
         log_task_work(repair_task(r));
     }
-    w->obstacle = repair_obstacle(r);
-    finished = repair_finish(r, log);
+    w->method = order->method;
+    w->outcome = repair_outcome(r);
+    if (w->outcome == OUTCOME_INSTALLED)
+        err = repair_finish(r, log);
     repair_drop(r);
     bytes_drop(&buffer);
-    return err ? err : finished;
+    return err == E_CANCELED ? E_OK : err;
 }
 
-enum err repair_world_pass(struct repair_world *w, int i)
+static struct replica_facts describe_replica(const struct repair_world *w, int i, int64_t offset)
 {
-    return run_pass(w, i, 1 - i);
+    const struct log *log = w->logs[i];
+
+    return (struct replica_facts){.id = i,
+                                  .has_answered = true,
+                                  .agrees = true,
+                                  .is_verified = log_is_verified(log),
+                                  .is_damaged = log_damage(log)->n > 0,
+                                  .may_be_compacted = log_was_compacted(log),
+                                  .has_offset = !ranges_contain(log_damage(log), offset),
+                                  .start = log_start(log),
+                                  .end = log_end(log)};
+}
+
+static enum err repair_segment(struct repair_world *w, int i, struct offset_range offsets)
+{
+    const int64_t first = ranges_next(log_damage(w->logs[i]), offsets.first).first;
+    const struct replica_facts other = describe_replica(w, 1 - i, first);
+    const struct repair_case c = {.own = describe_replica(w, i, first),
+                                  .others = &other,
+                                  .n_others = 1,
+                                  .leader = i,
+                                  .offsets = offsets,
+                                  .skip = w->skip};
+    struct repair_attempts attempts = {0};
+    struct repair_order order;
+    int32_t source;
+
+    while (first < offsets.end && repair_choose(&c, &attempts, &order, &source)) {
+        enum err err = run_pass(w, i, &order);
+
+        if (err || w->outcome == OUTCOME_INSTALLED)
+            return err;
+        repair_note_failure(&attempts, w->outcome);
+    }
+    return E_OK;
 }
 
 enum err repair_world_repair(struct repair_world *w, int i)
 {
-    enum err err = repair_world_pass(w, i);
+    struct offset_range offsets = {.end = log_start(w->logs[i])};
+    enum err err = E_OK;
 
-    return err == E_CANCELED && !w->obstacle ? repair_world_pass(w, i) : err;
-}
-
-enum err repair_world_give_up(struct repair_world *w, int i)
-{
-    return run_pass(w, i, -1);
+    while (!err && offsets.end < log_end(w->logs[i])) {
+        offsets = repair_segment_offsets(w->logs[i], offsets.end);
+        err = repair_segment(w, i, offsets);
+    }
+    return err;
 }
 
 /* ---- checking ---- */

@@ -18,12 +18,13 @@ struct repair_world {
     int64_t now_ms;
     int64_t compacted_below[2];
     int64_t recovery_point[2];
-    int64_t start; /* for the next repair_world_open() */
-    bool may_revive_keys;
+    int64_t start;            /* for the next repair_world_open() */
+    struct offset_range skip; /* the operator's */
     int32_t epoch, sequence;
     enum codec codec;
     void (*tamper)(struct repair_piece *piece); /* changes each piece before the pass gets it; may be NULL */
-    enum repair_obstacle obstacle;              /* of the last pass */
+    enum repair_method method;                  /* of the last pass */
+    enum repair_outcome outcome;
     /* The model, which survives crashes. */
     int64_t values[REPAIR_KEYS]; /* the offset of each key's last committed value; -1: it is deleted */
     int n;
@@ -46,11 +47,8 @@ void repair_world_compact(struct repair_world *w, int i);
 struct offset_range repair_world_flip(struct repair_world *w, int i, int64_t offset);
 /* The same, and notes the damage as a reader would. */
 struct offset_range repair_world_damage(struct repair_world *w, int i, int64_t offset);
-/* One pass for replica i with the other one as its source. */
-enum err repair_world_pass(struct repair_world *w, int i);
-/* The same, and a second pass if the first has found more damage. */
+/* One round for replica i with the other one as its source. Damage may remain. */
 enum err repair_world_repair(struct repair_world *w, int i);
-enum err repair_world_give_up(struct repair_world *w, int i);
 /* Checks that the replica is whole, and that a consumer ends up with the model's values. */
 void repair_world_check(struct repair_world *w, int i);
 void repair_world_check_equal(struct repair_world *w); /* both have the same batches and leader epochs */

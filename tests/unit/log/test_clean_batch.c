@@ -154,24 +154,6 @@ TEST(clean_batch, a_tombstone_stays_instead_of_an_empty_batch)
     fixture_close(&b);
 }
 
-/* If one copy of a batch has a value and the other the tombstone that has replaced it, the merged batch has the tombstone. */
-TEST(clean_batch, a_merge_prefers_a_tombstone_to_the_value_at_its_offset)
-{
-    struct fixture own, other;
-    struct batch_view value, tombstone, merged;
-
-    fixture_open(&own);
-    fixture_open(&other);
-    value = make_batch(&own, 10, -1, CODEC_NONE, WORDS("a=0"));
-    tombstone = make_batch(&other, 10, -1, CODEC_NONE, WORDS("a"));
-    CHECK_OK(clean_batch_merge(own.heap, (struct codec_cache *[2]){own.codecs, other.codecs}, &value,
-                               &tombstone, &own.out));
-    CHECK_OK(batch_view(bytes_slice(&own.out), &merged));
-    check_records(&own, &merged, "10:a@2000+0");
-    fixture_close(&own);
-    fixture_close(&other);
-}
-
 static const enum codec codecs[] = {CODEC_NONE, CODEC_GZIP, CODEC_SNAPPY, CODEC_LZ4, CODEC_ZSTD};
 /* Compaction removes superseded records and records without a key. The others keep their offset, timestamp and headers, and the batch keeps
  * its codec. */

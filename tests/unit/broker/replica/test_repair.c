@@ -46,6 +46,14 @@ static bool are_all_whole(void *arg)
     return true;
 }
 
+static void start_scrub(struct cluster *c, int i)
+{
+    struct ScrubRequest *in = wire_in(&c->nodes.requests[i], API_Scrub);
+
+    in->action = SCRUB_START;
+    (void)three_nodes_request(&c->nodes, i, in);
+}
+
 static void restart(struct cluster *c, int i)
 {
     weir_node_crash(c->nodes.v[i], SIM_PROCESS);
@@ -100,6 +108,30 @@ static bool is_repaired(void *arg)
     struct cluster *c = arg;
 
     return three_nodes_log_count(&c->nodes, 0, TR_damage_repaired) > 0;
+}
+
+/* A repair writes no more than log.repair.io.max.bytes.per.second. */
+TEST(replica_repair, a_repair_obeys_its_throttle)
+{
+    enum { BROKER = 4, BYTES_PER_SECOND = 100 };
+    struct cluster c;
+    struct IncrementalAlterConfigsRequest *in;
+    struct arena *a = &c.nodes.requests[0].arena;
+
+    cluster_init(&c, 1, 3);
+    in = wire_in(&c.nodes.requests[0], API_IncrementalAlterConfigs);
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = BROKER;
+    in->resources.v[0].resource_name = SLICE("");
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
+    in->resources.v[0].configs.v[0].name = SLICE("log.repair.io.max.bytes.per.second");
+    in->resources.v[0].configs.v[0].value = SLICE(arena_printf(a, "%d", BYTES_PER_SECOND));
+    (void)three_nodes_request(&c.nodes, 0, in);
+    flip_batch(&c, 0, 2);
+    start_scrub(&c, 0);
+    CHECK(!sim_run(c.nodes.sim, is_repaired, &c, (int64_t)c.len / BYTES_PER_SECOND * NS_PER_S));
+    CHECK(sim_run(c.nodes.sim, is_repaired, &c, 2 * WAIT_MS * NS_PER_MS));
+    three_nodes_drop(&c.nodes);
 }
 
 /* A sector that the scrubber can't read is repaired from another replica, and its directory stays online. */

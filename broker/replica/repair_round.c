@@ -1,0 +1,459 @@
+#include "broker/replica/repair_round.h"
+#include "base/cover.h"
+#include "broker/replica/partitions_internal.h"
+#include "broker/storage/throttle.h"
+#include "log/damage/scrub.h"
+#include "log/manifest.h"
+
+enum {
+    PIECE_BYTES = 1 << 20,
+    AGREEMENT_ROUNDS =
+        6 /* about 3 s. A replica that hasn't agreed with the leader by then may be waiting for this verification */
+};
+
+static void repair_next_segment(struct repair_round *r, int64_t from);
+static void try_next_pass(struct repair_round *r);
+
+static void end_round(struct repair_round *r)
+{
+    r->partition = NULL;
+    vector_drop(r->ps->heap, &r->samples);
+    replica_reader_release(&r->reader);
+    r->done(r);
+}
+
+static void postpone_round(struct repair_round *r)
+{
+    r->result.may_succeed_later = r->result.was_interrupted = true;
+    end_round(r);
+}
+
+/* Returns NULL if the round has to end. */
+static struct partition *round_partition(const struct repair_round *r)
+{
+    struct partition *p = r->partition;
+
+    if (!p || log_is_lent(p->log) || log_directory(p->log)->offline)
+        return NULL;
+    return p->rep.leader_epoch == r->leader_epoch && log_truncations(p->log) == r->truncations ? p : NULL;
+}
+
+static void start_task(struct repair_round *r, struct store_task task)
+{
+    r->task = task;
+    r->is_task_running = true;
+    store_task_start(r->ps->store, r->partition->open, &r->task);
+}
+
+/* ---- a pass ---- */
+
+static enum err finish_log(struct log_job *job, struct log *log)
+{
+    return repair_finish(container_of(job, struct repair_round, job)->pass, log);
+}
+
+static void log_success(const struct repair_round *r, const struct log *log)
+{
+    const struct offset_range skip = r->order.skip, offsets = r->order.offsets;
+    const int64_t damage_end = r->repair.damage_end < offsets.end ? r->repair.damage_end : offsets.end;
+
+    if (repair_has_skipped(r->pass))
+        TRACE(r->ps->io, damage_skipped, log_name(log), (long long)skip.first, (long long)skip.end - 1);
+    else if (r->repair.own.is_damaged)
+        TRACE(r->ps->io, damage_repaired, log_name(log), (long long)r->wanted, (long long)damage_end - 1,
+              r->supplier);
+    else
+        TRACE(r->ps->io, log_completed, log_name(log), (long long)offsets.first, (long long)offsets.end - 1,
+              r->supplier);
+}
+
+static void on_log_finished(struct log_job *job, enum err err)
+{
+    struct repair_round *r = container_of(job, struct repair_round, job);
+
+    if (!err && r->partition)
+        log_success(r, r->partition->log);
+    store_offsets_changed(r->ps->store); /* the start may have fallen */
+    r->result.has_progressed |= !err;
+    r->result.may_succeed_later = true; /* finishing reads the log, and may have found more damage */
+    repair_drop(r->pass);
+    repair_next_segment(r, r->order.offsets.end);
+}
+
+static void fail_pass(struct repair_round *r, enum repair_outcome outcome)
+{
+    if (outcome == OUTCOME_NO_SPACE)
+        r->result.obstacle = OBSTACLE_NO_SPACE;
+    r->result.has_failed_pass |= outcome != OUTCOME_INTERRUPTED;
+    repair_note_failure(&r->attempts, outcome);
+    r->result.was_interrupted |= r->attempts.was_interrupted;
+    try_next_pass(r);
+}
+
+/* What the pass has swapped in counts even if the leader has changed since. */
+static void end_pass(struct repair_round *r)
+{
+    const enum repair_outcome outcome = repair_outcome(r->pass);
+
+    if (r->is_task_running || r->reader.is_reading)
+        return;
+    if (outcome == OUTCOME_INSTALLED && r->partition) {
+        r->job = (struct log_job){.queue = DIR_OPEN, .work = finish_log, .done = on_log_finished};
+        store_run(r->ps->store, r->partition->open, &r->job);
+        return;
+    }
+    repair_drop(r->pass);
+    fail_pass(r, r->partition ? outcome : OUTCOME_INTERRUPTED);
+}
+
+static void on_pass_done(struct store_task *t, enum err err)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+
+    r->is_task_running = false;
+    end_pass(r);
+}
+
+/* If the source was compacted between two pieces, the first may have had a value, and the second no longer its tombstone. */
+static void on_piece(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+
+    if (!r->is_task_running) {
+        end_pass(r);
+    } else if (!round_partition(r) || store_task_is_canceled(&r->task) ||
+               !repair_may_use_source(&r->order, &reader->facts) ||
+               (r->order.method == REPAIR_COPY && r->generation >= 0 &&
+                reader->generation != r->generation)) {
+        store_task_cancel(r->job.open);
+    } else {
+        r->generation = reader->generation;
+        r->supplier = reader->piece.is_lacking ? r->supplier : reader->facts.id;
+        repair_supply(r->pass, &reader->piece);
+        store_task_resume(&r->task);
+    }
+}
+
+/* The task pauses for the throttle, and until its piece has arrived. */
+static int64_t pause_pass(struct store_task *t)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+    const struct serving_loop *owner = r->ps->owner;
+    const struct throttle_rate rate = throttle_rate(owner->config, C_log_repair_io_max_bytes_per_second);
+    struct throttle *throttle = &owner->node->throttles->repairs;
+    struct replica_query query = {.max_bytes = PIECE_BYTES,
+                                  .holds_compaction = r->order.method == REPAIR_COPY};
+    int64_t wait_ns;
+    int source;
+
+    throttle_add(throttle, &rate, repair_bytes_written(r->pass) - r->throttled_bytes, loop_now(owner->loop));
+    r->throttled_bytes = repair_bytes_written(r->pass);
+    wait_ns = repair_outcome(r->pass) == OUTCOME_INSTALLED
+                  ? 0
+                  : throttle_wait(throttle, &rate, loop_now(owner->loop));
+    if (!repair_needs(r->pass, &source, &query.offset))
+        return wait_ns;
+    query.broker = r->sources[source];
+    if (!r->reader.is_reading)
+        replica_reader_send(&r->reader, r->partition, query, on_piece);
+    return INT64_MAX;
+}
+
+static enum err prepare_log(struct log_job *job, struct log *log)
+{
+    return repair_prepare(log, &container_of(job, struct repair_round, job)->order);
+}
+
+/* The job's reservation has ended any other task. If another has begun already, the next round tries again. */
+static void on_log_prepared(struct log_job *job, enum err err)
+{
+    struct repair_round *r = container_of(job, struct repair_round, job);
+    struct partition *p = round_partition(r);
+
+    if (err || !p || !store_task_may_start(p->open)) {
+        fail_pass(r, err == E_FULL ? OUTCOME_NO_SPACE : OUTCOME_INTERRUPTED);
+        return;
+    }
+    r->pass = repair_new(p->log, &r->order);
+    r->supplier = p->rep.self;
+    r->generation = -1;
+    r->throttled_bytes = 0;
+    start_task(
+        r, (struct store_task){.task = repair_task(r->pass), .pause_ns = pause_pass, .done = on_pass_done});
+}
+
+static void try_next_pass(struct repair_round *r)
+{
+    struct partition *p = round_partition(r);
+
+    if (p && repair_choose(&r->repair, &r->attempts, &r->order, r->sources)) {
+        r->job = (struct log_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
+        store_run(r->ps->store, p->open, &r->job);
+        return;
+    }
+    r->result.may_succeed_later |= repair_may_succeed_later(&r->repair, &r->attempts);
+    if (p && r->repair.own.is_damaged && r->options.n_failed >= AGREEMENT_ROUNDS && !r->result.obstacle)
+        r->result.obstacle = OBSTACLE_NO_SOURCE;
+    repair_next_segment(r, r->repair.offsets.end);
+}
+
+/* ---- asking the others what they have ---- */
+
+static void ask_next_replica(struct repair_round *r);
+
+static void on_replica_described(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+
+    r->others[r->repair.n_others++] = reader->facts;
+    ask_next_replica(r);
+}
+
+static void ask_next_replica(struct repair_round *r)
+{
+    const struct partition *p = round_partition(r);
+
+    while (p && r->repair.n_others < p->rep.n) {
+        const struct replica *other = &p->rep.followers[r->repair.n_others];
+
+        if (other->active) {
+            replica_reader_send(&r->reader, p,
+                                (struct replica_query){.broker = other->id, .offset = r->wanted},
+                                on_replica_described);
+            return;
+        }
+        r->others[r->repair.n_others++] = (struct replica_facts){.id = other->id};
+    }
+    try_next_pass(r);
+}
+
+static void begin_repair(struct repair_round *r, struct offset_range offsets, int64_t wanted)
+{
+    const struct partition *p = r->partition;
+    const struct ranges *damage = log_damage(p->log);
+    const struct offset_range skip = {r->options.skip.first > wanted ? r->options.skip.first : wanted,
+                                      r->options.skip.end < offsets.end ? r->options.skip.end : offsets.end};
+
+    r->repair = (struct repair_case){.own = partition_facts(r->ps, p),
+                                     .others = r->others,
+                                     .leader = p->rep.leader,
+                                     .lags = p->rep.role != ROLE_LEADER && follower_lags(p),
+                                     .hw = p->rep.hw,
+                                     .offsets = offsets,
+                                     .damage_end = damage->n > 0 ? damage->v[damage->n - 1].end : offsets.end,
+                                     .skip = ranges_overlap(damage, skip) ? skip : (struct offset_range){0},
+                                     .is_retry = r->options.is_retry};
+    r->wanted = wanted;
+    r->attempts = (struct repair_attempts){0};
+    ask_next_replica(r);
+}
+
+static void find_damaged_segment(struct msg *step)
+{
+    struct repair_round *r = container_of(step, struct repair_round, step);
+    const struct partition *p = round_partition(r);
+    int64_t first;
+
+    if (!p) {
+        postpone_round(r);
+        return;
+    }
+    first = ranges_next(log_damage(p->log), r->wanted).first;
+    first = first > r->wanted ? first : r->wanted;
+    if (first < log_end(p->log))
+        begin_repair(r, repair_segment_offsets(p->log, first), first);
+    else
+        end_round(r);
+}
+
+static void repair_next_segment(struct repair_round *r, int64_t from)
+{
+    r->wanted = from;
+    loop_post(r->ps->owner->loop, &r->step, find_damaged_segment);
+}
+
+/* ---- verifying ---- */
+
+static void ask_for_next_vote(struct repair_round *r);
+
+static void on_vote(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    const struct partition *p = round_partition(r);
+
+    if (p && !sample_count_vote(&r->votes, &reader->facts, &reader->piece)) {
+        replica_reader_send(reader, p,
+                            (struct replica_query){.broker = reader->facts.id, .offset = reader->piece.end},
+                            on_vote);
+        return;
+    }
+    ask_for_next_vote(r);
+}
+
+/* Returns the timestamp below which this log's own retention may have deleted batches. */
+static int64_t find_expired_ms(const struct repair_round *r, const struct log *log)
+{
+    const struct log_config *config = log_settings(log);
+
+    if (config->cleanup_delete && config->retention_bytes >= 0 && log_size(log) >= config->retention_bytes)
+        return INT64_MAX;
+    return config->cleanup_delete && config->retention_ms >= 0 ? io_wall_ms(r->ps->io) - config->retention_ms
+                                                               : -1;
+}
+
+/* A leader's DeleteRecords doesn't wait for replicas that are down, so they may all have a lower start. */
+static bool has_deleted_records(const struct repair_round *r, const struct partition *p)
+{
+    return log_start(p->log) > r->options.loaded_start ||
+           (p->rep.role == ROLE_LEADER && log_starts_within_segment(p->log));
+}
+
+static void begin_vote(struct repair_round *r, const struct partition *p)
+{
+    const struct log_sample *s = &r->samples.v[r->n_confirmed];
+
+    r->n_voted = 0;
+    r->votes = (struct sample_votes){.sample = s,
+                                     .may_be_compacted = partition_facts(r->ps, p).may_be_compacted,
+                                     .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS};
+    if (s->kind == SAMPLE_START) {
+        r->votes.expired_ms = find_expired_ms(r, p->log);
+        r->votes.is_confirmed = has_deleted_records(r, p);
+    }
+}
+
+/* Only what can't be the work of retention or compaction counts as damage. The rest is copied without an alarm. */
+static void mend_wrong_sample(struct repair_round *r, struct partition *p)
+{
+    const struct log_sample *s = r->votes.sample;
+
+    COVER(verification_finds_a_difference);
+    if (s->kind == SAMPLE_START) {
+        begin_repair(r, (struct offset_range){r->votes.start, s->offsets.end}, r->votes.start);
+    } else if (s->kind == SAMPLE_GAP && r->votes.may_be_compacted) {
+        begin_repair(r, s->offsets, s->offsets.first);
+    } else {
+        TRACE(r->ps->io, log_differs, log_name(p->log), (long long)s->offsets.first,
+              (long long)s->offsets.end - 1);
+        log_note_damage(p->log, s->offsets);
+        postpone_round(r);
+    }
+}
+
+/* Returns false if the vote on the sample is over. */
+static bool ask_next_voter(struct repair_round *r, const struct partition *p)
+{
+    while (!r->votes.is_confirmed && r->n_voted < p->rep.n) {
+        const struct replica *other = &p->rep.followers[r->n_voted++];
+
+        if (other->active) {
+            replica_reader_send(
+                &r->reader, p,
+                (struct replica_query){.broker = other->id, .offset = sample_offset(r->votes.sample)},
+                on_vote);
+            return true;
+        }
+        r->votes.n_silent++;
+    }
+    return false;
+}
+
+static void ask_for_next_vote(struct repair_round *r)
+{
+    struct partition *p = round_partition(r);
+    enum sample_verdict verdict = p && log_damage(p->log)->n == 0 ? VERDICT_RIGHT : VERDICT_OPEN;
+
+    for (; verdict == VERDICT_RIGHT && r->n_confirmed < r->samples.n; r->n_confirmed++) {
+        if (r->votes.sample != &r->samples.v[r->n_confirmed])
+            begin_vote(r, p);
+        if (ask_next_voter(r, p))
+            return;
+        verdict = sample_verdict(&r->votes);
+    }
+    if (verdict == VERDICT_WRONG && log_start(p->log) == r->sampled_start) {
+        mend_wrong_sample(r, p);
+        return;
+    }
+    if (verdict == VERDICT_RIGHT) {
+        log_set_verified(p->log);
+        store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
+        watchers_wake_followers(p);
+    }
+    if (verdict == VERDICT_DISPUTED)
+        r->result.obstacle = OBSTACLE_DISPUTED;
+    postpone_round(r);
+}
+
+static void on_samples_taken(struct store_task *t, enum err err)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+
+    r->is_task_running = false;
+    if (err)
+        postpone_round(r);
+    else
+        ask_for_next_vote(r);
+}
+
+static void begin_verification(struct repair_round *r, struct partition *p)
+{
+    r->n_confirmed = 0;
+    r->votes.sample = NULL;
+    r->sampled_start = log_start(p->log);
+    if (!log_is_scanned(p->log) || !partition_agrees_with_leader(p) || !store_task_may_start(p->open)) {
+        postpone_round(r);
+    } else if (p->rep.n == 0) {
+        ask_for_next_vote(r);
+    } else {
+        log_samples_init(&r->samples, p->log);
+        start_task(r, (struct store_task){.task = &r->samples.task, .done = on_samples_taken});
+    }
+}
+
+/* ---- the round ---- */
+
+static void examine_log(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    struct partition *p = round_partition(r);
+
+    if (p && log_damage(p->log)->n == 0 && !log_is_verified(p->log))
+        begin_verification(r, p);
+    else
+        repair_next_segment(r, 0);
+}
+
+void repair_round_begin(struct repair_round *r, struct partition *p, const struct round_options *options)
+{
+    ASSERT(!r->partition && !r->is_task_running);
+    r->result = (struct round_result){0};
+    r->partition = p;
+    r->options = *options;
+    r->leader_epoch = p->rep.leader_epoch;
+    r->truncations = log_truncations(p->log);
+    if (options->alerts_leader && p->rep.role == ROLE_FOLLOWER)
+        replica_reader_send(&r->reader, p,
+                            (struct replica_query){.broker = p->rep.leader, .offset = log_end(p->log)},
+                            examine_log);
+    else
+        examine_log(&r->reader);
+}
+
+void repair_round_forget_partition(struct repair_round *r)
+{
+    if (r->is_task_running)
+        store_task_cancel(r->partition->open);
+    r->partition = NULL;
+}
+
+void repair_round_init(struct repair_round *r, struct partitions *ps, void (*done)(struct repair_round *r))
+{
+    *r = (struct repair_round){.ps = ps, .done = done};
+    replica_reader_init(&r->reader, ps);
+}
+
+void repair_round_stop(struct repair_round *r, struct msg *call)
+{
+    ASSERT(!r->partition);
+    replica_reader_stop(&r->reader, call);
+}

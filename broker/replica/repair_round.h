@@ -1,0 +1,76 @@
+/* One attempt to make a replica whole and verified. It carries out what repair_rules.h decides:
+ *
+ *     each damaged segment:   ask the others ──► choose a pass ──► prepare ──► write and swap ──► finish
+ *                                   ▲                  ▲──────── it has failed ───────┘
+ *                                   └── records are missing ──┐
+ *     an unverified log:      take samples ──► ask the others about each ──► verified, or damaged
+ *
+ * Loop:   the partitions'.
+ * Order:  exactly one read, job or task is under way, but a task may wait for a read. A new leader epoch ends the round.
+ * Memory: embedded in its owner, who runs one round at a time. */
+#pragma once
+#include "broker/replica/replica_reader.h"
+#include "broker/replica/replication.h"
+#include "broker/storage/tasks.h"
+
+/* What the operator should know about a round that hasn't succeeded. */
+enum repair_obstacle { OBSTACLE_NONE, OBSTACLE_NO_SPACE, OBSTACLE_NO_SOURCE, OBSTACLE_DISPUTED };
+
+struct round_options {
+    struct offset_range skip; /* the operator's; empty: none */
+    int64_t loaded_start;     /* log_start() when the log was found to be unverified */
+    int n_failed;             /* rounds since anything has changed */
+    bool is_retry;            /* one of them wasn't interrupted */
+    bool alerts_leader;       /* repair_alert_leader() */
+};
+
+struct round_result {
+    bool may_succeed_later;
+    bool was_interrupted;
+    bool has_progressed;
+    bool has_failed_pass;
+    enum repair_obstacle obstacle;
+};
+
+struct repair_round {
+    struct round_result result;
+    /* ---- repair_round.c's own ---- */
+    struct partitions *ps;
+    void (*done)(struct repair_round *r);
+    struct replica_reader reader;
+    struct partition *partition; /* NULL: it is gone */
+    struct round_options options;
+    int32_t leader_epoch;
+    uint32_t truncations;
+    struct msg step;
+    struct log_job job;
+    struct store_task task;
+    bool is_task_running;
+
+    /* The offsets that are being repaired. */
+    struct repair_case repair;
+    int64_t wanted; /* the first of them that the log lacks */
+    struct replica_facts others[REPLICAS_MAX];
+    struct repair_attempts attempts;
+
+    /* The pass. */
+    struct repair *pass;
+    struct repair_order order;
+    int32_t sources[REPLICAS_MAX];
+    int32_t supplier;   /* the last source that has sent batches */
+    int64_t generation; /* of the source's log; -1: not known yet */
+    int64_t throttled_bytes;
+
+    /* The verification. */
+    struct log_samples samples;
+    int64_t sampled_start;
+    int n_confirmed; /* samples */
+    int n_voted;     /* replicas, on the next one */
+    struct sample_votes votes;
+};
+
+void repair_round_init(struct repair_round *r, struct partitions *ps, void (*done)(struct repair_round *r));
+/* `done` may run inside this call. */
+void repair_round_begin(struct repair_round *r, struct partition *p, const struct round_options *options);
+void repair_round_forget_partition(struct repair_round *r);       /* the round ends soon */
+void repair_round_stop(struct repair_round *r, struct msg *call); /* after that */

@@ -1,0 +1,31 @@
+/* Finds what another replica has to confirm before an unverified log counts as verified.
+ *
+ * A scan proves that the batches of a segment have the right CRCs, that their offsets follow each other, and that their leader epochs are
+ * the log's. It can't see that files are missing or come from another log, or that the log's epochs are wrong. So there are samples of:
+ *
+ *     the log's start
+ *     each gap between two segments
+ *     the first and the last batch of each leader epoch in each segment
+ *
+ * One read of another replica answers a sample. So it doesn't matter where that replica has rolled, or whether Kafka runs it.
+ *
+ * Loop: the log's. It is a task (task.h) on a log that is scanned and has no damage. */
+#pragma once
+#include "log/task.h"
+
+struct log_sample {
+    enum { SAMPLE_START, SAMPLE_GAP, SAMPLE_BATCH } kind;
+    struct offset_range
+        offsets;             /* those before the start; the gap; those of the batch's epoch in its segment */
+    struct batch_view batch; /* only the header; p is NULL */
+};
+
+struct log_samples {
+    struct log_task task;
+    VECTOR(struct log_sample); /* the caller drops them, however the task has ended */
+    uint32_t n_segments;       /* that are done */
+};
+
+void log_samples_init(struct log_samples *s, struct log *log);
+/* True if the log starts within a segment. The loss of segments can't cause that. */
+bool log_starts_within_segment(const struct log *log);

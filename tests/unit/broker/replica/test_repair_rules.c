@@ -1,0 +1,122 @@
+/* Tests the decisions about repairs and about unverified logs. */
+#include "broker/replica/repair_rules.h"
+#include "tests/check.h"
+
+enum { FACT_BITS = 6 };
+
+static struct replica_facts facts_of_bits(int32_t id, unsigned bits)
+{
+    return (struct replica_facts){.id = id,
+                                  .has_answered = true,
+                                  .agrees = bits & 1,
+                                  .is_verified = bits & 2,
+                                  .is_damaged = bits & 4,
+                                  .may_be_compacted = bits & 8,
+                                  .has_offset = true,
+                                  .start = bits & 16 ? 25 : 10,
+                                  .end = bits & 32 ? 28 : 50};
+}
+
+static void check_order(const struct repair_case *c, const struct repair_order *o)
+{
+    const struct replica_facts *source = c->others;
+    const bool is_compacted = c->own.may_be_compacted || source->may_be_compacted;
+
+    if (o->method == REPAIR_MATCH)
+        return;
+    CHECK(c->own.agrees && source->agrees);
+    if (o->method == REPAIR_FILL)
+        CHECK(!c->own.is_verified && !is_compacted);
+    else
+        CHECK(source->is_verified && source->start <= o->offsets.first);
+    if (is_compacted)
+        CHECK(!source->is_damaged && source->end == 50 && o->offsets.first == 10 && o->offsets.end == 50);
+}
+
+/* In every state of two replicas, the attempts end and keep the rules. A verified log always tries to match its manifest first. */
+TEST(repair_rules, every_attempt_keeps_the_rules)
+{
+    for (unsigned bits = 0; bits < 16 << FACT_BITS; bits++) {
+        const struct replica_facts other = facts_of_bits(2, bits >> 4);
+        const struct repair_case c = {.own = facts_of_bits(1, bits & 15),
+                                      .others = &other,
+                                      .n_others = 1,
+                                      .offsets = {20, 30},
+                                      .damage_end = 30};
+        struct repair_attempts a = {0};
+        struct repair_order order;
+        int32_t source;
+        int n = 0;
+
+        for (; repair_choose(&c, &a, &order, &source); n++) {
+            CHECK(n < 3 && (order.method == REPAIR_MATCH) == (c.own.is_verified && n < 2));
+            check_order(&c, &order);
+            repair_note_failure(&a, OUTCOME_MISMATCH);
+        }
+        CHECK(n >= 2 * c.own.is_verified);
+    }
+}
+
+/* Offsets aren't skipped while an interrupted pass may still restore them. */
+TEST(repair_rules, nothing_is_skipped_after_an_interruption)
+{
+    const struct repair_case c = {
+        .own = facts_of_bits(1, 3), .leader = 1, .offsets = {20, 30}, .skip = {20, 30}};
+
+    for (int is_interrupted = 0; is_interrupted < 2; is_interrupted++) {
+        struct repair_attempts a = {0};
+        struct repair_order order;
+
+        CHECK(repair_choose(&c, &a, &order, NULL));
+        repair_note_failure(&a, is_interrupted ? OUTCOME_INTERRUPTED : OUTCOME_LACKING);
+        CHECK(repair_choose(&c, &a, &order, NULL) == !is_interrupted);
+    }
+}
+
+/* One letter for each other replica. s: it has the same; d: it differs; D: it differs and is verified; -: it doesn't answer. */
+static const struct {
+    int kind;
+    const char *others;
+    enum sample_verdict verdict;
+} votes[] = {{SAMPLE_BATCH, "", VERDICT_RIGHT},   {SAMPLE_BATCH, "Ds", VERDICT_RIGHT},
+             {SAMPLE_BATCH, "-s", VERDICT_RIGHT}, {SAMPLE_BATCH, "d", VERDICT_DISPUTED},
+             {SAMPLE_BATCH, "d-", VERDICT_OPEN},  {SAMPLE_BATCH, "dd", VERDICT_WRONG},
+             {SAMPLE_BATCH, "D-", VERDICT_WRONG}, {SAMPLE_GAP, "d", VERDICT_WRONG},
+             {SAMPLE_GAP, "Ds", VERDICT_RIGHT},   {SAMPLE_GAP, "--", VERDICT_OPEN},
+             {SAMPLE_START, "Ds", VERDICT_RIGHT}, {SAMPLE_START, "D-", VERDICT_OPEN},
+             {SAMPLE_START, "dd", VERDICT_WRONG}};
+
+/* One replica confirms a sample. One bad disk can't refute a batch, and a start isn't lowered while any replica may have it. */
+TEST_EACH(repair_rules, the_other_replicas_decide_about_a_sample, votes)
+{
+    struct heap *heap = heap_new(false);
+    struct log_sample sample = {.kind = row->kind, .offsets = {0, 1}};
+    struct sample_votes v = {.sample = &sample, .expired_ms = -1};
+    struct batch_spec spec;
+    struct batch_view theirs;
+    struct bytes batch;
+
+    batch_spec_init(&spec);
+    spec.v = &(struct batch_record){.value = SLICE("a")};
+    spec.n = 1;
+    bytes_init(&batch, heap);
+    batch_build(NULL, &spec, &batch);
+    CHECK_OK(batch_view(bytes_slice(&batch), &theirs));
+    sample.batch = theirs;
+    for (const char *o = row->others; *o; o++) {
+        const bool is_same = *o == 's';
+        const struct replica_facts other = {.has_answered = *o != '-',
+                                            .agrees = true,
+                                            .is_verified = *o == 'D',
+                                            .start = row->kind == SAMPLE_START && is_same,
+                                            .end = 1};
+        const struct repair_piece piece = {
+            .end = 1, .batches = is_same && row->kind != SAMPLE_BATCH ? SLICE_NULL : bytes_slice(&batch)};
+
+        batch_leader_epoch_set(&theirs, sample.batch.leader_epoch + !is_same);
+        CHECK(sample_count_vote(&v, &other, &piece));
+    }
+    CHECK_EQ(sample_verdict(&v), row->verdict);
+    bytes_drop(&batch);
+    heap_drop(heap);
+}

@@ -206,7 +206,7 @@ void clients_move_replicas(struct clients *c)
     c->moves = true;
 }
 
-void clients_expect_damage(struct clients *c, const struct injector *j)
+void clients_expect_damage(struct clients *c, const struct bad_disks *j)
 {
     c->injector = j;
 }

@@ -10,7 +10,7 @@
 #pragma once
 #include "connection.h"
 #include "partition_history.h"
-#include "tests/sim/damage/injector.h"
+#include "tests/sim/damage/bad_disks.h"
 
 struct clients;
 
@@ -41,7 +41,7 @@ void clients_of_cluster(struct clients *c, int brokers, int replicas);
 /* Also makes the admin client move replicas between brokers and log directories. */
 void clients_move_replicas(struct clients *c);
 /* Readers then fetch again if they receive a batch that this injector has damaged. */
-void clients_expect_damage(struct clients *c, const struct injector *j);
+void clients_expect_damage(struct clients *c, const struct bad_disks *j);
 void clients_start(struct clients *c);
 /* Reports that the server's wall clock has jumped or restarted, and is now `ahead_ms` ahead of the clients' clock. */
 void clients_clock(struct clients *c, int64_t ahead_ms);

@@ -58,6 +58,7 @@ struct producer {
 
 struct reader {
     struct link link;
+    int server; /* to which the request went */
     char topic[16];
     int n;
     struct history *histories[PARTS_MAX];
@@ -124,7 +125,7 @@ struct clients {
     int64_t
         behind_until; /* when the server's clock was last so far behind that batches were rejected, in ns */
     struct msg start;
-    const struct injector *injector; /* NULL: nothing is damaged */
+    const struct bad_disks *injector; /* NULL: nothing is damaged */
     bool one_of_several;
     bool moves;            /* the admin client moves replicas between brokers and directories */
     int brokers, replicas; /* for replicated topics; 0: topics have one replica */

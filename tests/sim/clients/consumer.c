@@ -14,6 +14,7 @@ static void offsets_done(struct wire_request *a);
 /* Saves the state of the history when a request is sent, to check the response against it. */
 static void reader_save_history(struct reader *r)
 {
+    r->server = r->link.server;
     for (int p = 0; p < r->n; p++) {
         r->durable[p] = r->histories[p]->durable;
         r->power_losses[p] = r->histories[p]->power_losses;
@@ -132,7 +133,7 @@ static void check_time(struct reader *r, int p,
     struct history *b = r->histories[p];
     bool found = out->offset >= 0;
 
-    if (injector_was_damaged(r->link.c->injector, r->topic, p, r->ask.asked))
+    if (bad_disks_was_damaged(r->link.c->injector, r->server, r->ask.asked))
         return;
     SIM_CHECK(!found || out->timestamp >= r->time[p],
               "%s-%d: offset %lld has timestamp %lld, but %lld was requested", r->topic, p,
@@ -321,7 +322,7 @@ static void check_part(struct reader *r, const struct FetchResponse_PartitionDat
         history_high_watermark_seen(b, r->fetched[p], out->high_watermark);
     r->hw[p] = out->high_watermark;
     r->start[p] = out->log_start_offset;
-    records_read(r, p, injector_trim_records(r->link.c->injector, r->topic, p, out->records),
+    records_read(r, p, bad_disks_trim_records(r->link.c->injector, r->server, r->ask.asked, out->records),
                  out->high_watermark);
     if (r->from_start[p] && r->position[p] >= b->promised_end)
         r->done[p] = true;

@@ -6,15 +6,19 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { TRIES = 20, FAULTS_MAX = 3 };
+enum { TRIES = 20, FAULTS_MAX = 3, REPAIR_S = 90 };
 static const int64_t LOOK_NS = 1000000000;
 
 struct machine {
     struct recipes recipes;
     struct arena arena; /* of `earlier` */
     struct stored_files earlier;
-    bool must_restart; /* before its turn ends */
-    int64_t bad_until; /* INT64_MAX: it is its turn */
+    VECTOR(uint64_t)
+    misplaced; /* hashes of the headers that faults have made or moved, of batches with valid CRCs */
+    bool hit_txnindex;
+    int64_t damaged_until; /* INT64_MAX: the cluster hasn't been whole since its last fault */
+    bool must_restart;     /* before its turn ends */
+    int64_t bad_until;     /* INT64_MAX: it is its turn */
 };
 
 /* Offsets that one of several damaged replicas has lost. */
@@ -36,6 +40,7 @@ struct bad_disks {
     bool hits_several;
     VECTOR(struct hole) holes;
     int64_t next_look;
+    uint64_t faults;
 };
 
 uint32_t bad_disks_nodes(const struct bad_disks *b)
@@ -193,6 +198,32 @@ static bool add_hole(struct bad_disks *b, const struct file_fault *f)
 
 /* ---- damage ---- */
 
+static void apply_fault(struct bad_disks *b, const struct file_fault *f)
+{
+    struct machine *m = &b->machines[f->node];
+    struct stored_files before = stored_files_list(b->s, &b->scratch, f->node, DISKS_ROOT, "");
+    struct batch_view v;
+
+    for (int i = 0; i < before.n; i++) {
+        if (!file_fault_hits(f, before.v[i].path))
+            continue;
+        m->hit_txnindex |= path_ends_with(before.v[i].path, ".txnindex");
+        if (path_ends_with(before.v[i].path, ".log"))
+            before.v[i].bytes = stored_file_read(b->s, &b->scratch, f->node, before.v[i].path);
+    }
+    file_fault_apply(f);
+    for (int i = 0; i < before.n; i++) {
+        struct slice old = before.v[i].bytes,
+                     now = old.p ? stored_file_read(b->s, &b->scratch, f->node, before.v[i].path) : old;
+
+        for (struct slice rest = now; find_next_batch(&rest, &v);)
+            if ((size_t)(v.p - now.p) + BATCH_HEAD > old.len ||
+                memcmp(v.p, old.p + (v.p - now.p), BATCH_HEAD) != 0)
+                *vector_add(b->heap, &m->misplaced) = sim_hash(slice_of(v.p, BATCH_HEAD));
+    }
+    b->faults++;
+}
+
 static void damage_node(struct bad_disks *b, int node)
 {
     struct machine *m = &b->machines[node];
@@ -207,9 +238,9 @@ static void damage_node(struct bad_disks *b, int node)
         if (!file_fault_aim(&f) || !(b->hits_several ? add_hole(b, &f) : is_within_rafts_model(b, &f)))
             continue;
         sim_damage_begin(b->s, node); /* what the node has done so far, it has done with intact disks */
-        m->bad_until = INT64_MAX;
+        m->bad_until = m->damaged_until = INT64_MAX;
         m->must_restart = !b->hits_several;
-        file_fault_apply(&f);
+        apply_fault(b, &f);
         return;
     }
 }
@@ -250,10 +281,17 @@ const char *bad_disks_find_flaw(struct bad_disks *b)
 
 static void end_turn_if_whole(struct bad_disks *b)
 {
+    bool must_restart = false, is_damaged = false;
+
+    for (int node = 1; node <= b->view.n; node++) {
+        must_restart |= b->machines[node].must_restart;
+        is_damaged |= bad_disks_was_damaged(b, node, INT64_MAX);
+    }
+    if (!bad_disks_nodes(b) || (must_restart && !is_damaged) || bad_disks_find_flaw(b))
+        return;
     for (int node = 1; node <= b->view.n; node++)
-        if (b->machines[node].must_restart)
-            return;
-    if (!bad_disks_nodes(b) || bad_disks_find_flaw(b))
+        b->machines[node].damaged_until = MIN(b->machines[node].damaged_until, sim_now(b->s));
+    if (must_restart)
         return;
     sim_note(b->s, "FAULTS are repaired: all replicas are whole");
     tally_add(TALLY_damage_turns_ended, 1);
@@ -302,11 +340,54 @@ static void before_start(void *arg, int node)
     struct bad_disks *b = arg;
 
     if (bad_disks_nodes(b) & NODE_BIT(node) && !b->hits_several) {
-        sim_disk_limit(b->s, node, -1); /* formatting needs space */
         recipes_follow(&b->machines[node].recipes, &b->scratch);
     }
     b->machines[node].must_restart = false;
     maybe_copy_disks(b, node, 3);
+}
+
+uint64_t bad_disks_await_repair(struct bad_disks *b, int64_t throttled_ns, void (*start_nodes)(void *arg),
+                                void *arg)
+{
+    int64_t deadline = sim_now(b->s) + REPAIR_S * NS_PER_S + throttled_ns;
+
+    for (const char *flaw; (flaw = bad_disks_find_flaw(b));) {
+        SIM_CHECK(sim_now(b->s) < deadline, "the faults have ended, but %s", flaw);
+        start_nodes(arg);
+        (void)sim_run(b->s, NULL, NULL, LOOK_NS);
+    }
+    end_turn_if_whole(b);
+    return b->faults;
+}
+
+/* ---- for consumers ---- */
+
+bool bad_disks_was_damaged(const struct bad_disks *b, int node, int64_t since_ns)
+{
+    return b && b->machines[node].damaged_until >= since_ns;
+}
+
+static bool is_trustworthy(const struct machine *m, const struct batch_view *v)
+{
+    uint64_t header = sim_hash(slice_of(v->p, BATCH_HEAD));
+
+    for (int i = 0; i < m->misplaced.n; i++)
+        if (m->misplaced.v[i] == header)
+            return false;
+    return batch_crc_ok(v) && !(m->hit_txnindex && v->attributes & BATCH_TRANSACTIONAL);
+}
+
+struct slice bad_disks_trim_records(const struct bad_disks *b, int node, int64_t asked_ns,
+                                    struct slice records)
+{
+    struct slice rest = records;
+    struct batch_view v;
+
+    if (!bad_disks_was_damaged(b, node, asked_ns))
+        return records;
+    for (records.len = 0; batch_next(&rest, &v) == E_OK && is_trustworthy(&b->machines[node], &v);)
+        records.len += v.len;
+    return records;
 }
 
 /* ---- the injector ---- */
@@ -329,7 +410,7 @@ struct bad_disks *bad_disks_new(struct sim *s, struct weir_node *const *nodes, i
     for (int node = 1; node <= n; node++) {
         recipes_init(&b->machines[node].recipes, nodes[node]);
         arena_init(&b->machines[node].arena, heap, SIZE_MAX);
-        b->machines[node].bad_until = -1;
+        b->machines[node].bad_until = b->machines[node].damaged_until = -1;
         nodes[node]->prepare = before_start;
         nodes[node]->prepare_arg = b;
     }
@@ -347,6 +428,11 @@ void bad_disks_drop(struct bad_disks *b)
 struct cluster_watch *bad_disks_view(struct bad_disks *b)
 {
     return &b->view;
+}
+
+bool bad_disks_hits_several(const struct bad_disks *b)
+{
+    return b->hits_several;
 }
 
 void bad_disks_separate_metadata(struct bad_disks *b, int node)

@@ -11,6 +11,13 @@
 #pragma once
 #include "cluster_watch.h"
 
+/* Settings for a scenario that has no reason to choose others. Only the scrubber finds damage that nobody reads. The others give the
+ * coordinators' topics checkpointed, closed and compacted segments. */
+#define BAD_DISKS_SETTINGS                                                                                   \
+    "log.flush.offset.checkpoint.interval.ms=1000", "log.scrub.interval.ms=8000", "log.roll.ms=6000",        \
+        "log.cleaner.backoff.ms=5000", "log.cleaner.dedupe.buffer.size=1048576"
+enum { BAD_DISKS_SETTINGS_N = 5 };
+
 struct bad_disks;
 
 /* The nodes are 1 .. n. only_node: no other node ever has a turn; 0: any. */
@@ -28,3 +35,16 @@ bool bad_disks_was_bad(const struct bad_disks *b, int node, int64_t since_ns);
 bool bad_disks_has_offline_dir(const struct bad_disks *b, int node);
 /* Returns why the cluster isn't whole, or NULL. The text is valid until the simulation continues. */
 const char *bad_disks_find_flaw(struct bad_disks *b);
+/* Runs the simulation until the cluster is whole, and fails if that takes too long. No other fault may be left; start_nodes() starts those
+ * that are down. It waits `throttled_ns` longer, for copies that a throttle slows down. Returns the number of faults so far. */
+uint64_t bad_disks_await_repair(struct bad_disks *b, int64_t throttled_ns, void (*start_nodes)(void *arg),
+                                void *arg);
+bool bad_disks_hits_several(const struct bad_disks *b); /* this seed follows the second rule */
+
+/* ---- for consumers, which may get bad bytes until damage is found; `b` may be NULL ---- */
+
+/* True if the node may have had unrepaired damage at any moment from `since_ns` on. */
+bool bad_disks_was_damaged(const struct bad_disks *b, int node, int64_t since_ns);
+/* Returns the batches of the node's response up to the first that a fault has changed or misplaced. */
+struct slice bad_disks_trim_records(const struct bad_disks *b, int node, int64_t asked_ns,
+                                    struct slice records);

@@ -26,6 +26,7 @@ static void read_image(struct cluster_watch *v, const struct image *image)
         const struct image_topic *topic = image_topic_by_name(image, SLICE(p->name.topic));
         const struct image_partition *now = topic ? image_partition(topic, p->name.index) : NULL;
 
+        p->state = (struct partition_state){0};
         if (now)
             p->state = (struct partition_state){now->leader, now->leader_epoch,
                                                 set_of(partition_replicas(now)), set_of(partition_isr(now))};
@@ -81,7 +82,7 @@ static const char *compare_replicas(const struct replica_files *r, const struct 
             continue;
         if (at == r->batches.n || r->batches.v[at].view.base_offset > theirs->last_offset ||
             is_filler(&r->batches.v[at].view)) {
-            if (r->partition->compacted || theirs->max_timestamp < EXPIRED_BEFORE_MS)
+            if (r->partition->compacted || r->partition->pruned || theirs->max_timestamp < EXPIRED_BEFORE_MS)
                 continue;
             return arena_printf(r->arena, "it lacks the batch at %lld, which node %d has",
                                 (long long)theirs->base_offset, other->node);
@@ -152,7 +153,8 @@ void cluster_watch_add_topic(struct cluster_watch *v, const char *topic, int par
         p->name = (struct partition_name){.topic = topic,
                                           .index = i,
                                           .compacted = flags & TOPIC_COMPACTED,
-                                          .trimmed = flags & TOPIC_TRIMMED};
+                                          .trimmed = flags & (TOPIC_TRIMMED | TOPIC_PRUNED),
+                                          .pruned = flags & TOPIC_PRUNED};
         snprintf(p->folder, sizeof(p->folder), "/%s-%d", topic, i);
     }
 }

@@ -6,7 +6,7 @@
 #include "tests/sim/node/weir_node.h"
 
 enum { VIEW_VOTERS = 3, VIEW_NODES_MAX = 5, VIEW_PARTITIONS_MAX = 12 };
-enum { TOPIC_COMPACTED = 1, TOPIC_TRIMMED = 2 };
+enum { TOPIC_COMPACTED = 1, TOPIC_TRIMMED = 2, TOPIC_PRUNED = 4 /* trimmed, whatever the timestamps */ };
 #define EXPIRED_BEFORE_MS                                                                                    \
     INT64_C(1000000000) /* retention may delete records with earlier timestamps, and no others */
 #define NODE_BIT(node) (UINT32_C(1) << (node))

@@ -41,9 +41,6 @@ struct newest_metadata newest_metadata_read(struct sim *s)
         if (is_newer(&logs[i], newest))
             newest = &logs[i];
     }
-    for (int i = 0; i < VOTERS; i++)
-        if (&logs[i] != newest && last_epoch(&logs[i]) == last_epoch(newest) && logs[i].end > m.majority_end)
-            m.majority_end = logs[i].end;
     for (int i = 0; i < newest->batches.n; i++) {
         const struct batch_view *v = &newest->batches.v[i].view;
         struct batch_content content;

@@ -4,8 +4,7 @@
 #include "tests/sim/cluster/committed_metadata.h"
 
 struct newest_metadata {
-    struct model model;   /* of the voter's log that is most up to date */
-    int64_t majority_end; /* a second voter's log reaches that far */
+    struct model model; /* of the voter's log that is most up to date */
 };
 
 struct newest_metadata newest_metadata_read(struct sim *s);

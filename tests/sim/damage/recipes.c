@@ -31,6 +31,7 @@ void recipes_read_log_line(struct recipes *r, struct slice line)
 static void format(struct recipes *r, const char *dir)
 {
     sim_note(r->node->s, "OPERATOR on node %d: formats %s", r->node->id, dir);
+    sim_disk_limit(r->node->s, r->node->id, -1); /* the operator makes room for that */
     r->node->disks++;
     weir_node_dir(r->node, dir, DIRECTORY_MARK);
 }

@@ -19,12 +19,12 @@ static const char *path_in(const struct replica_files *r, const char *dir, const
     return arena_printf(r->arena, "%s/%s", dir, name);
 }
 
-const char *replica_segment_path(const struct replica_files *r, int segment, const char *suffix)
+static const char *replica_segment_path(const struct replica_files *r, int segment, const char *suffix)
 {
     return arena_printf(r->arena, "%s/%020lld%s", r->dir, (long long)r->segments.v[segment].base, suffix);
 }
 
-const char *replica_epochs_path(const struct replica_files *r)
+static const char *replica_epochs_path(const struct replica_files *r)
 {
     return path_in(r, r->dir, "leader-epoch-checkpoint");
 }
@@ -38,25 +38,6 @@ int64_t replica_segment_end(const struct replica_files *r, int segment)
 
 /* ---- batches ---- */
 
-/* Compaction gives a batch another CRC, and keeps its offsets and its epoch. */
-static const struct flipped_header *find_flipped(const struct partition_name *partition,
-                                                 const struct batch_view *v)
-{
-    for (int i = 0; i < partition->flipped.n; i++) {
-        const struct flipped_header *f = &partition->flipped.v[i];
-
-        if (f->header.base_offset == v->base_offset && f->header.last_offset == v->last_offset &&
-            f->header.leader_epoch == v->leader_epoch && (f->in_epoch || f->header.crc == v->crc))
-            return f;
-    }
-    return NULL;
-}
-
-bool is_batch_valid(const struct partition_name *partition, const struct batch_view *v)
-{
-    return batch_crc_ok(v) && !find_flipped(partition, v);
-}
-
 /* Compaction leaves gaps within a segment, but keeps its last batch. */
 static void read_batches(struct replica_files *r, int segment)
 {
@@ -69,12 +50,8 @@ static void read_batches(struct replica_files *r, int segment)
         struct batch_view v;
         bool parsed = batch_view(slice_of(s->bytes.p + at, s->bytes.len - at), &v) == E_OK;
 
-        if (!parsed || !is_batch_valid(r->partition, &v)) {
-            const struct flipped_header *flipped = parsed ? find_flipped(r->partition, &v) : NULL;
-
+        if (!parsed || !batch_crc_ok(&v)) {
             NOTE_FLAW(r, "%s has no valid batch at position %zu", s->path, at);
-            r->has_flipped_epoch |= flipped && flipped->in_epoch;
-            r->has_flipped_offset |= flipped && !flipped->in_epoch;
             if (parsed)
                 *vector_add(r->arena, &r->invalid) = v;
             at++;
@@ -116,7 +93,6 @@ static void on_file_listed(void *arg, const char *path, bool is_dir, int64_t siz
     int64_t offset = strtoll(strrchr(path, '/') + 1, &suffix, 10);
     bool swap = strcmp(suffix, ".log.swap") == 0;
 
-    r->swapping |= swap;
     if (swap || strcmp(suffix, ".log") == 0)
         *vector_add(r->arena, &r->segments) =
             (struct stored_segment){offset, arena_str(r->arena, SLICE(path)), read_file(r, path)};
@@ -148,8 +124,6 @@ struct replica_files replica_files_read(struct sim *s, struct arena *a, int node
         r.recovery_point = read_checkpoint(&r, log_dir, "recovery-point-offset-checkpoint");
         r.high_watermark = read_checkpoint(&r, log_dir, "replication-offset-checkpoint");
         r.log_start = read_checkpoint(&r, log_dir, "log-start-offset-checkpoint");
-        r.stopped_cleanly =
-            !sim_up(s, node) && sim_file_size(s, node, path_in(&r, log_dir, ".kafka_cleanshutdown")) >= 0;
         sim_files(s, node, dir, on_file_listed, &r);
     }
     for (int i = 0; i < r.segments.n; i++)

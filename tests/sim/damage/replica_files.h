@@ -5,18 +5,12 @@
 #include "proto/batch.h"
 #include "tests/sim/sim.h"
 
-/* A batch header after a bit of its offset or its leader epoch was flipped. The CRC covers neither. */
-struct flipped_header {
-    struct batch_view header;
-    bool in_epoch;
-};
-
 struct partition_name {
     const char *topic;
     int32_t index;
     bool compacted;
-    bool trimmed;                          /* its oldest records may be deleted */
-    VECTOR(struct flipped_header) flipped; /* the batches with these headers are damaged */
+    bool trimmed; /* its oldest records may be deleted */
+    bool pruned;  /* whatever their timestamps */
 };
 
 struct stored_batch {
@@ -44,10 +38,6 @@ struct replica_files {
     int64_t recovery_point;              /* everything below it is synced */
     int64_t high_watermark;              /* from its checkpoint */
     int64_t log_start;                   /* from its checkpoint */
-    bool stopped_cleanly;
-    bool swapping;          /* a segment is being replaced */
-    bool has_flipped_epoch; /* in one of its batches */
-    bool has_flipped_offset;
     /* The first reason why its records aren't whole; NULL: every byte belongs to a valid batch, and no offset is missing. */
     const char *flaw;
 };
@@ -56,13 +46,8 @@ struct replica_files replica_files_read(struct sim *s, struct arena *a, int node
                                         const struct partition_name *partition);
 /* Returns the offset at which the next segment begins. For the last one, it is the end that the log has, or ought to have. */
 int64_t replica_segment_end(const struct replica_files *r, int segment);
-/* Returns the path of another file of that segment, such as ".index". */
-const char *replica_segment_path(const struct replica_files *r, int segment, const char *suffix);
-const char *replica_epochs_path(const struct replica_files *r);
 
 /* These compare other files with the valid batches. They return what is wrong, or NULL. */
 const char *replica_check_indexes(const struct replica_files *r);
 const char *replica_check_aborted(const struct replica_files *r);
 const char *replica_check_epochs(const struct replica_files *r);
-
-bool is_batch_valid(const struct partition_name *partition, const struct batch_view *v);

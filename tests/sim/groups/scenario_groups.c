@@ -16,7 +16,7 @@ struct world {
     bool durable; /* log.durable: any node may lose its power; otherwise only `weak` does */
     int weak;
     bool damages;
-    struct injector *injector;
+    struct bad_disks *injector;
     struct weir_node *nodes[NODES + 1];
     struct clients *clients;
     struct members *members;
@@ -36,8 +36,8 @@ static void nodes_make(struct world *w)
                                 "group.initial.rebalance.delay.ms=300",
                                 "group.consumer.min.session.timeout.ms=15000",
                                 "group.consumer.session.timeout.ms=15000",
-                                INJECTOR_SETTINGS};
-    int n = sizeof(sets) / sizeof(sets[0]) - (w->damages ? 0 : INJECTOR_SETTINGS_N);
+                                BAD_DISKS_SETTINGS};
+    int n = sizeof(sets) / sizeof(sets[0]) - (w->damages ? 0 : BAD_DISKS_SETTINGS_N);
 
     for (int i = 1; i <= NODES; i++)
         w->nodes[i] = weir_node_new_as(w->s, i, WEIR_NODE_BOTH, 1, sets, n);
@@ -125,7 +125,7 @@ static void run_faults(struct world *w)
             lasting = lasting_fault_begin_random(w->s, NODES);
         (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)ROUND_NS));
         if (w->damages && sim_below(w->s, 2))
-            injector_damage(w->injector);
+            bad_disks_damage(w->injector);
         random_fault(w);
     }
     tally_add(TALLY_groups_lasting_faults, lasting.node != 0);
@@ -176,15 +176,16 @@ static void kill_coordinator(struct world *w, int group)
 
 void scenario_groups(struct sim *s)
 {
-    struct world w = {.s = s, .injector = injector_new(s, NODES, false)};
+    struct world w = {.s = s};
     const struct members_tally *t;
 
     w.durable = sim_below(s, 3) == 0;
     w.weak = 1 + (int)sim_below(s, NODES);
     w.damages = sim_below(s, 3) > 0;
-    injector_add_topic(w.injector, "__consumer_offsets", 3, true);
     sim_disk_errors(s, 0);
     nodes_make(&w);
+    w.injector = bad_disks_new(s, w.nodes, NODES, w.durable ? 0 : w.weak);
+    cluster_watch_add_topic(bad_disks_view(w.injector), "__consumer_offsets", 3, TOPIC_COMPACTED);
     for (int i = 1; i <= NODES; i++)
         start(&w, i);
     w.clients = clients_new(s, CLIENTS, 1);
@@ -201,15 +202,14 @@ void scenario_groups(struct sim *s)
             sim_calm(s);
         settle(&w);
     }
-    injector_await_repair(w.injector, 0, start_nodes, &w);
+    tally_add(TALLY_groups_repaired_faults, bad_disks_await_repair(w.injector, 0, start_nodes, &w));
     kill_coordinator(&w, (int)sim_below(s, 2));
     t = members_tally(w.members);
     tally_add(TALLY_groups_commits, t->commits);
     tally_add(TALLY_groups_offsets_read, t->fetches);
     tally_add(TALLY_groups_joined, t->joined);
     tally_add(TALLY_groups_left, t->left);
-    tally_add(TALLY_groups_repaired_coordinator_logs, injector_tally(w.injector)->compacted);
-    injector_drop(w.injector);
+    bad_disks_drop(w.injector);
     clients_drop(w.clients);
     members_drop(w.members);
     for (int i = 1; i <= NODES; i++)

@@ -26,6 +26,12 @@ void three_init(struct three *t, struct sim *s, int clients, const char *const *
     }
 }
 
+struct bad_disks *three_new_bad_disks(struct three *t)
+{
+    t->weak = t->durable ? 0 : 1 + (int)sim_below(t->s, THREE);
+    return bad_disks_new(t->s, t->nodes, THREE, t->weak);
+}
+
 void three_drop(struct three *t)
 {
     for (int i = 1; i <= THREE; i++)
@@ -37,16 +43,13 @@ static bool is_down(const struct three *t, int i)
     return !t->nodes[i]->io || (!sim_paused(t->s, i) && weir_node_over(t->nodes[i]));
 }
 
-/* Without log.durable, at most one crash per seed is a power failure. A second one could lose records that
- * only those two nodes had, unsynced. */
 void three_crash(struct three *t, int i)
 {
-    bool power = (t->durable || !t->power_cut) && sim_below(t->s, 3) == 0;
+    bool power = (t->durable || i == t->weak) && sim_below(t->s, 2);
 
     if (is_down(t, i))
         return;
     t->crashes++;
-    t->power_cut |= power;
     weir_node_crash(t->nodes[i], power ? SIM_POWER : SIM_PROCESS);
 }
 
@@ -92,7 +95,7 @@ void three_heal(struct three *t, bool all)
     }
 }
 
-void three_run_faults(struct three *t, struct injector *injector)
+void three_run_faults(struct three *t, struct bad_disks *injector)
 {
     int lasting_from = (int)sim_below(t->s, 2 * ROUNDS);
     struct lasting_fault lasting = {0};
@@ -104,7 +107,7 @@ void three_run_faults(struct three *t, struct injector *injector)
             lasting = lasting_fault_begin_random(t->s, THREE);
         (void)sim_run(t->s, NULL, NULL, (int64_t)sim_below(t->s, (uint64_t)ROUND_NS));
         if (injector && sim_below(t->s, 2))
-            injector_damage(injector);
+            bad_disks_damage(injector);
         three_random_fault(t, 1 + (int)sim_below(t->s, THREE));
     }
     t->lasting_faults += lasting.node != 0;

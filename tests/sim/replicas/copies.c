@@ -95,7 +95,7 @@ void copies_note_tombstones(struct copies *c)
         int n = b->compacted && c->tombstones_expire ? read_replicas(c, b, v) : 0;
 
         for (int i = 0; i < n; i++)
-            for (int k = 0; k < v[i].batches.n; k++)
+            for (int k = 0; k < v[i].batches.n && !v[i].flaw; k++)
                 note_tombstones(c, &v[i], &v[i].batches.v[k].view);
     }
 }
@@ -200,6 +200,19 @@ static void check_records(const struct replica_files *r, const struct history *b
 }
 
 /* ---- all partitions ---- */
+
+void copies_check_crcs(struct copies *c, int node, const char *line)
+{
+    for (const struct history *b = c->histories; b < c->histories + c->n_histories; b++) {
+        struct replica_files v[NODES_MAX];
+        int n = strstr(line, b->topic) ? read_replicas(c, b, v) : 0;
+
+        for (int i = 0; i < n; i++)
+            SIM_CHECK(v[i].node != node || v[i].invalid.n == 0,
+                      "%s on node %d has copied the damaged batch at %lld", v[i].dir, node,
+                      (long long)v[i].invalid.v[0].base_offset);
+    }
+}
 
 static void check_promises(struct copies *c, const struct replica_files *r, const struct history *b)
 {

@@ -8,6 +8,7 @@
 #include "base/trace.h"
 #include "copies.h"
 #include "tests/sim/clients/clients.h"
+#include "tests/sim/damage/newest_metadata.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/sim/scenario.h"
@@ -38,11 +39,11 @@ struct world {
     int lowest_throttle; /* bytes a second */
     bool moves;          /* true: replicas are reassigned; false: the run ends with power cuts */
     struct weir_node *nodes[BROKERS_MAX + 1];
-    bool damages;
+    bool damages, tombstones_expire;
     struct lasting_fault lasting;
     char compacted_settings[2 * WORDS];
     struct clients *clients;
-    struct injector *injector;
+    struct bad_disks *injector;
     struct copies *copies;
 };
 
@@ -249,8 +250,7 @@ static void begin_lasting_fault(struct world *w)
     tally_add(TALLY_replicas_lasting_full_disks + w->lasting.kind, 1);
 }
 
-/* Much damage is allowed only if a node has been down until the others have written a checkpoint. If it stays down longer, they may remove
- * the tombstones that it has lost. */
+/* While the node stays down, the others may remove the tombstones that it has lost. */
 static void damage_absent_node(struct world *w)
 {
     int i = 1 + (int)sim_below(w->s, (uint64_t)w->n);
@@ -261,7 +261,7 @@ static void damage_absent_node(struct world *w)
         crash(w, i);
     copies_note_tombstones(w->copies);
     run_up_to(w, 2 * ROUND_NS);
-    injector_damage_all(w->injector);
+    bad_disks_damage(w->injector);
     if (!w->moves)
         run_up_to(w, ABSENCE_NS);
 }
@@ -274,7 +274,7 @@ static void damage_stopped_cluster(struct world *w)
     tally_add(TALLY_replicas_stops_of_all, 1);
     for (int k = 0; k < w->n; k++)
         stop(w, 1 + (first + k) % w->n);
-    injector_damage_all(w->injector);
+    bad_disks_damage(w->injector);
     for (int k = 0; k < w->n; k++) {
         start(w, 1 + (first + k) % w->n);
         run_up_to(w, 2 * ROUND_NS);
@@ -290,7 +290,7 @@ static void damage(struct world *w)
     else if (choice <= 3)
         damage_absent_node(w);
     else
-        injector_damage(w->injector);
+        bad_disks_damage(w->injector);
 }
 
 static void end_some_faults(struct world *w)
@@ -408,14 +408,21 @@ static void all_lose_power(struct world *w)
     copies_check_survivors(w->copies, gone);
 }
 
+/* Runs the checks of committed_metadata.h. The voters' logs must be intact. */
+static void check_metadata(struct world *w)
+{
+    struct newest_metadata m = newest_metadata_read(w->s);
+
+    newest_metadata_drop(&m);
+}
+
 /* ---- the scenario ---- */
 
 static void clients_make(struct world *w)
 {
     static const char *const topics[] = {"exact", "plain", "fast", "latest"};
     struct clients *c = w->clients = clients_new(w->s, CLIENTS, 1);
-    /* A new replica may copy a value and miss its tombstone, as in Kafka. So tombstones expire only if no replica moves. */
-    int retention_ms = w->moves ? INT32_MAX : 500 + (int)sim_below(w->s, 4000);
+    int retention_ms = !w->tombstones_expire ? INT32_MAX : 500 + (int)sim_below(w->s, 4000);
 
     snprintf(w->compacted_settings, sizeof(w->compacted_settings),
              "min.insync.replicas=2,segment.ms=900,cleanup.policy=compact,min.cleanable.dirty.ratio=0.01,"
@@ -443,27 +450,13 @@ static void clients_make(struct world *w)
 
 static void injector_make(struct world *w)
 {
-    w->injector = injector_new(w->s, w->n, w->moves);
-    injector_add_topic(w->injector, "exact", 2, false);
-    injector_add_topic(w->injector, "plain", 1, false);
-    injector_add_topic(w->injector, "fast", 1, false);
-    injector_add_topic(w->injector, "latest", 1, true);
-}
-
-static void report_repairs(const struct injector_tally *t)
-{
-    for (int kind = 0; kind < DAMAGE_KINDS; kind++)
-        tally_add(TALLY_replicas_repaired_record_bit + kind, t->kinds[kind]);
-    tally_add(TALLY_replicas_repaired_on_running_nodes, t->running);
-    tally_add(TALLY_replicas_repaired_on_stopped_nodes, t->stopped);
-    tally_add(TALLY_replicas_repaired_on_crashed_nodes, t->crashed);
-    tally_add(TALLY_replicas_repaired_on_leaders, t->leaders);
-    tally_add(TALLY_replicas_repaired_on_followers, t->followers);
-    tally_add(TALLY_replicas_repaired_in_active_segments, t->active);
-    tally_add(TALLY_replicas_repaired_in_closed_segments, t->closed);
-    tally_add(TALLY_replicas_repaired_in_compacted_logs, t->compacted);
-    tally_add(TALLY_replicas_repaired_on_two_replicas, t->second);
-    tally_add(TALLY_replicas_repaired_on_three_replicas, t->third);
+    w->injector = bad_disks_new(w->s, w->nodes, w->n, w->durable ? 0 : w->weak);
+    /* As in Kafka, a replica may have a value and miss its tombstone if it is new, or has an old or an empty disk. */
+    w->tombstones_expire = !w->moves && (!w->damages || bad_disks_hits_several(w->injector));
+    cluster_watch_add_topic(bad_disks_view(w->injector), "exact", 2, 0);
+    cluster_watch_add_topic(bad_disks_view(w->injector), "plain", 1, 0);
+    cluster_watch_add_topic(bad_disks_view(w->injector), "fast", 1, 0);
+    cluster_watch_add_topic(bad_disks_view(w->injector), "latest", 1, TOPIC_COMPACTED);
 }
 
 static void report_tallies(const struct world *w)
@@ -476,7 +469,6 @@ static void report_tallies(const struct world *w)
     tally_add(TALLY_replicas_batches_refused, t->refused);
     tally_add(TALLY_replicas_batches_retried, t->retried);
     tally_add(TALLY_replicas_records_read, t->records);
-    report_repairs(injector_tally(w->injector));
 }
 
 static void on_log_line(void *arg, int node, struct slice line)
@@ -489,8 +481,8 @@ static void on_log_line(void *arg, int node, struct slice line)
     tally_add(TALLY_replicas_directory_moves, strstr(text, "moved to the log directory") != NULL);
     tally_add(TALLY_replicas_deletions, strstr(text, "is deleted") != NULL);
     tally_add(TALLY_replicas_isr_changes, strstr(text, "requesting an ISR") != NULL);
-    if (strstr(text, "is damaged"))
-        injector_check_no_spread(w->injector, node, text);
+    if (strstr(text, "is damaged") && !bad_disks_was_bad(w->injector, node, INT64_MAX))
+        copies_check_crcs(w->copies, node, text);
 }
 
 void scenario_replicas(struct sim *s)
@@ -506,7 +498,7 @@ void scenario_replicas(struct sim *s)
     nodes_make(&w);
     injector_make(&w);
     clients_make(&w);
-    w.copies = copies_new(s, w.n, w.clients, !w.moves);
+    w.copies = copies_new(s, w.n, w.clients, w.tombstones_expire);
     heal(&w);
     for (int act = 1; act <= ACTS; act++) {
         run_faults(&w);
@@ -516,14 +508,17 @@ void scenario_replicas(struct sim *s)
         if (act < ACTS)
             clients_clear_goal(w.clients);
     }
-    injector_await_repair(w.injector, longest_throttled_copy_ns(&w), start_nodes, &w);
+    tally_add(TALLY_replicas_repaired_faults,
+              bad_disks_await_repair(w.injector, longest_throttled_copy_ns(&w), start_nodes, &w));
     await_equal_copies(&w);
     if (!w.moves)
         all_lose_power(&w);
+    if (!w.damages || bad_disks_hits_several(w.injector))
+        check_metadata(&w);
     report_tallies(&w);
     copies_drop(w.copies);
     clients_drop(w.clients);
-    injector_drop(w.injector);
+    bad_disks_drop(w.injector);
     for (int i = 1; i <= w.n; i++)
         weir_node_drop(w.nodes[i]);
 }

@@ -82,6 +82,8 @@ static const struct FetchResponse_PartitionData *fetch(struct audit *a, int node
 
     if (!out || out->error_code || out->responses.v[0].partitions.v[0].error_code)
         return NULL;
+    if (bad_disks_was_damaged(a->all->injector, node, a->c->ask.asked))
+        return NULL;
     return &out->responses.v[0].partitions.v[0];
 }
 

@@ -33,6 +33,7 @@ struct share_clients {
     struct loop *loop;
     struct share_rules rules;
     struct judge *judge;
+    const struct bad_disks *injector;
     VECTOR(struct share_client *) started;
     VECTOR(struct assigned_partition) partitions; /* only grows */
     int64_t deleted_before;                       /* the highest offset of any DeleteRecords */

@@ -85,23 +85,36 @@ static void make_nodes(struct three *nodes, struct sim *s, bool damages)
                                 "log.retention.check.interval.ms=2000",
                                 "log.cleaner.backoff.ms=1000",
                                 "log.cleaner.dedupe.buffer.size=1048576",
-                                INJECTOR_SETTINGS};
+                                BAD_DISKS_SETTINGS};
 
-    three_init(nodes, s, CLIENTS, sets, sizeof(sets) / sizeof(sets[0]) - (damages ? 0 : INJECTOR_SETTINGS_N));
+    three_init(nodes, s, CLIENTS, sets,
+               sizeof(sets) / sizeof(sets[0]) - (damages ? 0 : BAD_DISKS_SETTINGS_N));
     nodes->durable = durable;
+}
+
+static void watch_topics(struct cluster_watch *view)
+{
+    static const int flags[QUEUES] = {[QUEUE_COMPACTED] = TOPIC_COMPACTED, [QUEUE_TRIMMED] = TOPIC_PRUNED};
+
+    for (int i = 0; i < QUEUES; i++)
+        cluster_watch_add_topic(view, queue_specs[i].name, queue_specs[i].partitions, flags[i]);
+    cluster_watch_add_topic(view, DEAD_LETTER_TOPIC, 1, 0);
+    cluster_watch_add_topic(view, "__consumer_offsets", 1, TOPIC_COMPACTED);
+    cluster_watch_add_topic(view, "__transaction_state", 1, TOPIC_COMPACTED);
+    cluster_watch_add_topic(view, "__share_group_state", 2, TOPIC_PRUNED);
 }
 
 void scenario_shares(struct sim *s)
 {
     struct share_clients all = {.s = s, .io = sim_node(s, CLIENTS), .heap = heap_new(true)};
-    struct injector *injector = injector_new(s, THREE, false);
+    struct bad_disks *injector;
     bool damages = sim_below(s, 3) == 0;
     struct three nodes;
 
     sim_disk_errors(s, 0);
     make_nodes(&nodes, s, damages);
-    injector_add_topic(injector, "__consumer_offsets", 1, true);
-    injector_add_topic(injector, "__share_group_state", 2, false);
+    all.injector = injector = three_new_bad_disks(&nodes);
+    watch_topics(bad_disks_view(injector));
     all.rules.read_committed = sim_below(s, 3) > 0;
     all.rules.dead_letters = sim_below(s, 4) > 0;
     all.rules.delivery_limit = 2 + (int)sim_below(s, 6);
@@ -118,9 +131,9 @@ void scenario_shares(struct sim *s)
     all.draining = false;
     three_run_faults(&nodes, damages ? injector : NULL);
     drain(&all, &nodes);
-    /* The injector can't judge a pruned log, so its work ends here. Its settings close segments, which pruning can delete. */
+    /* The injector's settings close segments, which pruning can delete. */
     if (damages)
-        injector_await_repair(injector, 0, start_nodes, &nodes);
+        tally_add(TALLY_shares_repaired_faults, bad_disks_await_repair(injector, 0, start_nodes, &nodes));
     if (damages && sim_below(s, 4) == 0)
         tally_add(TALLY_shares_state_logs_pruned, await_pruning(s));
     all.draining = false;
@@ -133,12 +146,11 @@ void scenario_shares(struct sim *s)
     tally_add(TALLY_shares_cuts, nodes.cuts);
     tally_add(TALLY_shares_pauses, nodes.pauses);
     tally_add(TALLY_shares_lasting_faults, nodes.lasting_faults);
-    tally_add(TALLY_shares_repaired_state_logs, injector_tally(injector)->plain);
     sim_crash(s, CLIENTS, SIM_PROCESS);
     for (int i = 0; i < all.started.n; i++)
         caller_drop(&all.started.v[i]->caller);
     heap_drop(all.heap);
     judge_drop(all.judge);
-    injector_drop(injector);
+    bad_disks_drop(injector);
     three_drop(&nodes);
 }

@@ -41,7 +41,7 @@ struct txn_clients {
     struct io *io;
     struct loop *loop;
     int node;
-    const struct injector *injector;
+    const struct bad_disks *injector;
     bool made, rest, check, checked;
     struct txn txns[WRITERS][TXNS_MAX];
     uint32_t n_txns[WRITERS];
@@ -301,7 +301,7 @@ static void read_all(struct caller *c)
 
 /* ---- the set of clients ---- */
 
-struct txn_clients *txn_clients_new(struct sim *s, int node, int servers, const struct injector *j)
+struct txn_clients *txn_clients_new(struct sim *s, int node, int servers, const struct bad_disks *j)
 {
     struct txn_clients *t = calloc(1, sizeof(*t));
 

@@ -63,16 +63,15 @@ static int64_t records_read(const struct FetchResponse_PartitionData *p, struct 
     return from;
 }
 
-void committed_read(struct caller *c, const struct injector *j, enum topic topic, int part, int64_t *position,
-                    int64_t *end, int32_t bytes, struct items *to)
+void committed_read(struct caller *c, const struct bad_disks *j, enum topic topic, int part,
+                    int64_t *position, int64_t *end, int32_t bytes, struct items *to)
 {
-    for (int node = 0;;) {
+    for (;;) {
+        int node = caller_leader(c, topic_names[topic], part);
         struct FetchRequest *in;
         const struct FetchResponse *out;
         const struct FetchResponse_PartitionData *p;
 
-        if (!node)
-            node = caller_leader(c, topic_names[topic], part);
         in = caller_in(c, API_Fetch);
         in->replica_id = -1;
         in->max_wait_ms = 300;
@@ -87,14 +86,13 @@ void committed_read(struct caller *c, const struct injector *j, enum topic topic
         in->topics.v[0].partitions.v[0].fetch_offset = *position;
         in->topics.v[0].partitions.v[0].partition_max_bytes = bytes;
         out = caller_request(c, node, 12, in);
-        node = 0;
         if (!out)
             continue;
         SIM_CHECK(!out->error_code && out->responses.n == 1 && out->responses.v[0].partitions.n == 1,
                   "Fetch: error %d", out->error_code);
         p = &out->responses.v[0].partitions.v[0];
         if (!p->error_code) {
-            struct slice records = injector_trim_records(j, topic_names[topic], part, p->records);
+            struct slice records = bad_disks_trim_records(j, node, c->ask.asked, p->records);
 
             *end = p->high_watermark;
             *position = records_read(p, records, *position, to);

@@ -2,7 +2,7 @@
  * Two topics: writers fill `made`, and `copied` gets copies of its records. */
 #pragma once
 #include "tests/sim/clients/caller.h"
-#include "tests/sim/damage/injector.h"
+#include "tests/sim/damage/bad_disks.h"
 
 enum { PARTS = 2, ITEMS_MAX = 65536 /* in one partition */, READ_MAX = 64 /* in a batch */ };
 enum topic { MADE, COPIED, TOPICS };
@@ -46,8 +46,8 @@ struct txn_producer {
 
 /* Fetches committed records from *position on, appends them to `to`, and advances *position. *end: the high watermark.
  * It stops at a batch that the injector has damaged. */
-void committed_read(struct caller *c, const struct injector *j, enum topic topic, int part, int64_t *position,
-                    int64_t *end, int32_t bytes, struct items *to);
+void committed_read(struct caller *c, const struct bad_disks *j, enum topic topic, int part,
+                    int64_t *position, int64_t *end, int32_t bytes, struct items *to);
 
 void txn_producer_begin(struct txn_producer *p); /* InitProducerId: fences an earlier producer with that id */
 /* Sends one batch of at most READ_MAX records. */

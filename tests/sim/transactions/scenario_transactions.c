@@ -12,7 +12,7 @@ struct world {
     struct sim *s;
     struct three nodes;
     struct txn_clients *clients;
-    struct injector *injector;
+    struct bad_disks *injector;
 };
 
 static void reach(struct world *w, bool (*reached)(void *arg), int64_t seconds, const char *what)
@@ -43,8 +43,6 @@ static void report_tallies(const struct world *w)
     tally_add(TALLY_transactions_fenced, t->fenced);
     tally_add(TALLY_transactions_records_copied, t->copied);
     tally_add(TALLY_transactions_records_read, t->read);
-    tally_add(TALLY_transactions_repaired_records, injector_tally(w->injector)->plain);
-    tally_add(TALLY_transactions_repaired_coordinator_logs, injector_tally(w->injector)->compacted);
 }
 
 void scenario_transactions(struct sim *s)
@@ -56,17 +54,18 @@ void scenario_transactions(struct sim *s)
                                        "transaction.state.log.num.partitions=3",
                                        "transaction.state.log.min.isr=2",
                                        "min.insync.replicas=2",
-                                       INJECTOR_SETTINGS};
-    struct world w = {.s = s, .injector = injector_new(s, THREE, false)};
+                                       BAD_DISKS_SETTINGS};
+    struct world w = {.s = s};
     bool damages = sim_below(s, 3) > 0;
 
     sim_disk_errors(s, 0);
     three_init(&w.nodes, s, CLIENTS, sets,
-               sizeof(sets) / sizeof(sets[0]) - (damages ? 0 : INJECTOR_SETTINGS_N));
+               sizeof(sets) / sizeof(sets[0]) - (damages ? 0 : BAD_DISKS_SETTINGS_N));
+    w.injector = three_new_bad_disks(&w.nodes);
     for (int i = 0; i < TOPICS; i++)
-        injector_add_topic(w.injector, topic_names[i], PARTS, false);
-    injector_add_topic(w.injector, "__consumer_offsets", 2, true);
-    injector_add_topic(w.injector, "__transaction_state", 3, true);
+        cluster_watch_add_topic(bad_disks_view(w.injector), topic_names[i], PARTS, 0);
+    cluster_watch_add_topic(bad_disks_view(w.injector), "__consumer_offsets", 2, TOPIC_COMPACTED);
+    cluster_watch_add_topic(bad_disks_view(w.injector), "__transaction_state", 3, TOPIC_COMPACTED);
     w.clients = txn_clients_new(s, CLIENTS, THREE, w.injector);
     for (int act = 1; act <= ACTS; act++) {
         txn_clients_set_idle(w.clients, false);
@@ -76,11 +75,12 @@ void scenario_transactions(struct sim *s)
         txn_clients_set_idle(w.clients, true);
         reach(&w, txn_clients_settled, SETTLED_S, "transactions don't end");
     }
-    injector_await_repair(w.injector, 0, start_nodes, &w.nodes);
+    tally_add(TALLY_transactions_repaired_faults,
+              bad_disks_await_repair(w.injector, 0, start_nodes, &w.nodes));
     txn_clients_check(w.clients);
     reach(&w, txn_clients_checked, CHECKED_S, "topics can't be read to their end");
     report_tallies(&w);
     txn_clients_drop(w.clients);
-    injector_drop(w.injector);
+    bad_disks_drop(w.injector);
     three_drop(&w.nodes);
 }

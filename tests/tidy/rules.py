@@ -51,7 +51,7 @@ ALLOWED = re.compile(
     r"str(len|nlen|cmp|ncmp|casecmp|ncasecmp|chr|rchr|str|casestr|spn|cspn|pbrk)|bcmp|(__)?stpcpy(_chk)?|"
     r"(__)?v?snprintf(_chk)?|(__isoc99_)?sscanf|strto(l|ul|ll|ull|d|f)|__isoc23_strto\w+|qsort|bsearch|abs|labs|"
     r"(ceil|floor|log2?|log10|exp2?|pow|sqrt|round|lround|llround|fmod|fabs|ldexp|frexp|nextafter)f?|"
-    r"__(mem|str)\w+_chk|__stack_chk_fail|__assert_fail|_GLOBAL_OFFSET_TABLE_|__ctype_\w+_loc|"
+    r"__(mem|str)\w+_chk|cover_reached|__stack_chk_fail|__assert_fail|_GLOBAL_OFFSET_TABLE_|__ctype_\w+_loc|"
     r"__(popcount|clz|ctz|u?div|u?mod|u?mul)\w*i\d|__(start|stop)_\w+")
 # … and these, each in its place.
 ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_memalign|malloc_usable_size"),

@@ -78,7 +78,7 @@ static const char *compare_replicas(const struct replica_files *r, const struct 
 
         while (at < r->batches.n && r->batches.v[at].view.last_offset < theirs->base_offset)
             at++;
-        if (is_filler(theirs) || theirs->base_offset < other->log_start)
+        if (is_filler(theirs) || theirs->base_offset < other->log_start || theirs->base_offset < r->log_start)
             continue;
         if (at == r->batches.n || r->batches.v[at].view.base_offset > theirs->last_offset ||
             is_filler(&r->batches.v[at].view)) {

@@ -38,6 +38,15 @@ int64_t replica_segment_end(const struct replica_files *r, int segment)
 
 /* ---- batches ---- */
 
+/* The reader has reached that offset. What lies before the log's start is deleted, and needs no repair. */
+static void forgive_deleted(struct replica_files *r, int64_t offset)
+{
+    if (r->partition->trimmed && offset <= r->log_start && r->flaw) {
+        r->flaw = NULL;
+        r->damaged_before = r->log_start;
+    }
+}
+
 /* Compaction leaves gaps within a segment, but keeps its last batch. */
 static void read_batches(struct replica_files *r, int segment)
 {
@@ -45,6 +54,7 @@ static void read_batches(struct replica_files *r, int segment)
 
     if (s->base != r->end && (segment > 0 || !r->partition->trimmed))
         NOTE_FLAW(r, "%s follows offset %lld", s->path, (long long)r->end - 1);
+    forgive_deleted(r, s->base);
     r->end = s->base;
     for (size_t at = 0; at < s->bytes.len;) {
         struct batch_view v;
@@ -60,6 +70,7 @@ static void read_batches(struct replica_files *r, int segment)
         if (v.base_offset < r->end || (v.base_offset > r->end && !r->partition->compacted))
             NOTE_FLAW(r, "%s has offset %lld after %lld", s->path, (long long)v.base_offset,
                       (long long)r->end - 1);
+        forgive_deleted(r, v.base_offset);
         *vector_add(r->arena, &r->batches) = (struct stored_batch){v, segment, (int64_t)at};
         r->end = v.last_offset + 1;
         at += v.len;
@@ -77,15 +88,6 @@ static int64_t read_checkpoint(const struct replica_files *r, const char *log_di
     return row ? strtoll(row + strlen(key), NULL, 10) : 0;
 }
 
-/* weir-damage has two lines before its ranges. */
-static void check_damage_file(struct replica_files *r, const char *path)
-{
-    long long first, end;
-
-    if (sscanf((const char *)read_file(r, path).p, "%*d %*d %*d %lld %lld", &first, &end) == 2)
-        NOTE_FLAW(r, "%s lists the offsets %lld to %lld", path, first, end - 1);
-}
-
 static void on_file_listed(void *arg, const char *path, bool is_dir, int64_t size)
 {
     struct replica_files *r = arg;
@@ -96,10 +98,6 @@ static void on_file_listed(void *arg, const char *path, bool is_dir, int64_t siz
     if (swap || strcmp(suffix, ".log") == 0)
         *vector_add(r->arena, &r->segments) =
             (struct stored_segment){offset, arena_str(r->arena, SLICE(path)), read_file(r, path)};
-    else if (strcmp(suffix, ".recovery") == 0 && offset < r->recovery_point)
-        r->recovery_point = offset;
-    else if (strcmp(suffix, "weir-damage") == 0)
-        check_damage_file(r, path);
 }
 
 static void on_any_file(void *arg, const char *path, bool is_dir, int64_t size)
@@ -176,7 +174,8 @@ const char *replica_check_indexes(const struct replica_files *r)
     const char *wrong = NULL;
 
     for (int i = 0; i < r->segments.n && !wrong; i++)
-        wrong = check_segment_indexes(r, i);
+        if (r->segments.v[i].base >= r->damaged_before && replica_segment_end(r, i) > r->log_start)
+            wrong = check_segment_indexes(r, i);
     return wrong;
 }
 

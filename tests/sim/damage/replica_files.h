@@ -38,6 +38,7 @@ struct replica_files {
     int64_t recovery_point;              /* everything below it is synced */
     int64_t high_watermark;              /* from its checkpoint */
     int64_t log_start;                   /* from its checkpoint */
+    int64_t damaged_before;              /* deleted records below this offset are damaged */
     /* The first reason why its records aren't whole; NULL: every byte belongs to a valid batch, and no offset is missing. */
     const char *flaw;
 };

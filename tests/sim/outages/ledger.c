@@ -320,7 +320,7 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
     if (now.leader <= 0 && a->state.leader > 0)
         a->leaderless_ns = sim_now(l->s);
     if (now.leader > 0 && __builtin_popcount(now.isr) >= l->rules.min_isr)
-        a->replicas[now.leader].led_isr = now.isr;
+        a->replicas[now.leader].led_isr = a->last_isr = now.isr;
     a->state = now;
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
@@ -513,6 +513,13 @@ bool ledger_has_any_loss(const struct ledger *l)
         if (ledger_has_loss(l, i))
             return true;
     return false;
+}
+
+bool ledger_depends_on_bad_disk(const struct ledger *l, int partition)
+{
+    uint32_t isr = l->accounts[partition].last_isr;
+
+    return __builtin_popcount(isr) == 1 && isr & bad_disks_nodes(l->disks);
 }
 
 void ledger_check_range(struct ledger *l, int partition, int64_t start, int64_t end)

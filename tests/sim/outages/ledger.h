@@ -59,6 +59,8 @@ int64_t ledger_check_fetched(struct ledger *l, int partition, const struct fetch
 /* True if an exception applies to one of the partition's records. Then it may need an operator. */
 bool ledger_has_loss(const struct ledger *l, int partition);
 bool ledger_has_any_loss(const struct ledger *l);
+/* True if its last ISR was one node, whose disks are bad. No broker can know whether that has lost anything. */
+bool ledger_depends_on_bad_disk(const struct ledger *l, int partition);
 /* Fails if a demanded record lies outside of the offsets that the leader offers. */
 void ledger_check_range(struct ledger *l, int partition, int64_t start, int64_t end);
 /* Returns which replica lacks a demanded record, or NULL. */

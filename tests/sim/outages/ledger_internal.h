@@ -37,6 +37,7 @@ struct replica {
 struct account {
     const struct viewed_partition *partition;
     struct partition_state state;
+    uint32_t last_isr; /* that had min.insync.replicas members */
     int64_t leaderless_ns;
     VECTOR(struct entry *) entries;
     struct entry *buckets[BUCKETS]; /* by offset */

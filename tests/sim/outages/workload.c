@@ -358,6 +358,8 @@ static void force_election(struct workload *w, int partition)
     struct ElectLeadersRequest *in = caller_in(&w->admin, API_ElectLeaders);
     const struct ElectLeadersResponse *out;
     int node = any_node(w);
+    int excuses =
+        w->phase == WORKLOAD_RUNS; /* later all replicas are there, so nothing that survives may be lost */
 
     if (!w->view->nodes[node]->ready)
         return;
@@ -367,10 +369,10 @@ static void force_election(struct workload *w, int partition)
     in->topic_partitions.v[0].partitions.v = &(int32_t){0};
     in->topic_partitions.v[0].partitions.n = 1;
     sim_note(w->s, "OPERATOR forces an election for %s", w->view->partitions[partition].folder + 1);
-    ledger_note_forced_election(w->ledger, partition, 1);
+    ledger_note_forced_election(w->ledger, partition, excuses);
     out = request(&w->admin, node, -1, in);
     if (out && !out->error_code)
-        ledger_note_forced_election(w->ledger, partition, -1);
+        ledger_note_forced_election(w->ledger, partition, -excuses);
 }
 
 static const struct ScrubResponse *scrub(struct workload *w, int partition, int leader,
@@ -407,6 +409,9 @@ static void run_admin(struct caller *c)
 
         if (w->phase >= WORKLOAD_RESCUES && leader > 0 && ledger_has_loss(w->ledger, partition))
             give_up_lost_records(w, partition, leader);
+        else if (w->phase >= WORKLOAD_RESCUES && leader <= 0 &&
+                 ledger_depends_on_bad_disk(w->ledger, partition))
+            force_election(w, partition);
         else if (w->phase != WORKLOAD_RUNS || !workload_has_begun(w))
             continue;
         else if (w->plan.forced_elections && leader <= 0)

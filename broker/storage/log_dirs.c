@@ -91,6 +91,21 @@ static enum err check_dir_identity(struct log_dirs *all, const struct locked_dir
     return E_OK;
 }
 
+/* The metadata names a replica's directory by this id. */
+static enum err check_ids_are_unique(struct log_dirs *all)
+{
+    for (const struct locked_dir *a = all->dirs; a < all->dirs + all->n; a++)
+        for (const struct locked_dir *b = all->dirs; b < a; b++)
+            if (!a->offline && !b->offline && uuid_eq(a->meta.directory_id, b->meta.directory_id)) {
+                snprintf(all->why, sizeof(all->why),
+                         "%s and %s have the same directory.id. Remove the meta.properties that is a copy, "
+                         "and run `weir format --ignore-formatted`",
+                         b->path, a->path);
+                return E_INVALID_CONFIG;
+            }
+    return E_OK;
+}
+
 /* A disk failure only takes the directory offline. An error that the operator must correct (all->why) prevents the start. */
 static enum err dir_open(struct log_dirs *all, struct locked_dir *d)
 {
@@ -140,6 +155,8 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
     for (int i = 0; i < all->n && !err; i++)
         if (!all->dirs[i].offline)
             err = check_dir_identity(all, &all->dirs[i], (int32_t)config_int(config, C_node_id));
+    if (!err)
+        err = check_ids_are_unique(all);
     if (err)
         log_dirs_drop(all);
     return err;
@@ -173,6 +190,7 @@ static enum err check_dir(struct log_dirs *all, const char *path, int32_t node_i
                            : refuse(all, err, path, arena_printf(a, "can't be read: %s", err_text(err)));
     if (!all->metadata.path)
         all->metadata = d;
+    all->dirs[all->n++] = d;
     return check_dir_identity(all, &d, node_id);
 }
 
@@ -186,10 +204,15 @@ enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config
 
     *all = (struct log_dirs){.io = io, .heap = io_heap(io)};
     arena_init(&a, all->heap, SIZE_MAX);
+    all->dirs = arena_alloc(&a, (size_t)(dirs.n + 1) * sizeof(*all->dirs));
     err = check_dir(all, metadata, node_id, formats, &a);
     for (int i = 0; i < dirs.n && !err; i++)
         if (strcmp(dirs.v[i], metadata) != 0)
             err = check_dir(all, dirs.v[i], node_id, formats, &a);
+    if (!err)
+        err = check_ids_are_unique(all);
+    all->dirs = NULL;
+    all->n = 0;
     if (all->metadata.path != metadata)
         all->metadata.path = NULL;
     arena_drop(&a);

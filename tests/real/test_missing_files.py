@@ -123,6 +123,19 @@ def test_one_voter_of_three_copies_the_metadata_again(tmp_path):
     cluster.stop()
 
 
+def test_two_directories_with_the_same_id_stop_the_start(tmp_path):
+    """The message names both, and its advice works."""
+    first, second = tmp_path / "first", tmp_path / "second"
+    node = Node(tmp_path / "node", [f"log.dirs={first},{second}"]).start()
+    create_with_a_record(node, "a", "b")
+    node.stop()
+    shutil.copy(first / "meta.properties", second)
+    for node.flags in ["--check"], []:
+        assert f"{first} and {second} have the same directory.id" in refusal(node)
+    (second / "meta.properties").unlink()
+    assert read_values(node.start(), "a") == read_values(node, "b") == [b"x"]
+
+
 def elect_unclean(node, topic, partition):
     """Returns the partition's error code."""
     body = struct.pack(">bi", UNCLEAN, 1) + wire.text(topic) + struct.pack(">iii", 1, partition, LIMIT * 1000)

@@ -13,6 +13,7 @@ from deploy.machines import RUN, SETTINGS, Machines
 from harness import ROOT, documents
 from harness.cleanup import at_end
 from harness.wait import until
+from real.recipes import AFTER_A_FAULT
 
 pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn", "kcat", "script")]
 
@@ -20,7 +21,8 @@ MANUAL = documents.sections((ROOT / "docs/manual.md").read_text())
 # The sections of the manual that a reader with one machine follows, and those that need no cluster of three to begin with.
 ONE_MACHINE = ("On one machine", "Connect an application", "Kill a node of the lab", "Upgrade the lab")
 SINGLE_NODE = ("Run a single node", "Grow from one node to three")
-THREE_MACHINES = [heading for heading in MANUAL if heading == "Connect an application" or heading not in ONE_MACHINE + SINGLE_NODE]
+THREE_MACHINES = [heading for heading in MANUAL if heading == "Connect an application"
+                  or heading not in ONE_MACHINE + SINGLE_NODE + AFTER_A_FAULT]
 OTHER_PAGES = sorted(set((ROOT / "docs").glob("*.md")) - {ROOT / "docs/manual.md", ROOT / "docs/sql.md"})  # sql/test_guide.py runs sql.md
 # test_from_kafka.py runs the other sections of from-kafka.md.
 WITHOUT_KAFKA = ("Move the applications", "Use weir's tools with Kafka")
@@ -129,7 +131,7 @@ def test_a_reader_with_three_machines_is_stuck_nowhere_and_loses_no_record(machi
             operator.check_orders()
     for page in OTHER_PAGES:
         for heading, lines in documents.sections(page.read_text()).items():
-            if page.name == "from-kafka.md" and heading not in WITHOUT_KAFKA:
+            if heading in AFTER_A_FAULT or page.name == "from-kafka.md" and heading not in WITHOUT_KAFKA:
                 continue
             operator.follow(lines)
             if documents.prompted(lines):

@@ -30,8 +30,8 @@ def varint(n):
     return out + bytes([n])
 
 
-def record(delta, value):
-    body = b"\0" + varint(0) + varint(delta) + varint(-1) + varint(len(value)) + value + varint(0)
+def record(delta, value, key=None):
+    body = b"\0" + varint(0) + varint(delta) + (varint(len(key)) + key if key else varint(-1)) + varint(len(value)) + value + varint(0)
     return varint(len(body)) + body
 
 

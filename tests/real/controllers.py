@@ -4,6 +4,7 @@ import re
 import struct
 import time
 from collections import namedtuple
+from pathlib import Path
 
 from harness import clients, wire
 from harness.cluster import describe_quorum
@@ -120,7 +121,10 @@ def end_creators(creators):
 # ---- the quorum ----
 
 def meta_property(node, name):
-    return re.search(rf"^{name}=(\S+)", (node.data / "meta.properties").read_text(), re.M)[1]
+    """Of the node's metadata directory."""
+    settings = dict(setting.partition("=")[::2] for setting in node.settings)
+    directory = settings.get("metadata.log.dir") or settings.get("log.dirs", str(node.data)).split(",")[0]
+    return re.search(rf"^{name}=(\S+)", Path(directory, "meta.properties").read_text(), re.M)[1]
 
 
 def directory_id(node):

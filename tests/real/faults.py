@@ -7,21 +7,24 @@ import uuid
 from collections import namedtuple
 
 from harness.disks import frozen, full
+from harness.process import run
 from harness.replica_files import EPOCHS_FILE, NotWhole, batches_in, flip_bit
-from real.controllers import others
+from real import outages
+from real.controllers import METADATA_LOG, others
 from real.workload import COMPACTED
 
 # ends_process: the node whose memory is measured is spared. damages: it needs whole replicas, so it comes first in its round.
-Fault = namedtuple("Fault", "name inject ends_process damages")
+# ends_all: no node is spared, and it is alone in its round.
+Fault = namedtuple("Fault", "name inject ends_process damages ends_all", defaults=[False])
 FAULTS = {}
 
 Partition = namedtuple("Partition", "topic index")
 Disk = namedtuple("Disk", "top below")  # the node's file system, and the one that holds its image
 
 
-def fault(ends_process=False, damages=False):
+def fault(ends_process=False, damages=False, ends_all=False):
     def register(function):
-        FAULTS[function.__name__] = Fault(function.__name__, contextlib.contextmanager(function), ends_process, damages)
+        FAULTS[function.__name__] = Fault(function.__name__, contextlib.contextmanager(function), ends_process, damages, ends_all)
         return function
     return register
 
@@ -134,7 +137,7 @@ def hanging_syncs(world, node, rng):
         yield ""
 
 
-# ---- damage: the kinds of tests/sim/damage/kinds.def ----
+# ---- damage ----
 
 SECTOR = 512
 
@@ -156,7 +159,7 @@ class Replica:
     """The segments of one replica that have batches which may be damaged: all replicas have these, and the consumer group has read them."""
 
     def __init__(self, world, node, partition):
-        self.directory, self.compacted, self.segments = world.directory(node, partition), partition.topic in COMPACTED, []
+        self.directory, self.segments = world.directory(node, partition), []
         for path in sorted(self.directory.glob("*.log")):
             with contextlib.suppress(FileNotFoundError):
                 self.segments.append(Segment(path, world.whole[partition]))
@@ -217,23 +220,22 @@ def flip_epochs(replica, rng):
     return flip_in_file(replica.directory / EPOCHS_FILE, rng)
 
 
-def cut_in(segments, compacted, rng):
-    """Compaction leaves gaps, too, so nobody could notice that a compacted segment is cut between two batches."""
+def cut_in(segments, rng):
     if not segments:
         return None
     segment = rng.choice(segments)
     batch = rng.choice(segment.batches)
-    size = batch.at + (rng.randrange(1, len(batch.data)) if compacted or rng.random() < 0.7 else 0)
+    size = batch.at + (rng.randrange(1, len(batch.data)) if rng.random() < 0.7 else 0)
     os.ftruncate(segment.file.fileno(), size)
     return f"{segment}: cut to {size} bytes, {size - batch.at} into the batch with offset {batch.first}"
 
 
 def cut_active(replica, rng):
-    return cut_in(replica.active, False, rng)
+    return cut_in(replica.active, rng)
 
 
 def cut_closed(replica, rng):
-    return cut_in(replica.closed, replica.compacted, rng)
+    return cut_in(replica.closed, rng)
 
 
 def remove_files(segments, suffixes, rng):
@@ -246,14 +248,12 @@ def remove_files(segments, suffixes, rng):
 
 
 def remove_segment(replica, rng):
-    """For the same reason, a compacted segment leaves its indexes behind."""
-    with_indexes = not replica.compacted and rng.random() < 0.5
-    suffixes = [".log", ".index", ".timeindex", ".txnindex"] if with_indexes else [".log"]
+    suffixes = rng.choice([[".log"], [".log", ".index", ".timeindex", ".txnindex"]])
     return remove_files(replica.closed + replica.active, suffixes, rng)
 
 
 def remove_index(replica, rng):
-    return remove_files(replica.closed + replica.active, rng.sample([".index", ".timeindex"], rng.randint(1, 2)), rng)
+    return remove_files(replica.closed + replica.active, rng.sample([".index", ".timeindex", ".txnindex"], rng.randint(1, 3)), rng)
 
 
 def remove_epochs(replica, rng):
@@ -266,6 +266,14 @@ def remove_epochs(replica, rng):
 def remove_directory(replica, rng):
     shutil.rmtree(replica.directory)
     return replica.directory.name
+
+
+def remove_any_files(replica, rng):
+    paths = sorted(replica.directory.iterdir())
+    removed = rng.sample(paths, rng.randint(0, len(paths)))
+    for path in removed:
+        path.unlink()
+    return removed and f"{replica.directory.name}: removed {' '.join(path.name.lstrip('0') for path in removed)}"
 
 
 def damage_some_replica(world, node, rng, damage):
@@ -294,16 +302,72 @@ def add_damage_fault(damage, running):
 # The end of a running node's active segment may have the only copy of a batch.
 for each in (flip_active, flip_closed, flip_index, flip_epochs, zero_sectors, cut_closed, remove_epochs):
     add_damage_fault(each, running=True)
-for each in (flip_active, flip_closed, flip_index, flip_epochs, zero_sectors, cut_active, cut_closed,
-             remove_segment, remove_index, remove_epochs, remove_directory):
+DAMAGES = (flip_active, flip_closed, flip_index, flip_epochs, zero_sectors, cut_active, cut_closed,
+           remove_segment, remove_index, remove_epochs, remove_directory, remove_any_files)
+for each in DAMAGES:
     add_damage_fault(each, running=False)
 
 
 @fault(damages=True)
 def flip_in_several_replicas(world, node, rng):
-    """Two or all three replicas of a partition, in different batches."""
+    """Two or all three replicas of a partition, in different batches. A compacted log is copied whole, so one replica of it is spared."""
     partition, spared, descriptions = rng.choice(list(world.whole)), set(), []
-    for victim in [node, *rng.sample(others(world.cluster.nodes, node), rng.randint(1, 2))]:
+    for victim in [node, *rng.sample(others(world.cluster.nodes, node), 1 if partition.topic in COMPACTED else rng.randint(1, 2))]:
         with contextlib.closing(Replica(world, victim, partition)) as replica:
             descriptions.append(f"node {victim.id}, {flip_in(replica.segments, rng, spared)}")
     yield "; ".join(descriptions)
+
+
+# ---- outages of all nodes, with one bad disk ----
+
+@contextlib.contextmanager
+def all_down(world, rng):
+    """The disks keep all that was written, so the two intact ones have each acknowledged record between them."""
+    nodes, how = world.cluster.nodes, rng.choice(["stop", "kill", "reboot"])
+    (outages.stop if how == "stop" else outages.kill)(*rng.sample(nodes, len(nodes)))
+    yield f"after a {how} of all"
+    for node in rng.sample(nodes, len(nodes)):
+        if how == "reboot":
+            draw_boot_id(node)
+        node.start(wait=False)
+
+
+@fault(damages=True, ends_all=True)
+def outage_and_damage(world, node, rng):
+    """Each replica of the node gets some kind of damage."""
+    with all_down(world, rng) as description:
+        for partition in world.whole:
+            with contextlib.closing(Replica(world, node, partition)) as replica:
+                description += f"; {rng.choice(DAMAGES)(replica, rng)}"
+        yield description
+
+
+@fault(damages=True, ends_all=True)
+def outage_and_lost_cache(world, node, rng):
+    with all_down(world, rng) as description:
+        world.disks[node].top.die()
+        world.disks[node].top.back()
+        yield description
+
+
+@fault(damages=True, ends_all=True)
+def outage_and_new_disk(world, node, rng):
+    with all_down(world, rng) as description:
+        node.format_flags = ["--ignore-formatted"]  # its metadata may be on another disk
+        node.replace_disk()
+        yield description
+
+
+@fault(damages=True, ends_all=True)
+def outage_and_earlier_disk(world, node, rng):
+    """The metadata stays as it is: a voter must not forget while an election is under way."""
+    node.kill()
+    earlier = shutil.copytree(node.data, node.dir / "earlier", ignore=shutil.ignore_patterns(METADATA_LOG))
+    node.start()
+    world.wait_healed()
+    with all_down(world, rng) as description:
+        if (node.data / METADATA_LOG).exists():
+            shutil.move(node.data / METADATA_LOG, earlier)
+        outages.put_back(earlier, node.data)
+        run("sync", "--file-system", node.data)
+        yield description

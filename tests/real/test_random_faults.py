@@ -4,6 +4,7 @@
  2. After each round the cluster heals by itself: `weir status` is content, and the files of all replicas are whole and equal.
  3. No acknowledged record is lost, duplicated or reordered, and no deleted key comes back.
  4. Memory is flat after the first five minutes. A restart would hide a leak, so one node gets only the faults that its process survives.
+    Outages of all nodes come in the last quarter of the time, when memory is no longer measured.
 
 SEED=n repeats the order of the faults, and FAULTS=name,... allows only these."""
 import collections
@@ -26,7 +27,7 @@ from harness.network import Network
 from harness.node import SEVERAL_LOOPS, weir_program
 from harness.replica_files import NotWhole, check_indexes_and_epochs, compare_replicas
 from harness.wait import until
-from real.controllers import FREQUENT_SNAPSHOTS, others
+from real.controllers import FREQUENT_SNAPSHOTS, others, wait_for_voters
 from real.faults import FAULTS, Disk, Partition, use_own_boot_id
 from real.random_requests import seeded_random
 from real.workload import COMPACTED, KEYED, OFFSETS, PLAIN, TRANSACTION_STATE, TRANSACTIONAL, Workload
@@ -103,6 +104,7 @@ class World:
             return True
 
         until("the cluster heals", has_healed, ignore=NotWhole, longest_pause=0.5)
+        wait_for_voters(self.cluster, self.cluster.nodes)
         seconds, self.whole = time.monotonic() - began, found
         self.workload.wait_progress([found[Partition(PLAIN, p)].stop for p in range(PARTITIONS)])
         return seconds
@@ -155,7 +157,7 @@ class Run:
                 details = stack.enter_context(fault.inject(world, victims[-1], random.Random(rng.random())))
                 self._say(f"{fault.name}, node {victims[-1].id} {details}")
                 self.faults[fault.name] += 1
-            if len(faults) == 1:
+            if len(faults) == 1 and not faults[0].ends_all:
                 world.workload.wait_writable(others(world.cluster.nodes, *victims) + victims, GIVE_WAY_SECONDS)
                 self.outages[fault.name] = max(self.outages[fault.name], time.monotonic() - began)
             time.sleep(rng.choice([0, 0.5, 2, 6]))
@@ -163,7 +165,8 @@ class Run:
         self._say(f"    healed in {seconds:.1f} s")
         for fault in faults:
             self.healings[fault.name] = max(self.healings[fault.name], seconds)
-        self.memory[int(time.monotonic() - self.began) // 60].append(world.measure_survivor())
+        if not any(FAULTS[name].ends_all for name in self.faults):
+            self.memory[int(time.monotonic() - self.began) // 60].append(world.measure_survivor())
         if time.monotonic() - self._audited > AUDIT_SECONDS:
             world.workload.audit()
             world.wait_healed()
@@ -183,7 +186,7 @@ class Run:
         for name, count in sorted(self.faults.items()):
             outage = f"{self.outages[name]:.1f} s" if name in self.outages else "-"
             yield f"{name:28}{count:6}{outage:>16}{self.healings[name]:15.1f} s"
-        yield f"{'minute':>6}{'heap':>12}{'resident':>13}{'files':>7}   of node {self.world.survivor.id}, which is never restarted"
+        yield f"{'minute':>6}{'heap':>12}{'resident':>13}{'files':>7}   of node {self.world.survivor.id}, before its first restart"
         for minute in self.memory:
             heap, resident, files = (self._median(figure, [minute]) for figure in GROWTH_MAX)
             yield f"{minute + 1:6}{heap / 1024:8.0f} KiB{resident / 1024:9.0f} KiB{files:7.0f}"
@@ -196,18 +199,18 @@ class Run:
 
 def random_rounds(rng, faults):
     """Each fault comes once before any comes again. Every fourth has a second one beside it."""
-    while True:
+    while faults:
         for fault in rng.sample(faults, len(faults)):
-            second = [f for f in faults if not f.damages and f is not fault]
+            second = [f for f in faults if not f.damages and f is not fault and not fault.ends_all]
             yield [fault, rng.choice(second)] if second and rng.random() < 0.25 else [fault]
 
 
-def test_the_cluster_heals_after_two_fixed_faults(tmp_path):
+def test_the_cluster_heals_after_three_fixed_faults(tmp_path):
     """It keeps the long test working."""
     rng = random.Random(1)
     with contextlib.ExitStack() as stack:
         run = Run(World(tmp_path, stack))
-        for name in ("vanish", "flip_in_several_replicas"):
+        for name in ("vanish", "flip_in_several_replicas", "outage_and_damage"):
             run.round([FAULTS[name]], rng)
         run.world.workload.audit()
         run.world.end_and_check()
@@ -222,9 +225,11 @@ def test_the_cluster_heals_after_random_faults(tmp_path, request, capsys):
     with capsys.disabled(), contextlib.ExitStack() as stack:
         rng, run = seeded_random(), Run(World(tmp_path, stack))
         stack.callback(lambda: print("", *run.summary(), sep="\n"))
-        for chosen in random_rounds(rng, faults):
-            run.round(chosen, rng)
-            if time.time() > end:
-                break
+        of_one, of_all = [f for f in faults if not f.ends_all], [f for f in faults if f.ends_all]
+        for allowed, deadline in (of_one, end - (end - time.time()) / 4), (of_all or of_one, end):
+            for chosen in random_rounds(rng, allowed):
+                run.round(chosen, rng)
+                if time.time() > deadline:
+                    break
         run.acknowledged = run.world.end_and_check()
     assert not {figure: rise for figure, rise in run.growth().items() if rise > GROWTH_MAX[figure]}, "memory or open files grow"

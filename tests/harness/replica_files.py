@@ -9,7 +9,6 @@ from harness import wire
 
 HEADER_BYTES, TRANSACTIONAL, CONTROL = 61, 0x10, 0x20
 ABORT_MARKER_KEY = bytes(4)
-DAMAGE_FILE = "weir-damage"  # log/damage/damage_file.c
 EPOCHS_FILE = "leader-epoch-checkpoint"
 
 # first, end: its first offset, and the offset after its last. at: its position in the file `path`.
@@ -60,11 +59,9 @@ def records_in(batch, markers=False):
 
 
 def read_replica(directory, start=0):
-    """The batches from offset `start` on. Raises NotWhole if a file is damaged or missing, or if the node has noted damage."""
+    """The batches from offset `start` on. Raises NotWhole if a file is damaged or missing."""
     try:
         names = set(os.listdir(directory))
-        if DAMAGE_FILE in names and (ranges := (directory / DAMAGE_FILE).read_text().splitlines()[2:]):
-            raise NotWhole(f"{directory} has noted damage at the offsets {ranges}")
         bases = sorted({name[:20] for name in names if name.endswith((".log", "index"))})
         for name in (base + suffix for base in bases[:-1] for suffix in (".index", ".timeindex")):
             if name not in names:

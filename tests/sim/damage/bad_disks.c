@@ -17,7 +17,6 @@ struct machine {
     misplaced; /* hashes of the headers that faults have made or moved, of batches with valid CRCs */
     bool hit_txnindex;
     int64_t damaged_until; /* INT64_MAX: the cluster hasn't been whole since its last fault */
-    bool must_restart;     /* before its turn ends */
     int64_t bad_until;     /* INT64_MAX: it is its turn */
 };
 
@@ -239,7 +238,7 @@ static void damage_node(struct bad_disks *b, int node)
             continue;
         sim_damage_begin(b->s, node); /* what the node has done so far, it has done with intact disks */
         m->bad_until = m->damaged_until = INT64_MAX;
-        m->must_restart = !b->hits_several;
+        b->view.unread |= b->hits_several ? 0 : NODE_BIT(node);
         apply_fault(b, &f);
         return;
     }
@@ -279,14 +278,21 @@ const char *bad_disks_find_flaw(struct bad_disks *b)
     return flaw || cluster_watch_has_all_voters(&b->view) ? flaw : "a voter lags, or has no vote";
 }
 
+/* The page cache may have hidden them so far. They would be a second bad disk in another node's turn. */
+static void remap_bad_sectors(struct bad_disks *b, int node)
+{
+    struct stored_files files = stored_files_list(b->s, &b->scratch, node, DISKS_ROOT, "");
+
+    for (int i = 0; i < files.n; i++)
+        (void)sim_file_spoil(b->s, node, files.v[i].path, 0, 0);
+}
+
 static void end_turn_if_whole(struct bad_disks *b)
 {
-    bool must_restart = false, is_damaged = false;
+    bool must_restart = b->view.unread, is_damaged = false;
 
-    for (int node = 1; node <= b->view.n; node++) {
-        must_restart |= b->machines[node].must_restart;
+    for (int node = 1; node <= b->view.n; node++)
         is_damaged |= bad_disks_was_damaged(b, node, INT64_MAX);
-    }
     if (!bad_disks_nodes(b) || (must_restart && !is_damaged) || bad_disks_find_flaw(b))
         return;
     for (int node = 1; node <= b->view.n; node++)
@@ -295,6 +301,7 @@ static void end_turn_if_whole(struct bad_disks *b)
         return;
     sim_note(b->s, "FAULTS are repaired: all replicas are whole");
     tally_add(TALLY_damage_turns_ended, 1);
+    remap_bad_sectors(b, __builtin_ctz(bad_disks_nodes(b)));
     b->holes.n = 0;
     for (int node = 1; node <= b->view.n; node++)
         b->machines[node].bad_until = MIN(b->machines[node].bad_until, sim_now(b->s));
@@ -342,7 +349,7 @@ static void before_start(void *arg, int node)
     if (bad_disks_nodes(b) & NODE_BIT(node) && !b->hits_several) {
         recipes_follow(&b->machines[node].recipes, &b->scratch);
     }
-    b->machines[node].must_restart = false;
+    b->view.unread &= ~NODE_BIT(node);
     maybe_copy_disks(b, node, 3);
 }
 

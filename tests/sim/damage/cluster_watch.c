@@ -78,7 +78,8 @@ static const char *compare_replicas(const struct replica_files *r, const struct 
 
         while (at < r->batches.n && r->batches.v[at].view.last_offset < theirs->base_offset)
             at++;
-        if (is_filler(theirs) || theirs->base_offset < other->log_start || theirs->base_offset < r->log_start)
+        if (is_filler(theirs) || theirs->base_offset < other->log_start ||
+            theirs->base_offset < r->partition->deleted_below)
             continue;
         if (at == r->batches.n || r->batches.v[at].view.base_offset > theirs->last_offset ||
             is_filler(&r->batches.v[at].view)) {
@@ -108,6 +109,7 @@ const char *cluster_watch_find_flaw(const struct cluster_watch *v, const struct 
                                     struct arena *a)
 {
     struct replica_files replicas[VIEW_NODES_MAX];
+    struct partition_name names[VIEW_NODES_MAX];
     const char *name = p->folder + 1, *flaw;
     int n = 0;
 
@@ -119,7 +121,9 @@ const char *cluster_watch_find_flaw(const struct cluster_watch *v, const struct 
     for (int node = 1; node <= v->n; node++) {
         if (!(p->state.replicas & NODE_BIT(node)))
             continue;
-        replicas[n] = replica_files_read(v->s, a, node, &p->name);
+        names[n] = p->name;
+        names[n].skips_leftovers = v->unread & NODE_BIT(node);
+        replicas[n] = replica_files_read(v->s, a, node, &names[n]);
         if ((flaw = find_own_flaw(&replicas[n++])))
             return arena_printf(a, "%s on node %d: %s", name, node, flaw);
     }

@@ -29,6 +29,8 @@ struct cluster_watch {
     int n;
     struct viewed_partition partitions[VIEW_PARTITIONS_MAX];
     int n_partitions;
+    uint32_t
+        unread; /* the nodes that haven't started since their last damage, and so know nothing of files that it has added */
     int64_t offset; /* in the metadata log */
 };
 

@@ -62,8 +62,8 @@ static bool format_if_refused(struct recipes *r, const char *dir, struct arena *
     const struct weir_node *n = r->node;
     const char *path = arena_printf(a, "%s/meta.properties", dir);
     const char *text = (const char *)stored_file_read(n->s, a, n->id, path).p;
-    bool is_blamed =
-        strstr(n->text, dir) && (strstr(n->text, "meta.properties") || strstr(n->text, "directory.id"));
+    bool is_blamed = n->why != E_INCONSISTENT_CLUSTER_ID && strstr(n->text, dir) &&
+                     (strstr(n->text, "meta.properties") || strstr(n->text, "directory.id"));
 
     if (!is_blamed && text && strstr(text, "\ncluster.id=sim-cluster\n"))
         return false;

@@ -124,8 +124,11 @@ struct replica_files replica_files_read(struct sim *s, struct arena *a, int node
         r.log_start = read_checkpoint(&r, log_dir, "log-start-offset-checkpoint");
         sim_files(s, node, dir, on_file_listed, &r);
     }
-    for (int i = 0; i < r.segments.n; i++)
-        read_batches(&r, i);
+    for (int i = 0; i < r.segments.n;)
+        if (partition->skips_leftovers && r.segments.v[i].base < r.end)
+            vector_remove(&r.segments, i, 1);
+        else
+            read_batches(&r, i++);
     if (r.end < r.recovery_point)
         NOTE_FLAW(&r, "%s ends at %lld, before its recovery point %lld", r.dir, (long long)r.end,
                   (long long)r.recovery_point);

@@ -9,8 +9,10 @@ struct partition_name {
     const char *topic;
     int32_t index;
     bool compacted;
-    bool trimmed; /* its oldest records may be deleted */
-    bool pruned;  /* whatever their timestamps */
+    bool trimmed;          /* its oldest records may be deleted */
+    bool pruned;           /* whatever their timestamps */
+    int64_t deleted_below; /* a user has asked for that */
+    bool skips_leftovers;  /* a segment that begins within another is none */
 };
 
 struct stored_batch {

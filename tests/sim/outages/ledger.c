@@ -82,7 +82,7 @@ static bool may_be_committed(const struct ledger *l, const struct entry *e)
 static bool may_be_deleted(const struct ledger *l, const struct account *a, const struct entry *e)
 {
     if (!a->partition->name.compacted)
-        return e->offset < a->deleted_below || e->timestamp < EXPIRED_BEFORE_MS;
+        return e->offset < a->partition->name.deleted_below || e->timestamp < EXPIRED_BEFORE_MS;
     for (int i = a->entries.n - 1; i >= 0; i--) {
         const struct entry *newer = a->entries.v[i];
 
@@ -232,7 +232,7 @@ static void note_tears(struct ledger *l, struct account *a, int node)
             continue;
         if (checkpoint < 0)
             checkpoint = replica_files_read(l->s, &l->scratch, node, &a->partition->name).recovery_point;
-        if (e->offset >= checkpoint && (!is_intact(l, node) || e->keepers & NODE_BIT(node)))
+        if (e->offset >= checkpoint)
             e->torn |= NODE_BIT(node);
     }
 }
@@ -409,7 +409,7 @@ void ledger_note_deletion(struct ledger *l, int partition, int64_t below)
     struct account *a = &l->accounts[partition];
 
     tell(l, a, "a user deletes the records below %lld", (long long)below);
-    a->deleted_below = MAX(a->deleted_below, below);
+    a->partition->name.deleted_below = MAX(a->partition->name.deleted_below, below);
 }
 
 void ledger_note_forced_election(struct ledger *l, int partition, int change)

@@ -73,16 +73,20 @@ bool ledger_is_segment(const char *path)
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault)
 {
     struct stored_files files;
+    bool has_folder = false;
 
     arena_reset(&l->scratch);
     files = stored_files_list(l->s, &l->scratch, node, DISKS_ROOT, a->partition->folder);
     l->pass++;
+    for (int i = 0; i < files.n; i++)
+        has_folder |= path_ends_with(files.v[i].path, a->partition->folder);
     for (int i = 0; i < files.n; i++) {
         const char *path = files.v[i].path;
-        bool is_unfinished = strstr(path, "-future/") || path_ends_with(path, ".cleaned");
 
-        /* On a bad disk, an unfinished copy doesn't make up for the original. */
-        if (ledger_is_segment(path) && (!is_unfinished || !after_fault || is_intact(l, node)))
+        /* An unfinished copy counts only while it takes the place of the original. */
+        if (strstr(path, "-future/") && (has_folder || !is_intact(l, node)))
+            continue;
+        if (ledger_is_segment(path) && (is_intact(l, node) || !path_ends_with(path, ".cleaned")))
             ledger_see_file(l, a, node, path, after_fault ? node : 0);
     }
 }

@@ -35,14 +35,13 @@ struct replica {
 };
 
 struct account {
-    const struct viewed_partition *partition;
+    struct viewed_partition *partition;
     struct partition_state state;
     uint32_t last_isr; /* that had min.insync.replicas members */
     int64_t leaderless_ns;
     VECTOR(struct entry *) entries;
     struct entry *buckets[BUCKETS]; /* by offset */
     struct replica replicas[VIEW_NODES_MAX + 1];
-    int64_t deleted_below;
     int forced_elections; /* requests that may still take effect */
     bool has_loss;
 };
@@ -58,7 +57,7 @@ struct ledger {
     struct heap *heap;
     struct arena arena, scratch;
     struct bad_disks *disks;
-    const struct cluster_watch *view;
+    struct cluster_watch *view;
     struct ledger_rules rules;
     struct account accounts[VIEW_PARTITIONS_MAX], *accounts_end;
     VECTOR(struct story_line) story;

@@ -4,7 +4,6 @@
 
 enum { REBUILD_AHEAD = 256 << 10 };
 
-/* The first batch after damage always gets a row, which leads the next process to it. */
 static enum err index_batches(struct segment *s)
 {
     struct manifest_row seen = manifest_row_empty(s->base);
@@ -14,16 +13,9 @@ static enum err index_batches(struct segment *s)
 
     if (err)
         return err;
-    while (!err || err == E_CORRUPT_MESSAGE) {
-        const bool follows_damage = err == E_CORRUPT_MESSAGE;
-        const int64_t at = w.at;
-
-        err = segment_scan_next(&w, &seen, &v);
-        if (!err)
-            err = segment_index_batch(s, &v, at);
-        if (!err && follows_damage && s->indexed_at < at && at <= INT32_MAX)
-            err = index_row_add(s, (struct index_row){.offset = v.last_offset, .at = at});
-    }
+    while (!err || err == E_CORRUPT_MESSAGE)
+        if (!(err = segment_scan_next(&w, &seen, &v)))
+            err = segment_index_batch(s, &v, w.at - (int64_t)v.len);
     s->log->env->counters.recovered_bytes += (uint64_t)w.at;
     segment_walk_close(&w);
     return err == E_EOF ? E_OK : err;

@@ -98,7 +98,9 @@ enum err segment_index_batch(struct segment *s, const struct batch_view *b, int6
         s->first_timestamp = b->max_timestamp;
     s->finished = false;
     s->last_end = b->last_offset + 1;
-    if (err || at - s->indexed_at <= segment_index_interval(s) || at > INT32_MAX)
+    /* The first batch after damage always gets a row, which leads the next process to it. */
+    if (err || at > INT32_MAX ||
+        at - s->indexed_at <= (damage_at_position(s, at - 1) ? 0 : segment_index_interval(s)))
         return err;
     err = index_row_add(s, (struct index_row){.offset = b->last_offset, .at = at});
     return err ? err : time_row_add(s);

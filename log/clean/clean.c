@@ -203,8 +203,6 @@ static enum err visit_next_batches(struct clean *c,
         err = segment_scan_next(&w, &c->seen, &v);
         if (!err)
             err = each(c, &v);
-        else if (err == E_CORRUPT_MESSAGE)
-            err = segment_refuse_damaged(s);
     }
     c->progress.bytes_read += w.at - began;
     if (err == E_EOF) {

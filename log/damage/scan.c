@@ -70,18 +70,6 @@ enum err log_check_segment(struct log *log, int64_t *offset)
     return log_damage(log)->n > 0 ? E_CORRUPT_MESSAGE : E_OK;
 }
 
-/* Damage before the log's start isn't in log_damage(), so nothing would repair it. */
-enum err segment_refuse_damaged(struct segment *s)
-{
-    const struct damage *d = s->damage;
-
-    while (d && (d->last < s->log->start || d->last < d->first))
-        d = d->next;
-    if (!d && s->row.compacted)
-        damage_add_whole(s);
-    return E_CORRUPT_MESSAGE;
-}
-
 /* ---- between calls ---- */
 
 struct segment_scans *segment_scans(struct segment *s)
@@ -168,6 +156,14 @@ static enum err walk_headers(struct segment *s, const struct batch_view *first, 
     return damage_at_position(s, at) ? E_CORRUPT_MESSAGE : E_OK;
 }
 
+/* Damage before the log's start isn't in log_damage(), so the reader would wait for a repair that never comes. */
+static enum err refuse_damaged(struct segment *s)
+{
+    if (ranges_next(log_damage(s->log), s->base).first >= s->row.end)
+        damage_add_whole(s);
+    return E_CORRUPT_MESSAGE;
+}
+
 /* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's, whose first batches fit by chance. */
 enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
                                int64_t *end)
@@ -183,5 +179,5 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
     if (!segment_has_row(s) || (!s->row.compacted && (size == s->row.size || s->preallocated)))
         return walk_headers(s, first, at, end);
     err = s->damage ? E_OK : compare_with_row(s, offset, at, *end);
-    return err || !s->damage ? err : segment_refuse_damaged(s);
+    return err || !s->damage ? err : refuse_damaged(s);
 }

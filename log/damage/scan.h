@@ -21,8 +21,6 @@ enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, e
                             const struct batch_view *v);
 /* Scans on to the position `end` at least. With INT64_MAX it completes the scan. Damage is no error here. */
 enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t end);
-/* For a reader that needs the whole segment and has met damage. Makes sure that a repair follows, and returns E_CORRUPT_MESSAGE. */
-enum err segment_refuse_damaged(struct segment *s);
 
 /* log_limits.checks_header, for a read from `offset` that has found `first` at the position `at`, and ends at *end.
  * It may lower *end. */

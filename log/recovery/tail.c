@@ -177,12 +177,29 @@ static enum err open_walk_below(struct segment *s, int64_t from, struct segment_
     return err;
 }
 
+/* Without a manifest the tail may have damage. This finds it while the old index rows can still lead past it. */
+static enum err find_damage_from(struct segment *s, int64_t from)
+{
+    struct segment_walk w;
+    struct batch_view v;
+    enum err err = segment_walk_row(&w, s, from - 1, HEADS_AHEAD);
+
+    if (err)
+        return err;
+    while (!err)
+        err = segment_walk_head(&w, &v);
+    segment_walk_close(&w);
+    return err == E_EOF ? E_OK : err;
+}
+
 enum err recovery_index_tail(struct segment *s, int64_t from)
 {
     struct segment_walk w;
     struct batch_view v;
-    enum err err = open_walk_below(s, from, &w);
+    enum err err = s->unscanned ? find_damage_from(s, from) : E_OK;
 
+    if (!err)
+        err = open_walk_below(s, from, &w);
     s->no_index = false;
     s->unsynced |= 1 << SEGMENT_LOG;
     if (err)

@@ -69,14 +69,14 @@ def test_a_flipped_bit_is_found_and_repaired(cluster):
 
 def test_one_read_over_tls_finds_a_flipped_bit(tmp_path):
     authority, tls = Authority(tmp_path / "keys"), f"127.0.0.1:{free_port()}"
-    settings = [f"listeners=PLAINTEXT://127.0.0.1:0,SSL://{tls},CONTROLLER://127.0.0.1:0", f"ssl.keystore.location={authority.issue('node')}"]
-    with Node(tmp_path, settings) as node:
-        fill_topic(node, [1])
-        damage(node)
-        consumer = clients.consumer(tls, {"security.protocol": "SSL", "ssl.ca.location": authority.file})
-        consumer.assign([TopicPartition("t", 0, 0)])
-        until("the damage is logged", lambda: f"offsets {DAMAGED} to {DAMAGED} can't be read" in node.log())
-        consumer.close()
+    node = Node(tmp_path / "node", [f"ssl.keystore.location={authority.issue('node')}"])
+    node.settings.append(f"listeners=PLAINTEXT://{node.bootstrap},SSL://{tls},CONTROLLER://127.0.0.1:0")
+    fill_topic(node.start(), [1])
+    damage(node)
+    consumer = clients.consumer(node, {"bootstrap.servers": tls, "security.protocol": "SSL", "ssl.ca.location": authority.file})
+    consumer.assign([TopicPartition("t", 0, 0)])
+    until("the damage is logged", lambda: f"offsets {DAMAGED} to {DAMAGED} can't be read" in node.output())
+    consumer.close()
 
 
 def test_a_broker_that_is_down_is_named_and_may_have_the_records(cluster):

@@ -190,6 +190,9 @@ TEST(truncation, an_ordinary_failover_alarms_nobody)
     three_nodes_drop(&w);
 }
 
+static const char *const rolling[] = {"log.flush.offset.checkpoint.interval.ms=1000", "log.roll.ms=10000",
+                                      "log.message.timestamp.type=LogAppendTime"};
+
 enum loss { LAST_BATCHES = 1, EPOCHS = 2, MANIFEST = 4, FIRST_SEGMENT = 8, FOLDER = 16 };
 
 static void find_manifest(void *found, const char *path, bool is_dir, int64_t size)
@@ -241,13 +244,11 @@ static const struct {
 /* All nodes are killed, and the first to return has lost files. No other replica removes a record, and it gets all of them back. */
 TEST_EACH(truncation, lost_files_cost_other_replicas_nothing, lost_files)
 {
-    static const char *const sets[] = {"log.flush.offset.checkpoint.interval.ms=1000", "log.roll.ms=10000",
-                                       "log.message.timestamp.type=LogAppendTime"};
     struct three_nodes w;
     struct uuid topic;
     int64_t bytes;
 
-    three_nodes_init_with(&w, 1, sets, 3);
+    three_nodes_init_with(&w, 1, rolling, 3);
     topic = three_nodes_topic(&w, 1, row->replicas, "min.insync.replicas", "2");
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_run(&w, 1000);
@@ -268,6 +269,48 @@ TEST_EACH(truncation, lost_files_cost_other_replicas_nothing, lost_files)
         CHECK_EQ(log_bytes(&w, i), bytes);
         CHECK(i == 0 || find_set_aside(&w, i).n == 0);
     }
+    three_nodes_drop(&w);
+}
+
+/* The longest log has lost its first segment and its manifest, and can't be verified while the third replica is down. Its follower keeps
+ * these records, until a user deletes them. */
+TEST(truncation, an_unverified_leader_raises_a_start_only_for_a_user)
+{
+    struct three_nodes w;
+    struct uuid topic;
+    struct DeleteRecordsRequest *in;
+    const struct DeleteRecordsResponse *out;
+
+    three_nodes_init_with(&w, 1, rolling, 3);
+    topic = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "2");
+    for (int i = 0; i < 2; i++) {
+        three_nodes_produce(&w, 0, topic, 0, 1);
+        three_nodes_run(&w, 11000);
+    }
+    for (int i = 1; i < N; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    weir_node_crash(w.v[0], SIM_PROCESS);
+    lose_files(w.sim, FIRST_SEGMENT | EPOCHS | MANIFEST);
+    weir_node_start(w.v[1]);
+    start(&w, 0);
+    three_nodes_run(&w, 30000); /* retention has run */
+    CHECK(sim_file_size(w.sim, 2, "/data/0/t-0/00000000000000000002.log") > 0 &&
+          sim_file_size(w.sim, 2, SEGMENT) > 0);
+    for (int i = 0; i < 2; i++) { /* the verified replica may have taken over */
+        in = wire_in(&w.requests[i], API_DeleteRecords);
+        PROTO_ARRAY_NEW(&w.requests[i].arena, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
+        PROTO_ARRAY_NEW(&w.requests[i].arena, DeleteRecordsRequest_DeleteRecordsPartition,
+                        in->topics.v[0].partitions, 1);
+        in->topics.v[0].name = SLICE("t");
+        in->topics.v[0].partitions.v[0].offset = 1;
+        in->timeout_ms = 2000;
+        out = three_nodes_request(&w, i, in);
+        if (out->topics.v[0].partitions.v[0].error_code != err_wire(E_NOT_LEADER_OR_FOLLOWER))
+            break;
+    }
+    CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
+    start(&w, 2);
     three_nodes_drop(&w);
 }
 

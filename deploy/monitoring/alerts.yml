@@ -111,6 +111,13 @@ groups:
           summary: "No replica has the records at offsets {{ $labels.offsets }} of {{ $labels.topic }}-{{ $labels.partition }}: consumers and new replicas stop there"
           action: "Unless you can restore the partition's files from a backup, `weir scrub --topic {{ $labels.topic }} --partition {{ $labels.partition }} --skip {{ $labels.offsets }}` gives these records up for good, so that readers pass over them."
 
+      - alert: WeirRecordsSetAside
+        expr: weir_set_aside_committed_bytes > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has set aside committed records that their partitions no longer have"
+          action: "They are in the files weir-set-aside.committed.* of the log directories until log.set.aside.retention.ms is over: read them with weir dump, produce again what you need, and then move or remove the files, which ends this alarm."
+
       - alert: WeirRepairWaits
         expr: weir_replicas_in_repair > 0
         for: 10m

@@ -17,7 +17,7 @@ from harness import ROOT, clients, wire
 from harness.disks import Image, frozen, full
 from harness.load import Worker
 from harness.network import Network
-from harness.node import Node
+from harness.node import Node, weir
 from harness.process import run
 from harness.replica_files import flip_bit
 from harness.wait import LIMIT, until
@@ -211,6 +211,27 @@ def test_damage_is_shown_until_it_is_given_up(tmp_path):
 
 @pytest.mark.soak
 @pytest.mark.needs("prometheus")
+def test_records_that_were_set_aside_fire_an_alert_until_their_file_is_gone(tmp_path):
+    cluster = MonitoredCluster(tmp_path).start()
+    first, second, _ = cluster.nodes
+    prometheus = Prometheus(cluster, minute=1)
+    clients.create_topic(cluster, "t", config={"unclean.leader.election.enable": "true", "min.insync.replicas": "1"}, assignment=[[1, 2]])
+    first.weir("produce", "--topic", "t", input="on both\n")
+    second.stop()
+    first.weir("produce", "--topic", "t", input="only on the first\n")
+    first.stop()
+    second.start().weir("produce", "--topic", "t", input="in its place\n")
+    first.start()
+    prometheus.wait_for_alerts("WeirRecordsSetAside")
+    assert "broker 1 has set aside committed records" in cluster.weir("status", code=2).stdout
+    [kept] = first.data.glob("**/weir-set-aside.committed.*")
+    dumped = weir("dump", "--print-data-log", "--files", kept).stdout
+    assert "Log starting offset: 1" in dumped and "only on the first" in dumped and "on both" not in dumped
+    kept.unlink()
+    until("the alert has ended", lambda: not prometheus.query('ALERTS{alertname="WeirRecordsSetAside"}'))
+    cluster.stop()
+
+
 def test_damage_in_the_old_metadata_log_fires_an_alert(tmp_path):
     """A snapshot covers the damaged batch, so the node starts and serves."""
     cluster = MonitoredCluster(tmp_path)

@@ -74,7 +74,7 @@ static struct follow_step remove_from(const struct follow_replica *r, const stru
     return (struct follow_step){.action = restarts ? FOLLOW_RESTART : FOLLOW_TRUNCATE,
                                 .offset = restarts ? a->start : offset,
                                 .sets_aside = !is_empty(r) && (!r->in_isr || offset < r->hw),
-                                .committed_end = r->hw};
+                                .committed_end = r->hw < r->vouched_end ? r->hw : r->vouched_end};
 }
 
 static struct follow_step decide_for_divergence(const struct follow_replica *r, const struct follow_answer *a)

@@ -55,6 +55,8 @@ struct follow_answer follow_answer(const struct follow_source *source, int64_t o
 struct follow_replica {
     struct log_claim log;
     int64_t hw;
+    int64_t
+        vouched_end; /* log_vouched_end(). A difference after it may be its own disk's fault, and so shows no loss */
     bool in_isr;
     bool is_compacted; /* its topic is */
 };

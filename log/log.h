@@ -111,6 +111,7 @@ struct log_start {
     int64_t synced;
     /* The directory may be a deleted topic's, so its records count only if partition.metadata names this topic. */
     bool needs_id;
+    bool is_replicated; /* what recovery cuts off is no loss, because other brokers have it */
     struct log_dir_last_run past;
 };
 /* Opens the log at dir->path/name. If it has never existed, it is empty, and its first append creates the directory.

@@ -62,6 +62,7 @@ static struct follow_step decide(const struct partition *p, const struct follow_
 {
     const struct follow_replica replica = {.log = log_claim(p->log),
                                            .hw = p->rep.hw,
+                                           .vouched_end = log_vouched_end(p->log),
                                            .in_isr = p->rep.in_isr,
                                            .is_compacted = log_settings(p->log)->cleanup_compact};
 

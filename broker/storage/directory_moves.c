@@ -153,14 +153,10 @@ static enum err open_copy(struct directory_move *m, struct log *copy)
     return err ? err : log_sync_name(copy);
 }
 
-static enum err truncate_copy(struct directory_move *m, struct log *copy)
+static enum err realign_copy(struct directory_move *m, struct log *copy)
 {
-    return log_truncate(copy, m->offset);
-}
-
-static enum err restart_copy(struct directory_move *m, struct log *copy)
-{
-    enum err err = log_restart_at(copy, m->offset, io_wall_ms(m->store->io));
+    enum err err = m->starts_over ? log_restart_at(copy, m->offset, io_wall_ms(m->store->io))
+                                  : log_truncate(copy, m->offset);
 
     m->starts_over &= err != E_OK;
     return err;
@@ -168,11 +164,7 @@ static enum err restart_copy(struct directory_move *m, struct log *copy)
 
 static enum err check_copy(struct directory_move *m, struct log *copy)
 {
-    enum err err = log_sync(&copy, 1, LOG_SYNC_DATA);
-
-    if (!err)
-        err = log_release_files(copy); /* an open descriptor would hide that a file is gone */
-    return err ? err : log_check_segment(copy, &m->checked);
+    return log_check_segment(copy, &m->checked);
 }
 
 /* Nothing of a copy is set aside, because the replica has set it aside itself. */
@@ -539,7 +531,7 @@ static bool start_realigning(struct directory_move *m)
     m->offset = m->starts_over ? log_start(log) : step.offset;
     m->checked = m->checked < m->offset ? m->checked : m->offset;
     release_source(m);
-    run_job(m, m->starts_over ? restart_copy : truncate_copy, end_step);
+    run_job(m, realign_copy, end_step);
     return true;
 }
 

@@ -106,6 +106,8 @@ bool store_has_failed(struct store *st, const struct image_topic *topic, int32_t
 struct log_start store_log_start(const struct store *st, const struct open_log *o)
 {
     const struct stored_partition *s = o->stored;
+    const struct image_topic *topic = image_topic_by_id(st->owner->image, o->topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, s->index) : NULL;
     struct log_start from = {.start = -1, .needs_id = true, .past = st->dirs[s->dir].past};
 
     if (s->fresh || s->open) {
@@ -115,6 +117,7 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     from.recovery_point = s->recovery_point;
     from.start = s->start;
     from.hw = s->hw;
+    from.is_replicated = ip && ip->n_replicas > 1;
     from.tip = s->tip;
     /* A power cut may undo the rename that has deleted a topic of this name, and lose a partition.metadata that was never synced.
      * A log's first sync includes that file, so this sets no synced records aside. */

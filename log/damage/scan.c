@@ -60,10 +60,12 @@ enum err log_check_segment(struct log *log, int64_t *offset)
 {
     struct segment *s = log_segment_at(log, *offset > log->start ? *offset : log->start);
     struct manifest_row seen = manifest_row_empty(s ? s->base : 0);
-    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR
-                   : s               ? segment_scan_to(s, &seen, INT64_MAX)
-                                     : E_OK;
+    enum err err = log_sync(&log, 1, LOG_SYNC_DATA);
 
+    if (!err)
+        err = log_release_files(log); /* an open descriptor would hide that a file is gone */
+    if (!err && s)
+        err = segment_scan_to(s, &seen, INT64_MAX);
     if (err)
         return log_handle_error(log, err, "reading");
     *offset = s == log_active(log) ? INT64_MAX : log_segment_end(log, log_segment_number(log, s));

@@ -27,7 +27,8 @@ static enum err check_promise(const struct recovery *r, const struct segment *s,
 /* Keeps what follows the segment's row. What a crash explains was never synced, and must not prevent a start on a full disk. */
 static enum err set_rest_aside(const struct recovery *r, struct segment *s, bool is_torn)
 {
-    enum err err = segment_set_aside(s, s->row.size, s->row.end, !is_torn && s->row.end < r->from->hw);
+    const bool is_loss = !is_torn && !r->from->is_replicated && s->row.end < r->from->hw;
+    enum err err = segment_set_aside(s, s->row.size, s->row.end, is_loss);
 
     return err == E_FULL && is_torn ? E_OK : err;
 }

@@ -91,7 +91,8 @@ static struct follow_step next_step(struct pair *p, bool is_verified, struct fol
                                          .leader_epoch = p->leader_epoch,
                                          .confirmed_start = is_verified ? p->leader.start : 0,
                                          .unverified_end = is_verified ? -1 : p->leader.end};
-    const struct follow_replica replica = {.log = claim_of(&p->follower), .hw = p->hw, .in_isr = p->in_isr};
+    const struct follow_replica replica = {
+        .log = claim_of(&p->follower), .hw = p->hw, .vouched_end = p->follower.end, .in_isr = p->in_isr};
 
     *answer = follow_answer(&source, p->follower.end, epochs_latest(replica.log.epochs));
     if (answer->verdict == FOLLOW_MATCHES && p->follower.end < p->leader.end)
@@ -212,9 +213,20 @@ TEST_EACH(follow, a_log_does_not_end_within_a_batch, overlaps)
 TEST(follow, an_epoch_that_was_compacted_away_is_no_loss)
 {
     struct model m = {.end = 3, .epoch = {0, 1, 1}};
-    const struct follow_step step =
-        follow_decide(&(struct follow_replica){.log = claim_of(&m), .hw = 3, .is_compacted = true},
-                      &(struct follow_answer){.verdict = FOLLOW_DIVERGES, .diverging = {0, 4}});
+    const struct follow_step step = follow_decide(
+        &(struct follow_replica){.log = claim_of(&m), .hw = 3, .vouched_end = 3, .is_compacted = true},
+        &(struct follow_answer){.verdict = FOLLOW_DIVERGES, .diverging = {0, 4}});
 
     CHECK(step.offset == 1 && step.sets_aside && step.committed_end <= step.offset);
+}
+
+/* An epoch that no checksum covers may differ although the leader has the same records. They are set aside without an alarm. */
+TEST(follow, a_wrong_epoch_on_the_own_disk_is_no_loss)
+{
+    struct model m = {.end = 3, .epoch = {0, 0, 2}};
+    const struct follow_step step =
+        follow_decide(&(struct follow_replica){.log = claim_of(&m), .hw = 3, .vouched_end = 2},
+                      &(struct follow_answer){.verdict = FOLLOW_DIVERGES, .diverging = {0, 3}});
+
+    CHECK(step.offset == 2 && step.sets_aside && step.committed_end <= step.offset);
 }

@@ -133,6 +133,7 @@ static void reopen_storage(struct quorum *q, struct storage_changes changes)
     halt_quorum(q);
     q->reopens = true;
     q->changes = changes;
+    q->changes.delivered = q->delivery.reached.offset;
     continue_closing(q);
 }
 
@@ -481,8 +482,7 @@ static void handle_message(struct quorum *q, int32_t node, struct received *in)
     case QUORUM__MESSAGE__KIND_REMOVED:
         if (membership_accepts_removal(&q->membership, m->epoch, (uint64_t)m->removed->voters_index)) {
             TRACE(q->env.io, quorum_removed);
-            reopen_storage(q, (struct storage_changes){.removed_by = m->removed->voters_index,
-                                                       .truncate_to = q->delivery.reached.offset});
+            reopen_storage(q, (struct storage_changes){.removed_by = m->removed->voters_index});
         }
         break;
     case QUORUM__MESSAGE__KIND_INSTALL_SNAPSHOT:

@@ -333,6 +333,12 @@ static void open_log_dir(struct storage *s)
         set_disk_full(s, true);
         return;
     }
+    if (!err && !s->found.takes_over && entries_end(&s->found.disk.log) < s->changes.delivered) {
+        opened_drop(&s->found, &s->files.free_list);
+        free_list_drain(&s->files.free_list);
+        err = quorum_files_record_error(&s->files, E_OFFSET_OUT_OF_RANGE,
+                                        "looking for all of the metadata log");
+    }
     if (err && s->files.lacks && s->files.least > 0)
         TRACE(s->env->io, quorum_log_short, s->env->settings.dir, (long long)s->files.least - 1);
     if (err) {
@@ -355,7 +361,7 @@ static void record_removal(struct storage *s)
 {
     struct quorum_state now = s->state;
     int64_t start = s->files.log ? log_start(s->files.log) : 0; /* higher after an installed snapshot */
-    int64_t at = s->changes.truncate_to > start ? s->changes.truncate_to : start;
+    int64_t at = s->changes.delivered > start ? s->changes.delivered : start;
 
     now.removed_index = s->changes.removed_by;
     now.founder = false;

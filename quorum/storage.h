@@ -46,7 +46,7 @@ struct storage_changes {
     struct snapshot_id install; /* replaces the log with this fetched snapshot; offset 0: none */
     int64_t
         removed_by; /* records that the configuration with this index has removed this server; 0: none has */
-    int64_t truncate_to;                 /* with removed_by: truncates the log to this offset */
+    int64_t delivered; /* the log must still reach this offset; a removal truncates it there */
     struct takeover_permission takeover; /* if it names any voters: takes part in a takeover */
 };
 

@@ -192,3 +192,22 @@ TEST(bad_disk, a_damaged_snapshot_of_the_leader_keeps_no_voter_out)
         vworld_drop(&w);
     }
 }
+
+/* An observer whose files vanish while it runs stops when it is to become a voter. */
+TEST(bad_disk, a_log_that_has_vanished_is_missed_when_it_is_reopened)
+{
+    struct vworld w;
+
+    vworld_init(&w, 3, 6);
+    vworld_start(&w, OBSERVER);
+    vworld_write(&w, 3);
+    vworld_agree(&w);
+    const struct saved_files *files = saved_files_new(&w.decoded, w.sim, OBSERVER, LOG_DIR);
+
+    for (int i = 0; i < files->n; i++)
+        CHECK_OK(sim_file_remove(w.sim, OBSERVER, files->v[i].path));
+    CHECK_EQ(vworld_change(&w, QUORUM_ADD, OBSERVER, 1, NULL), E_REQUEST_TIMED_OUT);
+    CHECK_EQ(w.nodes[OBSERVER].failed, E_OFFSET_OUT_OF_RANGE);
+    vworld_stop(&w, OBSERVER);
+    vworld_drop(&w);
+}

@@ -43,6 +43,7 @@ static void forgive_deleted(struct replica_files *r, int64_t offset)
 {
     if (r->partition->trimmed && offset <= r->log_start && r->flaw) {
         r->flaw = NULL;
+        r->batches.n = 0;
         r->damaged_before = r->log_start;
     }
 }
@@ -198,7 +199,8 @@ const char *replica_check_epochs(const struct replica_files *r)
             next_epoch = rows > 0 ? strtoll(text, &text, 10) : -1;
             next_start = rows-- > 0 ? strtoll(text, &text, 10) : INT64_MAX;
         }
-        if (v->base_offset >= r->log_start && (version != 0 || epoch != v->leader_epoch))
+        if (v->base_offset >= r->log_start && v->base_offset >= r->partition->deleted_below &&
+            (version != 0 || epoch != v->leader_epoch))
             return arena_printf(r->arena, "%s has epoch %lld for offset %lld, but the batch has %d", path,
                                 (long long)epoch, (long long)v->base_offset, v->leader_epoch);
     }

@@ -325,9 +325,13 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 
-        e->keepers &= now.replicas;
         e->torn &= ~joined | l->bad | l->absent;
         add_keepers(a, e, joined);
+        /* A move may end by a decision from before a power cut that has hit all replicas that stay. */
+        if (e->keepers && !(e->keepers & now.replicas) && e->was_hit && !l->rules.durable &&
+            now.isr & l->absent & ~l->bad)
+            grant_exception(l, a, e, DESTROYED);
+        e->keepers &= now.replicas;
     }
 }
 

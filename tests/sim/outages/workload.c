@@ -220,6 +220,9 @@ static void run_producer(struct caller *c)
         else if ((p->producer_id >= 0 || init_producer(p)) && !write_transaction(p))
             p->producer_id = -1;
     }
+    /* A timeout would do too, but a coordinator's clock may have gone back by minutes. */
+    while (w->plan.transactions && !ledger_has_any_loss(w->ledger) && !init_producer(p))
+        sleep_up_to(c, 400);
     while (!produce(p, NULL))
         sleep_up_to(c, 400);
     p->has_written_last = true;

@@ -204,7 +204,6 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     update_followers(r, h, s, new_epoch, now_ms);
     if (role == ROLE_LEADER && new_epoch) {
         r->epoch_start = s->log_end;
-        r->epoch_start_hw = r->hw;
     }
     if (new_epoch)
         r->end_asked = INT64_MAX;

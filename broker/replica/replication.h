@@ -56,9 +56,8 @@ struct replication {
     int32_t leader;
     int32_t leader_epoch;
     int32_t partition_epoch;
-    int64_t epoch_start;    /* the log end offset when this broker became leader */
-    int64_t epoch_start_hw; /* the high watermark at that time */
-    int64_t end;            /* log end offset; with log.durable, the end of the synced part */
+    int64_t epoch_start; /* the log end offset when this broker became leader */
+    int64_t end;         /* log end offset; with log.durable, the end of the synced part */
     int64_t hw;
     int32_t min_isr; /* min.insync.replicas, at most the number of replicas */
     int32_t lag_max_ms;

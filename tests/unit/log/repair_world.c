@@ -40,6 +40,7 @@ enum err repair_world_open(struct repair_world *w, struct io *io, bool clean)
     for (int i = 0; i < 2 && !err; i++) {
         const struct log_start from = {.start = w->start,
                                        .recovery_point = w->recovery_point[i],
+                                       .tip = w->tips[i],
                                        .hw = w->base[w->n],
                                        .past.clean = clean};
 
@@ -62,6 +63,7 @@ void repair_world_close(struct repair_world *w)
     for (int i = 0; i < 2; i++) {
         CHECK_OK(log_finish(&w->logs[i], 1));
         w->recovery_point[i] = log_end(w->logs[i]);
+        w->tips[i] = *log_manifest_tip(w->logs[i]);
     }
     repair_world_abandon(w);
 }

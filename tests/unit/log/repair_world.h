@@ -18,6 +18,7 @@ struct repair_world {
     int64_t now_ms;
     int64_t compacted_below[2];
     int64_t recovery_point[2];
+    struct manifest_tip tips[2];
     int64_t start;            /* for the next repair_world_open() */
     struct offset_range skip; /* the operator's */
     int32_t epoch, sequence;

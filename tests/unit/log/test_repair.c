@@ -1,5 +1,6 @@
 /* Tests the repair of one log from another. */
 #include "log/clean/clean.h"
+#include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
 #include "tests/unit/log/fault_sweep.h"
@@ -300,6 +301,8 @@ static void lose_a_start_within_a_batch(struct repair_world *w)
     repair_world_put(w, (int[]){1, 2, 3}, 3);
     repair_world_roll(w);
     repair_world_put(w, (int[]){4}, 1);
+    for (int i = 0; i < 2; i++)
+        CHECK_OK(log_start_set(w->logs[i], 1, 1));
     repair_world_close(w);
     CHECK_OK(path_remove(w->io, "data/events-0/00000000000000000000.log"));
     w->start = 1;
@@ -605,9 +608,22 @@ static void open_and_repair(struct sweep *s)
     repair_world_abandon(&world);
 }
 
+/* A log whose manifest couldn't be read has forgotten its damage. The scrubber finds it again. */
+static void scan_if_unverified(struct log *log)
+{
+    while (!log_is_scanned(log)) {
+        struct log_scrub scrub;
+
+        log_scrub_init(&scrub, log, log_scrub_urgent_offset(log), INT32_MAX);
+        CHECK_OK(log_task_run(&scrub.task, world.now_ms));
+        vector_drop(io_heap(world.io), &scrub.damage);
+    }
+}
+
 static void repair_again(struct sweep *s)
 {
     CHECK_OK(repair_world_open(&world, s->io, false));
+    scan_if_unverified(world.logs[0]);
     if (log_damage(world.logs[0])->n > 0)
         CHECK_OK(repair_world_repair(&world, 0));
     repair_world_check(&world, 0);

@@ -5,7 +5,7 @@
 #include "tests/unit/broker/support/replicated_topic.h"
 
 #define SEGMENT "/data/0/t-0/00000000000000000000.log"
-enum { BATCHES = 5, WAIT_MS = 20000 };
+enum { BATCHES = 5, WAIT_MS = 20000, CHECKPOINT_MS = 62000 };
 
 struct cluster {
     struct three_nodes nodes;
@@ -14,14 +14,15 @@ struct cluster {
     size_t len;
 };
 
-/* Node 0 leads t-0, which has five batches of the same size on its first n nodes. */
+/* Node 0 leads t-0, which has five batches of the same size on its first n nodes, and in their manifests. */
 static void cluster_init(struct cluster *c, uint64_t seed, int n)
 {
     three_nodes_init(&c->nodes, seed);
     c->topic = three_nodes_topic(&c->nodes, 1, n, "min.insync.replicas", "1");
+    three_nodes_set(&c->nodes, "retention.ms", "-1");
     for (int b = 0; b < BATCHES; b++)
         three_nodes_produce(&c->nodes, 0, c->topic, 0, 1);
-    three_nodes_run(&c->nodes, 2000);
+    three_nodes_run(&c->nodes, CHECKPOINT_MS);
     CHECK_OK(sim_file_read(c->nodes.sim, 1, SEGMENT, 0, c->good, sizeof(c->good), &c->len));
 }
 
@@ -39,8 +40,7 @@ static bool are_all_whole(void *arg)
         size_t len;
 
         if (sim_file_read(c->nodes.sim, node, SEGMENT, 0, has, sizeof(has), &len) || len != c->len ||
-            memcmp(has, c->good, len) != 0 ||
-            sim_file_size(c->nodes.sim, node, "/data/0/t-0/weir-damage") >= 0)
+            memcmp(has, c->good, len) != 0)
             return false;
     }
     return true;
@@ -185,10 +185,10 @@ TEST(replica_repair, consumers_retry_until_no_replica_can_have_the_batch)
     flip_batch(&c, 0, 2);
     flip_batch(&c, 1, 2);
     weir_node_crash(c.nodes.v[1], SIM_PROCESS);
-    three_nodes_run(&c.nodes, 2000);
+    three_nodes_run(&c.nodes, 5000);
     restart(&c, 0);
     three_nodes_run(&c.nodes, 5000);
-    CHECK(fetch_error(&c, 2) == E_KAFKA_STORAGE_ERROR);
+    CHECK_EQ(fetch_error(&c, 2), E_KAFKA_STORAGE_ERROR);
     weir_node_start(c.nodes.v[1]);
     three_nodes_run(&c.nodes, 10000);
     CHECK(fetch_error(&c, 2) == E_CORRUPT_MESSAGE);
@@ -219,8 +219,7 @@ TEST(replica_repair, an_unknown_sequence_waits_for_the_repair)
     struct cluster c;
 
     cluster_init(&c, 3, 2);
-    three_nodes_set(&c.nodes, "retention.ms", "-1");
-    flip_batch(&c, 0, 2);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES * 2 + BATCH_MAGIC_AT, 8));
     weir_node_crash(c.nodes.v[1], SIM_PROCESS);
     three_nodes_run(&c.nodes, 2000);
     restart(&c, 0);
@@ -242,14 +241,14 @@ TEST(replica_repair, damage_found_by_a_repair_is_not_taken_for_lost)
 
     cluster_init(&c, 4, 2);
     three_nodes_set(&c.nodes, "message.timestamp.type", "LogAppendTime");
+    CHECK_OK(produce_error(&c, 0)); /* for this producer's sake, the repair reads the next segment */
     three_nodes_set(&c.nodes, "segment.ms", "1000");
     three_nodes_run(&c.nodes, 2000);
     three_nodes_produce(&c.nodes, 0, c.topic, 0, 1);
-    three_nodes_set(&c.nodes, "cleanup.policy", "compact"); /* then the repair reads the active segment */
     three_nodes_run(&c.nodes, 2000);
     CHECK_OK(sim_file_flip(c.nodes.sim, 1, "/data/0/t-0/00000000000000000005.log", BATCH_MAGIC_AT, 8));
-    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_MAGIC_AT, 8));
-    CHECK(fetch_error(&c, 0) == E_KAFKA_STORAGE_ERROR);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, "/data/0/t-0/00000000000000000006.log", BATCH_MAGIC_AT, 8));
+    CHECK(fetch_error(&c, 5) == E_KAFKA_STORAGE_ERROR);
     three_nodes_run(&c.nodes, 5000);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_unrepairable), 0);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 2);

@@ -73,7 +73,6 @@ static void on_log_finished(struct log_job *job, enum err err)
 
     if (!err && r->partition)
         log_success(r, r->partition->log);
-    store_offsets_changed(r->ps->store); /* the start may have fallen */
     r->result.has_progressed |= !err;
     r->result.may_succeed_later = true; /* finishing reads the log, and may have found more damage */
     repair_drop(r->pass);
@@ -281,9 +280,9 @@ static void on_vote(struct replica_reader *reader)
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     const struct partition *p = round_partition(r);
 
-    if (p && !sample_count_vote(&r->votes, &reader->facts, &reader->piece)) {
+    if (p && !sample_count_vote(&r->votes, &reader->facts, &reader->piece, &r->asked_offset)) {
         replica_reader_send(reader, p,
-                            (struct replica_query){.broker = reader->facts.id, .offset = reader->piece.end},
+                            (struct replica_query){.broker = reader->facts.id, .offset = r->asked_offset},
                             on_vote);
         return;
     }
@@ -322,22 +321,38 @@ static void begin_vote(struct repair_round *r, const struct partition *p)
     }
 }
 
-/* Only what can't be the work of retention or compaction counts as damage. The rest is copied without an alarm. */
+static enum err note_difference(struct log_job *job, struct log *log)
+{
+    const struct repair_round *r = container_of(job, struct repair_round, job);
+    struct offset_range offsets = r->votes.sample->offsets;
+
+    if (r->votes.sample->kind == SAMPLE_START)
+        offsets.first = r->votes.start;
+    if (log_start(log) == r->sampled_start && log_truncations(log) == r->truncations)
+        log_note_difference(log, offsets);
+    return E_OK;
+}
+
+static void on_difference_noted(struct log_job *job, enum err err)
+{
+    struct repair_round *r = container_of(job, struct repair_round, job);
+
+    store_offsets_changed(r->ps->store);
+    postpone_round(r);
+}
+
+/* A gap in a compacted log may only mean that the others are less compacted. So it isn't reported as damage. */
 static void mend_wrong_sample(struct repair_round *r, struct partition *p)
 {
     const struct log_sample *s = r->votes.sample;
 
     COVER(verification_finds_a_difference);
-    if (s->kind == SAMPLE_START) {
-        begin_repair(r, (struct offset_range){r->votes.start, s->offsets.end}, r->votes.start);
-    } else if (s->kind == SAMPLE_GAP && r->votes.may_be_compacted) {
+    if (s->kind == SAMPLE_GAP && r->votes.may_be_compacted) {
         begin_repair(r, s->offsets, s->offsets.first);
-    } else {
-        TRACE(r->ps->io, log_differs, log_name(p->log), (long long)s->offsets.first,
-              (long long)s->offsets.end - 1);
-        log_note_damage(p->log, s->offsets);
-        postpone_round(r);
+        return;
     }
+    r->job = (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
+    store_run(r->ps->store, p->open, &r->job);
 }
 
 /* Returns false if the vote on the sample is over. */
@@ -346,11 +361,11 @@ static bool ask_next_voter(struct repair_round *r, const struct partition *p)
     while (!r->votes.is_confirmed && r->n_voted < p->rep.n) {
         const struct replica *other = &p->rep.followers[r->n_voted++];
 
+        r->asked_offset = sample_offset(r->votes.sample);
         if (other->active) {
-            replica_reader_send(
-                &r->reader, p,
-                (struct replica_query){.broker = other->id, .offset = sample_offset(r->votes.sample)},
-                on_vote);
+            replica_reader_send(&r->reader, p,
+                                (struct replica_query){.broker = other->id, .offset = r->asked_offset},
+                                on_vote);
             return true;
         }
         r->votes.n_silent++;

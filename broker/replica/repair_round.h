@@ -66,6 +66,7 @@ struct repair_round {
     int64_t sampled_start;
     int n_confirmed; /* samples */
     int n_voted;     /* replicas, on the next one */
+    int64_t asked_offset;
     struct sample_votes votes;
 };
 

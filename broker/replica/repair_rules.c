@@ -63,10 +63,8 @@ static bool may_copy(const struct repair_case *c, const struct replica_facts *so
 
     *order = (struct repair_order){
         .method = REPAIR_COPY, .offsets = c->offsets, .n_sources = 1, .accepts_gaps = is_whole};
-    if (is_whole) {
-        order->offsets.first = c->offsets.first < c->own.start ? c->offsets.first : c->own.start;
-        order->offsets.end = c->own.end;
-    }
+    if (is_whole)
+        order->offsets = (struct offset_range){c->own.start, c->own.end};
     if (!repair_may_use_source(order, source) || !source->has_offset || source->start > order->offsets.first)
         return false;
     return !is_whole ||
@@ -125,7 +123,6 @@ bool repair_choose(const struct repair_case *c, struct repair_attempts *a, struc
     has_chosen = choose_match(c, a, order, sources) ||
                  (c->own.agrees && (choose_fill(c, a, order, sources) || choose_copy(c, a, order, sources) ||
                                     choose_skip(c, a, order, sources)));
-    order->start = c->own.start;
     if (has_chosen)
         assert_order_valid(c, order);
     return has_chosen;
@@ -158,16 +155,20 @@ int64_t sample_offset(const struct log_sample *s)
     return s->kind == SAMPLE_START ? s->offsets.end - 1 : s->offsets.first;
 }
 
-/* Each replica applies retention by itself, so their starts differ. */
+/* Each replica applies retention by itself, so their starts differ. The other's last batch before our start shows whether that is the reason. */
 static enum vote vote_on_start(const struct sample_votes *v, const struct replica_facts *other,
-                               const struct repair_piece *piece)
+                               const struct repair_piece *piece, int64_t *offset)
 {
     struct batch_view before;
 
     if (other->start >= v->sample->offsets.end || (other->start < 0 && piece->is_lacking))
         return VOTE_FOR;
-    if (other->end < v->sample->offsets.end)
+    if (other->end <= other->start)
         return VOTE_ABSTAIN;
+    if (other->end <= *offset) {
+        *offset = other->end - 1;
+        return VOTE_ASK_AGAIN;
+    }
     if (!batch_head(piece->batches, &before) && before.max_timestamp >= 0 &&
         before.max_timestamp < v->expired_ms)
         return VOTE_FOR;
@@ -176,7 +177,7 @@ static enum vote vote_on_start(const struct sample_votes *v, const struct replic
 
 /* Compaction never removes a record that is still needed, so every intact replica has it. */
 static enum vote vote_on_gap(const struct sample_votes *v, const struct replica_facts *other,
-                             const struct repair_piece *piece)
+                             const struct repair_piece *piece, int64_t *offset)
 {
     const struct offset_range gap = v->sample->offsets;
     struct slice rest = piece->batches;
@@ -187,6 +188,7 @@ static enum vote vote_on_gap(const struct sample_votes *v, const struct replica_
             return VOTE_AGAINST;
     if (piece->is_lacking && other->is_damaged)
         return VOTE_SILENT;
+    *offset = piece->end;
     if (piece->end < gap.end)
         return VOTE_ASK_AGAIN;
     return piece->is_lacking || !other->agrees ? VOTE_ABSTAIN : VOTE_FOR;
@@ -216,16 +218,18 @@ static enum vote vote_on_batch(const struct sample_votes *v, const struct replic
 }
 
 bool sample_count_vote(struct sample_votes *v, const struct replica_facts *other,
-                       const struct repair_piece *piece)
+                       const struct repair_piece *piece, int64_t *offset)
 {
     enum vote vote;
 
     if (!other->has_answered)
         vote = VOTE_SILENT;
     else if (v->sample->kind == SAMPLE_START)
-        vote = vote_on_start(v, other, piece);
+        vote = vote_on_start(v, other, piece, offset);
+    else if (v->sample->kind == SAMPLE_GAP)
+        vote = vote_on_gap(v, other, piece, offset);
     else
-        vote = (v->sample->kind == SAMPLE_GAP ? vote_on_gap : vote_on_batch)(v, other, piece);
+        vote = vote_on_batch(v, other, piece);
     v->is_confirmed |= vote == VOTE_FOR;
     v->n_silent += vote == VOTE_SILENT || (vote == VOTE_ABSTAIN && !other->agrees && v->awaits_agreement);
     if (vote == VOTE_AGAINST) {
@@ -245,6 +249,6 @@ enum sample_verdict sample_verdict(const struct sample_votes *v)
     if (v->n_silent > 0)
         return VERDICT_OPEN;
     if (v->weight_against == 0)
-        return VERDICT_RIGHT;
+        return v->sample->kind == SAMPLE_GAP && !v->may_be_compacted ? VERDICT_WRONG : VERDICT_RIGHT;
     return v->sample->kind == SAMPLE_BATCH ? VERDICT_DISPUTED : VERDICT_WRONG;
 }

@@ -16,7 +16,8 @@
  *  5. Nothing else is tried after an interrupted pass, which may succeed in the next round.
  *  6. At most one disk is bad, so a sample that one other replica confirms is right.
  *  7. A single unverified replica can show that records are missing, but never that a batch is wrong.
- *  8. The start is lowered only to offsets that every other replica has. So no acknowledged DeleteRecords is undone. */
+ *  8. The start is lowered only to the highest start of all other replicas, so it undoes no DeleteRecords that one of them knows of.
+ *  9. Without compaction, a gap that no other replica confirms is damage. */
 #pragma once
 #include "log/damage/repair.h"
 #include "log/damage/samples.h"
@@ -41,7 +42,7 @@ struct repair_case {
     int32_t leader;
     bool lags; /* behind the leader's high watermark */
     int64_t hw;
-    struct offset_range offsets; /* the damaged segment, or what an unverified log lacks */
+    struct offset_range offsets; /* the damaged segment, or a gap of an unverified log */
     int64_t damage_end;          /* of the log's last damage */
     struct offset_range skip;    /* the operator's, if it has damage of this segment */
     bool is_retry;               /* nothing has changed since the last round */
@@ -85,7 +86,7 @@ enum sample_verdict {
 };
 
 int64_t sample_offset(const struct log_sample *s); /* the one to ask for first */
-/* Counts a replica's answer. Returns false if that replica has to be asked again, from piece->end on. */
+/* Counts a replica's answer for *offset. Returns false if it has to be asked again, for the new *offset. */
 bool sample_count_vote(struct sample_votes *v, const struct replica_facts *other,
-                       const struct repair_piece *piece);
+                       const struct repair_piece *piece, int64_t *offset);
 enum sample_verdict sample_verdict(const struct sample_votes *v);

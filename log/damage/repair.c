@@ -1,6 +1,5 @@
 #include "log/damage/repair.h"
 #include "base/check.h"
-#include "base/cover.h"
 #include "log/clean/swap.h"
 #include "log/damage/damage.h"
 #include "log/log_internal.h"
@@ -204,8 +203,6 @@ static int64_t own_lacking_end(const struct repair *r)
 {
     const struct offset_range damage = ranges_next(log_damage(r->task.view), r->offset);
 
-    if (r->offset < r->task.view->start)
-        return r->task.view->start;
     return damage.first <= r->offset ? damage.end : r->offset;
 }
 
@@ -393,10 +390,6 @@ static void on_switched(struct log_task *task)
         state->reindex_from = lower(state->reindex_from, r->range.first);
     if (r->order.method == REPAIR_MATCH)
         return;
-    if (r->range.first < log->start && log->start == task->view->start) { /* or DeleteRecords has raised it */
-        COVER(repair_lowers_log_start);
-        log->start = r->range.first;
-    }
     if (r->is_compacted)
         log_set_compacted(log);
     if (log->config->cleanup_compact)
@@ -447,10 +440,9 @@ static enum err begin_pass(struct log_task *task, enum err err)
     const struct segment *first = log_segment_at(log, offsets.first);
     const bool is_match = r->order.method == REPAIR_MATCH;
 
-    if (err || task->canceled || log->start != r->order.start || !log_active(log) ||
-        offsets.end > log_active(log)->base || (is_match && !first))
+    if (err || task->canceled || offsets.first < log->start || !first || offsets.end > log_active(log)->base)
         return err ? err : E_CANCELED;
-    r->range.first = lower(offsets.first, repair_segment_offsets(log, offsets.first).first);
+    r->range.first = repair_segment_offsets(log, offsets.first).first;
     r->range.end = repair_segment_offsets(log, offsets.end - 1).end;
     r->swap = (struct log_swap){.bases = r->range, .switched = on_switched, .then = end_pass};
     if (is_match) {
@@ -470,7 +462,7 @@ struct offset_range repair_segment_offsets(const struct log *log, int64_t offset
     const struct segment *s = log_segment_at(log, offset);
 
     if (!s)
-        return (struct offset_range){log->start, log->segments_n > 0 ? log->segments[0]->base : log->end};
+        return (struct offset_range){log->start, log->end};
     return (struct offset_range){s->base > log->start ? s->base : log->start,
                                  log_segment_end(log, log_segment_number(log, s))};
 }

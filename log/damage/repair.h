@@ -3,7 +3,7 @@
  *
  *     repair_prepare() ──► repair_new(), run repair_task() to its end, repair_supply() whenever repair_needs() ──► repair_finish()
  *
- * Always: 1. A pass replaces its whole range, or changes nothing. It never changes the log's end, and never raises its start.
+ * Always: 1. A pass replaces its whole range, or changes nothing. It never changes the log's start or end.
  *         2. A batch is written only if its CRC is right, and its offsets and its leader epoch continue those before it.
  *         3. Offsets stay in log_damage() until producers and .txnindex have their batches. After a crash the pass is repeated.
  *         4. A pass leaves as much of the disk free as appends do.
@@ -25,13 +25,10 @@ enum repair_method {
 
 struct repair_order {
     enum repair_method method;
-    /* The segments that have any of these offsets are replaced. A first offset below the log's start becomes its start. */
-    struct offset_range offsets;
-    int64_t
-        start; /* the log's, when this was decided. If it has risen before the pass, the pass is interrupted */
-    int n_sources;        /* each piece is asked of source 0 first */
-    bool prefers_sources; /* REPAIR_MATCH: to the log's own batches */
-    bool accepts_gaps;    /* of a source; otherwise that source lacks the offsets */
+    struct offset_range offsets; /* the segments that have any of them are replaced */
+    int n_sources;               /* each piece is asked of source 0 first */
+    bool prefers_sources;        /* REPAIR_MATCH: to the log's own batches */
+    bool accepts_gaps;           /* of a source; otherwise that source lacks the offsets */
     /* REPAIR_FILL: the operator has given these offsets up. Empty batches replace those that no source has. Other offsets that no source has
      * then stay damaged, and don't end the pass. */
     struct offset_range skip;

@@ -1,4 +1,6 @@
 #include "log/damage/samples.h"
+#include "base/check.h"
+#include "base/cover.h"
 #include "log/log_internal.h"
 
 static void add_sample(struct log_samples *s, const struct log_sample *sample)
@@ -67,4 +69,30 @@ void log_samples_init(struct log_samples *s, struct log *log)
 bool log_starts_within_segment(const struct log *log)
 {
     return log->segments_n > 0 && log->start > log->segments[0]->base;
+}
+
+bool log_may_have_lost(const struct log *log, int64_t offset)
+{
+    const struct segment *s;
+
+    if (log_is_verified(log) || log_was_compacted(log) || log->config->cleanup_compact)
+        return false;
+    s = log_segment_at(log, offset);
+    return s && offset >= s->row.end && offset >= log->start && offset < log->end;
+}
+
+void log_note_difference(struct log *log, struct offset_range offsets)
+{
+    ASSERT(!log_is_verified(log) && offsets.first < offsets.end);
+    TRACE(log->env->io, log_differs, log->name, (long long)offsets.first, (long long)offsets.end - 1);
+    if (!log_segment_at(log, offsets.first)) {
+        struct segment *missing = segment_new(log, offsets.first, "");
+
+        COVER(verification_finds_lost_first_segments);
+        missing->row.end = log->segments_n > 0 ? log->segments[0]->base : log->end;
+        log_segments_splice(log, 0, 0, &missing, 1);
+    }
+    log->start = offsets.first < log->start ? offsets.first : log->start;
+    log_note_damage(log, offsets);
+    log_assert_valid(log);
 }

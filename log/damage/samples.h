@@ -29,3 +29,7 @@ struct log_samples {
 void log_samples_init(struct log_samples *s, struct log *log);
 /* True if the log starts within a segment. The loss of segments can't cause that. */
 bool log_starts_within_segment(const struct log *log);
+/* True if the offset lies between the segments of an unverified log that shows no sign of compaction. Readers must not pass over it yet. */
+bool log_may_have_lost(const struct log *log, int64_t offset);
+/* On a lent, unverified log: the other replicas have refuted these offsets, so they are damaged. The start falls to the first of them. */
+void log_note_difference(struct log *log, struct offset_range offsets);

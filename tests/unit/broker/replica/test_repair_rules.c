@@ -114,9 +114,27 @@ TEST_EACH(repair_rules, the_other_replicas_decide_about_a_sample, votes)
             .end = 1, .batches = is_same && row->kind != SAMPLE_BATCH ? SLICE_NULL : bytes_slice(&batch)};
 
         batch_leader_epoch_set(&theirs, sample.batch.leader_epoch + !is_same);
-        CHECK(sample_count_vote(&v, &other, &piece));
+        CHECK(sample_count_vote(&v, &other, &piece, &(int64_t){0}));
     }
     CHECK_EQ(sample_verdict(&v), row->verdict);
     bytes_drop(&batch);
     heap_drop(heap);
+}
+
+/* The only other replica ends before the offsets that a log lacks. That confirms neither a later start nor a gap. */
+TEST(repair_rules, a_replica_that_is_behind_confirms_no_loss)
+{
+    const struct log_sample samples[] = {{.kind = SAMPLE_START, .offsets = {0, 28}},
+                                         {.kind = SAMPLE_GAP, .offsets = {20, 28}}};
+    const struct replica_facts other = {.has_answered = true, .start = 0, .end = 1};
+
+    for (int i = 0; i < 2; i++) {
+        struct sample_votes v = {.sample = &samples[i], .expired_ms = -1};
+        int64_t offset = sample_offset(v.sample);
+
+        while (!sample_count_vote(&v, &other, &(struct repair_piece){.end = INT64_MAX, .is_lacking = true},
+                                  &offset))
+            CHECK_EQ(offset, 0);
+        CHECK_EQ(sample_verdict(&v), VERDICT_WRONG);
+    }
 }

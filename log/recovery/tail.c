@@ -188,7 +188,8 @@ static enum err find_damage_from(struct segment *s, int64_t from)
     if (err)
         return err;
     while (!err)
-        err = segment_walk_head(&w, &v);
+        if ((err = segment_walk_batch(&w, &v)) == E_CORRUPT_MESSAGE)
+            err = segment_walk_skip_damage(&w);
     segment_walk_close(&w);
     return err == E_EOF ? E_OK : err;
 }

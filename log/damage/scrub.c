@@ -2,7 +2,7 @@
 #include "log/aborted.h"
 #include "log/damage/scan.h"
 #include "log/log_internal.h"
-#include "log/manifest_file.h"
+#include "log/recovery/recovery.h"
 
 enum { SCRUB_AHEAD = 256 << 10 };
 
@@ -255,6 +255,27 @@ static enum err check_manifest(struct log_scrub *scrub)
     return err == E_MALFORMED ? E_OK : err;
 }
 
+/* A disk may bring back files that were deleted. Such segments are removed, and such a manifest is replaced by a higher generation. */
+static enum err check_names(struct log_scrub *scrub)
+{
+    struct log *view = scrub->task.view;
+    char *path = log_path(view);
+    struct listing l;
+    enum err err = listing_read(view->env->io, path, &l);
+
+    scrub->found_generation = l.generation;
+    for (int i = 0; i < l.segments.n && !err; i++) {
+        struct segment *s = segment_new(view, l.segments.v[i].base, "");
+
+        if (!ranges_contain(&scrub->bases, s->base))
+            err = segment_remove_files(s);
+        segment_free(s);
+    }
+    listing_drop(&l);
+    heap_free(view->env->heap, path);
+    return err;
+}
+
 static enum err scrub_stretch(struct log_task *task)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
@@ -271,7 +292,7 @@ static enum err scrub_stretch(struct log_task *task)
     vector_drop(env->heap, &x.aborts);
     producers_drop(&x.producers);
     segment_walk_close(&x.walk);
-    if (!err && scrub->check_epochs)
+    if (!err && scrub->check_epochs && !(err = check_names(scrub)))
         err = check_manifest(scrub);
     return !err && scrub->check_epochs ? load_saved_epochs(scrub) : err;
 }
@@ -347,6 +368,9 @@ static enum err end_stretch(struct log_task *task, enum err err)
         !epochs_are_equal(&scrub->saved_epochs, &task->log->epochs))
         task->log->epochs_dirty = true;
     task->log->manifest.dirty |= scrub->wrong_manifest;
+    if (scrub->found_generation > task->log->manifest.generation)
+        task->log->manifest.generation = scrub->found_generation;
+    vector_drop(view->env->heap, &scrub->bases);
     epochs_drop(&scrub->saved_epochs);
     if (is_stale)
         return E_CANCELED;
@@ -370,6 +394,14 @@ static struct segment *choose_segment(struct log_scrub *scrub)
     return scrub->next < log->end ? log_segment_at(log, scrub->next) : NULL;
 }
 
+static void list_bases(const struct log *log, struct ranges *bases)
+{
+    for (uint32_t i = 0; i < log->segments_n; i++)
+        ranges_add(bases, log->env->heap,
+                   (struct offset_range){log->segments[i]->base, log->segments[i]->base + 1});
+    ranges_add(bases, log->env->heap, (struct offset_range){log->end, INT64_MAX});
+}
+
 static enum err begin_stretch(struct log_task *task, enum err err)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
@@ -389,6 +421,8 @@ static enum err begin_stretch(struct log_task *task, enum err err)
     (void)!segment_tail_write(s); /* these index rows may lead past damage */
     scrub->active = s == log_active(log);
     scrub->check_epochs = scrub->next == log->start;
+    if (scrub->check_epochs)
+        list_bases(log, &scrub->bases);
     scrub->check_aborts = log_damage(log)->n == 0 && log_damage_state(log)->reindex_from == INT64_MAX;
     log_task_view(task, log_segment_number(log, s), 1);
     cold_inspect(task->view, scrub->active && s->tail ? INSPECT_AS_READ : INSPECT_DISK);

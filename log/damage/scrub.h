@@ -33,6 +33,8 @@ struct log_scrub {
     int64_t time_row_offset; /* the last that .timeindex was seen to name */
     bool check_epochs;       /* and the manifest */
     bool wrong_manifest;
+    int64_t found_generation;   /* of the newest manifest in the directory */
+    struct ranges bases;        /* at which the log has a segment, or may roll one */
     struct epochs saved_epochs; /* empty if the file is missing or malformed */
     bool check_aborts;          /* false: the log is damaged, so .txnindex has to wait for the repair */
 };

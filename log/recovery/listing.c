@@ -47,11 +47,11 @@ static void add_name(void *arg, const char *name, bool is_dir)
     }
 }
 
-enum err listing_read(struct recovery *r)
+enum err listing_read(struct io *io, const char *dir, struct listing *out)
 {
-    r->listing = (struct listing){.heap = r->log->env->heap, .limit = INT64_MAX};
-    bytes_init(&r->listing.leftovers, r->listing.heap);
-    return dir_list(r->log->env->io, r->path, add_name, &r->listing);
+    *out = (struct listing){.heap = io_heap(io), .limit = INT64_MAX};
+    bytes_init(&out->leftovers, out->heap);
+    return dir_list(io, dir, add_name, out);
 }
 
 void listing_drop(struct listing *l)

@@ -43,7 +43,7 @@ static enum err finish_swaps(struct recovery *r, const struct manifest *m)
     if ((err = clean_swap_recover(r->log->env->io, r->path, m)))
         return err;
     listing_drop(&r->listing);
-    return listing_read(r);
+    return listing_read(r->log->env->io, r->path, &r->listing);
 }
 
 static enum err claim_by_manifest(struct recovery *r, const struct manifest *m)
@@ -260,7 +260,7 @@ static enum err recover_state(struct recovery *r)
 enum err log_recover(struct log *log, const struct log_start *from)
 {
     struct recovery r = {.log = log, .from = from, .path = log_path(log), .rewrite_from = INT64_MAX};
-    enum err err = listing_read(&r);
+    enum err err = listing_read(log->env->io, r.path, &r.listing);
 
     log->dir_exists = err != E_NOENT;
     if (!err || !log->dir_exists)

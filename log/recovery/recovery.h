@@ -29,7 +29,7 @@ struct recovery {
 };
 
 /* ---- listing.c ---- */
-enum err listing_read(struct recovery *r);
+enum err listing_read(struct io *io, const char *dir, struct listing *out); /* drop it in any case */
 void listing_drop(struct listing *l);
 /* Gives the log a segment for each .log from offset `from` on, with an empty row. Removes leftovers, and the files of all other segments
  * that the log doesn't have. */

@@ -135,7 +135,7 @@ def test_a_wrong_bit_affects_only_its_batch(node):
         data = bytearray(logs[partition].read_bytes())
         data[damaged_offsets[partition] * batch_size + position] ^= 1
         logs[partition].write_bytes(data)
-    logs[0].with_suffix(".index").rename(logs[2].with_suffix(".index"))
+    logs[1].with_suffix(".index").rename(logs[2].with_suffix(".index"))
 
     for end_offset in (count, count + 1):
         node.start()

@@ -465,17 +465,21 @@ static void scrub_without_manifest(struct run *r, struct log_world *w)
 
     checkpoint_at(r, BATCHES);
     world_remove_manifest(w);
+    CHECK_OK(sim_file_put(r->sim, 1, path_of(r, 1, ".log"), "old", 3));
+    if (r->variant == 1)
+        CHECK_OK(sim_file_put(r->sim, 1, DIR "/" MANIFEST_PREFIX "99.deleted", "old", 3));
     log_scrub_init(&scrub, w->log, 0, INT32_MAX);
     CHECK_OK(log_task_run(&scrub.task, WORLD_T0));
+    CHECK_EQ(sim_file_size(r->sim, 1, r->path), -1);
     checkpoint_at(r, BATCHES);
     kill_and_start(w);
     check_whole(w, true);
 }
 
-/* If the scrub misses the manifest, the next checkpoint writes it again. */
+/* If the scrub misses the manifest, the next checkpoint writes it again. Files that have come back from the past are removed. */
 TEST(manifest, the_scrub_restores_it)
 {
-    run_variants(scrub_without_manifest, 1);
+    run_variants(scrub_without_manifest, 2);
 }
 
 static void retain_on_full_disk(struct run *r, struct log_world *w)

@@ -357,6 +357,22 @@ TEST(manifest, an_epoch_from_the_disk_stays_unconfirmed)
     run_variants(raise_last_epoch, 2);
 }
 
+static void append_after_deleting_all(struct run *r, struct log_world *w)
+{
+    append_until(r, 1);
+    CHECK_OK(log_start_set(w->log, w->base[1], w->base[1]));
+    checkpoint_at(r, 1);
+    checkpoint_at(r, 2);
+    kill_and_start(w);
+    CHECK_EQ(epochs_at(log_epochs(w->log), w->base[1]), w->epoch[1]);
+}
+
+/* If all records were deleted and more follow in the same leader epoch, a restart still knows that epoch. */
+TEST(manifest, an_emptied_log_saves_its_epoch_again)
+{
+    run_variants(append_after_deleting_all, 1);
+}
+
 static void copy_a_gap(struct run *r, struct log_world *w)
 {
     struct log_append a = {.origin = LOG_FROM_LEADER};

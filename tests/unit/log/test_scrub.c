@@ -191,11 +191,6 @@ static void scrub_wrong_aborts(struct run *r)
     struct slice good = read_file(r, path);
 
     for (size_t at = 0; at < good.len; at++) {
-        bool lowers_stable =
-            at % ABORTED_ROW >= 26 && good.p[at] & 0x01; /* that only makes searches longer */
-
-        if (lowers_stable)
-            continue;
         CHECK_OK(sim_file_flip(r->sim, 1, path, (int64_t)at, 0x01));
         check_restored(r, path, good);
     }
@@ -207,6 +202,21 @@ static void scrub_wrong_aborts(struct run *r)
 TEST(scrub, finds_wrong_aborted_transactions)
 {
     run(scrub_wrong_aborts);
+}
+
+static void read_wrong_aborts(struct run *r)
+{
+    enum { PRODUCER_ID_END = 10 };
+
+    world_verify_aborted(&r->w, 0, FILE_MAX);
+    CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".txnindex", PRODUCER_ID_END - 1, 0x40));
+    world_verify_aborted(&r->w, 0, FILE_MAX);
+}
+
+/* Even before any scrub, a read of committed records doesn't believe a wrong row of .txnindex. */
+TEST(scrub, is_not_needed_for_a_read_of_committed_records)
+{
+    run(read_wrong_aborts);
 }
 
 static void scrub_dead_disk(struct run *r)

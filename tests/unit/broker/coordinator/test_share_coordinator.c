@@ -195,7 +195,7 @@ TEST(share_coordinator, pruning_keeps_idle_groups)
     end = log_end(state_log(&w, old));
     three_nodes_run(&w.nodes, SHARE_PRUNE_INTERVAL_MS + 5000);
     CHECK_EQ(log_start(state_log(&w, old)), 0);
-    three_nodes_run(&w.nodes, SHARE_PRUNE_INTERVAL_MS);
+    three_nodes_run(&w.nodes, SHARE_PRUNE_INTERVAL_MS + 5000); /* an idle partition is fetched every 7.5 s */
     for (int i = 0; i < N; i++)
         CHECK(log_start(state_log(&w, i)) == end && log_end(state_log(&w, i)) == end + 2);
     weir_node_crash(w.nodes.v[old], SIM_PROCESS);

@@ -16,6 +16,8 @@
  *     state. So the older log wins if the newer epoch is in doubt, or if only its own records are known to be committed.
  *  8. Nothing confirms a single witness. A newer log overrules it if that is known to be committed, or the witness may have lost records.
  *
+ * Limit:  rules 7 and 8 rely on high watermarks, which are stored some seconds late. Until then a bad disk can make the wrong one of two
+ *         diverged logs win: if there is one witness, or if the last leader has committed only records of older epochs.
  * Always: the leader has reported a log. The numbers in a report are only compared, so they may have any value. */
 #pragma once
 #include "metadata/ailments.h"

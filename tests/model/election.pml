@@ -2,10 +2,11 @@
  * events. test_election.py sets these parameters:
  *
  *   MIN_ISR   min.insync.replicas: 1 or 2
+ *   RECORDS   the most that a log has: 1 or 2
  *   FAULT     what happens to the log of a broker that is down
  *   RULE      weir's rule, or a simpler one
  *   MOVES     1: reassignments remove and add replicas
- *   MARKS     1: a replica has stored its high watermark when it goes down. 0: it never has
+ *   MARKS     1: the witnesses learn and store each high watermark at once. 0: they never do
  *   BUSY      1: a leader commits records of older epochs only together with one of its own
  *
  * Left out: damage within a log, compaction, retention, unclean elections, and a single witness that has stopped cleanly. */
@@ -25,9 +26,8 @@
 #define ONLY_WITNESSES  7 /* no other replica may lead */
 #define HASTY_MOVES     8 /* a reassignment removes a replica whatever the ISR is */
 
-#define RECORDS 2
-#define EPOCHS  3 /* in which something is written */
-#define NOBODY  3
+#define EPOCHS 3 /* in which something is written */
+#define NOBODY 3
 
 /* A set of brokers has a bit for each. */
 #define ONLY(i)     (1 << (i))
@@ -120,7 +120,7 @@ inline commit(n) {
     target = FIRST(n, disk[leader]);
     committed = (EXTENDS(committed, target) -> committed : target);
     promised = ((COUNT(isr) >= 2 || FAULT == KILLS) && n > LENGTH(promised) -> target : promised);
-    for (i : 0 .. 2) { mark[i] = (MARKS && HAS(isr, i) && n > mark[i] -> n : mark[i]) }
+    for (i : 0 .. 2) { mark[i] = (MARKS && HAS(AWAITED, i) && n > mark[i] -> n : mark[i]) }
     i = 0; target = 0; printf("%d commits %d records\n", leader, n)
 }
 

@@ -9,7 +9,7 @@ import pytest
 pytestmark = [pytest.mark.soak, pytest.mark.needs("spin", "cc")]
 
 MODEL = Path(__file__).with_name("election.pml")
-DEFAULTS = "MIN_ISR=2 FAULT=BAD_DISK RULE=WEIR MOVES=0 MARKS=0 BUSY=0"
+DEFAULTS = "MIN_ISR=2 RECORDS=1 FAULT=BAD_DISK RULE=WEIR MOVES=0 MARKS=0 BUSY=0"
 
 
 def find_loss(folder, parameters):
@@ -30,11 +30,11 @@ def find_loss(folder, parameters):
 
 
 @pytest.mark.parametrize("parameters", [
-    "MOVES=1",
+    "MOVES=1 RECORDS=2",
     "FAULT=POWER_CUT",
     "FAULT=OLD_DISK BUSY=1",
     "FAULT=OLD_DISK MARKS=1",
-    "MIN_ISR=1 FAULT=KILLS",
+    "MIN_ISR=1 FAULT=KILLS RECORDS=2",
     "MIN_ISR=1 MARKS=1",
     "MIN_ISR=1 FAULT=OLD_DISK MARKS=1 BUSY=1",
 ])

@@ -275,6 +275,15 @@ static void eligible_replica_down(struct world *w)
     no_leader(w);
     w->replicas[2].eligible = true;
 }
+static void second_witness_down(struct world *w)
+{
+    struct NodeStatusResponse_LeaderlessLog log = {
+        .topic = SLICE("t"), .last_epoch = 4, .end_offset = 10, .damaged = true};
+
+    eligible_replica_down(w);
+    view_add_status(&w->arena, &w->view, &w->brokers[0],
+                    &(struct NodeStatusResponse){.leaderless_logs = {&log, 1}});
+}
 static void disk_takes_a_replica(struct world *w)
 {
     disk_failed(w);
@@ -313,6 +322,11 @@ static const struct {
      "broker 3 (h:0) is down",
      {"broker 3 had all its records", "if one more controller fails"},
      "loses the records that they lack"},
+    {second_witness_down,
+     VERDICT_CRITICAL,
+     "broker 3 (h:0) is down",
+     {"broker 3 had all its records", "if one more controller fails"},
+     "of t-0, broker 1 has offsets 0-9 (last epoch 4, damaged) and broker 2 has not reported its log"},
     {disk_takes_a_replica,
      VERDICT_CRITICAL,
      "1 directory is offline: /d of broker 2",

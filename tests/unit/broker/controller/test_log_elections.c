@@ -1,0 +1,62 @@
+/* Three whole nodes, and a partition on two of them that loses its ISR. tests/unit/metadata/test_election.c tests the rules. */
+#include "tests/unit/broker/support/replicated_topic.h"
+
+enum { SETTLE_MS = 20000 }; /* more than a session and leader.election.timeout.ms together */
+
+static const struct image_partition *partition(const struct three_nodes *w)
+{
+    return image_partition(image_topic_by_name(control_image(weir_node_control(w->v[2])), SLICE("t")), 0);
+}
+
+static void start(struct three_nodes *w)
+{
+    three_nodes_init(w, 1);
+    three_nodes_produce(w, 0, three_nodes_topic(w, 1, 2, "min.insync.replicas", "2"), 0, 3);
+    three_nodes_run(w, 2000);
+}
+
+static const struct {
+    enum { PAUSED, STOPPED, KILLED } how;
+    bool leads;
+} RETURNS[] = {{PAUSED, true}, {STOPPED, true}, {KILLED, false}};
+
+/* One of two witnesses leads without the other only if its log can't have changed. Otherwise the partition waits for the second. */
+TEST_EACH(log_elections, one_witness_leads_only_if_it_is_sure_of_its_log, RETURNS)
+{
+    struct three_nodes w;
+
+    start(&w);
+    if (row->how == PAUSED) {
+        sim_pause(w.sim, 2, true);
+    } else if (row->how == STOPPED) {
+        weir_node_stop(w.v[1]);
+        CHECK(sim_run(w.sim, weir_node_over, w.v[1], SETTLE_MS * NS_PER_MS));
+    } else {
+        weir_node_crash(w.v[1], SIM_PROCESS);
+    }
+    three_nodes_run(&w, SETTLE_MS);
+    weir_node_crash(w.v[0], SIM_PROCESS);
+    if (row->how == PAUSED)
+        sim_pause(w.sim, 2, false);
+    else
+        weir_node_start(w.v[1]);
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK_EQ(partition(&w)->leader, row->leads ? 2 : -1);
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK(partition(&w)->n_isr == 2 && partition(&w)->n_last_elr == 0);
+    three_nodes_drop(&w);
+}
+
+/* The leader of an idle partition goes on without a dead follower too, so that a later write needs no controller. */
+TEST(log_elections, an_idle_leader_releases_a_dead_witness)
+{
+    struct three_nodes w;
+
+    start(&w);
+    three_nodes_set(&w, "min.insync.replicas", "1");
+    weir_node_crash(w.v[1], SIM_PROCESS);
+    three_nodes_run(&w, 4000);
+    CHECK(partition(&w)->n_isr == 1 && partition(&w)->n_last_elr == 0);
+    three_nodes_drop(&w);
+}

@@ -77,6 +77,7 @@ struct log_manifest {
     int64_t described_end;    /* no manifest or tip reaches further */
     int64_t required_end;     /* the records before it need a manifest to survive a crash */
     int64_t unconfirmed_from; /* log_vouched_end(); INT64_MAX: all epochs are confirmed */
+    int32_t followed_epoch;   /* for the next one */
     uint8_t n_writers;        /* running syncs that write one */
     bool unverified;
     bool compacted;

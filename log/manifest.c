@@ -95,6 +95,26 @@ void log_set_unconfirmed(struct log *log, int64_t from)
     log->manifest.unconfirmed_from = from;
 }
 
+int32_t log_followed_epoch(const struct log *log)
+{
+    return log->manifest.tip.followed_epoch;
+}
+
+bool log_raise_followed_epoch(struct log *log, int32_t epoch)
+{
+    ASSERT(!log_is_lent(log));
+    if (epoch <= log->manifest.followed_epoch)
+        return false;
+    log->manifest.followed_epoch = epoch;
+    log->manifest.dirty = true;
+    return true;
+}
+
+bool log_is_storing_epoch(const struct log *log)
+{
+    return log->manifest.followed_epoch > log_followed_epoch(log) && log->start < log->end;
+}
+
 void log_set_verified(struct log *log)
 {
     ASSERT(!log_is_lent(log));
@@ -123,6 +143,7 @@ enum err log_inherit_claim(struct log *copy, const struct log *original)
         return E_CORRUPT_MESSAGE;
     if (log_was_compacted(original))
         log_set_compacted(copy);
+    (void)log_raise_followed_epoch(copy, original->manifest.followed_epoch);
     log_set_unconfirmed(copy, original->manifest.unconfirmed_from);
     err = log_start_set(copy, original->start, original->start);
     if (err || copy->end < original->end || epochs_are_equal(&copy->epochs, &original->epochs))
@@ -147,7 +168,7 @@ void log_require_manifest(struct log *log, int64_t end)
 
 bool log_manifest_is_required(const struct log *log)
 {
-    return !log->promised && log->manifest.required_end > log->synced;
+    return !log->promised && (log->manifest.required_end > log->synced || log_is_storing_epoch(log));
 }
 
 bool log_manifest_is_due(const struct log *log)
@@ -204,6 +225,7 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
     if (own->generation == 0)
         io_random(log->env->io, &own->tip.log_id, sizeof(own->tip.log_id));
     m.tip.log_id = own->tip.log_id;
+    m.tip.followed_epoch = own->followed_epoch;
     m.tip.generation = ++own->generation;
     for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base < last->base; i++)
         if (start < last->base && start < log_segment_end(log, i))
@@ -242,6 +264,7 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
                                           .generation = m->tip.generation,
                                           .described_end = m->tip.active.row.end,
                                           .unconfirmed_from = m->unconfirmed_from,
+                                          .followed_epoch = m->tip.followed_epoch,
                                           .unverified = unverified,
                                           .compacted = m->compacted};
 }

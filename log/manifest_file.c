@@ -53,6 +53,7 @@ static void put_tip(struct bytes *out, const struct manifest_tip *tip)
     put(out, tip->has_producers, 1);
     put(out, tip->snapshot, 8);
     put(out, tip->snapshot_crc, 4);
+    put(out, tip->followed_epoch, 4);
     put_segment(out, &tip->active);
 }
 
@@ -158,6 +159,7 @@ static void take_tip(struct input *in, struct manifest_tip *tip)
     tip->has_producers = take(in, 1);
     tip->snapshot = take(in, 8);
     tip->snapshot_crc = (uint32_t)take(in, 4);
+    tip->followed_epoch = (int32_t)take_within(in, 4, 0, INT32_MAX);
     tip->active = take_segment(in, 0);
 }
 

@@ -13,9 +13,10 @@ static int64_t lower(int64_t a, int64_t b)
 
 /* ---- two logs ---- */
 
+/* Offsets alone prove no records: they may come from the names of empty files. */
 static bool is_empty(const struct log_summary *log)
 {
-    return log->start >= log->end;
+    return log->start >= log->end || log->n_epochs == 0;
 }
 
 static int64_t epoch_end(const struct log_summary *log, int row)
@@ -123,27 +124,31 @@ static bool matches_manifest(const struct contender *c)
     return c->log->verified && !c->log->damaged;
 }
 
-static bool is_epoch_in_doubt(const struct log_election *e, const struct contender *c)
+/* The newest epoch in which the log is known to have been a part of the leader's. */
+static int32_t rank_of(const struct contender *c)
 {
-    each_reported (other, e)
-        if (other != c && last_epoch(other) == last_epoch(c))
-            return false;
-    return c->log->last_epoch_in_doubt;
+    const int32_t followed = c->log->followed_epoch;
+
+    return followed > last_epoch(c) && followed < c->log->leader_epoch ? followed : last_epoch(c);
 }
 
-static bool has_committed_more(const struct contender *c, const struct contender *than)
+/* True if the last batch of `newer` may be one of `older` whose epoch is damaged. */
+static bool is_rank_in_doubt(const struct log_election *e, const struct contender *newer,
+                             const struct contender *older)
 {
-    return c->log->hw > common_end(c->log, than->log);
+    each_reported (other, e)
+        if (other != newer && last_epoch(other) == last_epoch(newer))
+            return false;
+    return newer->log->last_epoch_in_doubt && newer->log->followed_epoch < last_epoch(newer) &&
+           (newer->reach <= older->reach || !newer->is_witness);
 }
 
 /* Rule 7. */
 static bool older_prevails(const struct log_election *e, const struct contender *older,
                            const struct contender *newer)
 {
-    if (!matches_manifest(older))
-        return false;
-    return (older->is_witness && is_epoch_in_doubt(e, newer)) ||
-           (has_committed_more(older, newer) && !has_committed_more(newer, older));
+    return older->is_witness && (older->log->verified || !newer->is_witness) &&
+           is_rank_in_doubt(e, newer, older);
 }
 
 static bool is_flawed(const struct contender *c)
@@ -172,17 +177,20 @@ static bool is_better(const struct log_election *e, const struct contender *a, c
     if (extends(a, b) || extends(b, a))
         return a->reach != b->reach ? a->reach > b->reach : wins_tie(a, b);
     COVER(election_compares_diverged_logs);
-    return last_epoch(a) > last_epoch(b) ? !older_prevails(e, b, a) : older_prevails(e, a, b);
+    return rank_of(a) > rank_of(b) ? !older_prevails(e, b, a)
+                                   : rank_of(a) < rank_of(b) && older_prevails(e, a, b);
 }
 
 /* ---- who leads ---- */
 
-/* Rule 8. */
+/* Rule 8. A third replica may have stored the epoch that the witness has lost. */
 static bool overrules(const struct log_election *e, const struct contender *c,
                       const struct contender *witness)
 {
-    return last_epoch(c) > last_epoch(witness) && !is_epoch_in_doubt(e, c) &&
-           (has_committed_more(c, witness) || !witness->is_eligible || !matches_manifest(witness));
+    each_reported (other, e)
+        if (!extends(other, c) && is_better(e, other, c))
+            return false;
+    return c->log->verified && is_better(e, c, witness);
 }
 
 /* Rules 4 and 5. NULL: no replica has reported a log. */

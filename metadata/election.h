@@ -9,15 +9,15 @@
  *     can't have changed: it was closed cleanly and matches its manifest. A running broker that still reads its log is always awaited.
  *  3. An unclean election needs no witness. If none is left, it follows by itself when all replicas have reported.
  * Who:
- *  4. Only witnesses are ranked. Another replica may have a newer epoch, and yet lack a record of an older one that was committed later.
+ *  4. Only witnesses are ranked. Kafka and weir 0.1.0 store no epochs for rule 7, so another log may seem newer, and lack records.
  *  5. The best log that extends the best witness's leads. So what survives a power cut on any replica is kept.
  *  6. Of two logs that agree, the longer is better. Offsets that no replica can supply don't count.
- *  7. Of two logs that diverge, the one with the newer epoch is better. But no CRC covers an epoch, and a disk may be put back to an earlier
- *     state. So the older log wins if the newer epoch is in doubt, or if only its own records are known to be committed.
- *  8. Nothing confirms a single witness. A newer log overrules it if that is known to be committed, or the witness may have lost records.
+ *  7. Of two logs that diverge, the better one has followed the later leader: it has a record of that epoch, or has stored the epoch
+ *     (broker/replica/commit.c). But no CRC covers the epoch of a batch, so a single batch doesn't outrank a witness that is as long.
+ *  8. Nothing confirms a single witness, whose disk may have been put back to an earlier state. So verified logs are ranked with it.
  *
- * Limit:  rules 7 and 8 rely on high watermarks, which are stored some seconds late. Until then a bad disk can make the wrong one of two
- *         diverged logs win: if there is one witness, or if the last leader has committed only records of older epochs.
+ * Limit:  if a crash leaves a single batch of an epoch on one replica, before any checkpoint, the reports don't show whether that epoch is
+ *         damaged. Rule 7 errs if the other witness was put back to a diverged state, and rule 8 if the epoch is damaged.
  * Always: the leader has reported a log. The numbers in a report are only compared, so they may have any value. */
 #pragma once
 #include "metadata/ailments.h"
@@ -34,6 +34,7 @@ struct log_summary {
     bool was_in_sync;         /* this process has had the log open as a member of the ISR */
     bool stopped_cleanly;     /* in the broker epoch that the controller knew before this one */
     bool last_epoch_in_doubt; /* neither a manifest nor a second batch confirms it */
+    int32_t followed_epoch;   /* log_followed_epoch() */
     int64_t start, hw, end;
     int n_epochs, n_damage;
     struct summary_epoch {

@@ -440,6 +440,7 @@ static void fill_partition(struct fetch_stream *s, struct partition *p,
     out->log_start_offset = log_start(p->log);
     out->partition_max_bytes = (int32_t)config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
     out->high_watermark = p->rep.hw;
+    out->owes_epoch = partition_owes_epoch(p, p->rep.leader_epoch);
     if (log_settings(p->log)->max_message_bytes > s->batch_max)
         s->batch_max = log_settings(p->log)->max_message_bytes;
 }

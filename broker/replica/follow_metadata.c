@@ -53,6 +53,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
                                    .leader_epoch = ip->leader_epoch,
                                    .partition_epoch = ip->partition_epoch,
                                    .log_end = log_end(p->log),
+                                   .owes_epoch = partition_owes_epoch(p, ip->leader_epoch),
                                    .in_isr = ids_has(partition_isr(ip), self) && is_registered(ps),
                                    .replicas = others};
     for (int i = 0; i < ip->n_replicas && s.n < REPLICAS_MAX; i++) {
@@ -82,6 +83,9 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         watchers_wake_followers(p); /* a follower that has left the ISR may join with its next fetch */
         isr_start_lag_timer(ps);
     }
+    if (p->rep.role == ROLE_LEADER &&
+        ((p->rep.owes_epoch && partition_store_epoch(p)) || log_is_storing_epoch(p->log)))
+        partition_flush(ps, p, NULL);
     isr_check_witnesses(ps, p);
     if (ids_has(partition_isr(ip), self) && is_registered(ps))
         leaderless_note_in_sync(p);

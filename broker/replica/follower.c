@@ -30,6 +30,7 @@ bool follower_agrees_with_leader(const struct partition *p)
 
 static void note_agreement(struct partitions *ps, struct partition *p)
 {
+    (void)partition_store_epoch(p);
     if (p->follower.agrees)
         return;
     p->follower.agrees = true;
@@ -106,7 +107,7 @@ static enum err append_records(struct partitions *ps, struct partition *p, struc
     }
     if (err == E_CORRUPT_MESSAGE)
         repair_alert_leader(ps, p);
-    if (!err && a.flush_due)
+    if (!err && (partition_store_epoch(p) || a.flush_due))
         work->kind = WORK_FLUSH;
     return err;
 }
@@ -117,7 +118,8 @@ static enum err follow_leader_offsets(struct partitions *ps, struct partition *p
 {
     struct follow_step step;
 
-    if (replication_follow_leader_hw(&p->rep, p->follower.leader_hw))
+    if (!partition_owes_epoch(p, p->rep.leader_epoch) &&
+        replication_follow_leader_hw(&p->rep, p->follower.leader_hw))
         partition_hw_rose(ps, p); /* consumers may read from a follower */
     step = decide(p, &(struct follow_answer){.verdict = FOLLOW_MATCHES, .start = p->follower.leader_start});
     return step.action == FOLLOW_RAISE_START ? log_start_set(p->log, step.offset, p->rep.hw) : E_OK;

@@ -156,6 +156,8 @@ static void check_lagging_followers(struct timer *t)
         if (p->rep.role != ROLE_LEADER || p->rep.n == 0)
             continue;
         leads = true;
+        if (log_is_storing_epoch(p->log)) /* the disk may have been full */
+            partition_flush(ps, p, NULL);
         partition_advance_hw(ps, p); /* a follower that was about to join may have stopped */
         propose_if_due(ps, p);
     }

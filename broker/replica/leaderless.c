@@ -14,9 +14,10 @@ static void summarize(const struct partitions *ps, const struct partition *p, st
 {
     const struct epochs *epochs = log_epochs(p->log);
     const struct ranges *damage = log_damage(p->log);
-    int n = log_start(p->log) < log_end(p->log) ? epochs->n : 0;
+    int n = log_start(p->log) < log_end(p->log) && log_size(p->log) > 0 ? epochs->n : 0;
 
     out->start = log_start(p->log);
+    out->followed_epoch = log_followed_epoch(p->log);
     out->hw = p->rep.hw;
     out->end = log_end(p->log);
     out->verified = log_is_verified(p->log);

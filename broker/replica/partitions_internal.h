@@ -171,6 +171,10 @@ const struct image_partition *partition_in_image(const struct partitions *ps, co
 void partition_apply_metadata(struct partitions *ps, struct partition *p);
 
 /* commit.c */
+/* True if the high watermark must not rise in that leader epoch before the log has stored it. */
+bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch);
+/* For a log that agrees with the leader's. Returns true if it owes the epoch, and this call has made a flush due. */
+bool partition_store_epoch(struct partition *p);
 /* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */
 void partition_advance_hw(struct partitions *ps, struct partition *p);
 void partition_hw_rose(struct partitions *ps,

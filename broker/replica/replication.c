@@ -100,7 +100,7 @@ bool replication_commits_alone(const struct replication *r, int64_t now_ms)
     for (int i = 0; i < r->n; i++)
         if (hw_waits_for(r, &r->followers[i], now_ms))
             return false;
-    return r->role == ROLE_LEADER && replication_enough(r);
+    return r->role == ROLE_LEADER && replication_enough(r) && !r->owes_epoch;
 }
 
 /* Returns true if the high watermark rose. */
@@ -113,7 +113,7 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
     for (int i = 0; i < r->n; i++)
         if (r->followers[i].end < to && hw_waits_for(r, &r->followers[i], now_ms))
             to = r->followers[i].end;
-    if (to <= r->hw)
+    if (to <= r->hw || r->owes_epoch)
         return false;
     r->hw = to;
     return true;
@@ -208,6 +208,7 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     if (new_epoch)
         r->end_asked = INT64_MAX;
     r->in_isr = s->in_isr;
+    r->owes_epoch = s->owes_epoch && role == ROLE_LEADER && s->n > 0;
     r->role = role;
     r->leader = s->leader;
     r->leader_epoch = s->leader_epoch;
@@ -215,6 +216,11 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     r->min_isr = s->min_isr < s->n + 1 ? s->min_isr : s->n + 1;
     (void)hw_advance(r, now_ms);
     return changed;
+}
+
+void replication_on_epoch_stored(struct replication *r)
+{
+    r->owes_epoch = false;
 }
 
 /* Returns true if the high watermark rose. */

@@ -14,7 +14,7 @@
  *  3. One ISR at a time is proposed. It contains the leader.
  *  4. A follower is proposed to join the ISR only when it has reached the high watermark and the start of the
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
- *  5. Below min.insync.replicas the high watermark stands still.
+ *  5. Below min.insync.replicas the high watermark stands still. So it does while the leader owes its epoch (commit.c).
  *  6. A follower that the controller has removed or refused probably ails (metadata/change.h). The high watermark waits for it to join
  *     only if its lag is less than 1/100 of the time since the back-off after that ended: 10 ms after a second. So a quick follower soon
  *     joins a busy leader, and a slow one seldom holds up writes.
@@ -63,6 +63,7 @@ struct replication {
     int32_t lag_max_ms;
     int64_t end_asked, end_asked_ms; /* the last question of replication_confirm_end(); INT64_MAX: none */
     bool in_isr;
+    bool owes_epoch;
     bool proposing;           /* an ISR was proposed, and neither refused nor seen in an image yet */
     int64_t release_retry_ms; /* an unchanged ISR isn't proposed before then */
     int n;                    /* replicas besides this one */
@@ -79,6 +80,7 @@ struct replication_state {
     int32_t leader, leader_epoch, partition_epoch;
     int32_t min_isr;                /* as configured */
     int64_t log_end;                /* includes records that aren't synced yet */
+    bool owes_epoch;                /* partition_owes_epoch() */
     bool is_replica;                /* this broker has a replica */
     bool in_isr;                    /* this process is, not an earlier one */
     int n;                          /* the number of other replicas */
@@ -89,6 +91,7 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
                              int64_t now_ms);
 /* The log grew, was flushed, or (a follower's) was truncated, and ends at `end`. true: the high watermark rose. */
 bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms);
+void replication_on_epoch_stored(struct replication *r); /* the next event may raise the high watermark */
 /* A follower fetches from `offset`: it has all records before it. true: the high watermark rose. */
 bool replication_on_follower_fetch(struct replication *r, struct replica *f, int64_t broker_epoch,
                                    int64_t log_start, int64_t offset, int64_t now_ms);

@@ -30,6 +30,7 @@ request
         TopicId            uuid     0+
         PartitionIndex     int32    0+
         LeaderEpoch        int32    0+
+        FollowedEpoch      int32    0+
         Offline            bool     0+
         Verified           bool     0+
         Damaged            bool     0+

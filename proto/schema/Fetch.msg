@@ -24,6 +24,8 @@ request
             PartitionMaxBytes   int32             0+
             ReplicaDirectoryId  uuid              17+   tag=0 ignorable
             HighWatermark       int64             18+   tag=1 default=9223372036854775807 ignorable
+            # weir's own: FetchOffset acknowledges nothing yet (broker/replica/commit.c).
+            OwesEpoch           bool              12+   tag=0x7000
     ForgottenTopicsData         []ForgottenTopic  7+
         Topic                   string            7-12  ignorable entity=topicName
         TopicId                 uuid              13+   ignorable

@@ -9,7 +9,7 @@ import pytest
 pytestmark = [pytest.mark.soak, pytest.mark.needs("spin", "cc")]
 
 MODEL = Path(__file__).with_name("election.pml")
-DEFAULTS = "MIN_ISR=2 RECORDS=1 FAULT=BAD_DISK RULE=WEIR MOVES=0 MARKS=0 BUSY=0"
+DEFAULTS = "MIN_ISR=2 RECORDS=1 FAULT=BAD_DISK RULE=WEIR MOVES=0"
 
 
 def find_loss(folder, parameters):
@@ -32,11 +32,10 @@ def find_loss(folder, parameters):
 @pytest.mark.parametrize("parameters", [
     "MOVES=1 RECORDS=2",
     "FAULT=POWER_CUT",
-    "FAULT=OLD_DISK BUSY=1",
-    "FAULT=OLD_DISK MARKS=1",
+    "FAULT=OLD_DISK",
     "MIN_ISR=1 FAULT=KILLS RECORDS=2",
-    "MIN_ISR=1 MARKS=1",
-    "MIN_ISR=1 FAULT=OLD_DISK MARKS=1 BUSY=1",
+    "MIN_ISR=1",
+    "MIN_ISR=1 FAULT=OLD_DISK",
 ])
 def test_the_election_loses_no_record(tmp_path, parameters):
     """In every order of events, each leader has all promised records."""
@@ -51,15 +50,10 @@ def test_the_election_loses_no_record(tmp_path, parameters):
     "RULE=ONE_WITNESS",
     "RULE=STALE_WITNESSES",
     "RULE=STALE_REPORTS",
-    "RULE=ONLY_WITNESSES MIN_ISR=1 MARKS=1",
+    "RULE=ONLY_WITNESSES MIN_ISR=1",
+    "RULE=NO_STORED_EPOCH FAULT=OLD_DISK",
     "RULE=HASTY_MOVES MOVES=1",
 ])
 def test_each_simpler_rule_loses_records(tmp_path, parameters):
     """No part of the election can be left out."""
-    assert find_loss(tmp_path, parameters)
-
-
-@pytest.mark.parametrize("parameters", ["FAULT=OLD_DISK", "MIN_ISR=1", "MIN_ISR=1 FAULT=OLD_DISK BUSY=1"])
-def test_diverged_logs_need_a_stored_high_watermark(tmp_path, parameters):
-    """The known limit: if no disk says which of two diverged logs was committed, a bad disk can make the wrong one win."""
     assert find_loss(tmp_path, parameters)

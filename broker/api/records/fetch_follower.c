@@ -108,14 +108,14 @@ static enum err follower_read(const struct fetch_read *read)
 
     if (err || part->diverging.epoch >= 0)
         return err;
-    if (read->is_first)
+    if (read->is_first && !part->owes_epoch)
         err = partition_on_follower_fetch(read->owner->partitions, p, reader->replica, reader->replica_epoch,
                                           part->own_start, part->offset);
     if (err || !follower)
         return E_NOT_LEADER_OR_FOLLOWER;
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);
-    is_urgent = has_urgent_offsets(read) || follower->fetches_owed > 0;
+    is_urgent = has_urgent_offsets(read) || follower->fetches_owed > 0 || part->owes_epoch;
     read->found->is_urgent |= is_urgent;
     /* A follower outside the ISR joins it by its fetches, so each of them has to count. */
     part->is_idle = follower->in_isr && follower->end == end && part->offset == end && !is_urgent;

@@ -28,6 +28,7 @@ void fetch_part_ask(struct fetch_part *part, const struct FetchRequest_FetchPart
     part->offset = in->fetch_offset;
     part->own_start = in->log_start_offset;
     part->known_hw = in->high_watermark;
+    part->owes_epoch = in->owes_epoch;
 }
 
 /* The parts of one topic of a request share its name, which may be long. */

@@ -23,6 +23,7 @@ struct fetch_part {
     int64_t offset;
     int64_t own_start; /* where the follower's log starts */
     int64_t known_hw;  /* the high watermark that the follower knows; INT64_MAX: it doesn't say */
+    bool owes_epoch;   /* the follower waits to hear that the logs agree, and acknowledges nothing yet */
 
     /* What the last read has found. */
     struct fetch_records *records; /* NULL: none */

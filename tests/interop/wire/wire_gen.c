@@ -38,6 +38,13 @@ static void without_ours(const struct proto_type *t, void *msg)
         for (int i = 0; i < r->brokers.n; i++)
             r->brokers.v[i].broker_epoch = -1;
     }
+    if (t == &FetchRequest_type) {
+        struct FetchRequest *r = msg;
+
+        for (int i = 0; i < r->topics.n; i++)
+            for (int k = 0; k < r->topics.v[i].partitions.n; k++)
+                r->topics.v[i].partitions.v[k].owes_epoch = false;
+    }
     if (t == &KRaftVersionRecord_type) {
         struct KRaftVersionRecord *r = msg;
 

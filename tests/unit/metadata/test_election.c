@@ -5,7 +5,8 @@
 
 /* A replica is "log flags". The log has a character for each offset: its epoch, or '_' if it is deleted. The letters a, b, … are damaged
  * records of the epochs 1, 2, …, and '|' is the high watermark. The partition is in epoch 8.
- * Flags: Witness, Eligible, Running since it was in sync, Cleanly stopped, Unverified, last epoch in Doubt; Away, Loading, Offline. */
+ * Flags: Witness, Eligible, Running since it was in sync, Cleanly stopped, Unverified, last epoch in Doubt; Away, Loading, Offline.
+ * F3: it has stored that it followed the leader of epoch 3. N: it knows no epochs. */
 static struct contender parse_replica(const char *text, struct log_summary *log)
 {
     struct contender c = {.is_witness = strchr(text, 'W'), .is_eligible = strchr(text, 'E')};
@@ -31,6 +32,9 @@ static struct contender parse_replica(const char *text, struct log_summary *log)
             log->damage[log->n_damage - 1].end = log->end + 1;
         log->end++;
     }
+    log->followed_epoch = strchr(text, 'F') ? strchr(text, 'F')[1] - '0' : 0;
+    if (strchr(text, 'N'))
+        log->n_epochs = 0;
     log->damaged = log->n_damage > 0;
     c.state = strchr(text, 'A')   ? CONTENDER_AWAY
               : strchr(text, 'L') ? CONTENDER_LOADING
@@ -80,6 +84,7 @@ static const struct {
     {{"11 W", "___ WU", "1"}},
     {{"11 W", "1 W", "____"}},
     {{"111 WU", "___ WU", "1"}},
+    {{"11", "111 WUN", "1"}},
     /* damage */
     {{"1a11 W", "111 W", "1"}},
     {{"111 W", "1aaa| W", "1"}},
@@ -91,11 +96,15 @@ static const struct {
     {{"1111 W", "12 WD", "1"}},
     {{"12 WD", "111 W", "12"}},
     {{"11 WU", "119 WU", "1"}},
-    {{"11| W", "1|22 W", "1"}},
-    {{"1|1 WE", "1|22", "1"}},
-    {{"122|", "1|1 WE", "1"}},
-    {{"1|22", "1|1 WEU", "1"}},
-    {{"11| W", "1|22", "1"}},
+    {{"1112 WD", "11 W", "1"}},
+    {{"12 WDF3", "111 W", "1"}},
+    {{"11 WF3", "122 W", "1"}},
+    {{"11 WF3", "122", "1"}},
+    {{"122", "11 WE", "1"}},
+    {{"11 F3", "122 WE", "1"}},
+    {{"12 W", "1113 D", "1"}},
+    {{"1 W", "1 F3", "2"}},
+    {{"11 W", "122 U", "1"}},
     {{"11 WR", "122 W", "1"}},
 };
 

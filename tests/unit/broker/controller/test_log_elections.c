@@ -1,4 +1,5 @@
 /* Three whole nodes, and a partition on two of them that loses its ISR. tests/unit/metadata/test_election.c tests the rules. */
+#include "broker/replica/partitions.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { SETTLE_MS = 20000 }; /* more than a session and leader.election.timeout.ms together */
@@ -58,5 +59,46 @@ TEST(log_elections, an_idle_leader_releases_a_dead_witness)
     weir_node_crash(w.v[1], SIM_PROCESS);
     three_nodes_run(&w, 4000);
     CHECK(partition(&w)->n_isr == 1 && partition(&w)->n_last_elr == 0);
+    weir_node_start(w.v[1]);
+    three_nodes_run(&w, SETTLE_MS);
+    three_nodes_drop(&w);
+}
+
+static struct partition *replica(const struct three_nodes *w, int i)
+{
+    const struct control *control = weir_node_control(w->v[i]);
+    const struct image_topic *t = image_topic_by_name(control_image(control), SLICE("t"));
+
+    return partition_find_loaded(partition_loop(control->node, t->name, 0)->partitions,
+                                 &(struct partition_id){t->id, 0});
+}
+
+static bool has_committed(void *arg)
+{
+    for (int i = 0; i < 2; i++)
+        if (replica(arg, i) && partition_hw(replica(arg, i)) == 3)
+            return true;
+    return false;
+}
+
+static const int SLOW_NODES[] = {1, 2};
+
+/* A record of an epoch before the last commits only when leader and follower have both stored the current epoch. */
+TEST_EACH(log_elections, an_old_record_commits_only_with_a_stored_epoch, SLOW_NODES)
+{
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 1, (const char *[]){"replica.high.watermark.checkpoint.interval.ms=600000"}, 1);
+    three_nodes_produce(&w, 0, three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2"), 0, 3);
+    sim_disk_slow(w.sim, *row, "/data/0/t-0", 100 * NS_PER_MS, SIM_FOREVER);
+    for (int i = 0; i < 2; i++) {
+        weir_node_crash(w.v[i], SIM_PROCESS);
+        weir_node_start(w.v[i]);
+    }
+    for (int i = 0; i < 2; i++)
+        CHECK(sim_run(w.sim, weir_node_ready, w.v[i], SETTLE_MS * NS_PER_MS));
+    CHECK(sim_run(w.sim, has_committed, &w, SETTLE_MS * NS_PER_MS));
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(log_followed_epoch(partition_log(replica(&w, i))), partition(&w)->leader_epoch);
     three_nodes_drop(&w);
 }

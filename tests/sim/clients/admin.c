@@ -334,7 +334,13 @@ static void check_leaders(struct admin *a, const struct MetadataResponse *out)
             const struct MetadataResponse_MetadataResponsePartition *p = &out->topics.v[i].partitions.v[j];
 
             check_isr(&out->topics.v[i], p);
-            all &= p->leader_id > 0 && p->isr_nodes.n >= c->replicas;
+            if (p->leader_id > 0 && p->isr_nodes.n >= c->replicas)
+                continue;
+            if (all && c->to_goal)
+                sim_note(c->s, "%.*s-%d has the leader %d and an ISR of %d", (int)out->topics.v[i].name.len,
+                         (const char *)out->topics.v[i].name.p, p->partition_index, p->leader_id,
+                         p->isr_nodes.n);
+            all = false;
         }
     a->all_led = all && c->to_goal;
 }

@@ -228,7 +228,11 @@ static void note_tears(struct ledger *l, struct account *a, int node)
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 
-        if (!(e->holders & NODE_BIT(node)) || e->seen == l->pass || e->forged_on)
+        if (e->seen == l->pass || e->forged_on)
+            continue;
+        /* A node may also have written its copy into a file that a fault had removed. */
+        if (!(e->holders & NODE_BIT(node)) &&
+            (is_intact(l, node) || !(e->acknowledged_by & NODE_BIT(node)) || may_be_deleted(l, a, e)))
             continue;
         if (checkpoint < 0)
             checkpoint = replica_files_read(l->s, &l->scratch, node, &a->partition->name).recovery_point;
@@ -269,6 +273,9 @@ static void after_fault(struct sim_watcher *w, int node, const char *damage)
     tell(l, NULL, "node %d: %s", node, damage ?: "power cut");
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
         assess_fault(l, a, node, damage);
+        for (int other = 1; other <= l->view->n; other++)
+            if (other != node && !is_intact(l, other))
+                assess_fault(l, a, other, NULL);
     }
 }
 

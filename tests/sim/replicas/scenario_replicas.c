@@ -68,6 +68,8 @@ static void nodes_make(struct world *w)
     snprintf(text[n++], WORDS, "quorum.election.ms=%d", 200 + (int)sim_below(w->s, 500));
     if (sim_below(w->s, 2))
         snprintf(text[n++], WORDS, "broker.session.timeout.ms=%d", 3000 + (int)sim_below(w->s, 3000));
+    if (w->damages) /* for the administrator's topics: with an ISR of one, a lost disk needs an operator */
+        snprintf(text[n++], WORDS, "min.insync.replicas=2");
     snprintf(text[n++], WORDS, "replica.lag.time.max.ms=%d", 1000 + (int)sim_below(w->s, 5000));
     snprintf(text[n++], WORDS, "replica.fetch.max.bytes=%d", 1000 + (int)sim_below(w->s, 100000));
     snprintf(text[n++], WORDS, "replica.fetch.response.max.bytes=%d", 1000 + (int)sim_below(w->s, 200000));

@@ -335,7 +335,7 @@ enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_
 /* Durably truncates the log at `offset`, or at the start of the batch or damaged part that contains it. `offset` must not be below
  * log_start(); use log_restart_at() for that. */
 enum err log_truncate(struct log *log, int64_t offset);
-/* Deletes all records; the next append is at `offset`. */
+/* Deletes all records; the next append is at `offset`. An unverified log stays so: the offset may stem from its own start. */
 enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms);
 /* Advances the end offset to `offset` without appending. Used when copying a log whose last offsets no longer have records. */
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms);

@@ -208,7 +208,6 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     log->truncations++;
     if ((err = segments_drop(log, 0, now_ms)))
         return fail_halfway(log, err);
-    log->manifest.unverified = log->promised;
     log->manifest.compacted = false;
     log->start = log->end = log->synced = log->recovered = offset;
     log->epochs_dirty |= epochs_truncate_end(&log->epochs, 0);

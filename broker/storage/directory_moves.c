@@ -158,6 +158,8 @@ static enum err realign_copy(struct directory_move *m, struct log *copy)
     enum err err = m->starts_over ? log_restart_at(copy, m->offset, io_wall_ms(m->store->io))
                                   : log_truncate(copy, m->offset);
 
+    if (m->starts_over && !err)
+        log_set_verified(copy);
     m->starts_over &= err != E_OK;
     return err;
 }

@@ -374,6 +374,21 @@ TEST(manifest, an_emptied_log_saves_its_epoch_again)
     run_variants(append_after_deleting_all, 1);
 }
 
+static void restart_unverified(struct run *r, struct log_world *w)
+{
+    checkpoint_at(r, 2);
+    world_remove_manifest(w);
+    kill_and_start(w);
+    CHECK_OK(log_restart_at(w->log, w->base[1], 0));
+    CHECK(!log_is_verified(w->log));
+}
+
+/* A log that has lost its files may begin anew at the batch in which it ends. The other replicas still have to confirm that start. */
+TEST(manifest, a_log_that_begins_anew_stays_unverified)
+{
+    run_variants(restart_unverified, 1);
+}
+
 static void copy_a_gap(struct run *r, struct log_world *w)
 {
     struct log_append a = {.origin = LOG_FROM_LEADER};

@@ -241,6 +241,7 @@ static void begin_repair(struct repair_round *r, struct offset_range offsets, in
                                      .offsets = offsets,
                                      .damage_end = damage->n > 0 ? damage->v[damage->n - 1].end : offsets.end,
                                      .skip = ranges_overlap(damage, skip) ? skip : (struct offset_range){0},
+                                     .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS,
                                      .is_retry = r->options.is_retry};
     r->wanted = wanted;
     r->attempts = (struct repair_attempts){0};

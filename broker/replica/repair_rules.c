@@ -9,7 +9,8 @@ bool repair_may_use_source(const struct repair_order *order, const struct replic
     if (order->method == REPAIR_MATCH)
         return source->has_answered;
     if (order->method == REPAIR_FILL)
-        return source->agrees && (order->accepts_gaps || !source->may_be_compacted);
+        return (order->accepts_diverged ? source->has_answered : source->agrees) &&
+               (order->accepts_gaps || !source->may_be_compacted);
     return source->agrees && source->is_verified &&
            (order->accepts_gaps ? !source->is_damaged : !source->may_be_compacted);
 }
@@ -46,12 +47,22 @@ static bool choose_match(const struct repair_case *c, struct repair_attempts *a,
     return list_sources(c, n > 0 ? n - 1 : 0, order, sources) || (n == 0 && !c->is_retry);
 }
 
+/* A follower that has to truncate can't agree with an unverified leader (log/follow.h), but may have the only copy of its damaged offsets. */
+static bool needs_diverged_sources(const struct repair_case *c)
+{
+    for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++)
+        if (!other->has_answered || (other->agrees && other->has_offset))
+            return false;
+    return c->own.id == c->leader && !c->own.is_verified && !c->awaits_agreement;
+}
+
 static bool choose_fill(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                         int32_t *sources)
 {
     if (c->own.is_verified || c->own.may_be_compacted || a->n_fills++ > 0)
         return false;
-    *order = (struct repair_order){.method = REPAIR_FILL, .offsets = c->offsets};
+    *order = (struct repair_order){
+        .method = REPAIR_FILL, .offsets = c->offsets, .accepts_diverged = needs_diverged_sources(c)};
     return list_sources(c, 0, order, sources);
 }
 
@@ -94,6 +105,7 @@ static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, 
     *order = (struct repair_order){.method = REPAIR_FILL,
                                    .offsets = c->offsets,
                                    .accepts_gaps = c->own.may_be_compacted,
+                                   .accepts_diverged = needs_diverged_sources(c),
                                    .skip = c->skip};
     for (int i = 0; i < c->n_others; i++)
         order->accepts_gaps |= c->others[i].may_be_compacted;

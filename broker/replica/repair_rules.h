@@ -9,7 +9,8 @@
  *
  * Always:
  *  1. REPAIR_MATCH waits for no leader and no high watermark. Bytes that match the manifest are right, whoever sends them.
- *  2. The other methods need both logs to be a part of the leader's. They then have the same batches, committed or not.
+ *  2. The other methods need both logs to be a part of the leader's. They then have the same batches, committed or not. Only an
+ *     unverified leader that has no other source relies on equal leader epochs instead.
  *  3. Only a verified replica is copied.
  *  4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture could bring a deleted key
  *     back: one replica may have its value, and the other may have removed its tombstone. Only the operator may accept that.
@@ -45,6 +46,7 @@ struct repair_case {
     struct offset_range offsets; /* the damaged segment, or a gap of an unverified log */
     int64_t damage_end;          /* of the log's last damage */
     struct offset_range skip;    /* the operator's, if it has damage of this segment */
+    bool awaits_agreement;       /* as in struct sample_votes */
     bool is_retry;               /* nothing has changed since the last round */
 };
 

@@ -11,6 +11,7 @@ static void end_read(struct replica_reader *r)
 {
     r->facts.id = r->call.to.node;
     r->facts.has_offset = !r->piece.is_lacking;
+    r->piece.may_diverge = !r->facts.agrees;
     r->is_reading = false;
     r->done(r);
 }

@@ -161,8 +161,8 @@ static bool may_come_next(const struct repair *r, const struct batch_view *v)
 {
     const struct log *view = r->task.view;
     const bool is_first = r->order.method != REPAIR_MATCH && !last_fresh(r) && r->offset <= view->start;
-    const int32_t known_epoch =
-        log_is_verified(view) && !r->order.accepts_gaps ? epochs_at(log_epochs(view), v->last_offset) : -1;
+    const bool checks_epoch = r->piece.may_diverge || (log_is_verified(view) && !r->order.accepts_gaps);
+    const int32_t known_epoch = checks_epoch ? epochs_at(log_epochs(view), v->last_offset) : -1;
 
     if (v->base_offset < (is_first ? 0 : r->offset) || v->last_offset < r->offset ||
         v->last_offset >= r->range.end || (v->base_offset > r->offset && !r->order.accepts_gaps))

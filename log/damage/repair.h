@@ -19,7 +19,7 @@ enum repair_method {
     REPAIR_MATCH,
     /* All batches come from one source, for which the caller vouches. The source must not be compacted meanwhile. */
     REPAIR_COPY,
-    /* Every batch that the log can serve stays, and sources supply the other offsets. Their logs must be a part of the leader's. */
+    /* Every batch that the log can serve stays, and sources supply the other offsets. */
     REPAIR_FILL
 };
 
@@ -29,6 +29,7 @@ struct repair_order {
     int n_sources;               /* each piece is asked of source 0 first */
     bool prefers_sources;        /* REPAIR_MATCH: to the log's own batches */
     bool accepts_gaps;           /* of a source; otherwise that source lacks the offsets */
+    bool accepts_diverged;       /* REPAIR_FILL: sources whose logs may not be a part of the leader's */
     /* REPAIR_FILL: the operator has given these offsets up. Empty batches replace those that no source has. Other offsets that no source has
      * then stay damaged, and don't end the pass. */
     struct offset_range skip;
@@ -37,7 +38,8 @@ struct repair_order {
 /* What a source has from the offset that it was asked for up to `end`. */
 struct repair_piece {
     int64_t end;
-    bool is_lacking; /* they are damaged, deleted, or beyond its end */
+    bool may_diverge; /* then a batch counts only with the leader epoch that the log expects there */
+    bool is_lacking;  /* they are damaged, deleted, or beyond its end */
     struct slice
         batches; /* otherwise all that it has there; lent until the next piece is needed, or the task has ended */
 };

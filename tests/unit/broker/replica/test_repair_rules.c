@@ -138,3 +138,19 @@ TEST(repair_rules, a_replica_that_is_behind_confirms_no_loss)
         CHECK_EQ(sample_verdict(&v), VERDICT_WRONG);
     }
 }
+
+/* An unverified leader is damaged, and its follower waits for it to be verified. They don't wait for each other for ever. */
+TEST(repair_rules, a_follower_that_waits_to_truncate_is_the_last_source)
+{
+    const struct replica_facts others[] = {facts_of_bits(2, 0), {.id = 3}};
+    struct repair_case c = {
+        .own = facts_of_bits(1, 1), .others = others, .n_others = 2, .leader = 1, .offsets = {20, 30}};
+    struct repair_order order;
+    int32_t sources[2];
+
+    CHECK(
+        !repair_choose(&c, &(struct repair_attempts){0}, &order, sources)); /* the third replica may agree */
+    c.n_others = 1;
+    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources));
+    CHECK(order.method == REPAIR_FILL && sources[0] == 2);
+}

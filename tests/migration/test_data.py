@@ -158,6 +158,8 @@ def test_each_program_starts_on_what_the_other_has_left(tmp_path, version):
         if program is weir_program:
             pair.node.weir("scrub", "--broker", 2)
         pair.check()
+        if program is not weir_program:
+            assert not list(pair.directories("alone")[0].glob("weir-manifest.*.deleted")), "Kafka has kept a manifest"
     pair.check_quiet()
 
 

@@ -647,8 +647,7 @@ static void on_pause_ended(struct timer *timer)
     give_turn(t);
 }
 
-/* Deletes or closes the copy if the move is canceled or the broker stops. A move that has reserved its replica is nearly done, so the stop
- * waits for it. */
+/* Deletes or closes the copy if the move is canceled or the broker stops. A stop waits for a move that has reserved its replica. */
 static void end_if_unwanted(struct directory_move *m)
 {
     if (m->busy || m->phase == SWITCHED || !(m->canceled || (m->target->all->stopped && !m->reserved)))

@@ -299,7 +299,7 @@ static bool belongs_in_isr(const struct replication *r, const struct replica *f,
 /* Returns true if a new ISR is to be sent to the controller. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms)
 {
-    if (r->role != ROLE_LEADER || r->proposing)
+    if (r->role != ROLE_LEADER || r->proposing || r->owes_epoch)
         return false;
     for (int i = 0; i < r->n; i++) {
         struct replica *f = &r->followers[i];

@@ -11,7 +11,8 @@
  *     does a leader epoch or a partition epoch.
  *  2. A leader's high watermark rises only to an offset that all of these have reached: the replicas in the ISR,
  *     those in a proposed ISR, followers that are about to join, and witnesses (metadata/witnesses.h).
- *  3. One ISR at a time is proposed. It contains the leader.
+ *  3. One ISR at a time is proposed. It contains the leader. A leader that owes its epoch proposes none: the witnesses that it would
+ *     release may be the only ones whose logs show that its records were committed.
  *  4. A follower is proposed to join the ISR only when it has reached the high watermark and the start of the
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
  *  5. Below min.insync.replicas the high watermark stands still. So it does while the leader owes its epoch (commit.c).

@@ -151,12 +151,12 @@ active [3] proctype broker() {
            epoch = CURRENT_EPOCH; is_epoch_used = true; followed[me] = epoch; printf("%d stores epoch %d\n", me, epoch) }
     :: d_step { LEADS && MAY_COMMIT(1) -> commit(1) }
     :: d_step { LEADS && MAY_COMMIT(2) -> commit(2) }
-    :: d_step { LEADS && witnesses != isr -> propose(isr); printf("%d proposes its ISR\n", me) }
+    :: d_step { LEADS && !OWES_EPOCH(me) && witnesses != isr -> propose(isr); printf("%d proposes its ISR\n", me) }
     :: d_step { FOLLOWS(me) && disk[me] != disk[leader] && EXTENDS(disk[leader], disk[me]) ->
            disk[me] = FIRST(LENGTH(disk[me]) + 1, disk[leader]); printf("%d fetches\n", me) }
     :: d_step { FOLLOWS(me) && !EXTENDS(disk[leader], disk[me]) && (RULE != KEEP_BELOW_MARK || LENGTH(disk[me]) > mark[me]) ->
            drop_last_record(me); printf("%d truncates\n", me) }
-    :: d_step { FOLLOWS(me) && !HAS(isr, me) && !OWES_EPOCH(me) && EXTENDS(disk[leader], disk[me]) &&
+    :: d_step { FOLLOWS(me) && !HAS(isr, me) && !OWES_EPOCH(me) && !OWES_EPOCH(leader) && EXTENDS(disk[leader], disk[me]) &&
                 LENGTH(disk[me]) >= COMMON(committed, disk[leader]) ->
            mark[me] = COMMON(committed, disk[leader]);
            was_in_sync = was_in_sync | ONLY(me); propose(isr | ONLY(me)); printf("%d joins the ISR\n", me) }

@@ -388,6 +388,25 @@ TEST(replication, commits_alone_only_without_followers)
     fixture_drop(&w);
 }
 
+/* A leader that owes its epoch neither commits nor releases a witness. */
+TEST(replication, a_leader_stores_its_epoch_before_it_goes_on)
+{
+    struct fixture w;
+    char text[8];
+
+    fixture_init(&w);
+    w.state.owes_epoch = true;
+    w.replicas[1] = (struct replica){.id = 3, .witness = true};
+    apply_image(&w);
+    follower_fetch(&w, 2, 10);
+    follower_fetch(&w, 3, 10);
+    CHECK_STR(proposal(&w, text), "");
+    CHECK_EQ(w.r.hw, 0);
+    replication_on_epoch_stored(&w.r);
+    CHECK_STR(proposal(&w, text), "12");
+    fixture_drop(&w);
+}
+
 static const bool STAYS_LISTED[] = {false, true};
 
 /* Nothing commits without a fenced witness before the controller has accepted an ISR without it. Older controllers leave it listed. */

@@ -143,15 +143,10 @@ static void remove_finished_throttles(struct changer *c, const struct change *ch
 
 void changer_set_topic(struct changer *c, const struct image_topic *t)
 {
-    const struct image_partition *first = image_partition(t, 0);
-    int factor = first ? first->n_replicas : 1;
-
     if (c->topic == t)
         return;
     c->topic = t;
     c->min_isr = parse_int_or(topic_setting(c->tip, c->out->rules, t->name, SETTING_MIN_ISR), 1);
-    if (c->min_isr > factor)
-        c->min_isr = factor;
     c->unclean_allowed =
         slice_is_true(topic_setting(c->tip, c->out->rules, t->name, "unclean.leader.election.enable"));
     c->moving = count_throttled_reassignments(c);
@@ -551,14 +546,16 @@ bool changer_filter_proposal(struct changer *c, struct change *ch)
 /* Rule 3. What a witness lacks was never acknowledged with acks=all. */
 void changer_depose_blocking_leader(struct changer *c, struct change *ch)
 {
+    const struct ids electable =
+        witnesses_are_kept(c->tip, ch->replicas) ? witnesses_of(c->out->work, &ch->old) : ch->old.elr;
     int32_t in_isr, other;
 
-    if (!c->elr || ch->isr.n >= c->min_isr ||
+    if (!c->elr || ch->isr.n >= effective_min_isr(c, ch) ||
         changer_health(c, ch, ch->old.leader, NOBODY) != HEALTH_BLOCKING)
         return;
     in_isr = best_candidate(c, ch, ch->isr);
-    other = best_candidate(c, ch, witnesses_of(c->out->work, &ch->old));
-    if (in_isr == ch->old.leader && changer_health(c, ch, other, NOBODY) == HEALTH_GOOD)
+    other = best_candidate(c, ch, electable);
+    if (in_isr == ch->old.leader && other != NOBODY && changer_health(c, ch, other, NOBODY) == HEALTH_GOOD)
         ch->isr = (struct ids){0};
 }
 
@@ -617,11 +614,12 @@ static void put_last_elr(struct changer *c, const struct change *ch, struct reco
     partition_merge(&now, r);
     if (witnesses_are_kept(c->tip, now.replicas)) {
         const int32_t gone[] = {c->unregistered, ch->emptied};
-        const bool goes_on = ch->is_unclean || (ch->is_proposal && now.isr.n >= effective_min_isr(c, ch));
+        const bool keeps_only_isr =
+            ch->is_unclean || (ch->is_proposal && now.isr.n >= effective_min_isr(c, ch));
 
         now.last_elr = ids_without(c->out, witnesses_of(c->out->work, &ch->old), (struct ids){gone, 2});
-        list = witnesses_as_last_elr(c->out->work, goes_on ? now.isr : witnesses_of(c->out->work, &now),
-                                     &ch->old, &now);
+        list = witnesses_as_last_elr(
+            c->out->work, keeps_only_isr ? now.isr : witnesses_of(c->out->work, &now), &ch->old, &now);
     } else if (now.leader == NOBODY) {
         list = c->elr && ch->old.leader != NOBODY ? single_id(c->out, ch->old.leader) : ch->old.last_elr;
     }

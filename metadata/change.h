@@ -51,7 +51,7 @@ struct changer {
     bool remembers;  /* later changes of this decision see the earlier ones */
     struct map seen; /* topic id and partition number -> struct seen */
     const struct image_topic *topic;
-    int min_isr;          /* of that topic, at most its replication factor */
+    int min_isr;          /* of that topic; a partition may have fewer replicas */
     bool unclean_allowed; /* unclean.leader.election.enable of that topic */
     bool durable;         /* its log.durable: replicated records are on disk */
     int moving; /* how many of its partitions are being reassigned; counted only if the topic has throttles */
@@ -78,8 +78,7 @@ struct change {
     bool is_proposal;
     int32_t dir_broker; /* the broker whose replica is in `dir` now, or NOBODY */
     struct uuid dir;
-    int32_t
-        emptied; /* this broker copies its replica again, so the replica isn't eligible any more; or NOBODY */
+    int32_t emptied; /* this broker copies its replica anew, and is no witness any more; or NOBODY */
     /* The results of changer_emit_change(). */
     struct record_partition now;
     bool is_unclean;

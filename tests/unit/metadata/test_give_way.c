@@ -298,6 +298,21 @@ TEST(give_way, a_leader_that_blocks_a_follower_hands_over_to_the_elr)
     cluster_stop(&c);
 }
 
+/* A witness that returns as a Kafka broker is still listed, but Kafka's election can't choose it. So the leader stays. */
+TEST(give_way, a_blocking_leader_stays_if_no_other_can_be_elected)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK_OK(cluster_propose(&c, "13"));
+    c.kafka_broker = 3;
+    CHECK_OK(cluster_register(&c, 3, NULL, false));
+    report(&c, 3, "");
+    report(&c, 1, "B");
+    CHECK_STR(give_way(&c), "1 2 3/1 L1 E0");
+    cluster_stop(&c);
+}
+
 /* An unverified replica keeps its role. But when a leader has to be chosen, a verified one goes first. */
 TEST(give_way, verified_replicas_are_elected_first)
 {

@@ -90,6 +90,23 @@ TEST(moves, a_partition_moves_in_two_steps)
     cluster_stop(&c);
 }
 
+/* min.insync.replicas is limited by a partition's own replicas, not by those of the topic's first partition. */
+TEST(moves, min_isr_does_not_depend_on_another_partition)
+{
+    struct cluster c;
+
+    cluster_start(&c);
+    for (int i = 1; i <= 2; i++)
+        cluster_join(&c, i, NULL);
+    CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, 1), 0);
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_MIN_ISR, "2");
+    CHECK_EQ(cluster_create(&c, "t", 2, 2), 0);
+    CHECK_EQ(reassign(&c, "t", 0, 1, (const int32_t[]){1}, true)->error_code, 0);
+    CHECK(cluster_fence(&c, 2));
+    CHECK(ids_has(cluster_part(&c, "t", 1)->elr, 2));
+    cluster_stop(&c);
+}
+
 /* A reassignment that only reorders or removes replicas completes at once. Removing replicas starts a new leader epoch. */
 TEST(moves, reordering_or_removing_replicas_completes_at_once)
 {

@@ -7,7 +7,7 @@
 #include "metadata/decide.h"
 #include "metadata/list_value.h"
 #include "metadata/mentions.h"
-#include "metadata/reported_logs.h"
+#include "metadata/walk.h"
 #include "metadata/witnesses.h"
 #include "proto_gen.h"
 #include <stdlib.h>
@@ -171,64 +171,59 @@ static struct api_error apply_config_operation(const struct image *tip, struct c
     }
 }
 
-/* A new min.insync.replicas empties the ELR, because its replicas may lack records that were acknowledged under the
- * new value. Returns true if it wrote the record for that; the changed setting must be in the same batch. */
-static bool clear_elr(const struct image *tip, struct ctl_out *o, const struct target *t, struct slice name)
+/* A new min.insync.replicas empties the ELR, because its replicas may lack records that are acknowledged under the new value. They stay
+ * witnesses, which Kafka's ClearElrRecord would forget. The record also voids a proposed ISR that was meant for the old value.
+ * A partition that waits for its only eligible replica acknowledges nothing without it, and stays as it is. */
+static void empty_elr(const struct image *tip, struct ctl_out *o, const struct image_topic *t,
+                      const struct image_partition *p)
 {
-    if (!slice_eq(name, SLICE(SETTING_MIN_ISR)) || image_feature(tip, FEATURE_ELR) == 0)
+    struct record_partition_change change = partition_unchanged(t->id, partition_index(p));
+    struct meta_record old;
+    struct record_partition now;
+
+    if (p->n_elr + p->n_last_elr == 0 || (p->n_isr == 0 && p->n_elr <= 1))
+        return;
+    partition_record(t, p, &old);
+    now = old.partition;
+    now.elr = change.elr = change.last_elr = (struct ids){0};
+    if (witnesses_are_kept(tip, now.replicas))
+        change.last_elr =
+            witnesses_as_last_elr(o->work, witnesses_of(o->work, &old.partition), &old.partition, &now);
+    ctl_emit(o, RECORD_PARTITION_CHANGE, false)->partition_change = change;
+}
+
+/* Works in steps. true: all partitions of the target are done, and `w` is ready for the next one. */
+static bool empty_elrs(const struct image *tip, struct ctl_out *o, const struct target *t, struct walk *w)
+{
+    const bool is_one_topic = t->type == CONFIG_TOPIC;
+    const struct image_partition *p;
+
+    if (!w->begun && is_one_topic)
+        w->name = t->name;
+    walk_resume(w, tip, o);
+    while ((p = walk_next(w)) && (!is_one_topic || slice_eq(w->topic->name, t->name)))
+        empty_elr(tip, o, w->topic, p);
+    if (!p && !w->over)
         return false;
-    ctl_emit(o, RECORD_CLEAR_ELR, false)->clear_elr.topic_name =
-        t->type == CONFIG_TOPIC ? t->name : SLICE("");
+    *w = (struct walk){0};
     return true;
 }
 
-/* CLEAR_ELR forgets the witnesses too. A partition without a leader has acknowledged nothing meanwhile, and needs them. */
-static void restore_witnesses(const struct image *tip, struct ctl_out *o, const struct image_topic *t)
-{
-    struct image_partitions partitions = image_partitions_from(t, 0);
-    const struct image_partition *p;
-
-    while ((p = image_partitions_next(&partitions))) {
-        struct record_partition_change change = partition_unchanged(t->id, partition_index(p));
-        struct meta_record old;
-
-        if (!partition_awaits_comparison(tip, p))
-            continue;
-        partition_record(t, p, &old);
-        change.last_elr =
-            witnesses_as_last_elr(o->work, witnesses_of(o->work, &old.partition), &old.partition,
-                                  &(struct record_partition){.leader = LEADER_NONE});
-        ctl_emit(o, RECORD_PARTITION_CHANGE, false)->partition_change = change;
-    }
-}
-
-static void restore_all_witnesses(const struct image *tip, struct ctl_out *o, const struct target *target)
-{
-    struct image_topics topics = image_topics_from(tip, target->name);
-    const struct image_topic *t;
-
-    while ((t = image_topics_next(&topics)) &&
-           (target->type != CONFIG_TOPIC || slice_eq(t->name, target->name)))
-        restore_witnesses(tip, o, t);
-}
-
 /* Writes a record if the value changes. For BROKER it always writes one, so that brokers load their certificates
- * again. */
-static void emit_config(const struct image *tip, struct ctl_out *o, const struct target *t,
-                        const struct config_change *c)
+ * again. false: call it again in the next step. */
+static bool emit_config(const struct image *tip, struct ctl_out *o, const struct target *t,
+                        const struct config_change *c, struct walk *elrs)
 {
     struct slice now = image_config_slice(tip, t->type, t->name, c->name);
-    struct meta_record *r;
-    bool clears_elr;
 
     if (t->type != CONFIG_BROKER && !now.p == !c->value.p && slice_eq(now, c->value))
-        return;
-    clears_elr = clear_elr(tip, o, t, c->name);
-    r = ctl_emit(o, RECORD_CONFIG, clears_elr);
-    r->config = (struct ConfigRecord){
+        return true;
+    if (slice_eq(c->name, SLICE(SETTING_MIN_ISR)) && image_feature(tip, FEATURE_ELR) > 0 &&
+        !empty_elrs(tip, o, t, elrs))
+        return false;
+    ctl_emit(o, RECORD_CONFIG, false)->config = (struct ConfigRecord){
         .resource_type = (int8_t)t->type, .resource_name = t->name, .name = c->name, .value = c->value};
-    if (clears_elr)
-        restore_all_witnesses(tip, o, t);
+    return true;
 }
 
 /* ELR needs one min.insync.replicas for all brokers. So with ELR on, the common value can't be removed, and a single
@@ -284,6 +279,7 @@ struct alter_state {
     bool emits; /* it has passed the checks; its changes from `next` on must still be written */
     struct target target;
     int next;
+    struct walk elrs;
 };
 
 static struct alter_state *alter_state_new(struct ctl_out *o, int n)
@@ -334,11 +330,9 @@ static void finish_resource_check(struct alter_state *s, struct ctl_out *o, stru
 /* Writes changes of the current resource. true: none are left. */
 static bool emit_resource_changes(const struct image *tip, struct alter_state *s, struct ctl_out *o)
 {
-    for (; s->emits && s->next < s->target.n; s->next++) {
-        if (ctl_pause(o))
+    for (; s->emits && s->next < s->target.n; s->next++)
+        if (ctl_pause(o) || !emit_config(tip, o, &s->target, &s->target.v[s->next], &s->elrs))
             return false;
-        emit_config(tip, o, &s->target, &s->target.v[s->next]);
-    }
     s->at += s->emits;
     s->emits = false;
     return true;

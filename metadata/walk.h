@@ -12,7 +12,7 @@
 
 struct walk {
     bool begun, over;
-    struct slice name; /* with `index`: where the next step resumes */
+    struct slice name; /* with `index`: where the next step resumes, or the first one begins */
     int32_t index;
     /* The fields below are set during a step. */
     struct ctl_out *out;

@@ -76,6 +76,40 @@ TEST(witnesses, a_replica_that_was_left_behind_is_no_witness)
     cluster_stop(&c);
 }
 
+/* A new min.insync.replicas empties the ELR of its topic, but its members stay witnesses until the leader goes on without them. */
+TEST(witnesses, a_new_min_isr_forgets_no_witness)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK_EQ(cluster_create(&c, "many", 2 * CTL_STEP_MAX, 3), 0);
+    CHECK_OK(cluster_propose(&c, "12"));
+    CHECK(cluster_fence(&c, 3) && cluster_fence(&c, 2));
+    cluster_set(&c, CONFIG_TOPIC, "many", SETTING_MIN_ISR, "1");
+    for (int i = 0; i < 2 * CTL_STEP_MAX; i++)
+        CHECK(cluster_part(&c, "many", i)->elr.n == 0 && cluster_part(&c, "many", i)->last_elr.n == 3);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 L1 E0 elr 2");
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_MIN_ISR, "1");
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 L1 E0 last 1 2");
+    CHECK_OK(cluster_propose(&c, "1"));
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 L1 E0");
+    cluster_stop(&c);
+}
+
+/* A single replica leads again, although min.insync.replicas was set while its broker was down. */
+TEST(witnesses, a_new_min_isr_strands_no_single_replica)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    cluster_place(&c, "single", 1, (const int32_t[]){3});
+    CHECK(cluster_fence(&c, 3));
+    cluster_set(&c, CONFIG_BROKER, "", SETTING_MIN_ISR, "1");
+    cluster_join(&c, 3, NULL);
+    CHECK_EQ(cluster_part(&c, "single", 0)->leader, 3);
+    cluster_stop(&c);
+}
+
 /* Unregistering a witness ends the wait for it, also with log.durable. */
 TEST(witnesses, an_unregistered_broker_is_not_awaited)
 {

@@ -202,9 +202,8 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
         r->release_retry_ms = 0;
     }
     update_followers(r, h, s, new_epoch, now_ms);
-    if (role == ROLE_LEADER && new_epoch) {
+    if (role == ROLE_LEADER && new_epoch)
         r->epoch_start = s->log_end;
-    }
     if (new_epoch)
         r->end_asked = INT64_MAX;
     r->in_isr = s->in_isr;
@@ -296,6 +295,17 @@ static bool belongs_in_isr(const struct replication *r, const struct replica *f,
     return may_join_isr(f) && f->end >= r->hw && f->end >= r->epoch_start;
 }
 
+/* Rule 8. */
+static bool is_release_due(const struct replication *r, int64_t now_ms)
+{
+    if (replication_awaits_release(r))
+        return now_ms >= r->release_retry_ms;
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].witness && r->followers[i].released)
+            return replication_enough(r) && now_ms - r->proposed_ms >= r->lag_max_ms / 2;
+    return false;
+}
+
 /* Returns true if a new ISR is to be sent to the controller. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms)
 {
@@ -308,7 +318,9 @@ bool replication_propose_isr(struct replication *r, int64_t now_ms)
         r->proposing |= f->proposed != f->in_isr;
         f->released &= !f->proposed;
     }
-    r->proposing |= now_ms >= r->release_retry_ms && replication_awaits_release(r);
+    r->proposing |= is_release_due(r, now_ms);
+    if (r->proposing)
+        r->proposed_ms = now_ms;
     return r->proposing;
 }
 

@@ -21,7 +21,8 @@
  *     joins a busy leader, and a slow one seldom holds up writes.
  *  7. A refused change is proposed again after a back-off that doubles, or when the partition has changed.
  *  8. A follower that the controller has taken out of the ISR stays a witness until the leader has proposed an ISR without it. Kafka's
- *     controllers and those of weir 0.1.0 leave it listed, so it also suffices that they accept the proposal.
+ *     controllers and those of weir 0.1.0 leave it listed, so it also suffices that they accept the proposal. It is then repeated
+ *     now and then, because a newer controller would believe the list.
  *
  * Not every fetch is an event: most leave out partitions that haven't changed (fetch_session.h). So fetched_ms and caught_up_ms may be
  * some seconds old, a small part of replica.lag.time.max.ms. */
@@ -66,6 +67,7 @@ struct replication {
     bool in_isr;
     bool owes_epoch;
     bool proposing;           /* an ISR was proposed, and neither refused nor seen in an image yet */
+    int64_t proposed_ms;      /* the time of the last proposal */
     int64_t release_retry_ms; /* an unchanged ISR isn't proposed before then */
     int n;                    /* replicas besides this one */
     struct replica *followers;

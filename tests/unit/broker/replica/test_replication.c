@@ -429,3 +429,22 @@ TEST_EACH(replication, the_high_watermark_waits_for_a_witness, STAYS_LISTED)
     CHECK_STR(proposal(&w, text), "");
     fixture_drop(&w);
 }
+
+/* The next controller may be a newer one, and would take a listed replica for a witness. So the leader repeats its proposal. */
+TEST(replication, a_released_witness_does_not_stay_listed)
+{
+    struct fixture w;
+    char text[8];
+
+    fixture_init(&w);
+    w.replicas[1] = (struct replica){.id = 3, .witness = true};
+    apply_image(&w);
+    for (int i = 0; i < 2; i++, w.now_ms += LAG_MS / 2) {
+        follower_fetch(&w, 2, 10);
+        CHECK_STR(proposal(&w, text), "12");
+        replication_release_witness(&w.r, replication_follower(&w.r, 3), 2);
+        apply_image(&w);
+        CHECK_STR(proposal(&w, text), "");
+    }
+    fixture_drop(&w);
+}

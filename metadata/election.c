@@ -236,7 +236,7 @@ static bool suffices_alone(const struct contender *c)
 /* Rules 2 and 3. An offline witness counts as the one with the bad disk, but only after the timeout: it may just lack a mount. */
 static enum election_outcome outcome_of(const struct log_election *e)
 {
-    int witnesses = 0, answers = 0, logs = 0; /* the last two count witnesses too */
+    int witnesses = 0, answers = 0, logs = 0; /* only the answers and logs of witnesses count */
     bool is_complete = true, is_loading = false, one_suffices = false;
 
     for (const struct contender *c = e->v; c < e->v + e->n; c++) {

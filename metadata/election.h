@@ -1,4 +1,4 @@
-/* Elects the leader of a partition whose ISR is empty, by comparing the logs of its replicas. Pure. tests/model checks these rules.
+/* Elects the leader of a partition whose ISR is empty, by comparing the logs of its replicas. Pure. tests/model checks the core of these rules.
  *
  * A witness is a replica that has received every committed record (witnesses.h). Its disk may have lost some without anyone noticing. But
  * of two witnesses one is intact.

@@ -7,7 +7,8 @@
  *  3. When a leader proposes an ISR of min.insync.replicas or more, only its members stay witnesses. After an unclean election only the
  *     leader does. A replica that is removed, unregistered or copied anew is no witness any more.
  *  4. The witnesses are the ISR, the ELR and LastKnownElr together. So the ELR means what it means in Kafka. Kafka and weir 0.1.0 elect
- *     from LastKnownElr only if it has one entry, which they take for the last leader. If there are further witnesses, it lists all.
+ *     from LastKnownElr only if it has one entry, which they take for the last leader. It lists all witnesses
+ *     if one of them is neither in the ISR nor in the ELR.
  *
  * Memory: results are in the arena, or lent by the arguments. */
 #pragma once

@@ -15,9 +15,8 @@ struct auto_join {
     struct controller_call call;
     struct arena arena;
     bool in_flight, stopped;
-    bool
-        is_expected; /* the settings name this node as a voter, or the voters have had it with another directory */
-    bool has_voted; /* since this process has started */
+    bool is_expected; /* the settings name it as a voter, or it was one with another directory */
+    bool has_voted;   /* since this process has started */
 };
 
 static void check_later(struct auto_join *j)

@@ -432,10 +432,9 @@ struct affected {
     int n;
     struct subjects topics;
     struct slice last_topic;
-    VECTOR(int32_t) awaited; /* brokers */
-    bool has_other_replica;  /* of a partition that waits, on a broker that runs */
-    VECTOR(const struct view_partition *)
-    compared; /* the first few whose replicas have reported their logs */
+    VECTOR(int32_t) awaited;                        /* brokers */
+    bool has_other_replica;                         /* of a partition that waits, on a broker that runs */
+    VECTOR(const struct view_partition *) compared; /* the first few with reported logs */
 };
 
 static bool has_reported_log(const struct view_partition *p)

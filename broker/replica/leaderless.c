@@ -101,11 +101,6 @@ void leaderless_check(struct partitions *ps, const struct image_topic *topic,
     report_if_settled(ps, topic, ip);
 }
 
-void leaderless_note_in_sync(struct partition *p)
-{
-    p->leaderless.was_in_sync = true;
-}
-
 /* ---- start and stop ---- */
 
 void leaderless_init(struct partitions *ps, uint64_t seed)

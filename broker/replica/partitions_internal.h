@@ -209,7 +209,6 @@ void leaderless_init(struct partitions *ps, uint64_t seed);
 /* Call it when the metadata of a replica has changed, whether it is loaded or not. */
 void leaderless_check(struct partitions *ps, const struct image_topic *topic,
                       const struct image_partition *ip);
-void leaderless_note_in_sync(struct partition *p); /* this process is in its ISR */
 void leaderless_stop(struct partitions *ps);
 void leaderless_drop(struct partitions *ps);
 

@@ -136,6 +136,7 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->unreachable_leaders = (struct ids){status->unreachable_leaders.v, status->unreachable_leaders.n};
     b->metadata_damaged = status->metadata_damaged;
     b->committed_set_aside = status->committed_set_aside;
+    b->unconfirmed_set_aside = status->unconfirmed_set_aside;
     b->unverified_replicas = status->unverified_replicas;
     b->replicas_in_repair = status->replicas_in_repair;
     if (status->dirs.n > 0) {

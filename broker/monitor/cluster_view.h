@@ -44,7 +44,7 @@ struct view_broker {
     int32_t limits_reached; /* bits of enum node_limit */
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
-    bool metadata_damaged, committed_set_aside;
+    bool metadata_damaged, committed_set_aside, unconfirmed_set_aside;
     int unverified_replicas;
     int replicas_in_repair;   /* those that aren't marked in their partitions */
     const char *status_error; /* why it has refused to report; NULL: it hasn't */

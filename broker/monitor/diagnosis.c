@@ -307,7 +307,7 @@ static void limits_check(struct examination *x)
 static void repairs_check(struct examination *x)
 {
     const struct view *v = x->view;
-    struct subjects s = {0}, unverified = {0}, metadata = {0}, set_aside = {0};
+    struct subjects s = {0}, unverified = {0}, metadata = {0}, set_aside = {0}, unconfirmed = {0};
     int n = 0;
 
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
@@ -326,6 +326,8 @@ static void repairs_check(struct examination *x)
             subject_add(&metadata, SLICE(node_name(x, b)));
         if (b->committed_set_aside)
             subject_add(&set_aside, SLICE(node_name(x, b)));
+        if (b->unconfirmed_set_aside)
+            subject_add(&unconfirmed, SLICE(node_name(x, b)));
     }
     if (s.n > 0)
         add_finding(x, NO_FINDING, FINDING_REPLICAS_IN_REPAIR,
@@ -333,6 +335,7 @@ static void repairs_check(struct examination *x)
     add_cause(x, FINDING_REPLICAS_UNVERIFIED, &unverified, NULL);
     add_cause(x, FINDING_METADATA_DAMAGED, &metadata, NULL);
     add_cause(x, FINDING_RECORDS_SET_ASIDE, &set_aside, NULL);
+    add_cause(x, FINDING_UNCONFIRMED_SET_ASIDE, &unconfirmed, NULL);
 }
 
 static void losses_check(struct examination *x)

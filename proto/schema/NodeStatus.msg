@@ -5,6 +5,7 @@
 # A group may have several entries in ShareGroups, which add up. Lag is -1 in those that count deliveries.
 # FollowsKafka is true if the last active controller that the node knew is Apache Kafka.
 # CommittedSetAside is true while a log directory has committed records that a replica has truncated (log/set_aside.h).
+# UnconfirmedSetAside is the same for records that aren't known to be committed.
 api NodeStatus key=28674 versions=0 flexible=0+ listeners=broker,controller
 
 request
@@ -60,3 +61,4 @@ response
         StartOffset     int64           0+
         EndOffset       int64           0+
     UnverifiedReplicas  int32           0+  tag=16
+    UnconfirmedSetAside bool            0+  tag=17

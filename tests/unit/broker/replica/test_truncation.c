@@ -74,13 +74,18 @@ static bool has_truncated(void *arg)
     return three_nodes_replica_size(&c->nodes, 0, 0) == c->common_len;
 }
 
-static bool has_alarm(struct three_nodes *w)
+static const struct NodeStatusResponse *node_status(struct three_nodes *w)
 {
     struct NodeStatusRequest *in = wire_in(&w->requests[0], API_NodeStatus);
 
     in->node_id = 1;
     in->brief = true;
-    return ((const struct NodeStatusResponse *)three_nodes_request(w, 0, in))->committed_set_aside;
+    return three_nodes_request(w, 0, in);
+}
+
+static bool has_alarm(struct three_nodes *w)
+{
+    return node_status(w)->committed_set_aside;
 }
 
 /* Committed records are on disk in their own file before they leave the log. The alarm outlasts a restart, and ends with the file. */
@@ -168,7 +173,7 @@ TEST(truncation, what_is_set_aside_goes_with_its_topic)
     three_nodes_drop(&c.nodes);
 }
 
-/* In an ordinary failover, a member of the ISR truncates without a copy. The old leader keeps one, and raises no alarm. */
+/* In an ordinary failover, a member of the ISR truncates without a copy. The old leader keeps one, and reports it without an alarm. */
 TEST(truncation, an_ordinary_failover_alarms_nobody)
 {
     struct three_nodes w;
@@ -187,6 +192,7 @@ TEST(truncation, an_ordinary_failover_alarms_nobody)
     sim_partition(w.sim, 1, 2, false);
     start(&w, 0);
     CHECK(find_set_aside(&w, 0).file.state == SET_ASIDE_UNCONFIRMED && !has_alarm(&w));
+    CHECK(node_status(&w)->unconfirmed_set_aside);
     three_nodes_drop(&w);
 }
 

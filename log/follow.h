@@ -10,7 +10,7 @@
  *         3. Records that leave a replica are set aside, with two exceptions. The source has deleted their offsets. Or the replica is in
  *            the ISR and they are above its high watermark: its leader then comes from that ISR, and has all committed records.
  *         4. The start never passes the replica's high watermark, except by a restart at the source's start.
- *         5. No replica removes records because of what an unverified source has read from its disk. */
+ *         5. No replica removes records because of what an unverified source has read from its disk, and hasn't compared with others. */
 #pragma once
 #include "log/log.h"
 
@@ -31,7 +31,7 @@ struct follow_source {
     int32_t leader_epoch;
     /* The records before it were deleted on purpose. Below log.start only if the log is unverified: it may have lost files. */
     int64_t confirmed_start;
-    int64_t unverified_end; /* up to here, the claim is only what the disk says; -1: the log is verified */
+    int64_t unverified_end; /* up to here, the claim is only what the disk says; -1: it was compared */
 };
 
 enum follow_verdict { FOLLOW_MATCHES, FOLLOW_DIVERGES, FOLLOW_OUT_OF_RANGE, FOLLOW_WITHHELD };
@@ -40,8 +40,8 @@ struct follow_answer {
     enum follow_verdict verdict;
     int32_t leader_epoch;
     int64_t start; /* -1: not known. Kafka sends no offsets with an error */
-    struct epoch_end
-        diverging; /* FOLLOW_DIVERGES: the last epoch that both may have, and its end at the source */
+    /* FOLLOW_DIVERGES: the last epoch that both may have, and its end at the source. */
+    struct epoch_end diverging;
     struct offset_range batch; /* FOLLOW_MATCHES: the first batch that the source has read; empty: none */
 };
 
@@ -55,8 +55,8 @@ struct follow_answer follow_answer(const struct follow_source *source, int64_t o
 struct follow_replica {
     struct log_claim log;
     int64_t hw;
-    int64_t
-        vouched_end; /* log_vouched_end(). A difference after it may be its own disk's fault, and so shows no loss */
+    /* log_vouched_end(). A difference after it may be its own disk's fault, and so shows no loss. */
+    int64_t vouched_end;
     bool in_isr;
     bool is_compacted; /* its topic is */
 };

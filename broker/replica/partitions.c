@@ -111,7 +111,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     list_init(&p->following.link);
     table_add(ps, p);
     partition_apply_metadata(ps, p);
-    repair_check(ps, p, false);
+    repair_check_loaded(ps, p);
 }
 
 /* The fetches that are woken don't find the partition any more. */
@@ -330,21 +330,28 @@ void partition_note_deleted(struct partition *p, int64_t offset)
         p->deleted_below = offset;
 }
 
-/* A start that has changed since the load was set on purpose. A member of the ISR is never kept waiting: it differs from its leader only
- * in records that weren't committed. */
+/* A start that has changed since the load was set on purpose. */
+int64_t partition_confirmed_start(const struct partition *p)
+{
+    const int64_t start = log_start(p->log);
+
+    if (log_is_verified(p->log) || start != p->from_disk.first)
+        return start;
+    return p->deleted_below < start ? p->deleted_below : start;
+}
+
+/* A member of the ISR is never kept waiting: it differs from its leader only in records that weren't committed. */
 struct follow_answer partition_answer_follower(const struct partition *p, int32_t replica, int64_t offset,
                                                int32_t last_epoch)
 {
     struct follow_source source = {.log = log_claim(p->log),
                                    .leader_epoch = p->rep.leader_epoch,
-                                   .confirmed_start = log_start(p->log),
+                                   .confirmed_start = partition_confirmed_start(p),
                                    .unverified_end = -1};
 
-    if (!log_is_verified(p->log)) {
+    if (partition_holds_back_followers(p)) {
         const struct replica *f = replication_follower(&p->rep, replica);
 
-        if (source.log.start == p->from_disk.first && p->deleted_below < source.log.start)
-            source.confirmed_start = p->deleted_below;
         if (!f || !f->in_isr)
             source.unverified_end = p->from_disk.end;
     }

@@ -14,7 +14,7 @@ enum {
         10 /* after a failed pass, the back-off may grow to this multiple of the round's duration */
 };
 
-/* A replica that is damaged or unverified, or whose leader is damaged. */
+/* A replica that is damaged or unverified, has a doubted batch, or whose leader is damaged. */
 struct damaged_replica {
     struct repairer *repairer;
     struct partition *partition;
@@ -22,6 +22,9 @@ struct damaged_replica {
     struct backoff backoff;
     struct round_options next;
     int64_t found_ms;
+    int64_t waiting_since_ms; /* for log.verification.timeout.ms */
+    bool is_waiting;
+    bool may_be_followed; /* although it is unverified: partition_holds_back_followers() */
     enum repair_state state;
     enum replica_damage reported;
     enum repair_obstacle logged;
@@ -52,10 +55,28 @@ static bool needs_round(const struct damaged_replica *d)
     const struct log *log = d->partition->log;
 
     return is_damaged(d->partition) || d->next.alerts_leader ||
-           (!log_is_verified(log) && log_is_scanned(log));
+           (log_is_verified(log) ? d->next.doubted_offset >= 0 : log_is_scanned(log));
 }
 
 /* ---- rounds ---- */
+
+/* The time runs only while rounds could succeed, change nothing, and meet no objection. So a replica that has objected is awaited anew
+ * when it falls silent. */
+static void note_waiting(struct damaged_replica *d, const struct round_result *result)
+{
+    if (!d->is_waiting)
+        d->waiting_since_ms = partitions_now_ms(d->repairer->ps);
+    d->is_waiting = d->partition->rep.role != ROLE_NONE && !result->has_progressed && !result->has_objection;
+}
+
+static bool has_timed_out(const struct damaged_replica *d)
+{
+    const struct partitions *ps = d->repairer->ps;
+
+    return d->is_waiting && d->backoff.failures >= AGREEMENT_ROUNDS &&
+           partitions_now_ms(ps) - d->waiting_since_ms >=
+               config_int(ps->owner->config, C_log_verification_timeout_ms);
+}
 
 static void begin_round(struct msg *step)
 {
@@ -74,6 +95,7 @@ static void begin_round(struct msg *step)
     rr->began = loop_now(rr->ps->owner->loop);
     options = d->next;
     options.n_failed = d->backoff.failures;
+    options.has_timed_out = has_timed_out(d);
     d->next.alerts_leader = false;
     d->next.is_retry = true;
     repair_round_begin(&rr->round, d->partition, &options);
@@ -92,6 +114,8 @@ static void log_failure(struct damaged_replica *d, enum repair_state state, enum
     d->logged = obstacle;
     if (obstacle == OBSTACLE_DISPUTED)
         TRACE(io, log_disputed, log_name(log));
+    else if (obstacle == OBSTACLE_UNDECIDED)
+        TRACE(io, log_not_confirmed, log_name(log));
     else
         TRACE(io, damage_not_repaired, log_name(log),
               obstacle == OBSTACLE_NO_SPACE ? "the disk has no room for the new segments"
@@ -112,6 +136,10 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     log_failure(d, state, result->obstacle);
     d->state = state;
     d->next.is_retry &= !result->was_interrupted;
+    if (result->is_confirmed)
+        d->next.doubted_offset = -1;
+    note_waiting(d, result);
+    d->may_be_followed |= result->was_compared || has_timed_out(d);
     if (result->has_progressed)
         backoff_reset(&d->backoff);
     d->backoff.max_ms = pause_ms > RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS;
@@ -160,8 +188,7 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
     if (d)
         return d;
     d = p->damaged = heap_alloc(ps->heap, sizeof(*d));
-    *d = (struct damaged_replica){
-        .repairer = ps->repairer, .partition = p, .next.loaded_start = log_start(p->log)};
+    *d = (struct damaged_replica){.repairer = ps->repairer, .partition = p, .next.doubted_offset = -1};
     list_init(&d->due);
     backoff_init(&d->backoff, on_backoff_ended);
     d->backoff.first_ms = RETRY_FIRST_MS;
@@ -208,7 +235,7 @@ static void update_replica(struct damaged_replica *d)
     }
     if (d->repairer->replica == d)
         return;
-    if (d->reported == REPLICA_WHOLE && !d->next.alerts_leader)
+    if (d->reported == REPLICA_WHOLE && !needs_round(d))
         repair_forget(d->repairer->ps, p);
     else if (list_empty(&d->due) && !backoff_is_waiting(&d->backoff)) /* its scan may have ended */
         schedule_round(d);
@@ -234,11 +261,24 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
     if (is_damaged(p) && (has_grown || d->state == REPAIR_NONE)) {
         d->found_ms = d->state == REPAIR_NONE ? partitions_now_ms(ps) : d->found_ms;
         d->state = REPAIR_RUNNING;
+        d->may_be_followed = d->is_waiting = false;
         ps->repairer->n_found++;
         repair_retry(ps, p);
     } else if (d) {
         update_replica(d);
     }
+}
+
+void repair_check_loaded(struct partitions *ps, struct partition *p)
+{
+    if (p->rep.n > 0 && log_is_verified(p->log) && log_vouched_end(p->log) < log_end(p->log))
+        find_or_add_replica(ps, p)->next.doubted_offset = log_vouched_end(p->log);
+    repair_check(ps, p, false);
+}
+
+bool partition_holds_back_followers(const struct partition *p)
+{
+    return !log_is_verified(p->log) && !(p->damaged && p->damaged->may_be_followed);
 }
 
 void repair_alert_leader(struct partitions *ps, struct partition *p)

@@ -47,6 +47,9 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 
 /* ---- for a replica that is the source ---- */
 
+/* True while followers must neither truncate to this log nor copy its gaps: it is unverified, and the replicas that run have yet to judge
+ * it. Those that are down aren't awaited for this, because the partition may need its followers to take writes. */
+bool partition_holds_back_followers(const struct partition *p);
 /* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
 bool partition_agrees_with_leader(const struct partition *p);
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p);
@@ -60,6 +63,9 @@ int64_t partition_damage_age_ms(const struct partitions *ps,
 struct repairer *repairer_new(struct partitions *ps);
 /* Call it when log_damage() has grown or may have changed, and when the log was scanned. */
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown);
+/* The same after a load. If only the last batch shows the log's last leader epoch, the other replicas have to confirm that batch. No CRC
+ * covers the epoch, and with a wrong one the batch could pass for the leader's. */
+void repair_check_loaded(struct partitions *ps, struct partition *p);
 void repair_retry(struct partitions *ps, struct partition *p); /* its metadata has changed */
 /* The leader has sent a batch with a wrong CRC. It checks the batch, and so finds its damage. */
 void repair_alert_leader(struct partitions *ps, struct partition *p);

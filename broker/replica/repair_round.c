@@ -7,8 +7,7 @@
 
 enum {
     PIECE_BYTES = 1 << 20,
-    AGREEMENT_ROUNDS =
-        6 /* about 3 s. A replica that hasn't agreed with the leader by then may be waiting for this verification */
+    QUIET_ROUNDS = 30 /* about 10 minutes, in which a difference usually ends by itself */
 };
 
 static void repair_next_segment(struct repair_round *r, int64_t from);
@@ -281,6 +280,7 @@ static void on_vote(struct replica_reader *reader)
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     const struct partition *p = round_partition(r);
 
+    r->silent |= (uint64_t)!reader->facts.has_answered << (r->n_voted - 1);
     if (p && !sample_count_vote(&r->votes, &reader->facts, &reader->piece, &r->asked_offset)) {
         replica_reader_send(reader, p,
                             (struct replica_query){.broker = reader->facts.id, .offset = r->asked_offset},
@@ -301,24 +301,19 @@ static int64_t find_expired_ms(const struct repair_round *r, const struct log *l
                                                                : -1;
 }
 
-/* A leader's DeleteRecords doesn't wait for replicas that are down, so they may all have a lower start. */
-static bool has_deleted_records(const struct repair_round *r, const struct partition *p)
-{
-    return log_start(p->log) > r->options.loaded_start ||
-           (p->rep.role == ROLE_LEADER && log_starts_within_segment(p->log));
-}
-
 static void begin_vote(struct repair_round *r, const struct partition *p)
 {
-    const struct log_sample *s = &r->samples.v[r->n_confirmed];
+    const struct log_sample *s = &r->samples.v[r->n_judged];
 
     r->n_voted = 0;
     r->votes = (struct sample_votes){.sample = s,
+                                     .is_verified = log_is_verified(p->log),
+                                     .has_timed_out = r->options.has_timed_out,
                                      .may_be_compacted = partition_facts(r->ps, p).may_be_compacted,
                                      .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS};
     if (s->kind == SAMPLE_START) {
         r->votes.expired_ms = find_expired_ms(r, p->log);
-        r->votes.is_confirmed = has_deleted_records(r, p);
+        r->votes.is_confirmed = partition_confirmed_start(p) >= s->offsets.end;
     }
 }
 
@@ -342,28 +337,15 @@ static void on_difference_noted(struct log_job *job, enum err err)
     postpone_round(r);
 }
 
-/* A gap in a compacted log may only mean that the others are less compacted. So it isn't reported as damage. */
-static void mend_wrong_sample(struct repair_round *r, struct partition *p)
-{
-    const struct log_sample *s = r->votes.sample;
-
-    COVER(verification_finds_a_difference);
-    if (s->kind == SAMPLE_GAP && r->votes.may_be_compacted) {
-        begin_repair(r, s->offsets, s->offsets.first);
-        return;
-    }
-    r->job = (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
-    store_run(r->ps->store, p->open, &r->job);
-}
-
 /* Returns false if the vote on the sample is over. */
 static bool ask_next_voter(struct repair_round *r, const struct partition *p)
 {
     while (!r->votes.is_confirmed && r->n_voted < p->rep.n) {
+        const bool is_silent = r->silent >> r->n_voted & 1;
         const struct replica *other = &p->rep.followers[r->n_voted++];
 
         r->asked_offset = sample_offset(r->votes.sample);
-        if (other->active) {
+        if (other->active && !is_silent) {
             replica_reader_send(&r->reader, p,
                                 (struct replica_query){.broker = other->id, .offset = r->asked_offset},
                                 on_vote);
@@ -374,30 +356,67 @@ static bool ask_next_voter(struct repair_round *r, const struct partition *p)
     return false;
 }
 
-static void ask_for_next_vote(struct repair_round *r)
+/* Returns false if the sample shows damage. A wrong gap in a compacted log doesn't: the others may only be less compacted. */
+static bool judge_sample(struct repair_round *r)
 {
-    struct partition *p = round_partition(r);
-    enum sample_verdict verdict = p && log_damage(p->log)->n == 0 ? VERDICT_RIGHT : VERDICT_OPEN;
+    const struct sample_votes *v = &r->votes;
+    const enum sample_verdict verdict = sample_verdict(v);
 
-    for (; verdict == VERDICT_RIGHT && r->n_confirmed < r->samples.n; r->n_confirmed++) {
-        if (r->votes.sample != &r->samples.v[r->n_confirmed])
-            begin_vote(r, p);
-        if (ask_next_voter(r, p))
-            return;
-        verdict = sample_verdict(&r->votes);
+    r->n_right += verdict == VERDICT_RIGHT;
+    if (verdict != VERDICT_RIGHT && v->weight_against > 0) {
+        r->result.has_objection = true;
+        r->has_contested_batch |= v->sample->kind == SAMPLE_BATCH;
     }
-    if (verdict == VERDICT_WRONG && log_start(p->log) == r->sampled_start) {
-        mend_wrong_sample(r, p);
-        return;
-    }
-    if (verdict == VERDICT_RIGHT) {
+    if (verdict == VERDICT_DISPUTED && !v->is_verified)
+        r->result.obstacle = OBSTACLE_DISPUTED;
+    if (verdict != VERDICT_WRONG)
+        return true;
+    COVER(verification_finds_a_difference);
+    if (v->sample->kind != SAMPLE_GAP || !v->may_be_compacted)
+        return false;
+    r->wrong_gap = v->sample->offsets;
+    return true;
+}
+
+static void end_verification(struct repair_round *r, struct partition *p)
+{
+    r->result.is_confirmed = r->n_right == r->samples.n;
+    r->result.was_compared = !r->has_contested_batch && r->options.n_failed >= AGREEMENT_ROUNDS;
+    if (r->result.is_confirmed && !log_is_verified(p->log)) {
         log_set_verified(p->log);
         store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
         watchers_wake_followers(p);
     }
-    if (verdict == VERDICT_DISPUTED)
-        r->result.obstacle = OBSTACLE_DISPUTED;
-    postpone_round(r);
+    if (r->result.has_objection && !r->result.obstacle && r->options.n_failed >= QUIET_ROUNDS)
+        r->result.obstacle = OBSTACLE_UNDECIDED;
+    if (r->wrong_gap.first < r->wrong_gap.end && r->wrong_gap.first >= log_start(p->log))
+        begin_repair(r, r->wrong_gap, r->wrong_gap.first);
+    else
+        postpone_round(r);
+}
+
+/* A sample that stays open doesn't end the round, because a later one may show damage. */
+static void ask_for_next_vote(struct repair_round *r)
+{
+    struct partition *p = round_partition(r);
+
+    if (!p || log_damage(p->log)->n > 0) {
+        postpone_round(r);
+        return;
+    }
+    for (; r->n_judged < r->samples.n; r->n_judged++) {
+        if (r->votes.sample != &r->samples.v[r->n_judged])
+            begin_vote(r, p);
+        if (ask_next_voter(r, p))
+            return;
+        if (!judge_sample(r)) {
+            r->job =
+                (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
+            store_run(r->ps->store, p->open, &r->job);
+            return;
+        }
+    }
+    end_verification(r, p);
 }
 
 static void on_samples_taken(struct store_task *t, enum err err)
@@ -413,7 +432,10 @@ static void on_samples_taken(struct store_task *t, enum err err)
 
 static void begin_verification(struct repair_round *r, struct partition *p)
 {
-    r->n_confirmed = 0;
+    r->n_judged = r->n_right = 0;
+    r->has_contested_batch = false;
+    r->wrong_gap = (struct offset_range){0};
+    r->silent = 0;
     r->votes.sample = NULL;
     r->sampled_start = log_start(p->log);
     if (!log_is_scanned(p->log) || !partition_agrees_with_leader(p) || !store_task_may_start(p->open)) {
@@ -421,7 +443,10 @@ static void begin_verification(struct repair_round *r, struct partition *p)
     } else if (p->rep.n == 0) {
         ask_for_next_vote(r);
     } else {
-        log_samples_init(&r->samples, p->log);
+        if (log_is_verified(p->log))
+            log_samples_init_at(&r->samples, p->log, r->options.doubted_offset);
+        else
+            log_samples_init(&r->samples, p->log);
         start_task(r, (struct store_task){.task = &r->samples.task, .done = on_samples_taken});
     }
 }
@@ -433,7 +458,7 @@ static void examine_log(struct replica_reader *reader)
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct partition *p = round_partition(r);
 
-    if (p && log_damage(p->log)->n == 0 && !log_is_verified(p->log))
+    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || r->options.doubted_offset >= 0))
         begin_verification(r, p);
     else
         repair_next_segment(r, 0);

@@ -4,6 +4,7 @@
  *                                   ▲                  ▲──────── it has failed ───────┘
  *                                   └── records are missing ──┐
  *     an unverified log:      take samples ──► ask the others about each ──► verified, or damaged
+ *     a doubted batch:        likewise, with one sample
  *
  * Loop:   the partitions'.
  * Order:  exactly one read, job or task is under way, but a task may wait for a read. A new leader epoch ends the round.
@@ -13,15 +14,25 @@
 #include "broker/replica/replication.h"
 #include "broker/storage/tasks.h"
 
+/* About 3 s. A replica that hasn't agreed with the leader by then may be waiting for this verification. */
+enum { AGREEMENT_ROUNDS = 6 };
+
 /* What the operator should know about a round that hasn't succeeded. */
-enum repair_obstacle { OBSTACLE_NONE, OBSTACLE_NO_SPACE, OBSTACLE_NO_SOURCE, OBSTACLE_DISPUTED };
+enum repair_obstacle {
+    OBSTACLE_NONE,
+    OBSTACLE_NO_SPACE,
+    OBSTACLE_NO_SOURCE,
+    OBSTACLE_DISPUTED,
+    OBSTACLE_UNDECIDED
+};
 
 struct round_options {
     struct offset_range skip; /* the operator's; empty: none */
-    int64_t loaded_start;     /* log_start() when the log was found to be unverified */
+    int64_t doubted_offset;   /* repair_check_loaded(); -1: none */
     int n_failed;             /* rounds since anything has changed */
     bool is_retry;            /* one of them wasn't interrupted */
     bool alerts_leader;       /* repair_alert_leader() */
+    bool has_timed_out;       /* log.verification.timeout.ms */
 };
 
 struct round_result {
@@ -29,6 +40,9 @@ struct round_result {
     bool was_interrupted;
     bool has_progressed;
     bool has_failed_pass;
+    bool is_confirmed;  /* all samples are right */
+    bool has_objection; /* a replica is against a sample that isn't right */
+    bool was_compared;  /* the running replicas have had time to answer, and none is against a batch */
     enum repair_obstacle obstacle;
 };
 
@@ -64,8 +78,12 @@ struct repair_round {
     /* The verification. */
     struct log_samples samples;
     int64_t sampled_start;
-    int n_confirmed; /* samples */
-    int n_voted;     /* replicas, on the next one */
+    int n_judged; /* samples */
+    int n_right;
+    bool has_contested_batch;
+    struct offset_range wrong_gap; /* one of a compacted log; empty: none */
+    uint64_t silent; /* a bit for each replica that hasn't answered, and isn't asked again in this round */
+    int n_voted;     /* replicas, on the next sample */
     int64_t asked_offset;
     struct sample_votes votes;
 };

@@ -171,20 +171,27 @@ int64_t sample_offset(const struct log_sample *s)
 static enum vote vote_on_start(const struct sample_votes *v, const struct replica_facts *other,
                                const struct repair_piece *piece, int64_t *offset)
 {
+    const int64_t start = v->sample->offsets.end, last = (other->end < start ? other->end : start) - 1;
     struct batch_view before;
 
-    if (other->start >= v->sample->offsets.end || (other->start < 0 && piece->is_lacking))
+    if (other->start >= start)
         return VOTE_FOR;
-    if (other->end <= other->start)
+    if (other->start < 0 && piece->is_lacking) /* it has deleted the offset, or it is far behind */
+        return other->agrees ? VOTE_FOR : VOTE_ABSTAIN;
+    if (other->end <= other->start || (other->end < start && v->sample->is_within_segment))
         return VOTE_ABSTAIN;
-    if (other->end <= *offset) {
-        *offset = other->end - 1;
+    if (*offset > last) {
+        *offset = last;
         return VOTE_ASK_AGAIN;
     }
-    if (!batch_head(piece->batches, &before) && before.max_timestamp >= 0 &&
+    if (*offset == last && !batch_head(piece->batches, &before) && before.max_timestamp >= 0 &&
         before.max_timestamp < v->expired_ms)
         return VOTE_FOR;
-    return other->start < 0 ? VOTE_SILENT : VOTE_AGAINST;
+    if (other->start < 0 && *offset > 0) { /* only then does weir 0.1.0 show its start */
+        *offset = 0;
+        return VOTE_ASK_AGAIN;
+    }
+    return VOTE_AGAINST;
 }
 
 /* Compaction never removes a record that is still needed, so every intact replica has it. */
@@ -245,22 +252,30 @@ bool sample_count_vote(struct sample_votes *v, const struct replica_facts *other
     v->is_confirmed |= vote == VOTE_FOR;
     v->n_silent += vote == VOTE_SILENT || (vote == VOTE_ABSTAIN && !other->agrees && v->awaits_agreement);
     if (vote == VOTE_AGAINST) {
-        v->weight_against += other->is_verified ? 2 : 1;
+        v->weight_against += other->is_verified && !v->is_verified ? 2 : 1;
+        v->has_source |= other->agrees && other->end >= v->sample->offsets.end;
         v->start = other->start > v->start ? other->start : v->start;
     }
     ASSERT(v->sample->kind != SAMPLE_START || v->start < v->sample->offsets.end);
     return vote != VOTE_ASK_AGAIN;
 }
 
+static bool is_refuted(const struct sample_votes *v)
+{
+    if (v->sample->kind == SAMPLE_BATCH)
+        return v->weight_against >= 2;
+    return v->weight_against > 0 && (v->n_silent == 0 || (v->has_source && !v->awaits_agreement));
+}
+
 enum sample_verdict sample_verdict(const struct sample_votes *v)
 {
     if (v->is_confirmed)
         return VERDICT_RIGHT;
-    if (v->weight_against >= 2 && v->sample->kind != SAMPLE_START)
+    if (is_refuted(v))
         return VERDICT_WRONG;
-    if (v->n_silent > 0)
+    if (v->weight_against > 0)
+        return v->n_silent > 0 ? VERDICT_OPEN : VERDICT_DISPUTED;
+    if (v->n_silent > 0 && !v->has_timed_out)
         return VERDICT_OPEN;
-    if (v->weight_against == 0)
-        return v->sample->kind == SAMPLE_GAP && !v->may_be_compacted ? VERDICT_WRONG : VERDICT_RIGHT;
-    return v->sample->kind == SAMPLE_BATCH ? VERDICT_DISPUTED : VERDICT_WRONG;
+    return v->sample->kind == SAMPLE_GAP && !v->may_be_compacted ? VERDICT_WRONG : VERDICT_RIGHT;
 }

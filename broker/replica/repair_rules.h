@@ -16,9 +16,11 @@
  *     back: one replica may have its value, and the other may have removed its tombstone. Only the operator may accept that.
  *  5. Nothing else is tried after an interrupted pass, which may succeed in the next round.
  *  6. At most one disk is bad, so a sample that one other replica confirms is right.
- *  7. A single unverified replica can show that records are missing, but never that a batch is wrong.
- *  8. The start is lowered only to the highest start of all other replicas, so it undoes no DeleteRecords that one of them knows of.
- *  9. Without compaction, a gap that no other replica confirms is damage. */
+ *  7. Any replica can show that records are missing. A batch is wrong only if two replicas say so, or a verified one does of an unverified log.
+ *  8. The start is lowered only to the highest start of the other replicas, so it undoes no DeleteRecords that one of them knows of. Those
+ *     that don't answer are awaited, unless the records can be copied now.
+ *  9. Without compaction, a gap that no other replica confirms is damage.
+ * 10. A sample that nobody confirms waits for the replicas that don't answer. The timeout ends that only if nobody is against it. */
 #pragma once
 #include "log/damage/repair.h"
 #include "log/damage/samples.h"
@@ -70,13 +72,16 @@ bool repair_may_use_source(const struct repair_order *order, const struct replic
 /* The answers to one sample. */
 struct sample_votes {
     const struct log_sample *sample;
-    bool may_be_compacted; /* the own log */
-    int64_t expired_ms;    /* retention may have deleted the batches that are older */
-    bool awaits_agreement; /* a replica that doesn't agree with the leader may do so soon */
+    bool is_verified, may_be_compacted; /* the own log */
+    int64_t expired_ms;                 /* retention may have deleted the batches that are older */
+    bool awaits_agreement;              /* a replica that doesn't agree with the leader may do so soon */
+    bool has_timed_out;
     /* They begin zeroed. */
     bool is_confirmed;
+    bool
+        has_source; /* one of those who are against it agrees with the leader, and has the sample's offsets */
     int n_silent;
-    int weight_against; /* a verified replica counts twice */
+    int weight_against; /* 2 refutes a batch */
     int64_t start;      /* the highest start of those who are against it */
 };
 
@@ -84,7 +89,7 @@ enum sample_verdict {
     VERDICT_RIGHT, /* or no replica can tell */
     VERDICT_WRONG,
     VERDICT_OPEN,    /* a replica hasn't answered */
-    VERDICT_DISPUTED /* by a single unverified replica */
+    VERDICT_DISPUTED /* by a single replica, which may be the bad one */
 };
 
 int64_t sample_offset(const struct log_sample *s); /* the one to ask for first */

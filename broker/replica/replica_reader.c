@@ -90,7 +90,9 @@ static void take_response(struct replica_reader *r, const struct ReadReplicaResp
     r->piece =
         (struct repair_piece){.end = out->end_offset, .is_lacking = out->is_lacking, .batches = out->records};
     if (out->log_start_offset < 0) { /* 0.1.0 sends batches only if it agrees */
-        assume_facts(r, true);
+        assume_facts(r, !out->is_lacking || r->is_eligible);
+        if (r->in->offset == 0 && out->end_offset < INT64_MAX)
+            r->facts.start = out->is_lacking ? out->end_offset : 0;
         return;
     }
     r->facts = (struct replica_facts){.has_answered = true,

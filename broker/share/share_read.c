@@ -1,4 +1,5 @@
 #include "broker/share/share_read.h"
+#include "log/damage/samples.h"
 #include "log/headers.h"
 
 enum {
@@ -108,7 +109,8 @@ static enum err walk_batches(struct walk *w)
                                       .max_bytes = READ_BYTES,
                                       .min_one = true,
                                       .aborted = read->reads_committed ? &w->aborted : NULL};
-    enum err err = log_read(read->log, w->next, &limits, &w->range);
+    enum err err = log_may_have_lost(read->log, w->next) ? E_CORRUPT_MESSAGE
+                                                         : log_read(read->log, w->next, &limits, &w->range);
 
     read->budget->work -= SEARCH_WORK + w->aborted.n / ABORTED_PER_WORK;
     w->is_over = true;

@@ -3,6 +3,8 @@
 #include "base/cover.h"
 #include "log/log_internal.h"
 
+enum { HEADS_AHEAD = 64 << 10 };
+
 static void add_sample(struct log_samples *s, const struct log_sample *sample)
 {
     if (sample->offsets.first < sample->offsets.end)
@@ -21,6 +23,34 @@ static enum err sample_batch(struct log_samples *s, struct segment *segment, str
     return err == E_EOF ? E_OK : err;
 }
 
+/* Returns the offsets from `first` on that have the same leader epoch, as far as the segment's batches reach. */
+static struct offset_range find_run(const struct segment *segment, int64_t first)
+{
+    const struct epochs *epochs = &segment->log->epochs;
+    struct offset_range run = {first, segment->row.end};
+
+    for (int i = epochs->n; i-- > 0 && epochs->v[i].start > first;)
+        if (epochs->v[i].start < run.end)
+            run.end = epochs->v[i].start;
+    return run;
+}
+
+static enum err sample_first_inner_gap(struct log_samples *s, struct segment *segment, int64_t from)
+{
+    struct segment_walk w;
+    struct batch_view v;
+    enum err err = segment_walk_open(&w, segment, HEADS_AHEAD);
+
+    if (err)
+        return err;
+    while (!(err = segment_walk_head(&w, &v)) && v.base_offset <= from)
+        from = v.last_offset < from ? from : v.last_offset + 1;
+    if (!err)
+        add_sample(s, &(struct log_sample){.kind = SAMPLE_GAP, .offsets = {from, v.base_offset}});
+    segment_walk_close(&w);
+    return err == E_EOF ? E_OK : err;
+}
+
 static enum err sample_next_segment(struct log_task *task)
 {
     struct log_samples *s = container_of(task, struct log_samples, task);
@@ -30,12 +60,12 @@ static enum err sample_next_segment(struct log_task *task)
     struct offset_range run = {.first = segment->base > view->start ? segment->base : view->start};
     enum err err = E_OK;
 
-    for (int e = 0; !err && run.first < segment->row.end; run.first = run.end) {
-        while (e < view->epochs.n && view->epochs.v[e].start <= run.first)
-            e++;
-        run.end = segment->row.end;
-        if (e < view->epochs.n && view->epochs.v[e].start < run.end)
-            run.end = view->epochs.v[e].start;
+    if (s->only_offset >= 0)
+        return sample_batch(s, segment, find_run(segment, s->only_offset), s->only_offset);
+    if (segment->row.compacted && !task->config.cleanup_compact)
+        err = sample_first_inner_gap(s, segment, run.first);
+    for (; !err && run.first < segment->row.end; run.first = run.end) {
+        run = find_run(segment, run.first);
         err = sample_batch(s, segment, run, run.first);
         if (!err)
             err = sample_batch(s, segment, run, run.end - 1);
@@ -50,40 +80,58 @@ static enum err choose_next_step(struct log_task *task, enum err err)
 
     if (err || task->canceled)
         return err ? err : E_CANCELED;
-    if (!task->view && task->log->segments_n > 0)
-        log_task_view(task, 0, task->log->segments_n);
     if (task->view && s->n_segments < task->view->segments_n)
         return log_task_continue(task, sample_next_segment, choose_next_step);
     return E_OK;
 }
 
-void log_samples_init(struct log_samples *s, struct log *log)
+static enum err begin_sampling(struct log_task *task, enum err err)
 {
-    *s = (struct log_samples){0};
-    if (log->start > 0)
-        *vector_add(log->env->heap, s) =
-            (struct log_sample){.kind = SAMPLE_START, .offsets = {0, log->start}};
-    log_task_init(&s->task, log, "verifying", choose_next_step);
+    const int64_t offset = container_of(task, struct log_samples, task)->only_offset;
+    const struct log *log = task->log;
+
+    if (err || task->canceled)
+        return err ? err : E_CANCELED;
+    if (offset < 0 && log->segments_n > 0)
+        log_task_view(task, 0, log->segments_n);
+    else if (offset >= log->start && offset < log->end)
+        log_task_view(task, log_segment_number(log, log_segment_at(log, offset)), 1);
+    return choose_next_step(task, E_OK);
 }
 
-bool log_starts_within_segment(const struct log *log)
+void log_samples_init_at(struct log_samples *s, struct log *log, int64_t offset)
 {
-    return log->segments_n > 0 && log->start > log->segments[0]->base;
+    *s = (struct log_samples){.only_offset = offset};
+    log_task_init(&s->task, log, "verifying", begin_sampling);
+}
+
+void log_samples_init(struct log_samples *s, struct log *log)
+{
+    log_samples_init_at(s, log, -1);
+    if (log->start > 0)
+        *vector_add(log->env->heap, s) = (struct log_sample){
+            .kind = SAMPLE_START,
+            .offsets = {0, log->start},
+            .is_within_segment = log->segments_n > 0 && log->start > log->segments[0]->base};
+}
+
+bool log_is_between_segments(const struct log *log, int64_t offset)
+{
+    const struct segment *s = log_segment_at(log, offset);
+
+    return s && offset >= s->row.end && offset >= log->start && offset < log->end;
 }
 
 bool log_may_have_lost(const struct log *log, int64_t offset)
 {
-    const struct segment *s;
-
-    if (log_is_verified(log) || log_was_compacted(log) || log->config->cleanup_compact)
-        return false;
-    s = log_segment_at(log, offset);
-    return s && offset >= s->row.end && offset >= log->start && offset < log->end;
+    return !log_is_verified(log) && !log_was_compacted(log) && !log->config->cleanup_compact &&
+           log_is_between_segments(log, offset);
 }
 
 void log_note_difference(struct log *log, struct offset_range offsets)
 {
-    ASSERT(!log_is_verified(log) && offsets.first < offsets.end);
+    ASSERT(offsets.first < offsets.end);
+    log->manifest.unverified = log->manifest.dirty = true;
     TRACE(log->env->io, log_differs, log->name, (long long)offsets.first, (long long)offsets.end - 1);
     if (!log_segment_at(log, offsets.first)) {
         struct segment *missing = segment_new(log, offsets.first, "");

@@ -5,9 +5,11 @@
  *
  *     the log's start
  *     each gap between two segments
+ *     the first gap within each segment, unless the topic is compacted
  *     the first and the last batch of each leader epoch in each segment
  *
  * One read of another replica answers a sample. So it doesn't matter where that replica has rolled, or whether Kafka runs it.
+ * Compaction leaves other gaps in each replica, so the inside of a compacted segment can't be compared.
  *
  * Loop: the log's. It is a task (task.h) on a log that is scanned and has no damage. */
 #pragma once
@@ -15,21 +17,25 @@
 
 struct log_sample {
     enum { SAMPLE_START, SAMPLE_GAP, SAMPLE_BATCH } kind;
-    struct offset_range
-        offsets;             /* those before the start; the gap; those of the batch's epoch in its segment */
+    /* Those before the start; the gap; or those of the batch's epoch in its segment. */
+    struct offset_range offsets;
     struct batch_view batch; /* only the header; p is NULL */
+    bool is_within_segment;  /* the start is, which the loss of segments can't cause */
 };
 
 struct log_samples {
     struct log_task task;
     VECTOR(struct log_sample); /* the caller drops them, however the task has ended */
     uint32_t n_segments;       /* that are done */
+    int64_t only_offset;       /* -1: the whole log is sampled */
 };
 
 void log_samples_init(struct log_samples *s, struct log *log);
-/* True if the log starts within a segment. The loss of segments can't cause that. */
-bool log_starts_within_segment(const struct log *log);
+/* Samples only the batch that has `offset`, if the log still has it. */
+void log_samples_init_at(struct log_samples *s, struct log *log, int64_t offset);
+bool log_is_between_segments(const struct log *log, int64_t offset);
 /* True if the offset lies between the segments of an unverified log that shows no sign of compaction. Readers must not pass over it yet. */
 bool log_may_have_lost(const struct log *log, int64_t offset);
-/* On a lent, unverified log: the other replicas have refuted these offsets, so they are damaged. The start falls to the first of them. */
+/* On a lent log: the other replicas have refuted these offsets. So they are damaged, and the log is unverified. The start falls to the
+ * first of them. */
 void log_note_difference(struct log *log, struct offset_range offsets);

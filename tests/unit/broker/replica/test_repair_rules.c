@@ -83,10 +83,10 @@ static const struct {
              {SAMPLE_BATCH, "d-", VERDICT_OPEN},  {SAMPLE_BATCH, "dd", VERDICT_WRONG},
              {SAMPLE_BATCH, "D-", VERDICT_WRONG}, {SAMPLE_GAP, "d", VERDICT_WRONG},
              {SAMPLE_GAP, "Ds", VERDICT_RIGHT},   {SAMPLE_GAP, "--", VERDICT_OPEN},
-             {SAMPLE_START, "Ds", VERDICT_RIGHT}, {SAMPLE_START, "D-", VERDICT_OPEN},
-             {SAMPLE_START, "dd", VERDICT_WRONG}};
+             {SAMPLE_START, "Ds", VERDICT_RIGHT}, {SAMPLE_START, "D-", VERDICT_WRONG},
+             {SAMPLE_GAP, "d-", VERDICT_WRONG},   {SAMPLE_START, "dd", VERDICT_WRONG}};
 
-/* One replica confirms a sample. One bad disk can't refute a batch, and a start isn't lowered while any replica may have it. */
+/* One replica confirms a sample. One bad disk can't refute a batch, and missing records are copied without waiting for all. */
 TEST_EACH(repair_rules, the_other_replicas_decide_about_a_sample, votes)
 {
     struct heap *heap = heap_new(false);
@@ -117,6 +117,8 @@ TEST_EACH(repair_rules, the_other_replicas_decide_about_a_sample, votes)
         CHECK(sample_count_vote(&v, &other, &piece, &(int64_t){0}));
     }
     CHECK_EQ(sample_verdict(&v), row->verdict);
+    v.has_timed_out = true;
+    CHECK(v.weight_against == 0 || sample_verdict(&v) == row->verdict);
     bytes_drop(&batch);
     heap_drop(heap);
 }
@@ -153,4 +155,18 @@ TEST(repair_rules, a_follower_that_waits_to_truncate_is_the_last_source)
     c.n_others = 1;
     CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources));
     CHECK(order.method == REPAIR_FILL && sources[0] == 2);
+}
+
+/* Kafka and weir 0.1.0 don't say why they lack an offset. That confirms a start only if they are in sync. */
+TEST(repair_rules, an_older_broker_that_is_behind_confirms_no_start)
+{
+    for (int agrees = 0; agrees < 2; agrees++) {
+        const struct replica_facts other = {
+            .has_answered = true, .agrees = agrees, .start = -1, .end = INT64_MAX};
+        struct sample_votes v = {.sample = &(struct log_sample){.kind = SAMPLE_START, .offsets = {0, 28}}};
+
+        CHECK(sample_count_vote(&v, &other, &(struct repair_piece){.end = INT64_MAX, .is_lacking = true},
+                                &(int64_t){27}));
+        CHECK_EQ(v.is_confirmed, agrees);
+    }
 }

@@ -107,8 +107,8 @@ struct partition {
     int n_truncations;       /* that haven't ended; the partition keeps its role until then */
     bool throttled_leader;   /* leader.replication.throttled.replicas names it on this broker */
     bool throttled_follower; /* the same for follower.replication.throttled.replicas */
-    struct offset_range
-        from_disk;         /* the log's start and end when it was loaded; a truncation lowers the end */
+    /* The log's start and end when it was loaded. A truncation lowers the end. */
+    struct offset_range from_disk;
     int64_t deleted_below; /* DeleteRecords has named this offset, or another replica starts there */
 
     struct replication rep; /* changed only by the functions of replication.h */

@@ -10,8 +10,8 @@
 enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
-    FAILED_PASS_FACTOR =
-        10 /* after a failed pass, the back-off may grow to this multiple of the round's duration */
+    /* After a failed pass, the back-off may grow to this multiple of the round's duration. */
+    FAILED_PASS_FACTOR = 10
 };
 
 /* A replica that is damaged or unverified, has a doubted batch, or whose leader is damaged. */

@@ -34,8 +34,8 @@ static inline enum err partition_error_for_consumer(const struct partition *p, e
     return err == E_CORRUPT_MESSAGE && partition_repair_state(p) != REPAIR_IMPOSSIBLE ? E_KAFKA_STORAGE_ERROR
                                                                                       : err;
 }
-uint64_t partitions_damage_found(
-    const struct partitions *ps); /* how often a replica's damage has begun or grown */
+/* How often a replica's damage has begun or grown. */
+uint64_t partitions_damage_found(const struct partitions *ps);
 /* Gives up the damaged offsets within `range` on a leader. The repair asks the other replicas once more, and then puts empty batches in
  * place of those that are still damaged. In a compacted log it now takes another replica's batches even if a deleted key could come back.
  * The repair has ended when log_damage() no longer has these offsets.

@@ -40,8 +40,8 @@ struct repair_piece {
     int64_t end;
     bool may_diverge; /* then a batch counts only with the leader epoch that the log expects there */
     bool is_lacking;  /* they are damaged, deleted, or beyond its end */
-    struct slice
-        batches; /* otherwise all that it has there; lent until the next piece is needed, or the task has ended */
+    /* Unless it lacks them: all that it has there. Lent until the next piece is needed, or the task has ended. */
+    struct slice batches;
 };
 
 enum repair_outcome {

@@ -9,6 +9,7 @@
  * 3. The next segment's name is on disk before that. It preserves the end offset.
  * 4. A manifest with the new start is on disk before the segment leaves the log (manifest.h, 6).
  *
+ * The active segment is chosen only when the others are gone, because a full disk may refuse the roll that it needs.
  * A segment's age and size are those of its row. Only an unscanned one is dated by its batches. */
 #include "log/retention.h"
 #include "log/log_internal.h"
@@ -157,6 +158,8 @@ static enum err choose_segments(struct log_task *task, enum err err)
     if (r->removed < r->chosen)
         return sync_records(task, E_OK);
     for (int64_t size = log_size(log); !(err = find_deletion_reason(r, log, n, size, &why)) && why; n++) {
+        if (n > 0 && n + 1 == log->segments_n)
+            break;
         TRACE(log->env->io, log_segment_retired, log->name, (long long)log->segments[n]->base, why);
         size -= log->segments[n]->size;
         r->chosen++;

@@ -68,24 +68,50 @@ static enum err truncation_sync(struct log *log)
     return log_sync(&log, 1, LOG_SYNC_ALL);
 }
 
-/* Extends cut->row by the headers before `offset`. They count only if they, or all headers, match a row that is known. */
-static enum err read_row_before(struct segment *s, int64_t offset, struct manifest_segment *cut)
+/* Returns the row that the segment had at the last checkpoint, or an empty one if that isn't known or reaches past `offset`. */
+static struct manifest_row find_checkpointed_row(const struct segment *s, int64_t offset)
 {
-    struct manifest_row all;
-    struct batch_reader reader;
-    enum err err = segment_open_reader(s, &reader);
+    const struct log_manifest *m = &s->log->manifest;
+    const struct manifest_segment *saved = &m->tip.active;
+
+    if (log_has_manifest(s->log) && m->tip.generation == m->generation && !saved->unscanned &&
+        saved->row.base == s->base && saved->row.end <= offset)
+        return saved->row;
+    return manifest_row_empty(s->base);
+}
+
+/* Moves the end of an incomplete row to the last index row before `offset`. */
+static enum err skip_by_index(struct segment *s, int64_t offset, struct manifest_row *row)
+{
+    struct segment_walk w;
+    enum err err = segment_walk_row(&w, s, offset - 1, 0);
 
     if (err)
+        return err == E_MALFORMED ? E_OK : err;
+    row->size = w.at;
+    row->end = w.next;
+    segment_walk_close(&w);
+    return E_OK;
+}
+
+/* Makes the row of the batches before `offset`. Headers from the disk count only if the later ones complete the segment's row. */
+static enum err read_row_before(struct segment *s, int64_t offset, struct manifest_segment *cut)
+{
+    struct batch_reader reader;
+    enum err err;
+
+    *cut = (struct manifest_segment){find_checkpointed_row(s, offset), !segment_has_row(s)};
+    err = cut->unscanned ? skip_by_index(s, offset, &cut->row) : E_OK;
+    if (err || cut->row.end == offset || (err = segment_open_reader(s, &reader)))
         return err;
     err = batch_reader_extend_row(&reader, &cut->row, offset);
-    all = cut->row;
-    if (!err)
+    if (!err && !cut->unscanned) {
+        struct manifest_row all = cut->row;
+
         err = batch_reader_extend_row(&reader, &all, s->row.end);
+        cut->unscanned = !manifest_rows_match(&all, &s->row);
+    }
     batch_reader_close(&reader);
-    cut->unscanned =
-        s->unscanned ||
-        !(manifest_rows_match(&all, &s->row) ||
-          (cut->row.end == offset && manifest_rows_match(&cut->row, &s->log->manifest.tip.active.row)));
     return err;
 }
 

@@ -2,6 +2,12 @@
  * sides of each row. After any difference the epochs are read from all batches. The log has no epochs meanwhile, so no batch is blamed. */
 #include "log/recovery/recovery.h"
 
+/* If a log is copied into another cluster, its epochs begin anew, and the file loses the rows of the older batches. */
+static bool is_from_earlier_cluster(const struct epochs *saved, const struct batch_view *v)
+{
+    return saved->n > 0 && v->last_offset < saved->v[0].start && v->leader_epoch > saved->v[0].epoch;
+}
+
 /* E_MALFORMED: the batch at `offset` has another epoch than `saved` says. The first row may begin within a batch, at the log's start. */
 static enum err compare_at(struct log *log, const struct epochs *saved, int64_t offset)
 {
@@ -12,7 +18,7 @@ static enum err compare_at(struct log *log, const struct epochs *saved, int64_t 
     if (offset < log->start || offset >= log->recovered)
         return E_OK;
     err = segment_find(log_segment_at(log, offset), offset, &at, &v);
-    if (err || v.leader_epoch == -1 || v.last_offset >= log->recovered)
+    if (err || v.leader_epoch == -1 || v.last_offset >= log->recovered || is_from_earlier_cluster(saved, &v))
         return err == E_EOF || err_damaged(err) ? E_OK : err;
     if (epochs_at(saved, v.base_offset > log->start ? v.base_offset : log->start) != v.leader_epoch)
         return E_MALFORMED;

@@ -199,13 +199,14 @@ void log_sync_add(struct log_sync *sync, struct log *log)
 
 /* ---- the wait for the disk, on any thread that may block ---- */
 
-/* A partition's directory that has vanished is made again: the log is damaged then, but the disk works. Frees `path`. */
-static enum err write_small_file(const struct log_sync *sync, const char *dir, char *path,
+/* A partition's directory that has vanished is made again: the log is damaged then, but the disk works. Nothing would repair the
+ * metadata log, so its sync fails. Frees `path`. */
+static enum err write_small_file(const struct log_sync *sync, const struct sync_part *part, char *path,
                                  const struct bytes *content)
 {
     enum err err = content->len > 0 ? whole_file_write(sync->io, path, bytes_slice(content), false) : E_OK;
 
-    if (err == E_NOENT && (!(err = dir_make(sync->io, dir)) || err == E_EXISTS))
+    if (err == E_NOENT && !part->promised && (!(err = dir_make(sync->io, part->dir)) || err == E_EXISTS))
         err = whole_file_write(sync->io, path, bytes_slice(content), false);
     heap_free(sync->heap, path);
     return err;
@@ -214,10 +215,10 @@ static enum err write_small_file(const struct log_sync *sync, const char *dir, c
 static enum err write_small_files(const struct log_sync *sync, const struct sync_part *part)
 {
     const char *dir = part->dir;
-    enum err err = write_small_file(sync, dir, path_join(sync->heap, dir, EPOCHS_TMP_FILE), &part->epochs);
+    enum err err = write_small_file(sync, part, path_join(sync->heap, dir, EPOCHS_TMP_FILE), &part->epochs);
 
     return err ? err
-               : write_small_file(sync, dir, manifest_temporary_path(sync->heap, dir, part->tip.generation),
+               : write_small_file(sync, part, manifest_temporary_path(sync->heap, dir, part->tip.generation),
                                   &part->manifest);
 }
 

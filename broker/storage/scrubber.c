@@ -499,11 +499,15 @@ void scrubber_check_log(struct scrubber *sc, struct stored_partition *s, bool af
 {
     const struct log *log = s->open->log;
     const bool scrubs = config_int(sc->store->owner->config, C_log_scrub_interval_ms) > 0;
+    struct list *before = &sc->queues[SCRUB_URGENT].partitions;
 
     if (!list_empty(&s->to_scrub[SCRUB_URGENT]) ||
         (log_is_scanned(log) && !(after_crash && scrubs && log_size(log) > 0)))
         return;
-    list_add(&sc->queues[SCRUB_URGENT].partitions, &s->to_scrub[SCRUB_URGENT]);
+    /* The scan of all logs may take days, and compaction waits for it. The first log in the queue may be under way. */
+    if (log_settings(log)->cleanup_compact && !log_is_scanned(log))
+        before = before->next->next;
+    list_add(before, &s->to_scrub[SCRUB_URGENT]);
     wake_up(sc);
 }
 

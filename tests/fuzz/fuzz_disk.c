@@ -1,6 +1,6 @@
-/* Fuzzes a log directory by corrupting its files: segments, indexes, producer snapshots, leader epochs, checkpoints and the small files
- * at its top. Opening the log must succeed or return an error. An opened log is read, searched by time, appended to, truncated and
- * closed. The disk itself works, so the directory must stay online.
+/* Fuzzes a log directory by corrupting its files: segments, indexes, producer snapshots, leader epochs, the manifest, checkpoints and the
+ * small files at its top. Opening the log must succeed or return an error. An opened log is read, searched by time, scrubbed, appended to,
+ * truncated and closed, and all that twice. The disk itself works, so the directory must stay online.
  *
  * The input is a byte of flags, followed by edits (files.h).
  *
@@ -8,12 +8,15 @@
 #include "files.h"
 #include "fuzz.h"
 #include "log/checkpoint.h"
-#include "log/log.h"
+#include "log/damage/scrub.h"
+#include "log/manifest_file.h"
+#include "log/set_aside.h"
 #include "quorum/quorum_state.h"
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { NODE = 1, BATCHES = 14 };
-enum { CLEAN = 1, SAME_BOOT = 2, REPAIR = 4, NO_POINT = 8 };
+enum { CLEAN = 1, SAME_BOOT = 2, REPAIR = 4, NO_POINT = 8, NO_MANIFEST = 16 };
 #define DIR "/d"
 #define LOG "t-0"
 
@@ -87,20 +90,49 @@ static void read_all(struct log *log)
     (void)(log_search(log, &(struct log_search){.largest = true, .up_to = INT64_MAX}) == E_OK);
 }
 
+static void scrub_all(struct log *log, struct heap *h)
+{
+    struct log_scrub scrub = {0};
+    enum err err = E_OK;
+
+    while (!err && (scrub.is_partial || scrub.next < log_end(log))) {
+        log_scrub_init(&scrub, log, scrub.next, 1000);
+        err = log_task_run(&scrub.task, 2000);
+        vector_drop(h, &scrub.damage);
+    }
+}
+
 static void use(struct log *log, struct heap *h)
 {
     int removed;
 
     ASSERT(log_start(log) <= log_end(log));
     read_all(log);
+    scrub_all(log, h);
     for (int i = BATCHES; i < BATCHES + 3; i++)
         (void)(append(log, h, i) == E_OK);
     (void)(log_sync(&log, 1, LOG_SYNC_ALL) == E_OK);
     read_all(log);
-    (void)(log_truncate(log, (log_start(log) + log_end(log)) / 2) == E_OK);
+    (void)(log_truncate(log, log_start(log) + (log_end(log) - log_start(log)) / 2) == E_OK);
     (void)(log_apply_retention(log, 3000, log_end(log), &removed) == E_OK);
     ASSERT(log_start(log) <= log_end(log));
     ASSERT(!log_directory(log)->offline);
+}
+
+static void take_tip(void *out, struct uuid topic_id, int32_t partition, const struct manifest_tip *tip)
+{
+    *(struct manifest_tip *)out = *tip;
+}
+
+static void save_tip(struct io *io, struct log *log, struct uuid id)
+{
+    struct bytes rows;
+
+    ASSERT(log_finish(&log, 1) == E_OK);
+    bytes_init(&rows, io_heap(io));
+    manifest_checkpoint_add(&rows, id, 0, log_manifest_tip(log));
+    ASSERT(manifest_checkpoint_save(io, DIR, bytes_slice(&rows)) == E_OK);
+    bytes_drop(&rows);
 }
 
 static void small_files(struct io *io, struct log_start *from)
@@ -112,6 +144,7 @@ static void small_files(struct io *io, struct log_start *from)
     (void)(quorum_state_read(io, DIR, &state) == E_OK);
     (void)(log_meta_read(io, DIR, &meta) == E_OK);
     (void)(log_dir_last_run_read(io, DIR, &from->past) == E_OK);
+    (void)(manifest_checkpoint_load(io, DIR, take_tip, &from->tip) == E_OK);
     checkpoint_init(&c, io_heap(io), 1);
     (void)(checkpoint_load(&c, io, DIR, CHECKPOINT_RECOVERY) == E_OK);
     from->recovery_point = checkpoint_get(&c, SLICE("t"), 0);
@@ -166,7 +199,9 @@ static void run(struct loop *loop, void *arg)
     if (log_open(env, log_env_dir(env, DIR), LOG, &id, &settings, &from, &log) == E_OK) {
         for (int i = 0; i < BATCHES && f->making; i++)
             ASSERT(append(log, h, i) == E_OK);
-        if (!f->making)
+        if (f->making)
+            save_tip(f->io, log, id);
+        else
             use(log, h);
         (void)(log_close(log) == E_OK);
     }
@@ -216,6 +251,26 @@ static void planted_bug(const char *path, const uint8_t *p, size_t len)
 }
 #endif
 
+/* The input is also the rest of a file's name. */
+static void parse_names(const uint8_t *data, size_t len)
+{
+    char rest[200] = {0}, name[256];
+
+    memcpy(rest, data, len < sizeof(rest) ? len : sizeof(rest) - 1);
+    (void)snprintf(name, sizeof(name), MANIFEST_PREFIX "%s", rest);
+    ASSERT(manifest_parse_name(name) >= 0);
+    (void)snprintf(name, sizeof(name), "weir-set-aside.committed.%s", rest);
+    (void)set_aside_parse(name, &(struct set_aside_file){0});
+}
+
+static void repair_checksums(const char *path, uint8_t *p, size_t len)
+{
+    if (strstr(path, ".log"))
+        fuzz_batches_repair(p, len, 4);
+    else if ((strstr(path, MANIFEST_PREFIX) || strstr(path, MANIFEST_CHECKPOINT)) && len >= 4)
+        put_be32(p + len - 4, crc32c(0, p, len - 4));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
     struct disk_fuzz f = {0};
@@ -225,6 +280,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 
     if (len < 1)
         return 0;
+    parse_names(data, len);
     files = whole(&n);
     sim = sim_new(1);
     f.flags = data[0];
@@ -232,13 +288,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     for (int i = 0; i < n; i++) {
         size_t size;
         uint8_t *p = stored_edited(files, i, n, slice_of(data + 1, len - 1), &size);
-        if ((data[0] & REPAIR) && strstr(files[i].path, ".log"))
-            fuzz_batches_repair(p, size, 4);
+        if (f.flags & REPAIR)
+            repair_checksums(files[i].path, p, size);
         planted_bug(files[i].path, p, size);
-        ASSERT(sim_file_put(sim, NODE, files[i].path, p, size) == E_OK);
+        if (!(f.flags & NO_MANIFEST && strstr(files[i].path, MANIFEST_PREFIX)))
+            ASSERT(sim_file_put(sim, NODE, files[i].path, p, size) == E_OK);
         free(p);
     }
-    ASSERT(sim_call(sim, f.io, LOOP_DISK, run, &f));
+    for (int i = 0; i < 2; i++)
+        ASSERT(sim_call(sim, f.io, LOOP_DISK, run, &f));
     sim_drop(sim);
     return 0;
 }

@@ -416,6 +416,7 @@ static enum err write_batch_group(struct log *log, struct group *g)
     bool aborted, continues = log_is_continued_by(log, log->end, &g->views[0]);
     enum err err;
 
+    ASSERT(g->next - 1 - log_active(log)->base <= INT32_MAX);
     /* The manifest of a log without records has no epoch, although memory keeps the last one. */
     if (g->views[0].leader_epoch >= 0 &&
         (epochs_assign(&log->epochs, g->views[0].leader_epoch, g->views[0].base_offset) ||

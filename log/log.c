@@ -7,7 +7,7 @@
  *  3. Each segment has a higher base offset than the one before. The first segment begins at or before
  *     `start`. Only the last segment grows.
  *  4. The active segment's base <= end, and its row has the log's end.
- *  5. Offsets in a segment fit its index: end - base of the active one <= 2^31.
+ *  5. A batch's offsets fit its segment's index (append.c). Lost offsets may reach further.
  *  6. The producers' state includes every batch up to the end.
  *  7. No leader epoch starts at or after the end, unless the log is empty.
  *  8. A log without segments has no bytes, and its directory need not exist. */
@@ -54,8 +54,7 @@ void log_assert_valid(const struct log *log)
     if (!s)
         return;
     ASSERT(log->segments[0]->base <= log->start || log->segments_n == 1);
-    ASSERT(s->base <= log->end && log->end - s->base <= (int64_t)INT32_MAX + 1);
-    ASSERT(s->last_end <= log->end && s->row.end == log->end && s->row.size == s->size);
+    ASSERT(s->base <= log->end && s->row.end == log->end && s->row.size == s->size);
     ASSERT(log->segments_n < 2 || log->segments[log->segments_n - 2]->base < s->base);
 }
 

@@ -24,32 +24,46 @@ static enum err check_promise(const struct recovery *r, const struct segment *s,
     return E_CORRUPT_MESSAGE;
 }
 
-/* Keeps what follows the segment's row. What a crash explains was never synced, and must not prevent a start on a full disk. */
-static enum err set_rest_aside(const struct recovery *r, struct segment *s, bool is_torn)
+static bool was_killed(const struct recovery *r)
 {
-    const bool is_loss = !is_torn && !r->from->is_replicated && s->row.end < r->from->hw;
-    enum err err = segment_set_aside(s, s->row.size, s->row.end, is_loss);
-
-    return err == E_FULL && is_torn ? E_OK : err;
+    return !r->from->past.clean && r->from->past.same_boot;
 }
 
+static bool has_lost_power(const struct recovery *r)
+{
+    return !r->from->past.clean && !r->from->past.same_boot;
+}
+
+/* Keeps what follows the segment's row; `is_torn`: a crash explains why it is cut off. On a full disk only the last copy of records keeps the
+ * log from opening. A single replica commits each append, so after a kill its high watermark was beyond the checkpoint's. */
+static enum err set_rest_aside(const struct recovery *r, struct segment *s, bool is_torn)
+{
+    const bool is_last_copy = !is_torn && !r->from->is_replicated;
+    const bool is_committed = is_last_copy && (was_killed(r) || s->row.end < r->from->hw);
+    enum err err = segment_set_aside(s, s->row.size, s->row.end, is_committed);
+
+    return err == E_FULL && !is_last_copy ? E_OK : err;
+}
+
+/* A compressed batch with a damaged length looks cut short too. So a single replica sets even that aside. */
 static enum err keep_rest(const struct recovery *r, struct segment *s, enum tail tail, int64_t bytes)
 {
     const struct log *log = r->log;
-    const bool has_lost_power = !r->from->past.clean && !r->from->past.same_boot;
-    const bool is_last_append = (tail == TAIL_CUT_SHORT && bytes <= log->config->max_message_bytes) ||
-                                (tail == TAIL_HAS_HOLE && log->config->preallocate);
+    const bool is_preallocated = tail == TAIL_HAS_HOLE && log->config->preallocate;
+    const bool is_one_append = tail == TAIL_CUT_SHORT && bytes <= log->config->max_message_bytes;
     enum err err = log->promised ? check_promise(r, s, tail) : E_OK;
 
     if (err)
         return err;
-    if (!is_last_append && (tail == TAIL_DAMAGED || (tail == TAIL_HAS_HOLE && !has_lost_power))) {
+    if (tail == TAIL_DAMAGED || (tail == TAIL_HAS_HOLE && !is_preallocated && !has_lost_power(r))) {
         COVER(log_ends_at_a_damaged_batch);
         TRACE(log->env->io, log_tail_damaged, log->name, (long long)s->row.end);
         return set_rest_aside(r, s, false);
     }
     TRACE(log->env->io, log_tail_truncated, log->name, (long long)s->row.end, (long long)bytes);
-    return log->promised || is_last_append ? E_OK : set_rest_aside(r, s, true);
+    if (log->promised || is_preallocated || (is_one_append && r->from->is_replicated))
+        return E_OK;
+    return set_rest_aside(r, s, true);
 }
 
 /* Syncs at once, or a power cut could bring the old bytes back after new ones. */
@@ -83,7 +97,8 @@ enum err recovery_drop_segments(struct recovery *r, uint32_t first)
         return E_OFFSET_OUT_OF_RANGE;
     for (; log->segments_n > first; log->segments_n--) {
         struct segment *s = log_active(log);
-        enum err err = log->promised ? E_OK : set_rest_aside(r, s, s->base >= r->from->recovery_point);
+        const bool is_torn = !was_killed(r) && s->base >= r->from->recovery_point;
+        enum err err = log->promised ? E_OK : set_rest_aside(r, s, is_torn);
 
         TRACE(log->env->io, log_segment_lost, log->name, (long long)s->base);
         if (err || (err = segment_remove_files(s)))
@@ -102,6 +117,7 @@ static void add_batch(struct segment *s, const struct batch_view *v)
         v->leader_epoch >= 0 && epochs_assign(&log->epochs, v->leader_epoch, v->base_offset);
 
     manifest_row_add(&s->row, v);
+    log->manifest.dirty |= begins_epoch;
     log_set_unconfirmed(log, begins_epoch ? v->base_offset : INT64_MAX);
     if (s->row.compacted)
         log_set_compacted(log);

@@ -1,5 +1,5 @@
-/* Says whether a crash can explain a bad batch. A partition ends there in any case, and this only decides what the operator is told. The
- * metadata log doesn't open unless a crash explains it.
+/* Says whether a crash can explain a bad batch. A partition ends there in any case, and this decides what is set aside, and what
+ * the operator is told. The metadata log doesn't open unless a crash explains it.
  *
  *  1. A killed process leaves a file that ends too early, never wrong bytes.
  *  2. A power cut loses whole sectors that weren't synced. They read as zeros, because the file only grows.

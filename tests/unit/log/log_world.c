@@ -57,7 +57,7 @@ enum err world_start(struct log_world *w, struct io *io)
                                     .needs_reindex = reindex,
                                     .arg = w};
     struct uuid id = {{1, 2, 3}};
-    struct log_start from = {.start = -1, .hw = w->hw};
+    struct log_start from = {.start = -1, .hw = w->hw, .is_replicated = w->replicated};
     struct checkpoint points;
     enum err err;
 

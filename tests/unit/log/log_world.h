@@ -27,6 +27,7 @@ struct log_world {
     int64_t attempted; /* end offset of the last attempted append */
     int64_t written;   /* end offset of the last successful append */
     int64_t promised;  /* end offset at the last successful sync */
+    bool replicated;   /* as log_start.is_replicated */
     bool never_wait;   /* as on a serving loop */
     bool transactions; /* three producers write in transactions, which overlap; some are aborted */
     bool idempotent;   /* four idempotent producers with skewed clocks write the batches */

@@ -96,15 +96,18 @@ static void check_whole(struct log_world *w, bool is_verified)
 
 static void note_if_set_aside(void *found, const char *name, bool is_dir)
 {
-    *(bool *)found |= set_aside_parse(name, &(struct set_aside_file){0});
+    struct set_aside_file file;
+
+    if (set_aside_parse(name, &file))
+        ((bool *)found)[file.state] = true;
 }
 
-static bool has_set_aside(const struct log_world *w)
+static bool has_set_aside(const struct log_world *w, enum set_aside_state state)
 {
-    bool found = false;
+    bool found[SET_ASIDE_STATES] = {0};
 
-    CHECK_OK(dir_list(w->io, WORLD_DIR, note_if_set_aside, &found));
-    return found;
+    CHECK_OK(dir_list(w->io, WORLD_DIR, note_if_set_aside, found));
+    return found[state];
 }
 
 /* ---- the files ---- */
@@ -298,17 +301,55 @@ static void damage_new_batch(struct run *r, struct log_world *w)
 
     checkpoint_at(r, 10);
     append_until(r, BATCHES);
-    flip(r, 12, bytes[r->variant], 0x80);
+    flip(r, 12, bytes[r->variant / 2], 0x80);
+    w->replicated = r->variant % 2;
     kill_and_start(w);
     w->n = 12;
     check_whole(w, true);
-    CHECK(has_set_aside(w));
+    CHECK_EQ(has_set_aside(w, SET_ASIDE_COMMITTED), !w->replicated);
+    CHECK_EQ(has_set_aside(w, SET_ASIDE_UNCONFIRMED), w->replicated);
 }
 
-/* Beyond the manifest a log ends before a batch with a wrong offset, length, epoch or CRC, and the rest is set aside. */
+/* Beyond the manifest a log ends before a batch with a wrong offset, length, epoch or CRC, and the rest is set aside. A single
+ * replica has committed it. */
 TEST(manifest, the_log_ends_at_the_first_bad_batch)
 {
-    run_variants(damage_new_batch, 5);
+    run_variants(damage_new_batch, 10);
+}
+
+static void damage_tail_on_full_disk(struct run *r, struct log_world *w)
+{
+    checkpoint_at(r, 1);
+    append_until(r, 3);
+    flip(r, 1, BATCH_HEAD + 1, 1);
+    w->replicated = r->variant;
+    world_drop(w);
+    sim_disk_limit(r->sim, 1, 0);
+    CHECK_EQ(world_start(w, w->io), w->replicated ? E_OK : E_FULL);
+}
+
+/* If there is no space to set a damaged tail aside, only a log with other replicas opens without it. */
+TEST(manifest, a_full_disk_keeps_only_the_last_copy_of_a_tail)
+{
+    run_variants(damage_tail_on_full_disk, 2);
+}
+
+static void lengthen_compressed_batch(struct run *r, struct log_world *w)
+{
+    enum { LENGTH_BYTE = 9, CODEC_BYTE = 22 };
+
+    checkpoint_at(r, 1);
+    append_until(r, 3);
+    flip(r, 1, CODEC_BYTE, CODEC_GZIP);
+    flip(r, 1, LENGTH_BYTE, 1);
+    kill_and_start(w);
+    CHECK(has_set_aside(w, SET_ASIDE_UNCONFIRMED));
+}
+
+/* A compressed batch with a wrong length looks like a torn append. A single replica still sets the batches after it aside. */
+TEST(manifest, a_single_replica_keeps_what_only_looks_torn)
+{
+    run_variants(lengthen_compressed_batch, 1);
 }
 
 static void tear_batch_with_a_batch(struct run *r, struct log_world *w)
@@ -327,9 +368,10 @@ static void tear_batch_with_a_batch(struct run *r, struct log_world *w)
     CHECK_OK(log_append(w->log, &(struct log_append){.bytes = bytes_slice(&outer)}));
     CHECK_OK(segment_file(log_active(w->log), SEGMENT_LOG, &file));
     CHECK_OK(file_resize(file, log_size(w->log) - 1));
+    w->replicated = true;
     kill_and_start(w);
     check_whole(w, true);
-    CHECK(!has_set_aside(w));
+    CHECK(!has_set_aside(w, SET_ASIDE_UNCONFIRMED));
     bytes_drop(&inner);
     bytes_drop(&outer);
 }
@@ -356,6 +398,50 @@ static void raise_last_epoch(struct run *r, struct log_world *w)
 TEST(manifest, an_epoch_from_the_disk_stays_unconfirmed)
 {
     run_variants(raise_last_epoch, 2);
+}
+
+static void kill_after_cutting_manifest(struct run *r, struct log_world *w)
+{
+    struct manifest_segment cut;
+
+    checkpoint_at(r, 2);
+    cut = log_manifest_tip(w->log)->active;
+    w->terms++;
+    append_until(r, 3);
+    kill_and_start(w);
+    CHECK_OK(log_manifest_save_cut(w->log, 0, cut));
+    kill_and_start(w);
+    checkpoint_at(r, 3);
+    kill_and_start(w);
+    check_whole(w, true);
+}
+
+/* If a kill undoes the truncation of an unconfirmed leader epoch, the next manifest has that epoch again. */
+TEST(manifest, an_interrupted_truncation_loses_no_epoch)
+{
+    run_variants(kill_after_cutting_manifest, 1);
+}
+
+static void begin_epochs_anew(struct run *r, struct log_world *w)
+{
+    struct log_scrub scrub;
+
+    w->terms = 1;
+    append_until(r, 2);
+    w->terms = 0;
+    checkpoint_at(r, 4);
+    world_remove_manifest(w);
+    kill_and_start(w);
+    log_scrub_init(&scrub, w->log, 0, INT32_MAX);
+    CHECK_OK(log_task_run(&scrub.task, WORLD_T0));
+    CHECK_EQ(log_damage(w->log)->n, 0);
+    CHECK_EQ(epochs_latest(log_epochs(w->log)), 0);
+}
+
+/* The leader epochs of a log that was once copied into another cluster begin anew there. That is no damage. */
+TEST(manifest, epochs_that_began_anew_are_adopted)
+{
+    run_variants(begin_epochs_anew, 1);
 }
 
 static void append_after_deleting_all(struct run *r, struct log_world *w)
@@ -453,6 +539,40 @@ TEST(manifest, truncation_checks_what_it_keeps)
     run_variants(truncate_after_fault, 2);
 }
 
+static void truncate_after_checkpoint(struct run *r, struct log_world *w)
+{
+    w->config.segment_bytes = 1 << 20;
+    checkpoint_at(r, BATCHES);
+    append_until(r, BATCHES + 2);
+    flip(r, 3, BATCH_HEAD - 5, 1);
+    CHECK_OK(log_truncate(w->log, w->base[--w->n]));
+    flip(r, 3, BATCH_HEAD - 5, 1);
+    check_whole(w, true);
+}
+
+/* A truncation after the last checkpoint extends that checkpoint's row, so the headers before it don't matter. */
+TEST(manifest, truncation_begins_with_the_checkpointed_row)
+{
+    run_variants(truncate_after_checkpoint, 1);
+}
+
+static void truncate_lost_log(struct run *r, struct log_world *w)
+{
+    static const char points[] = "0\n1\nevents 0 5000000000\n";
+
+    CHECK_OK(sim_file_put(r->sim, 1, WORLD_DIR "/" CHECKPOINT_RECOVERY, points, strlen(points)));
+    kill_and_start(w);
+    CHECK_OK(log_truncate(w->log, 4000000000));
+    append_until(r, 1);
+    CHECK_EQ(r->segment[0], 4000000000);
+}
+
+/* A log may have lost more offsets than a segment can hold, and be truncated among them. */
+TEST(manifest, truncation_within_billions_of_lost_offsets)
+{
+    run_variants(truncate_lost_log, 1);
+}
+
 static void expire_lost_segment(struct run *r, struct log_world *w)
 {
     int removed, last = 0;
@@ -534,4 +654,22 @@ static void retain_on_full_disk(struct run *r, struct log_world *w)
 TEST(manifest, a_full_disk_does_not_stop_retention)
 {
     run_variants(retain_on_full_disk, 2);
+}
+
+static void expire_all_on_full_disk(struct run *r, struct log_world *w)
+{
+    int removed;
+
+    w->idempotent = true;
+    append_until(r, BATCHES);
+    sim_disk_limit(r->sim, 1, 0);
+    w->config.retention_bytes = 0;
+    (void)!log_apply_retention(w->log, WORLD_T0, log_end(w->log), &removed);
+    CHECK_EQ(w->log->segments_n, 1);
+}
+
+/* The active segment can't be deleted without space for a new one. That doesn't keep the segments before it. */
+TEST(manifest, retention_frees_space_before_it_rolls)
+{
+    run_variants(expire_all_on_full_disk, 1);
 }

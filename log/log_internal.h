@@ -215,19 +215,19 @@ static inline bool log_has_manifest(const struct log *log)
 }
 int32_t log_partition_index(const struct log *log);
 int64_t log_batches_end(const struct log *log, uint32_t i); /* of segment i; a gap may follow */
-/* True if recovery would take the batch after offset `end` without a manifest. Otherwise its append calls the second. */
+/* True if recovery would take this batch after offset `end`, although no manifest describes it. */
 bool log_is_continued_by(const struct log *log, int64_t end, const struct batch_view *v);
-void log_require_manifest(struct log *log, int64_t end);
-bool log_manifest_is_required(const struct log *log); /* any sync writes it */
-bool log_manifest_is_due(const struct log *log);      /* a LOG_SYNC_ALL writes it */
-void log_set_unconfirmed(struct log *log, int64_t from);
+void log_require_manifest(struct log *log, int64_t end);    /* recovery wouldn't reach `end` without one */
+bool log_manifest_is_required(const struct log *log);       /* any sync writes it */
+bool log_manifest_is_due(const struct log *log);            /* a LOG_SYNC_ALL writes it */
+void log_set_unconfirmed(struct log *log, int64_t from);    /* see log_vouched_end() */
 struct manifest_tip log_current_tip(const struct log *log); /* what a sync that begins now makes durable */
 /* Encodes the next generation, for the log from `start` to *tip, and makes *tip extend it. */
 void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *tip, struct bytes *out);
 void log_manifest_restore(struct log *log, const struct manifest *m); /* into an empty log */
-/* These two wait for the disk. The first saves what will be left after a truncation, which must be synced. */
+/* Durably describes what a truncation will leave: the log from `start` to the segment `last`. That part must be synced. */
 enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_segment last);
-enum err log_manifest_remove(struct log *log);
+enum err log_manifest_remove(struct log *log); /* durably */
 
 /* ---- log_damage.c ---- */
 const struct log_damage *log_damage_state(const struct log *log);

@@ -14,7 +14,6 @@ struct segment *segment_new(struct log *log, int64_t base, const char *suffix)
                           .suffix = suffix,
                           .row = manifest_row_empty(base),
                           .base = base,
-                          .last_end = base,
                           .max_timestamp = -1,
                           .max_timestamp_offset = base,
                           .first_timestamp = INT64_MIN};
@@ -38,7 +37,6 @@ struct segment *segment_copy(struct log *log, const struct segment *s)
     copy->row = s->row;
     copy->unscanned = s->unscanned;
     copy->size = s->size;
-    copy->last_end = s->last_end;
     copy->max_timestamp = INT64_MIN;
     segment_indexes_forget(copy);
     copy->aborted_n = s->aborted_n;
@@ -97,7 +95,6 @@ enum err segment_index_batch(struct segment *s, const struct batch_view *b, int6
     if (at == 0)
         s->first_timestamp = b->max_timestamp;
     s->finished = false;
-    s->last_end = b->last_offset + 1;
     /* The first batch after damage always gets a row, which leads the next process to it. */
     if (err || at > INT32_MAX ||
         at - s->indexed_at <= (damage_at_position(s, at - 1) ? 0 : segment_index_interval(s)))
@@ -225,7 +222,6 @@ enum err segment_truncate(struct segment *s, const struct manifest_row *row)
         return err;
     s->row = *row;
     s->size = row->size;
-    s->last_end = row->end;
     s->preallocated = s->finished = false;
     damage_forget(s);
     s->max_timestamp = s->size > 0 ? INT64_MIN : -1;

@@ -38,7 +38,6 @@ struct segment {
     struct manifest_row row; /* what its files must contain */
     int64_t base;
     int64_t size;          /* that .log should have */
-    int64_t last_end;      /* offset after its last batch; base: it is empty; -1: not known */
     int64_t max_timestamp; /* -1: none; INT64_MIN: not loaded */
     int64_t max_timestamp_offset;
     int64_t first_timestamp;  /* of its first batch, for rolling; INT64_MIN: not loaded */
@@ -46,13 +45,13 @@ struct segment {
     int32_t indexed_at;       /* position in the last index row; 0: no row; -1: not loaded */
     uint32_t index_n;         /* rows, those in the tail included; INDEX_UNKNOWN: not loaded */
     uint32_t time_n;
-    uint32_t aborted_n;          /* rows of .txnindex */
+    uint32_t aborted_n;          /* rows that .txnindex has; row.aborted_n says how many it must have */
     uint8_t unsynced;            /* a bit per segment_file */
     uint8_t to_reindex;          /* what log_reindex() has to rebuild: enum reindex (cold.h) */
     bool unscanned;              /* its row is incomplete until a scan has read all batches (manifest.h) */
     bool rebuilt;                /* this process has tried to rebuild the indexes */
     bool max_indexed;            /* the time index has max_timestamp; loaded with indexed_at */
-    uint8_t syncing;             /* the same, for the files that a running sync includes (sync.c) */
+    uint8_t syncing;             /* like `unsynced`, for the files that a running sync includes (sync.c) */
     bool finished;               /* the indexes are complete and written to their files */
     bool no_index;               /* an index is missing; recovery rebuilds both */
     bool rebuilding;             /* the indexes are being rebuilt in ".tmp" files */

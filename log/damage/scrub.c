@@ -292,9 +292,9 @@ static enum err scrub_stretch(struct log_task *task)
     vector_drop(env->heap, &x.aborts);
     producers_drop(&x.producers);
     segment_walk_close(&x.walk);
-    if (!err && scrub->check_epochs && !(err = check_names(scrub)))
-        err = check_manifest(scrub);
-    return !err && scrub->check_epochs ? load_saved_epochs(scrub) : err;
+    if (err || !scrub->is_first || (err = check_names(scrub)) || (err = check_manifest(scrub)))
+        return err;
+    return load_saved_epochs(scrub);
 }
 
 /* ---- on the log's loop ---- */
@@ -364,8 +364,7 @@ static enum err end_stretch(struct log_task *task, enum err err)
     const struct log *view = task->view;
     bool is_stale = log_task_is_stale(task);
 
-    if (!is_stale && !err && scrub->check_epochs &&
-        !epochs_are_equal(&scrub->saved_epochs, &task->log->epochs))
+    if (!is_stale && !err && scrub->is_first && !epochs_are_equal(&scrub->saved_epochs, &task->log->epochs))
         task->log->epochs_dirty = true;
     task->log->manifest.dirty |= scrub->wrong_manifest;
     if (scrub->found_generation > task->log->manifest.generation)
@@ -420,8 +419,8 @@ static enum err begin_stretch(struct log_task *task, enum err err)
         scrub->seen = s->scans->scrubbed;
     (void)!segment_tail_write(s); /* these index rows may lead past damage */
     scrub->active = s == log_active(log);
-    scrub->check_epochs = scrub->next == log->start;
-    if (scrub->check_epochs)
+    scrub->is_first = scrub->next == log->start;
+    if (scrub->is_first)
         list_bases(log, &scrub->bases);
     scrub->check_aborts = log_damage(log)->n == 0 && log_damage_state(log)->reindex_from == INT64_MAX;
     log_task_view(task, log_segment_number(log, s), 1);

@@ -6,7 +6,8 @@
  * An unscanned segment (manifest.h) gets its row from that scan. Its .txnindex is compared with the markers instead of a CRC. It is also
  * rebuilt if a marker has no row, and the stretch doesn't show that its transaction had no records.
  *
- * The first stretch also compares leader-epoch-checkpoint with the epochs in memory. If it differs, the next full sync writes it again.
+ * The first stretch also compares the manifest and leader-epoch-checkpoint with memory. The next full sync writes again what differs.
+ * It removes the files of segments that the log doesn't have.
  *
  * It reads with file_inspect(), so it sees what the disk has and leaves the page cache as it is. Only a segment that is being appended to
  * is checked as consumers would get it, because appends would have to wait for a read from the disk. Where the disk and the page cache
@@ -31,7 +32,7 @@ struct log_scrub {
     struct manifest_row seen;
     bool active;             /* the segment may grow, and its last index rows may still be in memory */
     int64_t time_row_offset; /* the last that .timeindex was seen to name */
-    bool check_epochs;       /* and the manifest */
+    bool is_first;           /* the stretch begins at the log's start */
     bool wrong_manifest;
     int64_t found_generation;   /* of the newest manifest in the directory */
     struct ranges bases;        /* at which the log has a segment, or may roll one */

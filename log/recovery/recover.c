@@ -138,10 +138,8 @@ static void set_offsets(struct log *log)
     if (log->recovered > log->end)
         log->recovered = log->end;
     log->synced = log->recovered;
-    for (uint32_t i = 0; i < log->segments_n; i++) {
+    for (uint32_t i = 0; i < log->segments_n; i++)
         log->segments[i]->size = log->segments[i]->row.size;
-        log->segments[i]->last_end = log->segments[i]->row.end;
-    }
     log_damage_trim(log);
 }
 

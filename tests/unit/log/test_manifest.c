@@ -634,6 +634,35 @@ TEST(manifest, the_scrub_restores_it)
     run_variants(scrub_without_manifest, 2);
 }
 
+static bool refuse_reindex(void *arg, struct log *log)
+{
+    return false;
+}
+
+static void stop_before_reindex(struct run *r, struct log_world *w)
+{
+    struct log_scrub scrub;
+
+    w->transactions = w->never_wait = true;
+    checkpoint_at(r, BATCHES);
+    world_remove_manifest(w);
+    CHECK_OK(sim_file_remove(r->sim, 1, path_of(r, 0, ".txnindex")));
+    kill_and_start(w);
+    w->env->config.needs_reindex = refuse_reindex;
+    log_scrub_init(&scrub, w->log, 0, INT32_MAX);
+    CHECK_OK(log_task_run(&scrub.task, WORLD_T0));
+    CHECK(scrub.wrong_index);
+    CHECK_OK(world_stop(w));
+    CHECK_OK(world_start(w, w->io));
+    CHECK(w->log->segments[0]->unscanned);
+}
+
+/* If the broker stops between finding a wrong .txnindex in an unverified log and rebuilding it, the segment is scanned again. */
+TEST(manifest, it_does_not_adopt_a_wrong_txnindex)
+{
+    run_variants(stop_before_reindex, 1);
+}
+
 static void retain_on_full_disk(struct run *r, struct log_world *w)
 {
     int removed;

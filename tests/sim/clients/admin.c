@@ -314,14 +314,18 @@ static void check_metadata(struct admin *a, const struct MetadataResponse *out)
 }
 
 /* Checks that a dead broker isn't in an ISR, unless it is the only member. */
-static void check_isr(const struct MetadataResponse_MetadataResponseTopic *t,
+static void check_isr(const struct MetadataResponse *out,
+                      const struct MetadataResponse_MetadataResponseTopic *t,
                       const struct MetadataResponse_MetadataResponsePartition *p)
 {
-    for (int32_t i = 0; i < p->isr_nodes.n && p->isr_nodes.n > 1; i++)
-        for (int32_t j = 0; j < p->offline_replicas.n; j++)
-            SIM_CHECK(p->isr_nodes.v[i] != p->offline_replicas.v[j],
-                      "%.*s-%d: broker %d is dead but in the ISR", (int)t->name.len, (const char *)t->name.p,
-                      p->partition_index, p->isr_nodes.v[i]);
+    for (int32_t i = 0; i < p->isr_nodes.n && p->isr_nodes.n > 1; i++) {
+        bool is_alive = false;
+
+        for (int32_t j = 0; j < out->brokers.n; j++)
+            is_alive |= out->brokers.v[j].node_id == p->isr_nodes.v[i];
+        SIM_CHECK(is_alive, "%.*s-%d: broker %d is dead but in the ISR", (int)t->name.len,
+                  (const char *)t->name.p, p->partition_index, p->isr_nodes.v[i]);
+    }
 }
 
 static void check_leaders(struct admin *a, const struct MetadataResponse *out)
@@ -333,7 +337,7 @@ static void check_leaders(struct admin *a, const struct MetadataResponse *out)
         for (int32_t j = 0; j < out->topics.v[i].partitions.n; j++) {
             const struct MetadataResponse_MetadataResponsePartition *p = &out->topics.v[i].partitions.v[j];
 
-            check_isr(&out->topics.v[i], p);
+            check_isr(out, &out->topics.v[i], p);
             if (p->leader_id > 0 && p->isr_nodes.n >= c->replicas)
                 continue;
             if (all && c->to_goal)

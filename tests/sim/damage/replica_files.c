@@ -106,25 +106,20 @@ static void on_any_file(void *arg, const char *path, bool is_dir, int64_t size)
     *(bool *)arg = true;
 }
 
-struct replica_files replica_files_read(struct sim *s, struct arena *a, int node,
-                                        const struct partition_name *partition)
+static struct replica_files read_in_log_dir(struct replica_files r, const char *log_dir)
 {
-    struct replica_files r = {.s = s, .arena = a, .partition = partition, .node = node};
+    const struct partition_name *partition = r.partition;
+    const char *dir = arena_printf(r.arena, "%s/%s-%d", log_dir, partition->topic, partition->index);
+    bool exists = false;
 
-    for (int i = 0; i < LOG_DIRS_MAX && !r.dir; i++) {
-        const char *log_dir = arena_printf(a, "/data/%d", i);
-        const char *dir = arena_printf(a, "%s/%s-%d", log_dir, partition->topic, partition->index);
-        bool exists = false;
-
-        sim_files(s, node, dir, on_any_file, &exists);
-        if (!exists)
-            continue;
-        r.dir = dir;
-        r.recovery_point = read_checkpoint(&r, log_dir, "recovery-point-offset-checkpoint");
-        r.high_watermark = read_checkpoint(&r, log_dir, "replication-offset-checkpoint");
-        r.log_start = read_checkpoint(&r, log_dir, "log-start-offset-checkpoint");
-        sim_files(s, node, dir, on_file_listed, &r);
-    }
+    sim_files(r.s, r.node, dir, on_any_file, &exists);
+    if (!exists)
+        return r;
+    r.dir = dir;
+    r.recovery_point = read_checkpoint(&r, log_dir, "recovery-point-offset-checkpoint");
+    r.high_watermark = read_checkpoint(&r, log_dir, "replication-offset-checkpoint");
+    r.log_start = read_checkpoint(&r, log_dir, "log-start-offset-checkpoint");
+    sim_files(r.s, r.node, dir, on_file_listed, &r);
     for (int i = 0; i < r.segments.n;)
         if (partition->skips_leftovers && r.segments.v[i].base < r.end)
             vector_remove(&r.segments, i, 1);
@@ -134,6 +129,22 @@ struct replica_files replica_files_read(struct sim *s, struct arena *a, int node
         NOTE_FLAW(&r, "%s ends at %lld, before its recovery point %lld", r.dir, (long long)r.end,
                   (long long)r.recovery_point);
     return r;
+}
+
+/* A fault can bring back a folder that has moved to another log directory. Then the newer one counts. */
+struct replica_files replica_files_read(struct sim *s, struct arena *a, int node,
+                                        const struct partition_name *partition)
+{
+    const struct replica_files none = {.s = s, .arena = a, .partition = partition, .node = node};
+    struct replica_files newest = none;
+
+    for (int i = 0; i < LOG_DIRS_MAX; i++) {
+        struct replica_files r = read_in_log_dir(none, arena_printf(a, DISKS_ROOT "/%d", i));
+
+        if (!newest.dir || r.end > newest.end)
+            newest = r;
+    }
+    return newest;
 }
 
 /* ---- indexes and leader epochs ---- */
@@ -165,6 +176,8 @@ static const char *check_segment_indexes(const struct replica_files *r, int segm
             get_be32(times.p + time_at + 8) >= b->view.base_offset - s->base)
             time_at += TIME_ROW;
     }
+    if (r->partition->skips_leftovers && segment + 1 == r->segments.n)
+        return NULL;
     if (index_at + INDEX_ROW <= index.len)
         return arena_printf(r->arena, "row %zu of the index of %s is wrong", index_at / INDEX_ROW, s->path);
     if (time_at + TIME_ROW <= times.len)

@@ -12,7 +12,8 @@ struct partition_name {
     bool trimmed;          /* its oldest records may be deleted */
     bool pruned;           /* whatever their timestamps */
     int64_t deleted_below; /* a user has asked for that */
-    bool skips_leftovers;  /* a segment that begins within another is none */
+    /* Ignores what a running node needn't know: a segment that begins within another, and surplus rows in the active indexes. */
+    bool skips_leftovers;
 };
 
 struct stored_batch {

@@ -3,6 +3,7 @@
 #include "recipes.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -40,6 +41,7 @@ struct bad_disks {
     VECTOR(struct hole) holes;
     int64_t next_look;
     uint64_t faults;
+    char last_hit[256]; /* faults tend to come close together */
 };
 
 uint32_t bad_disks_nodes(const struct bad_disks *b)
@@ -220,6 +222,7 @@ static void apply_fault(struct bad_disks *b, const struct file_fault *f)
                 memcmp(v.p, old.p + (v.p - now.p), BATCH_HEAD) != 0)
                 *vector_add(b->heap, &m->misplaced) = sim_hash(slice_of(v.p, BATCH_HEAD));
     }
+    snprintf(b->last_hit, sizeof(b->last_hit), "%s", strcmp(f->first, DISKS_ROOT) != 0 ? f->first : "");
     b->faults++;
 }
 
@@ -234,6 +237,7 @@ static void damage_node(struct bad_disks *b, int node)
         do
             f.kind = (enum file_fault_kind)sim_below(b->s, FILE_FAULT_KINDS);
         while (!(b->kinds >> f.kind & 1));
+        f.near = b->last_hit[0] && i < TRIES / 2 && sim_below(b->s, 2) ? b->last_hit : NULL;
         if (!file_fault_aim(&f) || !(b->hits_several ? add_hole(b, &f) : is_within_rafts_model(b, &f)))
             continue;
         sim_damage_begin(b->s, node); /* what the node has done so far, it has done with intact disks */

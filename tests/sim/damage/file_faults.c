@@ -39,10 +39,16 @@ static const char *type_of(const char *path)
     return name + strspn(name, "0123456789");
 }
 
+static struct stored_files list_targets(const struct file_fault *f, const char *part)
+{
+    return f->near ? stored_files_list(f->s, f->arena, f->node, parent_of(f, f->near), part)
+                   : list_files(f, part);
+}
+
 /* Each type has the same chance, however many files it has. But half of all faults go to the records. */
 static const char *draw_type(const struct file_fault *f)
 {
-    struct stored_files all = list_files(f, "");
+    struct stored_files all = list_targets(f, "");
     VECTOR(const char *) types = {0};
 
     for (int i = 0; i < all.n; i++) {
@@ -59,7 +65,7 @@ static const char *draw_type(const struct file_fault *f)
 /* Often returns the newest such file of a directory. NULL: there is none. */
 static const char *draw_file(const struct file_fault *f, const char *type)
 {
-    struct stored_files all = list_files(f, type);
+    struct stored_files all = list_targets(f, type);
     int n = 0, i;
 
     for (i = 0; i < all.n; i++)
@@ -84,7 +90,7 @@ static int64_t draw_position(const struct file_fault *f, struct slice bytes)
         batch = v.p - bytes.p;
     if (batch < 0 || below(f, 3) == 0)
         return below(f, 4) ? at : at / DISK_SECTOR * DISK_SECTOR;
-    switch (below(f, 4)) {
+    switch (below(f, f->kind == FILE_FAULT_flipped_bit ? 2 : 4)) {
     case 0:
         return batch + below(f, BATCH_HEAD);
     case 1:
@@ -133,7 +139,8 @@ static void widen(struct file_fault *f)
         type[-1] != '/') { /* the files with this number, and perhaps all older or all newer ones */
         f->first = choice == 0 ? arena_printf(f->arena, "%s/0", dir) : stem;
         f->last = choice == 1 ? arena_printf(f->arena, "%s/:", dir) : arena_printf(f->arena, "%s~", stem);
-    } else if (choice == 3) { /* all files of the directory */
+    } else if (choice == 3 || choice == 7) { /* all files of the directory, or most */
+        f->spared = choice == 7 ? sim_random(f->s) : 0;
         f->first = arena_printf(f->arena, "%s/", dir);
         f->last = arena_printf(f->arena, "%s/~", dir);
     } else if (choice == 4) {
@@ -219,6 +226,11 @@ static bool has_path(const struct stored_files *files, const char *path)
     return false;
 }
 
+static bool is_victim(const struct file_fault *f, const char *path)
+{
+    return file_fault_hits(f, path) && (!f->spared || (sim_hash(SLICE(path)) ^ f->spared) % 3 != 0);
+}
+
 /* A process that has a file open sees the earlier state only if it is put back in place. */
 static void apply_to_files(const struct file_fault *f)
 {
@@ -226,7 +238,7 @@ static void apply_to_files(const struct file_fault *f)
     bool puts_back = f->kind == FILE_FAULT_put_back, in_place = puts_back && below(f, 2);
 
     for (int i = 0; i < now.n; i++) {
-        if (!file_fault_hits(f, now.v[i].path))
+        if (!is_victim(f, now.v[i].path))
             continue;
         if (f->kind == FILE_FAULT_emptied)
             (void)sim_file_cut(f->s, f->node, now.v[i].path, 0);
@@ -234,14 +246,15 @@ static void apply_to_files(const struct file_fault *f)
             (void)sim_file_remove(f->s, f->node, now.v[i].path);
     }
     for (int i = 0; puts_back && i < f->earlier->n; i++)
-        if (!f->earlier->v[i].is_dir && file_fault_hits(f, f->earlier->v[i].path))
+        if (!f->earlier->v[i].is_dir && is_victim(f, f->earlier->v[i].path))
             put_file(f, f->earlier->v[i].path, f->earlier->v[i].bytes);
 }
 
 static const char *describe(const struct file_fault *f)
 {
-    const char *where =
-        f->first == f->last ? "" : arena_printf(f->arena, " to %s", strrchr(f->last, '/') + 1);
+    const char *where = f->first == f->last ? ""
+                                            : arena_printf(f->arena, " to %s%s", strrchr(f->last, '/') + 1,
+                                                           f->spared ? ", most files" : "");
 
     if (f->to != INT64_MAX)
         where = arena_printf(f->arena, ", bytes %lld to %lld of %lld", (long long)f->from,
@@ -259,7 +272,7 @@ void file_fault_apply(const struct file_fault *f)
     sim_damage_begin(f->s, f->node);
     switch (f->kind) {
     case FILE_FAULT_flipped_bit:
-        (void)sim_file_flip(f->s, f->node, f->first, f->from, (uint8_t)(1 << below(f, 8)));
+        (void)sim_file_flip(f->s, f->node, f->first, f->from, (uint8_t)(1 << below(f, below(f, 2) ? 8 : 2)));
         break;
     case FILE_FAULT_zeros:
     case FILE_FAULT_garbage:

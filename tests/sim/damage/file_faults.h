@@ -17,8 +17,10 @@ struct file_fault {
     int node;
     enum file_fault_kind kind;
     const struct stored_files *earlier; /* a copy of the node's disks */
+    const char *near;                   /* it aims at the directory of this path; NULL: anywhere */
 
     const char *first, *last; /* it hits the paths from `first` to `last`, and what is below them */
+    uint64_t spared;          /* except a third of them, which this number selects; 0: none */
     int64_t from, to;         /* and these bytes of each file */
 };
 

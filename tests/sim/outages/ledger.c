@@ -317,6 +317,9 @@ static void assess_election(struct ledger *l, struct account *a, int leader)
 static void change_state(struct ledger *l, struct account *a, struct partition_state now)
 {
     uint32_t joined = now.isr & ~a->state.isr;
+    /* The end of one move and the beginning of the next may commit together. */
+    bool may_end_move = __builtin_popcount(a->state.replicas) > REPLICAS &&
+                        __builtin_popcount(now.isr) == REPLICAS && now.leader_epoch > a->state.leader_epoch;
 
     review_account(l, a);
     tell(l, a, "leader %d in epoch %d, ISR %d of %d", now.leader, now.leader_epoch, digits_of(now.isr),
@@ -338,7 +341,7 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
         if (e->keepers && !(e->keepers & now.replicas) && e->was_hit && !l->rules.durable &&
             now.isr & l->absent & ~l->bad)
             grant_exception(l, a, e, DESTROYED);
-        e->keepers &= now.replicas;
+        e->keepers &= may_end_move && e->keepers & now.isr ? now.isr : now.replicas;
     }
 }
 

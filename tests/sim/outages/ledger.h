@@ -18,6 +18,7 @@
 #pragma once
 #include "tests/sim/damage/bad_disks.h"
 
+enum { REPLICAS = 3 };
 #define SMUGGLED_KEY "smuggled" /* of the records in a batch that is only a value */
 
 struct ledger_rules {

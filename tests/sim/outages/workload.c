@@ -7,7 +7,7 @@
 enum {
     CLIENTS = 20,
     PARTITIONS_MAX = 3,
-    REPLICAS = 3,
+
     RECORDS_MAX = 3,
     KEYS = 6,
     TIMEOUT_MS = 1500,

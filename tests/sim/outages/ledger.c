@@ -200,9 +200,12 @@ static void before_change(struct sim_watcher *w, int node, const char *path, enu
 
 static void on_log_line(struct sim_watcher *w, int node, struct slice line)
 {
-    static const char report[] = "are set aside in";
+    static const char report[] = "are set aside in", damage[] = ".log is damaged from position";
     struct ledger *l = container_of(w, struct ledger, watcher);
 
+    if (memmem(line.p, line.len, damage, strlen(damage)) && !bad_disks_was_bad(l->disks, node, 0))
+        convict(l, arena_printf(&l->scratch, "node %d has never had a bad disk, and says: %.*s", node,
+                                (int)line.len, line.p));
     if (!memmem(line.p, line.len, report, strlen(report)))
         return;
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {

@@ -12,6 +12,7 @@
  * After 2 and 3, an intact replica must set its copy aside, and say so. Besides:
  *  - with log.durable, a power cut takes no demanded record from an intact replica
  *  - no intact replica stores a record that damage has made up, or one from inside another's value
+ *  - a node that has never had a bad disk finds no damaged batch on it
  *  - a consumer of an intact replica gets valid batches, misses no demanded record, and is told which transactions were aborted
  *
  * Partitions have their numbers in the cluster_watch. A failure prints the partition's story first. */

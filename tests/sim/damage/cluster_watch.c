@@ -105,6 +105,12 @@ static const char *find_own_flaw(const struct replica_files *r)
     return r->flaw ?: replica_check_indexes(r) ?: replica_check_epochs(r) ?: replica_check_aborted(r);
 }
 
+/* Returns where an intact replica ends. */
+static int64_t find_end(const struct cluster_watch *v, const struct viewed_partition *p, struct arena *a)
+{
+    return replica_files_read(v->s, a, __builtin_ctz(p->state.replicas & ~v->unread), &p->name).end;
+}
+
 const char *cluster_watch_find_flaw(const struct cluster_watch *v, const struct viewed_partition *p,
                                     struct arena *a)
 {
@@ -123,6 +129,7 @@ const char *cluster_watch_find_flaw(const struct cluster_watch *v, const struct 
             continue;
         names[n] = p->name;
         names[n].skips_leftovers = v->unread & NODE_BIT(node);
+        names[n].end = names[n].skips_leftovers ? find_end(v, p, a) : -1;
         replicas[n] = replica_files_read(v->s, a, node, &names[n]);
         if ((flaw = find_own_flaw(&replicas[n++])))
             return arena_printf(a, "%s on node %d: %s", name, node, flaw);

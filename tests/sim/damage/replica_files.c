@@ -106,6 +106,14 @@ static void on_any_file(void *arg, const char *path, bool is_dir, int64_t size)
     *(bool *)arg = true;
 }
 
+static bool is_leftover(const struct replica_files *r, int segment)
+{
+    int64_t base = r->segments.v[segment].base;
+
+    return r->partition->skips_leftovers &&
+           (base < r->end || (segment > 0 && base == r->end && base == r->partition->end));
+}
+
 static struct replica_files read_in_log_dir(struct replica_files r, const char *log_dir)
 {
     const struct partition_name *partition = r.partition;
@@ -121,7 +129,7 @@ static struct replica_files read_in_log_dir(struct replica_files r, const char *
     r.log_start = read_checkpoint(&r, log_dir, "log-start-offset-checkpoint");
     sim_files(r.s, r.node, dir, on_file_listed, &r);
     for (int i = 0; i < r.segments.n;)
-        if (partition->skips_leftovers && r.segments.v[i].base < r.end)
+        if (is_leftover(&r, i))
             vector_remove(&r.segments, i, 1);
         else
             read_batches(&r, i++);

@@ -12,8 +12,9 @@ struct partition_name {
     bool trimmed;          /* its oldest records may be deleted */
     bool pruned;           /* whatever their timestamps */
     int64_t deleted_below; /* a user has asked for that */
-    /* Ignores what a running node needn't know: a segment that begins within another, and surplus rows in the active indexes. */
+    /* Ignores what a running node needn't know: a segment that begins within another or at `end`, and surplus rows in the active indexes. */
     bool skips_leftovers;
+    int64_t end; /* of the other replicas */
 };
 
 struct stored_batch {

@@ -73,18 +73,26 @@ bool ledger_is_segment(const char *path)
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault)
 {
     struct stored_files files;
-    bool has_folder = false;
+    const char *copy_dir = NULL; /* the log directory to which it moves */
+    int folders = 0;
 
     arena_reset(&l->scratch);
     files = stored_files_list(l->s, &l->scratch, node, DISKS_ROOT, a->partition->folder);
     l->pass++;
-    for (int i = 0; i < files.n; i++)
-        has_folder |= path_ends_with(files.v[i].path, a->partition->folder);
+    for (int i = 0; i < files.n; i++) {
+        const char *path = files.v[i].path;
+
+        folders += path_ends_with(path, a->partition->folder);
+        if (path_ends_with(path, "-future"))
+            copy_dir = arena_str(&l->scratch, slice_of(path, (size_t)(strrchr(path, '/') - path)));
+    }
     for (int i = 0; i < files.n; i++) {
         const char *path = files.v[i].path;
 
         /* An unfinished copy counts only while it takes the place of the original. */
-        if (strstr(path, "-future/") && (has_folder || !is_intact(l, node)))
+        if (strstr(path, "-future/") && (folders > 0 || !is_intact(l, node)))
+            continue;
+        if (folders > 1 && copy_dir && path_is_within(path, copy_dir))
             continue;
         if (ledger_is_segment(path) && (is_intact(l, node) || !path_ends_with(path, ".cleaned")))
             ledger_see_file(l, a, node, path, after_fault ? node : 0);

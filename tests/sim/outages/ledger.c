@@ -127,7 +127,7 @@ static void check_set_aside(struct ledger *l, struct account *a, const struct en
 
         for (int i = 0; i < files.n; i++)
             if (strstr(files.v[i].path, name_of(a)))
-                ledger_see_file(l, a, node, files.v[i].path, node);
+                ledger_see_file(l, a, node, files.v[i].path, NODE_BIT(node));
     }
     if (e->seen != l->pass)
         convict(l, describe(l, a, e, node, "is intact, and hasn't set aside"));
@@ -163,8 +163,7 @@ static void review_replica(struct ledger *l, struct account *a, int node)
         struct entry *e = a->entries.v[i];
 
         add_keepers(a, e, NODE_BIT(node));
-        if (e->forged_on && e->forged_on != node && e->holders & NODE_BIT(node) && is_intact(l, node) &&
-            !a->has_loss)
+        if (e->forged_on && e->holders & ~e->forged_on & NODE_BIT(node) && is_intact(l, node) && !a->has_loss)
             convict(l, describe(l, a, e, node, "has copied what damage has made up:"));
     }
     r->has_changed = false;

@@ -12,7 +12,7 @@ static struct entry **bucket_of(struct account *a, int64_t offset)
     return &a->buckets[(uint64_t)offset % BUCKETS];
 }
 
-void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, int forged_on)
+void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, uint32_t forged_on)
 {
     struct record_iter it;
     struct record r;
@@ -36,6 +36,8 @@ void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_vi
                                 .forged_on = forged_on};
             *vector_add(l->heap, &a->entries) = *bucket = e;
         }
+        if (e->forged_on)
+            e->forged_on |= forged_on;
         e->seen = l->pass;
     }
     record_iter_close(&it);
@@ -53,7 +55,7 @@ bool ledger_is_smuggled(const struct batch_view *v)
     return is;
 }
 
-void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, int forged_on)
+void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, uint32_t forged_on)
 {
     struct slice rest = stored_file_read(l->s, &l->scratch, node, path);
     struct batch_view v;
@@ -95,7 +97,7 @@ void ledger_see_replica(struct ledger *l, struct account *a, int node, bool afte
         if (folders > 1 && copy_dir && path_is_within(path, copy_dir))
             continue;
         if (ledger_is_segment(path) && (is_intact(l, node) || !path_ends_with(path, ".cleaned")))
-            ledger_see_file(l, a, node, path, after_fault ? node : 0);
+            ledger_see_file(l, a, node, path, after_fault ? NODE_BIT(node) : 0);
     }
 }
 

@@ -12,7 +12,7 @@ struct entry {
     int64_t offset, timestamp;
     int32_t epoch;
     uint64_t key, value; /* hashes */
-    int forged_on;       /* the node on which a fault has made it up; 0: a leader wrote it */
+    uint32_t forged_on;  /* the nodes on which a fault has made it up; 0: a leader wrote it */
     /* Sets of nodes: */
     uint32_t holders; /* have a copy */
     uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
@@ -83,8 +83,8 @@ bool ledger_is_smuggled(const struct batch_view *v);
 /* By its offset and value. NULL: no disk has had it. */
 struct entry *ledger_find_record(struct account *a, const struct record *r);
 /* These mark records as seen in this pass, and enter new ones. ledger_see_replica() begins a pass. */
-void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, int forged_on);
-void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, int forged_on);
+void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, uint32_t forged_on);
+void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, uint32_t forged_on);
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault);
 /* Call it after ledger_see_replica(). */
 struct losses ledger_update_holders(struct ledger *l, struct account *a, int node);

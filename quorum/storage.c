@@ -360,12 +360,10 @@ static void open_log_dir(struct storage *s)
 static void record_removal(struct storage *s)
 {
     struct quorum_state now = s->state;
-    int64_t start = s->files.log ? log_start(s->files.log) : 0; /* higher after an installed snapshot */
-    int64_t at = s->changes.delivered > start ? s->changes.delivered : start;
 
     now.removed_index = s->changes.removed_by;
     now.founder = false;
-    if (!quorum_files_truncate(&s->files, at))
+    if (!quorum_files_truncate(&s->files, s->changes.delivered))
         (void)!quorum_files_write_state(&s->files, &now); /* an error is in files.err */
 }
 

@@ -28,17 +28,24 @@ static void run_on_loop(struct loop *loop, void *arg)
     world_drop(&r->w);
 }
 
+/* The power is cut at file call `cut_at`; 0: never. Returns false if the process has crashed. */
+static bool run_process(struct run *r, void (*fn)(struct run *r, struct log_world *w), int cut_at)
+{
+    r->fn = fn;
+    r->w.io = sim_node(r->sim, 1);
+    sim_fail_at(r->sim, 1, cut_at, SIM_CRASH_POWER);
+    return sim_call(r->sim, r->w.io, LOOP_DISK, run_on_loop, r);
+}
+
 static void run_variants(void (*fn)(struct run *r, struct log_world *w), int n)
 {
     for (int i = 0; i < n; i++) {
         struct run *r = calloc(1, sizeof(*r));
 
-        r->fn = fn;
         r->variant = i;
         r->sim = sim_new(1);
-        r->w.io = sim_node(r->sim, 1);
         world_config(&r->w);
-        CHECK(sim_call(r->sim, r->w.io, LOOP_DISK, run_on_loop, r));
+        CHECK(run_process(r, fn, 0));
         sim_drop(r->sim);
         free(r);
     }
@@ -701,4 +708,46 @@ static void expire_all_on_full_disk(struct run *r, struct log_world *w)
 TEST(manifest, retention_frees_space_before_it_rolls)
 {
     run_variants(expire_all_on_full_disk, 1);
+}
+
+static void kill_in_retention(struct run *r, struct log_world *w)
+{
+    int removed;
+
+    checkpoint_at(r, BATCHES);
+    w->config.retention_bytes = 3000;
+    sim_fail_at(r->sim, 1, r->variant, SIM_CRASH_PROCESS);
+    CHECK_OK(log_apply_retention(w->log, WORLD_T0, log_end(w->log), &removed));
+    sim_fail_at(r->sim, 1, 0, SIM_CRASH_PROCESS);
+    CHECK(removed > 0);
+}
+
+static void check_verified(struct run *r, struct log_world *w)
+{
+    check_whole(w, true);
+}
+
+/* Kills retention at one file call, and cuts the power at another of the next start. Returns false if retention has ended before. */
+static bool crash_twice(int kill_at, int cut_at)
+{
+    struct run *r = calloc(1, sizeof(*r));
+    bool was_killed;
+
+    r->variant = kill_at;
+    r->sim = sim_new((uint64_t)cut_at);
+    world_config(&r->w);
+    was_killed = !run_process(r, kill_in_retention, 0);
+    if (was_killed && !run_process(r, check_verified, cut_at))
+        CHECK(run_process(r, check_verified, 0));
+    sim_drop(r->sim);
+    free(r);
+    return was_killed;
+}
+
+/* A killed process leaves renames that aren't synced. The next start removes files on their word, so a power cut must not undo them. */
+TEST(manifest, a_power_cut_after_a_killed_retention_is_no_damage)
+{
+    for (int cut_at = 1; cut_at < 100; cut_at += 4)
+        for (int kill_at = 1; crash_twice(kill_at, cut_at);)
+            kill_at++;
 }

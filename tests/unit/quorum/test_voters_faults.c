@@ -1,5 +1,6 @@
 /* Injects a process crash, a power cut or EIO at the file calls of each node while a voter is added or removed, and then restarts all
  * nodes. Acknowledged entries must survive, and a retry must complete the change. */
+#include "base/trace.h"
 #include "tests/unit/quorum/voters_world.h"
 
 struct sweep_row {
@@ -240,22 +241,30 @@ static bool is_behind(struct vworld *w, void *arg)
     return ((struct reader *)arg)->behind;
 }
 
+/* Stops voter 3 until it needs the leader's snapshot. Returns the offset of its own. */
+static int64_t leave_a_voter_behind(struct vworld *w, uint64_t seed)
+{
+    int64_t snapshot;
+
+    vworld_init(w, 3, seed);
+    for (int i = 1; i <= 3; i++) {
+        w->nodes[i].settings.snapshot_bytes = 2000;
+        w->nodes[i].settings.retention_bytes = w->nodes[i].settings.segment_bytes = 1000;
+        w->nodes[i].settings.trailing_entries = 10;
+    }
+    vworld_restart_all(w);
+    vworld_write(w, 200);
+    snapshot = quorum_view(w->nodes[3].quorum).snapshot;
+    vworld_stop(w, 3);
+    vworld_write(w, 200);
+    return snapshot;
+}
+
 static void read_during_an_installation(uint64_t seed)
 {
-    struct reader x = {0};
     struct vworld w;
+    struct reader x = {.offset = leave_a_voter_behind(&w, seed)};
 
-    vworld_init(&w, 3, seed);
-    for (int i = 1; i <= 3; i++) {
-        w.nodes[i].settings.snapshot_bytes = 2000;
-        w.nodes[i].settings.retention_bytes = w.nodes[i].settings.segment_bytes = 1000;
-        w.nodes[i].settings.trailing_entries = 10;
-    }
-    vworld_restart_all(&w);
-    vworld_write(&w, 200);
-    x.offset = quorum_view(w.nodes[3].quorum).snapshot;
-    vworld_stop(&w, 3);
-    vworld_write(&w, 200);
     vworld_start(&w, 3);
     x.reading.node = &w.nodes[3];
     CHECK(sim_call(w.sim, w.nodes[3].io, LOOP_DISK, reader_start, &x));
@@ -270,4 +279,27 @@ TEST(voters_faults, a_reader_behind_the_log_is_offered_a_snapshot)
 {
     for (uint64_t seed = 1; seed <= 10; seed++)
         read_during_an_installation(seed);
+}
+
+static bool fetches_a_snapshot(struct vworld *w, void *arg)
+{
+    return w->nodes[3].piece.offset > 0;
+}
+
+static const int SYNC_MS[] = {0, 5, 50, 500};
+
+/* A removed voter truncates its log to what has committed. That also works if it is just replacing the log with the leader's snapshot. */
+TEST_EACH(voters_faults, a_voter_is_removed_while_it_installs_a_snapshot, SYNC_MS)
+{
+    struct vworld w;
+
+    (void)leave_a_voter_behind(&w, 1);
+    vworld_start(&w, 3);
+    CHECK(vworld_until(&w, fetches_a_snapshot, NULL));
+    sim_disk_slow(w.sim, 3, VOTERS_DIR, *row * NS_PER_MS, SIM_FOREVER);
+    CHECK_OK(vworld_change(&w, QUORUM_REMOVE, 3, 5, NULL));
+    vworld_agree(&w);
+    CHECK(quorum_view(w.nodes[3].quorum).removed);
+    CHECK(trace_count(io_trace(w.nodes[3].io), TR_quorum_installed) > 0);
+    vworld_drop(&w);
 }

@@ -49,6 +49,26 @@ TEST_EACH(log_elections, one_witness_leads_only_if_it_is_sure_of_its_log, RETURN
     three_nodes_drop(&w);
 }
 
+/* After an outage of all nodes, a broker's first image still has it in the ISR. That was its last process, and says nothing of its log. */
+TEST(log_elections, an_old_image_does_not_vouch_for_a_log)
+{
+    struct three_nodes w;
+
+    start(&w);
+    for (int i = 0; i < 3; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    /* The registration commits only when the log is loaded. */
+    sim_disk_slow(w.sim, 3, "/data/0/__cluster_metadata-0", 50 * NS_PER_MS, SIM_FOREVER);
+    for (int i = 1; i < 3; i++)
+        weir_node_start(w.v[i]);
+    three_nodes_run(&w, 2 * SETTLE_MS);
+    CHECK_EQ(partition(&w)->leader, -1);
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK_EQ(partition(&w)->n_isr, 2);
+    three_nodes_drop(&w);
+}
+
 /* The leader of an idle partition goes on without a dead follower too, so that a later write needs no controller. */
 TEST(log_elections, an_idle_leader_releases_a_dead_witness)
 {

@@ -38,8 +38,7 @@ void manifest_row_add(struct manifest_row *row, const struct batch_view *header)
 
     encode_header(header, head);
     row->headers_crc = crc32c(row->headers_crc, head, sizeof(head));
-    row->compacted |= header->base_offset != row->end || header->count - 1 != header->last_offset_delta ||
-                      header->attributes & BATCH_DELETE_HORIZON;
+    row->compacted |= header->base_offset != row->end || header->count - 1 != header->last_offset_delta;
     row->end = header->last_offset + 1;
     row->size += (int64_t)header->len;
     if (header->max_timestamp > row->max_timestamp)

@@ -27,7 +27,7 @@ struct manifest_row {
     uint32_t headers_crc;  /* of the headers of all its batches, one after the other */
     uint32_t aborted_n;    /* rows of .txnindex */
     uint32_t aborted_crc;  /* of that file */
-    bool compacted;        /* it has a gap, or a batch that compaction has changed */
+    bool compacted;        /* it has a gap, or a batch that lacks records */
 };
 
 struct manifest_row manifest_row_empty(int64_t base);

@@ -49,21 +49,32 @@ static enum err set_rest_aside(const struct recovery *r, struct segment *s, bool
 static enum err keep_rest(const struct recovery *r, struct segment *s, enum tail tail, int64_t bytes)
 {
     const struct log *log = r->log;
-    const bool is_preallocated = tail == TAIL_HAS_HOLE && log->config->preallocate;
     const bool is_one_append = tail == TAIL_CUT_SHORT && bytes <= log->config->max_message_bytes;
     enum err err = log->promised ? check_promise(r, s, tail) : E_OK;
 
     if (err)
         return err;
-    if (tail == TAIL_DAMAGED || (tail == TAIL_HAS_HOLE && !is_preallocated && !has_lost_power(r))) {
+    if (tail == TAIL_DAMAGED || (tail == TAIL_HAS_HOLE && !has_lost_power(r))) {
         COVER(log_ends_at_a_damaged_batch);
         TRACE(log->env->io, log_tail_damaged, log->name, (long long)s->row.end);
         return set_rest_aside(r, s, false);
     }
     TRACE(log->env->io, log_tail_truncated, log->name, (long long)s->row.end, (long long)bytes);
-    if (log->promised || is_preallocated || (is_one_append && r->from->is_replicated))
+    if (log->promised || (is_one_append && r->from->is_replicated))
         return E_OK;
     return set_rest_aside(r, s, true);
+}
+
+/* Lowers *size to what a preallocated file has used. The file keeps some zeros for the copy, because the last batch may end with them. */
+static enum err trim_unused_space(const struct segment *s, struct file *file, int64_t *size)
+{
+    int64_t used;
+    enum err err = tail_find_unused(s->log->env->heap, file, s->row.size, &used);
+
+    if (!err && used + UNUSED_BYTES_MIN < *size)
+        err = file_resize(file, used + UNUSED_BYTES_MIN);
+    *size = used < *size ? used : *size;
+    return err;
 }
 
 /* Syncs at once, or a power cut could bring the old bytes back after new ones. */
@@ -78,8 +89,10 @@ enum err recovery_cut_segment(struct recovery *r, struct segment *s)
         err = file_size(file, &size);
     if (size <= s->row.size)
         return err;
-    err = tail_classify(r->log->env->heap, file, s->row.size, size, &tail);
-    if (!err)
+    if (r->log->config->preallocate && !r->log->promised)
+        err = trim_unused_space(s, file, &size);
+    if (!err && size > s->row.size &&
+        !(err = tail_classify(r->log->env->heap, file, s->row.size, size, &tail)))
         err = keep_rest(r, s, tail, size - s->row.size);
     if (!err)
         err = file_resize(file, s->row.size);

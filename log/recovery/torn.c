@@ -86,3 +86,19 @@ enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t si
     heap_free(h, buf);
     return err;
 }
+
+enum err tail_find_unused(struct heap *h, struct file *file, int64_t at, int64_t *out)
+{
+    uint8_t *buf = heap_alloc(h, UNUSED_BYTES_MIN);
+    size_t got;
+    enum err err;
+
+    while (!(err = file_read(file, at, buf, UNUSED_BYTES_MIN, &got)) && !is_all_zero(slice_of(buf, got))) {
+        while (!buf[got - 1])
+            got--;
+        at = (at + (int64_t)got + SECTOR - 1) / SECTOR * SECTOR;
+    }
+    heap_free(h, buf);
+    *out = at;
+    return err;
+}

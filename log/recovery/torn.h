@@ -8,7 +8,7 @@
 #pragma once
 #include "base/io.h"
 
-enum { TORN_READ_BYTES = 8 << 20 };
+enum { TORN_READ_BYTES = 8 << 20, UNUSED_BYTES_MIN = 256 << 10 };
 
 enum tail {
     TAIL_CUT_SHORT, /* the file ends within the batch */
@@ -17,3 +17,5 @@ enum tail {
 };
 /* The bad batch is at position `at` of a file with `size` bytes. */
 enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out);
+/* Finds where the unused space of a preallocated file begins: at `at` or at a later sector, with UNUSED_BYTES_MIN zeros or the file's end. */
+enum err tail_find_unused(struct heap *h, struct file *file, int64_t at, int64_t *out);

@@ -324,6 +324,40 @@ TEST(manifest, the_log_ends_at_the_first_bad_batch)
     run_variants(damage_new_batch, 10);
 }
 
+static void zero_preallocated_header(struct run *r, struct log_world *w)
+{
+    uint8_t bytes[FILE_MAX] = {0};
+    size_t len;
+
+    w->config.preallocate = true;
+    checkpoint_at(r, 1);
+    append_until(r, 3);
+    world_drop(w);
+    CHECK_OK(sim_file_read(r->sim, 1, path_of(r, 0, ".log"), 0, bytes, sizeof(bytes), &len));
+    if (r->variant)
+        memset(bytes + r->at[1], 0, BATCH_HEAD);
+    CHECK_OK(sim_file_put(r->sim, 1, r->path, bytes, sizeof(bytes)));
+    CHECK_OK(world_start(w, w->io));
+    CHECK_EQ(has_set_aside(w, SET_ASIDE_COMMITTED), r->variant);
+    CHECK(!has_set_aside(w, SET_ASIDE_UNCONFIRMED));
+}
+
+/* The batches after a hole in a preallocated file are set aside. Its unused space isn't. */
+TEST(manifest, a_hole_is_not_taken_for_preallocated_space)
+{
+    run_variants(zero_preallocated_header, 2);
+}
+
+/* Any client can set a delete horizon, so only missing records show compaction. */
+TEST(manifest, a_delete_horizon_is_no_sign_of_compaction)
+{
+    struct manifest_row row = manifest_row_empty(0);
+
+    manifest_row_add(&row,
+                     &(struct batch_view){.len = BATCH_HEAD, .count = 1, .attributes = BATCH_DELETE_HORIZON});
+    CHECK(!row.compacted);
+}
+
 static void damage_tail_on_full_disk(struct run *r, struct log_world *w)
 {
     checkpoint_at(r, 1);

@@ -80,6 +80,8 @@ struct log_manifest {
     int32_t followed_epoch;   /* for the next one */
     uint8_t n_writers;        /* running syncs that write one */
     bool unverified;
+    bool may_compact;        /* although it is unverified; only in memory */
+    bool has_recovered_tail; /* log_has_recovered_tail() */
     bool compacted;
     bool dirty; /* the next LOG_SYNC_ALL has to write it */
 };

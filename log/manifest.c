@@ -88,6 +88,11 @@ int64_t log_vouched_end(const struct log *log)
     return log->manifest.unconfirmed_from < log->end ? log->manifest.unconfirmed_from : log->end;
 }
 
+bool log_has_recovered_tail(const struct log *log)
+{
+    return log->manifest.has_recovered_tail || log_vouched_end(log) < log->end;
+}
+
 void log_set_unconfirmed(struct log *log, int64_t from)
 {
     log->manifest.dirty |= log->manifest.unconfirmed_from != from;
@@ -130,6 +135,12 @@ void log_set_compacted(struct log *log)
 {
     log->manifest.dirty |= !log->manifest.compacted;
     log->manifest.compacted = true;
+}
+
+void log_permit_compaction(struct log *log)
+{
+    ASSERT(!log_is_lent(log));
+    log->manifest.may_compact = true;
 }
 
 enum err log_inherit_claim(struct log *copy, const struct log *original)

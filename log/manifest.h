@@ -62,6 +62,8 @@ bool log_was_compacted(const struct log *log);
 /* log_end(), unless the last batch was found after a crash and begins a leader epoch, which no CRC covers. Then it is that batch's offset,
  * until the next append or truncation. It is log_start() for an unverified log. */
 int64_t log_vouched_end(const struct log *log);
+/* True if it was opened with batches that no manifest described, or doesn't vouch for its last one. */
+bool log_has_recovered_tail(const struct log *log);
 /* A leader epoch in which the log was a part of the leader's, as far as that is on disk; 0: none was stored. After the second call,
  * log_flush_due() and the third are true until a sync has stored it. */
 int32_t log_followed_epoch(const struct log *log);
@@ -70,6 +72,7 @@ bool log_is_storing_epoch(const struct log *log);
 /* The next checkpoint saves these two. No segment may be `unscanned` for the first. */
 void log_set_verified(struct log *log);
 void log_set_compacted(struct log *log);
+void log_permit_compaction(struct log *log); /* of an unverified log, until it is closed */
 /* Gives a copy that has caught up what batches don't tell: the start, that the log was compacted, and the leader epochs of removed batches.
  * E_CORRUPT_MESSAGE: one of the two is damaged or unverified, so the copy must not replace the original. */
 enum err log_inherit_claim(struct log *copy, const struct log *original);

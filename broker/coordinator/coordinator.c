@@ -587,6 +587,8 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
 
     if (log_damage(log)->n > 0)
         return E_CORRUPT_MESSAGE;
+    if (partition_doubts_start(p))
+        return E_OFFSET_NOT_AVAILABLE;
     if (c->phase == COORDINATOR_DAMAGED)
         open_core(c);
     if (c->end < log_start(log))

@@ -340,6 +340,11 @@ int64_t partition_confirmed_start(const struct partition *p)
     return p->deleted_below < start ? p->deleted_below : start;
 }
 
+bool partition_doubts_start(const struct partition *p)
+{
+    return p->rep.n > 0 && partition_confirmed_start(p) < log_start(p->log);
+}
+
 /* A member of the ISR is never kept waiting: it differs from its leader only in records that weren't committed. */
 struct follow_answer partition_answer_follower(const struct partition *p, int32_t replica, int64_t offset,
                                                int32_t last_epoch)

@@ -73,6 +73,8 @@ struct follow_answer partition_answer_follower(const struct partition *p, int32_
 /* The records before `offset` were deleted on purpose, so an unverified log that starts there hasn't lost any. */
 void partition_note_deleted(struct partition *p, int64_t offset);
 int64_t partition_confirmed_start(const struct partition *p); /* as in struct follow_source */
+/* True while the log may have lost its first segments, which another replica has. No reader may move on to its start yet. */
+bool partition_doubts_start(const struct partition *p);
 /* True if this leader may tell a consumer that the partition ends before `offset` (replication.h). If not, waiting fetches are woken
  * when it may. */
 bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset);

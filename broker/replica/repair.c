@@ -10,8 +10,8 @@
 enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
-    /* After a failed pass, the back-off may grow to this multiple of the round's duration. */
-    FAILED_PASS_FACTOR = 10
+    /* After a costly round, the back-off may grow to this multiple of the round's duration. */
+    COSTLY_ROUND_FACTOR = 10
 };
 
 /* A replica that is damaged or unverified, has a doubted batch, or whose leader is damaged. */
@@ -55,7 +55,8 @@ static bool needs_round(const struct damaged_replica *d)
     const struct log *log = d->partition->log;
 
     return is_damaged(d->partition) || d->next.alerts_leader ||
-           (log_is_verified(log) ? d->next.doubted_offset >= 0 : log_is_scanned(log));
+           (log_is_verified(log) ? d->next.doubts_last_batch
+                                 : log_is_scanned(log) || partition_doubts_start(d->partition));
 }
 
 /* ---- rounds ---- */
@@ -66,7 +67,8 @@ static void note_waiting(struct damaged_replica *d, const struct round_result *r
 {
     if (!d->is_waiting)
         d->waiting_since_ms = partitions_now_ms(d->repairer->ps);
-    d->is_waiting = d->partition->rep.role != ROLE_NONE && !result->has_progressed && !result->has_objection;
+    d->is_waiting = d->partition->rep.role != ROLE_NONE && log_is_scanned(d->partition->log) &&
+                    !result->has_progressed && !result->has_objection;
 }
 
 static bool has_timed_out(const struct damaged_replica *d)
@@ -126,7 +128,7 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
 {
     struct loop *loop = rr->ps->owner->loop;
     const int64_t pause_ms =
-        result->has_failed_pass ? (loop_now(loop) - rr->began) / NS_PER_MS * FAILED_PASS_FACTOR : 0;
+        result->was_costly ? (loop_now(loop) - rr->began) / NS_PER_MS * COSTLY_ROUND_FACTOR : 0;
     enum repair_state state = result->may_succeed_later ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
 
     if (!is_damaged(d->partition))
@@ -136,8 +138,8 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     log_failure(d, state, result->obstacle);
     d->state = state;
     d->next.is_retry &= !result->was_interrupted;
-    if (result->is_confirmed)
-        d->next.doubted_offset = -1;
+    d->next.doubts_last_batch &= !result->is_confirmed;
+    d->next.is_copy |= result->has_copied_log;
     note_waiting(d, result);
     d->may_be_followed |= result->was_compared || has_timed_out(d);
     if (result->has_progressed)
@@ -188,7 +190,7 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
     if (d)
         return d;
     d = p->damaged = heap_alloc(ps->heap, sizeof(*d));
-    *d = (struct damaged_replica){.repairer = ps->repairer, .partition = p, .next.doubted_offset = -1};
+    *d = (struct damaged_replica){.repairer = ps->repairer, .partition = p};
     list_init(&d->due);
     backoff_init(&d->backoff, on_backoff_ended);
     d->backoff.first_ms = RETRY_FIRST_MS;
@@ -271,8 +273,8 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
 
 void repair_check_loaded(struct partitions *ps, struct partition *p)
 {
-    if (p->rep.n > 0 && log_is_verified(p->log) && log_vouched_end(p->log) < log_end(p->log))
-        find_or_add_replica(ps, p)->next.doubted_offset = log_vouched_end(p->log);
+    if (p->rep.n > 0 && log_is_verified(p->log) && log_has_recovered_tail(p->log))
+        find_or_add_replica(ps, p)->next.doubts_last_batch = true;
     repair_check(ps, p, false);
 }
 

@@ -73,6 +73,7 @@ static void on_log_finished(struct log_job *job, enum err err)
     if (!err && r->partition)
         log_success(r, r->partition->log);
     r->result.has_progressed |= !err;
+    r->result.has_copied_log |= !err && r->order.method == REPAIR_COPY && r->order.accepts_gaps;
     r->result.may_succeed_later = true; /* finishing reads the log, and may have found more damage */
     repair_drop(r->pass);
     repair_next_segment(r, r->order.offsets.end);
@@ -82,7 +83,7 @@ static void fail_pass(struct repair_round *r, enum repair_outcome outcome)
 {
     if (outcome == OUTCOME_NO_SPACE)
         r->result.obstacle = OBSTACLE_NO_SPACE;
-    r->result.has_failed_pass |= outcome != OUTCOME_INTERRUPTED;
+    r->result.was_costly |= outcome != OUTCOME_INTERRUPTED;
     repair_note_failure(&r->attempts, outcome);
     r->result.was_interrupted |= r->attempts.was_interrupted;
     try_next_pass(r);
@@ -274,6 +275,21 @@ static void repair_next_segment(struct repair_round *r, int64_t from)
 /* ---- verifying ---- */
 
 static void ask_for_next_vote(struct repair_round *r);
+static void on_vote(struct replica_reader *reader);
+static void compare_headers(struct repair_round *r, struct partition *p);
+
+static void ask_for_vote(struct repair_round *r, int32_t broker)
+{
+    const struct sample_votes *v = &r->votes;
+    const struct replica_query query = {.broker = broker,
+                                        .offset = r->asked_offset,
+                                        .max_bytes = v->reads_records ? PIECE_BYTES : 0,
+                                        .headers_end =
+                                            v->sample->kind == SAMPLE_HEADERS ? v->sample->offsets.end : 0,
+                                        .headers_crc = v->headers_crc};
+
+    replica_reader_send(&r->reader, r->partition, query, on_vote);
+}
 
 static void on_vote(struct replica_reader *reader)
 {
@@ -282,9 +298,7 @@ static void on_vote(struct replica_reader *reader)
 
     r->silent |= (uint64_t)!reader->facts.has_answered << (r->n_voted - 1);
     if (p && !sample_count_vote(&r->votes, &reader->facts, &reader->piece, &r->asked_offset)) {
-        replica_reader_send(reader, p,
-                            (struct replica_query){.broker = reader->facts.id, .offset = r->asked_offset},
-                            on_vote);
+        ask_for_vote(r, reader->facts.id);
         return;
     }
     ask_for_next_vote(r);
@@ -346,9 +360,7 @@ static bool ask_next_voter(struct repair_round *r, const struct partition *p)
 
         r->asked_offset = sample_offset(r->votes.sample);
         if (other->active && !is_silent) {
-            replica_reader_send(&r->reader, p,
-                                (struct replica_query){.broker = other->id, .offset = r->asked_offset},
-                                on_vote);
+            ask_for_vote(r, other->id);
             return true;
         }
         r->votes.n_silent++;
@@ -356,31 +368,51 @@ static bool ask_next_voter(struct repair_round *r, const struct partition *p)
     return false;
 }
 
-/* Returns false if the sample shows damage. A wrong gap in a compacted log doesn't: the others may only be less compacted. */
+/* Returns false if the sample shows damage. Wrong gaps or headers of a compacted log don't: the others may only be less compacted. */
 static bool judge_sample(struct repair_round *r)
 {
     const struct sample_votes *v = &r->votes;
     const enum sample_verdict verdict = sample_verdict(v);
+    const bool may_be_compaction =
+        v->may_be_compacted && (v->sample->kind == SAMPLE_GAP || v->sample->kind == SAMPLE_HEADERS);
 
+    if (verdict == VERDICT_RIGHT && v->sample->kind == SAMPLE_START)
+        partition_note_deleted(r->partition, v->sample->offsets.end);
     r->n_right += verdict == VERDICT_RIGHT;
     if (verdict != VERDICT_RIGHT && v->weight_against > 0) {
         r->result.has_objection = true;
-        r->has_contested_batch |= v->sample->kind == SAMPLE_BATCH;
+        r->has_contested_batch |=
+            v->sample->kind == SAMPLE_BATCH || (v->sample->kind == SAMPLE_HEADERS && !may_be_compaction);
     }
     if (verdict == VERDICT_DISPUTED && !v->is_verified)
         r->result.obstacle = OBSTACLE_DISPUTED;
     if (verdict != VERDICT_WRONG)
         return true;
     COVER(verification_finds_a_difference);
-    if (v->sample->kind != SAMPLE_GAP || !v->may_be_compacted)
+    if (!may_be_compaction)
         return false;
-    r->wrong_gap = v->sample->offsets;
+    r->difference = v->sample->offsets;
     return true;
 }
 
 static void end_verification(struct repair_round *r, struct partition *p)
 {
-    r->result.is_confirmed = r->n_right == r->samples.n;
+    const bool are_all_right = r->n_right == r->samples.n;
+
+    if (r->stage == STAGE_START) {
+        r->result.has_progressed = are_all_right;
+        postpone_round(r);
+        return;
+    }
+    if (are_all_right && r->stage == STAGE_SAMPLES && !log_is_verified(p->log) && p->rep.n > 0 &&
+        !r->options.is_copy) {
+        compare_headers(r, p);
+        return;
+    }
+    if (r->options.has_timed_out && !r->result.has_objection)
+        log_permit_compaction(p->log);
+    r->result.is_confirmed = are_all_right;
+    r->result.was_costly = r->stage == STAGE_HEADERS && !are_all_right;
     r->result.was_compared = !r->has_contested_batch && r->options.n_failed >= AGREEMENT_ROUNDS;
     if (r->result.is_confirmed && !log_is_verified(p->log)) {
         log_set_verified(p->log);
@@ -389,8 +421,8 @@ static void end_verification(struct repair_round *r, struct partition *p)
     }
     if (r->result.has_objection && !r->result.obstacle && r->options.n_failed >= QUIET_ROUNDS)
         r->result.obstacle = OBSTACLE_UNDECIDED;
-    if (r->wrong_gap.first < r->wrong_gap.end && r->wrong_gap.first >= log_start(p->log))
-        begin_repair(r, r->wrong_gap, r->wrong_gap.first);
+    if (r->difference.first < r->difference.end && r->difference.first >= log_start(p->log))
+        begin_repair(r, r->difference, r->difference.first);
     else
         postpone_round(r);
 }
@@ -404,12 +436,17 @@ static void ask_for_next_vote(struct repair_round *r)
         postpone_round(r);
         return;
     }
-    for (; r->n_judged < r->samples.n; r->n_judged++) {
+    while (r->n_judged < r->samples.n) {
         if (r->votes.sample != &r->samples.v[r->n_judged])
             begin_vote(r, p);
         if (ask_next_voter(r, p))
             return;
-        if (!judge_sample(r)) {
+        if (sample_needs_records(&r->votes)) {
+            begin_vote(r, p);
+            r->votes.reads_records = true;
+        } else if (judge_sample(r)) {
+            r->n_judged++;
+        } else {
             r->job =
                 (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
             store_run(r->ps->store, p->open, &r->job);
@@ -430,25 +467,45 @@ static void on_samples_taken(struct store_task *t, enum err err)
         ask_for_next_vote(r);
 }
 
+static void take_samples(struct repair_round *r)
+{
+    if (store_task_may_start(r->partition->open))
+        start_task(r, (struct store_task){.task = &r->samples.task, .done = on_samples_taken});
+    else
+        postpone_round(r);
+}
+
+/* What was appended since the load has come from memory, and needs no comparison. */
+static void compare_headers(struct repair_round *r, struct partition *p)
+{
+    r->stage = STAGE_HEADERS;
+    r->n_judged = r->n_right = 0;
+    r->votes.sample = NULL;
+    vector_drop(r->ps->heap, &r->samples);
+    log_samples_init_headers(&r->samples, p->log, p->from_disk.end,
+                             partition_facts(r->ps, p).may_be_compacted);
+    take_samples(r);
+}
+
 static void begin_verification(struct repair_round *r, struct partition *p)
 {
+    r->stage = log_is_scanned(p->log) ? STAGE_SAMPLES : STAGE_START;
     r->n_judged = r->n_right = 0;
     r->has_contested_batch = false;
-    r->wrong_gap = (struct offset_range){0};
+    r->difference = (struct offset_range){0};
     r->silent = 0;
     r->votes.sample = NULL;
     r->sampled_start = log_start(p->log);
-    if (!log_is_scanned(p->log) || !partition_agrees_with_leader(p) || !store_task_may_start(p->open)) {
+    if (log_is_verified(p->log))
+        log_samples_init_at(&r->samples, p->log, p->from_disk.end > 0 ? p->from_disk.end - 1 : 0);
+    else
+        log_samples_init(&r->samples, p->log);
+    if (!partition_agrees_with_leader(p))
         postpone_round(r);
-    } else if (p->rep.n == 0) {
+    else if (p->rep.n == 0 || r->stage == STAGE_START)
         ask_for_next_vote(r);
-    } else {
-        if (log_is_verified(p->log))
-            log_samples_init_at(&r->samples, p->log, r->options.doubted_offset);
-        else
-            log_samples_init(&r->samples, p->log);
-        start_task(r, (struct store_task){.task = &r->samples.task, .done = on_samples_taken});
-    }
+    else
+        take_samples(r);
 }
 
 /* ---- the round ---- */
@@ -458,7 +515,7 @@ static void examine_log(struct replica_reader *reader)
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct partition *p = round_partition(r);
 
-    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || r->options.doubted_offset >= 0))
+    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || r->options.doubts_last_batch))
         begin_verification(r, p);
     else
         repair_next_segment(r, 0);

@@ -4,7 +4,8 @@
  *                                   ▲                  ▲──────── it has failed ───────┘
  *                                   └── records are missing ──┐
  *     an unverified log:      take samples ──► ask the others about each ──► verified, or damaged
- *     a doubted batch:        likewise, with one sample
+ *                             and then the same with the samples of all headers
+ *     a doubted batch:        likewise, with one sample. So is the start, while the log waits for its scan
  *
  * Loop:   the partitions'.
  * Order:  exactly one read, job or task is under way, but a task may wait for a read. A new leader epoch ends the round.
@@ -28,7 +29,8 @@ enum repair_obstacle {
 
 struct round_options {
     struct offset_range skip; /* the operator's; empty: none */
-    int64_t doubted_offset;   /* repair_check_loaded(); -1: none */
+    bool doubts_last_batch;   /* repair_check_loaded() */
+    bool is_copy;             /* the whole log was copied from a verified one */
     int n_failed;             /* rounds since anything has changed */
     bool is_retry;            /* one of them wasn't interrupted */
     bool alerts_leader;       /* repair_alert_leader() */
@@ -39,7 +41,8 @@ struct round_result {
     bool may_succeed_later;
     bool was_interrupted;
     bool has_progressed;
-    bool has_failed_pass;
+    bool was_costly; /* a pass has failed, or all headers were compared in vain */
+    bool has_copied_log;
     bool is_confirmed;  /* all samples are right */
     bool has_objection; /* a replica is against a sample that isn't right */
     bool was_compared;  /* the running replicas have had time to answer, and none is against a batch */
@@ -77,11 +80,12 @@ struct repair_round {
 
     /* The verification. */
     struct log_samples samples;
+    enum { STAGE_START, STAGE_SAMPLES, STAGE_HEADERS } stage;
     int64_t sampled_start;
     int n_judged; /* samples */
     int n_right;
     bool has_contested_batch;
-    struct offset_range wrong_gap; /* one of a compacted log; empty: none */
+    struct offset_range difference; /* one of a compacted log; empty: none */
     uint64_t silent; /* a bit for each replica that hasn't answered, and isn't asked again in this round */
     int n_voted;     /* replicas, on the next sample */
     int64_t asked_offset;

@@ -236,6 +236,32 @@ static enum vote vote_on_batch(const struct sample_votes *v, const struct replic
     return other->agrees ? VOTE_AGAINST : VOTE_ABSTAIN;
 }
 
+static enum vote vote_on_headers(struct sample_votes *v, const struct replica_facts *other,
+                                 const struct repair_piece *piece, int64_t *offset)
+{
+    const int64_t end = v->sample->offsets.end;
+    const bool can_object = other->agrees && !other->is_damaged;
+
+    if ((v->may_be_compacted || other->may_be_compacted) && !other->is_verified) /* rule 12 */
+        return v->may_be_compacted && other->agrees ? VOTE_FOR : VOTE_ABSTAIN;
+    if (other->end < end)
+        return can_object ? VOTE_SILENT : VOTE_ABSTAIN;
+    if (piece->is_lacking)
+        return VOTE_ABSTAIN;
+    if (!piece->has_headers_crc && !v->reads_records) {
+        v->has_unread_replica = true;
+        return VOTE_ABSTAIN;
+    }
+    v->headers_crc =
+        piece->has_headers_crc ? piece->headers_crc : sample_add_batches(v->headers_crc, piece->batches, end);
+    *offset = piece->end;
+    if (piece->end < end)
+        return VOTE_ASK_AGAIN;
+    if (v->headers_crc == v->sample->headers_crc)
+        return VOTE_FOR;
+    return can_object ? VOTE_AGAINST : VOTE_ABSTAIN;
+}
+
 bool sample_count_vote(struct sample_votes *v, const struct replica_facts *other,
                        const struct repair_piece *piece, int64_t *offset)
 {
@@ -247,8 +273,13 @@ bool sample_count_vote(struct sample_votes *v, const struct replica_facts *other
         vote = vote_on_start(v, other, piece, offset);
     else if (v->sample->kind == SAMPLE_GAP)
         vote = vote_on_gap(v, other, piece, offset);
-    else
+    else if (v->sample->kind == SAMPLE_BATCH)
         vote = vote_on_batch(v, other, piece);
+    else
+        vote = vote_on_headers(v, other, piece, offset);
+    if (vote != VOTE_ASK_AGAIN)
+        v->headers_crc = 0;
+    v->has_damaged_replica |= other->is_damaged && piece->is_lacking && v->sample->kind != SAMPLE_START;
     v->is_confirmed |= vote == VOTE_FOR;
     v->n_silent += vote == VOTE_SILENT || (vote == VOTE_ABSTAIN && !other->agrees && v->awaits_agreement);
     if (vote == VOTE_AGAINST) {
@@ -260,9 +291,14 @@ bool sample_count_vote(struct sample_votes *v, const struct replica_facts *other
     return vote != VOTE_ASK_AGAIN;
 }
 
+bool sample_needs_records(const struct sample_votes *v)
+{
+    return !v->is_confirmed && v->weight_against > 0 && v->has_unread_replica;
+}
+
 static bool is_refuted(const struct sample_votes *v)
 {
-    if (v->sample->kind == SAMPLE_BATCH)
+    if (v->sample->kind == SAMPLE_BATCH || v->sample->kind == SAMPLE_HEADERS)
         return v->weight_against >= 2;
     return v->weight_against > 0 && (v->n_silent == 0 || (v->has_source && !v->awaits_agreement));
 }
@@ -275,7 +311,7 @@ enum sample_verdict sample_verdict(const struct sample_votes *v)
         return VERDICT_WRONG;
     if (v->weight_against > 0)
         return v->n_silent > 0 ? VERDICT_OPEN : VERDICT_DISPUTED;
-    if (v->n_silent > 0 && !v->has_timed_out)
+    if (v->n_silent > 0 && !v->has_unread_replica && !(v->has_timed_out && v->has_damaged_replica))
         return VERDICT_OPEN;
     return v->sample->kind == SAMPLE_GAP && !v->may_be_compacted ? VERDICT_WRONG : VERDICT_RIGHT;
 }

@@ -87,8 +87,11 @@ static void fetch_from_kafka(struct replica_reader *r)
 static void take_response(struct replica_reader *r, const struct ReadReplicaResponse *out)
 {
     r->generation = out->generation;
-    r->piece =
-        (struct repair_piece){.end = out->end_offset, .is_lacking = out->is_lacking, .batches = out->records};
+    r->piece = (struct repair_piece){.end = out->end_offset,
+                                     .is_lacking = out->is_lacking,
+                                     .batches = out->records,
+                                     .has_headers_crc = out->headers_crc >= 0,
+                                     .headers_crc = (uint32_t)out->headers_crc};
     if (out->log_start_offset < 0) { /* 0.1.0 sends batches only if it agrees */
         assume_facts(r, !out->is_lacking || r->is_eligible);
         if (r->in->offset == 0 && out->end_offset < INT64_MAX)
@@ -147,6 +150,8 @@ void replica_reader_send(struct replica_reader *r, const struct partition *p, st
     in->offset = query.offset;
     in->max_bytes = query.max_bytes;
     in->hold_compaction = query.holds_compaction;
+    in->headers_end = query.headers_end;
+    in->headers_crc = query.headers_crc;
     in->accepts_uncommitted = true;
     r->call = (struct node_call){.to = to_node(query.broker),
                                  .api_key = API_ReadReplica,

@@ -188,13 +188,13 @@ static void on_call_done(struct share_state_call *c)
 
 /* ---- share.auto.offset.reset ---- */
 
-/* It stays in SHARE_RESETTING while it waits for a job or for the high watermark. */
+/* It stays in SHARE_RESETTING while it waits for a job, the high watermark or a confirmed start. */
 static enum err choose_start_offset(struct share_partition *sp, struct partition *p)
 {
     struct offset_reset reset = sp->key.group->settings.reset;
     struct log_at at = {.offset = reset.to == RESET_TO_EARLIEST ? log_start(partition_log(p)) : -1};
 
-    if (at.offset < 0 && !replication_hw_known(partition_replication(p)))
+    if (partition_doubts_start(p) || (at.offset < 0 && !replication_hw_known(partition_replication(p))))
         return E_OK;
     if (reset.to == RESET_BY_DURATION) {
         int64_t since = io_wall_ms(sp->all->owner->node->io) - reset.ago_ms;
@@ -218,7 +218,8 @@ static int64_t readable_end(const struct share_partition *sp, const struct parti
     const struct in_flight *f = &sp->in_flight;
     int64_t end = sp->key.group->settings.reads_committed ? partition_last_stable(p) : partition_hw(p);
 
-    if (sp->phase != SHARE_ACTIVE || partition_awaits_first_flush(p))
+    if (sp->phase != SHARE_ACTIVE || partition_awaits_first_flush(p) ||
+        (f->start < log_start(partition_log(p)) && partition_doubts_start(p)))
         return 0;
     return f->end < end && f->ranges.n > FEW_RANGES && !shares_may_grow(sp->all, sp->key.group->id) ? f->end
                                                                                                     : end;

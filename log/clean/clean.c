@@ -19,6 +19,7 @@
 #include "log/clean/swap.h"
 #include "log/clean/txns.h"
 #include "log/damage/scan.h"
+#include "log/damage/scrub.h"
 #include "log/log_internal.h"
 
 enum phase { MAP, COPY, SWAP, DONE };
@@ -111,7 +112,8 @@ enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t sta
     uint32_t undated;
 
     *out = (struct clean_range){.from = log->start, .upto = log->start};
-    if (log->segments_n < 2 || log_damage(log)->n > 0 || !log_is_verified(log))
+    if (log->segments_n < 2 || log_damage(log)->n > 0 ||
+        !(log_is_verified(log) || (log->manifest.may_compact && log_is_scanned(log))))
         return E_OK;
     if ((c->min_compaction_lag_ms > 0 || c->max_compaction_lag_ms < now_ms) &&
         find_undated_segment(log, &undated))

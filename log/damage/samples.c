@@ -18,6 +18,9 @@ static enum err sample_batch(struct log_samples *s, struct segment *segment, str
     int64_t at;
     enum err err = segment_find(segment, offset, &at, &sample.batch);
 
+    if (!err && sample.batch.base_offset < run.first)
+        sample.offsets.first =
+            sample.batch.base_offset > segment->log->start ? sample.batch.base_offset : segment->log->start;
     if (!err && sample.batch.base_offset < run.end)
         add_sample(s, &sample);
     return err == E_EOF ? E_OK : err;
@@ -51,6 +54,60 @@ static enum err sample_first_inner_gap(struct log_samples *s, struct segment *se
     return err == E_EOF ? E_OK : err;
 }
 
+static uint32_t add_header(uint32_t crc, const struct batch_view *v)
+{
+    struct manifest_row row = {.headers_crc = crc};
+
+    if (v->count > 0)
+        manifest_row_add(&row, v);
+    return row.headers_crc;
+}
+
+uint32_t sample_add_batches(uint32_t crc, struct slice batches, int64_t end)
+{
+    struct batch_view v;
+
+    while (!batch_next(&batches, &v) && v.base_offset < end)
+        crc = add_header(crc, &v);
+    return crc;
+}
+
+bool log_knows_headers_crc(const struct log *log, struct offset_range offsets, uint32_t *crc)
+{
+    const struct segment *s = log_segment_at(log, offsets.first);
+
+    if (!s || s->unscanned || s->row.compacted || s->base != offsets.first || s->row.end != offsets.end ||
+        log_damage(log)->n > 0)
+        return false;
+    *crc = s->row.headers_crc;
+    return true;
+}
+
+static enum err sample_headers(struct log_samples *s, struct segment *segment, struct offset_range offsets)
+{
+    struct log_sample *sample;
+    struct segment_walk w;
+    struct batch_view v;
+    enum err err;
+
+    offsets.end = offsets.end < s->headers_end ? offsets.end : s->headers_end;
+    if (offsets.first >= offsets.end)
+        return E_OK;
+    if (s->n == 0 || !s->is_compacted)
+        add_sample(s, &(struct log_sample){.kind = SAMPLE_HEADERS, .offsets = offsets});
+    sample = &s->v[s->n - 1];
+    sample->offsets.end = offsets.end;
+    if (log_knows_headers_crc(segment->log, sample->offsets, &sample->headers_crc))
+        return E_OK;
+    if ((err = segment_walk_open(&w, segment, HEADS_AHEAD)))
+        return err;
+    while (!(err = segment_walk_head(&w, &v)) && v.base_offset < offsets.end)
+        if (v.last_offset >= offsets.first)
+            sample->headers_crc = add_header(sample->headers_crc, &v);
+    segment_walk_close(&w);
+    return err == E_EOF ? E_OK : err;
+}
+
 static enum err sample_next_segment(struct log_task *task)
 {
     struct log_samples *s = container_of(task, struct log_samples, task);
@@ -60,6 +117,8 @@ static enum err sample_next_segment(struct log_task *task)
     struct offset_range run = {.first = segment->base > view->start ? segment->base : view->start};
     enum err err = E_OK;
 
+    if (s->headers_end >= 0)
+        return sample_headers(s, segment, (struct offset_range){run.first, log_segment_end(view, i)});
     if (s->only_offset >= 0)
         return sample_batch(s, segment, find_run(segment, s->only_offset), s->only_offset);
     if (segment->row.compacted && !task->config.cleanup_compact)
@@ -101,7 +160,7 @@ static enum err begin_sampling(struct log_task *task, enum err err)
 
 void log_samples_init_at(struct log_samples *s, struct log *log, int64_t offset)
 {
-    *s = (struct log_samples){.only_offset = offset};
+    *s = (struct log_samples){.only_offset = offset, .headers_end = -1};
     log_task_init(&s->task, log, "verifying", begin_sampling);
 }
 
@@ -113,6 +172,13 @@ void log_samples_init(struct log_samples *s, struct log *log)
             .kind = SAMPLE_START,
             .offsets = {0, log->start},
             .is_within_segment = log->segments_n > 0 && log->start > log->segments[0]->base};
+}
+
+void log_samples_init_headers(struct log_samples *s, struct log *log, int64_t end, bool is_compacted)
+{
+    log_samples_init_at(s, log, -1);
+    s->headers_end = end;
+    s->is_compacted = is_compacted;
 }
 
 bool log_is_between_segments(const struct log *log, int64_t offset)

@@ -106,6 +106,7 @@ static enum err read_good_batches(struct adoption *a)
         }
         a->is_unbroken &= v.base_offset == row->end && v.leader_epoch >= a->epoch;
         log_set_unconfirmed(log, v.leader_epoch != a->epoch ? v.base_offset : INT64_MAX);
+        log->manifest.has_recovered_tail = true;
         a->epoch = v.leader_epoch;
         manifest_row_add(row, &v);
     }

@@ -11,6 +11,8 @@ request
     MaxBytes        int32  0+
     HoldCompaction  bool   0+
     AcceptsUncommitted  bool  0+  tag=0
+    HeadersEnd          int64 0+  tag=1
+    HeadersCrc          int64 0+  tag=2
 
 response
     ErrorCode       int16  0+
@@ -25,3 +27,4 @@ response
     IsVerified        bool   0+  tag=3
     IsDamaged         bool   0+  tag=4
     MayBeCompacted    bool   0+  tag=5
+    HeadersCrc        int64  0+  tag=6 default=-1

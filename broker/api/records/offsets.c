@@ -59,12 +59,15 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
 {
     int64_t end = committed ? partition_last_stable(p) : partition_hw(p);
     struct log_at at = {.offset = -1, .timestamp = -1, .leader_epoch = -1};
+    const enum err retry = version >= 5 ? E_OFFSET_NOT_AVAILABLE : E_LEADER_NOT_AVAILABLE;
     enum err err = E_OK, not_known = E_OK;
 
+    if (part->timestamp != LATEST && partition_doubts_start(p))
+        return retry;
     if (l->is_for_follower)
         end = log_end(partition_log(p));
     else if (!replication_hw_known(partition_replication(p)))
-        not_known = version >= 5 ? E_OFFSET_NOT_AVAILABLE : E_LEADER_NOT_AVAILABLE;
+        not_known = retry;
 
     switch (part->timestamp) {
     case LATEST:

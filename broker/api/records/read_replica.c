@@ -4,7 +4,8 @@
  *     Records          otherwise, all batches that it has there. Their CRCs and headers were checked just now, and a wrong one is noted
  *                      as damage. Only a compacted log that IsDamaged can't vouch for the headers
  *     Generation       changes when a segment is rewritten. HoldCompaction asks that this doesn't happen for a while
- *     the tagged ones  see struct replica_facts
+ *     HeadersCrc       in place of Records, if HeadersEnd is after Offset: the request's CRC, extended by the batches before HeadersEnd
+ *     the other tags   see struct replica_facts
  *
  * weir 0.1.0 doesn't send AcceptsUncommitted. It gets only the batches below this replica's high watermark or below its own, and needs
  * CompactedBelow. OFFSET_NOT_AVAILABLE: the offset isn't committed, or this follower hasn't compared its log with the leader's yet. */
@@ -31,9 +32,14 @@ struct replica_read {
 
 static void read_next_step(struct msg *step);
 
+static bool wants_headers_crc(const struct ReadReplicaRequest *in)
+{
+    return in->accepts_uncommitted && in->headers_end > in->offset;
+}
+
 static void end_read(struct replica_read *read, enum err err)
 {
-    if (err)
+    if (err || wants_headers_crc(read->in))
         log_range_drop(&read->range);
     read->item.err = err;
     shard_return(read->shard);
@@ -56,6 +62,9 @@ static enum err check_batches(struct warm_job *job)
         read->range.len += v.len;
         read->end = v.last_offset + 1;
     }
+    if (wants_headers_crc(read->in))
+        read->out->headers_crc = sample_add_batches((uint32_t)read->in->headers_crc,
+                                                    slice_of(all.p, read->range.len), read->in->headers_end);
     heap_free(heap, all.p);
     return err;
 }
@@ -116,6 +125,11 @@ static enum err find_batches(struct replica_read *read, struct partition *p)
     read->may_send = in->accepts_uncommitted || (in->offset < committed && partition_agrees_with_leader(p));
     limits.up_to =
         !in->accepts_uncommitted && read->may_send && committed < log_end(log) ? committed : log_end(log);
+    if (wants_headers_crc(in)) {
+        limits.max_bytes = READ_BYTES_MAX;
+        limits.up_to = in->headers_end < limits.up_to ? in->headers_end : limits.up_to;
+        read->out->headers_crc = (uint32_t)in->headers_crc;
+    }
     err =
         lacking_until(log, in->offset) > in->offset ? E_OK : log_read(log, in->offset, &limits, &read->range);
     read->out->end_offset = lacking_until(log, in->offset);
@@ -130,6 +144,19 @@ static enum err find_batches(struct replica_read *read, struct partition *p)
     read->out->end_offset =
         damaged < limits.up_to ? damaged : limits.up_to; /* compaction has left nothing before */
     return read->may_send ? E_OK : E_OFFSET_NOT_AVAILABLE;
+}
+
+static bool answer_from_manifest(struct replica_read *read, const struct log *log)
+{
+    const struct ReadReplicaRequest *in = read->in;
+    uint32_t crc;
+
+    if (!wants_headers_crc(in) || in->headers_crc != 0 || log_is_lent(log) ||
+        !log_knows_headers_crc(log, (struct offset_range){in->offset, in->headers_end}, &crc))
+        return false;
+    read->out->headers_crc = crc;
+    read->out->end_offset = in->headers_end;
+    return true;
 }
 
 static void describe_replica(struct replica_read *read, struct partition *p)
@@ -168,7 +195,7 @@ static void read_next_step(struct msg *step)
         err = partition_epoch_check(p, read->in->leader_epoch);
     if (!err) {
         describe_replica(read, p);
-        err = find_batches(read, p);
+        err = answer_from_manifest(read, partition_log(p)) ? E_OK : find_batches(read, p);
     }
     if (err == E_BUSY) {
         read->has_prepared = true;

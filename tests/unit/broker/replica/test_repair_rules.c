@@ -170,3 +170,22 @@ TEST(repair_rules, an_older_broker_that_is_behind_confirms_no_start)
         CHECK_EQ(v.is_confirmed, agrees);
     }
 }
+
+/* In a rolling upgrade the first replica is verified by samples alone. Its objection makes Kafka's records count, and nothing else does. */
+TEST(repair_rules, an_older_broker_is_read_only_after_an_objection)
+{
+    const struct replica_facts kafka = facts_of_bits(2, 1), verified = facts_of_bits(3, 3);
+    const struct log_sample sample = {.kind = SAMPLE_HEADERS, .offsets = {10, 20}};
+    const struct repair_piece same = {.end = 20},
+                              other = {.end = 20, .has_headers_crc = true, .headers_crc = 1};
+    struct sample_votes v = {.sample = &sample};
+
+    CHECK(sample_count_vote(&v, &kafka, &same, &(int64_t){10}));
+    CHECK(!sample_needs_records(&v) && sample_verdict(&v) == VERDICT_RIGHT);
+    CHECK(sample_count_vote(&v, &verified, &other, &(int64_t){10}));
+    CHECK(sample_needs_records(&v));
+    v = (struct sample_votes){.sample = &sample, .reads_records = true};
+    CHECK(sample_count_vote(&v, &verified, &other, &(int64_t){10}));
+    CHECK(sample_count_vote(&v, &kafka, &same, &(int64_t){10}));
+    CHECK_EQ(sample_verdict(&v), VERDICT_RIGHT);
+}

@@ -1,11 +1,19 @@
 /* Tests how logs without a manifest are verified, on whole nodes. */
+#include "base/codec.h"
 #include "broker/api/admin/scrub.h"
+#include "proto/bigend.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 #include <stdio.h>
 
 #define FOLDER         "/data/0/t-0"
 #define SEGMENT(digit) FOLDER "/0000000000000000000" #digit ".log"
-enum { SEGMENTS = 4, WAIT_MS = 20000, PATH_BYTES = 200 };
+enum { SEGMENTS = 4, WAIT_MS = 20000, PATH_BYTES = 200, SEGMENT_BYTES = 4096 };
+
+static void stop_node(struct three_nodes *w, int i)
+{
+    weir_node_stop(w->v[i]);
+    CHECK(sim_run(w->sim, weir_node_over, w->v[i], 3 * WAIT_MS * NS_PER_MS));
+}
 
 /* t-0 has one batch in each segment, and all nodes are stopped. */
 static void write_and_stop(struct three_nodes *w, const char *policy)
@@ -205,25 +213,99 @@ TEST(unverified_logs, a_gap_within_a_segment_is_filled)
     three_nodes_drop(&w);
 }
 
-/* The only other replica stays down. The log is believed after the timeout, so that it can be compacted. */
-TEST(unverified_logs, a_dead_replica_is_awaited_until_the_timeout)
+/* t-0 has one batch in each segment, on nodes 0 and 1. Node 1 has died, and then node 0 was stopped. */
+static struct uuid write_and_outlive(struct three_nodes *w)
+{
+    struct uuid topic;
+
+    three_nodes_init_with(w, 1, (const char *const[]){"log.verification.timeout.ms=40000"}, 1);
+    topic = three_nodes_topic(w, 1, 2, "min.insync.replicas", "1");
+    three_nodes_set(w, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(w, "segment.ms", "1000");
+    for (int i = 0; i < SEGMENTS; i++) {
+        three_nodes_produce(w, 0, topic, 0, 1);
+        three_nodes_run(w, 2000);
+    }
+    weir_node_crash(w->v[1], SIM_PROCESS);
+    three_nodes_run(w, WAIT_MS);
+    stop_node(w, 0);
+    return topic;
+}
+
+static int64_t stored_bytes(struct three_nodes *w, int i)
+{
+    int64_t sum = 0;
+
+    sim_files(w->sim, i + 1, FOLDER, add_segment_size, &sum);
+    return sum;
+}
+
+/* The only other replica stays down. After the timeout the log is compacted, but it stays unverified. */
+TEST(unverified_logs, the_timeout_permits_only_compaction)
 {
     struct three_nodes w;
 
-    three_nodes_init_with(
-        &w, 1, (const char *const[]){"log.verification.timeout.ms=40000", "log.retention.ms=-1"}, 2);
-    three_nodes_produce(&w, 0, three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1"), 0, 1);
-    weir_node_crash(w.v[1], SIM_PROCESS);
-    three_nodes_run(&w, WAIT_MS);
-    weir_node_stop(w.v[0]);
-    CHECK(sim_run(w.sim, weir_node_over, w.v[0], 3 * WAIT_MS * NS_PER_MS));
+    write_and_outlive(&w);
     start_unverified(&w, 0);
     settle(&w);
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    three_nodes_run(&w, WAIT_MS);
+    CHECK_EQ(stored_bytes(&w, 0), stored_bytes(&w, 1));
+    three_nodes_run(&w, 4 * WAIT_MS);
+    CHECK(stored_bytes(&w, 0) < stored_bytes(&w, 1));
     CHECK(!is_verified(&w, 0));
-    three_nodes_run(&w, 3 * WAIT_MS);
-    CHECK(is_verified(&w, 0));
     weir_node_start(w.v[1]);
     settle(&w);
+    CHECK(is_verified(&w, 0));
+    three_nodes_drop(&w);
+}
+
+static const struct ListOffsetsResponse_ListOffsetsPartitionResponse *list_earliest(struct three_nodes *w)
+{
+    struct ListOffsetsRequest *in = wire_in(&w->requests[0], API_ListOffsets);
+    struct arena *a = &w->requests[0].arena;
+    const struct ListOffsetsResponse *out;
+
+    in->replica_id = -1;
+    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].name = SLICE("t");
+    in->topics.v[0].partitions.v[0].timestamp = -2;
+    out = three_nodes_request(w, 0, in);
+    return out->topics.v[0].partitions.v;
+}
+
+static int16_t fetch_first_offset(struct three_nodes *w, struct uuid topic)
+{
+    struct FetchRequest *in = wire_in(&w->requests[0], API_Fetch);
+    struct arena *a = &w->requests[0].arena;
+    const struct FetchResponse *out;
+
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].topic_id = topic;
+    out = three_nodes_request(w, 0, in);
+    return out->responses.v[0].partitions.v[0].error_code;
+}
+
+/* A leader has lost its first segment, and the intact replica is down beyond the timeout. Neither it nor a consumer takes that start. */
+TEST(unverified_logs, nobody_takes_a_start_that_is_not_confirmed)
+{
+    struct three_nodes w;
+    const struct uuid topic = write_and_outlive(&w);
+    const int64_t size = stored_bytes(&w, 1);
+
+    remove_files(&w, 0, FOLDER "/00000000000000000000.");
+    remove_files(&w, 0, "checkpoint");
+    start_unverified(&w, 0);
+    three_nodes_run(&w, 5 * WAIT_MS);
+    settle(&w);
+    CHECK_EQ(list_earliest(&w)->error_code, err_wire(E_OFFSET_NOT_AVAILABLE));
+    CHECK_EQ(fetch_first_offset(&w, topic), err_wire(E_KAFKA_STORAGE_ERROR));
+    weir_node_start(w.v[1]);
+    settle(&w);
+    for (int i = 0; i < 2; i++)
+        check_whole_and_verified(&w, i, size, i == 0);
     three_nodes_drop(&w);
 }
 
@@ -267,8 +349,7 @@ TEST(unverified_logs, a_diverged_follower_waits_for_no_dead_replica)
     const int64_t at = diverge(&w);
 
     weir_node_crash(w.v[2], SIM_PROCESS);
-    weir_node_stop(w.v[1]);
-    CHECK(sim_run(w.sim, weir_node_over, w.v[1], 3 * WAIT_MS * NS_PER_MS));
+    stop_node(&w, 1);
     start_unverified(&w, 1);
     weir_node_start(w.v[0]);
     settle(&w);
@@ -291,5 +372,83 @@ TEST(unverified_logs, a_batch_does_not_pass_for_the_leaders)
     settle(&w);
     CHECK(has_converged(&w, at));
     check_whole_and_verified(&w, 0, 2 * at, true);
+    three_nodes_drop(&w);
+}
+
+/* Puts a valid batch with the same offset and epoch in its place. */
+static void replace_second_batch(struct three_nodes *w, int i)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    struct slice all = slice_of(bytes, 0), rest;
+    struct batch_view v;
+
+    CHECK_OK(sim_file_read(w->sim, i + 1, SEGMENT(0), 0, bytes, sizeof(bytes), &all.len));
+    rest = all;
+    for (int k = 0; k < 2; k++)
+        CHECK_OK(batch_next(&rest, &v));
+    v.p[v.len - 2] ^= 1;
+    put_be32(v.p + BATCH_MAGIC_AT + 1, crc32c(0, v.p + BATCH_CRC_FROM, v.len - BATCH_CRC_FROM));
+    CHECK_OK(sim_file_put(w->sim, i + 1, SEGMENT(0), bytes, all.len));
+}
+
+static uint32_t segment_crc(struct three_nodes *w, int i)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    size_t len;
+
+    CHECK_OK(sim_file_read(w->sim, i + 1, SEGMENT(0), 0, bytes, sizeof(bytes), &len));
+    return crc32c(0, bytes, len);
+}
+
+/* Returns the segment's CRC. */
+static uint32_t write_one_segment(struct three_nodes *w, const char *policy, int n_batches)
+{
+    struct uuid topic;
+
+    three_nodes_init(w, 1);
+    topic = three_nodes_topic(w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(w, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(w, "cleanup.policy", policy);
+    for (int i = 0; i < n_batches; i++)
+        three_nodes_produce(w, 0, topic, 0, 1);
+    three_nodes_run(w, 1000);
+    return segment_crc(w, 0);
+}
+
+static const struct {
+    const char *policy;
+    int n_unverified;
+} foreign_batches[] = {{"delete", 1}, {"delete", N}, {"compact", 1}};
+
+/* A valid batch of another log is replaced, also in the middle of a segment. It reaches no other replica. */
+TEST_EACH(unverified_logs, a_foreign_batch_is_replaced, foreign_batches)
+{
+    struct three_nodes w;
+    const uint32_t crc = write_one_segment(&w, row->policy, 3);
+
+    for (int i = 0; i < row->n_unverified; i++)
+        weir_node_stop(w.v[i]);
+    for (int i = 0; i < row->n_unverified; i++)
+        CHECK(sim_run(w.sim, weir_node_over, w.v[i], 3 * WAIT_MS * NS_PER_MS));
+    replace_second_batch(&w, 0);
+    for (int i = 0; i < row->n_unverified; i++)
+        start_unverified(&w, i);
+    settle(&w);
+    for (int i = 0; i < N; i++)
+        CHECK(is_verified(&w, i) && segment_crc(&w, i) == crc);
+    three_nodes_drop(&w);
+}
+
+/* If the epoch of an uncommitted batch falls to that of the batch before it, it looks like the leader's older batch. It is replaced. */
+TEST(unverified_logs, a_batch_does_not_pass_for_an_older_one)
+{
+    struct three_nodes w;
+    const uint32_t crc = write_one_segment(&w, "delete", 2);
+
+    weir_node_crash(w.v[1], SIM_PROCESS);
+    replace_second_batch(&w, 1);
+    weir_node_start(w.v[1]);
+    settle(&w);
+    CHECK_EQ(segment_crc(&w, 1), crc);
     three_nodes_drop(&w);
 }

@@ -3,6 +3,7 @@
  * leader epoch. */
 #include "base/check.h"
 #include "log/aborted.h"
+#include "log/epoch_note.h"
 #include "log/log_internal.h"
 #include "log/marker.h"
 #include "log/snapshot_files.h"
@@ -413,14 +414,15 @@ static void evict_excess_producers(struct log_env *env)
 static enum err write_batch_group(struct log *log, struct group *g)
 {
     const uint32_t aborted_crc = log_active(log)->row.aborted_crc;
-    bool aborted, continues = log_is_continued_by(log, log->end, &g->views[0]);
+    bool aborted, begins_epoch, continues = log_is_continued_by(log, log->end, &g->views[0]);
     enum err err;
 
     ASSERT(g->next - 1 - log_active(log)->base <= INT32_MAX);
     /* The manifest of a log without records has no epoch, although memory keeps the last one. */
-    if (g->views[0].leader_epoch >= 0 &&
-        (epochs_assign(&log->epochs, g->views[0].leader_epoch, g->views[0].base_offset) ||
-         log->start == log->end))
+    begins_epoch = g->views[0].leader_epoch >= 0 &&
+                   (epochs_assign(&log->epochs, g->views[0].leader_epoch, g->views[0].base_offset) ||
+                    log->start == log->end);
+    if (begins_epoch)
         log->epochs_dirty = log->manifest.dirty = true;
     err = write_txn_index_row(log, g, &aborted);
     if (!err)
@@ -449,6 +451,8 @@ static enum err write_batch_group(struct log *log, struct group *g)
     producers_advance(&log->producers, g->next);
     if (log_active(log)->row.compacted)
         log_set_compacted(log);
+    if (begins_epoch)
+        epoch_note_write(log, &g->views[0]);
     if (!continues)
         log_require_manifest(log, g->next);
     log_set_unconfirmed(log, INT64_MAX);

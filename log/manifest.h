@@ -59,8 +59,8 @@ bool log_has_gap_between_segments(const struct log *log);
 bool log_is_verified(const struct log *log);
 /* True if compaction has changed the log, or it has copied a gap or a compacted batch. It stays true. */
 bool log_was_compacted(const struct log *log);
-/* log_end(), unless the last batch was found after a crash and begins a leader epoch, which no CRC covers. Then it is that batch's offset,
- * until the next append or truncation. It is log_start() for an unverified log. */
+/* log_end(), unless the last batch was found after a crash and begins a leader epoch, which epoch_note.h doesn't confirm. Then it is
+ * that batch's offset, until the next append or truncation. It is log_start() for an unverified log. */
 int64_t log_vouched_end(const struct log *log);
 /* True if it was opened with batches that no manifest described, or doesn't vouch for its last one. */
 bool log_has_recovered_tail(const struct log *log);

@@ -1,5 +1,6 @@
 /* Opening a log against its manifest, whatever has become of its files. test_missing.c has lost segments, and test_log_faults.c crashes. */
 #include "log/damage/scrub.h"
+#include "log/epoch_note.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/set_aside.h"
@@ -421,6 +422,69 @@ static void tear_batch_with_a_batch(struct run *r, struct log_world *w)
 TEST(manifest, a_batch_in_a_torn_value_is_not_taken)
 {
     run_variants(tear_batch_with_a_batch, 2);
+}
+
+static void append_in_epoch(struct log_world *w, int32_t epoch)
+{
+    struct batch_spec spec;
+    struct bytes batch;
+
+    batch_spec_init(&spec);
+    spec.v = &(struct batch_record){.value = SLICE("v")};
+    spec.n = 1;
+    bytes_init(&batch, io_heap(w->io));
+    batch_build(NULL, &spec, &batch);
+    CHECK_OK(log_append(w->log, &(struct log_append){.bytes = bytes_slice(&batch), .leader_epoch = epoch}));
+    bytes_drop(&batch);
+}
+
+static void begin_epoch(struct run *r, struct log_world *w)
+{
+    (r->variant ? checkpoint_at : append_until)(r, 2);
+    append_in_epoch(w, 50);
+    kill_and_start(w);
+    CHECK_EQ(epochs_latest(log_epochs(w->log)), 50);
+    CHECK_EQ(log_vouched_end(w->log), log_end(w->log));
+}
+
+/* After a kill, a log vouches for an intact epoch that has a single batch. */
+TEST(manifest, the_note_confirms_a_new_epoch)
+{
+    run_variants(begin_epoch, 2);
+}
+
+static void read_golden_note(struct run *r, struct log_world *w)
+{
+    static const uint8_t NOTE[] = {0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 3, 4};
+
+    append_until(r, 1);
+    CHECK_OK(whole_file_replace(w->io, DIR, EPOCH_NOTE_FILE, slice_of(NOTE, sizeof(NOTE))));
+    for (int32_t epoch = 6; epoch <= 8; epoch++)
+        CHECK_EQ(epoch_note_confirms(
+                     w->log, &(struct batch_view){.leader_epoch = epoch, .base_offset = 0x102, .crc = 0x304}),
+                 epoch == 7);
+}
+
+/* The note of the epoch keeps its format. */
+TEST(manifest, the_note_has_golden_bytes)
+{
+    run_variants(read_golden_note, 1);
+}
+
+static void raise_inner_epoch(struct run *r, struct log_world *w)
+{
+    checkpoint_at(r, 1);
+    append_until(r, 3);
+    flip(r, 1, EPOCH_AT + 3, 4);
+    w->replicated = true;
+    kill_and_start(w);
+    CHECK_EQ(log_end(w->log), w->base[1]);
+}
+
+/* A replica doesn't end with a batch whose epoch the next batch refutes. It would seem newer than the replicas that have the rest. */
+TEST(manifest, a_refuted_epoch_is_not_taken)
+{
+    run_variants(raise_inner_epoch, 1);
 }
 
 static void raise_last_epoch(struct run *r, struct log_world *w)

@@ -1,0 +1,54 @@
+#include "log/epoch_note.h"
+#include "log/log_internal.h"
+#include "log/whole_file.h"
+#include "proto/bigend.h"
+
+enum { NOTE_VERSION = 0, NOTE_BYTES = 18 };
+
+static struct slice encode_note(const struct batch_view *first, uint8_t to[NOTE_BYTES])
+{
+    put_be16(to, NOTE_VERSION);
+    put_be32(to + 2, (uint32_t)first->leader_epoch);
+    put_be64(to + 6, (uint64_t)first->base_offset);
+    put_be32(to + 14, first->crc);
+    return slice_of(to, NOTE_BYTES);
+}
+
+static char *note_path(const struct log *log)
+{
+    char *dir = log_path(log), *path = path_join(log->env->heap, dir, EPOCH_NOTE_FILE);
+
+    heap_free(log->env->heap, dir);
+    return path;
+}
+
+void epoch_note_write(struct log *log, const struct batch_view *first)
+{
+    uint8_t note[NOTE_BYTES];
+    char *path;
+
+    if (log->promised || first->leader_epoch == 0) /* the first epoch outranks no other */
+        return;
+    if (log->config->durable) {
+        log_require_manifest(log, first->last_offset + 1);
+        return;
+    }
+    path = note_path(log);
+    (void)!whole_file_write(log->env->io, path, encode_note(first, note), false);
+    heap_free(log->env->heap, path);
+}
+
+bool epoch_note_confirms(const struct log *log, const struct batch_view *first)
+{
+    char *path = note_path(log);
+    uint8_t expected[NOTE_BYTES];
+    struct bytes found;
+    bool matches;
+
+    bytes_init(&found, log->env->heap);
+    matches = !whole_file_read(log->env->io, path, NOTE_BYTES, &found) &&
+              slice_eq(bytes_slice(&found), encode_note(first, expected));
+    bytes_drop(&found);
+    heap_free(log->env->heap, path);
+    return matches;
+}

@@ -183,14 +183,28 @@ static bool is_better(const struct log_election *e, const struct contender *a, c
 
 /* ---- who leads ---- */
 
-/* Rule 8. A third replica may have stored the epoch that the witness has lost. */
+/* True if a log that has diverged from this one is better. It may have stored an epoch that a longer log of its branch lacks. */
+static bool is_outranked(const struct log_election *e, const struct contender *c, bool by_witness)
+{
+    each_reported (other, e)
+        if ((other->is_witness || !by_witness) && !extends(other, c) && is_better(e, other, c))
+            return true;
+    return false;
+}
+
+static bool is_better_witness(const struct log_election *e, const struct contender *a,
+                              const struct contender *b)
+{
+    const bool has_b_lost = is_outranked(e, b, true);
+
+    return is_outranked(e, a, true) == has_b_lost ? is_better(e, a, b) : has_b_lost;
+}
+
+/* Rule 8. */
 static bool overrules(const struct log_election *e, const struct contender *c,
                       const struct contender *witness)
 {
-    each_reported (other, e)
-        if (!extends(other, c) && is_better(e, other, c))
-            return false;
-    return c->log->verified && is_better(e, c, witness);
+    return c->log->verified && !is_outranked(e, c, false) && is_better(e, c, witness);
 }
 
 /* Rules 4 and 5. NULL: no replica has reported a log. */
@@ -200,7 +214,7 @@ static const struct contender *best_log(const struct log_election *e)
     int n_witnesses = 0;
 
     each_reported (c, e)
-        if (c->is_witness && (n_witnesses++ == 0 || is_better(e, c, witness)))
+        if (c->is_witness && (n_witnesses++ == 0 || is_better_witness(e, c, witness)))
             witness = c;
     best = witness;
     each_reported (c, e) {
@@ -233,6 +247,18 @@ static bool suffices_alone(const struct contender *c)
     return c->log->was_in_sync || (c->log->stopped_cleanly && c->is_eligible && matches_manifest(c));
 }
 
+/* Rule 9. After the winner's epoch that takes four more: the commit, no leader, the election of the loser, and no leader again. */
+static bool is_contested(const struct log_election *e)
+{
+    enum { EPOCHS_NEEDED = 4 };
+    const struct contender *winner = best_log(e);
+
+    each_reported (c, e)
+        if (c->is_witness && matches_manifest(c) && !extends(winner, c))
+            return (int64_t)rank_of(winner) + EPOCHS_NEEDED <= c->log->leader_epoch;
+    return false;
+}
+
 /* Rules 2 and 3. An offline witness counts as the one with the bad disk, but only after the timeout: it may just lack a mount. */
 static enum election_outcome outcome_of(const struct log_election *e)
 {
@@ -257,14 +283,14 @@ static enum election_outcome outcome_of(const struct log_election *e)
         return ELECTION_WAITS;
     if (logs > 0 && answers == witnesses)
         return ELECTION_CLEAN;
-    if (logs > 0 && (answers >= 2 || one_suffices))
+    if (logs > 0 && (answers >= 2 || one_suffices) && !is_contested(e))
         return ELECTION_TIMED_OUT;
     return e->unclean == UNCLEAN_FORBIDDEN ? ELECTION_WAITS : ELECTION_UNCLEAN;
 }
 
 struct election_result election_decide(struct log_election *e)
 {
-    const enum election_outcome outcome = outcome_of(e);
+    enum election_outcome outcome;
     const struct contender *leader;
 
     for (struct contender *c = e->v; c < e->v + e->n; c++) {
@@ -275,6 +301,7 @@ struct election_result election_decide(struct log_election *e)
         COVER(election_takes_a_running_witness);
         return (struct election_result){ELECTION_CLEAN, leader->id};
     }
+    outcome = outcome_of(e);
     if (outcome == ELECTION_WAITS || !(leader = best_log(e)))
         return (struct election_result){ELECTION_WAITS, -1};
     if (outcome == ELECTION_TIMED_OUT)

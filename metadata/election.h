@@ -13,11 +13,14 @@
  *  5. The best log that extends the best witness's leads. So what survives a power cut on any replica is kept.
  *  6. Of two logs that agree, the longer is better. Offsets that no replica can supply don't count.
  *  7. Of two logs that diverge, the better one has followed the later leader: it has a record of that epoch, or has stored the epoch
- *     (broker/replica/commit.c). But no CRC covers the epoch of a batch, so a single batch doesn't outrank a witness that is as long.
+ *     (broker/replica/commit.c). But no CRC covers the epoch of a batch, so a batch in doubt doesn't outrank a witness that is as long.
  *  8. Nothing confirms a single witness, whose disk may have been put back to an earlier state. So verified logs are ranked with it.
+ *  9. A replica that became a witness by rule 5 may have crashed before it stored its epoch, and so lose to a disk that was put back. If
+ *     that may be why two witnesses diverge, the timeout doesn't end the wait for the others.
  *
- * Limit:  if a crash leaves a single batch of an epoch on one replica, before any checkpoint, the reports don't show whether that epoch is
- *         damaged. Rule 7 errs if the other witness was put back to a diverged state, and rule 8 if the epoch is damaged.
+ * Limit:  a single batch is in doubt if its epoch is damaged, but also if a power cut without log.durable took its note (log/epoch_note.h).
+ *         The last epoch of an unverified log always is. Rule 7 then errs if the other witness was put back to a diverged state.
+ *         Rule 8 errs if the only witness has a damaged epoch in one batch, and has also lost the next one.
  * Always: the leader has reported a log. The numbers in a report are only compared, so they may have any value. */
 #pragma once
 #include "metadata/ailments.h"
@@ -33,7 +36,7 @@ struct log_summary {
     bool verified, damaged;
     bool was_in_sync;         /* this process has had the log open as a member of the ISR */
     bool stopped_cleanly;     /* in the broker epoch that the controller knew before this one */
-    bool last_epoch_in_doubt; /* neither a manifest nor a second batch confirms it */
+    bool last_epoch_in_doubt; /* no manifest, note or second batch confirms it */
     int32_t followed_epoch;   /* log_followed_epoch() */
     int64_t start, hw, end;
     int n_epochs, n_damage;

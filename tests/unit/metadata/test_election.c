@@ -106,6 +106,7 @@ static const struct {
     {{"1 W", "1 F3", "2"}},
     {{"11 W", "122 U", "1"}},
     {{"11 WR", "122 W", "1"}},
+    {{"11 W", "1 WF3", "2 W"}},
 };
 
 /* When all replicas have reported, the best log leads at once. */
@@ -128,6 +129,9 @@ static const struct {
     {{"11 WEC", "WA", "1"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
     {{"11 WECU", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
     {{"11 WC", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
+    {{"4 W", "11 W", "WA"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
+    {{"5 W", "11 W", "WA"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
+    {{"4 W", "11 WU", "WA"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
     {{"11", "WO", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
     {{"11", "", "1"}, ELECTION_UNCLEAN, ELECTION_UNCLEAN, ELECTION_UNCLEAN},
     {{"WO", "WO", "WA"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_WAITS},

@@ -78,6 +78,7 @@ static void log_proposal(struct partitions *ps, const struct partition *p)
 
 static void propose_if_due(struct partitions *ps, struct partition *p)
 {
+    replication_set_disk_full(&p->rep, log_directory(p->log)->full);
     if (ps->stopping || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
     log_proposal(ps, p);

@@ -217,6 +217,11 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     return changed;
 }
 
+void replication_set_disk_full(struct replication *r, bool is_full)
+{
+    r->is_disk_full = is_full;
+}
+
 void replication_on_epoch_stored(struct replication *r)
 {
     r->owes_epoch = false;
@@ -309,7 +314,7 @@ static bool is_release_due(const struct replication *r, int64_t now_ms)
 /* Returns true if a new ISR is to be sent to the controller. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms)
 {
-    if (r->role != ROLE_LEADER || r->proposing || r->owes_epoch)
+    if (r->role != ROLE_LEADER || r->proposing || (r->owes_epoch && !r->is_disk_full))
         return false;
     for (int i = 0; i < r->n; i++) {
         struct replica *f = &r->followers[i];

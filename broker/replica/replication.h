@@ -12,7 +12,7 @@
  *  2. A leader's high watermark rises only to an offset that all of these have reached: the replicas in the ISR,
  *     those in a proposed ISR, followers that are about to join, and witnesses (metadata/witnesses.h).
  *  3. One ISR at a time is proposed. It contains the leader. A leader that owes its epoch proposes none: the witnesses that it would
- *     release may be the only ones whose logs show that its records were committed.
+ *     release may be the only ones whose logs show that its records were committed. But on a full disk it does, to get a successor.
  *  4. A follower is proposed to join the ISR only when it has reached the high watermark and the start of the
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
  *  5. Below min.insync.replicas the high watermark stands still. So it does while the leader owes its epoch (commit.c).
@@ -65,7 +65,7 @@ struct replication {
     int32_t lag_max_ms;
     int64_t end_asked, end_asked_ms; /* the last question of replication_confirm_end(); INT64_MAX: none */
     bool in_isr;
-    bool owes_epoch;
+    bool owes_epoch, is_disk_full;
     bool proposing;           /* an ISR was proposed, and neither refused nor seen in an image yet */
     int64_t proposed_ms;      /* the time of the last proposal */
     int64_t release_retry_ms; /* an unchanged ISR isn't proposed before then */
@@ -94,6 +94,7 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
                              int64_t now_ms);
 /* The log grew, was flushed, or (a follower's) was truncated, and ends at `end`. true: the high watermark rose. */
 bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms);
+void replication_set_disk_full(struct replication *r, bool is_full); /* for rule 3 */
 void replication_on_epoch_stored(struct replication *r); /* the next event may raise the high watermark */
 /* A follower fetches from `offset`: it has all records before it. true: the high watermark rose. */
 bool replication_on_follower_fetch(struct replication *r, struct replica *f, int64_t broker_epoch,

@@ -1,5 +1,6 @@
 #include "broker/monitor/cluster_view.h"
 #include "broker/monitor/findings.h"
+#include "broker/registration/log_reports.h"
 #include <proto_gen.h>
 #include <stdlib.h>
 
@@ -134,6 +135,7 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->hanging_dirs = (struct view_names){status->hanging_log_dirs.v, status->hanging_log_dirs.n};
     b->late_threads = (struct view_names){status->late_threads.v, status->late_threads.n};
     b->unreachable_leaders = (struct ids){status->unreachable_leaders.v, status->unreachable_leaders.n};
+    b->omits_logs = status->leaderless_logs.n >= LOG_REPORTS_MAX;
     b->metadata_damaged = status->metadata_damaged;
     b->committed_set_aside = status->committed_set_aside;
     b->unconfirmed_set_aside = status->unconfirmed_set_aside;

@@ -448,14 +448,21 @@ static bool has_reported_log(const struct view_partition *p)
     return false;
 }
 
+static const char *holdings_text(const struct view *v, const struct view_replica *r)
+{
+    if (r->holds)
+        return r->holds;
+    return view_broker(v, r->broker)->omits_logs ? "too many such logs to list them all"
+                                                 : "not reported its log";
+}
+
 static void describe_logs(struct examination *x, enum finding_id cause, const struct view_partition *p)
 {
     struct subjects logs = {0};
 
     for (const struct view_replica *r = p->v; r < p->v + p->n; r++)
         if (is_broker_up(x->view, r->broker))
-            SUBJECT_PRINTF(x, &logs, "broker %d has %s", r->broker,
-                           r->holds ? r->holds : "not reported its log");
+            SUBJECT_PRINTF(x, &logs, "broker %d has %s", r->broker, holdings_text(x->view, r));
     add_advice(
         x, cause, FINDING_PRESENT_LOGS,
         (struct values){.names = arena_printf(x->arena, "%.*s-%d", (int)p->topic.len, p->topic.p, p->id),

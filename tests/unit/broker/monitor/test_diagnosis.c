@@ -1,5 +1,6 @@
 #include "broker/monitor/diagnosis.h"
 #include "broker/monitor/status.h"
+#include "broker/registration/log_reports.h"
 #include "tests/check.h"
 #include <proto_gen.h>
 
@@ -284,6 +285,14 @@ static void second_witness_down(struct world *w)
     view_add_status(&w->arena, &w->view, &w->brokers[0],
                     &(struct NodeStatusResponse){.leaderless_logs = {&log, 1}});
 }
+static void too_many_logs_to_list(struct world *w)
+{
+    struct NodeStatusResponse status = {0};
+
+    second_witness_down(w);
+    PROTO_ARRAY_NEW(&w->arena, NodeStatusResponse_LeaderlessLog, status.leaderless_logs, LOG_REPORTS_MAX);
+    view_add_status(&w->arena, &w->view, &w->brokers[1], &status);
+}
 static void disk_takes_a_replica(struct world *w)
 {
     disk_failed(w);
@@ -327,6 +336,11 @@ static const struct {
      "broker 3 (h:0) is down",
      {"broker 3 had all its records", "if one more controller fails"},
      "of t-0, broker 1 has offsets 0-9 (last epoch 4, damaged) and broker 2 has not reported its log"},
+    {too_many_logs_to_list,
+     VERDICT_CRITICAL,
+     "broker 3 (h:0) is down",
+     {"broker 3 had all its records", "if one more controller fails"},
+     "broker 2 has too many such logs to list them all"},
     {disk_takes_a_replica,
      VERDICT_CRITICAL,
      "1 directory is offline: /d of broker 2",

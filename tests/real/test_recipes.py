@@ -8,7 +8,7 @@ from harness.replica_files import NotWhole, compare_replicas, read_replica
 from harness.wait import until
 from real.controllers import METADATA_LOG, all_output, others, wait_for_voters
 from real.outages import PER_SEGMENT, Site, cut_power, flip, flip_in_batch, folder, kill, put_back, segments, soak, start, stop
-from real.recipes import follow
+from real.recipes import SECTIONS, follow, type_line
 
 WAITS = "broker 2 had all its records"
 
@@ -203,6 +203,25 @@ def test_a_restore_of_the_metadata_elects_no_replica_that_has_fallen_behind(site
     for node in site.nodes:
         shutil.rmtree(node.data / METADATA_LOG)
     follow(site, "Restore the metadata")
+    site.check_healed()
+
+
+@pytest.mark.soak
+def test_a_restore_of_the_metadata_waits_for_late_brokers(site):
+    """The stale a.example is ready before the others start, and its former timeout has passed."""
+    site.wait_voters_caught_up()
+    follow(site, "Back up the metadata")
+    let_fall_behind(site, site.node(1))
+    kill(site.node(2), site.node(3))
+    for node in site.nodes:
+        shutil.rmtree(node.data / METADATA_LOG)
+        node.config.write_text(node.config.read_text() + "\nleader.election.timeout.ms=0\n")
+    for where, command in SECTIONS["Restore the metadata"]:
+        if "systemctl start" in command:
+            type_line(site, "a.example", "sudo systemctl start weir")
+            until("a.example is ready", site.node(1).is_ready)
+            site.wait_for_status("broker 1 has offsets")
+        type_line(site, where, command)
     site.check_healed()
 
 

@@ -64,6 +64,22 @@ struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const st
     return (struct ids){v, lists_all ? n : has_leader && now->leader == LEADER_NONE};
 }
 
+bool witnesses_may_predate(const struct image *image, int32_t broker, struct uuid incarnation)
+{
+    const struct image_broker *b = image_broker(image, broker);
+    const bool is_current = b && uuid_eq(b->reg.incarnation, incarnation);
+    struct image_topics topics = image_topics_from(image, SLICE_NULL);
+    const struct image_partition *p;
+    const struct image_topic *t;
+
+    while ((t = image_topics_next(&topics)))
+        for (struct image_partitions all = image_partitions_from(t, 0); (p = image_partitions_next(&all));)
+            if (ids_has(is_current ? partition_elr(p) : partition_replicas(p), broker) &&
+                witnesses_are_kept(image, partition_replicas(p)))
+                return true;
+    return false;
+}
+
 void witnesses_give_up(struct arena *a, struct record_partition *p, struct ids lost)
 {
     if (ids_except(a, witnesses_of(a, p), lost).n == 0)

@@ -20,5 +20,7 @@ struct ids witnesses_of(struct arena *a, const struct record_partition *p); /* i
 /* Returns LastKnownElr by rule 4 for a partition that changes from `old` to `now`. The newest leader is its first entry. */
 struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const struct record_partition *old,
                                  const struct record_partition *now);
+/* True if the broker may be in an ELR from before this process began. `incarnation` is that of the process. It looks at all partitions. */
+bool witnesses_may_predate(const struct image *image, int32_t broker, struct uuid incarnation);
 /* Lets the partition go on without the brokers `lost`, unless they are all its witnesses. The caller raises its epochs. */
 void witnesses_give_up(struct arena *a, struct record_partition *p, struct ids lost);

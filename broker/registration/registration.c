@@ -299,6 +299,11 @@ void registration_send_ailments(struct registration *r)
                                                           .ailing = ailment_reports_any(r->node->ailments)});
 }
 
+bool registration_continues_last_epoch(const struct registration *r)
+{
+    return r->registration_response.previous_epoch_matches;
+}
+
 void registration_leave(struct registration *r)
 {
     handle_session_event(r, (struct broker_session_event){.type = SESSION_LEAVE, .alone = r->only_broker});

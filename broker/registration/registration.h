@@ -34,6 +34,8 @@ void registration_set_leader(struct registration *m, bool local);
 void registration_set_quorum_lost(struct registration *m, bool quorum_lost);
 /* node.ailments or node.log_reports has changed, so the next heartbeat is due. */
 void registration_send_ailments(struct registration *m);
+/* True if this broker has registered, and named the epoch that the controller knew. */
+bool registration_continues_last_epoch(const struct registration *m);
 void registration_leave(struct registration *m);
 /* Sends no more requests. One in progress ends with control_end_calls(). */
 void registration_stop(struct registration *m);

@@ -70,10 +70,11 @@ struct server {
     struct arena arena;
     int64_t broker_epoch;
     enum phase phase;
-    bool leaving;  /* a controlled shutdown is in progress */
-    bool restarts; /* the node stops to start again */
-    bool serves;   /* it has the broker role */
-    enum err why;  /* the reason for the stop */
+    bool leaving;     /* a controlled shutdown is in progress */
+    bool doubts_logs; /* server_doubts_logs() when the stop began */
+    bool restarts;    /* the node stops to start again */
+    bool serves;      /* it has the broker role */
+    enum err why;     /* the reason for the stop */
     char why_text[800];
     struct reloader *reloader; /* NULL: no image has been published yet */
     struct timer reminder;     /* logs what `waiting_stage` waits for */
@@ -123,3 +124,6 @@ void loops_free(struct server *s);
 /* reload.c */
 struct reloader *reloader_start(struct server *s);
 void reloader_stop(struct reloader *r, struct msg *call); /* heap_free() frees it, after control_stop() */
+/* A witness that has stopped cleanly may lead alone (metadata/election.h). True if a stop must not give it that right: this process may
+ * have begun with stale logs, and hasn't rejoined their ISRs. Ask before a controlled shutdown, which adds the broker to ELRs. */
+bool server_doubts_logs(const struct server *s);

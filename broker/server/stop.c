@@ -12,6 +12,7 @@
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
 #include "broker/share/shares.h"
+#include "metadata/witnesses.h"
 #include <stdio.h>
 
 enum { STOP_GRACE_NS = 2 * NS_PER_S }; /* for responses that are still due on a connection */
@@ -142,7 +143,7 @@ static void end_pool(struct server *s, struct msg *call)
 static void mark_directories_clean(struct server *s, struct msg *call)
 {
     if (s->storage)
-        log_storage_mark_clean(s->storage, s->broker_epoch);
+        log_storage_mark_clean(s->storage, s->broker_epoch, s->doubts_logs);
     loop_return(call);
 }
 
@@ -191,10 +192,24 @@ const struct stage STOP_STAGES[] = {
     {0}, /* server_free() follows */
 };
 
+bool server_doubts_logs(const struct server *s)
+{
+    bool began_clean = registration_continues_last_epoch(s->registration);
+
+    if (!s->storage)
+        return false;
+    for (int i = 0; i < s->log_dirs.n; i++)
+        began_clean &= s->log_dirs.dirs[i].past.clean;
+    return !began_clean &&
+           witnesses_may_predate(control_image(s->node.control), s->node.id, s->node.incarnation);
+}
+
 void server_stop(struct server *s, const char *why)
 {
     if (s->phase == STOPPING)
         return;
+    if (!s->leaving)
+        s->doubts_logs = server_doubts_logs(s);
     s->phase = STOPPING;
     service_notify_stopping(s);
     isr_changes_stop(s->isr_changes);

@@ -195,8 +195,11 @@ static bool is_dir_clean(const struct log_storage *s, int dir)
     return true;
 }
 
-void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch)
+void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool doubts_logs)
 {
+    const int64_t epoch = doubts_logs ? -1 : broker_epoch > 0 ? broker_epoch : s->previous_epoch;
+    const struct uuid incarnation = doubts_logs ? (struct uuid){{0}} : s->node->incarnation;
+
     for (int i = 0; i < s->dirs->n; i++) {
         const struct locked_dir *dir = &s->dirs->dirs[i];
         enum err err;
@@ -205,9 +208,7 @@ void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch)
             continue;
         err = checkpointer_write_last(s->checkpointer, i);
         if (!err && is_dir_clean(s, i))
-            err =
-                log_dir_mark_clean(s->node->io, dir->path,
-                                   broker_epoch > 0 ? broker_epoch : s->previous_epoch, s->node->incarnation);
+            err = log_dir_mark_clean(s->node->io, dir->path, epoch, incarnation);
         if (err)
             TRACE(s->node->io, checkpoint_failed, dir->path, err_text(err));
     }

@@ -29,8 +29,9 @@ void log_storage_start_on_loop(struct serving_loop *owner); /* after the loop's 
 void log_storage_registered(struct log_storage *s);
 void log_storage_stop_watching(struct log_storage *s, struct msg *call);
 void log_storage_stop(struct serving_loop *owner, struct msg *call);
-void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch); /* 0 or less: it never registered */
-void log_storage_drop(struct log_storage *s);                             /* with the stores of all loops */
+/* broker_epoch is 0 or less if it never registered. With `doubts_logs` the markers name no process, so the next has no previous epoch. */
+void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool doubts_logs);
+void log_storage_drop(struct log_storage *s); /* with the stores of all loops */
 
 /* For the registration: the epoch of the previous process if no record can be missing since, else -1. */
 int64_t log_storage_previous_epoch(const struct log_storage *s);

@@ -16,10 +16,18 @@ static void start(struct three_nodes *w)
     three_nodes_run(w, 2000);
 }
 
+static void stop_node(struct three_nodes *w, int i)
+{
+    weir_node_stop(w->v[i]);
+    CHECK(sim_run(w->sim, weir_node_over, w->v[i], SETTLE_MS * NS_PER_MS));
+}
+
 static const struct {
     enum { PAUSED, STOPPED, KILLED } how;
+    int restarts; /* clean ones, while the partition has no leader */
     bool leads;
-} RETURNS[] = {{PAUSED, true}, {STOPPED, true}, {KILLED, false}};
+} RETURNS[] = {{PAUSED, 0, true},  {STOPPED, 0, true}, {STOPPED, 1, true},
+               {KILLED, 0, false}, {KILLED, 1, false}, {KILLED, 2, false}};
 
 /* One of two witnesses leads without the other only if its log can't have changed. Otherwise the partition waits for the second. */
 TEST_EACH(log_elections, one_witness_leads_only_if_it_is_sure_of_its_log, RETURNS)
@@ -30,8 +38,7 @@ TEST_EACH(log_elections, one_witness_leads_only_if_it_is_sure_of_its_log, RETURN
     if (row->how == PAUSED) {
         sim_pause(w.sim, 2, true);
     } else if (row->how == STOPPED) {
-        weir_node_stop(w.v[1]);
-        CHECK(sim_run(w.sim, weir_node_over, w.v[1], SETTLE_MS * NS_PER_MS));
+        stop_node(&w, 1);
     } else {
         weir_node_crash(w.v[1], SIM_PROCESS);
     }
@@ -41,6 +48,11 @@ TEST_EACH(log_elections, one_witness_leads_only_if_it_is_sure_of_its_log, RETURN
         sim_pause(w.sim, 2, false);
     else
         weir_node_start(w.v[1]);
+    for (int i = 0; i < row->restarts; i++) {
+        CHECK(sim_run(w.sim, weir_node_ready, w.v[1], SETTLE_MS * NS_PER_MS));
+        stop_node(&w, 1);
+        weir_node_start(w.v[1]);
+    }
     three_nodes_run(&w, SETTLE_MS);
     CHECK_EQ(partition(&w)->leader, row->leads ? 2 : -1);
     weir_node_start(w.v[0]);
@@ -108,7 +120,7 @@ TEST_EACH(log_elections, an_old_record_commits_only_with_a_stored_epoch, SLOW_NO
 {
     struct three_nodes w;
 
-    three_nodes_init_with(&w, 1, (const char *[]){"replica.high.watermark.checkpoint.interval.ms=600000"}, 1);
+    three_nodes_init_with(&w, 1, (const char *[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
     three_nodes_produce(&w, 0, three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2"), 0, 3);
     sim_disk_slow(w.sim, *row, "/data/0/t-0", 100 * NS_PER_MS, SIM_FOREVER);
     for (int i = 0; i < 2; i++) {
@@ -120,5 +132,27 @@ TEST_EACH(log_elections, an_old_record_commits_only_with_a_stored_epoch, SLOW_NO
     CHECK(sim_run(w.sim, has_committed, &w, SETTLE_MS * NS_PER_MS));
     for (int i = 0; i < 2; i++)
         CHECK_EQ(log_followed_epoch(partition_log(replica(&w, i))), partition(&w)->leader_epoch);
+    three_nodes_drop(&w);
+}
+
+static const int FULL_DISKS[] = {1, 3};
+
+/* The reserve of a full disk has room for the epoch, so consumers get the records after a crash. A leader with space takes over. */
+TEST_EACH(log_elections, old_records_commit_on_full_disks, FULL_DISKS)
+{
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 1, (const char *[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
+    three_nodes_produce(&w, 0, three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2"), 0, 3);
+    CHECK(sim_run(w.sim, has_committed, &w, SETTLE_MS * NS_PER_MS));
+    for (int i = 0; i < 3; i++) {
+        weir_node_crash(w.v[i], SIM_PROCESS);
+        if (i < *row)
+            sim_disk_limit(w.sim, i + 1, sim_disk_used(w.sim, i + 1));
+        weir_node_start(w.v[i]);
+    }
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK(has_committed(&w));
+    CHECK(*row == 3 || partition(&w)->leader == 2);
     three_nodes_drop(&w);
 }

@@ -68,6 +68,15 @@ void log_reports_fill(struct log_reports *l, bool previous_epoch_matches, struct
     out->logs.n = logs.n;
 }
 
+/* Damage at the end of a log leaves no records there, whatever its manifest says. */
+static int64_t readable_end(const struct log_summary *log)
+{
+    for (int i = 0; i < log->n_damage; i++)
+        if (log->damage[i].end >= log->end)
+            return log->damage[i].first;
+    return log->end;
+}
+
 void log_reports_describe(const struct log_reports *l, const struct image *image, struct arena *a,
                           struct NodeStatusResponse *out)
 {
@@ -84,7 +93,7 @@ void log_reports_describe(const struct log_reports *l, const struct image *image
                 .damaged = log->damaged,
                 .last_epoch = log->n_epochs > 0 ? log->epochs[log->n_epochs - 1].epoch : -1,
                 .start_offset = log->start,
-                .end_offset = log->end};
+                .end_offset = readable_end(log)};
     }
     out->leaderless_logs.v = logs.v;
     out->leaderless_logs.n = logs.n;

@@ -459,9 +459,9 @@ static int32_t elect_from_lists(const struct changer *c, const struct change *ch
     return leader;
 }
 
-/* Returns false if the replica's report is younger than the timeout. */
-static bool describe_contender(const struct changer *c, const struct change *ch, const struct image_broker *b,
-                               struct contender *out)
+/* Returns the replica's report if its age counts for the timeouts, or else NULL. */
+static const struct reported_log *describe_contender(const struct changer *c, const struct change *ch,
+                                                     const struct image_broker *b, struct contender *out)
 {
     const struct reported_log *report = reported_logs_find(c->out->rules->logs, &ch->old, b);
 
@@ -475,26 +475,30 @@ static bool describe_contender(const struct changer *c, const struct change *ch,
     else
         out->state = report->log.offline ? CONTENDER_OFFLINE : CONTENDER_REPORTED;
     out->log = out->state == CONTENDER_REPORTED ? &report->log : NULL;
-    return !report || report->timed_out || (!out->log && !broker_is_active(c->tip, out->id));
+    return out->log || broker_is_active(c->tip, out->id) ? report : NULL;
 }
 
 static int32_t elect_by_logs(struct changer *c, const struct change *ch, struct ids elr, bool *unclean)
 {
     const struct ids witnesses = witnesses_of(c->out->work, &ch->old);
     struct log_election e = {.v = arena_alloc(c->out->work, (size_t)ch->replicas.n * sizeof(*e.v)),
-                             .timed_out = true};
+                             .timed_out = true,
+                             .is_overdue = true};
     struct election_result result;
 
     if (ch->election >= ELECT_UNCLEAN)
         e.unclean = ch->election == ELECT_UNCLEAN ? UNCLEAN_ALLOWED : UNCLEAN_REQUESTED;
     for (const int32_t *id = ch->replicas.v; id < ch->replicas.v + ch->replicas.n; id++) {
         const struct image_broker *b = image_broker(c->tip, *id);
+        const struct reported_log *report;
 
         if (!b || *id == c->unregistered)
             continue;
         e.v[e.n] = (struct contender){
             .id = *id, .is_witness = ids_has(witnesses, *id), .is_eligible = ids_has(elr, *id)};
-        e.timed_out &= describe_contender(c, ch, b, &e.v[e.n++]);
+        report = describe_contender(c, ch, b, &e.v[e.n++]);
+        e.timed_out &= !report || report->timed_out;
+        e.is_overdue &= !report || report->is_overdue;
     }
     result = election_decide(&e);
     c->out->cost++;

@@ -172,11 +172,27 @@ static bool wins_tie(const struct contender *a, const struct contender *b)
     return a->log->verified && a->log->start > b->log->start;
 }
 
+static bool agree(const struct contender *a, const struct contender *b)
+{
+    return extends(a, b) || extends(b, a);
+}
+
+/* True if a second witness sides with this one against `rival`. */
+static bool outvotes(const struct log_election *e, const struct contender *c, const struct contender *rival)
+{
+    each_reported (other, e)
+        if (other != c && other->is_witness && agree(other, c) && !agree(other, rival))
+            return c->is_witness;
+    return false;
+}
+
 static bool is_better(const struct log_election *e, const struct contender *a, const struct contender *b)
 {
-    if (extends(a, b) || extends(b, a))
+    if (agree(a, b))
         return a->reach != b->reach ? a->reach > b->reach : wins_tie(a, b);
     COVER(election_compares_diverged_logs);
+    if (outvotes(e, a, b) != outvotes(e, b, a))
+        return outvotes(e, a, b);
     return rank_of(a) > rank_of(b) ? !older_prevails(e, b, a)
                                    : rank_of(a) < rank_of(b) && older_prevails(e, a, b);
 }
@@ -275,7 +291,7 @@ static enum election_outcome outcome_of(const struct log_election *e)
         logs += c->is_witness && c->log;
         one_suffices |= c->is_witness && c->log && suffices_alone(c);
     }
-    if (is_loading)
+    if (is_loading && !(e->is_overdue && logs >= 2))
         return e->unclean == UNCLEAN_REQUESTED && e->timed_out ? ELECTION_UNCLEAN : ELECTION_WAITS;
     if (is_complete && (logs >= 2 || logs == witnesses))
         return witnesses > 0 ? ELECTION_CLEAN : ELECTION_UNCLEAN;

@@ -6,7 +6,8 @@
  * When:
  *  1. A whole witness whose process has been in the ISR leads at once. It knows its end from memory.
  *  2. Otherwise all replicas are awaited. After the timeout, two witnesses suffice, or the only one. One of several suffices if its log
- *     can't have changed: it was closed cleanly and matches its manifest. A running broker that still reads its log is always awaited.
+ *     can't have changed: it was closed cleanly and matches its manifest. A running broker that still reads its log is awaited, until
+ *     two witnesses have waited LOADING_TIMEOUTS times as long.
  *  3. An unclean election needs no witness. If none is left, it follows by itself when all replicas have reported.
  * Who:
  *  4. Only witnesses are ranked. Kafka and weir 0.1.0 store no epochs for rule 7, so another log may seem newer, and lack records.
@@ -14,6 +15,7 @@
  *  6. Of two logs that agree, the longer is better. Offsets that no replica can supply don't count.
  *  7. Of two logs that diverge, the better one has followed the later leader: it has a record of that epoch, or has stored the epoch
  *     (broker/replica/commit.c). But no CRC covers the epoch of a batch, so a batch in doubt doesn't outrank a witness that is as long.
+ *     And no log outranks two witnesses that agree: one of them is intact.
  *  8. Nothing confirms a single witness, whose disk may have been put back to an earlier state. So verified logs are ranked with it.
  *  9. A replica that became a witness by rule 5 may have crashed before it stored its epoch, and so lose to a disk that was put back. If
  *     that may be why two witnesses diverge, the timeout doesn't end the wait for the others.
@@ -26,6 +28,7 @@
 #include "metadata/ailments.h"
 
 enum { SUMMARY_EPOCHS_MAX = 16, SUMMARY_DAMAGE_MAX = 4 };
+enum { LOADING_TIMEOUTS = 6 };
 
 /* A replica's log while its partition has no leader. Nothing appends to it or truncates it then. */
 struct log_summary {
@@ -67,7 +70,8 @@ struct contender {
 struct log_election {
     struct contender *v; /* the registered replicas. Of equals, the first leads */
     int n;
-    bool timed_out; /* no further replica has reported for leader.election.timeout.ms */
+    bool timed_out;  /* no further replica has reported for leader.election.timeout.ms */
+    bool is_overdue; /* nor for LOADING_TIMEOUTS times as long */
     enum {
         UNCLEAN_FORBIDDEN,
         UNCLEAN_ALLOWED, /* by the topic: after the timeout */

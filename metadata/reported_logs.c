@@ -142,6 +142,7 @@ bool reported_logs_age(struct reported_logs *all, const struct image *image, int
         if (!broker_is_active(image, e->key.broker))
             e->since_ms = now_ms;
         e->report.timed_out = now_ms - e->since_ms >= all->timeout_ms;
+        e->report.is_overdue = now_ms - e->since_ms >= LOADING_TIMEOUTS * all->timeout_ms;
         if (!is_registered(image, e->key.broker, e->broker_epoch) ||
             !log_summary_is_current(&e->report.log, image, e->key.broker))
             heap_free(all->heap, map_remove(&all->entries, key_bytes(&e->key)));

@@ -15,7 +15,7 @@ struct reported_logs;
 
 struct reported_log {
     struct log_summary log;
-    bool timed_out;
+    bool timed_out, is_overdue; /* as in struct log_election */
 };
 
 struct reported_logs *reported_logs_new(struct heap *h, uint64_t seed, int64_t timeout_ms);

@@ -8,7 +8,8 @@
  *   MOVES     1: reassignments remove and add replicas
  *
  * Left out: damage within a log, damaged epochs, compaction, retention, unclean elections, a single witness that has stopped cleanly,
- * rule 9, unverified logs, offline directories, a change of min.insync.replicas, and brokers or controllers of Kafka or weir 0.1.0. */
+ * rule 9, two witnesses that outvote a third,
+ * unverified logs, offline directories, a change of min.insync.replicas, and brokers or controllers of Kafka or weir 0.1.0. */
 
 #define KILLS     0 /* nothing */
 #define BAD_DISK  1 /* broker 0 loses any number of its last records, and doesn't know */

@@ -61,6 +61,24 @@ TEST_EACH(witnesses, replicas_that_fail_together_all_stay_witnesses, MIN_ISRS)
     cluster_stop(&c);
 }
 
+/* A broker that runs but never reports its log is awaited longer than one that is down, but not for ever. */
+TEST(witnesses, two_witnesses_go_on_without_a_log_that_never_loads)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK(cluster_fence(&c, 3) && cluster_fence(&c, 2) && cluster_fence(&c, 1));
+    cluster_join(&c, 1, NULL);
+    return_with(&c, 2, 5);
+    return_with(&c, 3, 7);
+    for (int i = 0; i < LOADING_TIMEOUTS; i++) {
+        CHECK_EQ(leader(&c), NOBODY);
+        cluster_time_out(&c);
+    }
+    CHECK(leader(&c) == 3 && !cluster_part(&c, "t", 0)->recovering);
+    cluster_stop(&c);
+}
+
 /* A replica without which the leader has gone on is no second witness. A new min.insync.replicas doesn't change that. */
 TEST(witnesses, a_replica_that_was_left_behind_is_no_witness)
 {

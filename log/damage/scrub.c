@@ -424,7 +424,7 @@ static enum err begin_stretch(struct log_task *task, enum err err)
         list_bases(log, &scrub->bases);
     scrub->check_aborts = log_damage(log)->n == 0 && log_damage_state(log)->reindex_from == INT64_MAX;
     log_task_view(task, log_segment_number(log, s), 1);
-    cold_inspect(task->view, scrub->active && s->tail ? INSPECT_AS_READ : INSPECT_DISK);
+    cold_inspect(task->view, scrub->active && log->recovered < log->end ? INSPECT_AS_READ : INSPECT_DISK);
     return log_task_continue(task, scrub_stretch, end_stretch);
 }
 

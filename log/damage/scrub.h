@@ -9,9 +9,9 @@
  * The first stretch also compares the manifest and leader-epoch-checkpoint with memory. The next full sync writes again what differs.
  * It removes the files of segments that the log doesn't have.
  *
- * It reads with file_inspect(), so it sees what the disk has and leaves the page cache as it is. Only a segment that is being appended to
- * is checked as consumers would get it, because appends would have to wait for a read from the disk. Where the disk and the page cache
- * differ, the right copy wins: a good batch in the cache is written back, and otherwise the cache is dropped.
+ * It reads with file_inspect(), so it sees what the disk has and leaves the page cache as it is. Only an active segment that has grown
+ * since the last checkpoint is checked as consumers would get it, because appends would have to wait for a read from the disk. Where the disk
+ * and the page cache differ, the right copy wins: a good batch in the cache is written back, and otherwise the cache is dropped.
  *
  * Memory: a buffer and the stretch's transactions, while the pool works. */
 #pragma once

@@ -1,6 +1,7 @@
 /* A scrub finds every damaged batch and every wrong index row, and nothing in a sound log. */
 #include "log/aborted.h"
 #include "log/damage/scrub.h"
+#include "log/log_internal.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>
 
@@ -235,6 +236,22 @@ static void scrub_dead_disk(struct run *r)
 TEST(scrub, tells_a_failed_disk_from_a_bad_sector)
 {
     run(scrub_dead_disk);
+}
+
+static void scrub_idle_log(struct run *r)
+{
+    char *path = segment_path(log_active(r->w.log), SEGMENT_LOG, "");
+
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
+    CHECK_OK(sim_file_spoil(r->sim, 1, path, 0, 1));
+    CHECK(scrub_log(r, INT32_MAX).damage.end > log_active(r->w.log)->base);
+    heap_free(io_heap(r->w.io), path);
+}
+
+/* An idle log never rolls. The page cache must not hide a bad sector of its active segment for ever. */
+TEST(scrub, reads_an_idle_active_segment_from_the_disk)
+{
+    run(scrub_idle_log);
 }
 
 static void scrub_cold_log(struct run *r)

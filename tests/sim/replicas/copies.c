@@ -100,6 +100,11 @@ void copies_note_tombstones(struct copies *c)
     }
 }
 
+void copies_forget_tombstones(struct copies *c)
+{
+    memset(c->deletions, 0, sizeof(c->deletions));
+}
+
 struct key_state {
     uint32_t newest; /* 1 + the offset of its newest record on the replica; 0: it has none */
     bool has_value;

@@ -453,8 +453,8 @@ static void clients_make(struct world *w)
 static void injector_make(struct world *w)
 {
     w->injector = bad_disks_new(w->s, w->nodes, w->n, w->durable ? 0 : w->weak);
-    /* As in Kafka, a replica may have a value and miss its tombstone if it is new, or has an old or an empty disk. */
-    w->tombstones_expire = !w->moves && (!w->damages || bad_disks_hits_several(w->injector));
+    /* As in Kafka, a replica may have a value and miss its tombstone if it is new. */
+    w->tombstones_expire = !w->moves;
     cluster_watch_add_topic(bad_disks_view(w->injector), "exact", 2, 0);
     cluster_watch_add_topic(bad_disks_view(w->injector), "plain", 1, 0);
     cluster_watch_add_topic(bad_disks_view(w->injector), "fast", 1, 0);
@@ -512,6 +512,9 @@ void scenario_replicas(struct sim *s)
     }
     tally_add(TALLY_replicas_repaired_faults,
               bad_disks_await_repair(w.injector, longest_throttled_copy_ns(&w), start_nodes, &w));
+    /* A replica that has lost a tombstone, and the manifest that describes it, is like one that never had it. */
+    if (bad_disks_has_hit_manifest(w.injector))
+        copies_forget_tombstones(w.copies);
     await_equal_copies(&w);
     if (!w.moves)
         all_lose_power(&w);

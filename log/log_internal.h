@@ -77,11 +77,11 @@ struct log_manifest {
     int64_t described_end;    /* no manifest or tip reaches further */
     int64_t required_end;     /* the records before it need a manifest to survive a crash */
     int64_t unconfirmed_from; /* log_vouched_end(); INT64_MAX: all epochs are confirmed */
+    int64_t n_recovered;      /* offsets beyond it, when the log was opened */
     int32_t followed_epoch;   /* for the next one */
     uint8_t n_writers;        /* running syncs that write one */
     bool unverified;
-    bool may_compact;        /* although it is unverified; only in memory */
-    bool has_recovered_tail; /* log_has_recovered_tail() */
+    bool may_compact; /* although it is unverified; only in memory */
     bool compacted;
     bool dirty; /* the next LOG_SYNC_ALL has to write it */
 };

@@ -88,9 +88,11 @@ int64_t log_vouched_end(const struct log *log)
     return log->manifest.unconfirmed_from < log->end ? log->manifest.unconfirmed_from : log->end;
 }
 
-bool log_has_recovered_tail(const struct log *log)
+int64_t log_recovered_tail(const struct log *log)
 {
-    return log->manifest.has_recovered_tail || log_vouched_end(log) < log->end;
+    const int64_t described_end = log->end - log->manifest.n_recovered;
+
+    return described_end < log_vouched_end(log) ? described_end : log_vouched_end(log);
 }
 
 void log_set_unconfirmed(struct log *log, int64_t from)

@@ -62,8 +62,8 @@ bool log_was_compacted(const struct log *log);
 /* log_end(), unless the last batch was found after a crash and begins a leader epoch, which epoch_note.h doesn't confirm. Then it is
  * that batch's offset, until the next append or truncation. It is log_start() for an unverified log. */
 int64_t log_vouched_end(const struct log *log);
-/* True if it was opened with batches that no manifest described, or doesn't vouch for its last one. */
-bool log_has_recovered_tail(const struct log *log);
+/* For a log that was just opened: where the batches begin for which only the disk vouches; log_end(): it has none. */
+int64_t log_recovered_tail(const struct log *log);
 /* A leader epoch in which the log was a part of the leader's, as far as that is on disk; 0: none was stored. After the second call,
  * log_flush_due() and the third are true until a sync has stored it. */
 int32_t log_followed_epoch(const struct log *log);

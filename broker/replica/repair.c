@@ -14,7 +14,7 @@ enum {
     COSTLY_ROUND_FACTOR = 10
 };
 
-/* A replica that is damaged or unverified, has a doubted batch, or whose leader is damaged. */
+/* A replica that is damaged or unverified, has a doubted tail, or whose leader is damaged. */
 struct damaged_replica {
     struct repairer *repairer;
     struct partition *partition;
@@ -55,7 +55,7 @@ static bool needs_round(const struct damaged_replica *d)
     const struct log *log = d->partition->log;
 
     return is_damaged(d->partition) || d->next.alerts_leader ||
-           (log_is_verified(log) ? d->next.doubts_last_batch
+           (log_is_verified(log) ? d->next.doubts_tail
                                  : log_is_scanned(log) || partition_doubts_start(d->partition));
 }
 
@@ -138,7 +138,7 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     log_failure(d, state, result->obstacle);
     d->state = state;
     d->next.is_retry &= !result->was_interrupted;
-    d->next.doubts_last_batch &= !result->is_confirmed;
+    d->next.doubts_tail &= !result->is_confirmed;
     d->next.is_copy |= result->has_copied_log;
     note_waiting(d, result);
     d->may_be_followed |= result->was_compared || has_timed_out(d);
@@ -273,8 +273,10 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
 
 void repair_check_loaded(struct partitions *ps, struct partition *p)
 {
-    if (p->rep.n > 0 && log_is_verified(p->log) && log_has_recovered_tail(p->log))
-        find_or_add_replica(ps, p)->next.doubts_last_batch = true;
+    if (p->rep.n > 0 && log_is_verified(p->log) && log_recovered_tail(p->log) < log_end(p->log)) {
+        find_or_add_replica(ps, p)->next.doubts_tail = true;
+        p->damaged->next.tail = log_recovered_tail(p->log);
+    }
     repair_check(ps, p, false);
 }
 

@@ -64,7 +64,7 @@ struct repairer *repairer_new(struct partitions *ps);
 /* Call it when log_damage() has grown or may have changed, and when the log was scanned. */
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown);
 /* The same after a load. No CRC covers a leader epoch beyond the manifest, and with a higher or a lower one a batch could pass for the
- * leader's. So the other replicas have to confirm the last batch from the disk that the leader has let the log keep. */
+ * leader's. So the other replicas have to confirm the batches there, as far as the leader has let the log keep them. */
 void repair_check_loaded(struct partitions *ps, struct partition *p);
 void repair_retry(struct partitions *ps, struct partition *p); /* its metadata has changed */
 /* The leader has sent a batch with a wrong CRC. It checks the batch, and so finds its damage. */

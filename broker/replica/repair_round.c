@@ -373,8 +373,8 @@ static bool judge_sample(struct repair_round *r)
 {
     const struct sample_votes *v = &r->votes;
     const enum sample_verdict verdict = sample_verdict(v);
-    const bool may_be_compaction =
-        v->may_be_compacted && (v->sample->kind == SAMPLE_GAP || v->sample->kind == SAMPLE_HEADERS);
+    const bool may_be_compaction = !v->is_verified && v->may_be_compacted &&
+                                   (v->sample->kind == SAMPLE_GAP || v->sample->kind == SAMPLE_HEADERS);
 
     if (verdict == VERDICT_RIGHT && v->sample->kind == SAMPLE_START)
         partition_note_deleted(r->partition, v->sample->offsets.end);
@@ -404,8 +404,7 @@ static void end_verification(struct repair_round *r, struct partition *p)
         postpone_round(r);
         return;
     }
-    if (are_all_right && r->stage == STAGE_SAMPLES && !log_is_verified(p->log) && p->rep.n > 0 &&
-        !r->options.is_copy) {
+    if (are_all_right && r->stage == STAGE_SAMPLES && p->rep.n > 0 && !r->options.is_copy) {
         compare_headers(r, p);
         return;
     }
@@ -478,12 +477,15 @@ static void take_samples(struct repair_round *r)
 /* What was appended since the load has come from memory, and needs no comparison. */
 static void compare_headers(struct repair_round *r, struct partition *p)
 {
+    const bool is_tail = log_is_verified(p->log);
+
     r->stage = STAGE_HEADERS;
     r->n_judged = r->n_right = 0;
     r->votes.sample = NULL;
     vector_drop(r->ps->heap, &r->samples);
-    log_samples_init_headers(&r->samples, p->log, p->from_disk.end,
-                             partition_facts(r->ps, p).may_be_compacted);
+    log_samples_init_headers(&r->samples, p->log,
+                             (struct offset_range){is_tail ? r->options.tail : 0, p->from_disk.end},
+                             !is_tail && partition_facts(r->ps, p).may_be_compacted);
     take_samples(r);
 }
 
@@ -515,7 +517,7 @@ static void examine_log(struct replica_reader *reader)
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct partition *p = round_partition(r);
 
-    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || r->options.doubts_last_batch))
+    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || r->options.doubts_tail))
         begin_verification(r, p);
     else
         repair_next_segment(r, 0);

@@ -5,7 +5,8 @@
  *                                   └── records are missing ──┐
  *     an unverified log:      take samples ──► ask the others about each ──► verified, or damaged
  *                             and then the same with the samples of all headers
- *     a doubted batch:        likewise, with one sample. So is the start, while the log waits for its scan
+ *     a doubted tail:         likewise, with its last batch and its headers
+ *     an unscanned log:       only its start
  *
  * Loop:   the partitions'.
  * Order:  exactly one read, job or task is under way, but a task may wait for a read. A new leader epoch ends the round.
@@ -29,7 +30,8 @@ enum repair_obstacle {
 
 struct round_options {
     struct offset_range skip; /* the operator's; empty: none */
-    bool doubts_last_batch;   /* repair_check_loaded() */
+    int64_t tail;             /* where the doubted one begins */
+    bool doubts_tail;         /* repair_check_loaded() */
     bool is_copy;             /* the whole log was copied from a verified one */
     int n_failed;             /* rounds since anything has changed */
     bool is_retry;            /* one of them wasn't interrupted */

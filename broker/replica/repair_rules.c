@@ -242,6 +242,8 @@ static enum vote vote_on_headers(struct sample_votes *v, const struct replica_fa
     const int64_t end = v->sample->offsets.end;
     const bool can_object = other->agrees && !other->is_damaged;
 
+    if (v->is_verified && other->may_be_compacted && other->compacted_below > v->sample->offsets.first)
+        return VOTE_FOR;
     if ((v->may_be_compacted || other->may_be_compacted) && !other->is_verified) /* rule 12 */
         return v->may_be_compacted && other->agrees ? VOTE_FOR : VOTE_ABSTAIN;
     if (other->end < end)

@@ -24,7 +24,8 @@
  *     another replica lacks its batches because of damage: that one has the bad disk, and waits for a verified source.
  * 11. Kafka and weir 0.1.0 would have to send all their records to compare the headers. They do so only if another replica objects.
  * 12. Compacted logs may rightly differ. One that equals no other is copied from a verified replica, unless another replica is unverified
- *     too. That is an upgrade, in which the verified ones have had no better check. */
+ *     too. That is an upgrade, in which the verified ones have had no better check. The tail of a verified log passes if another
+ *     replica has compacted it. */
 #pragma once
 #include "log/damage/repair.h"
 #include "log/damage/samples.h"
@@ -35,9 +36,10 @@ struct replica_facts {
     bool has_answered; /* otherwise the fields below are zero */
     bool agrees;       /* it leads, or the leader has found its log to be a part of its own */
     bool is_verified, is_damaged, may_be_compacted;
-    bool has_offset; /* the one that it was asked for */
-    int64_t start;   /* -1: not known */
-    int64_t end;     /* INT64_MAX: not known */
+    bool has_offset;         /* the one that it was asked for */
+    int64_t start;           /* -1: not known */
+    int64_t end;             /* INT64_MAX: not known */
+    int64_t compacted_below; /* only of another replica */
 };
 
 /* ---- repairing ---- */

@@ -104,7 +104,8 @@ static void take_response(struct replica_reader *r, const struct ReadReplicaResp
                                       .is_damaged = out->is_damaged,
                                       .may_be_compacted = out->may_be_compacted,
                                       .start = out->log_start_offset,
-                                      .end = out->log_end_offset};
+                                      .end = out->log_end_offset,
+                                      .compacted_below = out->compacted_below};
 }
 
 static void on_response(struct node_call *call)

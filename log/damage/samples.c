@@ -90,7 +90,10 @@ static enum err sample_headers(struct log_samples *s, struct segment *segment, s
     struct batch_view v;
     enum err err;
 
-    offsets.end = offsets.end < s->headers_end ? offsets.end : s->headers_end;
+    offsets.end = offsets.end < s->headers.end ? offsets.end : s->headers.end;
+    offsets.first = offsets.first > s->headers.first ? offsets.first : s->headers.first;
+    if (log_is_verified(segment->log) && (segment->row.compacted || segment->row.end < offsets.end))
+        return E_OK; /* compaction has changed its tail, so no other replica need have the same */
     if (offsets.first >= offsets.end)
         return E_OK;
     if (s->n == 0 || !s->is_compacted)
@@ -99,7 +102,7 @@ static enum err sample_headers(struct log_samples *s, struct segment *segment, s
     sample->offsets.end = offsets.end;
     if (log_knows_headers_crc(segment->log, sample->offsets, &sample->headers_crc))
         return E_OK;
-    if ((err = segment_walk_open(&w, segment, HEADS_AHEAD)))
+    if ((err = segment_walk_to(&w, segment, offsets.first, HEADS_AHEAD)))
         return err;
     while (!(err = segment_walk_head(&w, &v)) && v.base_offset < offsets.end)
         if (v.last_offset >= offsets.first)
@@ -117,7 +120,7 @@ static enum err sample_next_segment(struct log_task *task)
     struct offset_range run = {.first = segment->base > view->start ? segment->base : view->start};
     enum err err = E_OK;
 
-    if (s->headers_end >= 0)
+    if (s->headers.end >= 0)
         return sample_headers(s, segment, (struct offset_range){run.first, log_segment_end(view, i)});
     if (s->only_offset >= 0)
         return sample_batch(s, segment, find_run(segment, s->only_offset), s->only_offset);
@@ -160,7 +163,7 @@ static enum err begin_sampling(struct log_task *task, enum err err)
 
 void log_samples_init_at(struct log_samples *s, struct log *log, int64_t offset)
 {
-    *s = (struct log_samples){.only_offset = offset, .headers_end = -1};
+    *s = (struct log_samples){.only_offset = offset, .headers.end = -1};
     log_task_init(&s->task, log, "verifying", begin_sampling);
 }
 
@@ -174,10 +177,11 @@ void log_samples_init(struct log_samples *s, struct log *log)
             .is_within_segment = log->segments_n > 0 && log->start > log->segments[0]->base};
 }
 
-void log_samples_init_headers(struct log_samples *s, struct log *log, int64_t end, bool is_compacted)
+void log_samples_init_headers(struct log_samples *s, struct log *log, struct offset_range offsets,
+                              bool is_compacted)
 {
     log_samples_init_at(s, log, -1);
-    s->headers_end = end;
+    s->headers = offsets;
     s->is_compacted = is_compacted;
 }
 

@@ -28,10 +28,10 @@ struct log_sample {
 
 struct log_samples {
     struct log_task task;
-    VECTOR(struct log_sample); /* the caller drops them, however the task has ended */
-    uint32_t n_segments;       /* that are done */
-    int64_t only_offset;       /* -1: the whole log is sampled */
-    int64_t headers_end;       /* -1: it takes the other kinds of samples */
+    VECTOR(struct log_sample);   /* the caller drops them, however the task has ended */
+    uint32_t n_segments;         /* that are done */
+    int64_t only_offset;         /* -1: the whole log is sampled */
+    struct offset_range headers; /* end -1: it takes the other kinds of samples */
     bool is_compacted;
 };
 
@@ -39,7 +39,8 @@ struct log_samples {
 void log_samples_init(struct log_samples *s, struct log *log);
 /* Samples only the batch that has `offset`, if the log still has it. */
 void log_samples_init_at(struct log_samples *s, struct log *log, int64_t offset);
-void log_samples_init_headers(struct log_samples *s, struct log *log, int64_t end, bool is_compacted);
+void log_samples_init_headers(struct log_samples *s, struct log *log, struct offset_range offsets,
+                              bool is_compacted);
 /* Extends a headers_crc by the batches that begin before `end`. Empty ones don't count: repairs make them differently in each replica. */
 uint32_t sample_add_batches(uint32_t crc, struct slice batches, int64_t end);
 /* True if a row of the manifest has the headers_crc of exactly these offsets, so that nothing has to be read. */

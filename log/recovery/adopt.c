@@ -69,7 +69,8 @@ static bool may_have_hole_at(const struct adoption *a, int64_t offset)
 
 /* ---- one segment ---- */
 
-/* A gap may be a damaged offset. So it counts only if what follows the batch leaves room for it. */
+/* A gap may be a damaged offset. So it counts only if what follows the batch leaves room for it. A last batch after a true gap
+ * was copied from another replica, and can be copied again. */
 static enum err check_gap(struct adoption *a, int64_t at, const struct batch_view *v)
 {
     const struct log *log = a->segment->log;
@@ -80,7 +81,8 @@ static enum err check_gap(struct adoption *a, int64_t at, const struct batch_vie
     if (err && err != E_EOF && err != E_CORRUPT_MESSAGE)
         return err;
     if (err)
-        fits = a->next_base < INT64_MAX || v->last_offset < a->point || log->config->cleanup_compact;
+        fits = a->next_base < INT64_MAX || v->last_offset < a->point ||
+               (log->config->cleanup_compact && !a->recovery->from->is_replicated);
     else
         fits = after.base_offset > v->last_offset;
     return fits && !log->promised ? E_OK : E_CORRUPT_MESSAGE;
@@ -106,7 +108,6 @@ static enum err read_good_batches(struct adoption *a)
                 return err;
         }
         a->is_unbroken &= v.base_offset == row->end && v.leader_epoch >= a->epoch;
-        log->manifest.has_recovered_tail = true;
         log_set_unconfirmed(log, v.leader_epoch != a->epoch && !epoch_note_confirms(log, &v) ? v.base_offset
                                                                                              : INT64_MAX);
         a->epoch = v.leader_epoch;
@@ -278,6 +279,7 @@ enum err recovery_adopt_files(struct recovery *r)
     for (uint32_t i = 0; i < log->segments_n; i++) {
         struct segment *s = log->segments[i];
 
+        log->manifest.n_recovered = s->row.end;
         s->unscanned = !a.is_unbroken && s->row.end > s->base;
         log->manifest.compacted |= a.is_unbroken && s->row.compacted;
         /* An interrupted swap leaves no index at all. After a crash the active segment may not have had any yet. */

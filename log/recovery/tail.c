@@ -132,7 +132,7 @@ static void add_batch(struct segment *s, const struct batch_view *v)
 
     manifest_row_add(&s->row, v);
     log->manifest.dirty |= begins_epoch;
-    log->manifest.has_recovered_tail = true;
+    log->manifest.n_recovered += v->last_offset + 1 - v->base_offset;
     log_set_unconfirmed(log, begins_epoch && !epoch_note_confirms(log, v) ? v->base_offset : INT64_MAX);
     if (s->row.compacted)
         log_set_compacted(log);

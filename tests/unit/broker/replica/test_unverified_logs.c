@@ -452,3 +452,36 @@ TEST(unverified_logs, a_batch_does_not_pass_for_an_older_one)
     CHECK_EQ(segment_crc(&w, 1), crc);
     three_nodes_drop(&w);
 }
+
+/* After a crash, all batches beyond the manifest are compared, not only the last one. */
+TEST(unverified_logs, a_foreign_batch_beyond_the_manifest_is_replaced)
+{
+    for (int is_compacted = 0; is_compacted < 2; is_compacted++) {
+        struct three_nodes w;
+        const uint32_t crc = write_one_segment(&w, is_compacted ? "compact" : "delete", 3);
+
+        weir_node_crash(w.v[1], SIM_PROCESS);
+        replace_second_batch(&w, 1);
+        weir_node_start(w.v[1]);
+        settle(&w);
+        CHECK_EQ(segment_crc(&w, 1), crc);
+        three_nodes_drop(&w);
+    }
+}
+
+/* A flipped bit raises the offset of the last batch in a compacted topic. The other replicas don't get that batch a second time. */
+TEST(unverified_logs, a_raised_last_offset_does_not_lengthen_the_log)
+{
+    enum { LAST_OFFSET_BYTE = 7 };
+    struct three_nodes w;
+    const uint32_t crc = write_one_segment(&w, "compact", 2);
+
+    for (int i = 0; i < N; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    CHECK_OK(
+        sim_file_flip(w.sim, 1, SEGMENT(0), three_nodes_replica_size(&w, 0, 0) / 2 + LAST_OFFSET_BYTE, 64));
+    start_without_manifests(&w);
+    for (int i = 0; i < N; i++)
+        CHECK_EQ(segment_crc(&w, i), crc);
+    three_nodes_drop(&w);
+}

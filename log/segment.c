@@ -69,6 +69,7 @@ void segment_free(struct segment *s)
     tail_drop(s);
     damage_forget(s);
     segment_scans_drop(s);
+    vector_drop(s->log->env->heap, &s->past_rows);
     s->log->env->segments_n--;
     heap_free(s->log->env->heap, s);
 }
@@ -152,7 +153,7 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n, con
         err = segment_index_batch(s, b, s->size);
         if (err)
             (void)log_handle_error(s->log, err, "indexing");
-        manifest_row_add(&s->row, b);
+        segment_extend_row(s, b);
         s->size += (int64_t)b->len;
     }
     return E_OK;
@@ -221,6 +222,7 @@ enum err segment_truncate(struct segment *s, const struct manifest_row *row)
     if (err)
         return err;
     s->row = *row;
+    segment_forget_rows_after(s, row->size);
     s->size = row->size;
     s->preallocated = s->finished = false;
     damage_forget(s);

@@ -17,7 +17,7 @@
  * Suffixes: .deleted: will be deleted soon; .cleaned: compaction is writing it; .swap: it is replacing other
  *           segments.
  * Loop:   the log's.
- * Memory: about 200 bytes while idle, and 1 KB more while it is appended to. */
+ * Memory: about 200 bytes while idle, and 1 KB more while it is appended to. See also scan.h. */
 #pragma once
 #include "log/log.h"
 
@@ -58,6 +58,7 @@ struct segment {
     bool preallocated;           /* the file is longer than `size` */
     struct damage *damage;       /* its known damaged parts (damage.h) */
     struct segment_scans *scans; /* scan.h; NULL as a rule */
+    VECTOR(struct manifest_row) past_rows; /* scan.h */
     struct log_file *files[SEGMENT_FILES];
     struct segment_tail *tail; /* what the latest appends have left in memory; NULL while idle */
 };

@@ -4,7 +4,7 @@
 #include "log/damage/damage.h"
 #include "log/log_internal.h"
 
-enum { SCAN_AHEAD = 64 << 10, MARK_BYTES = 256 << 10, SMALL_BATCH = 4096 };
+enum { SCAN_AHEAD = 64 << 10, MARK_BYTES = 256 << 10, PAST_ROW_BYTES = 32 << 10, SMALL_BATCH = 4096 };
 
 enum err segment_scan_open(struct segment_walk *w, struct segment *s, const struct manifest_row *seen,
                            size_t ahead)
@@ -93,13 +93,70 @@ void segment_scans_drop(struct segment *s)
     s->scans = NULL;
 }
 
+/* ---- past rows ---- */
+
+/* A row goes once its neighbours are nearer to each other than to the end. So a scan reads at most twice what the reader lacks. */
+void segment_extend_row(struct segment *s, const struct batch_view *v)
+{
+    const struct manifest_row *past = s->past_rows.v;
+    const int n = s->past_rows.n;
+
+    if (s->row.size - (n > 0 ? past[n - 1].size : 0) >= PAST_ROW_BYTES) {
+        for (int i = n - 2; i > 0; i--)
+            if (past[i + 1].size - past[i - 1].size <= s->row.size - past[i + 1].size)
+                vector_remove(&s->past_rows, i, 1);
+        *vector_add(s->log->env->heap, &s->past_rows) = s->row;
+    }
+    manifest_row_add(&s->row, v);
+}
+
+void segment_forget_rows_after(struct segment *s, int64_t size)
+{
+    while (s->past_rows.n > 0 && s->past_rows.v[s->past_rows.n - 1].size > size)
+        s->past_rows.n--;
+}
+
 /* ---- the headers of a range ---- */
+
+/* A read, and the nearest rows around it that are known to be right. They include the batches that the search for `offset` has passed over. */
+struct bracket {
+    int64_t offset, at, end;
+    struct manifest_row before, after;
+};
+
+static void narrow_bracket(struct bracket *b, const struct manifest_row *rows, int n)
+{
+    for (int i = 0; i < n; i++) {
+        if (rows[i].end <= b->offset && rows[i].size <= b->at && rows[i].size > b->before.size)
+            b->before = rows[i];
+        else if (rows[i].size >= b->end && rows[i].size < b->after.size)
+            b->after = rows[i];
+    }
+}
+
+static void drop_marks(struct segment *s)
+{
+    if (!s->scans)
+        return;
+    vector_drop(s->log->env->heap, &s->scans->marks);
+    s->scans->n_confirmed = 0;
+}
+
+/* The reader has left the segment before this one. Without dropping its marks, the copy of a whole disk would fill the memory. */
+static void begin_marks(struct segment *s, const struct manifest_row *first)
+{
+    const uint32_t i = log_segment_number(s->log, s);
+
+    if (i > 0)
+        drop_marks(s->log->segments[i - 1]);
+    drop_marks(s);
+    *vector_add(s->log->env->heap, &s->scans->marks) = *first;
+}
 
 /* Scans the segment from its last mark to its end, and sets further marks. A serving loop does that in several calls. */
 static enum err confirm_marks(struct segment *s, struct segment_scans *scans)
 {
-    struct manifest_row seen =
-        scans->marks.n > 0 ? scans->marks.v[scans->marks.n - 1] : manifest_row_empty(s->base);
+    struct manifest_row seen = scans->marks.v[scans->marks.n - 1];
     enum err err;
 
     for (const int64_t began = seen.size; s->size - seen.size > MARK_BYTES;) {
@@ -115,25 +172,32 @@ static enum err confirm_marks(struct segment *s, struct segment_scans *scans)
     return err;
 }
 
-/* One scan of the whole segment confirms its marks. From then on, each read scans only from the mark before it to the mark after it.
- * That includes the batches that the search for `offset` has passed over. */
-static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, int64_t end)
+/* One scan to the segment's end confirms its marks. Later reads only look them up. */
+static enum err narrow_by_marks(struct segment *s, struct bracket *b)
 {
     struct segment_scans *scans = segment_scans(s);
-    struct manifest_row seen = manifest_row_empty(s->base);
-    const struct manifest_row *expected = &s->row;
-    const int64_t confirmed = scans->n_confirmed > 0 ? scans->marks.v[scans->n_confirmed - 1].size : 0;
-    enum err err = s->size - confirmed > MARK_BYTES ? confirm_marks(s, scans) : E_OK;
+    enum err err = E_OK;
 
-    for (int i = 0; i < scans->n_confirmed && expected == &s->row; i++) {
-        if (scans->marks.v[i].end <= offset && scans->marks.v[i].size <= at)
-            seen = scans->marks.v[i];
-        else if (scans->marks.v[i].size >= end)
-            expected = &scans->marks.v[i];
-    }
+    if (scans->marks.n == 0 || scans->marks.v[0].size > b->at)
+        begin_marks(s, &b->before);
+    if (scans->n_confirmed == 0 || scans->marks.v[scans->n_confirmed - 1].size < b->end)
+        err = confirm_marks(s, scans);
+    narrow_bracket(b, scans->marks.v, scans->n_confirmed);
+    return err;
+}
+
+/* Scans from a known row before the read to one after it. */
+static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, int64_t end)
+{
+    struct bracket b = {offset, at, end, .before = manifest_row_empty(s->base), .after = s->row};
+    enum err err = E_OK;
+
+    narrow_bracket(&b, s->past_rows.v, s->past_rows.n);
+    if (b.after.size - b.before.size > 2 * (end - at + MARK_BYTES))
+        err = narrow_by_marks(s, &b);
     if (!err && !s->damage)
-        err = segment_scan_to(s, &seen, expected->size);
-    if (!err && !s->damage && !manifest_rows_match(&seen, expected))
+        err = segment_scan_to(s, &b.before, b.after.size);
+    if (!err && !s->damage && !manifest_rows_match(&b.before, &b.after))
         damage_add_whole(s);
     return err;
 }
@@ -166,7 +230,6 @@ static enum err refuse_damaged(struct segment *s)
     return E_CORRUPT_MESSAGE;
 }
 
-/* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's, whose first batches fit by chance. */
 enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
                                int64_t *end)
 {
@@ -178,8 +241,13 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
         return err;
     *end = *end < end_max ? *end : end_max;
     cold_expect(s, (size_t)(*end - at));
-    if (!segment_has_row(s) || (!s->row.compacted && (size == s->row.size || s->preallocated)))
+    if (!segment_has_row(s))
         return walk_headers(s, first, at, end);
     err = s->damage ? E_OK : compare_with_row(s, offset, at, *end);
-    return err || !s->damage ? err : refuse_damaged(s);
+    if (err || !s->damage)
+        return err;
+    /* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's, whose first batches fit by chance. */
+    if (!s->row.compacted && (size == s->row.size || s->preallocated))
+        return walk_headers(s, first, at, end);
+    return refuse_damaged(s);
 }

@@ -3,11 +3,15 @@
  * 1. A scan begins at the segment's start, and adds each good batch to a row of its own, `seen`. That is also its position, so a scan can
  *    be closed and opened again.
  * 2. If the two rows differ in the end, and no batch was found damaged, then the whole segment is.
- * 3. A batch after a gap may have a wrong offset and still look good. So nothing is copied or compacted from a compacted segment before a
- *    scan has confirmed its headers.
+ * 3. A batch may look good and yet be another log's, or have a wrong offset after a gap. So nothing is copied or compacted from a segment
+ *    before a scan has confirmed its headers.
+ * 4. A scan for a copy may begin at a row that the segment had earlier. So a follower that lacks little causes a short scan.
  *
+ * Limit:  no scan can confirm a segment with known damage. If it has the right size and no gaps, its good batches are still handed out,
+ *         because they may be the last copy.
  * Loop:   the log's.
- * Memory: a segment that segment_check_headers() had to scan keeps a row for each 256 KB. */
+ * Memory: a segment that segment_check_headers() had to scan keeps a row for each 256 KB, until the next segment is scanned.
+ *         The past rows of a segment of 1 GB take less than 2 KB. */
 #pragma once
 #include "log/segment.h"
 
@@ -30,10 +34,14 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
  * E_CORRUPT_MESSAGE: the log has damage. */
 enum err log_check_segment(struct log *log, int64_t *offset);
 
+/* Adds an appended batch to the segment's row, and keeps some of its past rows: the nearer to the end, the more. */
+void segment_extend_row(struct segment *s, const struct batch_view *v);
+void segment_forget_rows_after(struct segment *s, int64_t size);
+
 /* What the scans of a segment keep between calls. A truncation of the log clears it. */
 struct segment_scans {
     uint32_t truncations;
-    VECTOR(struct manifest_row) marks; /* `seen` at rising positions */
+    VECTOR(struct manifest_row) marks; /* `seen` at rising positions, from where the scan began */
     int n_confirmed;                   /* the marks of a scan that has ended with a match */
     struct manifest_row scrubbed;      /* `seen` of the scrub */
     int64_t scrub_next;                /* the stretch that continues it; 0: none */

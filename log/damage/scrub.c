@@ -316,6 +316,7 @@ static void adopt_row(struct log_scrub *scrub, struct segment *s)
     seen->aborted_n = s->row.aborted_n;
     seen->aborted_crc = s->row.aborted_crc;
     s->row = *seen;
+    segment_forget_rows_after(s, 0);
     s->unscanned = false;
     s->log->manifest.dirty = true;
     if (seen->compacted)

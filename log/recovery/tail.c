@@ -1,6 +1,7 @@
 /* Recovers what was appended since the last checkpoint. No CRC covers a batch's offset and leader epoch, so a batch counts only if it
  * continues the offsets, and its epoch doesn't fall. The log ends at the first one that doesn't count. */
 #include "base/cover.h"
+#include "log/damage/scan.h"
 #include "log/epoch_note.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
@@ -130,7 +131,7 @@ static void add_batch(struct segment *s, const struct batch_view *v)
     const bool begins_epoch =
         v->leader_epoch >= 0 && epochs_assign(&log->epochs, v->leader_epoch, v->base_offset);
 
-    manifest_row_add(&s->row, v);
+    segment_extend_row(s, v);
     log->manifest.dirty |= begins_epoch;
     log->manifest.n_recovered += v->last_offset + 1 - v->base_offset;
     log_set_unconfirmed(log, begins_epoch && !epoch_note_confirms(log, v) ? v->base_offset : INT64_MAX);

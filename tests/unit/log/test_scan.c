@@ -172,6 +172,49 @@ TEST(scan, a_copy_gets_nothing_from_a_foreign_file)
     run(&(struct run){.step = 1}, replace_by_foreign_file);
 }
 
+static void replace_one_batch(struct run *r)
+{
+    static uint8_t value[VALUE_MAX] = {1};
+    struct bytes b = build_batch(r, r->batch, r->batch / 5, slice_of(value, r->value_len));
+    const struct slice batch = bytes_slice(&b);
+    struct file *file;
+
+    fill(r);
+    CHECK_OK(segment_file(log_active(r->w.log), SEGMENT_LOG, &file));
+    CHECK_OK(file_write(file, r->batch * r->batch_len, &batch, 1));
+    CHECK(copy_log(r) <= r->batch);
+    check_damage(r, 0, BATCHES);
+    bytes_drop(&b);
+}
+
+static const int value_lens[] = {1, VALUE_MAX};
+
+/* Another log's batch isn't copied, although it has the right offset, epoch and size, and a good CRC. */
+TEST_EACH(scan, a_copy_gets_no_foreign_batch_that_fits, value_lens)
+{
+    run(&(struct run){.step = 1, .value_len = (size_t)*row, .batch = 9}, replace_one_batch);
+}
+
+static void copy_last_batch(struct run *r)
+{
+    const struct log_limits limits = {.up_to = INT64_MAX, .min_one = true, .checks_header = true};
+    struct log_range range;
+
+    fill(r);
+    CHECK_OK(log_truncate(r->w.log, BATCHES - 2));
+    append(r, BATCHES - 2, BATCHES, SLICE(""));
+    flip(r, BATCHES / 2, BATCH_HEAD, 1); /* a scan would find it */
+    CHECK_OK(world_read(r->w.log, BATCHES - 3, &limits, &range));
+    CHECK(range.len > 0 && log_damage(r->w.log)->n == 0);
+    log_range_drop(&range);
+}
+
+/* A follower that lacks little, as in a failover, doesn't wait for a scan of the whole segment. */
+TEST(scan, a_copy_of_the_end_scans_only_the_end)
+{
+    run(&(struct run){.step = 1, .value_len = VALUE_MAX}, copy_last_batch);
+}
+
 /* ---- compaction ---- */
 
 static void compact_wrong_offset(struct run *r)

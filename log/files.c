@@ -107,6 +107,13 @@ void files_close_idle(struct log_env *env)
     release_idle_segments(env);
 }
 
+/* log_handle_error() names only the log directory. */
+static void name_failed_file(const struct log_env *env, const char *path, enum err err)
+{
+    if (err && err != E_NOENT && err != E_FULL && err != E_FILES)
+        TRACE(env->io, log_file_failed, path, err_text(err));
+}
+
 /* Opens one of the segment's files, and creates it if it is missing. */
 static enum err open_or_create(struct segment *s, enum segment_file kind, int how, struct file **out)
 {
@@ -124,6 +131,7 @@ static enum err open_or_create(struct segment *s, enum segment_file kind, int ho
         err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, out);
         s->log->names_dirty = true;
     }
+    name_failed_file(env, path, err);
     heap_free(env->heap, path);
     return err;
 }
@@ -216,6 +224,7 @@ enum err segment_indexes_install(struct segment *s)
             err = file_sync(&file, 1);
         if (!err)
             err = path_move(env->io, from, to);
+        name_failed_file(env, to, err);
         heap_free(env->heap, from);
         heap_free(env->heap, to);
     }

@@ -320,6 +320,25 @@ TEST_EACH(scan, lost_files_are_damage, losses)
     run(&(struct run){.step = 1}, *row);
 }
 
+static void open_directory_as_index(struct run *r)
+{
+    struct file *file;
+
+    fill(r);
+    CHECK_OK(log_roll_durably(r->w.log));
+    segment_files_close(r->w.log->segments[0]);
+    CHECK_OK(path_remove(r->w.io, SEGMENT ".index"));
+    CHECK_OK(dir_make(r->w.io, SEGMENT ".index"));
+    CHECK(segment_file(r->w.log->segments[0], SEGMENT_INDEX, &file) != E_OK);
+    CHECK_EQ(trace_count(io_trace(r->w.io), TR_log_file_failed), 1);
+}
+
+/* The operator learns which file can't be opened. */
+TEST(scan, a_file_that_does_not_open_is_named)
+{
+    run(&(struct run){.step = 1}, open_directory_as_index);
+}
+
 static void scan_during_appends(struct run *r)
 {
     struct segment *s;

@@ -61,6 +61,15 @@ static bool is_empty(const struct follow_replica *r)
     return r->log.start == r->log.end;
 }
 
+/* A replica's high watermark lags. After a clean election, what the leader lacks wasn't committed. After an unclean one it may have been. */
+static int64_t committed_end(const struct follow_replica *r, int64_t offset)
+{
+    if (r->unclean_epoch > 0 &&
+        epochs_at(r->log.epochs, offset > r->log.start ? offset : r->log.start) < r->unclean_epoch)
+        return r->log.end;
+    return r->hw < r->vouched_end ? r->hw : r->vouched_end;
+}
+
 /* The replica's records from `offset` on aren't the source's. If none stays, nothing shows that its start is right, unless it is in the ISR. */
 static struct follow_step remove_from(const struct follow_replica *r, const struct follow_answer *a,
                                       int64_t offset)
@@ -74,7 +83,7 @@ static struct follow_step remove_from(const struct follow_replica *r, const stru
     return (struct follow_step){.action = restarts ? FOLLOW_RESTART : FOLLOW_TRUNCATE,
                                 .offset = restarts ? a->start : offset,
                                 .sets_aside = !is_empty(r) && (!r->in_isr || offset < r->hw),
-                                .committed_end = r->hw < r->vouched_end ? r->hw : r->vouched_end};
+                                .committed_end = committed_end(r, offset)};
 }
 
 static struct follow_step decide_for_divergence(const struct follow_replica *r, const struct follow_answer *a)

@@ -57,6 +57,7 @@ struct follow_replica {
     int64_t hw;
     /* log_vouched_end(). A difference after it may be its own disk's fault, and so shows no loss. */
     int64_t vouched_end;
+    int32_t unclean_epoch; /* of the last leader that is known to have been elected uncleanly; 0: none */
     bool in_isr;
     bool is_compacted; /* its topic is */
 };
@@ -75,7 +76,7 @@ struct follow_step {
     enum follow_action action;
     int64_t offset;        /* to raise the start to, truncate at, or restart at */
     bool sets_aside;       /* the records that it removes */
-    int64_t committed_end; /* of those, the ones before this offset are known to be committed */
+    int64_t committed_end; /* of those, the ones before this offset count as committed */
 };
 
 struct follow_step follow_decide(const struct follow_replica *replica, const struct follow_answer *answer);

@@ -17,7 +17,7 @@ struct segment;
 enum set_aside_state {
     SET_ASIDE_PARTIAL,
     SET_ASIDE_UNCONFIRMED, /* this replica hasn't learned that any of the records was committed */
-    SET_ASIDE_COMMITTED,
+    SET_ASIDE_COMMITTED,   /* it has, or an unclean election has dropped them, so that nobody can tell */
     SET_ASIDE_STATES
 };
 
@@ -29,7 +29,7 @@ struct set_aside_file {
 };
 bool set_aside_parse(const char *name, struct set_aside_file *out); /* false: it is another file's name */
 
-/* Copies the batches from offset `from` on. Those before `committed_end` are known to be committed.
+/* Copies the batches from offset `from` on. Those before `committed_end` count as committed.
  * E_FULL: they need more than `max_bytes`, or than the disk has free. The caller must then leave them in the log. */
 enum err log_set_aside(struct log *log, int64_t from, int64_t committed_end, int64_t max_bytes);
 /* Copies a .log file from position `at` to its end, whatever it has there. An error is for log_handle_error(). */

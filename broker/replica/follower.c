@@ -59,11 +59,21 @@ static struct follow_answer read_answer(const struct partition *p,
     return a;
 }
 
-static struct follow_step decide(const struct partition *p, const struct follow_answer *answer)
+static int32_t find_unclean_epoch(const struct partitions *ps, const struct partition *p)
+{
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, p->id.index) : NULL;
+
+    return ip ? ip->unclean_epoch : 0;
+}
+
+static struct follow_step decide(const struct partitions *ps, const struct partition *p,
+                                 const struct follow_answer *answer)
 {
     const struct follow_replica replica = {.log = log_claim(p->log),
                                            .hw = p->rep.hw,
                                            .vouched_end = log_vouched_end(p->log),
+                                           .unclean_epoch = p->rep.in_isr ? 0 : find_unclean_epoch(ps, p),
                                            .in_isr = p->rep.in_isr,
                                            .is_compacted = log_settings(p->log)->cleanup_compact};
 
@@ -121,7 +131,8 @@ static enum err follow_leader_offsets(struct partitions *ps, struct partition *p
     if (!partition_owes_epoch(p, p->rep.leader_epoch) &&
         replication_follow_leader_hw(&p->rep, p->follower.leader_hw))
         partition_hw_rose(ps, p); /* consumers may read from a follower */
-    step = decide(p, &(struct follow_answer){.verdict = FOLLOW_MATCHES, .start = p->follower.leader_start});
+    step =
+        decide(ps, p, &(struct follow_answer){.verdict = FOLLOW_MATCHES, .start = p->follower.leader_start});
     return step.action == FOLLOW_RAISE_START ? log_start_set(p->log, step.offset, p->rep.hw) : E_OK;
 }
 
@@ -162,7 +173,7 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     if (err && err != E_OFFSET_OUT_OF_RANGE)
         return err;
     answer = read_answer(p, in);
-    step = decide(p, &answer);
+    step = decide(ps, p, &answer);
     p->follower.asked_start = -1;
     if (answer.verdict == FOLLOW_MATCHES) {
         p->follower.leader_hw = in->high_watermark;

@@ -115,8 +115,8 @@ groups:
         expr: weir_set_aside_committed_bytes > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has set aside committed records that their partitions no longer have"
-          action: "They are in the files weir-set-aside.committed.* of the log directories until log.set.aside.retention.ms is over: read them with weir dump, produce again what you need, and then move or remove the files, which ends this alarm."
+          summary: "{{ $labels.instance }} has set aside possibly acknowledged records that their partitions no longer have"
+          action: "They are in the files weir-set-aside.committed.* of the log directories, named after their partitions, until log.set.aside.retention.ms is over: read them with weir dump, produce again what you need, and then move or remove the files, which ends this alarm."
 
       - alert: WeirRepairWaits
         expr: weir_replicas_in_repair > 0

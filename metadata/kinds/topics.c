@@ -22,7 +22,8 @@ static uint16_t put_ids(int32_t **at, struct ids ids)
     return (uint16_t)ids.n;
 }
 
-static struct image_partition *partition_make(struct free_list *fl, const struct record_partition *r)
+static struct image_partition *partition_make(struct free_list *fl, const struct record_partition *r,
+                                              const struct image_partition *old)
 {
     size_t n = (size_t)(r->replicas.n + r->isr.n + r->removing.n + r->adding.n + r->elr.n + r->last_elr.n);
     size_t dirs = (size_t)r->dirs.n * sizeof(struct uuid);
@@ -37,6 +38,7 @@ static struct image_partition *partition_make(struct free_list *fl, const struct
     p->leader_epoch = r->leader_epoch;
     p->partition_epoch = r->partition_epoch;
     p->recovering = r->recovering;
+    p->unclean_epoch = r->recovering ? r->leader_epoch : old ? old->unclean_epoch : 0;
     at = p->ids;
     p->n_replicas = put_ids(&at, r->replicas);
     p->n_isr = put_ids(&at, r->isr);
@@ -446,7 +448,7 @@ static void put_partition(struct image *i, struct free_list *fl, const struct re
 
     ASSERT(t && r->index >= 0 && (uint32_t)r->index <= t->partitions.count);
     before = t->partitions.count;
-    pmap_put(&t->partitions, fl, &partition_make(fl, r)->ref);
+    pmap_put(&t->partitions, fl, &partition_make(fl, r, image_partition(t, r->index))->ref);
     while ((next = (const struct early_partition *)pmap_get(
                 &i->early_partitions, partition_key_write(key, t->id, (int32_t)t->partitions.count)))) {
         next->partition->ref.refs++;
@@ -481,7 +483,7 @@ void replay_partition(struct image *i, struct free_list *fl, const struct meta_r
     early = heap_alloc(fl->heap, sizeof(*early));
     early->ref.refs = 1;
     (void)partition_key_write(early->key, p->topic, p->index);
-    early->partition = partition_make(fl, p);
+    early->partition = partition_make(fl, p, NULL);
     pmap_put(&i->early_partitions, fl, &early->ref);
 }
 

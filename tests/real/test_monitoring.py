@@ -223,7 +223,7 @@ def test_records_that_were_set_aside_fire_an_alert_until_their_file_is_gone(tmp_
     second.start().weir("produce", "--topic", "t", input="in its place\n")
     first.start()
     prometheus.wait_for_alerts("WeirRecordsSetAside")
-    assert "broker 1 has set aside committed records" in cluster.weir("status", code=2).stdout
+    assert "broker 1 has set aside possibly acknowledged records" in cluster.weir("status", code=2).stdout
     [kept] = first.data.glob("**/weir-set-aside.committed.*")
     dumped = weir("dump", "--print-data-log", "--files", kept).stdout
     assert "Log starting offset: 1" in dumped and "only on the first" in dumped and "on both" not in dumped

@@ -220,6 +220,17 @@ TEST(follow, an_epoch_that_was_compacted_away_is_no_loss)
     CHECK(step.offset == 1 && step.sets_aside && step.committed_end <= step.offset);
 }
 
+/* Records above the high watermark count as committed only if they are older than an unclean election. */
+TEST(follow, only_a_later_unclean_election_is_a_loss)
+{
+    struct model m = {.end = 3, .epoch = {0, 1, 1}};
+    struct follow_replica r = {.log = claim_of(&m), .vouched_end = 3};
+    const struct follow_answer a = {.verdict = FOLLOW_DIVERGES, .diverging = {1, 2}};
+
+    for (; r.unclean_epoch <= 2; r.unclean_epoch++)
+        CHECK_EQ(follow_decide(&r, &a).committed_end, r.unclean_epoch == 2 ? 3 : 0);
+}
+
 /* An epoch that no checksum covers may differ although the leader has the same records. They are set aside without an alarm. */
 TEST(follow, a_wrong_epoch_on_the_own_disk_is_no_loss)
 {

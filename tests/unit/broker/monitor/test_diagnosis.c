@@ -206,7 +206,7 @@ static const struct {
      "`weir scrub --topic t --partition 0 --skip 1470-1499 -b h:1`"},
     {metadata_damaged, VERDICT_CRITICAL, "broker 2 found damage in its metadata log", "metadata.log.dir"},
     {records_set_aside, VERDICT_CRITICAL,
-     "broker 2 has set aside committed records that their partitions no longer have",
+     "broker 2 has set aside possibly acknowledged records that their partitions no longer have",
      "weir-set-aside.committed.*"},
     {group_lags, VERDICT_WARNING, "consumer group billing falls further behind",
      "`weir consumer-groups --describe --group billing -b h:1`"},

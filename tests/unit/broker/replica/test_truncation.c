@@ -113,6 +113,19 @@ TEST(truncation, committed_records_are_set_aside_and_reported)
     three_nodes_drop(&c.nodes);
 }
 
+/* What an unclean election has dropped raises the alarm, even if the replica's stored high watermark doesn't show that it was committed. */
+TEST(truncation, an_unclean_election_alarms_without_a_high_watermark)
+{
+    struct cluster c;
+
+    lose_a_batch(&c, NULL);
+    CHECK_OK(sim_file_remove(c.nodes.sim, 1, "/data/0/replication-offset-checkpoint"));
+    start(&c.nodes, 0);
+    CHECK(has_truncated(&c));
+    CHECK(has_alarm(&c.nodes));
+    three_nodes_drop(&c.nodes);
+}
+
 static const struct {
     const char *setting;
     bool truncates;

@@ -87,7 +87,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         ((p->rep.owes_epoch && partition_store_epoch(p)) || log_is_storing_epoch(p->log)))
         partition_flush(ps, p, NULL);
     isr_check_witnesses(ps, p);
-    p->leaderless.was_in_sync |= s.in_isr;
+    p->was_in_sync |= s.in_isr;
     leaderless_check(ps, topic, ip);
 }
 

@@ -81,10 +81,6 @@ struct loop_follower {
     uint64_t replicated_bytes;
 };
 
-struct partition_leaderless {
-    /* ---- leaderless.c's own ---- */
-    bool was_in_sync;
-};
 struct loop_leaderless {
     /* ---- leaderless.c's own ---- */
     struct map ids;      /* struct partition_id: those that had no leader at the last look */
@@ -112,6 +108,7 @@ struct partition {
     int64_t deleted_below; /* DeleteRecords has named this offset, or another replica starts there */
 
     struct replication rep; /* changed only by the functions of replication.h */
+    bool was_in_sync;       /* it has been in the ISR since it was loaded; set by follow_metadata.c */
     struct partition_commit commit;
     struct partition_waits waits;
     struct partition_watchers watchers;
@@ -119,7 +116,6 @@ struct partition {
     struct partition_resignation resignation;
     struct partition_verification verification;
     struct partition_follower follower;
-    struct partition_leaderless leaderless;
     struct following following;      /* fetcher.c */
     struct damaged_replica *damaged; /* repair.c; NULL as a rule */
 };

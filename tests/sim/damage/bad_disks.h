@@ -39,7 +39,7 @@ const char *bad_disks_find_flaw(struct bad_disks *b);
  * that are down. It waits `throttled_ns` longer, for copies that a throttle slows down. Returns the number of faults so far. */
 uint64_t bad_disks_await_repair(struct bad_disks *b, int64_t throttled_ns, void (*start_nodes)(void *arg),
                                 void *arg);
-bool bad_disks_hits_several(const struct bad_disks *b); /* this seed follows the second rule */
+bool bad_disks_hits_several(const struct bad_disks *b);     /* this seed follows the second rule */
 bool bad_disks_has_hit_manifest(const struct bad_disks *b); /* or their checkpoint, at any time */
 
 /* ---- for consumers, which may get bad bytes until damage is found; `b` may be NULL ---- */

@@ -1,0 +1,325 @@
+/* Opening a log that has batches beyond its manifest. */
+#include "log/damage/scrub.h"
+#include "log/epoch_note.h"
+#include "log/whole_file.h"
+#include "tests/unit/log/manifest_world.h"
+#include <stdlib.h>
+
+static void damage_new_batch(struct run *r, struct log_world *w)
+{
+    static const int bytes[] = {LAST_OFFSET_BYTE, 10, EPOCH_AT, BATCH_MAGIC_AT, BATCH_HEAD + 1};
+
+    run_checkpoint_at(r, 10);
+    run_append_until(r, BATCHES);
+    run_flip(r, 12, bytes[r->variant / 2], 0x80);
+    w->replicated = r->variant % 2;
+    world_kill_and_start(w);
+    w->n = 12;
+    world_check_whole(w, true);
+    CHECK_EQ(world_has_set_aside(w, SET_ASIDE_COMMITTED), !w->replicated);
+    CHECK_EQ(world_has_set_aside(w, SET_ASIDE_UNCONFIRMED), w->replicated);
+}
+
+/* Beyond the manifest a log ends before a batch with a wrong offset, length, epoch or CRC, and the rest is set aside. A single
+ * replica has committed it. */
+TEST(manifest, the_log_ends_at_the_first_bad_batch)
+{
+    run_variants(damage_new_batch, 10);
+}
+
+static void zero_preallocated_header(struct run *r, struct log_world *w)
+{
+    uint8_t bytes[FILE_MAX] = {0};
+    size_t len;
+
+    w->config.preallocate = true;
+    run_checkpoint_at(r, 1);
+    run_append_until(r, 3);
+    world_drop(w);
+    CHECK_OK(sim_file_read(r->sim, 1, run_path_of(r, 0, ".log"), 0, bytes, sizeof(bytes), &len));
+    if (r->variant)
+        memset(bytes + r->at[1], 0, BATCH_HEAD);
+    CHECK_OK(sim_file_put(r->sim, 1, r->path, bytes, sizeof(bytes)));
+    CHECK_OK(world_start(w, w->io));
+    CHECK_EQ(world_has_set_aside(w, SET_ASIDE_COMMITTED), r->variant);
+    CHECK(!world_has_set_aside(w, SET_ASIDE_UNCONFIRMED));
+}
+
+/* The batches after a hole in a preallocated file are set aside. Its unused space isn't. */
+TEST(manifest, a_hole_is_not_taken_for_preallocated_space)
+{
+    run_variants(zero_preallocated_header, 2);
+}
+
+/* Any client can set a delete horizon, so only missing records show compaction. */
+TEST(manifest, a_delete_horizon_is_no_sign_of_compaction)
+{
+    struct manifest_row row = manifest_row_empty(0);
+
+    manifest_row_add(&row,
+                     &(struct batch_view){.len = BATCH_HEAD, .count = 1, .attributes = BATCH_DELETE_HORIZON});
+    CHECK(!row.compacted);
+}
+
+static void damage_tail_on_full_disk(struct run *r, struct log_world *w)
+{
+    run_checkpoint_at(r, 1);
+    run_append_until(r, 3);
+    run_flip(r, 1, BATCH_HEAD + 1, 1);
+    w->replicated = r->variant;
+    world_drop(w);
+    sim_disk_limit(r->sim, 1, 0);
+    CHECK_EQ(world_start(w, w->io), w->replicated ? E_OK : E_FULL);
+}
+
+/* If there is no space to set a damaged tail aside, only a log with other replicas opens without it. */
+TEST(manifest, a_full_disk_keeps_only_the_last_copy_of_a_tail)
+{
+    run_variants(damage_tail_on_full_disk, 2);
+}
+
+static void lengthen_compressed_batch(struct run *r, struct log_world *w)
+{
+    enum { LENGTH_BYTE = 9, CODEC_BYTE = 22 };
+
+    run_checkpoint_at(r, 1);
+    run_append_until(r, 3);
+    run_flip(r, 1, CODEC_BYTE, CODEC_GZIP);
+    run_flip(r, 1, LENGTH_BYTE, 1);
+    world_kill_and_start(w);
+    CHECK(world_has_set_aside(w, SET_ASIDE_UNCONFIRMED));
+}
+
+/* A compressed batch with a wrong length looks like a torn append. A single replica still sets the batches after it aside. */
+TEST(manifest, a_single_replica_keeps_what_only_looks_torn)
+{
+    run_variants(lengthen_compressed_batch, 1);
+}
+
+static void tear_batch_with_a_batch(struct run *r, struct log_world *w)
+{
+    struct bytes inner, outer;
+    struct batch_spec spec;
+    struct file *file;
+
+    (r->variant ? run_checkpoint_at : run_append_until)(r, 2);
+    world_batch(io_heap(w->io), 0, log_end(w->log) + 1, &inner);
+    batch_spec_init(&spec);
+    spec.v = &(struct batch_record){.value = bytes_slice(&inner)};
+    spec.n = 1;
+    bytes_init(&outer, io_heap(w->io));
+    batch_build(NULL, &spec, &outer);
+    CHECK_OK(log_append(w->log, &(struct log_append){.bytes = bytes_slice(&outer)}));
+    CHECK_OK(segment_file(log_active(w->log), SEGMENT_LOG, &file));
+    CHECK_OK(file_resize(file, log_size(w->log) - 1));
+    w->replicated = true;
+    world_kill_and_start(w);
+    world_check_whole(w, true);
+    CHECK(!world_has_set_aside(w, SET_ASIDE_UNCONFIRMED));
+    bytes_drop(&inner);
+    bytes_drop(&outer);
+}
+
+/* A torn last append is simply truncated, also if one of its values is a valid batch. */
+TEST(manifest, a_batch_in_a_torn_value_is_not_taken)
+{
+    run_variants(tear_batch_with_a_batch, 2);
+}
+
+static void append_in_epoch(struct log_world *w, int32_t epoch)
+{
+    struct batch_spec spec;
+    struct bytes batch;
+
+    batch_spec_init(&spec);
+    spec.v = &(struct batch_record){.value = SLICE("v")};
+    spec.n = 1;
+    bytes_init(&batch, io_heap(w->io));
+    batch_build(NULL, &spec, &batch);
+    CHECK_OK(log_append(w->log, &(struct log_append){.bytes = bytes_slice(&batch), .leader_epoch = epoch}));
+    bytes_drop(&batch);
+}
+
+static void begin_epoch(struct run *r, struct log_world *w)
+{
+    (r->variant ? run_checkpoint_at : run_append_until)(r, 2);
+    append_in_epoch(w, 50);
+    world_kill_and_start(w);
+    CHECK_EQ(epochs_latest(log_epochs(w->log)), 50);
+    CHECK_EQ(log_vouched_end(w->log), log_end(w->log));
+}
+
+/* After a kill, a log vouches for an intact epoch that has a single batch. */
+TEST(manifest, the_note_confirms_a_new_epoch)
+{
+    run_variants(begin_epoch, 2);
+}
+
+static void read_golden_note(struct run *r, struct log_world *w)
+{
+    static const uint8_t NOTE[] = {0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 3, 4};
+
+    run_append_until(r, 1);
+    CHECK_OK(whole_file_replace(w->io, DIR, EPOCH_NOTE_FILE, slice_of(NOTE, sizeof(NOTE))));
+    for (int32_t epoch = 6; epoch <= 8; epoch++)
+        CHECK_EQ(epoch_note_confirms(
+                     w->log, &(struct batch_view){.leader_epoch = epoch, .base_offset = 0x102, .crc = 0x304}),
+                 epoch == 7);
+}
+
+/* The note of the epoch keeps its format. */
+TEST(manifest, the_note_has_golden_bytes)
+{
+    run_variants(read_golden_note, 1);
+}
+
+static void raise_inner_epoch(struct run *r, struct log_world *w)
+{
+    run_checkpoint_at(r, 1);
+    run_append_until(r, 3);
+    run_flip(r, 1, EPOCH_AT + 3, 4);
+    w->replicated = true;
+    world_kill_and_start(w);
+    CHECK_EQ(log_end(w->log), w->base[1]);
+}
+
+/* A replica doesn't end with a batch whose epoch the next batch refutes. It would seem newer than the replicas that have the rest. */
+TEST(manifest, a_refuted_epoch_is_not_taken)
+{
+    run_variants(raise_inner_epoch, 1);
+}
+
+static void raise_last_epoch(struct run *r, struct log_world *w)
+{
+    (r->variant ? run_checkpoint_at : run_append_until)(r, 2);
+    run_append_until(r, 4);
+    run_flip(r, 3, EPOCH_AT + 3, 4);
+    for (int i = 0; i < 2; i++) {
+        world_kill_and_start(w);
+        CHECK_EQ(log_vouched_end(w->log), w->base[3]);
+        run_checkpoint_at(r, 4);
+    }
+}
+
+/* A log doesn't vouch for a leader epoch that only its last batch showed after a crash, even after another checkpoint. */
+TEST(manifest, an_epoch_from_the_disk_stays_unconfirmed)
+{
+    run_variants(raise_last_epoch, 2);
+}
+
+static void kill_after_cutting_manifest(struct run *r, struct log_world *w)
+{
+    struct manifest_segment cut;
+
+    run_checkpoint_at(r, 2);
+    cut = log_manifest_tip(w->log)->active;
+    w->terms++;
+    run_append_until(r, 3);
+    world_kill_and_start(w);
+    CHECK_OK(log_manifest_save_cut(w->log, 0, cut));
+    world_kill_and_start(w);
+    run_checkpoint_at(r, 3);
+    world_kill_and_start(w);
+    world_check_whole(w, true);
+}
+
+/* If a kill undoes the truncation of an unconfirmed leader epoch, the next manifest has that epoch again. */
+TEST(manifest, an_interrupted_truncation_loses_no_epoch)
+{
+    run_variants(kill_after_cutting_manifest, 1);
+}
+
+static void begin_epochs_anew(struct run *r, struct log_world *w)
+{
+    struct log_scrub scrub;
+
+    w->terms = 1;
+    run_append_until(r, 2);
+    w->terms = 0;
+    run_checkpoint_at(r, 4);
+    world_remove_manifest(w);
+    world_kill_and_start(w);
+    log_scrub_init(&scrub, w->log, 0, INT32_MAX);
+    CHECK_OK(log_task_run(&scrub.task, WORLD_T0));
+    CHECK_EQ(log_damage(w->log)->n, 0);
+    CHECK_EQ(epochs_latest(log_epochs(w->log)), 0);
+}
+
+/* The leader epochs of a log that was once copied into another cluster begin anew there. That is no damage. */
+TEST(manifest, epochs_that_began_anew_are_adopted)
+{
+    run_variants(begin_epochs_anew, 1);
+}
+
+static void append_after_deleting_all(struct run *r, struct log_world *w)
+{
+    run_append_until(r, 1);
+    CHECK_OK(log_start_set(w->log, w->base[1], w->base[1]));
+    run_checkpoint_at(r, 1);
+    run_checkpoint_at(r, 2);
+    world_kill_and_start(w);
+    CHECK_EQ(epochs_at(log_epochs(w->log), w->base[1]), w->epoch[1]);
+}
+
+/* If all records were deleted and more follow in the same leader epoch, a restart still knows that epoch. */
+TEST(manifest, an_emptied_log_saves_its_epoch_again)
+{
+    run_variants(append_after_deleting_all, 1);
+}
+
+static void restart_unverified(struct run *r, struct log_world *w)
+{
+    run_checkpoint_at(r, 2);
+    world_remove_manifest(w);
+    world_kill_and_start(w);
+    CHECK_OK(log_restart_at(w->log, w->base[1], 0));
+    CHECK(!log_is_verified(w->log));
+}
+
+/* A log that has lost its files may begin anew at the batch in which it ends. The other replicas still have to confirm that start. */
+TEST(manifest, a_log_that_begins_anew_stays_unverified)
+{
+    run_variants(restart_unverified, 1);
+}
+
+static void copy_a_gap(struct run *r, struct log_world *w)
+{
+    struct log_append a = {.origin = LOG_FROM_LEADER};
+    struct bytes b;
+
+    run_checkpoint_at(r, 1);
+    world_batch(io_heap(w->io), 0, 100, &b);
+    a.bytes = bytes_slice(&b);
+    CHECK_OK(log_append(w->log, &a));
+    CHECK(a.flush_due);
+    CHECK_OK(world_sync(w, LOG_SYNC_DATA));
+    world_kill_and_start(w);
+    CHECK(log_end(w->log) == 101 && log_is_verified(w->log) && log_was_compacted(w->log));
+    bytes_drop(&b);
+}
+
+/* A follower that has copied a gap must flush, and then a kill loses nothing after the gap. */
+TEST(manifest, a_copied_gap_is_flushed)
+{
+    run_variants(copy_a_gap, 1);
+}
+
+static void damage_without_manifest(struct run *r, struct log_world *w)
+{
+    static const int bytes[] = {LAST_OFFSET_BYTE, 9, BATCH_MAGIC_AT, BATCH_HEAD + 1};
+
+    w->config.segment_bytes = r->variant / 4 ? 1 << 20 : w->config.segment_bytes;
+    run_checkpoint_at(r, BATCHES);
+    world_remove_manifest(w);
+    CHECK_OK(sim_file_remove(r->sim, 1, WORLD_DIR "/" CHECKPOINT_RECOVERY));
+    run_flip(r, 3, bytes[r->variant % 4], 0x40);
+    world_kill_and_start(w);
+    CHECK(!log_is_verified(w->log) && log_end(w->log) == w->base[BATCHES]);
+    CHECK(!ranges_contain(log_damage(w->log), w->base[8]));
+}
+
+/* A log that has lost its manifest and its recovery point keeps what follows a damaged batch. */
+TEST(manifest, an_unverified_log_goes_on_after_damage)
+{
+    run_variants(damage_without_manifest, 8);
+}

@@ -22,12 +22,18 @@ static char *note_path(const struct log *log)
     return path;
 }
 
+/* The metadata log is elected by Raft, and the first epoch outranks no other. */
+static bool needs_note(const struct log *log, const struct batch_view *first)
+{
+    return !log->promised && first->leader_epoch != 0;
+}
+
 void epoch_note_write(struct log *log, const struct batch_view *first)
 {
     uint8_t note[NOTE_BYTES];
     char *path;
 
-    if (log->promised || first->leader_epoch == 0) /* the first epoch outranks no other */
+    if (!needs_note(log, first))
         return;
     if (log->config->durable) {
         log_require_manifest(log, first->last_offset + 1);
@@ -40,11 +46,14 @@ void epoch_note_write(struct log *log, const struct batch_view *first)
 
 bool epoch_note_confirms(const struct log *log, const struct batch_view *first)
 {
-    char *path = note_path(log);
     uint8_t expected[NOTE_BYTES];
     struct bytes found;
     bool matches;
+    char *path;
 
+    if (!needs_note(log, first))
+        return false;
+    path = note_path(log);
     bytes_init(&found, log->env->heap);
     matches = !whole_file_read(log->env->io, path, NOTE_BYTES, &found) &&
               slice_eq(bytes_slice(&found), encode_note(first, expected));

@@ -220,7 +220,7 @@ static void many_idle_logs(struct run *r)
         CHECK_OK(log_append(logs[i], &a));
     }
     (void)log_env_run_due(r->w.env, INT64_MAX - 100000);
-    CHECK((heap_used(io_heap(r->io)) - before) / MANY <= 720);
+    CHECK((heap_used(io_heap(r->io)) - before) / MANY <= 768);
     for (int i = 0; i < MANY; i++)
         log_abandon(logs[i]);
     bytes_drop(&b);

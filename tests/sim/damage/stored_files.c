@@ -1,4 +1,5 @@
 #include "stored_files.h"
+#include "log/reserve.h"
 #include "tests/sim/io/disk.h"
 #include <sys/param.h>
 
@@ -28,10 +29,17 @@ struct stored_files stored_files_list(struct sim *s, struct arena *a, int node, 
 
 struct stored_files stored_files_copy(struct sim *s, struct arena *a, int node)
 {
+    static uint8_t reserve[LOG_RESERVE_BYTES]; /* it is most of a disk, and no node reads it */
     struct stored_files files = stored_files_list(s, a, node, DISKS_ROOT, "");
 
-    for (int i = 0; i < files.n; i++)
-        files.v[i].bytes = stored_file_read(s, a, node, files.v[i].path);
+    for (int i = 0; i < files.n; i++) {
+        struct stored_file *f = &files.v[i];
+
+        if (path_ends_with(f->path, LOG_RESERVE_FILE) && sim_file_size(s, node, f->path) == sizeof(reserve))
+            f->bytes = slice_of(reserve, sizeof(reserve));
+        else
+            f->bytes = stored_file_read(s, a, node, f->path);
+    }
     return files;
 }
 

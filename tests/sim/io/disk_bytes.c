@@ -53,7 +53,7 @@ size_t pages_write(struct pages *p, int64_t at, const uint8_t *from, size_t len,
         if (!p->v[i]) {
             if (used && limit >= 0 && *used + DISK_PAGE > limit)
                 break;
-            p->v[i] = disk_check_allocation(calloc(1, DISK_PAGE));
+            p->v[i] = disk_check_allocation(n < DISK_PAGE ? calloc(1, DISK_PAGE) : malloc(DISK_PAGE));
             if (used)
                 *used += DISK_PAGE;
         }
@@ -76,12 +76,16 @@ void pages_drop(struct pages *p)
 
 void pages_copy(struct pages *to, const struct pages *from)
 {
-    pages_drop(to);
     pages_resize(to, from->size);
     for (size_t i = 0; i < from->n; i++) {
         to->state[i] = PAGE_COLD;
-        if (from->v[i])
-            memcpy(to->v[i] = disk_check_allocation(malloc(DISK_PAGE)), from->v[i], DISK_PAGE);
+        if (from->v[i]) {
+            to->v[i] = to->v[i] ?: disk_check_allocation(malloc(DISK_PAGE));
+            memcpy(to->v[i], from->v[i], DISK_PAGE);
+        } else {
+            free(to->v[i]);
+            to->v[i] = NULL;
+        }
     }
 }
 

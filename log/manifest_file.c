@@ -236,9 +236,14 @@ int64_t manifest_parse_name(const char *name)
     return slice_int(number, 1, OFFSET_MAX, &generation) ? generation : 0;
 }
 
+char *manifest_path(struct heap *heap, const char *dir, int64_t generation)
+{
+    return make_path(heap, dir, generation, ".deleted");
+}
+
 enum err manifest_read(struct io *io, const char *dir, int64_t generation, struct manifest *out)
 {
-    char *path = make_path(io_heap(io), dir, generation, ".deleted");
+    char *path = manifest_path(io_heap(io), dir, generation);
     struct bytes file;
     enum err err;
 
@@ -260,7 +265,7 @@ char *manifest_temporary_path(struct heap *heap, const char *dir, int64_t genera
 enum err manifest_install(struct io *io, const char *dir, int64_t generation)
 {
     char *from = manifest_temporary_path(io_heap(io), dir, generation);
-    char *to = make_path(io_heap(io), dir, generation, ".deleted");
+    char *to = manifest_path(io_heap(io), dir, generation);
     enum err err = path_move(io, from, to);
 
     heap_free(io_heap(io), from);

@@ -44,6 +44,7 @@ bool manifest_decode(struct heap *heap, struct slice bytes, struct manifest *out
 int64_t manifest_parse_name(const char *name); /* its generation; 0: it is another file's name */
 /* E_MALFORMED: it is missing, unreadable or invalid. Drop *out in any case. */
 enum err manifest_read(struct io *io, const char *dir, int64_t generation, struct manifest *out);
+char *manifest_path(struct heap *heap, const char *dir, int64_t generation); /* the caller frees it */
 /* A manifest is written to this path, synced, and installed. The caller frees the path. */
 char *manifest_temporary_path(struct heap *heap, const char *dir, int64_t generation);
 enum err manifest_install(struct io *io, const char *dir, int64_t generation);

@@ -3,6 +3,7 @@
 #include "log/damage/scan.h"
 #include "log/log_internal.h"
 #include "log/recovery/recovery.h"
+#include "log/whole_file.h"
 
 enum { SCRUB_AHEAD = 256 << 10 };
 
@@ -231,13 +232,34 @@ static enum err walk_stretch(struct stretch *x)
     return defer_if_malformed(x->s, check_txn_index(x), REINDEX_ABORTED);
 }
 
+/* Makes the next read of the file return what the disk has. E_MALFORMED: it is missing, or has a bad sector. */
+static enum err inspect_file(struct io *io, const char *path)
+{
+    uint8_t bytes[4096];
+    size_t got = sizeof(bytes);
+    int64_t at = 0;
+    struct file *file;
+    enum err err = file_open(io, path, 0, &file);
+
+    if (err)
+        return err == E_NOENT ? E_MALFORMED : err;
+    for (; !err && got == sizeof(bytes); at += (int64_t)got)
+        err = file_inspect(file, INSPECT_DISK, at, bytes, sizeof(bytes), &got);
+    file_drop_differing_cache(file, at);
+    file_unref(file);
+    return err == E_IO ? E_MALFORMED : err;
+}
+
 static enum err load_saved_epochs(struct log_scrub *scrub)
 {
     const struct log *view = scrub->task.view;
-    char *path = log_path(view);
-    enum err err = epochs_load(&scrub->saved_epochs, view->env->io, path);
+    char *dir = log_path(view), *path = path_join(view->env->heap, dir, EPOCHS_FILE);
+    enum err err = inspect_file(view->env->io, path);
 
+    if (!err)
+        err = epochs_load(&scrub->saved_epochs, view->env->io, dir);
     heap_free(view->env->heap, path);
+    heap_free(view->env->heap, dir);
     return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
 }
 
@@ -245,13 +267,16 @@ static enum err load_saved_epochs(struct log_scrub *scrub)
 static enum err check_manifest(struct log_scrub *scrub)
 {
     const struct log *view = scrub->task.view;
-    char *path = log_path(view);
-    struct manifest m;
-    enum err err = manifest_read(view->env->io, path, view->manifest.tip.generation, &m);
+    char *dir = log_path(view), *path = manifest_path(view->env->heap, dir, view->manifest.tip.generation);
+    struct manifest m = {.epochs.heap = view->env->heap};
+    enum err err = inspect_file(view->env->io, path);
 
+    if (!err)
+        err = manifest_read(view->env->io, dir, view->manifest.tip.generation, &m);
     scrub->wrong_manifest = err || m.tip.manifest_crc != view->manifest.tip.manifest_crc;
     manifest_drop(&m);
     heap_free(view->env->heap, path);
+    heap_free(view->env->heap, dir);
     return err == E_MALFORMED ? E_OK : err;
 }
 

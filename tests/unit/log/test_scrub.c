@@ -2,6 +2,7 @@
 #include "log/aborted.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
+#include "log/manifest_file.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>
 
@@ -123,6 +124,31 @@ static void scrub_wrong_epochs_file(struct run *r)
 TEST(scrub, finds_a_lost_epochs_file)
 {
     run(scrub_wrong_epochs_file);
+}
+
+static void scrub_hidden_bad_sectors(struct run *r)
+{
+    static const char epochs[] = WORLD_DIR "/" WORLD_LOG "/" EPOCHS_FILE;
+    char *manifest;
+
+    CHECK_OK(log_sync(&r->w.log, 1, LOG_SYNC_ALL));
+    manifest =
+        manifest_path(io_heap(r->w.io), WORLD_DIR "/" WORLD_LOG, log_manifest_tip(r->w.log)->generation);
+    for (int i = 0; i < 2; i++) {
+        const char *path = i == 0 ? manifest : epochs;
+
+        CHECK_OK(sim_file_spoil(r->sim, 1, path, 0, 1));
+        (void)scrub_log(r, INT32_MAX);
+        CHECK_OK(log_sync(&r->w.log, 1, LOG_SYNC_ALL));
+        CHECK(!sim_file_is_spoiled(r->sim, 1, path, 0, 1));
+    }
+    heap_free(io_heap(r->w.io), manifest);
+}
+
+/* The manifest and leader-epoch-checkpoint are replaced if they have a bad sector, although the page cache hides it. */
+TEST(scrub, finds_bad_sectors_in_small_files)
+{
+    run(scrub_hidden_bad_sectors);
 }
 
 /* Checks that a scrub has the file rebuilt as it was. */

@@ -293,7 +293,7 @@ static enum election_outcome outcome_of(const struct log_election *e)
     }
     if (is_loading && !(e->is_overdue && logs >= 2))
         return e->unclean == UNCLEAN_REQUESTED && e->timed_out ? ELECTION_UNCLEAN : ELECTION_WAITS;
-    if (is_complete && (logs >= 2 || logs == witnesses))
+    if (is_complete && logs == witnesses)
         return witnesses > 0 ? ELECTION_CLEAN : ELECTION_UNCLEAN;
     if (!e->timed_out && e->unclean != UNCLEAN_REQUESTED)
         return ELECTION_WAITS;

@@ -283,7 +283,7 @@ static void ask_for_vote(struct repair_round *r, int32_t broker)
     const struct sample_votes *v = &r->votes;
     const struct replica_query query = {.broker = broker,
                                         .offset = r->asked_offset,
-                                        .max_bytes = v->reads_records ? PIECE_BYTES : 0,
+                                        .max_bytes = v->reads_records || v->checks_expiry ? PIECE_BYTES : 0,
                                         .headers_end =
                                             v->sample->kind == SAMPLE_HEADERS ? v->sample->offsets.end : 0,
                                         .headers_crc = v->headers_crc};

@@ -167,8 +167,19 @@ int64_t sample_offset(const struct log_sample *s)
     return s->kind == SAMPLE_START ? s->offsets.end - 1 : s->offsets.first;
 }
 
-/* Each replica applies retention by itself, so their starts differ. The other's last batch before our start shows whether that is the reason. */
-static enum vote vote_on_start(const struct sample_votes *v, const struct replica_facts *other,
+static bool have_all_expired(const struct sample_votes *v, struct slice batches)
+{
+    struct batch_view b;
+
+    while (!batch_next(&batches, &b) && b.base_offset < v->sample->offsets.end)
+        if (b.max_timestamp >= v->expired_ms)
+            return false;
+    return true;
+}
+
+/* Each replica applies retention by itself, so their starts differ. That is the reason only if all that the other has before our start has
+ * expired. Its last batch there is asked for first, but timestamps needn't rise. */
+static enum vote vote_on_start(struct sample_votes *v, const struct replica_facts *other,
                                const struct repair_piece *piece, int64_t *offset)
 {
     const int64_t start = v->sample->offsets.end, last = (other->end < start ? other->end : start) - 1;
@@ -176,6 +187,12 @@ static enum vote vote_on_start(const struct sample_votes *v, const struct replic
 
     if (other->start >= start)
         return VOTE_FOR;
+    if (v->checks_expiry && have_all_expired(v, piece->batches)) {
+        *offset = piece->end;
+        return *offset > last ? VOTE_FOR : VOTE_ASK_AGAIN;
+    }
+    if (v->checks_expiry)
+        return VOTE_AGAINST;
     if (other->start < 0 && piece->is_lacking) /* it has deleted the offset, or it is far behind */
         return other->agrees ? VOTE_FOR : VOTE_ABSTAIN;
     if (other->end <= other->start || (other->end < start && v->sample->is_within_segment))
@@ -185,8 +202,12 @@ static enum vote vote_on_start(const struct sample_votes *v, const struct replic
         return VOTE_ASK_AGAIN;
     }
     if (*offset == last && !batch_head(piece->batches, &before) && before.max_timestamp >= 0 &&
-        before.max_timestamp < v->expired_ms)
-        return VOTE_FOR;
+        before.max_timestamp < v->expired_ms) {
+        /* weir 0.1.0 doesn't say where to begin. */
+        v->checks_expiry = other->start >= 0 && v->expired_ms < INT64_MAX;
+        *offset = other->start;
+        return v->checks_expiry ? VOTE_ASK_AGAIN : VOTE_FOR;
+    }
     if (other->start < 0 && *offset > 0) { /* only then does weir 0.1.0 show its start */
         *offset = 0;
         return VOTE_ASK_AGAIN;
@@ -281,6 +302,7 @@ bool sample_count_vote(struct sample_votes *v, const struct replica_facts *other
         vote = vote_on_headers(v, other, piece, offset);
     if (vote != VOTE_ASK_AGAIN)
         v->headers_crc = 0;
+    v->checks_expiry &= vote == VOTE_ASK_AGAIN;
     v->has_damaged_replica |= other->is_damaged && piece->is_lacking && v->sample->kind != SAMPLE_START;
     v->is_confirmed |= vote == VOTE_FOR;
     v->n_silent += vote == VOTE_SILENT || (vote == VOTE_ABSTAIN && !other->agrees && v->awaits_agreement);

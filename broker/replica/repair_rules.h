@@ -85,6 +85,7 @@ struct sample_votes {
     bool reads_records; /* rule 11 */
     /* They begin zeroed. */
     uint32_t headers_crc; /* of the replica that is being asked, so far */
+    bool checks_expiry;   /* its batches before our start are being read */
     bool has_unread_replica, has_damaged_replica;
     bool is_confirmed;
     bool

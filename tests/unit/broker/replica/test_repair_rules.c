@@ -123,6 +123,36 @@ TEST_EACH(repair_rules, the_other_replicas_decide_about_a_sample, votes)
     heap_drop(heap);
 }
 
+/* Retention explains a later start only if every batch before it has expired, in whatever order their timestamps are. */
+TEST(repair_rules, one_unexpired_batch_refutes_a_start)
+{
+    const struct log_sample sample = {.kind = SAMPLE_START, .offsets = {0, 3}};
+    const struct replica_facts other = {.has_answered = true, .agrees = true, .end = 9};
+    struct heap *heap = heap_new(false);
+    struct batch_spec spec;
+    struct bytes batch;
+
+    bytes_init(&batch, heap);
+    for (int unexpired = 0; unexpired <= sample.offsets.end; unexpired++) {
+        struct sample_votes v = {.sample = &sample, .expired_ms = 100};
+        int64_t offset = sample_offset(&sample);
+        struct repair_piece piece;
+
+        do {
+            batch_spec_init(&spec);
+            spec.base_offset = offset;
+            spec.v = &(struct batch_record){.timestamp = offset == unexpired ? 100 : 99};
+            spec.n = 1;
+            batch.len = 0;
+            batch_build(NULL, &spec, &batch);
+            piece = (struct repair_piece){.end = offset + 1, .batches = bytes_slice(&batch)};
+        } while (!sample_count_vote(&v, &other, &piece, &offset));
+        CHECK_EQ(sample_verdict(&v), unexpired < sample.offsets.end ? VERDICT_WRONG : VERDICT_RIGHT);
+    }
+    bytes_drop(&batch);
+    heap_drop(heap);
+}
+
 /* The only other replica ends before the offsets that a log lacks. That confirms neither a later start nor a gap. */
 TEST(repair_rules, a_replica_that_is_behind_confirms_no_loss)
 {

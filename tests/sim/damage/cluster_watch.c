@@ -28,8 +28,9 @@ static void read_image(struct cluster_watch *v, const struct image *image)
 
         p->state = (struct partition_state){0};
         if (now)
-            p->state = (struct partition_state){now->leader, now->leader_epoch,
-                                                set_of(partition_replicas(now)), set_of(partition_isr(now))};
+            p->state = (struct partition_state){
+                now->leader, now->leader_epoch, set_of(partition_replicas(now)), set_of(partition_isr(now)),
+                set_of((struct ids){partition_elr(now).v - now->n_adding, now->n_adding})};
     }
 }
 

@@ -13,7 +13,7 @@ enum { TOPIC_COMPACTED = 1, TOPIC_TRIMMED = 2, TOPIC_PRUNED = 4 /* trimmed, what
 
 struct partition_state {
     int32_t leader, leader_epoch; /* a leader is above 0 */
-    uint32_t replicas, isr;
+    uint32_t replicas, isr, adding;
 };
 
 struct viewed_partition {

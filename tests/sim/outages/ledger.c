@@ -320,8 +320,7 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
 {
     uint32_t joined = now.isr & ~a->state.isr;
     /* The end of one move and the beginning of the next may commit together. */
-    bool may_end_move = __builtin_popcount(a->state.replicas) > REPLICAS &&
-                        __builtin_popcount(now.isr) == REPLICAS && now.leader_epoch > a->state.leader_epoch;
+    uint32_t added_again = now.leader_epoch > a->state.leader_epoch ? now.adding & ~now.isr : 0;
 
     review_account(l, a);
     tell(l, a, "leader %d in epoch %d, ISR %d of %d", now.leader, now.leader_epoch, digits_of(now.isr),
@@ -343,7 +342,7 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
         if (e->keepers && !(e->keepers & now.replicas) && e->was_hit && !l->rules.durable &&
             now.isr & l->absent & ~l->bad)
             grant_exception(l, a, e, DESTROYED);
-        e->keepers &= may_end_move && e->keepers & now.isr ? now.isr : now.replicas;
+        e->keepers &= e->keepers & now.isr ? now.replicas & ~added_again : now.replicas;
     }
 }
 

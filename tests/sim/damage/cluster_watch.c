@@ -1,6 +1,8 @@
 #include "cluster_watch.h"
 #include "base/check.h"
 #include "broker/controller/control_internal.h"
+#include "log/manifest_file.h"
+#include "stored_files.h"
 #include <stdio.h>
 
 /* ---- the metadata ---- */
@@ -106,6 +108,48 @@ static const char *find_own_flaw(const struct replica_files *r)
     return r->flaw ?: replica_check_indexes(r) ?: replica_check_epochs(r) ?: replica_check_aborted(r);
 }
 
+static bool has_compacted_away(const struct replica_files *r, int64_t first, int64_t end)
+{
+    for (int i = 0; i < r->batches.n; i++) {
+        const struct batch_view *v = &r->batches.v[i].view;
+
+        if (v->count > 0 && v->last_offset >= first && v->base_offset < end)
+            return false;
+    }
+    return r->end >= end;
+}
+
+static bool ends_as_in_manifest(const struct replica_files *r, const struct stored_segment *s)
+{
+    struct stored_files files = stored_files_list(r->s, r->arena, r->node, r->dir, MANIFEST_PREFIX);
+    const struct manifest_row *row;
+    struct manifest m;
+    bool does;
+
+    if (files.n != 1)
+        return false;
+    does = manifest_decode(r->arena->heap, stored_file_read(r->s, r->arena, r->node, files.v[0].path), &m) &&
+           !m.unverified && (row = manifest_find_row(&m, s->base)) && row->end == s->end;
+    manifest_drop(&m);
+    return does;
+}
+
+/* A log that has lost batches along with its manifest needn't get back what compaction has removed from another replica. */
+static const char *check_gaps(const struct replica_files *r, const struct replica_files *all, int n)
+{
+    for (int i = 0; i + 1 < r->segments.n; i++) {
+        const struct stored_segment *s = &r->segments.v[i];
+        bool is_right = s->end == s[1].base || (r->partition->trimmed && s[1].base <= r->log_start);
+
+        for (int k = 0; k < n && !is_right; k++)
+            is_right =
+                &all[k] != r && has_compacted_away(&all[k], s->end, s[1].base) && ends_as_in_manifest(r, s);
+        if (!is_right)
+            return arena_printf(r->arena, "%s follows offset %lld", s[1].path, (long long)s->end - 1);
+    }
+    return NULL;
+}
+
 /* Returns where an intact replica ends. */
 static int64_t find_end(const struct cluster_watch *v, const struct viewed_partition *p, struct arena *a)
 {
@@ -129,6 +173,7 @@ const char *cluster_watch_find_flaw(const struct cluster_watch *v, const struct 
         if (!(p->state.replicas & NODE_BIT(node)))
             continue;
         names[n] = p->name;
+        names[n].allows_gaps = p->name.compacted;
         names[n].skips_leftovers = v->unread & NODE_BIT(node);
         names[n].end = names[n].skips_leftovers ? find_end(v, p, a) : -1;
         replicas[n] = replica_files_read(v->s, a, node, &names[n]);
@@ -137,7 +182,8 @@ const char *cluster_watch_find_flaw(const struct cluster_watch *v, const struct 
     }
     for (int i = 0; i < n; i++)
         for (int k = 0; k < n; k++)
-            if ((flaw = compare_replicas(&replicas[i], &replicas[k])))
+            if ((flaw =
+                     compare_replicas(&replicas[i], &replicas[k]) ?: check_gaps(&replicas[i], replicas, n)))
                 return arena_printf(a, "%s on node %d: %s", name, replicas[i].node, flaw);
     return NULL;
 }

@@ -51,9 +51,10 @@ static void forgive_deleted(struct replica_files *r, int64_t offset)
 /* Compaction leaves gaps within a segment, but keeps its last batch. */
 static void read_batches(struct replica_files *r, int segment)
 {
-    const struct stored_segment *s = &r->segments.v[segment];
+    struct stored_segment *s = &r->segments.v[segment];
+    bool may_skip = segment > 0 ? r->partition->allows_gaps : r->partition->trimmed;
 
-    if (s->base != r->end && (segment > 0 || !r->partition->trimmed))
+    if (s->base < r->end || (s->base > r->end && !may_skip))
         NOTE_FLAW(r, "%s follows offset %lld", s->path, (long long)r->end - 1);
     forgive_deleted(r, s->base);
     r->end = s->base;
@@ -76,6 +77,7 @@ static void read_batches(struct replica_files *r, int segment)
         r->end = v.last_offset + 1;
         at += v.len;
     }
+    s->end = r->end;
 }
 
 /* ---- the directory ---- */
@@ -98,7 +100,7 @@ static void on_file_listed(void *arg, const char *path, bool is_dir, int64_t siz
 
     if (swap || strcmp(suffix, ".log") == 0)
         *vector_add(r->arena, &r->segments) =
-            (struct stored_segment){offset, arena_str(r->arena, SLICE(path)), read_file(r, path)};
+            (struct stored_segment){offset, arena_str(r->arena, SLICE(path)), read_file(r, path), offset};
 }
 
 static void on_any_file(void *arg, const char *path, bool is_dir, int64_t size)

@@ -14,7 +14,8 @@ struct partition_name {
     int64_t deleted_below; /* a user has asked for that */
     /* Ignores what a running node needn't know: a segment that begins within another or at `end`, and surplus rows in the active indexes. */
     bool skips_leftovers;
-    int64_t end; /* of the other replicas */
+    int64_t end;      /* of the other replicas */
+    bool allows_gaps; /* between segments; the caller judges them */
 };
 
 struct stored_batch {
@@ -27,6 +28,7 @@ struct stored_segment {
     int64_t base;
     const char *path; /* of its .log */
     struct slice bytes;
+    int64_t end; /* after its last batch */
 };
 
 struct replica_files {

@@ -121,7 +121,8 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     from.tip = s->tip;
     /* A power cut may undo the rename that has deleted a topic of this name, and lose a partition.metadata that was never synced.
      * A log's first sync includes that file, so this sets no synced records aside. */
-    from.needs_id = !from.past.clean && !from.past.same_boot && s->recovery_point == 0;
+    from.needs_id =
+        !from.past.clean && !from.past.same_boot && s->recovery_point == 0 && s->tip.generation == 0;
     return from;
 }
 

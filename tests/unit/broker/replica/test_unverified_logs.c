@@ -485,3 +485,25 @@ TEST(unverified_logs, a_raised_last_offset_does_not_lengthen_the_log)
         CHECK_EQ(segment_crc(&w, i), crc);
     three_nodes_drop(&w);
 }
+
+/* A folder without a topic id isn't taken for a deleted topic's if the checkpoint knows that its log has had a manifest. */
+TEST(unverified_logs, the_checkpoint_vouches_for_a_folder_without_an_id)
+{
+    struct three_nodes w;
+    int64_t size;
+
+    write_and_stop(&w, "delete");
+    size = SEGMENTS * three_nodes_replica_size(&w, 0, 0);
+    for (int i = 0; i < N; i++)
+        weir_node_start(w.v[i]);
+    three_nodes_run(&w, WAIT_MS);
+    weir_node_crash(w.v[0], SIM_POWER);
+    remove_files(&w, 0, FOLDER "/weir-manifest");
+    remove_files(&w, 0, FOLDER "/partition.metadata");
+    remove_files(&w, 0, "recovery-point-offset-checkpoint");
+    weir_node_start(w.v[0]);
+    settle(&w);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_partition_stray), 0);
+    check_whole_and_verified(&w, 0, size, false);
+    three_nodes_drop(&w);
+}

@@ -6,6 +6,7 @@
  * The pool does the flush (storage/flush.h). replication.h decides how far the high watermark rises. */
 #include "base/cover.h"
 #include "broker/replica/partitions_internal.h"
+#include "broker/replica/repair.h"
 
 /* ---- the append ---- */
 
@@ -94,7 +95,8 @@ bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch)
 
 bool partition_store_epoch(struct partition *p)
 {
-    if (log_is_lent(p->log) || !partition_owes_epoch(p, p->rep.leader_epoch))
+    if (log_is_lent(p->log) || !partition_agrees_with_leader(p) ||
+        !partition_owes_epoch(p, p->rep.leader_epoch))
         return false;
     COVER(replica_stores_the_epoch_for_older_records);
     return log_raise_followed_epoch(p->log, p->rep.leader_epoch);

@@ -30,11 +30,12 @@ bool follower_agrees_with_leader(const struct partition *p)
 
 static void note_agreement(struct partitions *ps, struct partition *p)
 {
-    (void)partition_store_epoch(p);
-    if (p->follower.agrees)
-        return;
+    const bool is_new = !p->follower.agrees;
+
     p->follower.agrees = true;
-    repair_retry(ps, p);
+    (void)partition_store_epoch(p);
+    if (is_new)
+        repair_retry(ps, p);
 }
 
 /* The response has no error, or OFFSET_OUT_OF_RANGE. */

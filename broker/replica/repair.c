@@ -333,9 +333,11 @@ enum err partition_skip_damage(struct partitions *ps, struct partition *p, struc
 
 /* ---- a replica as the source ---- */
 
+/* A leader outside the ISR is a new process, whose image still shows what the last one led. */
 bool partition_agrees_with_leader(const struct partition *p)
 {
-    return p->rep.role == ROLE_LEADER || (p->rep.role == ROLE_FOLLOWER && follower_agrees_with_leader(p));
+    return (p->rep.role == ROLE_LEADER && p->rep.in_isr) ||
+           (p->rep.role == ROLE_FOLLOWER && follower_agrees_with_leader(p));
 }
 
 /* An unverified log doesn't know its past. */

@@ -1,5 +1,6 @@
 /* Three whole nodes, and a partition on two of them that loses its ISR. tests/unit/metadata/test_election.c tests the rules. */
 #include "broker/replica/partitions.h"
+#include "broker/replica/repair.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { SETTLE_MS = 20000 }; /* more than a session and leader.election.timeout.ms together */
@@ -103,6 +104,34 @@ static struct partition *replica(const struct three_nodes *w, int i)
 
     return partition_find_loaded(partition_loop(control->node, t->name, 0)->partitions,
                                  &(struct partition_id){t->id, 0});
+}
+
+static bool has_leader_loaded(void *w)
+{
+    enum { LOGS = 2 }; /* with the metadata log */
+
+    return three_nodes_log_count(w, 0, TR_log_recovered) >= LOGS && replica(w, 0);
+}
+
+/* A restarted leader may have any log. Although its first image still names it, it doesn't take that log for the leader's. */
+TEST(log_elections, an_old_image_does_not_make_a_log_the_leaders)
+{
+    struct three_nodes w;
+
+    start(&w);
+    for (int i = 0; i < 3; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    sim_disk_slow(w.sim, 3, "/data/0/__cluster_metadata-0", 50 * NS_PER_MS, SIM_FOREVER);
+    weir_node_start(w.v[0]);
+    weir_node_start(w.v[2]);
+    CHECK(sim_run(w.sim, has_leader_loaded, &w, SETTLE_MS * NS_PER_MS));
+    CHECK_EQ(
+        image_partition(image_topic_by_name(control_image(weir_node_control(w.v[0])), SLICE("t")), 0)->leader,
+        1);
+    CHECK(!partition_agrees_with_leader(replica(&w, 0)));
+    weir_node_start(w.v[1]);
+    three_nodes_run(&w, SETTLE_MS);
+    three_nodes_drop(&w);
 }
 
 static bool has_committed(void *arg)

@@ -24,7 +24,8 @@ struct damaged_replica {
     int64_t found_ms;
     int64_t waiting_since_ms; /* for log.verification.timeout.ms */
     bool is_waiting;
-    bool may_be_followed; /* although it is unverified: partition_holds_back_followers() */
+    bool may_be_followed;  /* although it is unverified: partition_holds_back_followers() */
+    int64_t contested_end; /* of the last comparison */
     enum repair_state state;
     enum replica_damage reported;
     enum repair_obstacle logged;
@@ -141,6 +142,8 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     d->next.doubts_tail &= !result->is_confirmed;
     d->next.is_copy |= result->has_copied_log;
     note_waiting(d, result);
+    if (result->was_compared)
+        d->contested_end = result->contested_end;
     d->may_be_followed |= result->was_compared || has_timed_out(d);
     if (result->has_progressed)
         backoff_reset(&d->backoff);
@@ -283,6 +286,12 @@ void repair_check_loaded(struct partitions *ps, struct partition *p)
 bool partition_holds_back_followers(const struct partition *p)
 {
     return !log_is_verified(p->log) && !(p->damaged && p->damaged->may_be_followed);
+}
+
+bool partition_withholds_gap(const struct partition *p, int64_t offset)
+{
+    return !log_is_verified(p->log) && log_is_between_segments(p->log, offset) &&
+           (partition_holds_back_followers(p) || offset < p->damaged->contested_end);
 }
 
 void repair_alert_leader(struct partitions *ps, struct partition *p)

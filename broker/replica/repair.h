@@ -50,6 +50,9 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 /* True while followers must neither truncate to this log nor copy its gaps: it is unverified, and the replicas that run have yet to judge
  * it. Those that are down aren't awaited for this, because the partition may need its followers to take writes. */
 bool partition_holds_back_followers(const struct partition *p);
+/* True if a follower must not pass over a gap at `offset`: as above, or another replica has records there. That one goes on, and is copied
+ * when it has caught up. */
+bool partition_withholds_gap(const struct partition *p, int64_t offset);
 /* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
 bool partition_agrees_with_leader(const struct partition *p);
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p);

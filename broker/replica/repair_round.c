@@ -381,6 +381,8 @@ static bool judge_sample(struct repair_round *r)
     r->n_right += verdict == VERDICT_RIGHT;
     if (verdict != VERDICT_RIGHT && v->weight_against > 0) {
         r->result.has_objection = true;
+        if (v->sample->kind == SAMPLE_GAP)
+            r->result.contested_end = v->contested_end;
         r->has_contested_batch |=
             v->sample->kind == SAMPLE_BATCH || (v->sample->kind == SAMPLE_HEADERS && !may_be_compaction);
     }

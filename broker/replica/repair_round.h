@@ -49,6 +49,7 @@ struct round_result {
     bool has_objection; /* a replica is against a sample that isn't right */
     bool was_compared;  /* the running replicas have had time to answer, and none is against a batch */
     enum repair_obstacle obstacle;
+    int64_t contested_end; /* below it, another replica has records in a gap of this log */
 };
 
 struct repair_round {

@@ -307,6 +307,9 @@ bool sample_count_vote(struct sample_votes *v, const struct replica_facts *other
     v->is_confirmed |= vote == VOTE_FOR;
     v->n_silent += vote == VOTE_SILENT || (vote == VOTE_ABSTAIN && !other->agrees && v->awaits_agreement);
     if (vote == VOTE_AGAINST) {
+        const int64_t reach = other->end < v->sample->offsets.end ? other->end : v->sample->offsets.end;
+
+        v->contested_end = reach > v->contested_end ? reach : v->contested_end;
         v->weight_against += other->is_verified && !v->is_verified ? 2 : 1;
         v->has_source |= other->agrees && other->end >= v->sample->offsets.end;
         v->start = other->start > v->start ? other->start : v->start;

@@ -90,6 +90,7 @@ struct sample_votes {
     bool is_confirmed;
     bool
         has_source; /* one of those who are against it agrees with the leader, and has the sample's offsets */
+    int64_t contested_end; /* how far those reach into the sample */
     int n_silent;
     int weight_against; /* 2 refutes a batch */
     int64_t start;      /* the highest start of those who are against it */

@@ -77,8 +77,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     if (log_may_have_lost(partition_log(read->partition), part->offset))
         return E_CORRUPT_MESSAGE;
     /* A follower that had copied a gap would confirm it. */
-    if (read->reader->is_broker && partition_holds_back_followers(read->partition) &&
-        log_is_between_segments(partition_log(read->partition), part->offset))
+    if (read->reader->is_broker && partition_withholds_gap(read->partition, part->offset))
         return E_REPLICA_NOT_AVAILABLE;
     partition_check_if_refetched(read->owner->partitions, read->partition, read->reader->kind->watches,
                                  part->offset);

@@ -213,6 +213,29 @@ TEST(unverified_logs, a_gap_within_a_segment_is_filled)
     three_nodes_drop(&w);
 }
 
+/* The leader has lost offsets 1 and 2 of a compacted log. One follower ends before them, and gets offset 1, which only the other has. */
+TEST(unverified_logs, a_follower_does_not_copy_a_refuted_gap)
+{
+    struct three_nodes w;
+    int64_t batch_size;
+
+    write_and_stop(&w, "compact");
+    batch_size = three_nodes_replica_size(&w, 0, 0);
+    for (int i = 0; i < N; i++) {
+        remove_files(&w, i, FOLDER "/00000000000000000002.");
+        if (i != 1)
+            remove_files(&w, i, FOLDER "/00000000000000000001.");
+        if (i != 0) {
+            remove_files(&w, i, FOLDER "/00000000000000000003.");
+            remove_files(&w, i, "offset-checkpoint");
+        }
+    }
+    start_without_manifests(&w);
+    for (int i = 0; i < N; i++)
+        check_whole_and_verified(&w, i, (SEGMENTS - 1) * batch_size, i == 0);
+    three_nodes_drop(&w);
+}
+
 /* t-0 has one batch in each segment, on nodes 0 and 1. Node 1 has died, and then node 0 was stopped. */
 static struct uuid write_and_outlive(struct three_nodes *w)
 {

@@ -29,6 +29,12 @@ struct stretch {
 
 /* ---- .index and .timeindex; E_MALFORMED: a row is wrong or missing ---- */
 
+static void note_indexed_offset(struct log_scrub *scrub, int64_t offset)
+{
+    if (offset < INT64_MAX && offset > scrub->indexed_offset)
+        scrub->indexed_offset = offset;
+}
+
 static enum err check_index_row(struct stretch *x, const struct batch_view *v, int64_t at)
 {
     struct index_row row = {.offset = INT64_MAX, .at = INT64_MAX};
@@ -36,6 +42,7 @@ static enum err check_index_row(struct stretch *x, const struct batch_view *v, i
 
     if (err)
         return err;
+    note_indexed_offset(x->scrub, row.offset);
     if (x->s->log->shared_with_kafka && row.at <= at) /* segment_walk_row() checks where such a row begins */
         row.at = row.offset > v->last_offset ? at + (int64_t)v->len : at;
     if (row.offset > v->last_offset && row.at > at)
@@ -53,8 +60,7 @@ static enum err check_time_row(struct stretch *x, const struct batch_view *v)
 
     if (err)
         return err;
-    if (row.offset < INT64_MAX)
-        x->scrub->time_row_offset = row.offset;
+    note_indexed_offset(x->scrub, row.offset);
     if (row.offset > v->last_offset)
         return row.timestamp >= v->max_timestamp ? E_OK : E_MALFORMED;
     x->time_i++;
@@ -401,7 +407,7 @@ static enum err end_stretch(struct log_task *task, enum err err)
         return E_CANCELED;
     ranges_add_all(&scrub->damage, view->env->heap, log_damage(view));
     scrub->bytes_read = (int64_t)view->env->cold.peeked;
-    if (scrub->time_row_offset >= task->log->end) /* the walk took it for the row of a later append */
+    if (scrub->indexed_offset >= task->log->end) /* the walk took it for the row of a later append */
         view->segments[0]->to_reindex |= REINDEX_INDEXES;
     scrub->wrong_index = view->segments[0]->to_reindex != 0;
     return err ? err : save_progress(scrub);

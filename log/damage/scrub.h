@@ -30,9 +30,9 @@ struct log_scrub {
     /* ---- scrub.c's own ---- */
     int64_t max_bytes;
     struct manifest_row seen;
-    bool active;             /* the segment may grow, and its last index rows may still be in memory */
-    int64_t time_row_offset; /* the last that .timeindex was seen to name */
-    bool is_first;           /* the stretch begins at the log's start */
+    bool active;            /* the segment may grow, and its last index rows may still be in memory */
+    int64_t indexed_offset; /* the highest that a row of an index has named */
+    bool is_first;          /* the stretch begins at the log's start */
     bool wrong_manifest;
     int64_t found_generation;   /* of the newest manifest in the directory */
     struct ranges bases;        /* at which the log has a segment, or may roll one */

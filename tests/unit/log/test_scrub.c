@@ -274,10 +274,21 @@ static void scrub_idle_log(struct run *r)
     heap_free(io_heap(r->w.io), path);
 }
 
+static void scrub_idle_index(struct run *r)
+{
+    char *path = segment_path(log_active(r->w.log), SEGMENT_INDEX, "");
+
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
+    CHECK_OK(sim_file_spoil(r->sim, 1, path, 0, 1));
+    CHECK_EQ(scrub_log(r, INT32_MAX).wrong_indexes, 1);
+    heap_free(io_heap(r->w.io), path);
+}
+
 /* An idle log never rolls. The page cache must not hide a bad sector of its active segment for ever. */
 TEST(scrub, reads_an_idle_active_segment_from_the_disk)
 {
     run(scrub_idle_log);
+    run(scrub_idle_index);
 }
 
 static void scrub_cold_log(struct run *r)

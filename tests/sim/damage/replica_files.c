@@ -135,6 +135,10 @@ static struct replica_files read_in_log_dir(struct replica_files r, const char *
             vector_remove(&r.segments, i, 1);
         else
             read_batches(&r, i++);
+    if (r.flaw && r.end <= r.log_start && r.log_start <= partition->deleted_below) { /* all is deleted */
+        r.end = r.log_start;
+        forgive_deleted(&r, r.end);
+    }
     if (r.end < r.recovery_point)
         NOTE_FLAW(&r, "%s ends at %lld, before its recovery point %lld", r.dir, (long long)r.end,
                   (long long)r.recovery_point);

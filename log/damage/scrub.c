@@ -314,8 +314,11 @@ static enum err scrub_stretch(struct log_task *task)
     struct stretch x = {.scrub = scrub, .s = task->view->segments[0], .first = scrub->seen.end};
     int64_t most = scrub->max_bytes < x.s->size ? scrub->max_bytes : x.s->size;
     size_t ahead = most < SCRUB_AHEAD ? (size_t)most : SCRUB_AHEAD;
+    struct file *file;
     enum err err = log_restore_dir(task->view);
 
+    if (!err && x.s->size == 0) /* for trim_file(): a walk opens no empty segment */
+        err = segment_file(x.s, SEGMENT_LOG, &file);
     if (err || (err = segment_scan_open(&x.walk, x.s, &scrub->seen, ahead)))
         return err;
     producers_init(&x.producers, env->heap, env->seed);
@@ -370,6 +373,12 @@ static enum err trim_file(struct segment *copy, enum segment_file kind, int64_t 
     return file_resize(file, expected);
 }
 
+/* No offset leads to an empty active segment, but its files may have junk too. */
+static bool is_at_empty_segment(const struct log *log, int64_t offset)
+{
+    return offset == log->end && log->segments_n > 0 && log_active(log)->base == offset;
+}
+
 static enum err save_progress(struct log_scrub *scrub)
 {
     struct segment *copy = scrub->task.view->segments[0], *s = log_segment_at(scrub->task.log, copy->base);
@@ -383,6 +392,7 @@ static enum err save_progress(struct log_scrub *scrub)
         return E_OK;
     }
     segment_scans_drop(s);
+    scrub->is_partial = !scrub->active && is_at_empty_segment(s->log, scrub->next);
     if (copy->damage || s->preallocated)
         return E_OK;
     err = trim_file(copy, SEGMENT_LOG, s->size);
@@ -422,6 +432,8 @@ static struct segment *choose_segment(struct log_scrub *scrub)
     if (s && s->unscanned)
         return s;
     scrub->next = scrub->next > log->start ? scrub->next : log->start;
+    if (is_at_empty_segment(log, scrub->next))
+        return log_active(log);
     return scrub->next < log->end ? log_segment_at(log, scrub->next) : NULL;
 }
 

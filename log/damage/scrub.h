@@ -21,7 +21,7 @@ struct log_scrub {
     struct log_task task;
     /* The results, once the task has ended with E_OK. */
     int64_t next;         /* where the next stretch begins; at least log_end() if there is none */
-    bool is_partial;      /* the segment needs that stretch too, however far `next` is */
+    bool is_partial;      /* that stretch is needed too, however far `next` is */
     int64_t bytes;        /* of the batches that were checked, from the given offset on */
     int64_t bytes_read;   /* from all files, with the read-ahead */
     struct ranges damage; /* that wasn't known before; the caller drops it, however the task has ended */

@@ -27,7 +27,7 @@ static struct found scrub_log(struct run *r, int64_t stretch_bytes)
     struct found found = {0};
     struct log_scrub s = {0};
 
-    while (s.next < log_end(r->w.log)) {
+    while (s.next < log_end(r->w.log) || s.is_partial) {
         log_scrub_init(&s, r->w.log, s.next, stretch_bytes);
         CHECK_OK(log_task_run(&s.task, WORLD_T0));
         found.bytes += s.bytes;
@@ -262,6 +262,27 @@ static void scrub_dead_disk(struct run *r)
 TEST(scrub, tells_a_failed_disk_from_a_bad_sector)
 {
     run(scrub_dead_disk);
+}
+
+static void scrub_empty_segment(struct run *r)
+{
+    char *path;
+
+    CHECK_OK(log_roll_durably(r->w.log));
+    path = segment_path(log_active(r->w.log), SEGMENT_LOG, "");
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(sim_file_put(r->sim, 1, path, "junk", 4));
+        (void)scrub_log(r, INT32_MAX);
+        CHECK_EQ(sim_file_size(r->sim, 1, path), 0);
+        CHECK_OK(log_start_set(r->w.log, log_end(r->w.log), INT64_MAX));
+    }
+    heap_free(io_heap(r->w.io), path);
+}
+
+/* Junk in an empty active segment is cut off, also if the log has no records. */
+TEST(scrub, trims_an_empty_segment)
+{
+    run(scrub_empty_segment);
 }
 
 static void scrub_idle_log(struct run *r)

@@ -1,5 +1,6 @@
 #include "log/damage/scrub.h"
 #include "log/aborted.h"
+#include "log/damage/damage.h"
 #include "log/damage/scan.h"
 #include "log/log_internal.h"
 #include "log/recovery/recovery.h"
@@ -379,6 +380,15 @@ static bool is_at_empty_segment(const struct log *log, int64_t offset)
     return offset == log->end && log->segments_n > 0 && log_active(log)->base == offset;
 }
 
+/* Damage before the log's start is never repaired. */
+static bool needs_repair(const struct segment *s)
+{
+    for (const struct damage *d = s->damage; d; d = d->next)
+        if (d->last >= s->log->start)
+            return true;
+    return false;
+}
+
 static enum err save_progress(struct log_scrub *scrub)
 {
     struct segment *copy = scrub->task.view->segments[0], *s = log_segment_at(scrub->task.log, copy->base);
@@ -393,10 +403,11 @@ static enum err save_progress(struct log_scrub *scrub)
     }
     segment_scans_drop(s);
     scrub->is_partial = !scrub->active && is_at_empty_segment(s->log, scrub->next);
-    if (copy->damage || s->preallocated)
+    if (needs_repair(copy) || s->preallocated)
         return E_OK;
     err = trim_file(copy, SEGMENT_LOG, s->size);
-    return err ? err : trim_file(copy, SEGMENT_ABORTED, (int64_t)s->row.aborted_n * ABORTED_ROW);
+    return err || copy->damage ? err
+                               : trim_file(copy, SEGMENT_ABORTED, (int64_t)s->row.aborted_n * ABORTED_ROW);
 }
 
 /* A stretch that was read counts, even if the task was canceled meanwhile. */

@@ -105,6 +105,25 @@ TEST(scrub, finds_flipped_bits)
     run(scrub_flipped_bits);
 }
 
+static void scrub_junk_after_deleted_damage(struct run *r)
+{
+    static uint8_t bytes[FILE_MAX];
+    size_t len;
+
+    CHECK_OK(log_start_set(r->w.log, r->w.base[3], INT64_MAX));
+    CHECK_OK(sim_file_read(r->sim, 1, FIRST_SEGMENT ".log", 0, bytes, sizeof(bytes), &len));
+    bytes[70] ^= 1;
+    CHECK_OK(sim_file_put(r->sim, 1, FIRST_SEGMENT ".log", bytes, len + 100));
+    (void)scrub_log(r, INT32_MAX);
+    CHECK(log_damage(r->w.log)->n == 0 && sim_file_size(r->sim, 1, FIRST_SEGMENT ".log") == (int64_t)len);
+}
+
+/* Bytes after a segment's last batch are cut off, even if its deleted records are damaged. */
+TEST(scrub, trims_a_segment_that_no_repair_replaces)
+{
+    run(scrub_junk_after_deleted_damage);
+}
+
 static void scrub_wrong_epochs_file(struct run *r)
 {
     static const char path[] = WORLD_DIR "/" WORLD_LOG "/" EPOCHS_FILE;

@@ -117,8 +117,7 @@ void disk_limit(struct disk *d, int64_t bytes)
 
 void disk_space(struct disk *d, int64_t *bytes_free, int64_t *bytes)
 {
-    if (d->limit >= 0)
-        disk_collect(d);
+    disk_collect(d);
     *bytes = d->limit >= 0 ? d->limit : INT64_C(1) << 40;
     *bytes_free = *bytes > d->used ? *bytes - d->used : 0;
 }

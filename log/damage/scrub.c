@@ -371,7 +371,19 @@ static enum err trim_file(struct segment *copy, enum segment_file kind, int64_t 
     path = segment_path(copy, kind, copy->suffix);
     TRACE(copy->log->env->io, log_junk, copy->log->name, path, (long long)expected, (long long)size);
     heap_free(copy->log->env->heap, path);
+    copy->unsynced |= (uint8_t)(1u << kind);
     return file_resize(file, expected);
+}
+
+/* The task's last work. Without it a power cut would bring the junk back. */
+static enum err sync_trimmed_files(struct log_task *task)
+{
+    return segment_sync(task->view->segments[0]);
+}
+
+static enum err end_trimming(struct log_task *task, enum err err)
+{
+    return err;
 }
 
 /* No offset leads to an empty active segment, but its files may have junk too. */
@@ -406,8 +418,9 @@ static enum err save_progress(struct log_scrub *scrub)
     if (needs_repair(copy) || s->preallocated)
         return E_OK;
     err = trim_file(copy, SEGMENT_LOG, s->size);
-    return err || copy->damage ? err
-                               : trim_file(copy, SEGMENT_ABORTED, (int64_t)s->row.aborted_n * ABORTED_ROW);
+    if (!err && !copy->damage)
+        err = trim_file(copy, SEGMENT_ABORTED, (int64_t)s->row.aborted_n * ABORTED_ROW);
+    return err || !copy->unsynced ? err : log_task_continue(&scrub->task, sync_trimmed_files, end_trimming);
 }
 
 /* A stretch that was read counts, even if the task was canceled meanwhile. */

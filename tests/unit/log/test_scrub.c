@@ -293,12 +293,13 @@ static void scrub_empty_segment(struct run *r)
         CHECK_OK(sim_file_put(r->sim, 1, path, "junk", 4));
         (void)scrub_log(r, INT32_MAX);
         CHECK_EQ(sim_file_size(r->sim, 1, path), 0);
+        CHECK(sim_file_is_synced(r->sim, 1, path));
         CHECK_OK(log_start_set(r->w.log, log_end(r->w.log), INT64_MAX));
     }
     heap_free(io_heap(r->w.io), path);
 }
 
-/* Junk in an empty active segment is cut off, also if the log has no records. */
+/* Junk in an empty active segment is cut off durably, also if the log has no records. */
 TEST(scrub, trims_an_empty_segment)
 {
     run(scrub_empty_segment);

@@ -498,7 +498,7 @@ static enum err begin_stretch(struct log_task *task, enum err err)
 
 void log_scrub_init(struct log_scrub *s, struct log *log, int64_t offset, int64_t max_bytes)
 {
-    *s = (struct log_scrub){.next = offset, .max_bytes = max_bytes};
+    *s = (struct log_scrub){.next = offset, .max_bytes = max_bytes, .indexed_offset = -1};
     epochs_init(&s->saved_epochs, log->env->heap);
     log_task_init(&s->task, log, "scrubbing", begin_stretch);
 }

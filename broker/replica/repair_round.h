@@ -12,6 +12,7 @@
  * Order:  exactly one read, job or task is under way, but a task may wait for a read. A new leader epoch ends the round.
  * Memory: embedded in its owner, who runs one round at a time. */
 #pragma once
+#include "broker/replica/comparison_rules.h"
 #include "broker/replica/replica_reader.h"
 #include "broker/replica/replication.h"
 #include "broker/storage/tasks.h"
@@ -100,3 +101,11 @@ void repair_round_init(struct repair_round *r, struct partitions *ps, void (*don
 void repair_round_begin(struct repair_round *r, struct partition *p, const struct round_options *options);
 void repair_round_forget_partition(struct repair_round *r);       /* the round ends soon */
 void repair_round_stop(struct repair_round *r, struct msg *call); /* after that */
+
+/* ---- between repair_round.c and comparison.c ---- */
+
+struct partition *round_partition(const struct repair_round *r); /* NULL: the round has to end */
+void round_postpone(struct repair_round *r);
+void round_start_task(struct repair_round *r, struct store_task task);
+void round_begin_repair(struct repair_round *r, struct offset_range offsets, int64_t wanted);
+void comparison_begin(struct repair_round *r, struct partition *p);

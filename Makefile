@@ -34,7 +34,7 @@ HARDEN := -fstack-protector-strong -fstack-clash-protection \
 	$(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
 # V names the folder of a build, and selects one of these. Any other name gets the flags of opt.
 CFLAGS.opt := -O2 -g1 -fno-omit-frame-pointer
-CFLAGS.asan := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
+CFLAGS.asan := -O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 CFLAGS.tsan := -O1 -g -fno-omit-frame-pointer -fsanitize=thread
 # clang's check of pointers also refuses NULL + 0, which is harmless; gcc's, in `make test`, doesn't.
 CFLAGS.fuzz := -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-sanitize=pointer-overflow

@@ -141,16 +141,25 @@ static struct model_part *part_now(const struct model_topic *topic, int32_t inde
     return &topic->part[index][topic->n_part[index] - 1];
 }
 
+/* A replica may lead if its log extends the best witness's, so that witness must be back. The metadata doesn't show the logs: the scenarios
+ * with replicated records judge the choice by what survives. */
+static bool can_compare_logs(const struct model *t, const struct model_part *p)
+{
+    for (int i = 1; i < MODEL_NODES && p->isr == 0; i++)
+        if ((p->elr | p->last_elr) >> i & 1 && model_unfenced(t, 1u << i))
+            return true;
+    return false;
+}
+
 /* The replica that completes a reassignment joins the ISR in the same record. It may lead only if the old leader is removed. */
 static void check_election(const struct model *t, const struct model_topic *topic, int32_t index,
                            const struct model_part *now)
 {
     const struct model_part *was = part_now(topic, index);
     bool is_leader_removed = was->leader > 0 && !(now->replicas >> was->leader & 1);
-    bool are_logs_compared = was->isr == 0 && (was->elr || was->has_last_elr);
 
     SIM_CHECK(now->leader <= 0 || now->leader == was->leader || now->recovering ||
-                  (was->isr | was->elr) >> now->leader & 1 || is_leader_removed || are_logs_compared,
+                  (was->isr | was->elr) >> now->leader & 1 || is_leader_removed || can_compare_logs(t, was),
               "%s-%d: at %lld %d is elected, the ISR was %x, eligible were %x", topic->name, index,
               (long long)t->offset, now->leader, was->isr, was->elr);
 }
@@ -177,7 +186,7 @@ static void part_changed(struct model *t, const struct record_partition_change *
     if (r->elr.n >= 0)
         p.elr = bits(r->elr);
     if (r->last_elr.n >= 0)
-        p.has_last_elr = r->last_elr.n > 0;
+        p.last_elr = bits(r->last_elr);
     if (r->recovering >= 0)
         p.recovering = r->recovering > 0;
     check_election(t, topic, r->index, &p);
@@ -195,9 +204,8 @@ static void elr_cleared(struct model *t, const struct ClearElrRecord *r)
         for (int32_t k = 0; is && k < topic->n_parts; k++) {
             struct model_part p = *part_now(topic, k);
 
-            p.partition_epoch += p.elr || p.has_last_elr;
-            p.elr = 0;
-            p.has_last_elr = false;
+            p.partition_epoch += p.elr || p.last_elr;
+            p.elr = p.last_elr = 0;
             part_add(t, topic, k, p);
         }
     }

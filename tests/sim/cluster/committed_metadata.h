@@ -5,7 +5,7 @@
  *         no incarnation has two epochs, and no epoch has two incarnations;
  *         the ISR and the ELR are disjoint subsets of the replicas, and the leader is in the ISR;
  *         a broker that joins an ISR is registered and not fenced;
- *         a new leader was in the ISR or ELR, or the ISR was empty and had left witnesses, or the partition is marked as recovering;
+ *         a new leader was in the ISR or ELR, or the ISR was empty and a witness is back, or the partition is marked as recovering;
  *         with ELR on, a broker that registers with new disks is in no ISR or ELR, unless it is the only replica;
  *         a leader is registered and not fenced, unless it is the only replica;
  *         no topic name is used twice (see create_pending in admin_client_internal.h), unless reuses_names is set.
@@ -21,13 +21,12 @@ enum { MODEL_NODES = 16, MODEL_DIRS = 4, MODEL_PARTS = 8, MODEL_NAME = 40 };
 struct model_part { /* a partition's state from the offset `from` on */
     int64_t from;
     int32_t leader, leader_epoch, partition_epoch;
-    int32_t preferred;           /* the first of the replicas */
-    uint32_t isr, replicas, elr; /* bit sets of brokers */
+    int32_t preferred;                     /* the first of the replicas */
+    uint32_t isr, replicas, elr, last_elr; /* bit sets of brokers */
     /* These two also cover earlier states within the same batch. No image shows those, but a response may report them. */
     uint32_t ever_replicas; /* every broker that was a replica */
     bool preferred_led;
     bool recovering;
-    bool has_last_elr; /* last_elr isn't empty */
 };
 
 struct model_topic {

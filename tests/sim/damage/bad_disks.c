@@ -362,9 +362,14 @@ static void before_start(void *arg, int node)
 uint64_t bad_disks_await_repair(struct bad_disks *b, int64_t throttled_ns, void (*start_nodes)(void *arg),
                                 void *arg)
 {
-    int64_t deadline = sim_now(b->s) + REPAIR_S * NS_PER_S + throttled_ns;
+    const int64_t limit_ns = REPAIR_S * NS_PER_S + throttled_ns;
+    int64_t deadline = sim_now(b->s) + limit_ns;
 
-    for (const char *flaw; (flaw = bad_disks_find_flaw(b));) {
+    for (const char *flaw; (flaw = bad_disks_find_flaw(b)) || b->view.unread;) {
+        if (!flaw) {
+            weir_node_crash(b->view.nodes[__builtin_ctz(b->view.unread)], SIM_PROCESS);
+            deadline = sim_now(b->s) + limit_ns;
+        }
         SIM_CHECK(sim_now(b->s) < deadline, "the faults have ended, but %s", flaw);
         start_nodes(arg);
         (void)sim_run(b->s, NULL, NULL, LOOK_NS);
@@ -441,11 +446,6 @@ void bad_disks_drop(struct bad_disks *b)
 struct cluster_watch *bad_disks_view(struct bad_disks *b)
 {
     return &b->view;
-}
-
-bool bad_disks_hits_several(const struct bad_disks *b)
-{
-    return b->hits_several;
 }
 
 bool bad_disks_has_hit_manifest(const struct bad_disks *b)

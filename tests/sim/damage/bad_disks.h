@@ -20,7 +20,9 @@ enum { BAD_DISKS_SETTINGS_N = 5 };
 
 struct bad_disks;
 
-/* The nodes are 1 .. n. only_node: no other node ever has a turn; 0: any. */
+/* The nodes are 1 .. n. only_node: no other node ever has a turn; 0: any.
+ * Without log.durable, a power cut on one node and a bad disk on another can destroy both copies in an ISR of two. Only outages/ledger.h can
+ * tell whether they have. A scenario that excuses no loss therefore gives both to the same node. */
 struct bad_disks *bad_disks_new(struct sim *s, struct weir_node *const *nodes, int n, int only_node);
 void bad_disks_drop(struct bad_disks *b);                  /* before the nodes */
 struct cluster_watch *bad_disks_view(struct bad_disks *b); /* add the topics to it */
@@ -36,10 +38,10 @@ bool bad_disks_has_offline_dir(const struct bad_disks *b, int node);
 /* Returns why the cluster isn't whole, or NULL. The text is valid until the simulation continues. */
 const char *bad_disks_find_flaw(struct bad_disks *b);
 /* Runs the simulation until the cluster is whole, and fails if that takes too long. No other fault may be left; start_nodes() starts those
- * that are down. It waits `throttled_ns` longer, for copies that a throttle slows down. Returns the number of faults so far. */
+ * that are down. It waits `throttled_ns` longer, for copies that a throttle slows down. A node that hasn't read its files since
+ * the damage is then restarted, and must become whole again. Returns the number of faults so far. */
 uint64_t bad_disks_await_repair(struct bad_disks *b, int64_t throttled_ns, void (*start_nodes)(void *arg),
                                 void *arg);
-bool bad_disks_hits_several(const struct bad_disks *b);     /* this seed follows the second rule */
 bool bad_disks_has_hit_manifest(const struct bad_disks *b); /* or their checkpoint, at any time */
 
 /* ---- for consumers, which may get bad bytes until damage is found; `b` may be NULL ---- */

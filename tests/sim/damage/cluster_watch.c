@@ -68,6 +68,11 @@ static bool is_filler(const struct batch_view *v)
     return v->count == 0 && v->max_timestamp < 0;
 }
 
+static bool is_as_produced(const struct batch_view *v)
+{
+    return v->count > v->last_offset_delta && !(v->attributes & BATCH_DELETE_HORIZON);
+}
+
 static const char *compare_replicas(const struct replica_files *r, const struct replica_files *other)
 {
     int at = 0;
@@ -94,7 +99,8 @@ static const char *compare_replicas(const struct replica_files *r, const struct 
         ours = &r->batches.v[at].view;
         if (theirs->base_offset != ours->base_offset || theirs->last_offset != ours->last_offset ||
             theirs->leader_epoch != ours->leader_epoch ||
-            (theirs->crc != ours->crc && !r->partition->compacted))
+            (theirs->crc != ours->crc &&
+             (!r->partition->compacted || (is_as_produced(ours) && is_as_produced(theirs)))))
             return arena_printf(r->arena, "its batch at %lld differs from that of node %d",
                                 (long long)ours->base_offset, other->node);
     }
@@ -134,7 +140,8 @@ static bool ends_as_in_manifest(const struct replica_files *r, const struct stor
     return does;
 }
 
-/* A log that has lost batches along with its manifest needn't get back what compaction has removed from another replica. */
+/* A log that has lost batches along with its manifest needn't get back what compaction has removed from another replica. Of
+ * the two, one is intact, so those records have left by compaction; and that replica may be the only source. */
 static const char *check_gaps(const struct replica_files *r, const struct replica_files *all, int n)
 {
     for (int i = 0; i + 1 < r->segments.n; i++) {

@@ -5,7 +5,7 @@
 enum { VOTERS = 3 };
 static const struct partition_name metadata_log = {.topic = "__cluster_metadata"};
 
-/* A power cut may have left a gap. The log ends there. */
+/* A power cut or damage may have left a gap. The log ends there. */
 static struct replica_files read_log(struct sim *s, struct arena *a, int node)
 {
     struct replica_files r = replica_files_read(s, a, node, &metadata_log);

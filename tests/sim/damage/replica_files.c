@@ -38,7 +38,9 @@ int64_t replica_segment_end(const struct replica_files *r, int segment)
 
 /* ---- batches ---- */
 
-/* The reader has reached that offset. What lies before the log's start is deleted, and needs no repair. */
+/* The reader has reached that offset. What lies before the log's start has left by retention or a user's deletion, and the other
+ * replicas may have no copy for a repair. The start isn't taken on trust: cluster_watch.c demands each batch that another replica has,
+ * unless it has expired or a user has deleted it. */
 static void forgive_deleted(struct replica_files *r, int64_t offset)
 {
     if (r->partition->trimmed && offset <= r->log_start && r->flaw) {

@@ -68,15 +68,30 @@ static void convict(struct ledger *l, const char *text)
 
 /* ---- the promise ---- */
 
-/* The loss of a marker or of a coordinator's record can change the outcome of a transaction. */
-static bool may_be_aborted(const struct ledger *l, const struct entry *e)
+/* The outcome of a transaction is itself a record: first the coordinator's, and then the marker. It is in doubt if an exception has applied
+ * to the one that held it at the time. A partition has one producer, so the next marker is the record's. */
+static bool is_outcome_in_doubt(const struct ledger *l, const struct account *a, const struct entry *e)
 {
-    return e->commit && (*e->commit != COMMIT_ACKNOWLEDGED || ledger_has_any_loss(l));
+    if (a->has_unseen_loss)
+        return true;
+    for (int i = 0; (a->has_loss || has_coordinator_loss(l)) && i < a->entries.n; i++) {
+        const struct entry *next = a->entries.v[i];
+
+        if (next->is_marker && next->offset > e->offset && next->epoch >= e->epoch &&
+            (next->is_loss || (next->was_replicated && next->keepers)))
+            return next->is_loss || next->follows_coordinator_loss;
+    }
+    return has_coordinator_loss(l);
 }
 
-static bool may_be_committed(const struct ledger *l, const struct entry *e)
+static bool may_be_aborted(const struct ledger *l, const struct account *a, const struct entry *e)
 {
-    return !e->commit || *e->commit != COMMIT_NOT_REQUESTED || ledger_has_any_loss(l);
+    return e->commit && (*e->commit != COMMIT_ACKNOWLEDGED || is_outcome_in_doubt(l, a, e));
+}
+
+static bool may_be_committed(const struct ledger *l, const struct account *a, const struct entry *e)
+{
+    return !e->commit || *e->commit != COMMIT_NOT_REQUESTED || is_outcome_in_doubt(l, a, e);
 }
 
 static bool may_be_deleted(const struct ledger *l, const struct account *a, const struct entry *e)
@@ -87,10 +102,10 @@ static bool may_be_deleted(const struct ledger *l, const struct account *a, cons
         const struct entry *newer = a->entries.v[i];
 
         if (newer->key == e->key && newer->offset > e->offset && !newer->forged_on &&
-            (newer->holders || newer->exception) && may_be_committed(l, newer))
+            (newer->holders || newer->is_loss) && may_be_committed(l, a, newer))
             return true;
     }
-    return may_be_aborted(l, e);
+    return may_be_aborted(l, a, e);
 }
 
 static bool is_demanded(const struct ledger *l, const struct account *a, const struct entry *e)
@@ -106,8 +121,25 @@ static void grant_exception(struct ledger *l, struct account *a, struct entry *e
              (long long)e->offset, e->epoch);
     tally_add(TALLY_outages_records_destroyed_by_faults + exception - DESTROYED, e->acknowledged_by != 0);
     e->exception = exception;
-    a->has_loss |=
+    e->is_loss |=
         e->was_replicated || l->rules.min_isr == 1 || e->acknowledged_by || bad_disks_nodes(l->disks);
+    a->has_loss |= e->is_loss;
+}
+
+/* A record that has survived after all is demanded again. */
+static void end_exceptions(const struct ledger *l, struct account *a)
+{
+    for (int i = 0; a->state.isr == a->state.replicas && !l->bad && i < a->entries.n; i++)
+        if (a->entries.v[i]->keepers == a->state.replicas)
+            a->entries.v[i]->exception = NO_EXCEPTION;
+}
+
+static bool has_loss_within(const struct account *a, int64_t first, int64_t last)
+{
+    for (int i = 0; i < a->entries.n; i++)
+        if (a->entries.v[i]->is_loss && a->entries.v[i]->offset >= first && a->entries.v[i]->offset <= last)
+            return true;
+    return a->has_unseen_loss;
 }
 
 static void add_keepers(struct account *a, struct entry *e, uint32_t nodes)
@@ -121,6 +153,8 @@ static void add_keepers(struct account *a, struct entry *e, uint32_t nodes)
 
 static void check_set_aside(struct ledger *l, struct account *a, const struct entry *e, int node)
 {
+    struct replica *r = &a->replicas[node];
+
     if (e->seen != l->pass) {
         struct stored_files files =
             stored_files_list(l->s, &l->scratch, node, DISKS_ROOT, "/weir-set-aside.");
@@ -132,7 +166,8 @@ static void check_set_aside(struct ledger *l, struct account *a, const struct en
     if (e->seen != l->pass)
         convict(l, describe(l, a, e, node, "is intact, and hasn't set aside"));
     tally_add(TALLY_outages_records_set_aside, 1);
-    a->replicas[node].has_set_aside = true;
+    r->alarm = MAX(r->alarm, e->exception == UNCLEAN_ELECTION && !e->was_hit ? ALARM_CRITICAL : ALARM_NOTE);
+    r->set_aside_ns = r->set_aside_ns ?: sim_now(l->s);
 }
 
 static void review_replica(struct ledger *l, struct account *a, int node)
@@ -143,7 +178,7 @@ static void review_replica(struct ledger *l, struct account *a, int node)
     if (!r->has_changed)
         return;
     ledger_see_replica(l, a, node, false);
-    struct losses lost = ledger_update_holders(l, a, node);
+    struct losses lost = ledger_update_holders(l, a, node, false);
 
     for (int i = 0; i < lost.n; i++) {
         const struct entry *e = lost.v[i];
@@ -163,7 +198,9 @@ static void review_replica(struct ledger *l, struct account *a, int node)
         struct entry *e = a->entries.v[i];
 
         add_keepers(a, e, NODE_BIT(node));
-        if (e->forged_on && e->holders & ~e->forged_on & NODE_BIT(node) && is_intact(l, node) && !a->has_loss)
+        /* Where every true copy is lost, nobody can contradict the bad disk. */
+        if (e->forged_on && e->holders & ~e->forged_on & NODE_BIT(node) && is_intact(l, node) &&
+            !has_loss_within(a, e->offset, e->offset))
             convict(l, describe(l, a, e, node, "has copied what damage has made up:"));
     }
     r->has_changed = false;
@@ -208,7 +245,8 @@ static void on_log_line(struct sim_watcher *w, int node, struct slice line)
     if (!memmem(line.p, line.len, report, strlen(report)))
         return;
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
-        a->replicas[node].has_reported |= memmem(line.p, line.len, name_of(a), strlen(name_of(a))) != NULL;
+        a->replicas[node].has_logged_set_aside |=
+            memmem(line.p, line.len, name_of(a), strlen(name_of(a))) != NULL;
     }
 }
 
@@ -247,7 +285,7 @@ static void assess_fault(struct ledger *l, struct account *a, int node, const ch
 {
     ledger_see_replica(l, a, node, true);
     note_tears(l, a, node);
-    struct losses lost = ledger_update_holders(l, a, node);
+    struct losses lost = ledger_update_holders(l, a, node, true);
 
     if (lost.n > 0)
         tell(l, a, "  that destroys %d records on node %d, from %lld to %lld", lost.n, node,
@@ -316,16 +354,32 @@ static void assess_election(struct ledger *l, struct account *a, int leader)
     }
 }
 
+/* Returns the replicas that a finished move has removed. The next move may add one again before the ledger looks: it is then being added
+ * and wasn't before, or the removal has raised the leader epoch. */
+static uint32_t find_removed(struct partition_state was, struct partition_state now)
+{
+    bool has_removal = now.leader_epoch - was.leader_epoch > (now.leader != was.leader);
+
+    return was.replicas &
+           (~now.replicas | (now.adding & ~now.isr & (has_removal ? UINT32_MAX : ~was.adding)));
+}
+
+/* The controller may end a move just before a power cut, and the decision commits after it. That is exception 1 for the new ISR: the
+ * brokers have done the same as if the power had failed a moment later, when the removed replicas were gone. */
+static bool is_destroyed_in_new_isr(const struct ledger *l, const struct entry *e, struct partition_state now)
+{
+    return !l->rules.durable && now.isr & l->absent & ~l->bad && !(e->keepers & now.replicas) &&
+           !(now.isr & ~e->destroyed_on & ~l->bad);
+}
+
 static void change_state(struct ledger *l, struct account *a, struct partition_state now)
 {
-    uint32_t joined = now.isr & ~a->state.isr;
-    /* The end of one move and the beginning of the next may commit together. */
-    uint32_t added_again = now.leader_epoch > a->state.leader_epoch ? now.adding & ~now.isr : 0;
+    uint32_t joined = now.isr & ~a->state.isr, removed = find_removed(a->state, now);
 
     review_account(l, a);
     tell(l, a, "leader %d in epoch %d, ISR %d of %d", now.leader, now.leader_epoch, digits_of(now.isr),
          digits_of(now.replicas));
-    tally_add(TALLY_outages_finished_moves, (a->state.replicas & ~now.replicas) != 0);
+    tally_add(TALLY_outages_finished_moves, removed != 0);
     if (now.leader > 0 && a->state.replicas && (a->state.leader <= 0 || joined & NODE_BIT(now.leader)))
         assess_election(l, a, now.leader);
     if (now.leader <= 0 && a->state.leader > 0)
@@ -338,12 +392,16 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
 
         e->torn &= ~joined | l->bad | l->absent;
         add_keepers(a, e, joined);
-        /* A move may end by a decision from before a power cut that has hit all replicas that stay. */
-        if (e->keepers && !(e->keepers & now.replicas) && e->was_hit && !l->rules.durable &&
-            now.isr & l->absent & ~l->bad)
+        if (e->keepers && is_destroyed_in_new_isr(l, e, now))
             grant_exception(l, a, e, DESTROYED);
-        e->keepers &= e->keepers & now.isr ? now.replicas & ~added_again : now.replicas;
+        e->keepers &= ~removed;
     }
+    end_exceptions(l, a);
+}
+
+static bool depends_on_bad_disk(const struct ledger *l, const struct account *a)
+{
+    return __builtin_popcount(a->last_isr) == 1 && a->last_isr & bad_disks_nodes(l->disks);
 }
 
 static void look_at_nodes(struct ledger *l)
@@ -357,12 +415,20 @@ static void look_at_nodes(struct ledger *l)
             l->absent |= NODE_BIT(node);
         if (l->absent & NODE_BIT(node))
             l->absent_ns[node] = sim_now(l->s);
+        if (is_intact(l, node))
+            l->disks_when_whole[node] = l->view->nodes[node]->disks;
     }
     if (repaired)
         tell(l, NULL, "all replicas are whole");
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
         for (int i = 0; repaired && i < a->entries.n; i++)
             a->entries.v[i]->torn = 0;
+        if (repaired) {
+            review_account(l, a);
+            end_exceptions(l, a);
+        }
+        if (depends_on_bad_disk(l, a))
+            a->has_loss = a->has_unseen_loss = true;
         for (int node = 1; node <= l->view->n; node++)
             if (a->replicas[node].removal)
                 review_replica(l, a, node);
@@ -397,14 +463,14 @@ void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const
         review_replica(l, a, node);
         e = ledger_find_record(a, r);
     }
-    if (!e && commit && ledger_has_any_loss(l))
+    if (!e && commit && has_coordinator_loss(l))
         return; /* a coordinator that has lost its state gives out an epoch again, so a batch can look like a retry */
     if (!e && isr & ~bad)
         convict(l, arena_printf(&l->scratch, "%s: node %d has acknowledged a record at %lld that no disk has",
                                 name_of(a), leader, (long long)r->offset));
     tally_add(TALLY_outages_records_acknowledged, 1);
-    if (!e) { /* it went into a file that a fault had removed */
-        a->has_loss = true;
+    if (!e) {
+        a->has_loss = a->has_unseen_loss = true;
         return;
     }
     e->acknowledged_by = isr;
@@ -412,7 +478,8 @@ void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const
     e->commit = commit;
     e->keepers &= isr | a->state.isr;
     e->was_hit |= (isr & bad) != 0;
-    a->has_loss |= e->exception != NO_EXCEPTION;
+    e->is_loss |= e->exception != NO_EXCEPTION;
+    a->has_loss |= e->is_loss;
     if (e->was_hit && !e->keepers)
         review_account(l, a);
     if ((e->was_hit && !e->keepers) || (isr == NODE_BIT(leader) && isr & bad))
@@ -432,20 +499,25 @@ void ledger_note_forced_election(struct ledger *l, int partition, int change)
     l->accounts[partition].forced_elections += change;
 }
 
-/* The command counts as a user's deletion only for the records on bad disks. */
-void ledger_note_given_up(struct ledger *l, int partition, int64_t first, int64_t last)
+/* The range may also have records whose bytes are left behind the damage, while faults have destroyed all other copies. No broker may
+ * search for those: a record's value can look the same. */
+bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last)
 {
     struct account *a = &l->accounts[partition];
 
     review_account(l, a);
+    if (!has_loss_within(a, first, last))
+        return false;
     tell(l, a, "the operator gives up offsets %lld to %lld", (long long)first, (long long)last);
     tally_add(TALLY_outages_records_given_up, 1);
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 
-        if (e->offset >= first && e->offset <= last && !(e->keepers & ~bad_disks_nodes(l->disks)))
+        if (e->offset >= first && e->offset <= last && e->was_hit &&
+            !(e->keepers & ~bad_disks_nodes(l->disks)))
             grant_exception(l, a, e, DESTROYED);
     }
+    return true;
 }
 
 void ledger_note_unreachable(struct ledger *l, uint32_t nodes)
@@ -494,8 +566,8 @@ static void check_batch(struct ledger *l, struct account *a, const struct fetche
             convict(l, describe(l, a, e, f->node, "moves a consumer past"));
         if (e->seen != l->pass || !e->commit || !f->read_committed)
             continue;
-        tally_add(TALLY_outages_transactions_checked, !ledger_has_any_loss(l));
-        if (is_listed_as_aborted(f->data, v) ? !may_be_aborted(l, e) : !may_be_committed(l, e))
+        tally_add(TALLY_outages_transactions_checked, !is_outcome_in_doubt(l, a, e));
+        if (is_listed_as_aborted(f->data, v) ? !may_be_aborted(l, a, e) : !may_be_committed(l, a, e))
             convict(l, describe(l, a, e, f->node, "reverses the transaction of"));
     }
 }
@@ -517,24 +589,22 @@ int64_t ledger_check_fetched(struct ledger *l, int partition, const struct fetch
 
 /* ---- verdicts ---- */
 
-bool ledger_has_loss(const struct ledger *l, int partition)
+bool ledger_has_lost_transaction(const struct ledger *l, int partition)
 {
-    return l->accounts[partition].has_loss;
-}
+    const struct account *a = &l->accounts[partition];
 
-bool ledger_has_any_loss(const struct ledger *l)
-{
-    for (int i = 0; i < l->view->n_partitions; i++)
-        if (ledger_has_loss(l, i))
+    for (int i = 0; i < a->entries.n; i++)
+        if (a->entries.v[i]->is_marker && a->entries.v[i]->is_loss)
             return true;
-    return false;
+    return a->has_unseen_loss || has_coordinator_loss(l);
 }
 
-bool ledger_depends_on_bad_disk(const struct ledger *l, int partition)
+bool ledger_awaits_lost_disk(const struct ledger *l, int partition)
 {
-    uint32_t isr = l->accounts[partition].last_isr;
+    const struct account *a = &l->accounts[partition];
 
-    return __builtin_popcount(isr) == 1 && isr & bad_disks_nodes(l->disks);
+    return depends_on_bad_disk(l, a) && l->view->nodes[__builtin_ctz(a->last_isr)]->disks >
+                                            l->disks_when_whole[__builtin_ctz(a->last_isr)];
 }
 
 void ledger_check_range(struct ledger *l, int partition, int64_t start, int64_t end)
@@ -566,13 +636,18 @@ const char *ledger_find_missing(struct ledger *l)
     return NULL;
 }
 
-void ledger_check_reports(struct ledger *l)
+void ledger_check_reports(struct ledger *l, int node, enum alarm shown)
 {
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
-        for (int node = 1; node <= l->view->n; node++)
-            if (a->replicas[node].has_set_aside && !a->replicas[node].has_reported)
-                convict(l, arena_printf(&l->scratch, "%s: node %d has set records aside, and hasn't said so",
-                                        name_of(a), node));
+        const struct replica *r = &a->replicas[node];
+
+        if (r->alarm && !r->has_logged_set_aside)
+            convict(l, arena_printf(&l->scratch, "%s: node %d has set records aside, and hasn't logged that",
+                                    name_of(a), node));
+        if (shown < r->alarm && !bad_disks_was_bad(l->disks, node, r->set_aside_ns))
+            convict(l, arena_printf(&l->scratch,
+                                    "%s: node %d has set acknowledged records aside, and its status %s",
+                                    name_of(a), node, shown ? "isn't critical" : "doesn't say so"));
     }
 }
 
@@ -596,8 +671,11 @@ struct ledger *ledger_new(struct bad_disks *disks, struct ledger_rules rules)
     l->accounts_end = l->accounts + l->view->n_partitions;
     arena_init(&l->arena, heap, SIZE_MAX);
     arena_init(&l->scratch, heap, SIZE_MAX);
-    for (int i = 0; i < l->view->n_partitions; i++)
+    for (int i = 0; i < l->view->n_partitions; i++) {
         l->accounts[i].partition = &l->view->partitions[i];
+        if (strcmp(l->view->partitions[i].name.topic, "__transaction_state") == 0)
+            l->coordinator = &l->accounts[i];
+    }
     tell(l, NULL, "%d nodes, min.insync.replicas=%d%s%s", l->view->n, rules.min_isr,
          rules.durable ? ", log.durable" : "", rules.allows_unclean ? ", unclean elections are allowed" : "");
     sim_watch(l->s, &l->watcher);

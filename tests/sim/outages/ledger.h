@@ -9,7 +9,8 @@
  *  2. They have left the only copy on a node that returned after the election's timeout.
  *  3. An operator has forced or allowed an unclean election.
  *
- * After 2 and 3, an intact replica must set its copy aside, and say so. Besides:
+ * An exception ends when all replicas have the record again. After 2 and 3, an intact replica must set its copy aside, and say so in its
+ * log and to `weir status`. Besides:
  *  - with log.durable, a power cut takes no demanded record from an intact replica
  *  - no intact replica stores a record that damage has made up, or one from inside another's value
  *  - a node that has never had a bad disk finds no damaged batch on it
@@ -30,6 +31,11 @@ struct ledger_rules {
     int64_t return_ns; /* how long the controller may need to hear of a node that is back */
 };
 
+enum alarm {
+    ALARM_NONE,
+    ALARM_NOTE,
+    ALARM_CRITICAL
+}; /* of `weir status`, about records that are set aside */
 enum commit { COMMIT_NOT_REQUESTED, COMMIT_REQUESTED, COMMIT_ACKNOWLEDGED };
 
 /* A partition's part of a fetch response. */
@@ -51,22 +57,23 @@ void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const
 void ledger_note_deletion(struct ledger *l, int partition, int64_t below);
 /* An unclean election is requested (+1), or has been answered (-1). */
 void ledger_note_forced_election(struct ledger *l, int partition, int change);
-void ledger_note_given_up(struct ledger *l, int partition, int64_t first, int64_t last);
+/* The leader says that no replica has these offsets. Returns true if an exception explains that; the operator then gives them up. */
+bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last);
 void ledger_note_unreachable(struct ledger *l, uint32_t nodes); /* from now on, although they may run */
 /* Checks a response, and returns the offset at which the consumer goes on. */
 int64_t ledger_check_fetched(struct ledger *l, int partition, const struct fetched *f);
 
 /* ---- verdicts ---- */
 
-/* True if an exception applies to one of the partition's records. Then it may need an operator. */
-bool ledger_has_loss(const struct ledger *l, int partition);
-bool ledger_has_any_loss(const struct ledger *l);
-/* True if its last ISR was one node, whose disks are bad. No broker can know whether that has lost anything. */
-bool ledger_depends_on_bad_disk(const struct ledger *l, int partition);
+/* True if an exception has applied to a record that ends or describes one of the partition's transactions. That may then stay open. */
+bool ledger_has_lost_transaction(const struct ledger *l, int partition);
+/* True if its last ISR was one node, which has since lost a log directory or its identity. A destroyed disk looks like one that isn't
+ * mounted, and has the only copy of acknowledged records. So only the operator can end the wait. */
+bool ledger_awaits_lost_disk(const struct ledger *l, int partition);
 /* Fails if a demanded record lies outside of the offsets that the leader offers. */
 void ledger_check_range(struct ledger *l, int partition, int64_t start, int64_t end);
 /* Returns which replica lacks a demanded record, or NULL. */
 const char *ledger_find_missing(struct ledger *l);
-void ledger_check_reports(struct ledger *l); /* at the end */
+void ledger_check_reports(struct ledger *l, int node, enum alarm shown); /* at the end */
 /* Prints the faults, and the story of the partitions that `text` names. */
 void ledger_print_story(const struct ledger *l, const char *text);

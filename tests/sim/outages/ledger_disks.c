@@ -33,7 +33,9 @@ void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_vi
                                 .epoch = v->leader_epoch,
                                 .key = hash_of(r.key),
                                 .value = value,
-                                .forged_on = forged_on};
+                                .forged_on = forged_on,
+                                .is_marker = v->attributes & BATCH_CONTROL,
+                                .follows_coordinator_loss = has_coordinator_loss(l)};
             *vector_add(l->heap, &a->entries) = *bucket = e;
         }
         if (e->forged_on)
@@ -119,7 +121,7 @@ static int64_t find_tear(const struct ledger *l, struct account *a, int node)
     return tear;
 }
 
-struct losses ledger_update_holders(struct ledger *l, struct account *a, int node)
+struct losses ledger_update_holders(struct ledger *l, struct account *a, int node, bool after_fault)
 {
     struct losses lost = {.first = INT64_MAX};
     int64_t tear = find_tear(l, a, node);
@@ -136,6 +138,8 @@ struct losses ledger_update_holders(struct ledger *l, struct account *a, int nod
             lost.first = MIN(lost.first, e->offset);
             lost.last = MAX(lost.last, e->offset);
         }
+        if (after_fault)
+            e->destroyed_on |= e->holders & NODE_BIT(node);
         e->holders &= ~NODE_BIT(node);
         e->keepers &= ~NODE_BIT(node);
     }

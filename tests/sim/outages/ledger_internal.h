@@ -13,17 +13,21 @@ struct entry {
     int32_t epoch;
     uint64_t key, value; /* hashes */
     uint32_t forged_on;  /* the nodes on which a fault has made it up; 0: a leader wrote it */
+    bool is_marker;
+    bool follows_coordinator_loss; /* it has appeared after __transaction_state had lost a record */
     /* Sets of nodes: */
     uint32_t holders; /* have a copy */
     uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
     uint32_t
-        torn;     /* a fault has taken their copy beyond the checkpoint, so their later records don't count */
-    bool was_hit; /* a fault has destroyed a copy */
+        torn; /* a fault has taken their copy beyond the checkpoint, so their later records don't count */
+    uint32_t destroyed_on;    /* a fault has ever taken their copy */
+    bool was_hit;             /* a fault has destroyed a keeper's copy */
     bool was_replicated;      /* two members of the ISR have had it */
     uint32_t acknowledged_by; /* the ISR; 0: it wasn't acknowledged */
     int64_t acknowledged_ns;
     const enum commit *commit;
     enum exception exception;
+    bool is_loss;  /* an exception has applied to it, and it may have been committed */
     uint64_t seen; /* in which pass over some batches */
 };
 
@@ -31,7 +35,9 @@ struct replica {
     bool has_changed;    /* since it was read */
     const char *removal; /* a file call since then that may have removed records */
     uint32_t led_isr;    /* the last ISR with which it could acknowledge records */
-    bool has_set_aside, has_reported;
+    enum alarm alarm;    /* that is due for what it has set aside */
+    int64_t set_aside_ns;
+    bool has_logged_set_aside;
 };
 
 struct account {
@@ -44,6 +50,7 @@ struct account {
     struct replica replicas[VIEW_NODES_MAX + 1];
     int forced_elections; /* requests that may still take effect */
     bool has_loss;
+    bool has_unseen_loss; /* the only copy of a record may have gone into a file that a fault had removed */
 };
 
 struct story_line {
@@ -60,11 +67,13 @@ struct ledger {
     struct cluster_watch *view;
     struct ledger_rules rules;
     struct account accounts[VIEW_PARTITIONS_MAX], *accounts_end;
+    const struct account *coordinator; /* __transaction_state, or NULL */
     VECTOR(struct story_line) story;
     uint64_t pass;
     int64_t metadata_offset, next_look;
-    uint32_t unreachable, absent, bad;     /* sets of nodes */
-    int64_t absent_ns[VIEW_NODES_MAX + 1]; /* when each node was last down or unreachable */
+    uint32_t unreachable, absent, bad;        /* sets of nodes */
+    int64_t absent_ns[VIEW_NODES_MAX + 1];    /* when each node was last down or unreachable */
+    int disks_when_whole[VIEW_NODES_MAX + 1]; /* weir_node.disks before its turn; each format adds one */
 };
 
 /* The records that a replica has lost at one time. */
@@ -78,6 +87,11 @@ static inline bool is_intact(const struct ledger *l, int node)
     return !bad_disks_was_bad(l->disks, node, INT64_MAX);
 }
 
+static inline bool has_coordinator_loss(const struct ledger *l)
+{
+    return l->coordinator && l->coordinator->has_loss;
+}
+
 bool ledger_is_segment(const char *path);
 bool ledger_is_smuggled(const struct batch_view *v);
 /* By its offset and value. NULL: no disk has had it. */
@@ -87,4 +101,4 @@ void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_vi
 void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, uint32_t forged_on);
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault);
 /* Call it after ledger_see_replica(). */
-struct losses ledger_update_holders(struct ledger *l, struct account *a, int node);
+struct losses ledger_update_holders(struct ledger *l, struct account *a, int node, bool after_fault);

@@ -38,7 +38,8 @@ struct workload {
     enum workload_phase phase;
     struct pair pairs[PARTITIONS_MAX];
     struct caller admin;
-    int records; /* sent so far */
+    int records;  /* sent so far */
+    int statuses; /* of the nodes, checked so far */
 };
 
 static int below(const struct workload *w, int64_t n)
@@ -221,7 +222,7 @@ static void run_producer(struct caller *c)
             p->producer_id = -1;
     }
     /* A timeout would do too, but a coordinator's clock may have gone back by minutes. */
-    while (w->plan.transactions && !ledger_has_any_loss(w->ledger) && !init_producer(p))
+    while (w->plan.transactions && !ledger_has_lost_transaction(w->ledger, p->partition) && !init_producer(p))
         sleep_up_to(c, 400);
     while (!produce(p, NULL))
         sleep_up_to(c, 400);
@@ -289,8 +290,9 @@ static void run_consumer(struct caller *c)
         if (reads_meanwhile && w->phase == WORKLOAD_RUNS)
             offset = offset < 0 || below(w, 20) == 0 ? find_log_start(p) : consume(p, offset, below(w, 2));
     for (offset = -1; offset < p->end; offset = next) {
-        /* A transaction whose marker is lost may stay open. */
-        next = offset < 0 ? find_log_start(p) : consume(p, offset, !ledger_has_any_loss(w->ledger));
+        next = offset < 0 ? find_log_start(p) : consume(p, offset, true);
+        if (next == offset && ledger_has_lost_transaction(w->ledger, p->partition))
+            next = consume(p, offset, false);
         if (offset < 0)
             ledger_check_range(w->ledger, p->partition, next, p->end);
         if (next <= offset)
@@ -396,12 +398,30 @@ static void give_up_lost_records(struct workload *w, int partition, int leader)
     for (int i = 0; out && i < out->findings.n; i++) {
         const struct ScrubResponse_Finding *f = &out->findings.v[i];
 
-        if (f->outcome == SCRUB_LOST) {
-            ledger_note_given_up(w->ledger, partition, f->first_offset, f->last_offset);
+        if (f->outcome == SCRUB_LOST &&
+            ledger_give_up(w->ledger, partition, f->first_offset, f->last_offset)) {
             (void)scrub(w, partition, leader, SCRUB_SKIP, f->first_offset, f->last_offset);
             return;
         }
     }
+}
+
+/* Asks a node as `weir status` does. Returns false if it hasn't responded. */
+static bool check_status(struct workload *w, int node)
+{
+    struct NodeStatusRequest *in = caller_in(&w->admin, API_NodeStatus);
+    const struct NodeStatusResponse *out;
+
+    in->node_id = node;
+    in->brief = true;
+    out = request(&w->admin, node, 0, in);
+    if (!out || out->error_code)
+        return false;
+    ledger_check_reports(w->ledger, node,
+                         out->committed_set_aside     ? ALARM_CRITICAL
+                         : out->unconfirmed_set_aside ? ALARM_NOTE
+                                                      : ALARM_NONE);
+    return true;
 }
 
 static void run_admin(struct caller *c)
@@ -410,10 +430,11 @@ static void run_admin(struct caller *c)
         int partition = below(w, w->view->n_partitions), choice = below(w, 8);
         int leader = w->view->partitions[partition].state.leader;
 
-        if (w->phase >= WORKLOAD_RESCUES && leader > 0 && ledger_has_loss(w->ledger, partition))
+        while (w->phase == WORKLOAD_ENDS && w->statuses < w->view->n && check_status(w, w->statuses + 1))
+            w->statuses++;
+        if (w->phase >= WORKLOAD_RESCUES && leader > 0)
             give_up_lost_records(w, partition, leader);
-        else if (w->phase >= WORKLOAD_RESCUES && leader <= 0 &&
-                 ledger_depends_on_bad_disk(w->ledger, partition))
+        else if (w->phase >= WORKLOAD_RESCUES && leader <= 0 && ledger_awaits_lost_disk(w->ledger, partition))
             force_election(w, partition);
         else if (w->phase != WORKLOAD_RUNS || !workload_has_begun(w))
             continue;
@@ -482,5 +503,5 @@ const char *workload_find_unfinished(struct workload *w)
         if (!p->has_read_all)
             return arena_printf(&w->arena, "%s %s", partition_of(p)->folder + 1,
                                 p->has_written_last ? "can't be read to its end" : "takes no writes");
-    return NULL;
+    return w->statuses < w->view->n ? "a node doesn't tell its status" : NULL;
 }

@@ -15,7 +15,7 @@ enum workload_phase {
     WORKLOAD_RUNS,
     WORKLOAD_RESTS,   /* nothing is written or read */
     WORKLOAD_RESCUES, /* the same, and the administrator gives up what the faults have destroyed */
-    WORKLOAD_ENDS,    /* each partition gets a last record, and is then read from its start to its end */
+    WORKLOAD_ENDS, /* each partition gets a last record, and is then read from its start to its end; each node tells its status */
 };
 
 struct workload *workload_new(const struct cluster_watch *view, struct ledger *ledger,

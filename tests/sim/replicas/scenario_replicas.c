@@ -410,7 +410,7 @@ static void all_lose_power(struct world *w)
     copies_check_survivors(w->copies, gone);
 }
 
-/* Runs the checks of committed_metadata.h. The voters' logs must be intact. */
+/* Runs the checks of committed_metadata.h. */
 static void check_metadata(struct world *w)
 {
     struct newest_metadata m = newest_metadata_read(w->s);
@@ -518,8 +518,7 @@ void scenario_replicas(struct sim *s)
     await_equal_copies(&w);
     if (!w.moves)
         all_lose_power(&w);
-    if (!w.damages || bad_disks_hits_several(w.injector))
-        check_metadata(&w);
+    check_metadata(&w);
     report_tallies(&w);
     copies_drop(w.copies);
     clients_drop(w.clients);

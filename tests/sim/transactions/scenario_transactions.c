@@ -47,20 +47,23 @@ static void report_tallies(const struct world *w)
 
 void scenario_transactions(struct sim *s)
 {
-    static const char *const sets[] = {"offsets.topic.replication.factor=3",
-                                       "offsets.topic.num.partitions=2",
-                                       "offsets.commit.timeout.ms=2000",
-                                       "transaction.state.log.replication.factor=3",
-                                       "transaction.state.log.num.partitions=3",
-                                       "transaction.state.log.min.isr=2",
-                                       "min.insync.replicas=2",
-                                       BAD_DISKS_SETTINGS};
+    const bool durable = sim_below(s, 3) == 0;
+    const char *const sets[] = {durable ? "log.durable=true" : "log.durable=false",
+                                "offsets.topic.replication.factor=3",
+                                "offsets.topic.num.partitions=2",
+                                "offsets.commit.timeout.ms=2000",
+                                "transaction.state.log.replication.factor=3",
+                                "transaction.state.log.num.partitions=3",
+                                "transaction.state.log.min.isr=2",
+                                "min.insync.replicas=2",
+                                BAD_DISKS_SETTINGS};
     struct world w = {.s = s};
     bool damages = sim_below(s, 3) > 0;
 
     sim_disk_errors(s, 0);
     three_init(&w.nodes, s, CLIENTS, sets,
                sizeof(sets) / sizeof(sets[0]) - (damages ? 0 : BAD_DISKS_SETTINGS_N));
+    w.nodes.durable = durable;
     w.injector = three_new_bad_disks(&w.nodes);
     for (int i = 0; i < TOPICS; i++)
         cluster_watch_add_topic(bad_disks_view(w.injector), topic_names[i], PARTS, 0);

@@ -8,12 +8,15 @@
 #include <sys/param.h>
 
 enum { TRIES = 20, FAULTS_MAX = 3, REPAIR_S = 90 };
+enum { FOREIGN_KINDS = 1 << FILE_FAULT_foreign_batches | 1 << FILE_FAULT_foreign_tail };
 static const int64_t LOOK_NS = 1000000000;
 
 struct machine {
     struct recipes recipes;
     struct arena arena; /* of `earlier` */
     struct stored_files earlier;
+    const char
+        *diverged; /* a folder in `earlier` with records that the node has truncated since; NULL: none */
     VECTOR(uint64_t)
     misplaced; /* hashes of the headers that faults have made or moved, of batches with valid CRCs */
     bool hit_txnindex;
@@ -37,7 +40,7 @@ struct bad_disks {
     struct machine machines[VIEW_NODES_MAX + 1];
     int only_node;
     uint32_t kinds; /* a bit for each kind of fault that this seed has */
-    bool hits_several;
+    bool hits_several, hides_damage;
     VECTOR(struct hole) holes;
     int64_t next_look;
     uint64_t faults;
@@ -228,24 +231,85 @@ static void apply_fault(struct bad_disks *b, const struct file_fault *f)
     b->faults++;
 }
 
+/* Only for these does cluster_watch.h see all that a fault has done. */
+static bool hits_watched_records(const struct bad_disks *b, const struct file_fault *f)
+{
+    for (int i = 0; i < b->view.n_partitions; i++)
+        if (strstr(f->first, arena_printf(f->arena, "%s/", b->view.partitions[i].folder)))
+            return f->kind <= FILE_FAULT_misdirected_write && path_ends_with(f->first, ".log");
+    return false;
+}
+
+static struct file_fault new_fault(struct bad_disks *b, int node, enum file_fault_kind kind)
+{
+    arena_reset(&b->scratch);
+    return (struct file_fault){.s = b->s,
+                               .arena = &b->scratch,
+                               .node = node,
+                               .kind = kind,
+                               .earlier = &b->machines[node].earlier,
+                               .to = INT64_MAX};
+}
+
+/* Returns false if the rules forbid it. */
+static bool try_fault(struct bad_disks *b, const struct file_fault *f)
+{
+    struct machine *m = &b->machines[f->node];
+
+    if (!(b->hits_several ? add_hole(b, f) : is_within_rafts_model(b, f)))
+        return false;
+    sim_damage_begin(b->s, f->node); /* what the node has done so far, it has done with intact disks */
+    m->bad_until = m->damaged_until = INT64_MAX;
+    b->view.unread |= b->hits_several || hits_watched_records(b, f) ? 0 : NODE_BIT(f->node);
+    apply_fault(b, f);
+    return true;
+}
+
+/* The checksums next to the last fault are lost or put back too, and often those of the directory above. */
+static void hide_damage(struct bad_disks *b, int node)
+{
+    bool puts_back = b->machines[node].earlier.n > 0 && sim_below(b->s, 2);
+    char dir[sizeof(b->last_hit)], *slash;
+
+    memcpy(dir, b->last_hit, sizeof(dir));
+    while ((slash = strrchr(dir, '/')) && slash > dir + strlen(DISKS_ROOT) && sim_below(b->s, 4)) {
+        struct file_fault f = new_fault(b, node, puts_back ? FILE_FAULT_put_back : FILE_FAULT_removed);
+
+        *slash = 0;
+        file_fault_aim_at_checksums(&f, dir);
+        tally_add(TALLY_damage_together_with_its_checksums, try_fault(b, &f));
+    }
+}
+
+/* Puts all disks back, or else that folder. */
+static void restore_diverged_log(struct bad_disks *b, int node)
+{
+    struct file_fault f = new_fault(b, node, FILE_FAULT_put_back);
+
+    f.first = f.last = DISKS_ROOT;
+    if (sim_below(b->s, 4) == 0 || !try_fault(b, &f)) {
+        f.first = f.last = b->machines[node].diverged;
+        (void)try_fault(b, &f);
+    }
+    tally_add(TALLY_damage_diverged_logs_put_back, 1);
+    b->machines[node].diverged = NULL;
+}
+
 static void damage_node(struct bad_disks *b, int node)
 {
-    struct machine *m = &b->machines[node];
-
     for (int i = 0; i < TRIES; i++) {
-        struct file_fault f = {.s = b->s, .arena = &b->scratch, .node = node, .earlier = &m->earlier};
+        enum file_fault_kind kind;
 
-        arena_reset(&b->scratch);
         do
-            f.kind = (enum file_fault_kind)sim_below(b->s, FILE_FAULT_KINDS);
-        while (!(b->kinds >> f.kind & 1));
+            kind = (enum file_fault_kind)sim_below(b->s, FILE_FAULT_KINDS);
+        while (!(b->kinds >> kind & 1));
+        struct file_fault f = new_fault(b, node, kind);
+
         f.near = b->last_hit[0] && i < TRIES / 2 && sim_below(b->s, 2) ? b->last_hit : NULL;
-        if (!file_fault_aim(&f) || !(b->hits_several ? add_hole(b, &f) : is_within_rafts_model(b, &f)))
+        if (!file_fault_aim(&f) || !try_fault(b, &f))
             continue;
-        sim_damage_begin(b->s, node); /* what the node has done so far, it has done with intact disks */
-        m->bad_until = m->damaged_until = INT64_MAX;
-        b->view.unread |= b->hits_several ? 0 : NODE_BIT(node);
-        apply_fault(b, &f);
+        if (b->hides_damage)
+            hide_damage(b, node);
         return;
     }
 }
@@ -260,13 +324,43 @@ static int choose_node(struct bad_disks *b)
         return __builtin_ctz(bad_disks_nodes(b));
     for (int i = 0; i < b->view.n && sim_up(b->s, node); i++)
         node = 1 + node % b->view.n;
+    for (int other = 1; other <= b->view.n; other++)
+        node = b->machines[other].diverged && !sim_up(b->s, other) ? other : node;
     return b->only_node ? b->only_node : node;
 }
 
 void bad_disks_damage(struct bad_disks *b)
 {
-    for (uint64_t n = 1 + sim_below(b->s, b->hits_several ? 2 * FAULTS_MAX : FAULTS_MAX); n > 0; n--)
-        damage_node(b, choose_node(b));
+    for (uint64_t n = 1 + sim_below(b->s, b->hits_several ? 2 * FAULTS_MAX : FAULTS_MAX); n > 0; n--) {
+        int node = choose_node(b);
+
+        if (b->machines[node].diverged && !sim_up(b->s, node))
+            restore_diverged_log(b, node);
+        else
+            damage_node(b, node);
+    }
+}
+
+void bad_disks_draw_foreign_batches(struct bad_disks *b)
+{
+    uint32_t kinds = (uint32_t)sim_random(b->s) & FOREIGN_KINDS;
+
+    if (kinds && sim_below(b->s, 3) == 0)
+        b->kinds = kinds | (sim_below(b->s, 3) ? b->kinds : 0);
+}
+
+void bad_disks_remove_all_manifests(struct bad_disks *b)
+{
+    for (int node = 1; node <= b->view.n && !b->hits_several; node++) {
+        struct stored_files files = stored_files_list(b->s, &b->scratch, node, DISKS_ROOT, "/weir-");
+
+        sim_note(b->s, "OPERATOR on node %d: upgrades it from a version without manifests", node);
+        for (int i = 0; i < files.n; i++)
+            if (strstr(files.v[i].path, "/weir-manifest") || strstr(files.v[i].path, "/weir-epoch"))
+                (void)sim_file_remove(b->s, node, files.v[i].path);
+        b->machines[node].earlier.n = 0;
+        b->machines[node].diverged = NULL;
+    }
 }
 
 /* ---- turns ---- */
@@ -313,15 +407,37 @@ static void end_turn_if_whole(struct bad_disks *b)
         b->machines[node].bad_until = MIN(b->machines[node].bad_until, sim_now(b->s));
 }
 
-static void maybe_copy_disks(struct bad_disks *b, int node, uint64_t one_in)
+static void copy_disks(struct bad_disks *b, int node)
 {
     struct machine *m = &b->machines[node];
 
-    if (!(b->kinds >> FILE_FAULT_put_back & 1) || b->view.offset == 0 || sim_below(b->s, one_in) > 0)
-        return;
     sim_note(b->s, "node %d: a later FAULT may put its disks back to this moment", node);
     arena_reset(&m->arena);
     m->earlier = stored_files_copy(b->s, &m->arena, node);
+}
+
+static void maybe_copy_disks(struct bad_disks *b, int node, uint64_t one_in)
+{
+    if (b->kinds >> FILE_FAULT_put_back & 1 && b->view.offset > 0 && !b->machines[node].diverged &&
+        sim_below(b->s, one_in) == 0)
+        copy_disks(b, node);
+}
+
+/* A log is diverged for so short a time that a copy at a random moment would hardly ever have one. */
+static void copy_if_diverged(struct bad_disks *b, int node, struct slice line)
+{
+    struct machine *m = &b->machines[node];
+
+    for (int i = 0; i < b->view.n_partitions; i++) {
+        const struct viewed_partition *p = &b->view.partitions[i];
+        char text[sizeof(p->folder) + 32];
+        int len = snprintf(text, sizeof(text), " %s: truncating to offset", p->folder + 1);
+
+        if (memmem(line.p, line.len, text, (size_t)len) && sim_below(b->s, 2)) {
+            copy_disks(b, node);
+            m->diverged = replica_files_read(b->s, &m->arena, node, &p->name).dir;
+        }
+    }
 }
 
 static void after_event(struct sim_watcher *w)
@@ -344,7 +460,10 @@ static void on_log_line(struct sim_watcher *w, int node, struct slice line)
 {
     struct bad_disks *b = container_of(w, struct bad_disks, watcher);
 
-    if (bad_disks_nodes(b) & NODE_BIT(node) && !b->hits_several)
+    if (b->hits_several)
+        return;
+    copy_if_diverged(b, node, line);
+    if (bad_disks_nodes(b) & NODE_BIT(node))
         recipes_read_log_line(&b->machines[node].recipes, line);
 }
 
@@ -421,8 +540,9 @@ struct bad_disks *bad_disks_new(struct sim *s, struct weir_node *const *nodes, i
                             .only_node = only_node};
     b->hits_several = sim_below(s, 4) == 0;
     b->kinds = b->hits_several ? 1u << sim_below(s, FILE_FAULT_bad_sectors) : 0; /* a narrow one */
-    for (uint64_t draws = 1 + sim_below(s, FILE_FAULT_KINDS); draws > 0; draws--)
-        b->kinds |= 1u << sim_below(s, FILE_FAULT_KINDS);
+    for (uint64_t draws = 1 + sim_below(s, FILE_FAULT_KINDS); draws > 0 || !b->kinds; draws -= draws > 0)
+        b->kinds |= 1u << sim_below(s, FILE_FAULT_KINDS) & ~(uint32_t)FOREIGN_KINDS;
+    b->hides_damage = !b->hits_several && sim_below(s, 4) == 0;
     arena_init(&b->scratch, heap, SIZE_MAX);
     cluster_watch_init(&b->view, s, nodes, n);
     for (int node = 1; node <= n; node++) {

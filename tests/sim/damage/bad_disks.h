@@ -1,13 +1,15 @@
 /* The injector of damage. It has one rule: ONE NODE'S DISKS MAY SUFFER ANYTHING (file_faults.def), whether it runs or not.
  *
- * Its turn ends when it has started again, and so has read its files, and all replicas are whole (cluster_watch.h). Then it may be another
- * node's turn. A voter that silently forgets is outside Raft's model. So unless it loses its whole disk, its metadata is damaged only when
+ * Its turn ends when all replicas are whole (cluster_watch.h). If more than the bytes of their segments was hit, the node must also have
+ * started again, and so have read its files. Then it may be another node's turn.
+ * A voter that silently forgets is outside Raft's model. So unless it loses its whole disk, its metadata is damaged only when
  * no election is under way and the other voters have all its entries, and is put back only while it is down.
  *
  * In a quarter of the seeds it follows another rule: it damages the segments of several replicas, at different offsets that all replicas
  * have checkpointed, and leaves one replica of a compacted log whole.
  *
- * Each seed draws its kinds of faults. An operator looks after the nodes with bad disks (recipes.h). */
+ * Each seed draws its kinds of faults. Two compound ones are too rare by chance, and are aimed: damage together with the checksums that
+ * would show it, and disks that go back to a moment at which a log had diverged. An operator looks after the nodes with bad disks (recipes.h). */
 #pragma once
 #include "cluster_watch.h"
 
@@ -28,6 +30,11 @@ void bad_disks_drop(struct bad_disks *b);                  /* before the nodes *
 struct cluster_watch *bad_disks_view(struct bad_disks *b); /* add the topics to it */
 void bad_disks_separate_metadata(struct bad_disks *b,
                                  int node); /* gives it a disk of its own, before the first start */
+
+/* Lets some seeds have foreign batches. They can look like a producer's last ones, so only outages/ledger.h can judge them. */
+void bad_disks_draw_foreign_batches(struct bad_disks *b);
+/* Leaves the logs of a stopped cluster as Kafka or weir 0.1.0 would. That is no damage. Under the second rule it does nothing. */
+void bad_disks_remove_all_manifests(struct bad_disks *b);
 
 /* Causes a few faults. A new turn goes to a node that is down, if there is one. */
 void bad_disks_damage(struct bad_disks *b);

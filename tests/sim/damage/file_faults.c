@@ -1,7 +1,11 @@
 #include "file_faults.h"
+#include "proto/bigend.h"
 #include "tests/sim/io/disk.h"
 #include "tests/sim/tally.h"
+#include <stdlib.h>
 #include <sys/param.h>
+
+enum { FOREIGN_MARK = '!' }; /* the first byte of the keys and values in foreign batches */
 
 static const char *const kind_names[] = {
 #define FILE_FAULT(name) #name,
@@ -12,6 +16,11 @@ static const char *const kind_names[] = {
 static int64_t below(const struct file_fault *f, int64_t n)
 {
     return (int64_t)sim_below(f->s, (uint64_t)n);
+}
+
+static bool is_foreign(const struct file_fault *f)
+{
+    return f->kind == FILE_FAULT_foreign_batches || f->kind == FILE_FAULT_foreign_tail;
 }
 
 static struct stored_files list_files(const struct file_fault *f, const char *part)
@@ -74,7 +83,7 @@ static const char *draw_file(const struct file_fault *f, const char *type)
     if (n == 0)
         return NULL;
     i = (int)below(f, n);
-    if (below(f, 3) == 0)
+    if (below(f, 3) < (is_foreign(f) ? 2 : 1))
         while (i + 1 < n && path_is_within(all.v[i + 1].path, parent_of(f, all.v[i].path)))
             i++;
     return all.v[i].path;
@@ -121,6 +130,22 @@ static bool aim_at_bytes(struct file_fault *f)
     return true;
 }
 
+/* Hits whole batches: the one at `from`, and those that begin before `to`. */
+static bool aim_at_batches(struct file_fault *f)
+{
+    struct slice bytes = read_file(f, f->first), rest = bytes;
+    int64_t first = 0, end = 0;
+    struct batch_view v;
+
+    if (!aim_at_bytes(f))
+        return false;
+    for (; end < f->to && batch_next(&rest, &v) == E_OK; end += (int64_t)v.len)
+        first = end <= f->from ? end : first;
+    f->from = first;
+    f->to = end;
+    return first < end;
+}
+
 static void widen_to_disks(struct file_fault *f)
 {
     while (strcmp(parent_of(f, f->first), DISKS_ROOT) != 0)
@@ -152,16 +177,25 @@ static void widen(struct file_fault *f)
 
 bool file_fault_aim(struct file_fault *f)
 {
-    f->first = f->last = draw_file(f, draw_type(f));
+    f->first = f->last = draw_file(f, is_foreign(f) ? ".log" : draw_type(f));
     f->from = 0;
     f->to = INT64_MAX;
     if (!f->first || (f->kind == FILE_FAULT_put_back && f->earlier->n == 0))
         return false;
+    if (f->kind == FILE_FAULT_foreign_batches)
+        return aim_at_batches(f);
     if (f->kind == FILE_FAULT_new_disk)
         widen_to_disks(f);
     else if (f->kind >= FILE_FAULT_emptied)
         widen(f);
     return f->kind > FILE_FAULT_cut || aim_at_bytes(f);
+}
+
+void file_fault_aim_at_checksums(struct file_fault *f, const char *dir)
+{
+    f->first = arena_printf(f->arena, "%s/weir-", dir);
+    f->last = arena_printf(f->arena, "%s/weir-~", dir);
+    f->to = INT64_MAX;
 }
 
 bool file_fault_hits(const struct file_fault *f, const char *path)
@@ -194,9 +228,33 @@ static uint8_t *draw_bytes(const struct file_fault *f, enum file_fault_kind kind
     return bytes;
 }
 
-static void overwrite(const struct file_fault *f)
+/* Gives the batches other keys and values, and valid CRCs. */
+static uint8_t *make_foreign(struct slice batches)
 {
-    const uint8_t *old = read_file(f, f->first).p, *bytes = draw_bytes(f, f->kind, (size_t)(f->to - f->from));
+    struct batch_view v;
+
+    for (struct slice rest = batches; batch_next(&rest, &v) == E_OK;) {
+        struct record_iter it;
+        struct record r;
+
+        if (!batch_crc_ok(&v) || v.attributes & (BATCH_CODEC | BATCH_CONTROL))
+            continue;
+        record_iter_open(&it, NULL, NULL, &v, v.len);
+        while (record_next(&it, &r) == E_OK) {
+            if (r.key.len > 0)
+                r.key.p[0] = FOREIGN_MARK;
+            if (r.value.len > 0)
+                r.value.p[0] = FOREIGN_MARK;
+        }
+        record_iter_close(&it);
+        put_be32(v.p + BATCH_CRC_FROM - 4, crc32c(0, v.p + BATCH_CRC_FROM, v.len - BATCH_CRC_FROM));
+    }
+    return batches.p;
+}
+
+static void overwrite(const struct file_fault *f, const uint8_t *bytes)
+{
+    const uint8_t *old = read_file(f, f->first).p;
 
     for (int64_t at = f->from; at < f->to; at++)
         (void)sim_file_flip(f->s, f->node, f->first, at, old[at] ^ bytes[at - f->from]);
@@ -216,6 +274,33 @@ static void extend(const struct file_fault *f)
     memcpy(bytes, old.p, old.len);
     memcpy(bytes + old.len, draw_bytes(f, FILE_FAULT_zeros + below(f, 3), more), more);
     put_file(f, f->first, slice_of(bytes, old.len + more));
+}
+
+static void add_foreign_tail(const struct file_fault *f)
+{
+    struct slice old = read_file(f, f->first), mark = slice_of(&(uint8_t){FOREIGN_MARK}, 1);
+    struct batch_record record = {.key = mark, .value = mark};
+    struct batch_spec spec;
+    struct batch_view v;
+    struct bytes file;
+
+    batch_spec_init(&spec);
+    spec.base_offset = atoll(strrchr(f->first, '/') + 1);
+    spec.leader_epoch = 0;
+    spec.v = &record;
+    spec.n = 1;
+    for (struct slice rest = old; batch_next(&rest, &v) == E_OK;) {
+        spec.base_offset = v.last_offset + 1;
+        spec.leader_epoch = MIN(v.leader_epoch, INT32_MAX - 2);
+        record.timestamp = v.max_timestamp;
+    }
+    spec.leader_epoch += below(f, 3) ? 0 : 1 + (int32_t)below(f, 2);
+    bytes_init(&file, f->arena->heap);
+    bytes_add(&file, old.p, old.len);
+    for (int64_t n = 1 + below(f, 4); n > 0; n--, spec.base_offset++)
+        batch_build(NULL, &spec, &file);
+    put_file(f, f->first, bytes_slice(&file));
+    bytes_drop(&file);
 }
 
 static bool has_path(const struct stored_files *files, const char *path)
@@ -266,6 +351,7 @@ static const char *describe(const struct file_fault *f)
 void file_fault_apply(const struct file_fault *f)
 {
     const char *description = describe(f);
+    const size_t len = (size_t)(f->to - f->from);
 
     tally_add(TALLY_damage_flipped_bit + f->kind, 1);
     tally_add(sim_up(f->s, f->node) ? TALLY_damage_on_running_nodes : TALLY_damage_on_stopped_nodes, 1);
@@ -277,10 +363,16 @@ void file_fault_apply(const struct file_fault *f)
     case FILE_FAULT_zeros:
     case FILE_FAULT_garbage:
     case FILE_FAULT_misdirected_write:
-        overwrite(f);
+        overwrite(f, draw_bytes(f, f->kind, len));
+        break;
+    case FILE_FAULT_foreign_batches:
+        overwrite(f, make_foreign(slice_of(read_file(f, f->first).p + f->from, len)));
+        break;
+    case FILE_FAULT_foreign_tail:
+        add_foreign_tail(f);
         break;
     case FILE_FAULT_bad_sectors:
-        (void)sim_file_spoil(f->s, f->node, f->first, f->from, (size_t)(f->to - f->from));
+        (void)sim_file_spoil(f->s, f->node, f->first, f->from, len);
         break;
     case FILE_FAULT_cut:
         (void)sim_file_cut(f->s, f->node, f->first, f->from);

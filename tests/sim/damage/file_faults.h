@@ -1,5 +1,5 @@
 /* Draws and applies the faults of file_faults.def. It knows files and not their formats, except that it likes to aim at the headers and
- * boundaries of batches. It doesn't ask whether anybody could notice or repair a fault. */
+ * boundaries of batches, and can make valid ones. It doesn't ask whether anybody could notice or repair a fault. */
 #pragma once
 #include "stored_files.h"
 
@@ -26,5 +26,7 @@ struct file_fault {
 
 /* Chooses where the fault hits. Returns false if it has found no place. */
 bool file_fault_aim(struct file_fault *f);
+/* Aims at the files in that directory which only weir writes, and by which it could notice other damage. */
+void file_fault_aim_at_checksums(struct file_fault *f, const char *dir);
 bool file_fault_hits(const struct file_fault *f, const char *path);
 void file_fault_apply(const struct file_fault *f);

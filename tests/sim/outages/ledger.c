@@ -119,7 +119,8 @@ static void grant_exception(struct ledger *l, struct account *a, struct entry *e
         return;
     sim_note(l->s, "%s: exception %d applies to the record at %lld of epoch %d", name_of(a), exception,
              (long long)e->offset, e->epoch);
-    tally_add(TALLY_outages_records_destroyed_by_faults + exception - DESTROYED, e->acknowledged_by != 0);
+    if (exception != CONTRADICTED) /* too rare to be demanded of a run */
+        tally_add(TALLY_outages_records_destroyed_by_faults + exception - DESTROYED, e->acknowledged_by != 0);
     e->exception = exception;
     e->is_loss |=
         e->was_replicated || l->rules.min_isr == 1 || e->acknowledged_by || bad_disks_nodes(l->disks);
@@ -166,8 +167,21 @@ static void check_set_aside(struct ledger *l, struct account *a, const struct en
     if (e->seen != l->pass)
         convict(l, describe(l, a, e, node, "is intact, and hasn't set aside"));
     tally_add(TALLY_outages_records_set_aside, 1);
-    r->alarm = MAX(r->alarm, e->exception == UNCLEAN_ELECTION && !e->was_hit ? ALARM_CRITICAL : ALARM_NOTE);
+    r->alarm = MAX(r->alarm, e->exception == CONTRADICTED || (e->exception == UNCLEAN_ELECTION && !e->was_hit)
+                                 ? ALARM_CRITICAL
+                                 : ALARM_NOTE);
     r->set_aside_ns = r->set_aside_ns ?: sim_now(l->s);
+}
+
+/* Exception 4, for a record that this node has dropped. */
+static bool is_contradicted(const struct ledger *l, const struct account *a, const struct entry *e, int node)
+{
+    if (!(e->recovered_on & NODE_BIT(node)) || e->holders & ~bad_disks_nodes(l->disks))
+        return false;
+    for (const struct entry *rival = a->buckets[e->offset % BUCKETS]; rival; rival = rival->next)
+        if (rival->is_foreign && rival->offset == e->offset && rival->epoch == e->epoch)
+            return true;
+    return false;
 }
 
 static void review_replica(struct ledger *l, struct account *a, int node)
@@ -181,7 +195,7 @@ static void review_replica(struct ledger *l, struct account *a, int node)
     struct losses lost = ledger_update_holders(l, a, node, false);
 
     for (int i = 0; i < lost.n; i++) {
-        const struct entry *e = lost.v[i];
+        struct entry *e = lost.v[i];
 
         if (!e->acknowledged_by || may_be_deleted(l, a, e))
             continue;
@@ -189,6 +203,8 @@ static void review_replica(struct ledger *l, struct account *a, int node)
             tell(l, a, "node %d drops offsets %lld to %lld: it %s", node, (long long)lost.first,
                  (long long)lost.last, r->removal ?: "overwrites them");
         told = true;
+        if (is_intact(l, node) && is_contradicted(l, a, e, node))
+            grant_exception(l, a, e, CONTRADICTED);
         if (is_intact(l, node) && !e->exception)
             convict(l, describe(l, a, e, node, "is intact, and has deleted"));
         if (is_intact(l, node) && e->exception != DESTROYED)
@@ -199,8 +215,8 @@ static void review_replica(struct ledger *l, struct account *a, int node)
 
         add_keepers(a, e, NODE_BIT(node));
         /* Where every true copy is lost, nobody can contradict the bad disk. */
-        if (e->forged_on && e->holders & ~e->forged_on & NODE_BIT(node) && is_intact(l, node) &&
-            !has_loss_within(a, e->offset, e->offset))
+        if (e->forged_on && !e->is_foreign && e->holders & ~e->forged_on & NODE_BIT(node) &&
+            is_intact(l, node) && !has_loss_within(a, e->offset, e->offset))
             convict(l, describe(l, a, e, node, "has copied what damage has made up:"));
     }
     r->has_changed = false;
@@ -404,6 +420,28 @@ static bool depends_on_bad_disk(const struct ledger *l, const struct account *a)
     return __builtin_popcount(a->last_isr) == 1 && a->last_isr & bad_disks_nodes(l->disks);
 }
 
+static void note_recovered(struct ledger *l, struct account *a, int node)
+{
+    int64_t checkpoint = replica_files_read(l->s, &l->scratch, node, &a->partition->name).recovery_point;
+
+    review_replica(l, a, node);
+    for (int i = 0; i < a->entries.n; i++)
+        if (a->entries.v[i]->offset >= checkpoint)
+            a->entries.v[i]->recovered_on |= a->entries.v[i]->holders & NODE_BIT(node);
+}
+
+static void note_nodes_down(struct ledger *l)
+{
+    for (int node = 1; node <= l->view->n; node++) {
+        bool runs = l->view->nodes[node]->ready && sim_up(l->s, node);
+
+        for (struct account *a = l->accounts; !runs && l->running & NODE_BIT(node) && a < l->accounts_end;
+             a++)
+            note_recovered(l, a, node);
+        l->running = runs ? l->running | NODE_BIT(node) : l->running & ~NODE_BIT(node);
+    }
+}
+
 static void look_at_nodes(struct ledger *l)
 {
     uint32_t repaired = l->bad & ~bad_disks_nodes(l->disks);
@@ -411,7 +449,7 @@ static void look_at_nodes(struct ledger *l)
     l->bad = bad_disks_nodes(l->disks);
     l->absent = l->unreachable;
     for (int node = 1; node <= l->view->n; node++) {
-        if (!l->view->nodes[node]->ready || !sim_up(l->s, node) || bad_disks_has_offline_dir(l->disks, node))
+        if (!(l->running & NODE_BIT(node)) || bad_disks_has_offline_dir(l->disks, node))
             l->absent |= NODE_BIT(node);
         if (l->absent & NODE_BIT(node))
             l->absent_ns[node] = sim_now(l->s);
@@ -443,6 +481,7 @@ static void after_event(struct sim_watcher *w)
         return;
     l->next_look = sim_now(l->s) + LOOK_NS;
     l->metadata_offset = l->view->offset;
+    note_nodes_down(l);
     look_at_nodes(l);
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
         if (memcmp(&a->state, &a->partition->state, sizeof(a->state)) != 0)

@@ -9,10 +9,16 @@
  *  2. They have left the only copy on a node that returned after the election's timeout.
  *  3. An operator has forced or allowed an unclean election.
  *
- * An exception ends when all replicas have the record again. After 2 and 3, an intact replica must set its copy aside, and say so in its
+ * A fourth has a proof:
+ *
+ *  4. Only one intact replica has the record, and has crashed before its checkpoint covered it. The bad disk has a foreign batch with the
+ *     same offset and epoch. With the two roles swapped, every disk would look the same.
+ *
+ * An exception ends when all replicas have the record again. After 2 to 4, an intact replica must set its copy aside, and say so in its
  * log and to `weir status`. Besides:
  *  - with log.durable, a power cut takes no demanded record from an intact replica
- *  - no intact replica stores a record that damage has made up, or one from inside another's value
+ *  - no intact replica stores a record that damage has made up, or one from inside another's value. A foreign batch that displaces no
+ *    demanded record may stay: it looks like one that a producer has sent just before a crash
  *  - a node that has never had a bad disk finds no damaged batch on it
  *  - a consumer of an intact replica gets valid batches, misses no demanded record, and is told which transactions were aborted
  *

@@ -12,6 +12,16 @@ static struct entry **bucket_of(struct account *a, int64_t offset)
     return &a->buckets[(uint64_t)offset % BUCKETS];
 }
 
+/* True if a leader has written such a record into this partition, at whatever offset and epoch. */
+static bool has_original(const struct account *a, uint64_t value, int64_t timestamp)
+{
+    for (int i = 0; i < a->entries.n; i++)
+        if (!a->entries.v[i]->forged_on && a->entries.v[i]->value == value &&
+            a->entries.v[i]->timestamp == timestamp)
+            return true;
+    return false;
+}
+
 void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, uint32_t forged_on)
 {
     struct record_iter it;
@@ -34,6 +44,7 @@ void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_vi
                                 .key = hash_of(r.key),
                                 .value = value,
                                 .forged_on = forged_on,
+                                .is_foreign = forged_on && !has_original(a, value, r.timestamp),
                                 .is_marker = v->attributes & BATCH_CONTROL,
                                 .follows_coordinator_loss = has_coordinator_loss(l)};
             *vector_add(l->heap, &a->entries) = *bucket = e;

@@ -4,7 +4,7 @@
 #include "tests/sim/damage/stored_files.h"
 
 enum { BUCKETS = 1024 };
-enum exception { NO_EXCEPTION, DESTROYED, RETURNED_LATE, UNCLEAN_ELECTION };
+enum exception { NO_EXCEPTION, DESTROYED, RETURNED_LATE, UNCLEAN_ELECTION, CONTRADICTED };
 
 /* A record that has been on a disk. */
 struct entry {
@@ -13,13 +13,14 @@ struct entry {
     int32_t epoch;
     uint64_t key, value; /* hashes */
     uint32_t forged_on;  /* the nodes on which a fault has made it up; 0: a leader wrote it */
-    bool is_marker;
+    bool is_marker, is_foreign;
     bool follows_coordinator_loss; /* it has appeared after __transaction_state had lost a record */
     /* Sets of nodes: */
     uint32_t holders; /* have a copy */
     uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
     uint32_t
         torn; /* a fault has taken their copy beyond the checkpoint, so their later records don't count */
+    uint32_t recovered_on;    /* have gone down while their copy was beyond the checkpoint */
     uint32_t destroyed_on;    /* a fault has ever taken their copy */
     bool was_hit;             /* a fault has destroyed a keeper's copy */
     bool was_replicated;      /* two members of the ISR have had it */
@@ -71,9 +72,9 @@ struct ledger {
     VECTOR(struct story_line) story;
     uint64_t pass;
     int64_t metadata_offset, next_look;
-    uint32_t unreachable, absent, bad;        /* sets of nodes */
-    int64_t absent_ns[VIEW_NODES_MAX + 1];    /* when each node was last down or unreachable */
-    int disks_when_whole[VIEW_NODES_MAX + 1]; /* weir_node.disks before its turn; each format adds one */
+    uint32_t running, unreachable, absent, bad; /* sets of nodes */
+    int64_t absent_ns[VIEW_NODES_MAX + 1];      /* when each node was last down or unreachable */
+    int disks_when_whole[VIEW_NODES_MAX + 1];   /* weir_node.disks before its turn; each format adds one */
 };
 
 /* The records that a replica has lost at one time. */

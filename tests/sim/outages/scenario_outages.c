@@ -149,7 +149,8 @@ static const char *find_unfinished(struct world *w)
 
 static void cut_links(struct world *w)
 {
-    int node = draw_node(w, UINT32_MAX);
+    int leader = w->view->partitions[below(w, w->view->n_partitions)].state.leader;
+    int node = leader > 0 && below(w, 2) ? leader : draw_node(w, UINT32_MAX);
 
     sim_note(w->s, "FAULT on node %d: cut off", node);
     ledger_note_unreachable(w->ledger, UINT32_MAX); /* the controller may be on either side */
@@ -158,6 +159,8 @@ static void cut_links(struct world *w)
     else
         sim_partition_port(w->s, node, w->n, WEIR_NODE_PORT);
     run_for(w, below(w, 2500));
+    if (w->damages_running && below(w, 4) == 0)
+        bad_disks_damage(w->disks); /* perhaps of batches that a follower has yet to fetch */
 }
 
 static void mend_links(struct world *w)
@@ -218,6 +221,17 @@ static void run_outage(struct world *w)
     bring_back(w, 0);
 }
 
+/* No replica has a manifest, and one may have been damaged before. */
+static void run_upgrade(struct world *w)
+{
+    for (int node = 1; node <= w->n; node++)
+        take_down(w, node, CLEAN_STOP);
+    demand_none(w, find_stopping, "the stop for an upgrade");
+    bad_disks_remove_all_manifests(w->disks);
+    bad_disks_damage(w->disks);
+    bring_back(w, 0);
+}
+
 static void run_round(struct world *w)
 {
     if (below(w, 4))
@@ -225,6 +239,12 @@ static void run_round(struct world *w)
     run_for(w, below(w, 2000));
     if (w->damages_running && below(w, 2)) {
         bad_disks_damage(w->disks);
+        run_for(w, below(w, 2000));
+    }
+    if (w->cuts_links && below(w, 3) == 0) { /* a leader may be replaced, and have to truncate */
+        cut_links(w);
+        run_for(w, below(w, 3000));
+        mend_links(w);
         run_for(w, below(w, 2000));
     }
     run_outage(w);
@@ -327,6 +347,7 @@ static void make_world(struct world *w)
     rules.min_isr = below(w, 3) ? 2 : 1;
     rules.durable = below(w, 2);
     rules.allows_unclean = below(w, 16) == 0;
+    plan.pause_ms = below(w, 5) ? 400 : 3000;
     plan.forced_elections = below(w, 6) == 0;
     plan.broker_moves = below(w, 4) == 0;
     plan.directory_moves = n_dirs > 1 && below(w, 2);
@@ -338,6 +359,7 @@ static void make_world(struct world *w)
     w->keeps_machines_away = below(w, 3) == 0 || plan.forced_elections;
     make_nodes(w, &rules, n_dirs);
     w->disks = bad_disks_new(w->s, w->nodes, w->n, 0);
+    bad_disks_draw_foreign_batches(w->disks);
     w->view = bad_disks_view(w->disks);
     for (int node = 1, apart = below(w, 2); apart && node <= w->n; node++)
         bad_disks_separate_metadata(w->disks, node);
@@ -356,6 +378,8 @@ void scenario_outages(struct sim *s)
               "the new cluster takes no writes");
     demand_none(&w, find_flaw, "the first start");
     run_for(&w, below(&w, 6000));
+    if (below(&w, 10) == 0)
+        run_upgrade(&w);
     for (int rounds = 2 + below(&w, ROUNDS - 1); rounds > 0; rounds--)
         run_round(&w);
     if (w.damages_running && below(&w, 3) == 0 && !run_until_none(&w, find_leaderless, 5000))

@@ -213,7 +213,7 @@ static void run_producer(struct caller *c)
                                         : "cleanup.policy=delete");
     if (w->plan.transactions)
         (void)caller_coordinator(c, 1, name->topic); /* creates __transaction_state */
-    for (; w->phase != WORKLOAD_ENDS; sleep_up_to(c, 400)) {
+    for (; w->phase != WORKLOAD_ENDS; sleep_up_to(c, w->plan.pause_ms)) {
         if (w->phase != WORKLOAD_RUNS)
             continue;
         if (!w->plan.transactions || below(w, 2))

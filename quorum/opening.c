@@ -1,6 +1,7 @@
 #include "quorum/opening.h"
 #include "base/check.h"
 #include "base/trace.h"
+#include "metadata/batches.h"
 
 /* ---- reading ---- */
 
@@ -32,6 +33,29 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
         o->epoch = o->state.epoch;
     o->log_start = log_start(d->log);
     return E_OK;
+}
+
+/* A disk can put valid batches of another log here. A voter must notice that before it stands for election: as the leader it would commit
+ * them, and then no node could read the log. */
+static enum err check_records(struct quorum_files *d, const struct entries *log)
+{
+    struct arena a;
+
+    arena_init(&a, log->heap, SIZE_MAX);
+    for (int i = 0; i < log->n && !d->err; i++) {
+        struct batch_content content;
+        size_t used;
+        const enum err err = batches_read(log->v[i].batch, &a, &content, &used);
+
+        arena_reset(&a);
+        if (err)
+            (void)!quorum_files_record_error(
+                d, err,
+                arena_printf(&a, "reading the batch at offset %lld, which is damaged or from a newer version",
+                             (long long)entries_offset(log, log->first + i)));
+    }
+    arena_drop(&a);
+    return d->err;
 }
 
 void opened_drop(struct opened *o, struct free_list *g)
@@ -198,6 +222,8 @@ enum err opening_load_and_choose_role(struct quorum_files *d, bool fetches, bool
         return d->err;
     choose_initial_voters(d->settings, begins, &first);
     err = opening_read(d, &first, o);
+    if (!err)
+        err = check_records(d, &o->disk.log);
     if (!err && begins) {
         o->state = (struct quorum_state){.epoch = 1, .voted_id = -1, .founder = true};
         err = quorum_files_write_state(d, &o->state);

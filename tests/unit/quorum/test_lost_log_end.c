@@ -1,5 +1,6 @@
 /* A metadata log that has lost segments, or the end of one. */
 #include "base/trace.h"
+#include "quorum/opening.h"
 #include "quorum/quorum_files.h"
 #include "quorum/recover.h"
 #include "tests/unit/quorum/quorum_world.h"
@@ -323,5 +324,48 @@ TEST(lost_end, a_batch_across_a_fetched_snapshot_is_truncated_first)
 
     CHECK(sim_call(s, io, LOOP_DISK, install_inside_a_batch, io));
     sim_crash(s, 1, SIM_PROCESS);
+    sim_drop(s);
+}
+
+/* Opens the log. If it is new, appends a valid batch that has no metadata. */
+static void open_with_a_foreign_batch(struct loop *loop, void *io)
+{
+    const struct quorum_settings settings = {.dir = "/meta",
+                                             .node_id = 1,
+                                             .n_voters = 1,
+                                             .voters = {1},
+                                             .fixed = true,
+                                             .segment_bytes = 1 << 20,
+                                             .segment_ms = INT32_MAX};
+    const bool is_new = dir_make(io, settings.dir) == E_OK;
+    const struct slice value = SLICE("an order");
+    struct quorum_files files;
+    struct opened opened;
+    struct bytes batch;
+    struct arena a;
+
+    quorum_files_init(&files, io, &settings);
+    CHECK_EQ(opening_load_and_choose_role(&files, false, false, &opened) == E_OK, is_new);
+    if (!is_new) {
+        CHECK(strstr(files.what, "the batch at offset 1, which is damaged"));
+        return;
+    }
+    arena_init(&a, io_heap(io), SIZE_MAX);
+    bytes_init(&batch, io_heap(io));
+    batches_write_data(&(struct batch_place){1, 1, 1}, value, &value.len, 1, &a, &batch);
+    CHECK_OK(quorum_files_append(&files, bytes_slice(&batch)));
+}
+
+/* A voter doesn't start with a batch of another log, whose offset and epoch happen to fit. */
+TEST(lost_end, a_batch_of_another_log_stops_the_start)
+{
+    struct sim *s = sim_new(1);
+
+    for (int start = 0; start < 2; start++) {
+        struct io *io = sim_node(s, 1);
+
+        CHECK(sim_call(s, io, LOOP_DISK, open_with_a_foreign_batch, io));
+        sim_crash(s, 1, SIM_PROCESS);
+    }
     sim_drop(s);
 }

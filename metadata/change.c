@@ -275,12 +275,11 @@ static bool are_enough_whole(const struct changer *c, const struct change *ch, s
 
 bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone)
 {
-    const struct ids staying = ids_without(c->out, ch->isr, gone),
-                     witnesses = witnesses_of(c->out->work, &ch->old);
+    const struct ids staying = ids_without(c->out, ch->isr, gone);
     const bool is_enough = staying.n >= c->min_isr || staying.n == ids_without(c->out, ch->replicas, gone).n;
 
     for (int i = 0; i < gone.n; i++) {
-        const bool is_witness = ids_has(witnesses, gone.v[i]);
+        const bool is_witness = is_witness_of(&ch->old, gone.v[i]);
         const bool may_have_only_copy = is_witness || !ids_has(ch->old.adding, gone.v[i]);
 
         if (is_witness && !is_enough)
@@ -289,7 +288,7 @@ bool changer_may_remove(const struct changer *c, const struct change *ch, struct
             !are_enough_whole(c, ch, staying, ids_has(ch->isr, gone.v[i])))
             return false;
     }
-    return staying.n > 0;
+    return staying.n > 0 && (ch->is_proposal || is_witness_of(&ch->old, staying.v[0]));
 }
 
 /* A reassignment is complete when all added replicas are in sync. If it reduces the number of replicas, all remaining
@@ -328,7 +327,7 @@ static struct ids compute_elr(struct changer *c, const struct change *ch)
         int at = n;
 
         if (ids_has(ch->isr, id) || ids_has((struct ids){v, n}, id) || has_lost_records(c, id) ||
-            id == ch->emptied || !ids_has(ch->replicas, id))
+            id == ch->emptied || !ids_has(ch->replicas, id) || !is_witness_of(&ch->old, id))
             continue;
         for (; at > 0 && v[at - 1] > id; at--)
             v[at] = v[at - 1];
@@ -480,7 +479,6 @@ static const struct reported_log *describe_contender(const struct changer *c, co
 
 static int32_t elect_by_logs(struct changer *c, const struct change *ch, struct ids elr, bool *unclean)
 {
-    const struct ids witnesses = witnesses_of(c->out->work, &ch->old);
     struct log_election e = {.v = arena_alloc(c->out->work, (size_t)ch->replicas.n * sizeof(*e.v)),
                              .timed_out = true,
                              .is_overdue = true};
@@ -495,7 +493,7 @@ static int32_t elect_by_logs(struct changer *c, const struct change *ch, struct 
         if (!b || *id == c->unregistered)
             continue;
         e.v[e.n] = (struct contender){
-            .id = *id, .is_witness = ids_has(witnesses, *id), .is_eligible = ids_has(elr, *id)};
+            .id = *id, .is_witness = is_witness_of(&ch->old, *id), .is_eligible = ids_has(elr, *id)};
         report = describe_contender(c, ch, b, &e.v[e.n++]);
         e.timed_out &= !report || report->timed_out;
         e.is_overdue &= !report || report->is_overdue;
@@ -609,7 +607,24 @@ static void put_isr_and_elr(struct changer *c, struct change *ch, struct record_
         put_ids_if_changed(&r->isr, ch->isr, ch->old.isr);
 }
 
-/* The rules of witnesses.h. `r` has all other changes. Where no witnesses are kept, the list names the last leader, as in Kafka. */
+/* Rules 1 to 3 of witnesses.h. */
+static struct ids next_witnesses(struct changer *c, const struct change *ch,
+                                 const struct record_partition *now)
+{
+    int32_t *v;
+    int n = 0;
+
+    if (ch->is_unclean || (ch->is_proposal && now->isr.n >= effective_min_isr(c, ch)))
+        return now->isr;
+    v = arena_alloc(c->out->work, (size_t)now->replicas.n * sizeof(*v));
+    for (const int32_t *id = now->replicas.v; id < now->replicas.v + now->replicas.n; id++)
+        if ((ch->is_proposal && ids_has(now->isr, *id)) ||
+            (is_witness_of(&ch->old, *id) && *id != c->unregistered && *id != ch->emptied))
+            v[n++] = *id;
+    return n > 0 ? (struct ids){v, n} : now->isr;
+}
+
+/* `r` has all other changes. Where no witnesses are kept, the list names the last leader, as in Kafka. */
 static void put_last_elr(struct changer *c, const struct change *ch, struct record_partition_change *r)
 {
     struct record_partition now = ch->old;
@@ -617,13 +632,7 @@ static void put_last_elr(struct changer *c, const struct change *ch, struct reco
 
     partition_merge(&now, r);
     if (witnesses_are_kept(c->tip, now.replicas)) {
-        const int32_t gone[] = {c->unregistered, ch->emptied};
-        const bool keeps_only_isr =
-            ch->is_unclean || (ch->is_proposal && now.isr.n >= effective_min_isr(c, ch));
-
-        now.last_elr = ids_without(c->out, witnesses_of(c->out->work, &ch->old), (struct ids){gone, 2});
-        list = witnesses_as_last_elr(
-            c->out->work, keeps_only_isr ? now.isr : witnesses_of(c->out->work, &now), &ch->old, &now);
+        list = witnesses_as_last_elr(c->out->work, next_witnesses(c, ch, &now), &ch->old, &now);
     } else if (now.leader == NOBODY) {
         list = c->elr && ch->old.leader != NOBODY ? single_id(c->out, ch->old.leader) : ch->old.last_elr;
     }

@@ -96,7 +96,7 @@ void changer_depose_blocking_leader(struct changer *c, struct change *ch); /* ap
  * health as a leader. */
 enum replica_health changer_health(const struct changer *c, const struct change *ch, int32_t id,
                                    int32_t leader);
-/* False if removing these replicas would empty the ISR, or would delete a copy of the acknowledged records and leave fewer than
+/* False if removing these replicas would leave no witness in the ISR, or delete a copy of the acknowledged records and leave fewer than
  * min.insync.replicas in sync. One power cut could then lose those records. Also false while too few of those that stay are whole:
  * they may need the others for their repair. An unregistered broker isn't waited for. */
 bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone);

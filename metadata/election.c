@@ -2,9 +2,10 @@
 #include "base/check.h"
 #include "base/cover.h"
 
-#define each_reported(c, e)                                                                                  \
+/* The replicas that have reported a log, and have lost at no fork so far. */
+#define each_candidate(c, e)                                                                                 \
     for (struct contender *c = (e)->v; c < (e)->v + (e)->n; c++)                                             \
-        if (c->log)
+        if (c->log && !c->has_lost)
 
 static int64_t lower(int64_t a, int64_t b)
 {
@@ -38,7 +39,7 @@ static int64_t common_end(const struct log_summary *a, const struct log_summary 
     return lower(shorter, a->epochs[0].start > b->epochs[0].start ? a->epochs[0].start : b->epochs[0].start);
 }
 
-/* ---- how far a log counts (rule 6) ---- */
+/* ---- how far a log counts (rule 3) ---- */
 
 /* Returns the end of the records from `offset` on that `source` could give to `log`. */
 static int64_t supply_end(const struct log_summary *source, const struct log_summary *log, int64_t offset)
@@ -57,7 +58,7 @@ static int64_t first_unsupplied(const struct log_election *e, const struct conte
 
     do {
         before = offset;
-        each_reported (other, e)
+        each_candidate (other, e)
             if (other != c && supply_end(other->log, c->log, offset) > offset)
                 offset = supply_end(other->log, c->log, offset);
     } while (offset > before);
@@ -66,7 +67,7 @@ static int64_t first_unsupplied(const struct log_election *e, const struct conte
 
 static bool is_uncommitted(const struct log_election *e, const struct contender *c, int64_t offset)
 {
-    each_reported (other, e)
+    each_candidate (other, e)
         if (other->is_witness && common_end(other->log, c->log) <= offset)
             return offset >= c->log->hw;
     return false;
@@ -77,7 +78,7 @@ static int64_t reach_of_empty_log(const struct log_election *e, const struct con
 {
     bool is_confirmed = c->log->verified;
 
-    each_reported (other, e)
+    each_candidate (other, e)
         is_confirmed |= other != c && other->log->end >= c->log->end;
     return c->is_witness && is_confirmed ? c->log->end : 0;
 }
@@ -102,7 +103,7 @@ static int64_t reach_of(const struct log_election *e, const struct contender *c)
     return reach;
 }
 
-/* ---- the better of two logs ---- */
+/* ---- forks (rules 4 and 5) ---- */
 
 static int32_t last_epoch(const struct contender *c)
 {
@@ -116,49 +117,93 @@ static int32_t last_epoch(const struct contender *c)
 static bool extends(const struct contender *c, const struct contender *base)
 {
     return c->reach >= base->reach && common_end(c->log, base->log) >= base->reach &&
-           (last_epoch(c) >= last_epoch(base) || (c->is_witness && c->log->n_epochs == 0));
+           (last_epoch(c) >= last_epoch(base) || is_empty(c->log));
 }
 
-static bool matches_manifest(const struct contender *c)
+#define NO_FORK INT64_MAX
+
+static int64_t fork_between(const struct contender *a, const struct contender *b)
 {
-    return c->log->verified && !c->log->damaged;
+    return a == b || extends(a, b) || extends(b, a) ? NO_FORK : common_end(a->log, b->log);
 }
 
-/* The newest epoch in which the log is known to have been a part of the leader's. */
-static int32_t rank_of(const struct contender *c)
+static int64_t first_fork_of(const struct log_election *e, const struct contender *c)
 {
-    const int32_t followed = c->log->followed_epoch;
+    int64_t fork = NO_FORK;
 
-    return followed > last_epoch(c) && followed < c->log->leader_epoch ? followed : last_epoch(c);
+    each_candidate (other, e)
+        fork = lower(fork, fork_between(c, other));
+    return fork;
 }
 
-/* True if the last batch of `newer` may be one of `older` whose epoch is damaged. */
-static bool is_rank_in_doubt(const struct log_election *e, const struct contender *newer,
-                             const struct contender *older)
+static int64_t first_fork(const struct log_election *e)
 {
-    each_reported (other, e)
-        if (other != newer && last_epoch(other) == last_epoch(newer))
-            return false;
-    return newer->log->last_epoch_in_doubt && newer->log->followed_epoch < last_epoch(newer) &&
-           (newer->reach <= older->reach || !newer->is_witness);
+    int64_t fork = NO_FORK;
+
+    each_candidate (c, e)
+        fork = lower(fork, first_fork_of(e, c));
+    return fork;
 }
 
-/* Rule 7. */
-static bool older_prevails(const struct log_election *e, const struct contender *older,
-                           const struct contender *newer)
+/* -1: none covers the log's record at the fork. If two logs have no offset in common, one ends there, and its last record counts. */
+static int32_t stored_epoch(const struct contender *c, int64_t fork)
 {
-    return older->is_witness && (older->log->verified || !newer->is_witness) &&
-           is_rank_in_doubt(e, newer, older);
+    const struct log_summary *log = c->log;
+    const bool is_covered =
+        log->followed_end > log->start && (log->followed_end > fork || log->followed_end >= c->reach);
+
+    return is_covered && log->followed_epoch < log->leader_epoch ? log->followed_epoch : -1;
 }
+
+static bool has_two_witnesses(const struct log_election *e, const struct contender *branch, int64_t fork)
+{
+    int n = 0;
+
+    each_candidate (c, e)
+        n += c->is_witness && fork_between(c, branch) > fork && first_fork_of(e, c) == fork;
+    return n >= 2;
+}
+
+static bool outranks(const struct log_election *e, const struct contender *a, const struct contender *b,
+                     int64_t fork)
+{
+    if (has_two_witnesses(e, a, fork) != has_two_witnesses(e, b, fork))
+        return has_two_witnesses(e, a, fork);
+    if (stored_epoch(a, fork) != stored_epoch(b, fork))
+        return stored_epoch(a, fork) > stored_epoch(b, fork);
+    return last_epoch(a) > last_epoch(b);
+}
+
+/* `fork` is the first one. At least one log loses there. */
+static void choose_branch(struct log_election *e, int64_t fork)
+{
+    const struct contender *best = NULL;
+    bool only_witnesses = false;
+
+    COVER(election_compares_diverged_logs);
+    each_candidate (c, e)
+        only_witnesses |= c->is_witness && c->log->followed_epoch < 0 && first_fork_of(e, c) == fork;
+    each_candidate (c, e)
+        if ((c->is_witness || !only_witnesses) && first_fork_of(e, c) == fork &&
+            (!best || outranks(e, c, best, fork)))
+            best = c;
+    ASSERT(best);
+    each_candidate (c, e)
+        c->has_lost = fork_between(best, c) == fork;
+}
+
+/* ---- who leads ---- */
 
 static bool is_flawed(const struct contender *c)
 {
     return c->log->damaged || c->reach < c->log->end || (is_empty(c->log) && !c->log->verified);
 }
 
-/* For logs that agree and reach equally far. With the higher start, deleted records stay deleted. */
-static bool wins_tie(const struct contender *a, const struct contender *b)
+/* With the higher start, deleted records stay deleted. */
+static bool is_better(const struct contender *a, const struct contender *b)
 {
+    if (a->reach != b->reach)
+        return a->reach > b->reach;
     if (is_flawed(a) != is_flawed(b))
         return is_flawed(b);
     if (a->log->verified != b->log->verified)
@@ -172,76 +217,17 @@ static bool wins_tie(const struct contender *a, const struct contender *b)
     return a->log->verified && a->log->start > b->log->start;
 }
 
-static bool agree(const struct contender *a, const struct contender *b)
+/* Rule 3. NULL: no replica has reported a log. */
+static const struct contender *best_log(struct log_election *e)
 {
-    return extends(a, b) || extends(b, a);
-}
+    const struct contender *best = NULL;
+    int64_t fork;
 
-/* True if a second witness sides with this one against `rival`. */
-static bool outvotes(const struct log_election *e, const struct contender *c, const struct contender *rival)
-{
-    each_reported (other, e)
-        if (other != c && other->is_witness && agree(other, c) && !agree(other, rival))
-            return c->is_witness;
-    return false;
-}
-
-static bool is_better(const struct log_election *e, const struct contender *a, const struct contender *b)
-{
-    if (agree(a, b))
-        return a->reach != b->reach ? a->reach > b->reach : wins_tie(a, b);
-    COVER(election_compares_diverged_logs);
-    if (outvotes(e, a, b) != outvotes(e, b, a))
-        return outvotes(e, a, b);
-    return rank_of(a) > rank_of(b) ? !older_prevails(e, b, a)
-                                   : rank_of(a) < rank_of(b) && older_prevails(e, a, b);
-}
-
-/* ---- who leads ---- */
-
-/* True if a log that has diverged from this one is better. It may have stored an epoch that a longer log of its branch lacks. */
-static bool is_outranked(const struct log_election *e, const struct contender *c, bool by_witness)
-{
-    each_reported (other, e)
-        if ((other->is_witness || !by_witness) && !extends(other, c) && is_better(e, other, c))
-            return true;
-    return false;
-}
-
-static bool is_better_witness(const struct log_election *e, const struct contender *a,
-                              const struct contender *b)
-{
-    const bool has_b_lost = is_outranked(e, b, true);
-
-    return is_outranked(e, a, true) == has_b_lost ? is_better(e, a, b) : has_b_lost;
-}
-
-/* Rule 8. */
-static bool overrules(const struct log_election *e, const struct contender *c,
-                      const struct contender *witness)
-{
-    return c->log->verified && !is_outranked(e, c, false) && is_better(e, c, witness);
-}
-
-/* Rules 4 and 5. NULL: no replica has reported a log. */
-static const struct contender *best_log(const struct log_election *e)
-{
-    const struct contender *witness = NULL, *best;
-    int n_witnesses = 0;
-
-    each_reported (c, e)
-        if (c->is_witness && (n_witnesses++ == 0 || is_better_witness(e, c, witness)))
-            witness = c;
-    best = witness;
-    each_reported (c, e) {
-        const bool may_lead =
-            !witness || extends(c, witness) || (n_witnesses == 1 && overrules(e, c, witness));
-
-        if (may_lead && (!best || is_better(e, c, best)))
+    while ((fork = first_fork(e)) != NO_FORK)
+        choose_branch(e, fork);
+    each_candidate (c, e)
+        if (!best || is_better(c, best))
             best = c;
-    }
-    if (witness && !best->is_witness)
-        COVER(election_prefers_a_replica_that_is_no_witness);
     return best;
 }
 
@@ -250,8 +236,8 @@ static const struct contender *running_witness(const struct log_election *e)
 {
     const struct contender *best = NULL;
 
-    each_reported (c, e)
-        if (c->is_witness && c->log->was_in_sync && !c->log->damaged && (!best || is_better(e, c, best)))
+    each_candidate (c, e)
+        if (c->is_witness && c->log->was_in_sync && !c->log->damaged && (!best || is_better(c, best)))
             best = c;
     return best;
 }
@@ -260,22 +246,11 @@ static const struct contender *running_witness(const struct log_election *e)
 
 static bool suffices_alone(const struct contender *c)
 {
-    return c->log->was_in_sync || (c->log->stopped_cleanly && c->is_eligible && matches_manifest(c));
+    return c->log->was_in_sync ||
+           (c->log->stopped_cleanly && c->is_eligible && c->log->verified && !c->log->damaged);
 }
 
-/* Rule 9. After the winner's epoch that takes four more: the commit, no leader, the election of the loser, and no leader again. */
-static bool is_contested(const struct log_election *e)
-{
-    enum { EPOCHS_NEEDED = 4 };
-    const struct contender *winner = best_log(e);
-
-    each_reported (c, e)
-        if (c->is_witness && matches_manifest(c) && !extends(winner, c))
-            return (int64_t)rank_of(winner) + EPOCHS_NEEDED <= c->log->leader_epoch;
-    return false;
-}
-
-/* Rules 2 and 3. An offline witness counts as the one with the bad disk, but only after the timeout: it may just lack a mount. */
+/* Rule 2. An offline witness counts as the one with the bad disk, but only after the timeout: it may just lack a mount. */
 static enum election_outcome outcome_of(const struct log_election *e)
 {
     int witnesses = 0, answers = 0, logs = 0; /* only the answers and logs of witnesses count */
@@ -299,7 +274,7 @@ static enum election_outcome outcome_of(const struct log_election *e)
         return ELECTION_WAITS;
     if (logs > 0 && answers == witnesses)
         return ELECTION_CLEAN;
-    if (logs > 0 && (answers >= 2 || one_suffices) && !is_contested(e))
+    if (logs > 0 && (answers >= 2 || one_suffices))
         return ELECTION_TIMED_OUT;
     return e->unclean == UNCLEAN_FORBIDDEN ? ELECTION_WAITS : ELECTION_UNCLEAN;
 }
@@ -310,7 +285,7 @@ struct election_result election_decide(struct log_election *e)
     const struct contender *leader;
 
     for (struct contender *c = e->v; c < e->v + e->n; c++) {
-        ASSERT((c->state == CONTENDER_REPORTED) == (c->log != NULL));
+        ASSERT((c->state == CONTENDER_REPORTED) == (c->log != NULL) && !c->has_lost);
         c->reach = c->log ? reach_of(e, c) : 0;
     }
     if ((leader = running_witness(e))) {
@@ -320,6 +295,8 @@ struct election_result election_decide(struct log_election *e)
     outcome = outcome_of(e);
     if (outcome == ELECTION_WAITS || !(leader = best_log(e)))
         return (struct election_result){ELECTION_WAITS, -1};
+    if (outcome != ELECTION_UNCLEAN && !leader->is_witness)
+        COVER(election_prefers_a_replica_that_is_no_witness);
     if (outcome == ELECTION_TIMED_OUT)
         COVER(election_goes_on_without_a_witness);
     return (struct election_result){outcome, leader->id};

@@ -1,28 +1,22 @@
-/* Elects the leader of a partition whose ISR is empty, by comparing the logs of its replicas. Pure. tests/model checks the core of these rules.
- *
- * A witness is a replica that has received every committed record (witnesses.h). Its disk may have lost some without anyone noticing. But
- * of two witnesses one is intact.
+/* Elects the leader of a partition whose ISR is empty, by comparing the logs of its replicas. Pure. tests/model checks these rules.
  *
  * When:
- *  1. A whole witness whose process has been in the ISR leads at once. It knows its end from memory.
- *  2. Otherwise all replicas are awaited. After the timeout, two witnesses suffice, or the only one. One of several suffices if its log
- *     can't have changed: it was closed cleanly and matches its manifest. A running broker that still reads its log is awaited, until
- *     two witnesses have waited LOADING_TIMEOUTS times as long.
- *  3. An unclean election needs no witness. If none is left, it follows by itself when all replicas have reported.
+ *  1. A whole witness (witnesses.h) whose process has been in the ISR leads at once. It knows its log from memory.
+ *  2. Otherwise all replicas are awaited. After the timeout, two witnesses suffice, or the only one, or one that was closed cleanly and
+ *     matches its manifest. An unclean election needs none.
  * Who:
- *  4. Only witnesses are ranked. Kafka and weir 0.1.0 store no epochs for rule 7, so another log may seem newer, and lack records.
- *  5. The best log that extends the best witness's leads. So what survives a power cut on any replica is kept.
- *  6. Of two logs that agree, the longer is better. Offsets that no replica can supply don't count.
- *  7. Of two logs that diverge, the better one has followed the later leader: it has a record of that epoch, or has stored the epoch
- *     (broker/replica/commit.c). But no CRC covers the epoch of a batch, so a batch in doubt doesn't outrank a witness that is as long.
- *     And no log outranks two witnesses that agree: one of them is intact.
- *  8. Nothing confirms a single witness, whose disk may have been put back to an earlier state. So verified logs are ranked with it.
- *  9. A replica that became a witness by rule 5 may have crashed before it stored its epoch, and so lose to a disk that was put back. If
- *     that may be why two witnesses diverge, the timeout doesn't end the wait for the others.
+ *  3. The longest log leads, of those that have lost at no fork. Offsets that no replica can supply don't count.
+ *  4. Where logs fork, a branch with two witnesses wins. Otherwise the one with the highest stored epoch does (followed_epoch), or else
+ *     the one with the newest batch.
+ *  5. Kafka and weir 0.1.0 store no epochs. So if a witness at the fork comes from them, only the witnesses decide.
  *
- * Limit:  a single batch is in doubt if its epoch is damaged, but also if a power cut without log.durable took its note (log/epoch_note.h).
- *         The last epoch of an unverified log always is. Rule 7 then errs if the other witness was put back to a diverged state.
- *         Rule 8 errs if the only witness has a damaged epoch in one batch, and has also lost the next one.
+ * No committed record is lost. Of two witnesses one is intact. It has the record, and has stored the epoch of the commit or a later one.
+ * All leaders since then have had the record too. So a branch that forks off before it has only lower stored epochs, and no intact
+ * witness: it loses. A disk may lose its stored epoch, but can't invent one. The logs that are left agree, so the longest has the record.
+ *
+ * That doesn't cover what Kafka has committed, until a witness has followed a leader on this version. Rule 5 keeps those records on intact
+ * disks, and no rule can do more: of two logs from Kafka that differ, either may be the one that was damaged or put back.
+ *
  * Always: the leader has reported a log. The numbers in a report are only compared, so they may have any value. */
 #pragma once
 #include "metadata/ailments.h"
@@ -37,10 +31,12 @@ struct log_summary {
     int32_t leader_epoch; /* of the partition */
     bool offline;         /* the log can't be opened, and the rest is zero */
     bool verified, damaged;
-    bool was_in_sync;         /* this process has had the log open as a member of the ISR */
-    bool stopped_cleanly;     /* in the broker epoch that the controller knew before this one */
-    bool last_epoch_in_doubt; /* no manifest, note or second batch confirms it */
-    int32_t followed_epoch;   /* log_followed_epoch() */
+    bool was_in_sync;     /* this process has had the log open as a member of the ISR */
+    bool stopped_cleanly; /* in the broker epoch that the controller knew before this one */
+    /* A checksum proves that the log up to followed_end is a part of the log of that epoch's leader. A replica stores this before it
+     * acknowledges a record, and before it joins or proposes an ISR. -1: Kafka or weir 0.1.0 has run on the log since. */
+    int32_t followed_epoch;
+    int64_t followed_end;
     int64_t start, hw, end;
     int n_epochs, n_damage;
     struct summary_epoch {
@@ -64,14 +60,17 @@ struct contender {
     bool is_eligible; /* it is in the ELR, so no loss of records is known */
     enum replica_health health;
     const struct log_summary *log; /* NULL unless CONTENDER_REPORTED */
-    int64_t reach;                 /* set by election_decide(): the log's end by rule 6 */
+    /* ---- election.c's own ---- */
+    int64_t reach; /* the log's end by rule 3 */
+    bool has_lost; /* at a fork */
 };
 
 struct log_election {
     struct contender *v; /* the registered replicas. Of equals, the first leads */
     int n;
-    bool timed_out;  /* no further replica has reported for leader.election.timeout.ms */
-    bool is_overdue; /* nor for LOADING_TIMEOUTS times as long */
+    bool timed_out; /* no further replica has reported for leader.election.timeout.ms */
+    bool
+        is_overdue; /* nor for LOADING_TIMEOUTS times as long: two witnesses no longer wait for a log to load */
     enum {
         UNCLEAN_FORBIDDEN,
         UNCLEAN_ALLOWED, /* by the topic: after the timeout */

@@ -26,13 +26,20 @@ bool witnesses_are_kept(const struct image *image, struct ids replicas)
     return true;
 }
 
+bool is_witness_of(const struct record_partition *p, int32_t broker)
+{
+    if (broker == p->leader && p->isr.n == 1 && p->last_elr.n > 0)
+        return ids_has(p->last_elr, broker);
+    return ids_has(p->isr, broker) || ids_has(p->elr, broker) || ids_has(p->last_elr, broker);
+}
+
 struct ids witnesses_of(struct arena *a, const struct record_partition *p)
 {
     int32_t *v = ids_new(a, p->replicas.n);
     int n = 0;
 
     for (const int32_t *id = p->replicas.v; id < p->replicas.v + p->replicas.n; id++)
-        if (ids_has(p->isr, *id) || ids_has(p->elr, *id) || ids_has(p->last_elr, *id))
+        if (is_witness_of(p, *id))
             v[n++] = *id;
     return (struct ids){v, n};
 }
@@ -50,7 +57,7 @@ struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const st
     const int32_t leader = newest_leader(old, now);
     const bool has_leader = ids_has(witnesses, leader);
     int32_t *v = ids_new(a, witnesses.n);
-    bool lists_all = false;
+    bool lists_all = now->leader != LEADER_NONE && !has_leader;
     int n = 0;
 
     if (has_leader)

@@ -1,14 +1,15 @@
 /* The witnesses of a partition: the replicas that have received every committed record. If the ISR becomes empty, their logs are compared
  * (election.h). Pure.
  *
- *  1. A replica becomes a witness when it joins the ISR or is elected.
+ *  1. A replica becomes a witness when a leader proposes an ISR with it. It has then stored that leader's epoch. Being elected isn't
+ *     enough, unless no other witness is left: the stored epoch may be older than the commit of the records.
  *  2. It stays one when the controller takes it out of the ISR, because the leader may have died with it. The leader commits nothing that a
  *     witness lacks (broker/replica/replication.h).
  *  3. When a leader proposes an ISR of min.insync.replicas or more, only its members stay witnesses. After an unclean election only the
  *     leader does. A replica that is removed, unregistered or copied anew is no witness any more.
- *  4. The witnesses are the ISR, the ELR and LastKnownElr together. So the ELR means what it means in Kafka. Kafka and weir 0.1.0 elect
- *     from LastKnownElr only if it has one entry, which they take for the last leader. It lists all witnesses
- *     if one of them is neither in the ISR nor in the ELR.
+ *  4. The witnesses are the ISR, the ELR and LastKnownElr together, but without a leader that a non-empty LastKnownElr leaves out. So the
+ *     ELR means what it means in Kafka. Kafka and weir 0.1.0 elect from LastKnownElr only if it has one entry, which they take for the
+ *     last leader. It lists all witnesses if they differ from the ISR and the ELR.
  *
  * Memory: results are in the arena, or lent by the arguments. */
 #pragma once
@@ -16,6 +17,7 @@
 
 /* False if the partition keeps Kafka's election: the ELR feature is off, it has one replica, or one on Kafka or weir 0.1.0. */
 bool witnesses_are_kept(const struct image *image, struct ids replicas);
+bool is_witness_of(const struct record_partition *p, int32_t broker);
 struct ids witnesses_of(struct arena *a, const struct record_partition *p); /* in the order of the replicas */
 /* Returns LastKnownElr by rule 4 for a partition that changes from `old` to `now`. The newest leader is its first entry. */
 struct ids witnesses_as_last_elr(struct arena *a, struct ids witnesses, const struct record_partition *old,

@@ -31,12 +31,12 @@ request
         PartitionIndex     int32    0+
         LeaderEpoch        int32    0+
         FollowedEpoch      int32    0+
+        FollowedEndOffset  int64    0+
         Offline            bool     0+
         Verified           bool     0+
         Damaged            bool     0+
         WasInSync          bool     0+
         StoppedCleanly     bool     0+
-        LastEpochInDoubt   bool     0+
         StartOffset        int64    0+
         HighWatermark      int64    0+
         EndOffset          int64    0+

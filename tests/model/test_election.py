@@ -9,7 +9,7 @@ import pytest
 pytestmark = [pytest.mark.soak, pytest.mark.needs("spin", "cc")]
 
 MODEL = Path(__file__).with_name("election.pml")
-DEFAULTS = "MIN_ISR=2 RECORDS=1 FAULT=BAD_DISK RULE=WEIR MOVES=0"
+DEFAULTS = "MIN_ISR=2 RECORDS=1 EPOCHS=3 FAULT=SHORT_LOG RULE=WEIR MOVES=0 UPGRADE=0"
 
 
 def find_loss(folder, parameters):
@@ -30,12 +30,13 @@ def find_loss(folder, parameters):
 
 
 @pytest.mark.parametrize("parameters", [
-    "MOVES=1 RECORDS=2",
+    "FAULT=WRONG_FILES MOVES=1",
+    "FAULT=WRONG_LOG RECORDS=2 EPOCHS=2 MOVES=1",
     "FAULT=POWER_CUT",
-    "FAULT=OLD_DISK",
-    "MIN_ISR=1 FAULT=KILLS RECORDS=2",
-    "MIN_ISR=1",
-    "MIN_ISR=1 FAULT=OLD_DISK",
+    "UPGRADE=1",
+    "MIN_ISR=1 FAULT=WRONG_FILES",
+    "MIN_ISR=1 FAULT=KILLS RECORDS=2 EPOCHS=2",
+    "MIN_ISR=1 FAULT=KILLS UPGRADE=1 MOVES=1",
 ])
 def test_the_election_loses_no_record(tmp_path, parameters):
     """In every order of events, each leader has all promised records."""
@@ -46,12 +47,15 @@ def test_the_election_loses_no_record(tmp_path, parameters):
 @pytest.mark.parametrize("parameters", [
     "RULE=ANY_WITNESS",
     "RULE=KEEP_BELOW_MARK",
-    "RULE=BEST_OF_ALL FAULT=KILLS",
+    "RULE=LONGEST_LOG FAULT=KILLS",
+    "RULE=UNTIED_EPOCH FAULT=WRONG_LOG",
+    "RULE=ALL_HAVE_A_SAY MIN_ISR=1 FAULT=KILLS UPGRADE=1",
+    "RULE=HASTY_WITNESS FAULT=WRONG_FILES",
     "RULE=ONE_WITNESS",
     "RULE=STALE_WITNESSES",
     "RULE=STALE_REPORTS",
     "RULE=ONLY_WITNESSES MIN_ISR=1",
-    "RULE=NO_STORED_EPOCH FAULT=OLD_DISK",
+    "RULE=NO_STORED_EPOCH FAULT=WRONG_LOG",
     "RULE=HASTY_MOVES MOVES=1",
 ])
 def test_each_simpler_rule_loses_records(tmp_path, parameters):

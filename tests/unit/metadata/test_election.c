@@ -5,20 +5,25 @@
 
 /* A replica is "log flags". The log has a character for each offset: its epoch, or '_' if it is deleted. The letters a, b, … are damaged
  * records of the epochs 1, 2, …, and '|' is the high watermark. The partition is in epoch 8.
- * Flags: Witness, Eligible, Running since it was in sync, Cleanly stopped, Unverified, last epoch in Doubt; Away, Loading, Offline.
- * F3: it has stored that it followed the leader of epoch 3. N: it knows no epochs. */
+ * Flags: Witness, Eligible, Running since it was in sync, Cleanly stopped, Unverified, from Kafka; Away, Loading, Offline.
+ * N: it knows no epochs. F3: it has stored epoch 3, instead of that of its last record. The stored epoch covers nothing after a '?'. */
 static struct contender parse_replica(const char *text, struct log_summary *log)
 {
     struct contender c = {.is_witness = strchr(text, 'W'), .is_eligible = strchr(text, 'E')};
+    bool is_covered = !strchr(text, 'K');
 
     *log = (struct log_summary){.leader_epoch = 8,
-                                .verified = !strchr(text, 'U'),
+                                .verified = !strpbrk(text, "UK"),
+                                .followed_epoch = is_covered ? 0 : -1,
                                 .was_in_sync = strchr(text, 'R'),
-                                .stopped_cleanly = strchr(text, 'C'),
-                                .last_epoch_in_doubt = strchr(text, 'D')};
+                                .stopped_cleanly = strchr(text, 'C')};
     for (const char *at = text; *at && *at != ' ' && !isupper(*at); at++) {
         const int32_t epoch = islower(*at) ? *at - 'a' + 1 : *at - '0';
 
+        if (*at == '?') {
+            is_covered = false;
+            continue;
+        }
         if (*at == '|' || *at == '_') {
             log->start += *at == '_';
             log->hw = log->end += *at == '_';
@@ -31,8 +36,13 @@ static struct contender parse_replica(const char *text, struct log_summary *log)
         if (islower(*at))
             log->damage[log->n_damage - 1].end = log->end + 1;
         log->end++;
+        if (is_covered) {
+            log->followed_epoch = epoch;
+            log->followed_end = log->end;
+        }
     }
-    log->followed_epoch = strchr(text, 'F') ? strchr(text, 'F')[1] - '0' : 0;
+    if (strchr(text, 'F'))
+        log->followed_epoch = strchr(text, 'F')[1] - '0';
     if (strchr(text, 'N'))
         log->n_epochs = 0;
     log->damaged = log->n_damage > 0;
@@ -93,22 +103,37 @@ static const struct {
     {{"1a11 W", "1a1 W", "1"}},
     {{"1aa1 W", "11 W", "1a1"}},
     /* wrong epochs, and disks that were put back */
-    {{"1111 W", "12 WD", "1"}},
-    {{"12 WD", "111 W", "12"}},
+    {{"1111 W", "1?2 W", "1"}},
+    {{"1?2 W", "111 W", "12"}},
     {{"11 WU", "119 WU", "1"}},
-    {{"1112 WD", "11 W", "1"}},
-    {{"12 WDF3", "111 W", "1"}},
+    {{"111?2 W", "11 W", "1"}},
+    {{"12 WU", "111 W", "1"}},
     {{"11 WF3", "122 W", "1"}},
     {{"11 WF3", "122", "1"}},
     {{"122", "11 WE", "1"}},
     {{"11 F3", "122 WE", "1"}},
-    {{"12 W", "1113 D", "1"}},
+    {{"12 W", "111?3", "1"}},
     {{"1 W", "1 F3", "2"}},
-    {{"11 W", "122 U", "1"}},
+    {{"11 W", "1?22 U", "1"}},
     {{"11 WR", "122 W", "1"}},
     {{"111 W", "11 W", "2222 W"}},
     {{"122 W", "11 W", "1 W"}},
     {{"11 W", "1 WF3", "2 W"}},
+    {{"111", "1?2 W", "1"}},
+    {{"11", "1?222 W", "1"}},
+    {{"12 W", "1?11 WF5", "1"}},
+    {{"12 W", "111 WF9", "1"}},
+    {{"12", "1 W", "1?11 W"}},
+    /* of two forks, the first is decided first */
+    {{"1?5 W", "1?4 WF3", "222"}},
+    /* logs from Kafka */
+    {{"11 WK", "122", "1"}},
+    {{"122", "11 WU", "1"}},
+    {{"11 WK", "122 K", "1 WK"}},
+    {{"12 WK", "111 WK", "1 K"}},
+    {{"111 WK", "11 WK", "1222 WK"}},
+    {{"11 W", "122 WK", "1"}},
+    {{"122", "11 W", "1 WK"}},
 };
 
 /* When all replicas have reported, the best log leads at once. */
@@ -131,9 +156,7 @@ static const struct {
     {{"11 WEC", "WA", "1"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
     {{"11 WECU", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
     {{"11 WC", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
-    {{"4 W", "11 W", "WA"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
-    {{"5 W", "11 W", "WA"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
-    {{"4 W", "11 WU", "WA"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
+    {{"2 W", "11 W", "WA"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
     {{"11", "WO", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
     {{"11", "", "1"}, ELECTION_UNCLEAN, ELECTION_UNCLEAN, ELECTION_UNCLEAN},
     {{"WO", "WO", "WA"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_WAITS},
@@ -148,4 +171,36 @@ TEST_EACH(election, waits_for_enough_witnesses, WAITS)
     CHECK_EQ(elect(row->replicas, (struct log_election){.unclean = UNCLEAN_ALLOWED}), row->before);
     CHECK_EQ(elect(row->replicas, (struct log_election){.unclean = UNCLEAN_ALLOWED, .timed_out = true}),
              row->on_request);
+}
+
+static int64_t any_number(struct test_random *r)
+{
+    const int64_t n = (int64_t)test_random_below(r, 9);
+
+    return n == 8 ? INT64_MAX : n == 7 ? INT64_MIN : n - 1;
+}
+
+/* An election ends with a leader, whatever numbers faulty nodes report. */
+TEST(election, accepts_any_reports)
+{
+    struct test_random r;
+
+    test_random_init(&r, 1);
+    for (int round = 0; round < 20000; round++) {
+        struct log_summary logs[3];
+        struct contender v[3];
+
+        for (int i = 0; i < 3; i++) {
+            v[i] = parse_replica(test_random_below(&r, 2) ? "1b3 W" : "12", &logs[i]);
+            logs[i].start = any_number(&r);
+            logs[i].end = any_number(&r);
+            logs[i].followed_epoch = (int32_t)any_number(&r);
+            logs[i].followed_end = any_number(&r);
+            for (int j = 0; j < logs[i].n_epochs; j++) {
+                logs[i].epochs[j].epoch = (int32_t)any_number(&r);
+                logs[i].epochs[j].start = any_number(&r);
+            }
+        }
+        CHECK(election_decide(&(struct log_election){.v = v, .n = 3}).outcome != ELECTION_WAITS);
+    }
 }

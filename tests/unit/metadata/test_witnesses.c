@@ -94,6 +94,47 @@ TEST(witnesses, a_replica_that_was_left_behind_is_no_witness)
     cluster_stop(&c);
 }
 
+/* Broker 3 is elected for its longer log. If it fails before it has proposed an ISR, it can't stand in for a second witness. */
+TEST(witnesses, an_elected_replica_becomes_a_witness_by_its_first_proposal)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    wait_for_broker_2(&c);
+    return_with(&c, 2, 5);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E2 elr 1 2 last 1 2");
+    CHECK(cluster_fence(&c, 2) && cluster_fence(&c, 3));
+    return_with(&c, 1, 5);
+    return_with(&c, 3, 7);
+    cluster_time_out(&c);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/ L-1 E3 elr 1 2");
+    return_with(&c, 2, 5);
+    CHECK_OK(cluster_propose(&c, "3"));
+    CHECK_EQ(witnesses_of(&c.w.arena, cluster_part(&c, "t", 0)).n, 3);
+    cluster_stop(&c);
+}
+
+/* A reassignment keeps the witnesses until the leader is one itself. */
+TEST(witnesses, a_move_leaves_a_witness)
+{
+    struct AlterPartitionReassignmentsRequest_ReassignablePartition part = {
+        .replicas = {.v = &(int32_t){3}, .n = 1}};
+    struct AlterPartitionReassignmentsRequest_ReassignableTopic topic = {.name = SLICE("t"),
+                                                                         .partitions = {.v = &part, .n = 1}};
+    const struct AlterPartitionReassignmentsRequest move = {.allow_replication_factor_change = true,
+                                                            .topics = {.v = &topic, .n = 1}};
+    struct cluster c;
+
+    start(&c, "2");
+    wait_for_broker_2(&c);
+    return_with(&c, 2, 5);
+    cluster_call(&c, decide_alter_reassignments, &move, &(struct AlterPartitionReassignmentsResponse){0}, 1);
+    CHECK_EQ(cluster_part(&c, "t", 0)->replicas.n, 3);
+    CHECK_OK(cluster_propose(&c, "3"));
+    CHECK_EQ(cluster_part(&c, "t", 0)->replicas.n, 1);
+    cluster_stop(&c);
+}
+
 /* A new min.insync.replicas empties the ELR of its topic, but its members stay witnesses until the leader goes on without them. */
 TEST(witnesses, a_new_min_isr_forgets_no_witness)
 {
@@ -138,7 +179,7 @@ TEST(witnesses, an_unregistered_broker_is_not_awaited)
     wait_for_broker_2(&c);
     cluster_call(&c, decide_unregister_broker, &(struct UnregisterBrokerRequest){.broker_id = 2},
                  &(struct UnregisterBrokerResponse){0}, 0);
-    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E2 elr 1");
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E2 elr 1 last 1");
     cluster_stop(&c);
 }
 

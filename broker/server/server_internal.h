@@ -70,11 +70,12 @@ struct server {
     struct arena arena;
     int64_t broker_epoch;
     enum phase phase;
-    bool leaving;     /* a controlled shutdown is in progress */
-    bool doubts_logs; /* server_doubts_logs() when the stop began */
-    bool restarts;    /* the node stops to start again */
-    bool serves;      /* it has the broker role */
-    enum err why;     /* the reason for the stop */
+    bool leaving; /* a controlled shutdown is in progress */
+    bool
+        doubts_logs; /* the logs may lack records despite a clean stop: server_doubts_logs() at its beginning */
+    bool restarts;   /* the node stops to start again */
+    bool serves;     /* it has the broker role */
+    enum err why;    /* the reason for the stop */
     char why_text[800];
     struct reloader *reloader; /* NULL: no image has been published yet */
     struct timer reminder;     /* logs what `waiting_stage` waits for */
@@ -124,6 +125,7 @@ void loops_free(struct server *s);
 /* reload.c */
 struct reloader *reloader_start(struct server *s);
 void reloader_stop(struct reloader *r, struct msg *call); /* heap_free() frees it, after control_stop() */
-/* A witness that has stopped cleanly may lead alone (metadata/election.h). True if a stop must not give it that right: this process may
- * have begun with stale logs, and hasn't rejoined their ISRs. Ask before a controlled shutdown, which adds the broker to ELRs. */
+/* After a clean stop the controller believes that a broker's logs are complete, and may elect one without comparing it with a second
+ * (metadata/election.h). True if that would be wrong: this process began after a crash or from an older disk, and some of its replicas
+ * haven't caught up since. Call it before a controlled shutdown, which takes all replicas out of their ISRs. */
 bool server_doubts_logs(const struct server *s);

@@ -150,6 +150,11 @@ bool reported_logs_age(struct reported_logs *all, const struct image *image, int
     return all->entries.count > 0;
 }
 
+size_t reported_logs_count(const struct reported_logs *all)
+{
+    return all->entries.count;
+}
+
 const struct reported_log *reported_logs_find(const struct reported_logs *all,
                                               const struct record_partition *p,
                                               const struct image_broker *broker)

@@ -27,6 +27,7 @@ bool reported_logs_note(struct reported_logs *all, const struct image *image,
                         const struct BrokerHeartbeatRequest *beat, int64_t now_ms);
 /* Forgets the reports that count no more, and marks those that have timed out. Returns true if any is left. */
 bool reported_logs_age(struct reported_logs *all, const struct image *image, int64_t now_ms);
+size_t reported_logs_count(const struct reported_logs *all);
 /* NULL: there is none. `all` may be NULL. */
 const struct reported_log *reported_logs_find(const struct reported_logs *all,
                                               const struct record_partition *p,

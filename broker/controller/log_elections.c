@@ -4,6 +4,8 @@
 #include "metadata/reported_logs.h"
 
 enum { TICK_MS = 500 };
+/* A decision looks at every report, so the pause before it grows with their number. The reports that arrive meanwhile share it. */
+enum { PAUSE_PER_REPORT_NS = 10000 };
 
 struct log_elections {
     struct node *node;
@@ -25,12 +27,18 @@ static int64_t now_ms(const struct log_elections *e)
     return loop_now(e->loop) / NS_PER_MS;
 }
 
+static void schedule_decision(struct log_elections *e)
+{
+    timer_set(e->loop, &e->decide,
+              loop_now(e->loop) + (int64_t)reported_logs_count(e->logs) * PAUSE_PER_REPORT_NS);
+}
+
 static void decide_soon(struct log_elections *e)
 {
     if (!e->ticking)
         timer_set(e->loop, &e->tick, loop_now(e->loop) + TICK_MS * NS_PER_MS);
-    if (!e->in_flight)
-        timer_set(e->loop, &e->decide, loop_now(e->loop));
+    if (!e->in_flight && !e->is_due)
+        schedule_decision(e);
     e->ticking = e->is_due = true;
 }
 
@@ -45,7 +53,7 @@ static void on_decided(struct ctl_request *r, enum err err)
     if (!err && e->out.timed_out > 0)
         TRACE(e->node->io, elected_without_all, e->out.timed_out);
     if (e->is_due)
-        decide_soon(e);
+        schedule_decision(e);
 }
 
 static void on_decision_due(struct timer *timer)

@@ -1,5 +1,5 @@
-/* Keeps the logs that brokers report to the active controller (metadata/reported_logs.h), and elects the leaders of their partitions: at
- * once after a new report, and periodically while any partition waits.
+/* Keeps the logs that brokers report to the active controller (metadata/reported_logs.h), and elects the leaders of their partitions:
+ * soon after a new report, and periodically while any partition waits.
  *
  * Loop:   the control loop.
  * Memory: the image is lent until the next one. */

@@ -4,12 +4,14 @@
 #include "base/time.h"
 #include "base/trace.h"
 #include "broker/coordinator/calls.h"
+#include "broker/replica/repair.h"
 #include "broker/step/java_hash.h"
 #include "broker/storage/store.h"
 
 enum {
     STEP_BYTES = 256 << 10, /* bytes of records that one step of loading replays */
     RECORD_MAX = 128 << 20,
+    COMPARISON_POLL_MS = 100,
     LOAD_RETRY_MS = 1000
 };
 
@@ -386,7 +388,8 @@ static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *la
     list_each (it, &set->list) {
         struct coordinator *c = container_of(it, struct coordinator, link);
 
-        if (c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED || c->preparing)
+        if (((c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED) && !c->may_be_refuted) ||
+            c->preparing)
             continue;
         if (c->not_before_ns <= loop_now(set->owner->loop))
             return c;
@@ -445,19 +448,23 @@ static void buffer_drop(struct coordinator_set *set)
     set->rest = SLICE_NULL;
 }
 
+static void pause_loading(struct coordinator *c, int64_t ms)
+{
+    buffer_drop(c->set);
+    c->set->loading = NULL;
+    c->not_before_ns = loop_now(c->owner->loop) + ms * NS_PER_MS;
+}
+
 /* Loading begins anew when the log is whole, because the repair of a compacted log may also change what lies before the damage. */
 static void wait_for_repair(struct coordinator *c)
 {
-    struct coordinator_set *set = c->set;
-
-    buffer_drop(set);
-    set->loading = NULL;
-    c->not_before_ns = loop_now(set->owner->loop) + LOAD_RETRY_MS * NS_PER_MS;
+    pause_loading(c, LOAD_RETRY_MS);
     if (c->phase == COORDINATOR_DAMAGED)
         return;
-    TRACE(set->owner->node->io, coordinator_awaits_repair, set->kind->topic, c->partition);
+    TRACE(c->owner->node->io, coordinator_awaits_repair, c->kind->topic, c->partition);
     c->phase = COORDINATOR_DAMAGED;
-    close_core(c);
+    if (c->core)
+        close_core(c);
 }
 
 static void load_end(struct coordinator *c, enum err err)
@@ -466,11 +473,9 @@ static void load_end(struct coordinator *c, enum err err)
     struct io *io = set->owner->node->io;
     struct step_time now = coordinator_now(c);
 
-    buffer_drop(set);
-    set->loading = NULL;
+    pause_loading(c, LOAD_RETRY_MS);
     if (err && !err_damaged(err)) { /* for example a full disk, which may have space later */
         TRACE(io, coordinator_loads_later, set->kind->topic, c->partition, err_text(err));
-        c->not_before_ns = loop_now(set->owner->loop) + LOAD_RETRY_MS * NS_PER_MS;
         prepare_log(c);
         return;
     }
@@ -598,13 +603,38 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
     return err ? err : replay_chunk(c);
 }
 
+/* An unverified log may lack records. Its state is loaded after the comparison, and again if a later one refutes it. */
+static void continue_loading(struct coordinator *c)
+{
+    struct partition *p = NULL;
+    enum err err =
+        partition_find(c->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, &p);
+    const bool was_refuted = !err && c->end > 0 && c->refutations != partition_refutations(p);
+
+    if (!err) {
+        c->refutations = partition_refutations(p);
+        c->may_be_refuted = partition_may_be_refuted(p);
+        partition_hurry_comparison(p);
+    }
+    if (was_refuted) {
+        wait_for_repair(c);
+    } else if (c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED) {
+        pause_loading(c, LOAD_RETRY_MS);
+    } else if (!err && partition_is_hurried(p)) {
+        pause_loading(c, COMPARISON_POLL_MS);
+    } else if ((err = err ? err : replay_next_chunk(c, p)) != E_COLD) {
+        if (err && p && log_damage(partition_log(p))->n > 0)
+            wait_for_repair(c);
+        else if (err || c->end == log_end(partition_log(p)))
+            load_end(c, err);
+    }
+}
+
 static void load_next_chunk(struct msg *msg)
 {
     struct coordinator_set *set = container_of(msg, struct coordinator_set, load);
     struct coordinator *c;
-    struct partition *p;
     int64_t later;
-    enum err err;
 
     set->posted = false;
     if (set->stopped) {
@@ -618,13 +648,7 @@ static void load_next_chunk(struct msg *msg)
         return;
     }
     set->loading = c;
-    err = partition_find(set->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, &p);
-    if (!err)
-        err = replay_next_chunk(c, p);
-    if (err && err != E_COLD && p && log_damage(partition_log(p))->n > 0)
-        wait_for_repair(c);
-    else if (err != E_COLD && (err || c->end == log_end(partition_log(p))))
-        load_end(c, err);
+    continue_loading(c);
     schedule_loading(set);
 }
 

@@ -7,37 +7,371 @@
 
 enum {
     PIECE_BYTES = 1 << 20,
-    QUIET_ROUNDS = 30 /* about 10 minutes, in which a difference usually ends by itself */
+    KEY_BYTES_MAX = 128 << 20,
+    KEY_MEMORY_SHARE = 64, /* of the node's, for each comparison */
+    PAUSE_MAX_NS = 100 * NS_PER_MS,
+    BUSY_PAUSES_MAX = 20, /* in a row, for another task of the log */
+    QUIET_ROUNDS = 30     /* about 10 minutes, in which a difference usually ends by itself */
 };
 
-static void ask_for_next_vote(struct repair_round *r);
-static void on_vote(struct replica_reader *reader);
-static void compare_headers(struct repair_round *r, struct partition *p);
+static void compare_with_next_replica(struct repair_round *r);
+static void advance_comparison(struct repair_round *r);
 
-static void ask_for_vote(struct repair_round *r, int32_t broker)
+/* Ends the round if it returns NULL. */
+static struct partition *partition_or_end(struct repair_round *r)
 {
-    const struct sample_votes *v = &r->votes;
-    const struct replica_query query = {.broker = broker,
-                                        .offset = r->asked_offset,
-                                        .max_bytes = v->reads_records || v->checks_expiry ? PIECE_BYTES : 0,
-                                        .headers_end =
-                                            v->sample->kind == SAMPLE_HEADERS ? v->sample->offsets.end : 0,
-                                        .headers_crc = v->headers_crc};
+    struct partition *p = round_partition(r);
 
-    replica_reader_send(&r->reader, r->partition, query, on_vote);
+    if (p && log_damage(p->log)->n == 0 && (!r->options.is_hurried || partition_is_hurried(p)))
+        return p;
+    round_postpone(r);
+    return NULL;
 }
 
-static void on_vote(struct replica_reader *reader)
-{
-    struct repair_round *r = container_of(reader, struct repair_round, reader);
-    const struct partition *p = round_partition(r);
+/* ---- the other replicas ---- */
 
-    r->silent |= (uint64_t)!reader->facts.has_answered << (r->n_voted - 1);
-    if (p && !sample_count_vote(&r->votes, &reader->facts, &reader->piece, &r->asked_offset)) {
-        ask_for_vote(r, reader->facts.id);
+static struct opinion *last_opinion(struct repair_round *r)
+{
+    return &r->comparison.opinions[r->comparison.known.n_others - 1];
+}
+
+static void describe_own_log(struct repair_round *r, const struct partition *p)
+{
+    struct comparison_case *known = &r->comparison.known;
+
+    known->own = partition_facts(r->ps, p);
+    known->own.compacted_below = store_compacted_below(r->ps->store, p->open);
+    known->hw = p->rep.hw < known->own.end ? p->rep.hw : known->own.end;
+    known->lags = p->rep.role != ROLE_LEADER && follower_lags(p);
+    if (known->offsets.first < known->own.start)
+        known->offsets.first = known->own.start;
+}
+
+/* Returns false if the vote is over. */
+static bool turn_to_next_replica(struct repair_round *r, const struct partition *p)
+{
+    struct comparison_case *known = &r->comparison.known;
+
+    if (known->n_others > 0 && last_opinion(r)->vote == VOTE_FOR)
+        return false;
+    while (known->n_others < p->rep.n) {
+        const struct replica *other = &p->rep.followers[known->n_others++];
+
+        *last_opinion(r) = (struct opinion){.facts = {.id = other->id, .start = -1}};
+        if (other->active)
+            return true;
+    }
+    return false;
+}
+
+static void ask_replica(struct repair_round *r, struct replica_query query,
+                        void (*done)(struct replica_reader *reader))
+{
+    query.broker = last_opinion(r)->facts.id;
+    replica_reader_send(&r->reader, r->partition, query, done);
+}
+
+/* Returns false if the replica hasn't answered. Kafka and weir 0.1.0 don't tell their start each time. */
+static bool take_facts(struct repair_round *r)
+{
+    struct replica_facts *facts = &last_opinion(r)->facts;
+    const int64_t start = facts->start;
+
+    *facts = r->reader.facts;
+    facts->start = facts->start < 0 ? start : facts->start;
+    return facts->has_answered;
+}
+
+/* ---- the verdict ---- */
+
+static enum err note_difference(struct log_job *job, struct log *log)
+{
+    const struct repair_round *r = container_of(job, struct repair_round, job);
+
+    if (log_start(log) == r->comparison.known.own.start && log_truncations(log) == r->truncations)
+        log_note_difference(log, r->comparison.wrong);
+    return E_OK;
+}
+
+static void on_difference_noted(struct log_job *job, enum err err)
+{
+    struct repair_round *r = container_of(job, struct repair_round, job);
+
+    if (r->partition)
+        r->partition->n_refutations++;
+    store_offsets_changed(r->ps->store);
+    round_postpone(r);
+}
+
+static void refute_log(struct repair_round *r, struct offset_range wrong)
+{
+    COVER(verification_finds_a_difference);
+    r->comparison.wrong = wrong;
+    r->job = (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
+    store_run(r->ps->store, r->partition->open, &r->job);
+}
+
+static void report_verdict(struct repair_round *r, const struct verdict *v, bool is_scanned)
+{
+    const struct comparison_case *known = &r->comparison.known;
+    struct round_result *result = &r->result;
+
+    result->is_confirmed = v->kind == VERDICT_RIGHT && r->comparison.is_start_right && is_scanned;
+    result->may_be_read = v->kind == VERDICT_RIGHT || (!known->awaits_agreement && v->contested_end == 0);
+    /* Only a replica that has caught up can decide between two compacted logs. */
+    result->was_compared =
+        is_scanned && !known->awaits_agreement && (!v->has_objection || known->own.may_be_compacted);
+    result->contested_end =
+        v->has_silent && !known->has_timed_out && v->contested_end == 0 ? INT64_MAX : v->contested_end;
+    result->was_costly = v->kind != VERDICT_RIGHT;
+    if (v->kind == VERDICT_DISPUTED && !known->own.is_verified)
+        result->obstacle = OBSTACLE_DISPUTED;
+    else if (v->has_objection && r->options.n_failed >= QUIET_ROUNDS)
+        result->obstacle = OBSTACLE_UNDECIDED;
+}
+
+static void judge_records(struct repair_round *r, struct partition *p)
+{
+    const struct verdict v = comparison_judge_records(&r->comparison.known);
+
+    if (v.kind == VERDICT_WRONG && v.wrong.first >= log_start(p->log)) {
+        refute_log(r, v.wrong);
         return;
     }
-    ask_for_next_vote(r);
+    report_verdict(r, &v, log_is_scanned(p->log));
+    if (r->result.is_confirmed && !log_is_verified(p->log)) {
+        log_set_verified(p->log);
+        store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
+        watchers_wake_followers(p);
+    }
+    round_postpone(r);
+}
+
+static void on_gap_searched(struct store_task *t, enum err err)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+
+    r->is_task_running = false;
+    r->comparison.known.gap = r->comparison.search.gap;
+    if (err)
+        round_postpone(r);
+    else if (partition_or_end(r))
+        judge_records(r, r->partition);
+}
+
+static void end_vote_on_records(struct repair_round *r, struct partition *p)
+{
+    struct comparison *c = &r->comparison;
+
+    if (c->known.own.is_verified || c->known.own.may_be_compacted) {
+        judge_records(r, p);
+    } else if (store_task_may_start(p->open)) {
+        gap_search_init(&c->search, p->log, c->known.equal_below);
+        round_start_task(r, (struct store_task){.task = &c->search.task, .done = on_gap_searched});
+    } else {
+        round_postpone(r);
+    }
+}
+
+/* ---- the records ---- */
+
+static void begin_compare(struct repair_round *r, struct compare_order order)
+{
+    struct comparison *c = &r->comparison;
+    const int64_t key_bytes = io_memory_max(r->ps->io) / KEY_MEMORY_SHARE;
+
+    order.key_bytes = key_bytes < KEY_BYTES_MAX ? key_bytes : KEY_BYTES_MAX;
+    c->generation = r->reader.generation;
+    c->rewrites = log_rewrites(r->partition->log);
+    log_compare_drop(&c->compare);
+    log_compare_init(&c->compare, r->partition->log, &order);
+    advance_comparison(r);
+}
+
+static void on_piece(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    struct opinion *o = last_opinion(r);
+
+    if (!partition_or_end(r))
+        return;
+    if (!take_facts(r)) {
+        compare_with_next_replica(r);
+    } else if (!reader->piece.is_lacking) {
+        log_compare_supply(&r->comparison.compare, r->partition->log, &reader->piece);
+        advance_comparison(r);
+    } else if (!o->facts.is_damaged && reader->piece.end < INT64_MAX) { /* it has deleted these offsets */
+        o->facts.start = reader->piece.end;
+        begin_compare(r, comparison_first_order(&r->comparison.known, &o->facts));
+    } else {
+        o->vote = VOTE_ABSTAIN;
+        compare_with_next_replica(r);
+    }
+}
+
+static void ask_for_piece(struct repair_round *r, struct partition *p)
+{
+    const struct log_compare *compare = &r->comparison.compare;
+
+    if (r->options.holds_compaction)
+        partition_hold_compaction(r->ps, p);
+    ask_replica(r,
+                (struct replica_query){.offset = compare->offset,
+                                       .max_bytes = PIECE_BYTES,
+                                       .holds_compaction = r->options.holds_compaction,
+                                       .headers_end = log_compare_headers_end(compare, p->log)},
+                on_piece);
+}
+
+static void on_step_done(struct store_task *t, enum err err)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+
+    r->is_task_running = false;
+    if (err)
+        round_postpone(r);
+    else
+        advance_comparison(r);
+}
+
+static void on_pause_ended(struct timer *pause)
+{
+    advance_comparison(container_of(pause, struct repair_round, comparison.pause));
+}
+
+/* Pays for what was read, and returns how long the next read has to wait. */
+static int64_t charge_throttle(struct repair_round *r, const struct partition *p)
+{
+    const struct serving_loop *owner = r->ps->owner;
+    const struct throttle_rate rate = throttle_rate(owner->config, C_log_repair_io_max_bytes_per_second);
+    struct throttle *throttle = &owner->node->throttles->repairs;
+    const int64_t bytes = r->comparison.compare.bytes_read;
+
+    r->comparison.compare.bytes_read = 0;
+    if (partition_is_hurried(p))
+        return 0;
+    throttle_add(throttle, &rate, bytes, loop_now(owner->loop));
+    return throttle_wait(throttle, &rate, loop_now(owner->loop));
+}
+
+static void advance_comparison(struct repair_round *r)
+{
+    struct partition *p = partition_or_end(r);
+    struct comparison *c = &r->comparison;
+    struct loop *loop = r->ps->owner->loop;
+    struct compare_order next;
+    int64_t wait_ns;
+
+    if (!p)
+        return;
+    if (r->reader.generation != c->generation || log_rewrites(p->log) != c->rewrites) {
+        r->result.was_rewritten = true;
+        compare_with_next_replica(r);
+        return;
+    }
+    if (!c->known.own.may_be_compacted && c->compare.order.depth != COMPARE_KEYS &&
+        c->compare.offset > c->known.equal_below)
+        r->result.equal_below = c->known.equal_below = c->compare.offset;
+    wait_ns = charge_throttle(r, p);
+    if (c->compare.result != COMPARE_RUNNING) {
+        if (comparison_vote_on_records(&c->known, last_opinion(r), &c->compare, &next))
+            compare_with_next_replica(r);
+        else
+            begin_compare(r, next);
+    } else if (wait_ns >= NS_PER_MS) {
+        timer_set(loop, &c->pause, loop_now(loop) + (wait_ns < PAUSE_MAX_NS ? wait_ns : PAUSE_MAX_NS));
+    } else if (log_compare_needs_piece(&c->compare)) {
+        ask_for_piece(r, p);
+    } else if (store_task_may_start(p->open)) {
+        c->n_busy_pauses = 0;
+        round_start_task(
+            r, (struct store_task){.task = log_compare_step(&c->compare, p->log), .done = on_step_done});
+    } else if (c->n_busy_pauses++ < BUSY_PAUSES_MAX) {
+        timer_set(loop, &c->pause, loop_now(loop) + PAUSE_MAX_NS);
+    } else {
+        round_postpone(r);
+    }
+}
+
+static void on_replica_described(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+
+    if (!partition_or_end(r))
+        return;
+    if (take_facts(r))
+        begin_compare(r, comparison_first_order(&r->comparison.known, &last_opinion(r)->facts));
+    else
+        compare_with_next_replica(r);
+}
+
+/* Our high watermark is taken first, so that a replica that is in sync has reached it. */
+static void compare_with_next_replica(struct repair_round *r)
+{
+    const struct offset_range offsets = r->comparison.known.offsets;
+    struct partition *p = r->partition;
+
+    describe_own_log(r, p);
+    if (offsets.first < offsets.end && turn_to_next_replica(r, p))
+        ask_replica(r, (struct replica_query){.offset = offsets.end - 1}, on_replica_described);
+    else
+        end_vote_on_records(r, p);
+}
+
+/* What was appended since the load has come from memory, and needs no comparison. */
+static void begin_vote_on_records(struct repair_round *r, const struct partition *p)
+{
+    struct comparison_case *known = &r->comparison.known;
+    const int64_t first = log_is_verified(p->log) ? r->options.tail : 0;
+
+    known->n_others = 0;
+    known->equal_below = known->own.may_be_compacted ? 0 : r->options.equal_below;
+    known->offsets =
+        (struct offset_range){first > known->equal_below ? first : known->equal_below, p->from_disk.end};
+    describe_own_log(r, p);
+    compare_with_next_replica(r);
+}
+
+/* ---- the start ---- */
+
+static void on_start_piece(struct replica_reader *reader);
+
+/* A start that stays open needn't end the round, because the records may show damage. */
+static void ask_next_replica_for_start(struct repair_round *r, struct partition *p)
+{
+    struct comparison *c = &r->comparison;
+    struct verdict v;
+
+    if (turn_to_next_replica(r, p)) {
+        c->asked_offset = 0;
+        ask_replica(r, (struct replica_query){.offset = 0}, on_start_piece);
+        return;
+    }
+    v = comparison_judge_start(&c->known);
+    r->result.has_progressed = c->is_start_right = v.kind == VERDICT_RIGHT;
+    if (c->is_start_right)
+        partition_note_deleted(p, c->known.own.start);
+    if (v.kind == VERDICT_WRONG)
+        refute_log(r, v.wrong);
+    else if (r->options.compares_records)
+        begin_vote_on_records(r, p);
+    else
+        round_postpone(r);
+}
+
+static void on_start_piece(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    struct comparison *c = &r->comparison;
+
+    if (!partition_or_end(r))
+        return;
+    if (take_facts(r) &&
+        !comparison_vote_on_start(&c->known, last_opinion(r), &reader->piece, &c->asked_offset))
+        ask_replica(r, (struct replica_query){.offset = c->asked_offset, .max_bytes = PIECE_BYTES},
+                    on_start_piece);
+    else
+        ask_next_replica_for_start(r, r->partition);
 }
 
 /* Returns the timestamp below which this log's own retention may have deleted batches. */
@@ -51,199 +385,26 @@ static int64_t find_expired_ms(const struct repair_round *r, const struct log *l
                                                                : -1;
 }
 
-static void begin_vote(struct repair_round *r, const struct partition *p)
+void comparison_begin(struct repair_round *r)
 {
-    const struct log_sample *s = &r->samples.v[r->n_judged];
+    struct comparison *c = &r->comparison;
+    struct partition *p = r->partition;
 
-    r->n_voted = 0;
-    r->votes = (struct sample_votes){.sample = s,
-                                     .is_verified = log_is_verified(p->log),
-                                     .has_timed_out = r->options.has_timed_out,
-                                     .may_be_compacted = partition_facts(r->ps, p).may_be_compacted,
-                                     .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS};
-    if (s->kind == SAMPLE_START) {
-        r->votes.expired_ms = find_expired_ms(r, p->log);
-        r->votes.is_confirmed = partition_confirmed_start(p) >= s->offsets.end;
-    }
-}
-
-static enum err note_difference(struct log_job *job, struct log *log)
-{
-    const struct repair_round *r = container_of(job, struct repair_round, job);
-    struct offset_range offsets = r->votes.sample->offsets;
-
-    if (r->votes.sample->kind == SAMPLE_START)
-        offsets.first = r->votes.start;
-    if (log_start(log) == r->sampled_start && log_truncations(log) == r->truncations)
-        log_note_difference(log, offsets);
-    return E_OK;
-}
-
-static void on_difference_noted(struct log_job *job, enum err err)
-{
-    struct repair_round *r = container_of(job, struct repair_round, job);
-
-    store_offsets_changed(r->ps->store);
-    round_postpone(r);
-}
-
-/* Returns false if the vote on the sample is over. */
-static bool ask_next_voter(struct repair_round *r, const struct partition *p)
-{
-    while (!r->votes.is_confirmed && r->n_voted < p->rep.n) {
-        const bool is_silent = r->silent >> r->n_voted & 1;
-        const struct replica *other = &p->rep.followers[r->n_voted++];
-
-        r->asked_offset = sample_offset(r->votes.sample);
-        if (other->active && !is_silent) {
-            ask_for_vote(r, other->id);
-            return true;
-        }
-        r->votes.n_silent++;
-    }
-    return false;
-}
-
-/* Returns false if the sample shows damage. Wrong gaps or headers of a compacted log don't: the others may only be less compacted. */
-static bool judge_sample(struct repair_round *r)
-{
-    const struct sample_votes *v = &r->votes;
-    const enum sample_verdict verdict = sample_verdict(v);
-    const bool may_be_compaction = !v->is_verified && v->may_be_compacted &&
-                                   (v->sample->kind == SAMPLE_GAP || v->sample->kind == SAMPLE_HEADERS);
-
-    if (verdict == VERDICT_RIGHT && v->sample->kind == SAMPLE_START)
-        partition_note_deleted(r->partition, v->sample->offsets.end);
-    r->n_right += verdict == VERDICT_RIGHT;
-    if (verdict != VERDICT_RIGHT && v->weight_against > 0) {
-        r->result.has_objection = true;
-        if (v->sample->kind == SAMPLE_GAP)
-            r->result.contested_end = v->contested_end;
-        r->has_contested_batch |=
-            v->sample->kind == SAMPLE_BATCH || (v->sample->kind == SAMPLE_HEADERS && !may_be_compaction);
-    }
-    if (verdict == VERDICT_DISPUTED && !v->is_verified)
-        r->result.obstacle = OBSTACLE_DISPUTED;
-    if (verdict != VERDICT_WRONG)
-        return true;
-    COVER(verification_finds_a_difference);
-    if (!may_be_compaction)
-        return false;
-    r->difference = v->sample->offsets;
-    return true;
-}
-
-static void end_verification(struct repair_round *r, struct partition *p)
-{
-    const bool are_all_right = r->n_right == r->samples.n;
-
-    if (r->stage == STAGE_START) {
-        r->result.has_progressed = are_all_right;
-        round_postpone(r);
-        return;
-    }
-    if (are_all_right && r->stage == STAGE_SAMPLES && p->rep.n > 0 && !r->options.is_copy) {
-        compare_headers(r, p);
-        return;
-    }
-    if (r->options.has_timed_out && !r->result.has_objection)
+    *c = (struct comparison){.known = {.others = c->opinions,
+                                       .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS,
+                                       .has_timed_out = r->options.has_timed_out,
+                                       .expired_ms = find_expired_ms(r, p->log),
+                                       .starts_within_segment = log_starts_within_segment(p->log)},
+                             .is_start_right = !partition_doubts_start(p),
+                             .pause.fire = on_pause_ended};
+    list_init(&c->pause.link);
+    describe_own_log(r, p);
+    if (r->options.has_timed_out) /* it changes no live record, and the disk must not fill up */
         log_permit_compaction(p->log);
-    r->result.is_confirmed = are_all_right;
-    r->result.was_costly = r->stage == STAGE_HEADERS && !are_all_right;
-    r->result.was_compared = !r->has_contested_batch && r->options.n_failed >= AGREEMENT_ROUNDS;
-    if (r->result.is_confirmed && !log_is_verified(p->log)) {
-        log_set_verified(p->log);
-        store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
-        watchers_wake_followers(p);
-    }
-    if (r->result.has_objection && !r->result.obstacle && r->options.n_failed >= QUIET_ROUNDS)
-        r->result.obstacle = OBSTACLE_UNDECIDED;
-    if (r->difference.first < r->difference.end && r->difference.first >= log_start(p->log))
-        round_begin_repair(r, r->difference, r->difference.first);
+    if (c->known.own.agrees && !c->is_start_right)
+        ask_next_replica_for_start(r, p);
+    else if (c->known.own.agrees && r->options.compares_records)
+        begin_vote_on_records(r, p);
     else
         round_postpone(r);
-}
-
-/* A sample that stays open doesn't end the round, because a later one may show damage. */
-static void ask_for_next_vote(struct repair_round *r)
-{
-    struct partition *p = round_partition(r);
-
-    if (!p || log_damage(p->log)->n > 0) {
-        round_postpone(r);
-        return;
-    }
-    while (r->n_judged < r->samples.n) {
-        if (r->votes.sample != &r->samples.v[r->n_judged])
-            begin_vote(r, p);
-        if (ask_next_voter(r, p))
-            return;
-        if (sample_needs_records(&r->votes)) {
-            begin_vote(r, p);
-            r->votes.reads_records = true;
-        } else if (judge_sample(r)) {
-            r->n_judged++;
-        } else {
-            r->job =
-                (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
-            store_run(r->ps->store, p->open, &r->job);
-            return;
-        }
-    }
-    end_verification(r, p);
-}
-
-static void on_samples_taken(struct store_task *t, enum err err)
-{
-    struct repair_round *r = container_of(t, struct repair_round, task);
-
-    r->is_task_running = false;
-    if (err)
-        round_postpone(r);
-    else
-        ask_for_next_vote(r);
-}
-
-static void take_samples(struct repair_round *r)
-{
-    if (store_task_may_start(r->partition->open))
-        round_start_task(r, (struct store_task){.task = &r->samples.task, .done = on_samples_taken});
-    else
-        round_postpone(r);
-}
-
-/* What was appended since the load has come from memory, and needs no comparison. */
-static void compare_headers(struct repair_round *r, struct partition *p)
-{
-    const bool is_tail = log_is_verified(p->log);
-
-    r->stage = STAGE_HEADERS;
-    r->n_judged = r->n_right = 0;
-    r->votes.sample = NULL;
-    vector_drop(r->ps->heap, &r->samples);
-    log_samples_init_headers(&r->samples, p->log,
-                             (struct offset_range){is_tail ? r->options.tail : 0, p->from_disk.end},
-                             !is_tail && partition_facts(r->ps, p).may_be_compacted);
-    take_samples(r);
-}
-
-void comparison_begin(struct repair_round *r, struct partition *p)
-{
-    r->stage = log_is_scanned(p->log) ? STAGE_SAMPLES : STAGE_START;
-    r->n_judged = r->n_right = 0;
-    r->has_contested_batch = false;
-    r->difference = (struct offset_range){0};
-    r->silent = 0;
-    r->votes.sample = NULL;
-    r->sampled_start = log_start(p->log);
-    if (log_is_verified(p->log))
-        log_samples_init_at(&r->samples, p->log, p->from_disk.end > 0 ? p->from_disk.end - 1 : 0);
-    else
-        log_samples_init(&r->samples, p->log);
-    if (!partition_agrees_with_leader(p))
-        round_postpone(r);
-    else if (p->rep.n == 0 || r->stage == STAGE_START)
-        ask_for_next_vote(r);
-    else
-        take_samples(r);
 }

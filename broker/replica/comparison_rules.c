@@ -1,187 +1,179 @@
 #include "broker/replica/comparison_rules.h"
 #include "base/check.h"
+#include "base/cover.h"
 
-enum vote { VOTE_FOR, VOTE_AGAINST, VOTE_ABSTAIN, VOTE_SILENT, VOTE_ASK_AGAIN };
-
-int64_t sample_offset(const struct log_sample *s)
+static int64_t lower(int64_t a, int64_t b)
 {
-    if (s->kind == SAMPLE_BATCH)
-        return s->batch.last_offset;
-    return s->kind == SAMPLE_START ? s->offsets.end - 1 : s->offsets.first;
+    return a < b ? a : b;
 }
 
-static bool have_all_expired(const struct sample_votes *v, struct slice batches)
+static int64_t higher(int64_t a, int64_t b)
 {
-    struct batch_view b;
+    return a > b ? a : b;
+}
 
-    while (!batch_next(&batches, &b) && b.base_offset < v->sample->offsets.end)
-        if (b.max_timestamp >= v->expired_ms)
-            return false;
+static bool cast_vote(struct opinion *o, enum vote vote)
+{
+    o->vote = vote;
     return true;
 }
 
+static bool is_awaited(const struct comparison_case *c, const struct opinion *o)
+{
+    return o->vote == VOTE_SILENT || (o->vote != VOTE_AGAINST && !o->facts.agrees && c->awaits_agreement);
+}
+
+/* ---- the start ---- */
+
+static bool have_all_expired(const struct comparison_case *c, struct slice batches)
+{
+    struct batch_view b;
+
+    while (!batch_next(&batches, &b) && b.base_offset < c->own.start)
+        if (b.count > 0 && (b.max_timestamp < 0 || b.max_timestamp >= c->expired_ms))
+            return false;
+    return c->expired_ms >= 0;
+}
+
 /* Each replica applies retention by itself, so their starts differ. That is the reason only if all that the other has before our start has
- * expired. Its last batch there is asked for first, but timestamps needn't rise. */
-static enum vote vote_on_start(struct sample_votes *v, const struct replica_facts *other,
-                               const struct repair_piece *piece, int64_t *offset)
+ * expired. weir 0.1.0 shows its start only at offset 0, and Kafka only at an offset that it has. */
+bool comparison_vote_on_start(const struct comparison_case *c, struct opinion *o,
+                              const struct repair_piece *piece, int64_t *offset)
 {
-    const int64_t start = v->sample->offsets.end, last = (other->end < start ? other->end : start) - 1;
-    struct batch_view before;
+    const struct replica_facts *other = &o->facts;
+    const int64_t start = c->own.start;
 
-    if (other->start >= start)
-        return VOTE_FOR;
-    if (v->checks_expiry && have_all_expired(v, piece->batches)) {
-        *offset = piece->end;
-        return *offset > last ? VOTE_FOR : VOTE_ASK_AGAIN;
+    if (other->start < 0 && *offset < start - 1) {
+        *offset = start - 1;
+        return false;
     }
-    if (v->checks_expiry)
-        return VOTE_AGAINST;
-    if (other->start < 0 && piece->is_lacking) /* it has deleted the offset, or it is far behind */
-        return other->agrees ? VOTE_FOR : VOTE_ABSTAIN;
-    if (other->end <= other->start || (other->end < start && v->sample->is_within_segment))
-        return VOTE_ABSTAIN;
-    if (*offset > last) {
-        *offset = last;
-        return VOTE_ASK_AGAIN;
+    if (other->start < 0) /* it has deleted the offset, or it is far behind */
+        return cast_vote(o, other->agrees && piece->is_lacking ? VOTE_FOR : VOTE_ABSTAIN);
+    if (other->start >= start || c->expired_ms == INT64_MAX)
+        return cast_vote(o, VOTE_FOR);
+    if (other->end <= other->start || (other->end < start && c->starts_within_segment))
+        return cast_vote(o, VOTE_ABSTAIN);
+    if (!have_all_expired(c, piece->batches))
+        return cast_vote(o, VOTE_AGAINST);
+    o->expired_below =
+        higher(other->start, *offset <= higher(other->start, o->expired_below) ? piece->end : 0);
+    *offset = o->expired_below;
+    if (*offset < lower(start, other->end))
+        return false;
+    return cast_vote(o, other->end < start || piece->is_lacking ? VOTE_ABSTAIN : VOTE_FOR);
+}
+
+struct verdict comparison_judge_start(const struct comparison_case *c)
+{
+    struct offset_range missing = {-1, c->own.start};
+    bool awaits_replica = false, has_source = false;
+
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
+        if (o->vote == VOTE_FOR)
+            return (struct verdict){.kind = VERDICT_RIGHT};
+        awaits_replica |= is_awaited(c, o);
+        if (o->vote == VOTE_AGAINST) {
+            missing.first = higher(missing.first, o->facts.start);
+            has_source |= o->facts.agrees && o->facts.end >= missing.end;
+        }
     }
-    if (*offset == last && !batch_head(piece->batches, &before) && before.max_timestamp >= 0 &&
-        before.max_timestamp < v->expired_ms) {
-        /* weir 0.1.0 doesn't say where to begin. */
-        v->checks_expiry = other->start >= 0 && v->expired_ms < INT64_MAX;
-        *offset = other->start;
-        return v->checks_expiry ? VOTE_ASK_AGAIN : VOTE_FOR;
+    ASSERT(missing.first < missing.end);
+    if (awaits_replica && (!has_source || c->awaits_agreement))
+        return (struct verdict){.kind = VERDICT_OPEN};
+    return (struct verdict){.kind = missing.first < 0 ? VERDICT_RIGHT : VERDICT_WRONG, .wrong = missing};
+}
+
+/* ---- the records ---- */
+
+/* If such a log has lost its end, the leader may no longer have the tombstones that were there. So it is compared when it has caught up. */
+static bool may_lack_tombstones(const struct comparison_case *c)
+{
+    return c->own.may_be_compacted && !c->own.is_verified;
+}
+
+static int64_t needed_end(const struct comparison_case *c)
+{
+    return may_lack_tombstones(c) ? higher(c->offsets.end, c->hw) : c->offsets.end;
+}
+
+/* What the other replica has deleted needs no confirmation. If it has lost it instead, then this disk is a good one. */
+struct compare_order comparison_first_order(const struct comparison_case *c,
+                                            const struct replica_facts *other)
+{
+    return (struct compare_order){
+        .depth = COMPARE_HEADERS,
+        .offsets = {higher(c->offsets.first, other->start), lower(needed_end(c), other->end)},
+        .compacted_below = c->own.is_verified ? INT64_MAX : c->own.compacted_below};
+}
+
+/* Keys are compared up to an offset that no compaction has passed. Otherwise a later record may be why one of them lacks an earlier one. */
+static bool choose_keys(const struct comparison_case *c, const struct replica_facts *other,
+                        struct compare_order *order)
+{
+    const int64_t end = higher(higher(c->offsets.end, c->hw), other->compacted_below);
+
+    *order = comparison_first_order(c, other);
+    order->depth = COMPARE_KEYS;
+    order->offsets.end = other->end == INT64_MAX ? end : lower(c->own.end, other->end);
+    return !c->lags && order->offsets.end >= end && order->offsets.end <= c->own.end;
+}
+
+bool comparison_vote_on_records(const struct comparison_case *c, struct opinion *o,
+                                const struct log_compare *done, struct compare_order *next)
+{
+    const struct replica_facts *other = &o->facts;
+
+    ASSERT(done->result != COMPARE_RUNNING);
+    if (done->result == COMPARE_EQUAL)
+        return cast_vote(o, done->order.offsets.end < needed_end(c) || (c->lags && may_lack_tombstones(c))
+                                ? VOTE_ABSTAIN
+                                : VOTE_FOR);
+    if (!other->agrees || other->is_damaged)
+        return cast_vote(o, VOTE_UNSURE);
+    if (done->order.depth < COMPARE_KEYS && (c->own.may_be_compacted || other->may_be_compacted)) {
+        COVER(verification_compares_keys);
+        return !choose_keys(c, other, next) && cast_vote(o, VOTE_UNSURE);
     }
-    if (other->start < 0 && *offset > 0) { /* only then does weir 0.1.0 show its start */
-        *offset = 0;
-        return VOTE_ASK_AGAIN;
+    if (done->order.depth == COMPARE_HEADERS) {
+        *next = (struct compare_order){.depth = COMPARE_BATCHES,
+                                       .offsets = {done->offset, done->order.offsets.end}};
+        return false;
     }
-    return VOTE_AGAINST;
+    o->difference = done->difference;
+    return cast_vote(o, VOTE_AGAINST);
 }
 
-/* Compaction never removes a record that is still needed, so every intact replica has it. */
-static enum vote vote_on_gap(const struct sample_votes *v, const struct replica_facts *other,
-                             const struct repair_piece *piece, int64_t *offset)
+struct verdict comparison_judge_records(const struct comparison_case *c)
 {
-    const struct offset_range gap = v->sample->offsets;
-    struct slice rest = piece->batches;
-    struct batch_view b;
+    struct verdict v = {.kind = VERDICT_OPEN};
+    bool awaits_replica = false, has_damaged = false, can_fill_gap = false;
+    int weight = 0;
 
-    while (!batch_next(&rest, &b) && b.base_offset < gap.end)
-        if (b.count > 0)
-            return VOTE_AGAINST;
-    if (piece->is_lacking && other->is_damaged)
-        return VOTE_SILENT;
-    *offset = piece->end;
-    if (piece->end < gap.end)
-        return VOTE_ASK_AGAIN;
-    return piece->is_lacking || !other->agrees ? VOTE_ABSTAIN : VOTE_FOR;
-}
-
-static bool is_as_produced(const struct batch_view *b)
-{
-    return b->count > b->last_offset_delta && !(b->attributes & BATCH_DELETE_HORIZON);
-}
-
-/* A replica that doesn't agree with the leader may rightly have another batch. */
-static enum vote vote_on_batch(const struct sample_votes *v, const struct replica_facts *other,
-                               const struct repair_piece *piece)
-{
-    const struct batch_view *own = &v->sample->batch;
-    struct batch_view b;
-
-    if (piece->is_lacking)
-        return VOTE_ABSTAIN;
-    if (batch_head(piece->batches, &b) || b.base_offset > own->last_offset || b.count == 0 || own->count == 0)
-        return v->may_be_compacted ? VOTE_FOR : VOTE_ABSTAIN;
-    if (b.base_offset == own->base_offset && b.last_offset == own->last_offset &&
-        b.leader_epoch == own->leader_epoch &&
-        (b.crc == own->crc || !is_as_produced(own) || !is_as_produced(&b)))
-        return VOTE_FOR;
-    return other->agrees ? VOTE_AGAINST : VOTE_ABSTAIN;
-}
-
-static enum vote vote_on_headers(struct sample_votes *v, const struct replica_facts *other,
-                                 const struct repair_piece *piece, int64_t *offset)
-{
-    const int64_t end = v->sample->offsets.end;
-    const bool can_object = other->agrees && !other->is_damaged;
-
-    if (v->is_verified && other->may_be_compacted && other->compacted_below > v->sample->offsets.first)
-        return VOTE_FOR;
-    if ((v->may_be_compacted || other->may_be_compacted) && !other->is_verified) /* rule 12 */
-        return v->may_be_compacted && other->agrees ? VOTE_FOR : VOTE_ABSTAIN;
-    if (other->end < end)
-        return can_object ? VOTE_SILENT : VOTE_ABSTAIN;
-    if (piece->is_lacking)
-        return VOTE_ABSTAIN;
-    if (!piece->has_headers_crc && !v->reads_records) {
-        v->has_unread_replica = true;
-        return VOTE_ABSTAIN;
+    if (c->n_others == 0)
+        return (struct verdict){.kind = VERDICT_RIGHT};
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
+        if (o->vote == VOTE_FOR)
+            return (struct verdict){.kind = VERDICT_RIGHT};
+        awaits_replica |= is_awaited(c, o);
+        v.has_silent |= o->vote == VOTE_SILENT;
+        has_damaged |= o->facts.is_damaged;
+        if (o->vote == VOTE_AGAINST || o->vote == VOTE_UNSURE)
+            v.contested_end = higher(v.contested_end, o->facts.end);
+        if (o->vote != VOTE_AGAINST || o->difference.first < c->equal_below)
+            continue;
+        can_fill_gap |= o->difference.first >= c->gap.first && o->difference.first < c->gap.end;
+        if (o->facts.is_verified || weight == 0)
+            v.wrong = o->difference;
+        weight += c->own.is_verified ? 1 : 2 * o->facts.is_verified;
+        v.has_objection = true;
     }
-    v->headers_crc =
-        piece->has_headers_crc ? piece->headers_crc : sample_add_batches(v->headers_crc, piece->batches, end);
-    *offset = piece->end;
-    if (piece->end < end)
-        return VOTE_ASK_AGAIN;
-    if (v->headers_crc == v->sample->headers_crc)
-        return VOTE_FOR;
-    return can_object ? VOTE_AGAINST : VOTE_ABSTAIN;
-}
-
-bool sample_count_vote(struct sample_votes *v, const struct replica_facts *other,
-                       const struct repair_piece *piece, int64_t *offset)
-{
-    enum vote vote;
-
-    if (!other->has_answered)
-        vote = VOTE_SILENT;
-    else if (v->sample->kind == SAMPLE_START)
-        vote = vote_on_start(v, other, piece, offset);
-    else if (v->sample->kind == SAMPLE_GAP)
-        vote = vote_on_gap(v, other, piece, offset);
-    else if (v->sample->kind == SAMPLE_BATCH)
-        vote = vote_on_batch(v, other, piece);
-    else
-        vote = vote_on_headers(v, other, piece, offset);
-    if (vote != VOTE_ASK_AGAIN)
-        v->headers_crc = 0;
-    v->checks_expiry &= vote == VOTE_ASK_AGAIN;
-    v->has_damaged_replica |= other->is_damaged && piece->is_lacking && v->sample->kind != SAMPLE_START;
-    v->is_confirmed |= vote == VOTE_FOR;
-    v->n_silent += vote == VOTE_SILENT || (vote == VOTE_ABSTAIN && !other->agrees && v->awaits_agreement);
-    if (vote == VOTE_AGAINST) {
-        const int64_t reach = other->end < v->sample->offsets.end ? other->end : v->sample->offsets.end;
-
-        v->contested_end = reach > v->contested_end ? reach : v->contested_end;
-        v->weight_against += other->is_verified && !v->is_verified ? 2 : 1;
-        v->has_source |= other->agrees && other->end >= v->sample->offsets.end;
-        v->start = other->start > v->start ? other->start : v->start;
-    }
-    ASSERT(v->sample->kind != SAMPLE_START || v->start < v->sample->offsets.end);
-    return vote != VOTE_ASK_AGAIN;
-}
-
-bool sample_needs_records(const struct sample_votes *v)
-{
-    return !v->is_confirmed && v->weight_against > 0 && v->has_unread_replica;
-}
-
-static bool is_refuted(const struct sample_votes *v)
-{
-    if (v->sample->kind == SAMPLE_BATCH || v->sample->kind == SAMPLE_HEADERS)
-        return v->weight_against >= 2;
-    return v->weight_against > 0 && (v->n_silent == 0 || (v->has_source && !v->awaits_agreement));
-}
-
-enum sample_verdict sample_verdict(const struct sample_votes *v)
-{
-    if (v->is_confirmed)
-        return VERDICT_RIGHT;
-    if (is_refuted(v))
-        return VERDICT_WRONG;
-    if (v->weight_against > 0)
-        return v->n_silent > 0 ? VERDICT_OPEN : VERDICT_DISPUTED;
-    if (v->n_silent > 0 && !v->has_unread_replica && !(v->has_timed_out && v->has_damaged_replica))
-        return VERDICT_OPEN;
-    return v->sample->kind == SAMPLE_GAP && !v->may_be_compacted ? VERDICT_WRONG : VERDICT_RIGHT;
+    if (c->gap.first < c->gap.end && (can_fill_gap || (!awaits_replica && !v.has_objection)))
+        return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->gap};
+    if (weight >= 2)
+        v.kind = VERDICT_WRONG;
+    else if (v.has_objection && !v.has_silent && !c->awaits_agreement)
+        v.kind = VERDICT_DISPUTED;
+    else if (!v.has_objection && has_damaged && (!awaits_replica || c->has_timed_out))
+        v.kind = VERDICT_RIGHT;
+    return v;
 }

@@ -105,7 +105,8 @@ struct partition {
     bool throttled_follower; /* the same for follower.replication.throttled.replicas */
     /* The log's start and end when it was loaded. A truncation lowers the end. */
     struct offset_range from_disk;
-    int64_t deleted_below; /* DeleteRecords has named this offset, or another replica starts there */
+    uint32_t n_refutations; /* partition_refutations() */
+    int64_t deleted_below;  /* DeleteRecords has named this offset, or another replica starts there */
 
     struct replication rep; /* changed only by the functions of replication.h */
     bool was_in_sync;       /* it has been in the ISR since it was loaded; set by follow_metadata.c */

@@ -10,6 +10,7 @@
 enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
+    READERS_WAIT_MS = 30000,
     /* After a costly round, the back-off may grow to this multiple of the round's duration. */
     COSTLY_ROUND_FACTOR = 10
 };
@@ -18,30 +19,42 @@ enum {
 struct damaged_replica {
     struct repairer *repairer;
     struct partition *partition;
-    struct list due; /* in a list of the repairer, unless it waits for `backoff` or for its scan */
+    struct list due;             /* in a queue, unless it waits for `backoff` or for its scan */
+    struct round_queue *running; /* the one that has its round; or NULL */
+    bool is_due_again;           /* after that round */
     struct backoff backoff;
     struct round_options next;
     int64_t found_ms;
     int64_t waiting_since_ms; /* for log.verification.timeout.ms */
     bool is_waiting;
-    bool may_be_followed;  /* although it is unverified: partition_holds_back_followers() */
-    int64_t contested_end; /* of the last comparison */
+    int64_t hurried_until_ms; /* 0: no reader has waited */
+    bool may_be_read;         /* although it is unverified: partition_holds_back_readers() */
+    bool may_be_followed;     /* although it is unverified: partition_holds_back_followers() */
+    int64_t contested_end;    /* of the last comparison */
     enum repair_state state;
     enum replica_damage reported;
     enum repair_obstacle logged;
 };
 
-struct repairer {
-    struct partitions *ps;
-    struct list damaged, unverified; /* those that are due; the damaged ones go first */
-    struct msg step;
-    struct msg *stopped; /* NULL: it isn't stopping */
-    uint64_t n_found;    /* partitions_damage_found() */
+/* Each runs one round at a time. Comparing all logs takes hours after an upgrade, and neither repairs nor clients can wait for that. */
+enum queue_kind { QUEUE_REPAIRS, QUEUE_URGENT, QUEUE_BACKGROUND, QUEUES };
 
+struct round_queue {
+    struct repairer *repairer;
+    struct list due;
+    struct msg step;
+    struct msg *stopped;
     bool is_busy;
     struct damaged_replica *replica; /* of the round; NULL: its partition is gone */
     int64_t began;                   /* loop time */
     struct repair_round round;
+};
+
+struct repairer {
+    struct partitions *ps;
+    struct round_queue queues[QUEUES];
+    bool is_stopping;
+    uint64_t n_found; /* partitions_damage_found() */
 };
 
 static void update_replica(struct damaged_replica *d);
@@ -57,19 +70,31 @@ static bool needs_round(const struct damaged_replica *d)
 
     return is_damaged(d->partition) || d->next.alerts_leader ||
            (log_is_verified(log) ? d->next.doubts_tail
-                                 : log_is_scanned(log) || partition_doubts_start(d->partition));
+                                 : log_is_scanned(log) || partition_doubts_start(d->partition) ||
+                                       partition_is_hurried(d->partition));
+}
+
+static enum queue_kind choose_queue(const struct damaged_replica *d)
+{
+    const struct partition *p = d->partition;
+
+    if (is_damaged(p) || d->next.alerts_leader)
+        return QUEUE_REPAIRS;
+    if (log_is_verified(p->log) || partition_is_hurried(p) || !log_is_scanned(p->log))
+        return QUEUE_URGENT;
+    return partition_doubts_start(p) && d->backoff.failures < AGREEMENT_ROUNDS ? QUEUE_URGENT
+                                                                               : QUEUE_BACKGROUND;
 }
 
 /* ---- rounds ---- */
 
-/* The time runs only while rounds could succeed, change nothing, and meet no objection. So a replica that has objected is awaited anew
- * when it falls silent. */
+/* The time runs only while rounds could succeed, and change nothing. */
 static void note_waiting(struct damaged_replica *d, const struct round_result *result)
 {
     if (!d->is_waiting)
         d->waiting_since_ms = partitions_now_ms(d->repairer->ps);
-    d->is_waiting = d->partition->rep.role != ROLE_NONE && log_is_scanned(d->partition->log) &&
-                    !result->has_progressed && !result->has_objection;
+    d->is_waiting =
+        d->partition->rep.role != ROLE_NONE && log_is_scanned(d->partition->log) && !result->has_progressed;
 }
 
 static bool has_timed_out(const struct damaged_replica *d)
@@ -83,25 +108,29 @@ static bool has_timed_out(const struct damaged_replica *d)
 
 static void begin_round(struct msg *step)
 {
-    struct repairer *rr = container_of(step, struct repairer, step);
-    struct list *due = list_empty(&rr->damaged) ? &rr->unverified : &rr->damaged;
-    struct damaged_replica *d = list_first(due, struct damaged_replica, due);
+    struct round_queue *q = container_of(step, struct round_queue, step);
+    struct damaged_replica *d = list_first(&q->due, struct damaged_replica, due);
+    const bool is_background = q == &q->repairer->queues[QUEUE_BACKGROUND];
     struct round_options options;
 
-    rr->is_busy = d && !rr->stopped;
-    if (rr->stopped)
-        loop_return(rr->stopped);
-    if (!rr->is_busy)
+    q->is_busy = d && !q->stopped;
+    if (q->stopped)
+        loop_return(q->stopped);
+    if (!q->is_busy)
         return;
     list_remove(&d->due);
-    rr->replica = d;
-    rr->began = loop_now(rr->ps->owner->loop);
+    d->running = q;
+    d->is_due_again = false;
+    q->replica = d;
+    q->began = loop_now(q->repairer->ps->owner->loop);
     options = d->next;
     options.n_failed = d->backoff.failures;
     options.has_timed_out = has_timed_out(d);
+    options.is_hurried = !is_background && partition_is_hurried(d->partition);
+    options.compares_records = is_background || options.is_hurried || log_is_verified(d->partition->log);
     d->next.alerts_leader = false;
     d->next.is_retry = true;
-    repair_round_begin(&rr->round, d->partition, &options);
+    repair_round_begin(&q->round, d->partition, &options);
 }
 
 static void log_failure(struct damaged_replica *d, enum repair_state state, enum repair_obstacle obstacle)
@@ -129,54 +158,60 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
 {
     struct loop *loop = rr->ps->owner->loop;
     const int64_t pause_ms =
-        result->was_costly ? (loop_now(loop) - rr->began) / NS_PER_MS * COSTLY_ROUND_FACTOR : 0;
+        result->was_costly ? (loop_now(loop) - d->running->began) / NS_PER_MS * COSTLY_ROUND_FACTOR : 0;
     enum repair_state state = result->may_succeed_later ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
 
     if (!is_damaged(d->partition))
         state = REPAIR_NONE;
-    else if (!list_empty(&d->due) && d->state == REPAIR_RUNNING) /* more was found meanwhile */
+    else if (d->is_due_again && d->state == REPAIR_RUNNING) /* more was found meanwhile */
         state = REPAIR_RUNNING;
     log_failure(d, state, result->obstacle);
     d->state = state;
     d->next.is_retry &= !result->was_interrupted;
     d->next.doubts_tail &= !result->is_confirmed;
-    d->next.is_copy |= result->has_copied_log;
+    d->next.holds_compaction = result->was_rewritten;
+    if (result->equal_below > d->next.equal_below && !is_damaged(d->partition))
+        d->next.equal_below = result->equal_below;
+    d->may_be_read |= result->may_be_read;
     note_waiting(d, result);
     if (result->was_compared)
         d->contested_end = result->contested_end;
-    d->may_be_followed |= result->was_compared || has_timed_out(d);
+    d->may_be_followed |= result->was_compared;
     if (result->has_progressed)
         backoff_reset(&d->backoff);
     d->backoff.max_ms = pause_ms > RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS;
-    if (list_empty(&d->due) && needs_round(d))
+    if (!d->is_due_again && needs_round(d))
         backoff_wait(&d->backoff, loop);
 }
 
 static void on_round_ended(struct repair_round *round)
 {
-    struct repairer *rr = container_of(round, struct repairer, round);
-    struct damaged_replica *d = rr->replica;
+    struct round_queue *q = container_of(round, struct round_queue, round);
+    struct damaged_replica *d = q->replica;
 
-    rr->replica = NULL;
+    q->replica = NULL;
     if (d) {
-        note_result(rr, d, &round->result);
+        note_result(q->repairer, d, &round->result);
+        d->running = NULL;
         update_replica(d);
     }
-    loop_post(rr->ps->owner->loop, &rr->step, begin_round);
+    loop_post(q->repairer->ps->owner->loop, &q->step, begin_round);
 }
 
 static void schedule_round(struct damaged_replica *d)
 {
     struct repairer *rr = d->repairer;
+    struct round_queue *q = &rr->queues[choose_queue(d)];
 
     timer_stop(&d->backoff.timer);
-    if (rr->stopped || !needs_round(d))
+    d->is_due_again = true;
+    if (rr->is_stopping || d->running || !needs_round(d))
         return;
     list_remove(&d->due);
-    list_add(is_damaged(d->partition) || d->next.alerts_leader ? &rr->damaged : &rr->unverified, &d->due);
-    if (!rr->is_busy)
-        loop_post(rr->ps->owner->loop, &rr->step, begin_round);
-    rr->is_busy = true;
+    list_add(&q->due, &d->due);
+    if (!q->is_busy)
+        loop_post(rr->ps->owner->loop, &q->step, begin_round);
+    q->is_busy = true;
 }
 
 static void on_backoff_ended(struct timer *t)
@@ -202,7 +237,7 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
 
 static void report(struct damaged_replica *d, enum replica_damage damage)
 {
-    if (d->reported != damage && !d->repairer->stopped)
+    if (d->reported != damage && !d->repairer->is_stopping)
         report_replica_damage(d->repairer->ps->owner->node, d->partition->id, damage);
     d->reported = damage;
 }
@@ -210,13 +245,12 @@ static void report(struct damaged_replica *d, enum replica_damage damage)
 void repair_forget(struct partitions *ps, struct partition *p)
 {
     struct damaged_replica *d = p->damaged;
-    struct repairer *rr = ps->repairer;
 
     if (!d)
         return;
-    if (rr->replica == d) {
-        repair_round_forget_partition(&rr->round);
-        rr->replica = NULL;
+    if (d->running) {
+        repair_round_forget_partition(&d->running->round);
+        d->running->replica = NULL;
     }
     report(d, REPLICA_WHOLE);
     list_remove(&d->due);
@@ -238,7 +272,7 @@ static void update_replica(struct damaged_replica *d)
     } else if (d->reported != REPLICA_BLOCKS_FOLLOWER || p->rep.role != ROLE_LEADER) {
         report(d, REPLICA_DAMAGED);
     }
-    if (d->repairer->replica == d)
+    if (d->running)
         return;
     if (d->reported == REPLICA_WHOLE && !needs_round(d))
         repair_forget(d->repairer->ps, p);
@@ -266,7 +300,8 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
     if (is_damaged(p) && (has_grown || d->state == REPAIR_NONE)) {
         d->found_ms = d->state == REPAIR_NONE ? partitions_now_ms(ps) : d->found_ms;
         d->state = REPAIR_RUNNING;
-        d->may_be_followed = d->is_waiting = false;
+        d->may_be_followed = d->may_be_read = d->is_waiting = false;
+        d->hurried_until_ms = d->next.equal_below = 0;
         ps->repairer->n_found++;
         repair_retry(ps, p);
     } else if (d) {
@@ -340,6 +375,42 @@ enum err partition_skip_damage(struct partitions *ps, struct partition *p, struc
     return E_OK;
 }
 
+/* ---- readers ---- */
+
+bool partition_holds_back_readers(const struct partition *p)
+{
+    const struct damaged_replica *d = p->damaged;
+
+    if (!d || log_is_verified(p->log) || p->rep.n == 0 || d->may_be_read)
+        return false;
+    return d->hurried_until_ms == 0 || partitions_now_ms(d->repairer->ps) < d->hurried_until_ms;
+}
+
+bool partition_is_hurried(const struct partition *p)
+{
+    return partition_holds_back_readers(p) && p->damaged->hurried_until_ms > 0;
+}
+
+void partition_hurry_comparison(struct partition *p)
+{
+    struct damaged_replica *d = p->damaged;
+
+    if (!partition_holds_back_readers(p) || d->hurried_until_ms > 0 || is_damaged(p))
+        return;
+    d->hurried_until_ms = partitions_now_ms(d->repairer->ps) + READERS_WAIT_MS;
+    schedule_round(d);
+}
+
+bool partition_may_be_refuted(const struct partition *p)
+{
+    return p->damaged != NULL;
+}
+
+uint32_t partition_refutations(const struct partition *p)
+{
+    return p->n_refutations;
+}
+
 /* ---- a replica as the source ---- */
 
 /* A leader outside the ISR is a new process, whose image still shows what the last one led. */
@@ -384,9 +455,11 @@ struct repairer *repairer_new(struct partitions *ps)
     struct repairer *rr = heap_alloc(ps->heap, sizeof(*rr));
 
     rr->ps = ps;
-    list_init(&rr->damaged);
-    list_init(&rr->unverified);
-    repair_round_init(&rr->round, ps, on_round_ended);
+    for (struct round_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
+        q->repairer = rr;
+        list_init(&q->due);
+        repair_round_init(&q->round, ps, on_round_ended);
+    }
     return rr;
 }
 
@@ -394,12 +467,15 @@ void repairer_stop(struct repairer *rr, struct msg *call)
 {
     struct call_group *g = call_group_new(rr->ps->heap, rr->ps->owner->loop, call);
 
-    rr->stopped = call_group_add(g, NULL);
+    rr->is_stopping = true;
     list_each (it, &rr->ps->loaded)
         repair_forget(rr->ps, container_of(it, struct partition, link));
-    if (!rr->is_busy)
-        loop_return(rr->stopped);
-    repair_round_stop(&rr->round, call_group_add(g, NULL));
+    for (struct round_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
+        q->stopped = call_group_add(g, NULL);
+        if (!q->is_busy)
+            loop_return(q->stopped);
+        repair_round_stop(&q->round, call_group_add(g, NULL));
+    }
     call_group_close(g);
 }
 

@@ -4,12 +4,13 @@
  *     repair.c           which replica has the next round, and what is reported
  *     repair_round.h     one round
  *     repair_rules.h     its decisions, and why they are safe
+ *     comparison.h       the part of a round that verifies, with comparison_rules.h
  *     replica_reader.h   its requests to the other replicas
  *
  * A round that doesn't succeed is repeated after a back-off, or at once when the partition's metadata changes or more damage is found.
  *
  * Loop:   the partitions'.
- * Memory: a small struct for each such replica, and one round. */
+ * Memory: a small struct for each such replica, and three rounds. */
 #pragma once
 #include "base/io.h"
 #include "broker/replica/repair_rules.h"
@@ -45,13 +46,24 @@ enum err partition_skip_damage(struct partitions *ps, struct partition *p, struc
 /* A follower's fetch has met damage at that offset. */
 void partition_blocks_follower(struct partitions *ps, struct partition *p, int64_t offset);
 
+/* ---- for those who read an unverified log ---- */
+
+/* True while no reader should rely on the log being complete. That ends when one replica has confirmed it, or none that runs differs. It
+ * ends at the latest 30 s after a reader has called the second function, which lets the comparison go first and without a throttle. */
+bool partition_holds_back_readers(const struct partition *p);
+void partition_hurry_comparison(struct partition *p);
+bool partition_is_hurried(const struct partition *p);
+/* How often the other replicas have refuted the log. What was read before that may be wrong or incomplete. */
+uint32_t partition_refutations(const struct partition *p);
+bool partition_may_be_refuted(const struct partition *p);
+
 /* ---- for a replica that is the source ---- */
 
 /* True while followers must neither truncate to this log nor copy its gaps: it is unverified, and the replicas that run have yet to judge
  * it. Those that are down aren't awaited for this, because the partition may need its followers to take writes. */
 bool partition_holds_back_followers(const struct partition *p);
-/* True if a follower must not pass over a gap at `offset`: as above, or another replica has records there. That one goes on, and is copied
- * when it has caught up. */
+/* True if a follower must not pass over a gap at `offset`: as above, or another replica may have records there. That one goes on, and is
+ * compared when it has caught up. */
 bool partition_withholds_gap(const struct partition *p, int64_t offset);
 /* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
 bool partition_agrees_with_leader(const struct partition *p);

@@ -13,7 +13,7 @@ static void try_next_pass(struct repair_round *r);
 static void end_round(struct repair_round *r)
 {
     r->partition = NULL;
-    vector_drop(r->ps->heap, &r->samples);
+    log_compare_drop(&r->comparison.compare);
     replica_reader_release(&r->reader);
     r->done(r);
 }
@@ -54,11 +54,8 @@ static void log_success(const struct repair_round *r, const struct log *log)
 
     if (repair_has_skipped(r->pass))
         TRACE(r->ps->io, damage_skipped, log_name(log), (long long)skip.first, (long long)skip.end - 1);
-    else if (r->repair.own.is_damaged)
-        TRACE(r->ps->io, damage_repaired, log_name(log), (long long)r->wanted, (long long)damage_end - 1,
-              r->supplier);
     else
-        TRACE(r->ps->io, log_completed, log_name(log), (long long)offsets.first, (long long)offsets.end - 1,
+        TRACE(r->ps->io, damage_repaired, log_name(log), (long long)r->wanted, (long long)damage_end - 1,
               r->supplier);
 }
 
@@ -69,7 +66,6 @@ static void on_log_finished(struct log_job *job, enum err err)
     if (!err && r->partition)
         log_success(r, r->partition->log);
     r->result.has_progressed |= !err;
-    r->result.has_copied_log |= !err && r->order.method == REPAIR_COPY && r->order.accepts_gaps;
     r->result.may_succeed_later = true; /* finishing reads the log, and may have found more damage */
     repair_drop(r->pass);
     repair_next_segment(r, r->order.offsets.end);
@@ -222,7 +218,7 @@ static void ask_next_replica(struct repair_round *r)
     try_next_pass(r);
 }
 
-void round_begin_repair(struct repair_round *r, struct offset_range offsets, int64_t wanted)
+static void begin_repair(struct repair_round *r, struct offset_range offsets, int64_t wanted)
 {
     const struct partition *p = r->partition;
     const struct ranges *damage = log_damage(p->log);
@@ -257,7 +253,7 @@ static void find_damaged_segment(struct msg *step)
     first = ranges_next(log_damage(p->log), r->wanted).first;
     first = first > r->wanted ? first : r->wanted;
     if (first < log_end(p->log))
-        round_begin_repair(r, repair_segment_offsets(p->log, first), first);
+        begin_repair(r, repair_segment_offsets(p->log, first), first);
     else
         end_round(r);
 }
@@ -276,7 +272,7 @@ static void examine_log(struct replica_reader *reader)
     struct partition *p = round_partition(r);
 
     if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || r->options.doubts_tail))
-        comparison_begin(r, p);
+        comparison_begin(r);
     else
         repair_next_segment(r, 0);
 }

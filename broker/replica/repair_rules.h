@@ -17,7 +17,6 @@
  *  5. Nothing else is tried after an interrupted pass, which may succeed in the next round. */
 #pragma once
 #include "log/damage/repair.h"
-#include "log/damage/samples.h"
 
 /* What a replica says about itself. Kafka and weir 0.1.0 are never verified. */
 struct replica_facts {
@@ -25,10 +24,10 @@ struct replica_facts {
     bool has_answered; /* otherwise the fields below are zero */
     bool agrees;       /* it leads, or the leader has found its log to be a part of its own */
     bool is_verified, is_damaged, may_be_compacted;
-    bool has_offset;         /* the one that it was asked for */
-    int64_t start;           /* -1: not known */
-    int64_t end;             /* INT64_MAX: not known */
-    int64_t compacted_below; /* only of another replica */
+    bool has_offset; /* the one that it was asked for */
+    int64_t start;   /* -1: not known */
+    int64_t end;     /* INT64_MAX: not known */
+    int64_t compacted_below;
 };
 
 struct repair_case {
@@ -41,7 +40,7 @@ struct repair_case {
     struct offset_range offsets; /* the damaged segment, or a gap of an unverified log */
     int64_t damage_end;          /* of the log's last damage */
     struct offset_range skip;    /* the operator's, if it has damage of this segment */
-    bool awaits_agreement;       /* as in struct sample_votes */
+    bool awaits_agreement;       /* as in struct comparison_case */
     bool is_retry;               /* nothing has changed since the last round */
 };
 

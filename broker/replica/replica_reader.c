@@ -152,7 +152,6 @@ void replica_reader_send(struct replica_reader *r, const struct partition *p, st
     in->max_bytes = query.max_bytes;
     in->hold_compaction = query.holds_compaction;
     in->headers_end = query.headers_end;
-    in->headers_crc = query.headers_crc;
     in->accepts_uncommitted = true;
     r->call = (struct node_call){.to = to_node(query.broker),
                                  .api_key = API_ReadReplica,
@@ -163,6 +162,7 @@ void replica_reader_send(struct replica_reader *r, const struct partition *p, st
                                  .done = on_response};
     r->facts = (struct replica_facts){0};
     r->piece = (struct repair_piece){.end = INT64_MAX, .is_lacking = true};
+    r->generation = 0;
     r->done = done;
     r->is_reading = true;
     channel_send(r->channel, &r->call);

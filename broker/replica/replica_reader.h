@@ -18,9 +18,8 @@ struct replica_query {
     int64_t offset;
     int32_t max_bytes; /* the first batch comes whole */
     bool holds_compaction;
-    /* Asks to extend this CRC, at most up to that offset; 0: asks for batches. Kafka and weir 0.1.0 send batches anyway. */
+    /* Asks for a CRC of headers, at most up to that offset; 0: asks for batches. Kafka and weir 0.1.0 send batches anyway. */
     int64_t headers_end;
-    uint32_t headers_crc;
 };
 
 struct replica_reader {

@@ -292,7 +292,10 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
     t->dir = partition_dir(owner->partitions, p);
     read.log = partition_log(p);
     read.up_to = readable_end(sp, p);
+    read.awaits_comparison = partition_holds_back_readers(p);
     err = share_read(&read);
+    if (err == E_CORRUPT_MESSAGE)
+        partition_hurry_comparison(p);
     if (err == E_COLD) {
         begin_job(sp);
         store_warm(owner->loop, t->dir, &read.cold, &sp->job, on_job_done);

@@ -1,5 +1,5 @@
 #include "broker/share/share_read.h"
-#include "log/damage/samples.h"
+#include "log/damage/gaps.h"
 #include "log/headers.h"
 
 enum {
@@ -109,8 +109,9 @@ static enum err walk_batches(struct walk *w)
                                       .max_bytes = READ_BYTES,
                                       .min_one = true,
                                       .aborted = read->reads_committed ? &w->aborted : NULL};
-    enum err err = log_may_have_lost(read->log, w->next) ? E_CORRUPT_MESSAGE
-                                                         : log_read(read->log, w->next, &limits, &w->range);
+    enum err err = log_may_have_lost(read->log, w->next, read->awaits_comparison)
+                       ? E_CORRUPT_MESSAGE
+                       : log_read(read->log, w->next, &limits, &w->range);
 
     read->budget->work -= SEARCH_WORK + w->aborted.n / ABORTED_PER_WORK;
     w->is_over = true;

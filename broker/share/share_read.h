@@ -26,7 +26,8 @@ void share_records_drop(struct share_records *records); /* leaves it without pie
 struct share_read {
     struct in_flight *in_flight;
     struct log *log;
-    int64_t up_to; /* the high watermark, or the last stable offset */
+    int64_t up_to;          /* the high watermark, or the last stable offset */
+    bool awaits_comparison; /* partition_holds_back_readers() */
     bool reads_committed;
     struct share_budget *budget;
     struct share_records *out;

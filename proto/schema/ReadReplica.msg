@@ -12,7 +12,6 @@ request
     HoldCompaction  bool   0+
     AcceptsUncommitted  bool  0+  tag=0
     HeadersEnd          int64 0+  tag=1
-    HeadersCrc          int64 0+  tag=2
 
 response
     ErrorCode       int16  0+

@@ -2,7 +2,7 @@
 #include "broker/replica/leader_batches.h"
 #include "broker/replica/read_checks.h"
 #include "broker/replica/repair.h"
-#include "log/damage/samples.h"
+#include "log/damage/gaps.h"
 
 bool fetch_selects_replicas(const struct serving_loop *owner)
 {
@@ -74,8 +74,11 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     struct log_range range;
     enum err err;
 
-    if (log_may_have_lost(partition_log(read->partition), part->offset))
+    if (log_may_have_lost(partition_log(read->partition), part->offset,
+                          !read->reader->is_broker && partition_holds_back_readers(read->partition))) {
+        partition_hurry_comparison(read->partition);
         return E_CORRUPT_MESSAGE;
+    }
     /* A follower that had copied a gap would confirm it. */
     if (read->reader->is_broker && partition_withholds_gap(read->partition, part->offset))
         return E_REPLICA_NOT_AVAILABLE;

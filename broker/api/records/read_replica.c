@@ -4,7 +4,7 @@
  *     Records          otherwise, all batches that it has there. Their CRCs and headers were checked just now, and a wrong one is noted
  *                      as damage. Only a compacted log that IsDamaged can't vouch for the headers
  *     Generation       changes when a segment is rewritten. HoldCompaction asks that this doesn't happen for a while
- *     HeadersCrc       in place of Records, if HeadersEnd is after Offset: the request's CRC, extended by the batches before HeadersEnd
+ *     HeadersCrc       in place of Records, if HeadersEnd is after Offset: a CRC of the headers of those batches that begin before HeadersEnd
  *     the other tags   see struct replica_facts
  *
  * weir 0.1.0 doesn't send AcceptsUncommitted. It gets only the batches below this replica's high watermark or below its own, and needs
@@ -14,6 +14,7 @@
 #include "broker/replica/repair.h"
 #include "broker/replica/scatter.h"
 #include "broker/storage/store.h"
+#include "log/damage/compare.h"
 #include "proto_gen.h"
 
 enum { READ_BYTES_MAX = 4 << 20 };
@@ -63,8 +64,7 @@ static enum err check_batches(struct warm_job *job)
         read->end = v.last_offset + 1;
     }
     if (wants_headers_crc(read->in))
-        read->out->headers_crc = sample_add_batches((uint32_t)read->in->headers_crc,
-                                                    slice_of(all.p, read->range.len), read->in->headers_end);
+        read->out->headers_crc = batches_headers_crc(slice_of(all.p, read->range.len), read->in->headers_end);
     heap_free(heap, all.p);
     return err;
 }
@@ -128,7 +128,7 @@ static enum err find_batches(struct replica_read *read, struct partition *p)
     if (wants_headers_crc(in)) {
         limits.max_bytes = READ_BYTES_MAX;
         limits.up_to = in->headers_end < limits.up_to ? in->headers_end : limits.up_to;
-        read->out->headers_crc = (uint32_t)in->headers_crc;
+        read->out->headers_crc = 0;
     }
     err =
         lacking_until(log, in->offset) > in->offset ? E_OK : log_read(log, in->offset, &limits, &read->range);
@@ -151,7 +151,7 @@ static bool answer_from_manifest(struct replica_read *read, const struct log *lo
     const struct ReadReplicaRequest *in = read->in;
     uint32_t crc;
 
-    if (!wants_headers_crc(in) || in->headers_crc != 0 || log_is_lent(log) ||
+    if (!wants_headers_crc(in) || log_is_lent(log) ||
         !log_knows_headers_crc(log, (struct offset_range){in->offset, in->headers_end}, &crc))
         return false;
     read->out->headers_crc = crc;

@@ -44,7 +44,6 @@ struct bad_disks {
     VECTOR(struct hole) holes;
     int64_t next_look;
     uint64_t faults;
-    bool has_hit_manifest;
     char last_hit[256]; /* faults tend to come close together */
 };
 
@@ -212,7 +211,6 @@ static void apply_fault(struct bad_disks *b, const struct file_fault *f)
     for (int i = 0; i < before.n; i++) {
         if (!file_fault_hits(f, before.v[i].path))
             continue;
-        b->has_hit_manifest |= strstr(before.v[i].path, "/weir-manifest") != NULL;
         m->hit_txnindex |= path_ends_with(before.v[i].path, ".txnindex");
         if (path_ends_with(before.v[i].path, ".log"))
             before.v[i].bytes = stored_file_read(b->s, &b->scratch, f->node, before.v[i].path);
@@ -566,11 +564,6 @@ void bad_disks_drop(struct bad_disks *b)
 struct cluster_watch *bad_disks_view(struct bad_disks *b)
 {
     return &b->view;
-}
-
-bool bad_disks_has_hit_manifest(const struct bad_disks *b)
-{
-    return b->has_hit_manifest;
 }
 
 void bad_disks_separate_metadata(struct bad_disks *b, int node)

@@ -49,7 +49,6 @@ const char *bad_disks_find_flaw(struct bad_disks *b);
  * the damage is then restarted, and must become whole again. Returns the number of faults so far. */
 uint64_t bad_disks_await_repair(struct bad_disks *b, int64_t throttled_ns, void (*start_nodes)(void *arg),
                                 void *arg);
-bool bad_disks_has_hit_manifest(const struct bad_disks *b); /* or their checkpoint, at any time */
 
 /* ---- for consumers, which may get bad bytes until damage is found; `b` may be NULL ---- */
 

@@ -512,9 +512,6 @@ void scenario_replicas(struct sim *s)
     }
     tally_add(TALLY_replicas_repaired_faults,
               bad_disks_await_repair(w.injector, longest_throttled_copy_ns(&w), start_nodes, &w));
-    /* A replica that has lost a tombstone, and the manifest that describes it, is like one that never had it. */
-    if (bad_disks_has_hit_manifest(w.injector))
-        copies_forget_tombstones(w.copies);
     await_equal_copies(&w);
     if (!w.moves)
         all_lose_power(&w);

@@ -103,9 +103,7 @@ static void check_whole_and_verified(struct three_nodes *w, int i, int64_t size,
         CHECK_EQ(out->findings.v[k].outcome, SCRUB_REPAIRED);
     sim_files(w->sim, i + 1, FOLDER, add_segment_size, &sum);
     CHECK_EQ(sum, size);
-    CHECK_EQ(three_nodes_log_count(w, i, TR_damage_repaired) + three_nodes_log_count(w, i, TR_log_completed) >
-                 0,
-             has_copied);
+    CHECK_EQ(three_nodes_log_count(w, i, TR_damage_repaired) > 0, has_copied);
 }
 
 static const struct {
@@ -441,7 +439,7 @@ static uint32_t write_one_segment(struct three_nodes *w, const char *policy, int
 static const struct {
     const char *policy;
     int n_unverified;
-} foreign_batches[] = {{"delete", 1}, {"delete", N}, {"compact", 1}};
+} foreign_batches[] = {{"delete", 1}, {"delete", N}, {"compact", 1}, {"compact", N}};
 
 /* A valid batch of another log is replaced, also in the middle of a segment. It reaches no other replica. */
 TEST_EACH(unverified_logs, a_foreign_batch_is_replaced, foreign_batches)

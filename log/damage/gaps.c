@@ -1,0 +1,67 @@
+#include "log/damage/gaps.h"
+#include "log/log_internal.h"
+
+enum { HEADS_AHEAD = 64 << 10 };
+
+bool log_is_between_segments(const struct log *log, int64_t offset)
+{
+    const struct segment *s = log_segment_at(log, offset);
+
+    return s && offset >= s->row.end && offset >= log->start && offset < log->end;
+}
+
+bool log_starts_within_segment(const struct log *log)
+{
+    return log->segments_n > 0 && log->start > log->segments[0]->base;
+}
+
+bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_comparison)
+{
+    return !log_is_verified(log) &&
+           (awaits_comparison || (!log_was_compacted(log) && !log->config->cleanup_compact)) &&
+           log_is_between_segments(log, offset);
+}
+
+static enum err search_segment(struct log_task *task)
+{
+    struct offset_range *gap = &container_of(task, struct gap_search, task)->gap;
+    struct segment_walk w;
+    struct batch_view v;
+    enum err err = segment_walk_to(&w, task->view->segments[0], gap->first, HEADS_AHEAD);
+
+    if (err)
+        return err;
+    while (!(err = segment_walk_head(&w, &v)) && v.base_offset <= gap->first)
+        gap->first = v.last_offset < gap->first ? gap->first : v.last_offset + 1;
+    gap->end = err ? task->view->end : v.base_offset;
+    segment_walk_close(&w);
+    return err == E_EOF ? E_OK : err;
+}
+
+static enum err choose_next_segment(struct log_task *task, enum err err)
+{
+    struct offset_range *gap = &container_of(task, struct gap_search, task)->gap;
+    const struct log *log = task->log;
+
+    if (err || task->canceled)
+        return err ? err : E_CANCELED;
+    for (uint32_t i = 0; i < log->segments_n && gap->first >= gap->end; i++) {
+        const struct segment *s = log->segments[i];
+
+        if (log_segment_end(log, i) <= gap->first)
+            continue;
+        if (s->row.compacted) {
+            log_task_view(task, i, 1);
+            return log_task_continue(task, search_segment, choose_next_segment);
+        }
+        *gap =
+            (struct offset_range){s->row.end > gap->first ? s->row.end : gap->first, log_segment_end(log, i)};
+    }
+    return E_OK;
+}
+
+void gap_search_init(struct gap_search *g, struct log *log, int64_t from)
+{
+    g->gap = (struct offset_range){from > log->start ? from : log->start, 0};
+    log_task_init(&g->task, log, "verifying", choose_next_segment);
+}

@@ -1,0 +1,17 @@
+/* Finds the offsets of a log that no batch has. In an unverified log, they may be lost records as well as the work of compaction.
+ * Loop: the log's. */
+#pragma once
+#include "log/task.h"
+
+bool log_is_between_segments(const struct log *log, int64_t offset);
+bool log_starts_within_segment(const struct log *log); /* which no loss of files can cause */
+/* True if readers must not pass over the offset yet: it lies between the segments of an unverified log. If compaction can explain that, they
+ * wait only while the log `awaits_comparison`. */
+bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_comparison);
+
+/* A task (task.h) that finds the first gap of a scanned log from an offset on, also within a segment. */
+struct gap_search {
+    struct log_task task;
+    struct offset_range gap; /* empty: there is none */
+};
+void gap_search_init(struct gap_search *g, struct log *log, int64_t from);

@@ -1,0 +1,145 @@
+#include "log/damage/live_keys.h"
+#include "base/codec.h"
+#include "log/clean/batch.h"
+#include "log/marker.h"
+#include <stdlib.h>
+
+enum {
+    RECORDS_MIN = 16,
+    RECORD_BYTES = 3 * sizeof(struct key_record) /* a vector doubles, and sorting may copy it */
+};
+
+void live_keys_init(struct live_keys *k, struct heap *heap, int64_t bytes, const uint64_t secret[2])
+{
+    *k = (struct live_keys){.heap = heap,
+                            .secret = {secret[0], secret[1]},
+                            .mask = UINT64_MAX,
+                            .n_max = RECORDS_MIN + bytes / RECORD_BYTES};
+}
+
+void live_keys_drop(struct live_keys *k)
+{
+    if (!k->heap)
+        return;
+    for (int i = 0; i < k->open.n; i++)
+        vector_drop(k->heap, &k->open.v[i]);
+    vector_drop(k->heap, &k->open);
+    vector_drop(k->heap, &k->committed);
+    k->n = 0;
+}
+
+static bool is_in_pass(const struct live_keys *k, uint64_t key)
+{
+    return (key & ~k->mask) == k->first;
+}
+
+static int compare_key_and_offset(const void *a, const void *b)
+{
+    const struct key_record *x = a, *y = b;
+
+    if (x->key != y->key)
+        return x->key < y->key ? -1 : 1;
+    return (x->offset > y->offset) - (x->offset < y->offset);
+}
+
+static void keep_newest(struct live_keys *k, struct key_records *records)
+{
+    const struct key_record *v = records->v;
+    int kept = 0;
+
+    if (records->n > 1)
+        qsort(records->v, (size_t)records->n, sizeof(*v), compare_key_and_offset);
+    for (int i = 0; i < records->n; i++)
+        if (is_in_pass(k, v[i].key) && (i + 1 == records->n || v[i + 1].key != v[i].key))
+            records->v[kept++] = v[i];
+    k->n -= records->n - kept;
+    records->n = kept;
+}
+
+static void make_room(struct live_keys *k)
+{
+    for (;; k->mask >>= 1) {
+        keep_newest(k, &k->committed);
+        for (int i = 0; i < k->open.n; i++)
+            keep_newest(k, &k->open.v[i]);
+        if (k->n - k->open.n <= k->n_max / 4 * 3 || k->mask == 1)
+            return;
+    }
+}
+
+static void add_record(struct live_keys *k, struct key_records *to, const struct record *r, bool is_own)
+{
+    uint64_t hash[2], content = 0;
+
+    siphash_128(k->secret, r->key, hash);
+    if (!is_in_pass(k, hash[0]))
+        return;
+    if (r->value.p) {
+        const uint64_t salt[2] = {hash[1] ^ crc32c(0, r->headers.p, r->headers.len), (uint64_t)r->offset};
+        uint64_t value_hash[2];
+
+        siphash_128(salt, r->value, value_hash);
+        content = value_hash[0] | 1;
+    }
+    *vector_add(k->heap, to) = (struct key_record){(hash[0] & ~UINT64_C(1)) | is_own, r->offset, content};
+    /* No range is small enough if many transactions have the same key. So each may have one record more. */
+    if (++k->n - k->open.n >= k->n_max)
+        make_room(k);
+}
+
+static struct key_records *find_or_add_transaction(struct live_keys *k, int64_t producer_id, bool is_own)
+{
+    for (int i = 0; i < k->open.n; i++)
+        if (k->open.v[i].producer_id == producer_id && k->open.v[i].is_own == is_own)
+            return &k->open.v[i];
+    *vector_add(k->heap, &k->open) = (struct key_records){.producer_id = producer_id, .is_own = is_own};
+    return &k->open.v[k->open.n - 1];
+}
+
+static void end_transaction(struct live_keys *k, struct key_records *transaction, bool commit)
+{
+    for (int i = 0; commit && i < transaction->n; i++)
+        *vector_add(k->heap, &k->committed) = transaction->v[i];
+    k->n -= commit ? 0 : transaction->n;
+    vector_drop(k->heap, transaction);
+    *transaction = k->open.v[--k->open.n];
+}
+
+/* Records that can't be parsed don't count. Nothing compacts their batch, so its CRC is compared. */
+void live_keys_add(struct live_keys *k, struct codec_cache *codecs, const struct batch_view *v, bool is_own)
+{
+    struct key_records *to = &k->committed;
+    struct record_iter it;
+    struct record r;
+    struct marker m;
+
+    if (v->attributes & BATCH_CONTROL) {
+        if (marker_read(v, &m))
+            end_transaction(k, find_or_add_transaction(k, m.producer_id, is_own), m.commit);
+        return;
+    }
+    if (v->attributes & BATCH_TRANSACTIONAL)
+        to = find_or_add_transaction(k, v->producer_id, is_own);
+    record_iter_open(&it, k->heap, codecs, v, CLEAN_RECORD_MAX);
+    while (!record_next(&it, &r))
+        if (r.key.p)
+            add_record(k, to, &r, is_own);
+    record_iter_close(&it);
+}
+
+enum live_keys_result live_keys_end_pass(struct live_keys *k, int64_t from)
+{
+    uint64_t unpaired = 0;
+
+    keep_newest(k, &k->committed);
+    for (int i = 0; i < k->committed.n; i++)
+        if (k->committed.v[i].offset >= from)
+            unpaired ^= k->committed.v[i].content;
+    live_keys_drop(k);
+    if (unpaired)
+        return KEYS_DIFFER;
+    if ((k->first | k->mask) == UINT64_MAX)
+        return KEYS_EQUAL;
+    k->first += k->mask + 1;
+    return KEYS_NEED_PASS;
+}

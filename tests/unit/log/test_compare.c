@@ -1,0 +1,116 @@
+/* Tests the comparison of two logs. */
+#include "log/damage/compare.h"
+#include "tests/unit/log/repair_world.h"
+
+enum { PIECE_BYTES = 500, SEEDS = 20, KEYS = 200 };
+
+static struct repair_world world;
+
+static void supply_piece(struct log_compare *c, struct log *own, struct log *other, uint8_t *bytes)
+{
+    const struct log_limits limits = {.up_to = log_end(other), .max_bytes = PIECE_BYTES};
+    struct repair_piece piece = {.end = log_end(other), .batches = slice_of(bytes, 0)};
+    struct log_range range;
+    struct batch_view v;
+
+    CHECK_OK(log_read(other, c->offset, &limits, &range));
+    CHECK_OK(file_read(range.file, range.at, bytes, range.len, &piece.batches.len));
+    log_range_drop(&range);
+    piece.batches = batches_trim_partial(piece.batches);
+    for (struct slice rest = piece.batches; !batch_next(&rest, &v);)
+        piece.end = v.last_offset + 1;
+    log_compare_supply(c, own, &piece);
+}
+
+static bool equals_other(struct repair_world *w, int i, enum compare_depth depth, int64_t compacted_below)
+{
+    const struct compare_order order = {
+        .depth = depth, .offsets = {0, w->base[w->n]}, .compacted_below = compacted_below};
+    uint8_t bytes[PIECE_BYTES];
+    struct log_compare c;
+
+    log_compare_init(&c, w->logs[i], &order);
+    while (c.result == COMPARE_RUNNING)
+        if (log_compare_needs_piece(&c))
+            supply_piece(&c, w->logs[i], w->logs[!i], bytes);
+        else
+            CHECK_OK(log_task_run(log_compare_step(&c, w->logs[i]), w->now_ms));
+    log_compare_drop(&c);
+    return c.result == COMPARE_EQUAL;
+}
+
+static void compact_in_turns(struct loop *loop, void *arg)
+{
+    struct repair_world *w = arg;
+
+    CHECK_OK(repair_world_open(w, w->io, false));
+    for (int round = 0; round < 6; round++) {
+        const int i = (int)test_random_below(&w->random, 2);
+
+        repair_world_fill(w, 20);
+        repair_world_roll(w);
+        CHECK_EQ(equals_other(w, i, COMPARE_BATCHES, 0), round == 0);
+        repair_world_compact(w, i);
+        CHECK(equals_other(w, i, COMPARE_KEYS, w->compacted_below[i]));
+        CHECK(equals_other(w, !i, COMPARE_KEYS, w->compacted_below[!i]));
+        CHECK(!equals_other(w, i, COMPARE_KEYS, 0));
+    }
+    repair_world_close(w);
+}
+
+/* Replicas are equal however each was compacted, but a log may lack batches only where it was. */
+TEST(log_compare, compaction_makes_no_difference)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct sim *s = sim_new(seed);
+
+        repair_world_init(&world, s, seed, true);
+        world.io = sim_node(s, 1);
+        CHECK(sim_call(s, world.io, LOOP_DISK, compact_in_turns, &world));
+        sim_drop(s);
+    }
+}
+
+/* Each key gets a value, and then the odd ones get a tombstone, and the even ones a new value. */
+static void add_record(struct live_keys *k, int offset, bool is_own)
+{
+    uint8_t key = (uint8_t)(offset % KEYS);
+    struct batch_spec spec;
+    struct batch_view v;
+    struct bytes batch;
+
+    batch_spec_init(&spec);
+    spec.base_offset = offset;
+    spec.v = &(struct batch_record){.key = slice_of(&key, 1),
+                                    .value = offset >= KEYS && key % 2 ? SLICE_NULL : SLICE("v")};
+    spec.n = 1;
+    bytes_init(&batch, k->heap);
+    batch_build(NULL, &spec, &batch);
+    CHECK_OK(batch_view(bytes_slice(&batch), &v));
+    live_keys_add(k, NULL, &v, is_own);
+    bytes_drop(&batch);
+}
+
+/* A lost value is found, and so is a lost tombstone that the other log has removed, also if the keys don't fit into memory. */
+TEST(log_compare, a_lost_record_counts_unless_it_was_outdated)
+{
+    struct heap *heap = heap_new(false);
+
+    for (int lost = 0; lost < 2 * KEYS; lost += 13) {
+        enum live_keys_result result;
+        struct live_keys k;
+
+        live_keys_init(&k, heap, 0, (const uint64_t[]){1, 2});
+        do {
+            for (int offset = 0; offset < 2 * KEYS; offset++) {
+                if (offset != lost)
+                    add_record(&k, offset, true);
+                if (offset >= KEYS && offset % 2 == 0)
+                    add_record(&k, offset, false);
+            }
+            CHECK(k.committed.capacity < KEYS / 2);
+        } while ((result = live_keys_end_pass(&k, 0)) == KEYS_NEED_PASS);
+        CHECK_EQ(result, lost < KEYS ? KEYS_EQUAL : KEYS_DIFFER);
+    }
+    heap_drop(heap);
+}

@@ -3,7 +3,6 @@
  * leader epoch. */
 #include "base/check.h"
 #include "log/aborted.h"
-#include "log/epoch_note.h"
 #include "log/log_internal.h"
 #include "log/marker.h"
 #include "log/snapshot_files.h"
@@ -451,11 +450,8 @@ static enum err write_batch_group(struct log *log, struct group *g)
     producers_advance(&log->producers, g->next);
     if (log_active(log)->row.compacted)
         log_set_compacted(log);
-    if (begins_epoch)
-        epoch_note_write(log, &g->views[0]);
     if (!continues)
         log_require_manifest(log, g->next);
-    log_set_unconfirmed(log, INT64_MAX);
     return E_OK;
 }
 

@@ -10,6 +10,7 @@
  *       weir-set-aside.*      records that a replica has truncated (set_aside.h)
  *       weir-topic-checkpoint which topics the rows of Kafka's checkpoints belong to (checkpoint.h)
  *       weir-manifest-checkpoint   how far each log reaches (manifest_file.h)
+ *       weir-epoch-journal.*  only beside the metadata log: the leaders that the replicas have followed (epoch_journal.h)
  *       weir-from-kafka       empty: Kafka has used the directory at some time. So indexes may be coarse (segment.h), and
  *                             partition.metadata is synced at once (log.c)
  *       <topic>-<n>/          a partition

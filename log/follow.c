@@ -172,3 +172,53 @@ struct follow_step follow_decide(const struct follow_replica *replica, const str
     assert_invariants(replica, answer, &step);
     return step;
 }
+
+/* ---- the entry ---- */
+
+void follow_make_entry(struct log_claim log, int32_t leader_epoch, int64_t kept_end, struct epochs *out)
+{
+    const int32_t first = epochs_at(log.epochs, kept_end - 1);
+
+    for (int i = 0; i < log.epochs->n; i++) {
+        const struct epoch_row row = log.epochs->v[i];
+
+        if (row.epoch >= first && row.epoch <= leader_epoch)
+            (void)epochs_assign(out, row.epoch, row.start);
+    }
+    (void)epochs_assign(out, leader_epoch, log.end);
+    ASSERT(!follow_entry_is_outdated(log, out));
+}
+
+static int64_t first_described(struct log_claim log, const struct epochs *entry)
+{
+    return entry->v[0].start > log.start ? entry->v[0].start : log.start;
+}
+
+/* Returns the first offset to which the entry gives another epoch than the log, or log.end. */
+static int64_t first_difference(struct log_claim log, const struct epochs *entry)
+{
+    int64_t at = first_described(log, entry);
+
+    while (at < log.end && epochs_at(log.epochs, at) == epochs_at(entry, at)) {
+        const int32_t epoch = epochs_at(entry, at);
+        const int64_t in_log = epochs_end_of(log.epochs, epoch, log.end).end;
+        const int64_t in_entry = epochs_end_of(entry, epoch, log.end).end;
+
+        at = in_log < in_entry ? in_log : in_entry;
+    }
+    return at < log.end ? at : log.end;
+}
+
+int64_t follow_confirmed_end(struct log_claim log, const struct epochs *entry)
+{
+    const int64_t end = first_difference(log, entry);
+
+    return end > first_described(log, entry) ? end : log.start;
+}
+
+bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry)
+{
+    const int64_t at = first_difference(log, entry);
+
+    return at < log.end && epochs_at(log.epochs, at) <= epochs_latest(entry);
+}

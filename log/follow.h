@@ -7,8 +7,9 @@
  *
  * Always: 1. A replica appends, or raises its start, only if the source has found no difference.
  *         2. A truncation removes at least one offset, and none before the start. So each replica converges, whatever it claims.
- *         3. Records that leave a replica are set aside, with two exceptions. The source has deleted their offsets. Or the replica is in
- *            the ISR and they are above its high watermark: its leader then comes from that ISR, and has all committed records.
+ *         3. A replica sets aside the records that it removes, unless nobody can miss them. That is so if its whole log lies before the
+ *            source's start, or if it is in the ISR and removes nothing below its high watermark. The leader of an ISR has all
+ *            committed records. Raising the start sets nothing aside: the source has deleted those records on purpose.
  *         4. The start never passes the replica's high watermark, except by a restart at the source's start.
  *         5. No replica removes records because of what an unverified source has read from its disk, and hasn't compared with others. */
 #pragma once
@@ -55,7 +56,7 @@ struct follow_answer follow_answer(const struct follow_source *source, int64_t o
 struct follow_replica {
     struct log_claim log;
     int64_t hw;
-    /* log_vouched_end(). A difference after it may be its own disk's fault, and so shows no loss. */
+    /* follow_confirmed_end(). A difference after it may be its own disk's fault, and so shows no loss. */
     int64_t vouched_end;
     int32_t unclean_epoch; /* of the last leader that is known to have been elected uncleanly; 0: none */
     bool in_isr;
@@ -80,3 +81,12 @@ struct follow_step {
 };
 
 struct follow_step follow_decide(const struct follow_replica *replica, const struct follow_answer *answer);
+
+/* ---- the entry by which a replica remembers its leader's epochs (broker/replica/followed_epoch.c) ---- */
+
+/* For a log that agrees with the leader's, and has all records of earlier epochs. The entry also serves if it is cut down to `kept_end`. */
+void follow_make_entry(struct log_claim log, int32_t leader_epoch, int64_t kept_end, struct epochs *out);
+/* The log is a part of that leader's up to this offset; log.start: the entry shows nothing. */
+int64_t follow_confirmed_end(struct log_claim log, const struct epochs *entry);
+/* True if a new entry for the same leader would confirm more. In a copy of a compacted log, an epoch may begin later than expected. */
+bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry);

@@ -193,7 +193,7 @@ static void log_clear(struct log *log)
     producers_clear(&log->producers, 0);
     log_damage_clear(log);
     log->start = log->end = log->synced = log->recovered = 0;
-    log->manifest = (struct log_manifest){.unconfirmed_from = INT64_MAX};
+    log->manifest = (struct log_manifest){0};
     log->dir_exists = log->names_dirty = log->parent_dirty = log->id_dirty = log->epochs_dirty = false;
     log->first_name_unsynced = false;
 }
@@ -219,7 +219,6 @@ struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, 
     log->name = heap_str(env->heap, SLICE(name));
     log->config = config;
     log->topic_id = *topic_id;
-    log->manifest.unconfirmed_from = INT64_MAX;
     list_add(&env->logs, &log->link);
     epochs_init(&log->epochs, env->heap);
     producers_init(&log->producers, env->heap, env->seed);

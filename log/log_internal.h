@@ -72,14 +72,12 @@ struct log_damage {
 
 /* What a log knows of its manifest (manifest.h). */
 struct log_manifest {
-    struct manifest_tip tip;  /* it is on disk, and so is its manifest */
-    int64_t generation;       /* of the last one whose writing has begun */
-    int64_t described_end;    /* no manifest or tip reaches further */
-    int64_t required_end;     /* the records before it need a manifest to survive a crash */
-    int64_t unconfirmed_from; /* log_vouched_end(); INT64_MAX: all epochs are confirmed */
-    int64_t n_recovered;      /* offsets beyond it, when the log was opened */
-    int32_t followed_epoch;   /* for the next one */
-    uint8_t n_writers;        /* running syncs that write one */
+    struct manifest_tip tip; /* it is on disk, and so is its manifest */
+    int64_t generation;      /* of the last one whose writing has begun */
+    int64_t described_end;   /* no manifest or tip reaches further */
+    int64_t required_end;    /* the records before it need a manifest to survive a crash */
+    int64_t n_recovered;     /* offsets beyond it, when the log was opened */
+    uint8_t n_writers;       /* running syncs that write one */
     bool unverified;
     bool may_compact; /* although it is unverified; only in memory */
     bool compacted;
@@ -222,7 +220,6 @@ bool log_is_continued_by(const struct log *log, int64_t end, const struct batch_
 void log_require_manifest(struct log *log, int64_t end);    /* recovery wouldn't reach `end` without one */
 bool log_manifest_is_required(const struct log *log);       /* any sync writes it */
 bool log_manifest_is_due(const struct log *log);            /* a LOG_SYNC_ALL writes it */
-void log_set_unconfirmed(struct log *log, int64_t from);    /* see log_vouched_end() */
 struct manifest_tip log_current_tip(const struct log *log); /* what a sync that begins now makes durable */
 /* Encodes the next generation, for the log from `start` to *tip, and makes *tip extend it. */
 void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *tip, struct bytes *out);

@@ -81,44 +81,9 @@ bool log_has_gap_between_segments(const struct log *log)
     return false;
 }
 
-int64_t log_vouched_end(const struct log *log)
-{
-    if (log->manifest.unverified)
-        return log->start;
-    return log->manifest.unconfirmed_from < log->end ? log->manifest.unconfirmed_from : log->end;
-}
-
 int64_t log_recovered_tail(const struct log *log)
 {
-    const int64_t described_end = log->end - log->manifest.n_recovered;
-
-    return described_end < log_vouched_end(log) ? described_end : log_vouched_end(log);
-}
-
-void log_set_unconfirmed(struct log *log, int64_t from)
-{
-    log->manifest.dirty |= log->manifest.unconfirmed_from != from;
-    log->manifest.unconfirmed_from = from;
-}
-
-int32_t log_followed_epoch(const struct log *log)
-{
-    return log->manifest.tip.followed_epoch;
-}
-
-bool log_raise_followed_epoch(struct log *log, int32_t epoch)
-{
-    ASSERT(!log_is_lent(log));
-    if (epoch <= log->manifest.followed_epoch)
-        return false;
-    log->manifest.followed_epoch = epoch;
-    log->manifest.dirty = true;
-    return true;
-}
-
-bool log_is_storing_epoch(const struct log *log)
-{
-    return log->manifest.followed_epoch > log_followed_epoch(log) && log->start < log->end;
+    return log->end - log->manifest.n_recovered;
 }
 
 void log_set_verified(struct log *log)
@@ -155,8 +120,6 @@ enum err log_inherit_claim(struct log *copy, const struct log *original)
         return E_CORRUPT_MESSAGE;
     if (log_was_compacted(original))
         log_set_compacted(copy);
-    (void)log_raise_followed_epoch(copy, original->manifest.followed_epoch);
-    log_set_unconfirmed(copy, original->manifest.unconfirmed_from);
     err = log_start_set(copy, original->start, original->start);
     if (err || copy->end < original->end || epochs_are_equal(&copy->epochs, &original->epochs))
         return err;
@@ -180,7 +143,7 @@ void log_require_manifest(struct log *log, int64_t end)
 
 bool log_manifest_is_required(const struct log *log)
 {
-    return !log->promised && (log->manifest.required_end > log->synced || log_is_storing_epoch(log));
+    return !log->promised && log->manifest.required_end > log->synced;
 }
 
 bool log_manifest_is_due(const struct log *log)
@@ -231,7 +194,6 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
                          .unverified = own->unverified || tip->active.unscanned,
                          .compacted = own->compacted,
                          .start = start,
-                         .unconfirmed_from = own->unconfirmed_from,
                          .reindex_from = damage->reindex_from,
                          .compact_from = damage->compact_from,
                          .tip = *tip,
@@ -240,7 +202,6 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
     if (own->generation == 0)
         io_random(log->env->io, &own->tip.log_id, sizeof(own->tip.log_id));
     m.tip.log_id = own->tip.log_id;
-    m.tip.followed_epoch = own->followed_epoch;
     m.tip.generation = ++own->generation;
     for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base < last->base; i++)
         if (start < last->base && start < log_segment_end(log, i))
@@ -278,8 +239,6 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
     log->manifest = (struct log_manifest){.tip = m->tip,
                                           .generation = m->tip.generation,
                                           .described_end = m->tip.active.row.end,
-                                          .unconfirmed_from = m->unconfirmed_from,
-                                          .followed_epoch = m->tip.followed_epoch,
                                           .unverified = unverified,
                                           .compacted = m->compacted};
 }

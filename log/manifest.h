@@ -48,7 +48,6 @@ struct manifest_tip {
     struct manifest_segment active;
     int64_t snapshot; /* the offset of the producers' newest snapshot */
     uint32_t snapshot_crc;
-    int32_t followed_epoch; /* log_followed_epoch() */
     bool has_producers;
 };
 
@@ -59,16 +58,8 @@ bool log_has_gap_between_segments(const struct log *log);
 bool log_is_verified(const struct log *log);
 /* True if compaction has changed the log, or it has copied a gap or a compacted batch. It stays true. */
 bool log_was_compacted(const struct log *log);
-/* log_end(), unless the last batch was found after a crash and begins a leader epoch, which epoch_note.h doesn't confirm. Then it is
- * that batch's offset, until the next append or truncation. It is log_start() for an unverified log. */
-int64_t log_vouched_end(const struct log *log);
 /* For a log that was just opened: where the batches begin for which only the disk vouches; log_end(): it has none. */
 int64_t log_recovered_tail(const struct log *log);
-/* A leader epoch in which the log was a part of the leader's, as far as that is on disk; 0: none was stored. After the second call,
- * log_flush_due() and the third are true until a sync has stored it. */
-int32_t log_followed_epoch(const struct log *log);
-bool log_raise_followed_epoch(struct log *log, int32_t epoch); /* false: it was as high already */
-bool log_is_storing_epoch(const struct log *log);
 /* The next checkpoint saves these two. No segment may be `unscanned` for the first. */
 void log_set_verified(struct log *log);
 void log_set_compacted(struct log *log);

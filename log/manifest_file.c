@@ -53,7 +53,6 @@ static void put_tip(struct bytes *out, const struct manifest_tip *tip)
     put(out, tip->has_producers, 1);
     put(out, tip->snapshot, 8);
     put(out, tip->snapshot_crc, 4);
-    put(out, tip->followed_epoch, 4);
     put_segment(out, &tip->active);
 }
 
@@ -64,7 +63,6 @@ void manifest_encode(struct manifest *m, struct bytes *out)
     put(out, m->partition, 4);
     put(out, (m->unverified ? LOG_UNVERIFIED : 0) | (m->compacted ? LOG_COMPACTED : 0), 1);
     put(out, m->start, 8);
-    put(out, m->unconfirmed_from, 8);
     put(out, m->reindex_from, 8);
     put(out, m->compact_from, 8);
     put_tip(out, &m->tip);
@@ -159,7 +157,6 @@ static void take_tip(struct input *in, struct manifest_tip *tip)
     tip->has_producers = take(in, 1);
     tip->snapshot = take(in, 8);
     tip->snapshot_crc = (uint32_t)take(in, 4);
-    tip->followed_epoch = (int32_t)take_within(in, 4, 0, INT32_MAX);
     tip->active = take_segment(in, 0);
 }
 
@@ -200,7 +197,6 @@ bool manifest_decode(struct heap *heap, struct slice bytes, struct manifest *out
     out->unverified = flags & LOG_UNVERIFIED;
     out->compacted = flags & LOG_COMPACTED;
     out->start = take_offset(&in, 0);
-    out->unconfirmed_from = take_within(&in, 8, 0, INT64_MAX);
     out->reindex_from = take_within(&in, 8, 0, INT64_MAX);
     out->compact_from = take_within(&in, 8, 0, INT64_MAX);
     take_tip(&in, &out->tip);

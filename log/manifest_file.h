@@ -1,13 +1,13 @@
 /* The manifest on disk (manifest.h). Numbers are big-endian, and both files end with the CRC-32C of all before it.
  *
  * <partition>/weir-manifest.<generation>.deleted
- *     version 2 (0), topic id 16, partition 4, flags 1 (1: unverified, 2: compacted), start 8, unconfirmed_from 8, reindex_from 8,
+ *     version 2 (0), topic id 16, partition 4, flags 1 (1: unverified, 2: compacted), start 8, reindex_from 8,
  *     compact_from 8, a tip; then three lists, each after its count 4: the rows before the tip's, leader epochs (epoch 4, start 8),
  *     damage (first 8, end 8)
  * <log directory>/weir-manifest-checkpoint
  *     version 2 (0); then for each partition: topic id 16, partition 4, the CRC of its manifest 4, a tip
  *
- *     a tip:  log id 4, generation 8, has producers 1, snapshot 8, snapshot CRC 4, followed epoch 4, a row
+ *     a tip:  log id 4, generation 8, has producers 1, snapshot 8, snapshot CRC 4, a row
  *     a row:  base 8, end 8, size 8, max timestamp 8, headers CRC 4, rows of .txnindex 4, its CRC 4, flags 1 (1: compacted, 2: unscanned)
  *
  * Kafka and weir 0.1.0 remove all files named *.deleted when they open a log, before they change it. So a manifest never outlives their
@@ -25,7 +25,6 @@ struct manifest {
     int32_t partition;
     bool unverified, compacted;
     int64_t start;
-    int64_t unconfirmed_from;           /* as in struct log_manifest */
     int64_t reindex_from, compact_from; /* as in struct log_damage */
     VECTOR(struct manifest_segment) closed;
     struct manifest_tip tip;

@@ -462,8 +462,6 @@ bool log_has_much_to_sync(const struct log *log)
 
 bool log_flush_due(const struct log *log)
 {
-    if (log_is_storing_epoch(log))
-        return true;
     return log_unsynced(log) && (log->config->durable || log_manifest_is_required(log) ||
                                  log->end - log->synced >= log->config->flush_messages);
 }

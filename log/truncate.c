@@ -64,7 +64,6 @@ static enum err truncation_sync(struct log *log)
     log->names_dirty = log->manifest.dirty = true;
     if (log->manifest.required_end > log->end)
         log->manifest.required_end = log->end;
-    log_set_unconfirmed(log, INT64_MAX);
     return log_sync(&log, 1, LOG_SYNC_ALL);
 }
 

@@ -5,7 +5,7 @@ static int32_t *ids_new(struct arena *a, int n)
     return arena_alloc(a, ((size_t)n + 1) * sizeof(int32_t));
 }
 
-static bool reports_logs(const struct image_broker *b)
+bool broker_reports_logs(const struct image_broker *b)
 {
     for (int i = b->reg.n_features - 1; i >= 0; i--)
         if (slice_eq(b->reg.features[i].name, SLICE(FEATURE_WEIR)))
@@ -20,7 +20,7 @@ bool witnesses_are_kept(const struct image *image, struct ids replicas)
     for (int i = 0; i < replicas.n; i++) {
         const struct image_broker *b = image_broker(image, replicas.v[i]);
 
-        if (b && !reports_logs(b))
+        if (b && !broker_reports_logs(b))
             return false;
     }
     return true;

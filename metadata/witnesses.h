@@ -15,6 +15,7 @@
 #pragma once
 #include "metadata/image.h"
 
+bool broker_reports_logs(const struct image_broker *b); /* false: it has registered as Kafka or weir 0.1.0 */
 /* False if the partition keeps Kafka's election: the ELR feature is off, it has one replica, or one on Kafka or weir 0.1.0. */
 bool witnesses_are_kept(const struct image *image, struct ids replicas);
 bool is_witness_of(const struct record_partition *p, int32_t broker);

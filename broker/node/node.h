@@ -12,6 +12,7 @@
  *               of each log directory   syncs, reads, opening logs, background work     (storage/store.h)
  *               of each loop            lookups, TLS handshakes, logins                 (node/host_lookup.h, net/internal.h)
  *               of the node             long work on records                            (base/unpacker.h)
+ *                                       writing the epoch journal                       (storage/epoch_writer.h)
  *                                       reloading certificates and limits               (server/reload.c)
  *                                       the monitor's look at the process and the disks (monitor/system.h)
  *

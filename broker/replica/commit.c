@@ -4,7 +4,6 @@
  *                 a follower's next fetch ─► partition_on_follower_fetch() ───┘   (isr.c)
  *
  * The pool does the flush (storage/flush.h). replication.h decides how far the high watermark rises. */
-#include "base/cover.h"
 #include "broker/replica/partitions_internal.h"
 #include "broker/replica/repair.h"
 
@@ -79,29 +78,6 @@ void partition_flush(struct partitions *ps, struct partition *p, struct msg *cal
     store_flush(ps->store, p->open, call);
 }
 
-/* ---- records of older epochs ----
- *
- * Of two logs that diverge, the one with the newer epoch is elected (metadata/election.h). If a record is committed several epochs after
- * it was written, a leader in between may have written another one at its offset, which must never win. In Raft each leader appends an
- * empty record for that reason. Here that would use up an offset, so each replica stores the current epoch in its manifest before it
- * acknowledges such a record. After an ordinary failover no epoch lies in between, and nothing is stored. */
-
-bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch)
-{
-    return p->rep.hw < log_end(p->log) && log_start(p->log) < log_end(p->log) &&
-           log_followed_epoch(p->log) < leader_epoch &&
-           epochs_at(log_epochs(p->log), p->rep.hw) < leader_epoch - 1;
-}
-
-bool partition_store_epoch(struct partition *p)
-{
-    if (log_is_lent(p->log) || !partition_agrees_with_leader(p) ||
-        !partition_owes_epoch(p, p->rep.leader_epoch))
-        return false;
-    COVER(replica_stores_the_epoch_for_older_records);
-    return log_raise_followed_epoch(p->log, p->rep.leader_epoch);
-}
-
 /* ---- the high watermark ---- */
 
 bool partition_awaits_first_flush(const struct partition *p)
@@ -126,10 +102,7 @@ void partition_advance_hw(struct partitions *ps, struct partition *p)
 
     if (not_synced)
         to = p->rep.end;
-    if (p->rep.owes_epoch && !partition_owes_epoch(p, p->rep.leader_epoch))
-        replication_on_epoch_stored(&p->rep);
-    if (p->rep.owes_epoch && partition_store_epoch(p))
-        partition_flush(ps, p, NULL);
+    followed_epoch_check_leader(ps, p);
     if (replication_set_log_end(&p->rep, to, partitions_now_ms(ps)))
         partition_hw_rose(ps, p);
     isr_check_witnesses(ps, p);

@@ -83,9 +83,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         watchers_wake_followers(p); /* a follower that has left the ISR may join with its next fetch */
         isr_start_lag_timer(ps);
     }
-    if (p->rep.role == ROLE_LEADER &&
-        ((p->rep.owes_epoch && partition_store_epoch(p)) || log_is_storing_epoch(p->log)))
-        partition_flush(ps, p, NULL);
+    followed_epoch_check_leader(ps, p);
     isr_check_witnesses(ps, p);
     p->was_in_sync |= s.in_isr;
     leaderless_check(ps, topic, ip);

@@ -33,7 +33,6 @@ static void note_agreement(struct partitions *ps, struct partition *p)
     const bool is_new = !p->follower.agrees;
 
     p->follower.agrees = true;
-    (void)partition_store_epoch(p);
     if (is_new)
         repair_retry(ps, p);
 }
@@ -71,12 +70,13 @@ static int32_t find_unclean_epoch(const struct partitions *ps, const struct part
 static struct follow_step decide(const struct partitions *ps, const struct partition *p,
                                  const struct follow_answer *answer)
 {
-    const struct follow_replica replica = {.log = log_claim(p->log),
-                                           .hw = p->rep.hw,
-                                           .vouched_end = log_vouched_end(p->log),
-                                           .unclean_epoch = p->rep.in_isr ? 0 : find_unclean_epoch(ps, p),
-                                           .in_isr = p->rep.in_isr,
-                                           .is_compacted = log_settings(p->log)->cleanup_compact};
+    const struct follow_replica replica = {
+        .log = log_claim(p->log),
+        .hw = p->rep.hw,
+        .vouched_end = log_is_verified(p->log) ? partition_followed_epoch(p).end : log_start(p->log),
+        .unclean_epoch = p->rep.in_isr ? 0 : find_unclean_epoch(ps, p),
+        .in_isr = p->rep.in_isr,
+        .is_compacted = log_settings(p->log)->cleanup_compact};
 
     return follow_decide(&replica, answer);
 }
@@ -118,7 +118,7 @@ static enum err append_records(struct partitions *ps, struct partition *p, struc
     }
     if (err == E_CORRUPT_MESSAGE)
         repair_alert_leader(ps, p);
-    if (!err && (partition_store_epoch(p) || a.flush_due))
+    if (!err && a.flush_due)
         work->kind = WORK_FLUSH;
     return err;
 }
@@ -129,8 +129,7 @@ static enum err follow_leader_offsets(struct partitions *ps, struct partition *p
 {
     struct follow_step step;
 
-    if (!partition_owes_epoch(p, p->rep.leader_epoch) &&
-        replication_follow_leader_hw(&p->rep, p->follower.leader_hw))
+    if (replication_follow_leader_hw(&p->rep, p->follower.leader_hw))
         partition_hw_rose(ps, p); /* consumers may read from a follower */
     step =
         decide(ps, p, &(struct follow_answer){.verdict = FOLLOW_MATCHES, .start = p->follower.leader_start});
@@ -157,6 +156,14 @@ static enum err apply_records(struct partitions *ps, struct partition *p, struct
         return err;
     p->follower.lags = p->follower.leader_hw > log_end(p->log);
     return follow_leader_offsets(ps, p);
+}
+
+/* This precedes the append, because the leader hasn't compared the epochs of the new batches yet. Kafka and weir 0.1.0 don't say where their
+ * epoch begins, but its first batch does. */
+static bool must_store_epoch(const struct partition *p, const struct FetchResponse_PartitionData *in)
+{
+    return partition_owes_epoch(p, p->rep.leader_epoch) &&
+           (in->has_reached_epoch || epochs_latest(log_epochs(p->log)) == p->rep.leader_epoch);
 }
 
 enum err follower_apply(struct partitions *ps, struct partition *p,
@@ -191,6 +198,10 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     if (answer.verdict != FOLLOW_MATCHES)
         return E_OFFSET_OUT_OF_RANGE;
     note_agreement(ps, p);
+    if (must_store_epoch(p, in)) {
+        *work = (struct follower_work){.kind = WORK_STORE_EPOCH, .precedes_append = true};
+        return E_OK;
+    }
     return apply_records(ps, p, in->records, step.action == FOLLOW_APPEND, work);
 }
 
@@ -269,6 +280,8 @@ void follower_work_start(struct partitions *ps, struct partition *p, struct foll
         partition_prepare(ps, &p->id, FOR_APPENDING, call);
     else if (work->kind == WORK_FLUSH)
         partition_flush(ps, p, call);
+    else if (work->kind == WORK_STORE_EPOCH)
+        followed_epoch_store(ps, p, call);
     else
         partition_truncate(ps, p, &work->step, &work->err, call);
 }

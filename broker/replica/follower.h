@@ -12,7 +12,7 @@ struct partition;
 struct partitions;
 
 struct follower_work {
-    enum { WORK_NONE, WORK_PREPARE, WORK_FLUSH, WORK_TRUNCATE, WORK_ASK_START } kind;
+    enum { WORK_NONE, WORK_PREPARE, WORK_FLUSH, WORK_STORE_EPOCH, WORK_TRUNCATE, WORK_ASK_START } kind;
     struct follow_step step; /* WORK_TRUNCATE: a truncation or a restart */
     int64_t start;           /* the result of WORK_ASK_START */
     enum err err;            /* of these two */

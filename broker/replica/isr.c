@@ -78,11 +78,17 @@ static void log_proposal(struct partitions *ps, const struct partition *p)
 
 static void propose_if_due(struct partitions *ps, struct partition *p)
 {
-    replication_set_disk_full(&p->rep, log_directory(p->log)->full);
     if (ps->stopping || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
     log_proposal(ps, p);
     send_isr(ps, p, true);
+}
+
+void isr_admit_followers(struct partitions *ps, struct partition *p)
+{
+    for (const struct replica *f = p->rep.followers; f < p->rep.followers + p->rep.n; f++)
+        if (!f->in_isr && f->end >= 0)
+            propose_if_due(ps, p);
 }
 
 /* ---- witnesses outside the ISR ---- */
@@ -157,8 +163,6 @@ static void check_lagging_followers(struct timer *t)
         if (p->rep.role != ROLE_LEADER || p->rep.n == 0)
             continue;
         leads = true;
-        if (log_is_storing_epoch(p->log)) /* the disk may have been full */
-            partition_flush(ps, p, NULL);
         partition_advance_hw(ps, p); /* a follower that was about to join may have stopped */
         propose_if_due(ps, p);
     }

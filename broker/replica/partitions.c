@@ -105,6 +105,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
         open_log_checkpointed_hw(p->open), (int32_t)config_int(ps->owner->config, C_replica_lag_time_max_ms));
     if (p->rep.hw < log_start(p->log))
         p->rep.hw = log_start(p->log);
+    followed_epoch_load(ps, p);
     waits_init_partition(p);
     watchers_init_partition(p);
     verifications_init_partition(p);
@@ -122,6 +123,7 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
     table_remove(ps, p);
     fetchers_forget(p);
     repair_forget(ps, p);
+    followed_epoch_drop(p);
     replication_drop(&p->rep, ps->heap);
     heap_free(ps->heap, p);
 }

@@ -16,6 +16,13 @@ struct partition_commit {
     struct received received;
 };
 
+struct partition_followed {
+    /* ---- followed_epoch.c's own ---- */
+    struct epochs entry;  /* as the journal has it; empty: Kafka or weir 0.1.0 has run since the last one */
+    int32_t stored_epoch; /* by this partition, since it was loaded; 0: none */
+    bool is_storing;
+};
+
 struct partition_waits {
     /* ---- waits.c's own ---- */
     struct list for_hw;       /* struct hw_wait.link, in order of arrival */
@@ -111,6 +118,7 @@ struct partition {
     struct replication rep; /* changed only by the functions of replication.h */
     bool was_in_sync;       /* it has been in the ISR since it was loaded; set by follow_metadata.c */
     struct partition_commit commit;
+    struct partition_followed followed;
     struct partition_waits waits;
     struct partition_watchers watchers;
     struct partition_read_checks read_checks[WATCH_KINDS];
@@ -167,11 +175,15 @@ const struct image_partition *partition_in_image(const struct partitions *ps, co
 /* Applies role, epochs and ISR from the newest image to a loaded partition, if the image still has it. */
 void partition_apply_metadata(struct partitions *ps, struct partition *p);
 
-/* commit.c */
-/* True if the high watermark must not rise in that leader epoch before the log has stored it. */
+/* followed_epoch.c */
+void followed_epoch_load(struct partitions *ps, struct partition *p);
+void followed_epoch_drop(struct partition *p);
 bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch);
-/* For a log that agrees with the leader's. Returns true if it owes the epoch, and this call has made a flush due. */
-bool partition_store_epoch(struct partition *p);
+void followed_epoch_store(struct partitions *ps, struct partition *p, struct msg *call); /* by its rule 2 */
+/* Has a leader store the epoch if it owes it, and lets it go on if it doesn't. */
+void followed_epoch_check_leader(struct partitions *ps, struct partition *p);
+
+/* commit.c */
 /* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */
 void partition_advance_hw(struct partitions *ps, struct partition *p);
 void partition_hw_rose(struct partitions *ps,
@@ -194,6 +206,7 @@ void watchers_wake_all(struct partition *p); /* must precede the partition's end
 void isr_init(struct partitions *ps);
 void isr_start_lag_timer(struct partitions *ps); /* starts the periodic check for lagging followers */
 void isr_stop(struct partitions *ps);
+void isr_admit_followers(struct partitions *ps, struct partition *p); /* that have caught up meanwhile */
 /* Call it whenever this replica holds its partition up. It then leaves the ISR, if the other replicas can go on without it. */
 void isr_resign(struct partitions *ps, struct partition *p);
 /* Proposes the ISR if a witness is outside of it (replication.h). The first does so at once only if records wait for that, so that idle

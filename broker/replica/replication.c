@@ -54,6 +54,13 @@ int64_t replication_low_watermark(const struct replication *r, int64_t log_start
     return low;
 }
 
+int64_t replication_unacknowledged_offset(const struct replication *r, int64_t offset)
+{
+    const int64_t harmless = r->hw < r->epoch_start ? r->hw : r->epoch_start - 1;
+
+    return offset < harmless ? offset : harmless;
+}
+
 /* The follower must not have restarted since it fetched: it may have lost records. */
 static bool may_join_isr(const struct replica *f)
 {
@@ -217,11 +224,6 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     return changed;
 }
 
-void replication_set_disk_full(struct replication *r, bool is_full)
-{
-    r->is_disk_full = is_full;
-}
-
 void replication_on_epoch_stored(struct replication *r)
 {
     r->owes_epoch = false;
@@ -314,7 +316,7 @@ static bool is_release_due(const struct replication *r, int64_t now_ms)
 /* Returns true if a new ISR is to be sent to the controller. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms)
 {
-    if (r->role != ROLE_LEADER || r->proposing || (r->owes_epoch && !r->is_disk_full))
+    if (r->role != ROLE_LEADER || r->proposing || r->owes_epoch)
         return false;
     for (int i = 0; i < r->n; i++) {
         struct replica *f = &r->followers[i];

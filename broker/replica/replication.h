@@ -12,10 +12,10 @@
  *  2. A leader's high watermark rises only to an offset that all of these have reached: the replicas in the ISR,
  *     those in a proposed ISR, followers that are about to join, and witnesses (metadata/witnesses.h).
  *  3. One ISR at a time is proposed. It contains the leader. A leader that owes its epoch proposes none: the witnesses that it would
- *     release may be the only ones whose logs show that its records were committed. But on a full disk it does, to get a successor.
+ *     release may be the only ones whose logs show that its records were committed.
  *  4. A follower is proposed to join the ISR only when it has reached the high watermark and the start of the
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
- *  5. Below min.insync.replicas the high watermark stands still. So it does while the leader owes its epoch (commit.c).
+ *  5. Below min.insync.replicas the high watermark stands still. So it does while the leader owes its epoch (followed_epoch.c).
  *  6. A follower that the controller has removed or refused probably ails (metadata/change.h). The high watermark waits for it to join
  *     only if its lag is less than 1/100 of the time since the back-off after that ended: 10 ms after a second. So a quick follower soon
  *     joins a busy leader, and a slow one seldom holds up writes.
@@ -65,7 +65,7 @@ struct replication {
     int32_t lag_max_ms;
     int64_t end_asked, end_asked_ms; /* the last question of replication_confirm_end(); INT64_MAX: none */
     bool in_isr;
-    bool owes_epoch, is_disk_full;
+    bool owes_epoch;
     bool proposing;           /* an ISR was proposed, and neither refused nor seen in an image yet */
     int64_t proposed_ms;      /* the time of the last proposal */
     int64_t release_retry_ms; /* an unchanged ISR isn't proposed before then */
@@ -94,7 +94,6 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
                              int64_t now_ms);
 /* The log grew, was flushed, or (a follower's) was truncated, and ends at `end`. true: the high watermark rose. */
 bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms);
-void replication_set_disk_full(struct replication *r, bool is_full); /* for rule 3 */
 void replication_on_epoch_stored(struct replication *r); /* the next event may raise the high watermark */
 /* A follower fetches from `offset`: it has all records before it. true: the high watermark rose. */
 bool replication_on_follower_fetch(struct replication *r, struct replica *f, int64_t broker_epoch,
@@ -131,6 +130,8 @@ struct replica *replication_follower(const struct replication *r,
 int replication_isr_size(const struct replication *r); /* with the leader */
 /* Records below it are deleted on all live replicas. log_start: the leader's. */
 int64_t replication_low_watermark(const struct replication *r, int64_t log_start);
+/* What the fetch offset of a follower that owes the epoch counts for: too little to commit a record, or to join the ISR. */
+int64_t replication_unacknowledged_offset(const struct replication *r, int64_t offset);
 /* True if this broker leads, and a record that it appends now would commit without any follower. */
 bool replication_commits_alone(const struct replication *r, int64_t now_ms);
 /* True if enough replicas are in sync for acks=all. Checked before an append, and again when the high watermark has passed it. */

@@ -90,7 +90,7 @@ static void add_to_next_sync(struct open_log *o)
 static void on_log_synced(struct open_log *o, enum err err)
 {
     struct store *st = o->flush.flusher->store;
-    const int64_t covered = log_is_storing_epoch(o->log) ? -1 : log_synced(o->log);
+    const int64_t covered = log_synced(o->log);
     bool complete = covered == log_end(o->log);
 
     o->flush.running = false;
@@ -137,8 +137,7 @@ static void begin_sync(struct msg *msg)
         list_remove(&o->flush.due);
         if (d != &f->dirs[o->stored->dir]) /* it has moved */
             add_to_next_sync(o);
-        else if (log_synced(o->log) == log_end(o->log) &&
-                 !log_is_storing_epoch(o->log)) /* by an earlier sync */
+        else if (log_synced(o->log) == log_end(o->log)) /* by an earlier sync */
             on_log_synced(o, E_OK);
         else if (sync_job_add(f->store, &d->sync, o, LOG_SYNC_DATA))
             o->flush.running = true;

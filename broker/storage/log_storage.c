@@ -6,6 +6,7 @@ struct log_storage {
     struct log_dirs *dirs;
     struct pool_queue *queues; /* DIR_WORK_KINDS for each directory */
     struct checkpointer *checkpointer;
+    struct epoch_writer *epoch_writer;
     struct dir_watch *watch;
     struct set_aside_files *set_aside;
     int64_t previous_epoch;
@@ -36,15 +37,19 @@ enum err log_storage_new(struct node *node, struct loop *control, struct log_dir
                          const struct image *image, struct log_storage **out)
 {
     enum err err = log_dirs_match_metadata(dirs, image);
+    struct epoch_writer *epoch_writer;
     struct log_storage *s;
 
     if (!err)
         err = log_dirs_mark_running(dirs);
+    if (!err)
+        err = epoch_writer_new(node, dirs, image, &epoch_writer);
     if (err)
         return err;
     s = heap_alloc(node->heap, sizeof(*s));
     s->node = node;
     s->dirs = dirs;
+    s->epoch_writer = epoch_writer;
     s->queues = queues_new(node, dirs->n);
     s->watch = dir_watch_new(node, control, dirs, s->queues);
     s->set_aside = set_aside_files_new(node, dirs, s->queues);
@@ -58,6 +63,7 @@ void log_storage_add_loop(struct log_storage *s, struct serving_loop *owner)
 {
     owner->store = store_new(s, owner, s->dirs, s->queues);
     owner->store->watch = s->watch;
+    owner->store->epoch_writer = s->epoch_writer;
     owner->store->set_aside = s->set_aside;
     s->awaited++;
 }
@@ -150,8 +156,10 @@ void log_storage_start_on_loop(struct serving_loop *owner)
     scrubber_start(st->scrubber);
     retention_files_renamed(st->retention);
     found_copies_resume(st->found_copies);
-    if (owner->index == 0)
+    if (owner->index == 0) {
         set_aside_files_start(s->set_aside);
+        epoch_writer_start(s->epoch_writer);
+    }
     if (log_dirs_must_recover(s->dirs))
         scan_partitions(st);
     else if (owner->index == 0)
@@ -175,6 +183,7 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
         stale_rows_stop(&st->dirs[i].stale_rows);
     if (owner->index == 0) {
         checkpointer_stop(st->storage->checkpointer, call_group_add(g, NULL));
+        epoch_writer_stop(st->epoch_writer, call_group_add(g, NULL));
         set_aside_files_stop(st->set_aside, call_group_add(g, NULL));
     }
     flusher_stop(st->flusher, call_group_add(g, NULL));
@@ -219,6 +228,7 @@ void log_storage_drop(struct log_storage *s)
     for (int i = 0; i < s->node->serving->n; i++)
         store_drop(s->node->serving->v[i]->store);
     checkpointer_drop(s->checkpointer);
+    epoch_writer_drop(s->epoch_writer);
     dir_watch_drop(s->watch);
     set_aside_files_drop(s->set_aside);
     heap_free(s->node->heap, s->queues);

@@ -78,6 +78,23 @@ void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms); /*
 /* Syncs and closes all logs, and waits for the deletions. After log_storage_stop(). */
 void store_close(struct store *st, struct msg *call);
 
+/* ---- the node's epoch journal (epoch_writer.h) ---- */
+
+struct epochs_write {
+    struct msg call;
+    struct partition_id id;
+    struct epochs epochs;
+    bool is_stored; /* the result; false: the node stops */
+    /* ---- epoch_writer.c's own ---- */
+    struct epoch_writer *writer;
+    struct list link;
+    int64_t image_offset;
+};
+/* Replaces the partition's entry; then `done` gets write->call. Writes end in the order in which they began. */
+void store_write_epochs(struct store *st, struct epochs_write *write, msg_fn done);
+/* Adds the epochs of the entry that the partition had when the node started; false: it had none. */
+bool store_find_epochs(const struct store *st, const struct partition_id *id, struct epochs *out);
+
 /* ---- work in the pool ---- */
 
 /* Each log directory has a queue for each kind of work, which all loops share. So a slow disk delays no other directory, and slow syncs

@@ -8,6 +8,7 @@
 #include "broker/storage/cleaner.h"
 #include "broker/storage/dir_watch.h"
 #include "broker/storage/directory_moves.h"
+#include "broker/storage/epoch_writer.h"
 #include "broker/storage/flush.h"
 #include "broker/storage/maintenance.h"
 #include "broker/storage/move_requests.h"
@@ -90,6 +91,7 @@ struct store {
     struct log_storage *storage;
     struct dir_watch *watch;           /* of the node; log_storage.c sets it */
     struct checkpointer *checkpointer; /* the same */
+    struct epoch_writer *epoch_writer; /* the same */
     struct set_aside_files *set_aside; /* the same */
     struct serving_loop *owner;
     struct io *io;

@@ -6,7 +6,6 @@
  * 3. Gaps are believed if compaction can have left them. So the log is unverified, unless nothing says that it has had a checkpoint, and it
  *    is one unbroken run of good batches from offset 0. That is all that an empty manifest would demand. */
 #include "base/cover.h"
-#include "log/epoch_note.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
 
@@ -108,8 +107,6 @@ static enum err read_good_batches(struct adoption *a)
                 return err;
         }
         a->is_unbroken &= v.base_offset == row->end && v.leader_epoch >= a->epoch;
-        log_set_unconfirmed(log, v.leader_epoch != a->epoch && !epoch_note_confirms(log, &v) ? v.base_offset
-                                                                                             : INT64_MAX);
         a->epoch = v.leader_epoch;
         manifest_row_add(row, &v);
     }

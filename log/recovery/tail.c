@@ -2,7 +2,6 @@
  * continues the offsets, and its epoch doesn't fall. The log ends at the first one that doesn't count. */
 #include "base/cover.h"
 #include "log/damage/scan.h"
-#include "log/epoch_note.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
 #include "log/recovery/torn.h"
@@ -134,24 +133,12 @@ static void add_batch(struct segment *s, const struct batch_view *v)
     segment_extend_row(s, v);
     log->manifest.dirty |= begins_epoch;
     log->manifest.n_recovered += v->last_offset + 1 - v->base_offset;
-    log_set_unconfirmed(log, begins_epoch && !epoch_note_confirms(log, v) ? v->base_offset : INT64_MAX);
     if (s->row.compacted)
         log_set_compacted(log);
     log->env->counters.recovered_bytes += v->len;
 }
 
-/* True if `v` begins an epoch that the next batch takes back. A replica that ended with it would outrank those that have the rest. */
-static bool is_epoch_refuted(const struct segment *s, struct batch_reader *reader, const struct batch_view *v)
-{
-    const int32_t before = epochs_latest(&s->log->epochs);
-    struct batch_view next;
-
-    return v->leader_epoch > before && !batch_reader_head(reader, s->row.size + (int64_t)v->len, &next) &&
-           next.base_offset == v->last_offset + 1 && next.leader_epoch >= before &&
-           next.leader_epoch < v->leader_epoch && !epoch_note_confirms(s->log, v);
-}
-
-static enum err scan_segment(const struct recovery *r, struct segment *s)
+static enum err scan_segment(struct segment *s)
 {
     struct batch_reader reader;
     struct batch_view v;
@@ -161,8 +148,7 @@ static enum err scan_segment(const struct recovery *r, struct segment *s)
         return err;
     while (!(err = batch_reader_head(&reader, s->row.size, &v)) &&
            log_is_continued_by(s->log, s->row.end, &v) && v.last_offset - s->base <= INT32_MAX &&
-           !(err = batch_reader_check_crc(&reader, s->row.size, &v)) &&
-           !(r->from->is_replicated && is_epoch_refuted(s, &reader, &v)))
+           !(err = batch_reader_check_crc(&reader, s->row.size, &v)))
         add_batch(s, &v);
     batch_reader_close(&reader);
     return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
@@ -176,7 +162,7 @@ enum err recovery_scan_tail(struct recovery *r, uint32_t i)
         struct segment *s = log->segments[i];
         enum err err = listing_has_file(&r->listing, s->base, SEGMENT_LOG) ? E_OK : segment_create_log(s);
 
-        if (err || (err = scan_segment(r, s)) || (err = recovery_cut_segment(r, s)))
+        if (err || (err = scan_segment(s)) || (err = recovery_cut_segment(r, s)))
             return err;
         if (i + 1 == log->segments_n || log->segments[i + 1]->base != s->row.end)
             return recovery_drop_segments(r, i + 1);

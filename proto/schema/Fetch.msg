@@ -24,7 +24,7 @@ request
             PartitionMaxBytes   int32             0+
             ReplicaDirectoryId  uuid              17+   tag=0 ignorable
             HighWatermark       int64             18+   tag=1 default=9223372036854775807 ignorable
-            # weir's own: FetchOffset acknowledges nothing yet (broker/replica/commit.c).
+            # weir's own: FetchOffset acknowledges nothing yet (broker/replica/followed_epoch.c).
             OwesEpoch           bool              12+   tag=0x7000
     ForgottenTopicsData         []ForgottenTopic  7+
         Topic                   string            7-12  ignorable entity=topicName
@@ -59,6 +59,8 @@ response
                 FirstOffset       int64                     4+
             PreferredReadReplica  int32                     11+   default=-1 entity=brokerId
             Records               records?                  0+
+            # weir's own, after OwesEpoch: the follower has all records of earlier epochs, and may store this one.
+            HasReachedEpoch       bool                      12+   tag=0x7000
     NodeEndpoints                 []NodeEndpoint            16+   tag=0
         NodeId                    int32                     16+   key entity=brokerId
         Host                      string                    16+

@@ -101,21 +101,25 @@ static enum err follower_read(const struct fetch_read *read)
     const struct fetch_reader *reader = read->reader;
     struct fetch_part *part = read->part;
     struct partition *p = read->partition;
-    const struct replica *follower = replication_follower(partition_replication(p), reader->replica);
+    const struct replication *rep = partition_replication(p);
+    const struct replica *follower = replication_follower(rep, reader->replica);
+    const int64_t acknowledged =
+        part->owes_epoch ? replication_unacknowledged_offset(rep, part->offset) : part->offset;
     int64_t end = log_end(partition_log(p));
     bool is_throttled, is_urgent;
     enum err err = compare_logs(read);
 
     if (err || part->diverging.epoch >= 0)
         return err;
-    if (read->is_first && !part->owes_epoch)
+    if (read->is_first)
         err = partition_on_follower_fetch(read->owner->partitions, p, reader->replica, reader->replica_epoch,
-                                          part->own_start, part->offset);
+                                          part->own_start, acknowledged);
     if (err || !follower)
         return E_NOT_LEADER_OR_FOLLOWER;
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);
-    is_urgent = has_urgent_offsets(read) || follower->fetches_owed > 0 || part->owes_epoch;
+    part->has_reached_epoch = part->owes_epoch && rep->in_isr && part->offset >= rep->epoch_start;
+    is_urgent = has_urgent_offsets(read) || follower->fetches_owed > 0 || part->has_reached_epoch;
     read->found->is_urgent |= is_urgent;
     /* A follower outside the ISR joins it by its fetches, so each of them has to count. */
     part->is_idle = follower->in_isr && follower->end == end && part->offset == end && !is_urgent;

@@ -133,6 +133,7 @@ void fetch_part_read(const struct fetch_read *read, enum err err)
 
     fetch_part_drop_records(part, read->owner->node->heap, read->found);
     part->diverging.epoch = part->nearest = -1;
+    part->has_reached_epoch = false;
     part->is_idle = true;
     part->err = err ? err : check_and_read(read);
     if ((part->err && part->err != E_BUSY) || part->diverging.epoch >= 0 || part->nearest >= 0) {

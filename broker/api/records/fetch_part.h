@@ -23,7 +23,7 @@ struct fetch_part {
     int64_t offset;
     int64_t own_start; /* where the follower's log starts */
     int64_t known_hw;  /* the high watermark that the follower knows; INT64_MAX: it doesn't say */
-    bool owes_epoch;   /* the follower waits to hear that the logs agree, and acknowledges nothing yet */
+    bool owes_epoch;   /* the follower hasn't stored the leader's epoch, and acknowledges nothing yet */
 
     /* What the last read has found. */
     struct fetch_records *records; /* NULL: none */
@@ -31,8 +31,9 @@ struct fetch_part {
     struct epoch_end diverging; /* epoch -1: none */
     int32_t nearest;            /* the replica that the consumer should read from; -1: this one */
     enum err err;
-    bool is_refused; /* `err` is from the request's loop, and the partition isn't read */
-    bool is_idle;    /* another read would find nothing new until the partition or the request changes */
+    bool has_reached_epoch; /* which the follower owes */
+    bool is_refused;        /* `err` is from the request's loop, and the partition isn't read */
+    bool is_idle; /* another read would find nothing new until the partition or the request changes */
 
     /* For fetch_set.c. */
     uint32_t warmed;           /* the pool has read this many bytes from `offset` on into memory */

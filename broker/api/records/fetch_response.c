@@ -119,6 +119,7 @@ static void fill_partition(struct response *x, const struct fetch_part *part,
         return;
     }
     out->preferred_read_replica = part->nearest;
+    out->has_reached_epoch = part->has_reached_epoch;
     if (part->diverging.epoch >= 0) {
         out->diverging_epoch.epoch = part->diverging.epoch;
         out->diverging_epoch.end_offset = part->diverging.end;

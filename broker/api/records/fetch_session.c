@@ -269,7 +269,7 @@ bool fetch_session_must_send(struct fetch_session *session, struct fetch_part *p
         return true;
     p = container_of(part, struct session_part, part);
     changed = part->err || has_records || part->diverging.epoch >= 0 || part->nearest >= 0 ||
-              part->owes_epoch || p->hw != part->hw || p->log_start != part->log_start;
+              part->has_reached_epoch || p->hw != part->hw || p->log_start != part->log_start;
     p->hw = part->err ? -1 : part->hw; /* after an error, the next response has the partition again */
     p->log_start = part->log_start;
     if (has_records)

@@ -45,6 +45,13 @@ static void without_ours(const struct proto_type *t, void *msg)
             for (int k = 0; k < r->topics.v[i].partitions.n; k++)
                 r->topics.v[i].partitions.v[k].owes_epoch = false;
     }
+    if (t == &FetchResponse_type) {
+        struct FetchResponse *r = msg;
+
+        for (int i = 0; i < r->responses.n; i++)
+            for (int k = 0; k < r->responses.v[i].partitions.n; k++)
+                r->responses.v[i].partitions.v[k].has_reached_epoch = false;
+    }
     if (t == &KRaftVersionRecord_type) {
         struct KRaftVersionRecord *r = msg;
 

@@ -241,3 +241,25 @@ TEST(follow, a_wrong_epoch_on_the_own_disk_is_no_loss)
 
     CHECK(step.offset == 2 && step.sets_aside && step.committed_end <= step.offset);
 }
+
+/* The entry was made for the leader's log, and the follower's is what the disk has later. */
+static void check_entry(struct pair p)
+{
+    struct epoch_row rows[END_MAX + 1];
+    struct epochs entry = {.v = rows, .capacity = END_MAX + 1};
+    int64_t end;
+
+    follow_make_entry(claim_of(&p.leader), p.leader_epoch, p.hw, &entry);
+    end = follow_confirmed_end(claim_of(&p.follower), &entry);
+    CHECK(p.follower.start <= end && end <= p.follower.end);
+    if (end > p.follower.start)
+        CHECK_EQ(p.follower.epoch[end - 1], end <= p.leader.end ? p.leader.epoch[end - 1] : p.leader_epoch);
+    if (p.common >= p.hw && p.common > p.leader.start)
+        CHECK(end >= p.common);
+}
+
+/* An entry confirms all that is left of its log, and no batch whose epoch is higher or lower than the leader's at that offset. */
+TEST(follow, an_entry_confirms_exactly_the_leaders_epochs)
+{
+    check_all_pairs(check_entry);
+}

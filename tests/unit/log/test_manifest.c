@@ -22,7 +22,6 @@ static void encode_both(struct run *r, struct log_world *w)
                                .partition = 3,
                                .compacted = true,
                                .start = 1,
-                               .unconfirmed_from = 2,
                                .reindex_from = 3,
                                .compact_from = 4,
                                .tip = {.generation = 5,
@@ -30,7 +29,6 @@ static void encode_both(struct run *r, struct log_world *w)
                                        .active = {{10, 20, 7, 8, 9, 10, 11, true}},
                                        .snapshot = 12,
                                        .snapshot_crc = 13,
-                                       .followed_epoch = 17,
                                        .has_producers = true},
                                .epochs.heap = heap};
     struct bytes b;
@@ -41,14 +39,14 @@ static void encode_both(struct run *r, struct log_world *w)
     bytes_init(&b, heap);
     manifest_encode(&m, &b);
     check_hex(&b, "0000aa00000000000000000000000000000000000003"
-                  "020000000000000001000000000000000200000000000000030000000000000004"
-                  "00000006000000000000000501000000000000000c0000000d00000011"
+                  "02000000000000000100000000000000030000000000000004"
+                  "00000006000000000000000501000000000000000c0000000d"
                   "000000000000000a000000000000001400000000000000070000000000000008000000090000000a0000000b01"
                   "00000001"
                   "000000000000000000000000000000000000000000000000ffffffffffffffff00000000000000000000000002"
                   "000000010000000e0000000000000001"
                   "00000001000000000000000f0000000000000010"
-                  "ff2a9c4b");
+                  "887b6b19");
     for (size_t len = 0; len <= b.len; len++) {
         CHECK_EQ(manifest_decode(heap, slice_of(b.p, len), &back), len == b.len);
         manifest_drop(&back);
@@ -59,10 +57,10 @@ static void encode_both(struct run *r, struct log_world *w)
     b.len = 0;
     CHECK_OK(whole_file_read(w->io, WORLD_DIR "/" MANIFEST_CHECKPOINT, FILE_MAX, &b));
     check_hex(&b, "0000aa00000000000000000000000000000000000003"
-                  "ff2a9c4b"
-                  "00000006000000000000000501000000000000000c0000000d00000011"
+                  "887b6b19"
+                  "00000006000000000000000501000000000000000c0000000d"
                   "000000000000000a000000000000001400000000000000070000000000000008000000090000000a0000000b01"
-                  "f90c3d71");
+                  "520f4819");
     bytes_drop(&b);
     manifest_drop(&m);
 }

@@ -1,6 +1,5 @@
 /* Opening a log that has batches beyond its manifest. */
 #include "log/damage/scrub.h"
-#include "log/epoch_note.h"
 #include "log/whole_file.h"
 #include "tests/unit/log/manifest_world.h"
 #include <stdlib.h>
@@ -124,87 +123,6 @@ static void tear_batch_with_a_batch(struct run *r, struct log_world *w)
 TEST(manifest, a_batch_in_a_torn_value_is_not_taken)
 {
     run_variants(tear_batch_with_a_batch, 2);
-}
-
-static void append_in_epoch(struct log_world *w, int32_t epoch)
-{
-    struct batch_spec spec;
-    struct bytes batch;
-
-    batch_spec_init(&spec);
-    spec.v = &(struct batch_record){.value = SLICE("v")};
-    spec.n = 1;
-    bytes_init(&batch, io_heap(w->io));
-    batch_build(NULL, &spec, &batch);
-    CHECK_OK(log_append(w->log, &(struct log_append){.bytes = bytes_slice(&batch), .leader_epoch = epoch}));
-    bytes_drop(&batch);
-}
-
-static void begin_epoch(struct run *r, struct log_world *w)
-{
-    (r->variant ? run_checkpoint_at : run_append_until)(r, 2);
-    append_in_epoch(w, 50);
-    world_kill_and_start(w);
-    CHECK_EQ(epochs_latest(log_epochs(w->log)), 50);
-    CHECK_EQ(log_vouched_end(w->log), log_end(w->log));
-}
-
-/* After a kill, a log vouches for an intact epoch that has a single batch. */
-TEST(manifest, the_note_confirms_a_new_epoch)
-{
-    run_variants(begin_epoch, 2);
-}
-
-static void read_golden_note(struct run *r, struct log_world *w)
-{
-    static const uint8_t NOTE[] = {0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 3, 4};
-
-    run_append_until(r, 1);
-    CHECK_OK(whole_file_replace(w->io, DIR, EPOCH_NOTE_FILE, slice_of(NOTE, sizeof(NOTE))));
-    for (int32_t epoch = 6; epoch <= 8; epoch++)
-        CHECK_EQ(epoch_note_confirms(
-                     w->log, &(struct batch_view){.leader_epoch = epoch, .base_offset = 0x102, .crc = 0x304}),
-                 epoch == 7);
-}
-
-/* The note of the epoch keeps its format. */
-TEST(manifest, the_note_has_golden_bytes)
-{
-    run_variants(read_golden_note, 1);
-}
-
-static void raise_inner_epoch(struct run *r, struct log_world *w)
-{
-    run_checkpoint_at(r, 1);
-    run_append_until(r, 3);
-    run_flip(r, 1, EPOCH_AT + 3, 4);
-    w->replicated = true;
-    world_kill_and_start(w);
-    CHECK_EQ(log_end(w->log), w->base[1]);
-}
-
-/* A replica doesn't end with a batch whose epoch the next batch refutes. It would seem newer than the replicas that have the rest. */
-TEST(manifest, a_refuted_epoch_is_not_taken)
-{
-    run_variants(raise_inner_epoch, 1);
-}
-
-static void raise_last_epoch(struct run *r, struct log_world *w)
-{
-    (r->variant ? run_checkpoint_at : run_append_until)(r, 2);
-    run_append_until(r, 4);
-    run_flip(r, 3, EPOCH_AT + 3, 4);
-    for (int i = 0; i < 2; i++) {
-        world_kill_and_start(w);
-        CHECK_EQ(log_vouched_end(w->log), w->base[3]);
-        run_checkpoint_at(r, 4);
-    }
-}
-
-/* A log doesn't vouch for a leader epoch that only its last batch showed after a crash, even after another checkpoint. */
-TEST(manifest, an_epoch_from_the_disk_stays_unconfirmed)
-{
-    run_variants(raise_last_epoch, 2);
 }
 
 static void kill_after_cutting_manifest(struct run *r, struct log_world *w)

@@ -151,7 +151,7 @@ TEST_EACH(log_elections, an_old_record_commits_only_with_a_stored_epoch, SLOW_NO
 
     three_nodes_init_with(&w, 1, (const char *[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
     three_nodes_produce(&w, 0, three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2"), 0, 3);
-    sim_disk_slow(w.sim, *row, "/data/0/t-0", 100 * NS_PER_MS, SIM_FOREVER);
+    sim_disk_slow(w.sim, *row, "/data/0/weir-epoch-journal", 100 * NS_PER_MS, SIM_FOREVER);
     for (int i = 0; i < 2; i++) {
         weir_node_crash(w.v[i], SIM_PROCESS);
         weir_node_start(w.v[i]);
@@ -160,7 +160,7 @@ TEST_EACH(log_elections, an_old_record_commits_only_with_a_stored_epoch, SLOW_NO
         CHECK(sim_run(w.sim, weir_node_ready, w.v[i], SETTLE_MS * NS_PER_MS));
     CHECK(sim_run(w.sim, has_committed, &w, SETTLE_MS * NS_PER_MS));
     for (int i = 0; i < 2; i++)
-        CHECK_EQ(log_followed_epoch(partition_log(replica(&w, i))), partition(&w)->leader_epoch);
+        CHECK_EQ(partition_followed_epoch(replica(&w, i)).epoch, partition(&w)->leader_epoch);
     three_nodes_drop(&w);
 }
 
@@ -183,5 +183,44 @@ TEST_EACH(log_elections, old_records_commit_on_full_disks, FULL_DISKS)
     three_nodes_run(&w, SETTLE_MS);
     CHECK(has_committed(&w));
     CHECK(*row == 3 || partition(&w)->leader == 2);
+    three_nodes_drop(&w);
+}
+
+static const struct {
+    uint8_t flipped; /* bits of the last batch's epoch */
+    bool loses_manifest;
+    int64_t confirmed_end;
+} LAST_BATCHES[] = {{0, false, 4}, {0, true, 4}, {1, false, 3}, {2, false, 3}};
+
+/* After a crash, a single batch of a new epoch has its rank, also in an unverified log. With a lower or higher epoch it has none. */
+TEST_EACH(log_elections, the_journal_confirms_the_epoch_of_the_last_batch, LAST_BATCHES)
+{
+    enum { EPOCH_LOW_BYTE = 15 };
+    struct three_nodes w;
+    struct uuid topic;
+    int64_t last_batch_at;
+
+    three_nodes_init_with(&w, 1, (const char *[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
+    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2");
+    three_nodes_produce(&w, 0, topic, 0, 3);
+    stop_node(&w, 0);
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, SETTLE_MS);
+    last_batch_at = three_nodes_replica_size(&w, 0, 0);
+    three_nodes_produce(&w, 1, topic, 0, 1);
+    for (int i = 0; i < 2; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    CHECK_OK(sim_file_flip(w.sim, 1, "/data/0/t-0/00000000000000000000.log", last_batch_at + EPOCH_LOW_BYTE,
+                           row->flipped));
+    if (row->loses_manifest)
+        CHECK_OK(sim_file_remove(w.sim, 1, "/data/0/t-0/weir-manifest.1.deleted"));
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK_EQ(partition_followed_epoch(replica(&w, 0)).epoch, 1);
+    CHECK_EQ(partition_followed_epoch(replica(&w, 0)).end, row->confirmed_end);
+    weir_node_start(w.v[1]);
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK_EQ(partition_hw(replica(&w, 1)), 4);
+    CHECK_EQ(log_truncations(partition_log(replica(&w, 1))), 0);
     three_nodes_drop(&w);
 }

@@ -9,7 +9,7 @@
  *   MOVES     1: reassignments remove and add replicas
  *   UPGRADE   1: brokers 0 and 1 begin on Kafka, which stores no epochs and compares no logs. Disks fail only after their upgrade
  *
- * A broker that is down just takes no step. A restart with an intact disk allows nothing that being fenced doesn't, so it is no step either.
+ * A broker that is down just takes no step. A restart with an intact disk is the same step as being fenced.
  *
  * Left out: known damage within a log, compaction, retention, unclean elections, a single witness that has stopped cleanly, offline
  * directories, and a change of min.insync.replicas. A record is just its epoch, so no disk forges one under the epoch of another. */
@@ -216,7 +216,7 @@ active [3] proctype broker() {
            propose(isr | ONLY(me)); printf("%d joins the ISR\n", me) }
 
     /* Faults. No broker notices what happens to its disk. */
-    :: d_step { HAS(isr, me) -> leave_isr(me); printf("%d is fenced\n", me) }
+    :: d_step { HAS(isr, me) -> leave_isr(me); mark[me] = 0; printf("%d is fenced or restarts\n", me) }
     :: d_step { disk[me] && (SUFFERS(SHORT_LOG) || FAULT == POWER_CUT) ->
            restart(me); drop_last_record(me); excuse_power_cut(); printf("%d loses a record\n", me) }
     :: d_step { MAY_INVENT(1) -> restart(0); add_record(0, 1); printf("0 finds a record of epoch 1\n") }

@@ -1,5 +1,5 @@
 #include "metadata/ailments.h"
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 

@@ -185,7 +185,7 @@ bool ctl_in_transaction(const struct controller *c);
 enum err ctl_replay_batch(struct controller *c, struct slice batch, char why[REFUSAL_TEXT_MAX]);
 bool ctl_is_idle(const struct controller *c); /* no request waits, no batch is in flight */
 
-/* ---- Decisions (decide_*.c): `in` and `out` are the generated structs of that API ----
+/* ---- Decisions (decide/): `in` and `out` are the generated structs of that API ----
  * The caller has authorized every resource, and responds itself for those that aren't allowed. */
 void decide_create_topics(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_delete_topics(const struct image *tip, const void *in, void *out, struct ctl_out *o);

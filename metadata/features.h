@@ -10,7 +10,7 @@
  *                        higher level; the leader of the quorum then raises it
  *
  * To store something of our own: raise WEIR_VERSION, say here what the level adds, write that only from this level
- * on, and name what a downgrade would lose in check_downgrade_losses() (decide_features.c).
+ * on, and name what a downgrade would lose in check_downgrade_losses() (decide/features.c).
  *
  * A new format of the files weir-quorum-state or weir-log-end needs a new weir.version too.
  *

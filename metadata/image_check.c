@@ -1,10 +1,10 @@
 #include "metadata/image_check.h"
 #include "base/check.h"
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
+#include "metadata/election/witnesses.h"
 #include "metadata/invariant.h"
 #include "metadata/kinds/kinds.h"
 #include "metadata/topic_name.h"
-#include "metadata/witnesses.h"
 #include <inttypes.h>
 #include <stdio.h>
 

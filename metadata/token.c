@@ -1,6 +1,6 @@
 #include "metadata/token.h"
 #include "base/crypto.h"
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 
 struct slice token_hmac(struct slice key, struct slice id, uint8_t to[TOKEN_HMAC_BYTES])
 {

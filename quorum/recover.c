@@ -1,7 +1,7 @@
 #include "quorum/recover.h"
 #include "base/check.h"
+#include "metadata/election/witnesses.h"
 #include "metadata/image_check.h"
-#include "metadata/witnesses.h"
 #include "quorum/opening.h"
 #include "quorum/takeover_log.h"
 

@@ -17,7 +17,7 @@
  *     raised beyond what it can have reached. Broker epochs aren't: a broker whose epoch is unknown registers again.
  *  5. If the majority was lost during a takeover from Kafka (takeover.h), this node first ends the takeover from its own log.
  *  6. A snapshot covers the new configuration. Kafka 3.9 refuses a log in which several voters leave at once.
- *  7. If the lost voters were brokers too, partitions that have another witness no longer wait for them (metadata/witnesses.h).
+ *  7. If the lost voters were brokers too, partitions that have another witness no longer wait for them (metadata/election/witnesses.h).
  *
  * Loop: a DISK loop, or a thread without one. */
 #pragma once

@@ -1,5 +1,5 @@
 /* Keeps the ailments that brokers report to the active controller (metadata/ailments.h), and runs decide_give_way() when they have changed.
- * Every other change of a partition takes them into account by itself (metadata/change.h), so nothing runs while they stay the same.
+ * Every other change of a partition takes them into account by itself (metadata/decide/change.h), so nothing runs while they stay the same.
  *
  * The decision waits a moment for further reports. Otherwise leaders could move to a broker whose own report is still on its way, because
  * one cause has hit several brokers, or because the controller is new. A new controller gives each broker log.dir.hang.timeout.ms for its

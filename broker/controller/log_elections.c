@@ -1,7 +1,7 @@
 #include "broker/controller/log_elections.h"
 #include "base/check.h"
 #include "base/trace.h"
-#include "metadata/reported_logs.h"
+#include "metadata/election/reported_logs.h"
 
 enum { TICK_MS = 500 };
 /* A decision looks at every report, so the pause before it grows with their number. The reports that arrive meanwhile share it. */

@@ -1,4 +1,4 @@
-/* Keeps the logs that brokers report to the active controller (metadata/reported_logs.h), and elects the leaders of their partitions:
+/* Keeps the logs that brokers report to the active controller (metadata/election/reported_logs.h), and elects the leaders of their partitions:
  * soon after a new report, and periodically while any partition waits.
  *
  * Loop:   the control loop.

@@ -4,7 +4,7 @@
 #pragma once
 #include "base/list.h"
 #include "broker/node/partition_id.h"
-#include "metadata/election.h"
+#include "metadata/election/election.h"
 
 /* The common header of all reports. */
 struct report {

@@ -4,7 +4,7 @@
 #include "broker/node/reports.h"
 #include "broker/peer/backoff.h"
 #include "broker/registration/ailment_reports.h"
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include "proto_gen.h"
 
 enum { FLUSH_TIMEOUT_S = 5 };

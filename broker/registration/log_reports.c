@@ -1,5 +1,5 @@
 #include "broker/registration/log_reports.h"
-#include "metadata/reported_logs.h"
+#include "metadata/election/reported_logs.h"
 #include "proto_gen.h"
 
 struct log_reports {

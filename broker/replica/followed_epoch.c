@@ -1,4 +1,4 @@
-/* Of two logs that diverge, the one that has followed the later leader is elected (metadata/election.h). Batches can't tell which that is:
+/* Of two logs that diverge, the one that has followed the later leader is elected (metadata/election/election.h). Batches can't tell which that is:
  * no checksum covers their epochs, and a leader also commits the records of earlier ones. In Raft each leader begins with an empty record.
  * Here that would use up an offset, so each replica stores an entry in the node's journal instead: where the leader's epoch begins, and
  * where the ones before it do.

@@ -1,4 +1,4 @@
-/* Reports the logs of partitions without a leader, so that the controller can compare them (metadata/election.h).
+/* Reports the logs of partitions without a leader, so that the controller can compare them (metadata/election/election.h).
  *
  * 1. A log is reported when it is loaded, and the replica has taken on the leader epoch without a leader. So its end can't change before
  *    the next epoch, in which the report no longer counts.
@@ -6,7 +6,7 @@
 #include "broker/node/reports.h"
 #include "broker/replica/partitions_internal.h"
 #include "log/manifest.h"
-#include "metadata/reported_logs.h"
+#include "metadata/election/reported_logs.h"
 
 enum { REPEAT_MS = 2000 };
 

@@ -126,6 +126,6 @@ void loops_free(struct server *s);
 struct reloader *reloader_start(struct server *s);
 void reloader_stop(struct reloader *r, struct msg *call); /* heap_free() frees it, after control_stop() */
 /* After a clean stop the controller believes that a broker's logs are complete, and may elect one without comparing it with a second
- * (metadata/election.h). True if that would be wrong: this process began after a crash or from an older disk, and some of its replicas
+ * (metadata/election/election.h). True if that would be wrong: this process began after a crash or from an older disk, and some of its replicas
  * haven't caught up since. Call it before a controlled shutdown, which takes all replicas out of their ISRs. */
 bool server_doubts_logs(const struct server *s);

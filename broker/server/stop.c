@@ -1,5 +1,5 @@
 /* Stops a node. On SIGTERM, server_leave() in register.c begins a controlled shutdown: the broker's heartbeats ask for it
- * (registration/broker_session.h), and the controller moves its leaderships to other brokers (metadata/decide_heartbeat.c).
+ * (registration/broker_session.h), and the controller moves its leaderships to other brokers (metadata/decide/heartbeat.c).
  * Then, or at once after a fatal error, server_stop() runs STOP_STAGES.
  * A node that leads the metadata quorum doesn't resign: the other voters hold an election as soon as its port refuses
  * connections. */
@@ -12,7 +12,7 @@
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
 #include "broker/share/shares.h"
-#include "metadata/witnesses.h"
+#include "metadata/election/witnesses.h"
 #include <stdio.h>
 
 enum { STOP_GRACE_NS = 2 * NS_PER_S }; /* for responses that are still due on a connection */

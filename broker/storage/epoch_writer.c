@@ -1,7 +1,7 @@
 #include "broker/peer/backoff.h"
 #include "broker/storage/store_internal.h"
 #include "log/epoch_journal.h"
-#include "metadata/witnesses.h"
+#include "metadata/election/witnesses.h"
 #include <stdio.h>
 
 enum { RETRY_MAX_MS = 1000 };

@@ -25,7 +25,7 @@ request
     UnverifiedReplicas     []UnverifiedReplica  0+  tag=0x7005
         TopicId            uuid     0+
         PartitionIndex     int32    0+
-    # The logs of partitions without a leader (struct log_summary in metadata/election.h). Each heartbeat adds to the earlier ones.
+    # The logs of partitions without a leader (struct log_summary in metadata/election/election.h). Each heartbeat adds to the earlier ones.
     Logs                   []Log    0+  tag=0x7006
         TopicId            uuid     0+
         PartitionIndex     int32    0+

@@ -1,7 +1,7 @@
 /* Makes the metadata records of a broken leader, for fuzz_requests.c. The records refer to things that exist in the image, so that
  * image_check_record() accepts many of them. Every reader of an image must handle the accepted ones (image.h). */
 #pragma once
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include "valid.h"
 
 /* Returns up to four broker ids, usually distinct and from 1 to 4. Only brokers 1 to 3 can be alive. */

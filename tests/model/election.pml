@@ -1,4 +1,4 @@
-/* A model of metadata/witnesses.h and metadata/election.h for the model checker spin: one partition on three brokers, in all orders of
+/* A model of metadata/election/witnesses.h and metadata/election/election.h for the model checker spin: one partition on three brokers, in all orders of
  * events. test_election.py sets these parameters:
  *
  *   MIN_ISR   min.insync.replicas: 1 or 2

@@ -1,5 +1,5 @@
 /* DescribeAcls, CreateAcls and DeleteAcls. Any node describes them from its image; the controller creates and deletes
- * them (metadata/decide_acls.c). */
+ * them (metadata/decide/acls.c). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"

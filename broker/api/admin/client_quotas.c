@@ -1,5 +1,5 @@
 /* DescribeClientQuotas and AlterClientQuotas. Any broker describes quotas from its image; the controller changes them
- * (metadata/decide_quotas.c). */
+ * (metadata/decide/quotas.c). */
 #include "base/ip.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"

@@ -1,4 +1,4 @@
-/* Handles UpdateFeatures. The controller writes the new feature levels as records (metadata/decide_features.c).
+/* Handles UpdateFeatures. The controller writes the new feature levels as records (metadata/decide/features.c).
  * All records of one request are in one batch, so that all or none commit.
  *
  * kraft.version belongs to the quorum. Its record only says that the version is to be raised. The leader of the

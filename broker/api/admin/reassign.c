@@ -1,5 +1,5 @@
 /* ElectLeaders, AlterPartitionReassignments and ListPartitionReassignments, decided by the controller
- * (metadata/decide_elections.c, metadata/decide_reassign.c). */
+ * (metadata/decide/elections.c, metadata/decide/reassign.c). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"

@@ -3,7 +3,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "proto_gen.h"
 
 typedef struct DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult user_result;

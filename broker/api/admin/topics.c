@@ -1,5 +1,5 @@
 /* CreateTopics, DeleteTopics and CreatePartitions. The handlers check permissions. The controller decides
- * about the permitted topics (metadata/decide_topics.c, decide_delete.c), and the handlers add the refused
+ * about the permitted topics (metadata/decide/topics.c, decide/delete.c), and the handlers add the refused
  * ones to the response. The response is sent when the records have committed and this node's images show them.
  * The request's timeout limits how long it may wait for a decision, for example during an election or while
  * the metadata disk is full. */

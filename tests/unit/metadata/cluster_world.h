@@ -1,9 +1,9 @@
 /* For tests of decisions with many brokers: an active controller, and a second one that follows its log. After each batch the image
  * must keep every invariant, and the follower's image must equal the leader's. */
 #pragma once
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
+#include "metadata/election/reported_logs.h"
 #include "metadata/invariant.h"
-#include "metadata/reported_logs.h"
 #include "tests/unit/metadata/meta_world.h"
 
 struct cluster {

@@ -1,6 +1,6 @@
 #include "tests/unit/metadata/meta_world.h"
 #include "base/check.h"
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 
 static struct uuid random_uuid(struct test_random *r)
 {

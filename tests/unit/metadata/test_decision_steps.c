@@ -1,6 +1,6 @@
 /* Long decisions run in steps. No step exceeds the work limit, whatever the request holds, and the result is the same as without
  * steps. */
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "tests/unit/metadata/meta_world.h"
 
 /* Wraps a decision to count its steps and measure the largest. */

@@ -1,5 +1,5 @@
-/* Which log wins when the ISR is empty (metadata/election.h). */
-#include "metadata/election.h"
+/* Which log wins when the ISR is empty (metadata/election/election.h). */
+#include "metadata/election/election.h"
 #include "tests/check.h"
 #include <ctype.h>
 

@@ -1,4 +1,4 @@
-/* What the controller does about the ailments that brokers report (metadata/ailments.h, metadata/change.h). */
+/* What the controller does about the ailments that brokers report (metadata/ailments.h, metadata/decide/change.h). */
 #include "tests/unit/metadata/cluster_world.h"
 
 static const int32_t ONE_TWO_THREE[] = {1, 2, 3};

@@ -1,5 +1,5 @@
-/* Who is a witness (metadata/witnesses.h), and which reports of logs the controller uses (metadata/reported_logs.h). */
-#include "metadata/witnesses.h"
+/* Who is a witness (metadata/election/witnesses.h), and which reports of logs the controller uses (metadata/election/reported_logs.h). */
+#include "metadata/election/witnesses.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 static void start(struct cluster *c, const char *min_isr)

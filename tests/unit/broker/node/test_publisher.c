@@ -2,7 +2,7 @@
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
 #include "broker/node/node.h"
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { LOOPS_MAX = 16 };

@@ -3,7 +3,7 @@
 #include "broker/controller/control.h"
 #include "broker/node/reports.h"
 #include "broker/replica/partitions.h"
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include "proto/batch.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/unit/broker/support/net_world.h"

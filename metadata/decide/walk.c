@@ -1,4 +1,4 @@
-#include "metadata/walk.h"
+#include "metadata/decide/walk.h"
 #include "base/check.h"
 
 enum { SEEN_COST = 4 }; /* visiting this many uncached partitions costs as much as one record */

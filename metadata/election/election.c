@@ -1,4 +1,4 @@
-#include "metadata/election.h"
+#include "metadata/election/election.h"
 #include "base/check.h"
 #include "base/cover.h"
 

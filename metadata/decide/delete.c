@@ -1,6 +1,6 @@
 /* Decides DeleteTopics with Kafka's rules and messages. */
 #include "base/check.h"
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "proto_gen.h"
 

@@ -10,7 +10,7 @@
  *     doesn't share all its partitions with the same other brokers.
  *  5. A broker whose log directories are all full or hang counts as fenced, unless no other broker is better. */
 #include "base/check.h"
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include <stdlib.h>
 
 struct broker_load {

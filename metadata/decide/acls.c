@@ -1,5 +1,5 @@
 /* Decides CreateAcls and DeleteAcls with Kafka's rules and messages. */
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "proto_gen.h"
 
 enum { COMPARED_PER_COST = 16 }; /* comparing this many ACLs with a filter costs as much as one record */

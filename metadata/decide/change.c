@@ -1,9 +1,9 @@
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "metadata/election/reported_logs.h"
+#include "metadata/election/witnesses.h"
 #include "metadata/invariant.h"
-#include "metadata/reported_logs.h"
-#include "metadata/witnesses.h"
 #include <stdio.h>
 
 /* ---- lists of brokers ---- */

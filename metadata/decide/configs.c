@@ -4,11 +4,11 @@
 #include "base/check.h"
 #include "base/map.h"
 #include "base/text.h"
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
+#include "metadata/decide/walk.h"
+#include "metadata/election/witnesses.h"
 #include "metadata/list_value.h"
 #include "metadata/mentions.h"
-#include "metadata/walk.h"
-#include "metadata/witnesses.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* Decides AlterClientQuotas with Kafka's rules and messages. */
 #include "base/ip.h"
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "metadata/quota.h"
 #include "proto_gen.h"

@@ -1,4 +1,4 @@
-/* Helpers that the files decide_*.c share: errors in responses, checks, and replica placement. */
+/* Helpers that the decisions share: errors in responses, checks, and replica placement. */
 #pragma once
 #include "base/growth.h"
 #include "metadata/controller.h"

@@ -4,7 +4,7 @@
  *  - of partitions that have no leader, when their logs have been reported or a controller has failed in the middle of a decision;
  *  - of healthier replicas, when a leader ails. */
 #include "base/check.h"
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 /* Decides AlterPartitionReassignments and ListPartitionReassignments (KIP-455). While a partition moves it has its
  * old and its new replicas; change.c finishes the move as soon as the new ones are in sync. */
 #include "base/check.h"
-#include "metadata/change.h"
-#include "metadata/witnesses.h"
+#include "metadata/decide/change.h"
+#include "metadata/election/witnesses.h"
 #include "proto_gen.h"
 
 typedef struct AlterPartitionReassignmentsRequest_ReassignablePartition move;

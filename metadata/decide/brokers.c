@@ -1,7 +1,7 @@
 /* Decides BrokerRegistration, UnregisterBroker, ControllerRegistration, UnregisterController and AllocateProducerIds,
  * and the first records of a cluster. */
 #include "base/check.h"
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include "proto_gen.h"
 
 enum { PRODUCER_IDS_BLOCK = 1000, FEATURES_MAX = 64 };

@@ -1,4 +1,4 @@
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "base/check.h"
 #include <stdarg.h>
 #include <stdio.h>

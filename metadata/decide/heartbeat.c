@@ -10,7 +10,7 @@
  *
  * The records that remove a broker from every ISR come before the record that fences it, so a fenced broker never
  * leads, even if the controller fails in between. */
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include "proto_gen.h"
 
 static struct record_broker_change empty_broker_change(const struct image_broker *b)

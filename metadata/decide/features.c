@@ -3,7 +3,7 @@
  * the decision only writes a record that asks for the new level. The leader of the quorum then raises it
  * (quorum_upgrade_kraft_version()). */
 #include "base/map.h"
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include "proto_gen.h"
 #include <stdarg.h>
 #include <stdio.h>

@@ -26,8 +26,8 @@
  *         ISR, or -1. */
 #pragma once
 #include "base/map.h"
-#include "metadata/decide.h"
-#include "metadata/walk.h"
+#include "metadata/decide/decide.h"
+#include "metadata/decide/walk.h"
 
 enum { NOBODY = -1 };
 

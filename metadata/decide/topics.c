@@ -2,7 +2,7 @@
  * before its first record is written, so no topic is refused halfway. */
 #include "base/check.h"
 #include "base/map.h"
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"

@@ -8,7 +8,7 @@
  *
  * Memory: in the request's arena. */
 #pragma once
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 
 struct walk {
     bool begun, over;

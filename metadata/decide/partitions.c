@@ -1,7 +1,7 @@
 /* Decides AlterPartition (a leader changes its ISR) and AssignReplicasToDirs (a broker reports where its replicas
  * are). */
 #include "base/check.h"
-#include "metadata/change.h"
+#include "metadata/decide/change.h"
 #include "proto_gen.h"
 
 static bool is_current_epoch(const struct image *tip, int32_t broker, int64_t epoch)

@@ -2,7 +2,7 @@
  * client sends the salted password, and the metadata stores only keys that are derived
  * from it. As in Kafka, a request may name a user once, also if it has several mechanisms. */
 #include "base/crypto.h"
-#include "metadata/decide.h"
+#include "metadata/decide/decide.h"
 #include "metadata/mentions.h"
 #include "proto_gen.h"
 

@@ -1,7 +1,7 @@
-#include "metadata/reported_logs.h"
+#include "metadata/election/reported_logs.h"
 #include "base/map.h"
-#include "metadata/decide.h"
-#include "metadata/witnesses.h"
+#include "metadata/decide/decide.h"
+#include "metadata/election/witnesses.h"
 #include "proto_gen.h"
 
 struct replica_key {

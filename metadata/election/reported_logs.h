@@ -8,7 +8,7 @@
  * Loop:  the control loop.
  * Times: milliseconds of one monotonic clock. */
 #pragma once
-#include "metadata/election.h"
+#include "metadata/election/election.h"
 
 struct BrokerHeartbeatRequest_Log;
 struct reported_logs;

@@ -1,4 +1,4 @@
-#include "metadata/witnesses.h"
+#include "metadata/election/witnesses.h"
 
 static int32_t *ids_new(struct arena *a, int n)
 {

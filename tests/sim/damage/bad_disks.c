@@ -45,6 +45,11 @@ struct bad_disks {
     int64_t next_look;
     uint64_t faults;
     char last_hit[256]; /* faults tend to come close together */
+    struct {
+        int node;
+        bool awaits_write; /* or else a truncation, a rename or a removal */
+        uint64_t changes_left;
+    } trigger;
 };
 
 uint32_t bad_disks_nodes(const struct bad_disks *b)
@@ -293,7 +298,7 @@ static void restore_diverged_log(struct bad_disks *b, int node)
     b->machines[node].diverged = NULL;
 }
 
-static void damage_node(struct bad_disks *b, int node)
+static void damage_node(struct bad_disks *b, int node, bool follows_change)
 {
     for (int i = 0; i < TRIES; i++) {
         enum file_fault_kind kind;
@@ -303,7 +308,9 @@ static void damage_node(struct bad_disks *b, int node)
         while (!(b->kinds >> kind & 1));
         struct file_fault f = new_fault(b, node, kind);
 
-        f.near = b->last_hit[0] && i < TRIES / 2 && sim_below(b->s, 2) ? b->last_hit : NULL;
+        f.near =
+            b->last_hit[0] && i < TRIES / 2 && (follows_change || sim_below(b->s, 2)) ? b->last_hit : NULL;
+        f.aims_at_end = f.near && follows_change && sim_below(b->s, 3);
         if (!file_fault_aim(&f) || !try_fault(b, &f))
             continue;
         if (b->hides_damage)
@@ -335,8 +342,36 @@ void bad_disks_damage(struct bad_disks *b)
         if (b->machines[node].diverged && !sim_up(b->s, node))
             restore_diverged_log(b, node);
         else
-            damage_node(b, node);
+            damage_node(b, node, false);
     }
+}
+
+static void before_change(struct sim_watcher *w, int node, const char *path, enum sim_change change)
+{
+    struct bad_disks *b = container_of(w, struct bad_disks, watcher);
+
+    if (b->trigger.changes_left > 0 && node == b->trigger.node &&
+        (change == SIM_WRITES) == b->trigger.awaits_write && strstr(path, ".log") &&
+        --b->trigger.changes_left == 0)
+        snprintf(b->last_hit, sizeof(b->last_hit), "%s", path);
+}
+
+static bool is_triggered(void *arg)
+{
+    const struct bad_disks *b = arg;
+
+    return b->trigger.changes_left == 0;
+}
+
+void bad_disks_damage_during_a_change(struct bad_disks *b, int64_t limit_ns)
+{
+    b->trigger.node = choose_node(b);
+    b->trigger.awaits_write = sim_below(b->s, 3);
+    b->trigger.changes_left = 1 + sim_below(b->s, 3);
+    tally_add(TALLY_damage_during_a_change, sim_run(b->s, is_triggered, b, limit_ns));
+    b->trigger.changes_left = 0;
+    for (uint64_t n = 1 + sim_below(b->s, FAULTS_MAX); n > 0; n--)
+        damage_node(b, b->trigger.node, true);
 }
 
 void bad_disks_draw_foreign_batches(struct bad_disks *b)
@@ -532,10 +567,11 @@ struct bad_disks *bad_disks_new(struct sim *s, struct weir_node *const *nodes, i
     struct heap *heap = heap_new(true);
     struct bad_disks *b = heap_alloc(heap, sizeof(*b));
 
-    *b = (struct bad_disks){.watcher = {.after_event = after_event, .log_line = on_log_line},
-                            .s = s,
-                            .heap = heap,
-                            .only_node = only_node};
+    *b = (struct bad_disks){
+        .watcher = {.after_event = after_event, .before_change = before_change, .log_line = on_log_line},
+        .s = s,
+        .heap = heap,
+        .only_node = only_node};
     b->hits_several = sim_below(s, 4) == 0;
     b->kinds = b->hits_several ? 1u << sim_below(s, FILE_FAULT_bad_sectors) : 0; /* a narrow one */
     for (uint64_t draws = 1 + sim_below(s, FILE_FAULT_KINDS); draws > 0 || !b->kinds; draws -= draws > 0)

@@ -92,7 +92,8 @@ static const char *draw_file(const struct file_fault *f, const char *type)
 /* `bytes` isn't empty. */
 static int64_t draw_position(const struct file_fault *f, struct slice bytes)
 {
-    int64_t at = below(f, 4) ? below(f, (int64_t)bytes.len) : (int64_t)bytes.len - 1, batch = -1;
+    int64_t at = !f->aims_at_end && below(f, 4) ? below(f, (int64_t)bytes.len) : (int64_t)bytes.len - 1,
+            batch = -1;
     struct batch_view v;
 
     for (struct slice rest = bytes; batch_next(&rest, &v) == E_OK && v.p - bytes.p <= at;)
@@ -177,7 +178,10 @@ static void widen(struct file_fault *f)
 
 bool file_fault_aim(struct file_fault *f)
 {
-    f->first = f->last = draw_file(f, is_foreign(f) ? ".log" : draw_type(f));
+    if (f->aims_at_end && sim_file_size(f->s, f->node, f->near) >= 0)
+        f->first = f->last = arena_str(f->arena, SLICE(f->near));
+    else
+        f->first = f->last = draw_file(f, is_foreign(f) ? ".log" : draw_type(f));
     f->from = 0;
     f->to = INT64_MAX;
     if (!f->first || (f->kind == FILE_FAULT_put_back && f->earlier->n == 0))

@@ -18,6 +18,7 @@ struct file_fault {
     enum file_fault_kind kind;
     const struct stored_files *earlier; /* a copy of the node's disks */
     const char *near;                   /* it aims at the directory of this path; NULL: anywhere */
+    bool aims_at_end;                   /* of that very file, if it exists */
 
     const char *first, *last; /* it hits the paths from `first` to `last`, and what is below them */
     uint64_t spared;          /* except a third of them, which this number selects; 0: none */

@@ -238,7 +238,10 @@ static void run_round(struct world *w)
         (void)run_until_none(w, below(w, 3) ? find_leaderless : find_bad_disk, 5000);
     run_for(w, below(w, 2000));
     if (w->damages_running && below(w, 2)) {
-        bad_disks_damage(w->disks);
+        if (below(w, 2))
+            bad_disks_damage(w->disks);
+        else
+            bad_disks_damage_during_a_change(w->disks, 2 * NS_PER_S);
         run_for(w, below(w, 2000));
     }
     if (w->cuts_links && below(w, 3) == 0) { /* a leader may be replaced, and have to truncate */

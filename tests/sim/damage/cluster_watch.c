@@ -73,6 +73,36 @@ static bool is_as_produced(const struct batch_view *v)
     return v->count > v->last_offset_delta && !(v->attributes & BATCH_DELETE_HORIZON);
 }
 
+/* Compaction may have removed other records from each of the two. */
+static bool do_common_records_match(struct heap *heap, const struct batch_view *a, const struct batch_view *b)
+{
+    struct record ours, theirs = {.offset = -1};
+    struct codec_cache *codecs[] = {codec_cache_new(heap), codec_cache_new(heap)};
+    struct record_iter i, k;
+    bool match = true, has_more = true;
+
+    record_iter_open(&i, heap, codecs[0], a, INT32_MAX);
+    record_iter_open(&k, heap, codecs[1], b, INT32_MAX);
+    while (match && record_next(&i, &ours) == E_OK) {
+        while (has_more && theirs.offset < ours.offset)
+            has_more = record_next(&k, &theirs) == E_OK;
+        match = !has_more || theirs.offset > ours.offset ||
+                (slice_eq(ours.key, theirs.key) && slice_eq(ours.value, theirs.value));
+    }
+    record_iter_close(&i);
+    record_iter_close(&k);
+    codec_cache_drop(codecs[0]);
+    codec_cache_drop(codecs[1]);
+    return match;
+}
+
+static bool differs_by_compaction(const struct replica_files *r, const struct batch_view *a,
+                                  const struct batch_view *b)
+{
+    return r->partition->compacted && !(is_as_produced(a) && is_as_produced(b)) &&
+           do_common_records_match(r->arena->heap, a, b);
+}
+
 static const char *compare_replicas(const struct replica_files *r, const struct replica_files *other)
 {
     int at = 0;
@@ -99,8 +129,7 @@ static const char *compare_replicas(const struct replica_files *r, const struct 
         ours = &r->batches.v[at].view;
         if (theirs->base_offset != ours->base_offset || theirs->last_offset != ours->last_offset ||
             theirs->leader_epoch != ours->leader_epoch ||
-            (theirs->crc != ours->crc &&
-             (!r->partition->compacted || (is_as_produced(ours) && is_as_produced(theirs)))))
+            (theirs->crc != ours->crc && !differs_by_compaction(r, ours, theirs)))
             return arena_printf(r->arena, "its batch at %lld differs from that of node %d",
                                 (long long)ours->base_offset, other->node);
     }

@@ -43,7 +43,7 @@ void cluster_watch_add_topic(struct cluster_watch *v, const char *topic, int par
  *   - all replicas are in the ISR
  *   - every byte of every segment belongs to a valid batch, and no offset is missing
  *   - the indexes, the lists of aborted transactions and the leader epochs match the batches
- *   - the replicas agree on the offsets and the leader epoch of each committed batch, and on its bytes unless compaction has changed it */
+ *   - the replicas agree on the offsets and the leader epoch of each committed batch, and on each record that compaction has left */
 const char *cluster_watch_find_flaw(const struct cluster_watch *v, const struct viewed_partition *p,
                                     struct arena *a);
 /* True if all voters run, vote, and have committed their whole logs. */

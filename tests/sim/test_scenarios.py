@@ -72,9 +72,9 @@ def test_same_seed_gives_same_trace(scenario):
 @pytest.mark.soak
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_everything_in_the_tally_happens(scenario):
-    """Each event that tally.def expects a simulation scenario to cover happens within 1,000 seeds. Usually far fewer are needed."""
+    """Each event that tally.def expects a simulation scenario to cover happens within 1,000 seeds, or 5,000 short ones."""
     happened, prefixes = set(), (f"{scenario}_", *(["damage_"] if scenario == "outages" else []))
-    for first in range(FIRST + SEEDS, FIRST + SEEDS + 1000, CHUNK):
+    for first in range(FIRST + SEEDS, FIRST + SEEDS + (5000 if scenario == "outages" else 1000), CHUNK):
         counts = {name: count for name, count in count_events("tally", scenario, first, CHUNK).items() if name.startswith(prefixes)}
         assert counts or scenario in ("io", "failover")
         happened |= {name for name, count in counts.items() if count}

@@ -6,7 +6,7 @@
  * 3. A write that fails is repeated until the node stops.
  * 4. The files are checked at the start, and every log.flush.offset.checkpoint.interval.ms.
  * 5. Kafka and weir 0.1.0 acknowledge records without the journal. If this broker's last registration is theirs, each replica gets an empty
- *    entry, which says so. A damaged journal can't look like that.
+ *    entry, which says so. A missing entry doesn't.
  *
  * Loop: the first serving loop; new and drop on the control loop. */
 #pragma once

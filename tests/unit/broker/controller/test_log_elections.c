@@ -1,6 +1,7 @@
 /* Three whole nodes, and a partition on two of them that loses its ISR. tests/unit/metadata/test_election.c tests the rules. */
 #include "broker/replica/partitions.h"
 #include "broker/replica/repair.h"
+#include "metadata/features.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { SETTLE_MS = 20000 }; /* more than a session and leader.election.timeout.ms together */
@@ -186,6 +187,11 @@ TEST_EACH(log_elections, old_records_commit_on_full_disks, FULL_DISKS)
     three_nodes_drop(&w);
 }
 
+static bool has_committed_fourth(void *arg)
+{
+    return partition_hw(replica(arg, 1)) == 4;
+}
+
 static const struct {
     uint8_t flipped; /* bits of the last batch's epoch */
     bool loses_manifest;
@@ -208,6 +214,7 @@ TEST_EACH(log_elections, the_journal_confirms_the_epoch_of_the_last_batch, LAST_
     three_nodes_run(&w, SETTLE_MS);
     last_batch_at = three_nodes_replica_size(&w, 0, 0);
     three_nodes_produce(&w, 1, topic, 0, 1);
+    CHECK(sim_run(w.sim, has_committed_fourth, &w, SETTLE_MS * NS_PER_MS));
     for (int i = 0; i < 2; i++)
         weir_node_crash(w.v[i], SIM_PROCESS);
     CHECK_OK(sim_file_flip(w.sim, 1, "/data/0/t-0/00000000000000000000.log", last_batch_at + EPOCH_LOW_BYTE,
@@ -222,5 +229,70 @@ TEST_EACH(log_elections, the_journal_confirms_the_epoch_of_the_last_batch, LAST_
     three_nodes_run(&w, SETTLE_MS);
     CHECK_EQ(partition_hw(replica(&w, 1)), 4);
     CHECK_EQ(log_truncations(partition_log(replica(&w, 1))), 0);
+    three_nodes_drop(&w);
+}
+
+enum { MANY = 50 };
+
+static bool are_all_in_sync_again(void *arg)
+{
+    const struct three_nodes *w = arg;
+    const struct image_topic *t = image_topic_by_name(control_image(weir_node_control(w->v[2])), SLICE("t"));
+
+    for (int i = 0; i < MANY; i++)
+        if (image_partition(t, i)->leader_epoch == 0 || partition_isr(image_partition(t, i)).n < 2)
+            return false;
+    return true;
+}
+
+/* After a crash, the partitions share the syncs that store their epochs, and write no manifests for that. */
+TEST(log_elections, partitions_store_their_epochs_together)
+{
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 1, (const char *[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
+    three_nodes_produce(&w, 0, three_nodes_topic(&w, MANY, 2, "min.insync.replicas", "2"), 0, 3);
+    for (int i = 0; i < 2; i++) {
+        weir_node_crash(w.v[i], SIM_PROCESS);
+        sim_disk_slow(w.sim, i + 1, "/data/0/weir-epoch-journal", 1000 * NS_PER_MS, SIM_FOREVER);
+        weir_node_start(w.v[i]);
+    }
+    CHECK(sim_run(w.sim, are_all_in_sync_again, &w, SETTLE_MS * NS_PER_MS));
+    CHECK_EQ(sim_file_size(w.sim, 1, "/data/0/t-0/weir-manifest.1.deleted"), -1);
+    three_nodes_drop(&w);
+}
+
+static void register_as_kafka(void *arg, uint64_t conn, int from, int to, uint16_t port, bool dialler,
+                              struct slice bytes)
+{
+    char *feature =
+        dialler && from == 1 ? memmem(bytes.p, bytes.len, FEATURE_WEIR, strlen(FEATURE_WEIR)) : NULL;
+
+    if (feature)
+        feature[0] = 'x';
+}
+
+/* After Kafka has run in its place, a replica reports no stored epoch until it follows a leader, also after another restart. */
+TEST(log_elections, kafka_makes_the_stored_epoch_unknown)
+{
+    struct three_nodes w;
+
+    start(&w);
+    stop_node(&w, 0);
+    three_nodes_run(&w, SETTLE_MS);
+    sim_tap_set(w.sim, register_as_kafka, NULL);
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, SETTLE_MS);
+    sim_tap_set(w.sim, NULL, NULL);
+    weir_node_crash(w.v[1], SIM_PROCESS);
+    for (int i = 0; i < 2; i++) {
+        weir_node_crash(w.v[0], SIM_POWER);
+        weir_node_start(w.v[0]);
+        three_nodes_run(&w, SETTLE_MS);
+        CHECK_EQ(partition_followed_epoch(replica(&w, 0)).epoch, -1);
+    }
+    weir_node_start(w.v[1]);
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK_EQ(partition_followed_epoch(replica(&w, 0)).epoch, partition(&w)->leader_epoch);
     three_nodes_drop(&w);
 }

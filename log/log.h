@@ -275,6 +275,8 @@ struct log_limits {
     /* For a reader that copies or replays the batches, and checks their CRCs: the log checks what those don't cover, the offset and the
      * epoch in each header. E_CORRUPT_MESSAGE then also means that damage elsewhere in the segment makes that impossible (scan.h). */
     bool checks_header;
+    bool
+        accepts_doubt; /* such a reader also takes the gaps of a damaged segment, and heeds log_range.is_unchecked */
     /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
      * frees aborted->v. Such a read treats a transactional batch as damaged if there is damage after it, which may hide its marker. */
     struct aborted_list *aborted;
@@ -287,6 +289,7 @@ struct log_range {
     int64_t first_end;   /* the offset after that batch */
     size_t first_len;    /* full size of the first batch, which may exceed `len` */
     bool warm;           /* it was appended a moment ago, so it is in the page cache */
+    bool is_unchecked; /* despite checks_header: its segment is damaged or unscanned, so no row confirms it */
 };
 /* Returns the file range from the batch with `offset`, or the next batch, up to the segment's end or a known damaged part.
  * E_OFFSET_OUT_OF_RANGE: outside start … end. At the end or past up_to: E_OK and an empty range.

@@ -72,12 +72,12 @@ struct log_damage {
 
 /* What a log knows of its manifest (manifest.h). */
 struct log_manifest {
-    struct manifest_tip tip; /* it is on disk, and so is its manifest */
-    int64_t generation;      /* of the last one whose writing has begun */
-    int64_t described_end;   /* no manifest or tip reaches further */
-    int64_t required_end;    /* the records before it need a manifest to survive a crash */
-    int64_t n_recovered;     /* offsets beyond it, when the log was opened */
-    uint8_t n_writers;       /* running syncs that write one */
+    struct manifest_tip tip;     /* it is on disk, and so is its manifest */
+    int64_t generation;          /* of the last one whose writing has begun */
+    int64_t described_end;       /* no manifest or tip reaches further */
+    int64_t required_end;        /* the records before it need a manifest to survive a crash */
+    struct offset_range doubted; /* damage/doubt.h */
+    uint8_t n_writers;           /* running syncs that write one */
     bool unverified;
     bool may_compact; /* although it is unverified; only in memory */
     bool compacted;

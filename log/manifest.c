@@ -1,6 +1,7 @@
 #include "log/manifest.h"
 #include "base/check.h"
 #include "base/cover.h"
+#include "log/damage/doubt.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/task.h"
@@ -41,6 +42,8 @@ void manifest_row_add(struct manifest_row *row, const struct batch_view *header)
     row->compacted |= header->base_offset != row->end || header->count - 1 != header->last_offset_delta;
     row->end = header->last_offset + 1;
     row->size += (int64_t)header->len;
+    row->last_len = (uint32_t)header->len;
+    row->last_crc = header->crc;
     if (header->max_timestamp > row->max_timestamp)
         row->max_timestamp = header->max_timestamp;
 }
@@ -81,11 +84,6 @@ bool log_has_gap_between_segments(const struct log *log)
     return false;
 }
 
-int64_t log_recovered_tail(const struct log *log)
-{
-    return log->end - log->manifest.n_recovered;
-}
-
 void log_set_verified(struct log *log)
 {
     ASSERT(!log_is_lent(log));
@@ -118,6 +116,8 @@ enum err log_inherit_claim(struct log *copy, const struct log *original)
     if (log_damage(copy)->n > 0 || log_damage(original)->n > 0 || !log_is_verified(copy) ||
         !log_is_verified(original))
         return E_CORRUPT_MESSAGE;
+    log_add_doubt(copy, log_doubted(original));
+    copy->manifest.dirty |= !range_is_empty(log_doubted(copy));
     if (log_was_compacted(original))
         log_set_compacted(copy);
     err = log_start_set(copy, original->start, original->start);
@@ -177,6 +177,7 @@ struct manifest_tip log_current_tip(const struct log *log)
     struct manifest_tip tip = log->manifest.tip;
 
     tip.active = describe_segment(log_active(log));
+    tip.doubted = log_doubted(log);
     tip.has_producers = log->producers.n > 0;
     tip.snapshot = log->producers.snapshot;
     tip.snapshot_crc = log->producers.snapshot_crc;
@@ -237,6 +238,7 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
         log->damage->compact_from = m->compact_from;
     }
     log->manifest = (struct log_manifest){.tip = m->tip,
+                                          .doubted = m->tip.doubted,
                                           .generation = m->tip.generation,
                                           .described_end = m->tip.active.row.end,
                                           .unverified = unverified,
@@ -273,7 +275,7 @@ static enum err write_manifest(struct log *log, int64_t generation, struct slice
 
 enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_segment last)
 {
-    struct manifest_tip tip = {.active = last, .has_producers = true};
+    struct manifest_tip tip = {.active = last, .doubted = log_doubted(log), .has_producers = true};
     struct bytes bytes;
     enum err err;
 

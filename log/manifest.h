@@ -13,6 +13,7 @@
  *
  * The metadata log has no manifest, because the quorum keeps its end. It is always unverified. */
 #pragma once
+#include "log/damage/ranges.h"
 #include "proto/batch.h"
 
 struct log;
@@ -21,13 +22,14 @@ struct log;
 
 struct manifest_row {
     int64_t base;
-    int64_t end;           /* the offset after its last batch; base: it has none */
-    int64_t size;          /* of .log */
-    int64_t max_timestamp; /* -1: none */
-    uint32_t headers_crc;  /* of the headers of all its batches, one after the other */
-    uint32_t aborted_n;    /* rows of .txnindex */
-    uint32_t aborted_crc;  /* of that file */
-    bool compacted;        /* it has a gap, or a batch that lacks records */
+    int64_t end;                 /* the offset after its last batch; base: it has none */
+    int64_t size;                /* of .log */
+    int64_t max_timestamp;       /* -1: none */
+    uint32_t headers_crc;        /* of the headers of all its batches, one after the other */
+    uint32_t aborted_n;          /* rows of .txnindex */
+    uint32_t aborted_crc;        /* of that file */
+    bool compacted;              /* it has a gap, or a batch that lacks records */
+    uint32_t last_len, last_crc; /* of its last batch; 0: not known. Only a tip saves them */
 };
 
 struct manifest_row manifest_row_empty(int64_t base);
@@ -46,7 +48,8 @@ struct manifest_tip {
     uint32_t manifest_crc;
     uint32_t log_id; /* random; tells the copies of a partition apart, whose generations can't be compared */
     struct manifest_segment active;
-    int64_t snapshot; /* the offset of the producers' newest snapshot */
+    struct offset_range doubted; /* damage/doubt.h */
+    int64_t snapshot;            /* the offset of the producers' newest snapshot */
     uint32_t snapshot_crc;
     bool has_producers;
 };
@@ -58,8 +61,6 @@ bool log_has_gap_between_segments(const struct log *log);
 bool log_is_verified(const struct log *log);
 /* True if compaction has changed the log, or it has copied a gap or a compacted batch. It stays true. */
 bool log_was_compacted(const struct log *log);
-/* For a log that was just opened: where the batches begin for which only the disk vouches; log_end(): it has none. */
-int64_t log_recovered_tail(const struct log *log);
 /* The next checkpoint saves these two. No segment may be `unscanned` for the first. */
 void log_set_verified(struct log *log);
 void log_set_compacted(struct log *log);

@@ -148,7 +148,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     max_len = limits->min_one && head.len > limits->max_bytes ? head.len : limits->max_bytes;
     cut = end - at < (int64_t)max_len ? end : at + (int64_t)max_len;
     if (!err && limits->checks_header)
-        err = segment_check_headers(s, offset, &head, at, &cut);
+        err = segment_check_headers(s, offset, &head, at, limits->accepts_doubt, &cut);
     if (!err)
         err = segment_file(s, SEGMENT_LOG, &file);
     if (err)
@@ -161,6 +161,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     if (out->len == 0)
         return E_OK;
     out->file = file_ref(file);
+    out->is_unchecked = limits->checks_header && (s->damage || !segment_has_row(s));
     out->warm = s->tail && recent_is_warm(&s->tail->recent, at, io_wall_ms(log->env->io));
     if (limits->aborted)
         err = collect_aborted_in_range(log, i, offset, limits, cut, end);

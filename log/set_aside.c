@@ -141,26 +141,26 @@ static bool has_room(const struct log *log, int64_t bytes)
            bytes <= (bytes_free - log->env->config.keep_free) / 2;
 }
 
-enum err log_set_aside(struct log *log, int64_t from, int64_t committed_end, int64_t max_bytes)
+enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t committed_end, int64_t max_bytes)
 {
-    int64_t at = 0, bytes = 0;
+    int64_t from = offsets.first > log->start ? offsets.first : log->start, at = 0, bytes = 0;
+    const uint32_t end = log_count_segments_up_to(log, offsets.end - 1);
     uint32_t first;
     enum err err;
 
     if (log->dir->offline)
         return E_KAFKA_STORAGE_ERROR;
-    from = from > log->start ? from : log->start;
-    if (from >= log->end)
+    if (from >= log->end || max_bytes == SET_ASIDE_NOTHING)
         return E_OK;
     first = log_segment_number(log, log_segment_at(log, from));
     err = find_position(log->segments[first], from, &at);
-    for (uint32_t i = first; i < log->segments_n; i++)
+    for (uint32_t i = first; i < end; i++)
         bytes += log->segments[i]->size - (i == first ? at : 0);
     if (!err && (bytes > max_bytes || !has_room(log, bytes))) {
         TRACE(log->env->io, log_set_aside_waits, log->name, (long long)bytes, log->dir->path);
         return E_FULL;
     }
-    for (uint32_t i = first; i < log->segments_n && !err; i++) {
+    for (uint32_t i = first; i < end && !err; i++) {
         err = segment_set_aside(log->segments[i], i == first ? at : 0, from, from < committed_end);
         from = log_segment_end(log, i);
     }

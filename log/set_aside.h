@@ -29,8 +29,10 @@ struct set_aside_file {
 };
 bool set_aside_parse(const char *name, struct set_aside_file *out); /* false: it is another file's name */
 
-/* Copies the batches from offset `from` on. Those before `committed_end` count as committed.
+enum { SET_ASIDE_NOTHING = -1 }; /* a `max_bytes`: the operator wants no copies */
+/* Copies the batches with these offsets, and the rest of the last one's segment. Those before `committed_end` count as committed.
  * E_FULL: they need more than `max_bytes`, or than the disk has free. The caller must then leave them in the log. */
-enum err log_set_aside(struct log *log, int64_t from, int64_t committed_end, int64_t max_bytes);
+enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t committed_end,
+                       int64_t max_bytes);
 /* Copies a .log file from position `at` to its end, whatever it has there. An error is for log_handle_error(). */
 enum err segment_set_aside(struct segment *s, int64_t at, int64_t first_offset, bool is_committed);

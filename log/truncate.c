@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/cover.h"
 #include "log/aborted.h"
+#include "log/damage/doubt.h"
 #include "log/log_internal.h"
 #include "log/recovery/reader.h"
 #include "log/whole_file.h"
@@ -62,6 +63,7 @@ static enum err adjust_state_to_new_end(struct log *log)
 static enum err truncation_sync(struct log *log)
 {
     log->names_dirty = log->manifest.dirty = true;
+    log->manifest.doubted = log_doubted(log);
     if (log->manifest.required_end > log->end)
         log->manifest.required_end = log->end;
     return log_sync(&log, 1, LOG_SYNC_ALL);

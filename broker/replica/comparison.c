@@ -2,6 +2,7 @@
 #include "broker/replica/partitions_internal.h"
 #include "broker/replica/repair_round.h"
 #include "broker/storage/throttle.h"
+#include "log/damage/doubt.h"
 #include "log/damage/scrub.h"
 #include "log/manifest.h"
 
@@ -42,6 +43,7 @@ static void describe_own_log(struct repair_round *r, const struct partition *p)
     known->own = partition_facts(r->ps, p);
     known->own.compacted_below = store_compacted_below(r->ps->store, p->open);
     known->hw = p->rep.hw < known->own.end ? p->rep.hw : known->own.end;
+    known->leader = p->rep.leader;
     known->lags = p->rep.role != ROLE_LEADER && follower_lags(p);
     if (known->offsets.first < known->own.start)
         known->offsets.first = known->own.start;
@@ -52,7 +54,7 @@ static bool turn_to_next_replica(struct repair_round *r, const struct partition 
 {
     struct comparison_case *known = &r->comparison.known;
 
-    if (known->n_others > 0 && last_opinion(r)->vote == VOTE_FOR)
+    if (known->n_others > 0 && comparison_is_confirmed_by(known, last_opinion(r)))
         return false;
     while (known->n_others < p->rep.n) {
         const struct replica *other = &p->rep.followers[known->n_others++];
@@ -87,10 +89,15 @@ static bool take_facts(struct repair_round *r)
 static enum err note_difference(struct log_job *job, struct log *log)
 {
     const struct repair_round *r = container_of(job, struct repair_round, job);
+    struct offset_range wrong = r->comparison.wrong;
+    enum err err;
 
-    if (log_start(log) == r->comparison.known.own.start && log_truncations(log) == r->truncations)
-        log_note_difference(log, r->comparison.wrong);
-    return E_OK;
+    if (log_start(log) != r->comparison.known.own.start || log_truncations(log) != r->truncations)
+        return E_OK;
+    err = log_refute_doubted(log, &wrong, r->comparison.set_aside_room);
+    if (!err)
+        log_note_difference(log, wrong);
+    return err;
 }
 
 static void on_difference_noted(struct log_job *job, enum err err)
@@ -107,6 +114,7 @@ static void refute_log(struct repair_round *r, struct offset_range wrong)
 {
     COVER(verification_finds_a_difference);
     r->comparison.wrong = wrong;
+    r->comparison.set_aside_room = store_set_aside_room(r->ps->store, r->partition->open);
     r->job = (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
     store_run(r->ps->store, r->partition->open, &r->job);
 }
@@ -123,6 +131,8 @@ static void report_verdict(struct repair_round *r, const struct verdict *v, bool
         is_scanned && !known->awaits_agreement && (!v->has_objection || known->own.may_be_compacted);
     result->contested_end =
         v->has_silent && !known->has_timed_out && v->contested_end == 0 ? INT64_MAX : v->contested_end;
+    result->has_progressed |= result->is_confirmed;
+    result->needs_all_replicas = v->needs_all_replicas;
     result->was_costly = v->kind != VERDICT_RIGHT;
     if (v->kind == VERDICT_DISPUTED && !known->own.is_verified)
         result->obstacle = OBSTACLE_DISPUTED;
@@ -139,8 +149,12 @@ static void judge_records(struct repair_round *r, struct partition *p)
         return;
     }
     report_verdict(r, &v, log_is_scanned(p->log));
-    if (r->result.is_confirmed && !log_is_verified(p->log)) {
-        log_set_verified(p->log);
+    if (r->result.is_confirmed) {
+        if (log_is_verified(p->log))
+            log_end_doubt(p->log, r->options.doubted.end);
+        else
+            log_set_verified(p->log);
+        log_add_doubt(p->log, v.doubted);
         store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
         watchers_wake_followers(p);
     }
@@ -269,7 +283,9 @@ static void advance_comparison(struct repair_round *r)
         compare_with_next_replica(r);
         return;
     }
-    if (!c->known.own.may_be_compacted && c->compare.order.depth != COMPARE_KEYS &&
+    if (!c->known.own.is_verified && !c->known.own.may_be_compacted &&
+        c->compare.order.depth != COMPARE_KEYS &&
+        !replica_doubts(&last_opinion(r)->facts, (struct offset_range){0, c->compare.offset}) &&
         c->compare.offset > c->known.equal_below)
         r->result.equal_below = c->known.equal_below = c->compare.offset;
     wait_ns = charge_throttle(r, p);
@@ -322,12 +338,14 @@ static void compare_with_next_replica(struct repair_round *r)
 static void begin_vote_on_records(struct repair_round *r, const struct partition *p)
 {
     struct comparison_case *known = &r->comparison.known;
-    const int64_t first = log_is_verified(p->log) ? r->options.tail : 0;
 
     known->n_others = 0;
-    known->equal_below = known->own.may_be_compacted ? 0 : r->options.equal_below;
-    known->offsets =
-        (struct offset_range){first > known->equal_below ? first : known->equal_below, p->from_disk.end};
+    if (log_is_verified(p->log)) {
+        known->offsets = r->options.doubted;
+    } else {
+        known->equal_below = known->own.may_be_compacted ? 0 : r->options.equal_below;
+        known->offsets = (struct offset_range){known->equal_below, p->from_disk.end};
+    }
     describe_own_log(r, p);
     compare_with_next_replica(r);
 }
@@ -385,6 +403,15 @@ static int64_t find_expired_ms(const struct repair_round *r, const struct log *l
                                                                : -1;
 }
 
+/* A broker may be down for days, and thousands of logs would be read again and again. */
+static bool would_be_in_vain(const struct repair_round *r, const struct partition *p)
+{
+    for (int i = 0; i < p->rep.n; i++)
+        if (!p->rep.followers[i].active)
+            return r->options.needs_all_replicas;
+    return false;
+}
+
 void comparison_begin(struct repair_round *r)
 {
     struct comparison *c = &r->comparison;
@@ -403,7 +430,7 @@ void comparison_begin(struct repair_round *r)
         log_permit_compaction(p->log);
     if (c->known.own.agrees && !c->is_start_right)
         ask_next_replica_for_start(r, p);
-    else if (c->known.own.agrees && r->options.compares_records)
+    else if (c->known.own.agrees && r->options.compares_records && !would_be_in_vain(r, p))
         begin_vote_on_records(r, p);
     else
         round_postpone(r);

@@ -85,6 +85,12 @@ struct verdict comparison_judge_start(const struct comparison_case *c)
 
 /* ---- the records ---- */
 
+/* Kafka or weir 0.1.0. */
+static bool is_older_broker(const struct replica_facts *other)
+{
+    return other->end == INT64_MAX;
+}
+
 /* If such a log has lost its end, the leader may no longer have the tombstones that were there. So it is compared when it has caught up. */
 static bool may_lack_tombstones(const struct comparison_case *c)
 {
@@ -110,11 +116,13 @@ struct compare_order comparison_first_order(const struct comparison_case *c,
 static bool choose_keys(const struct comparison_case *c, const struct replica_facts *other,
                         struct compare_order *order)
 {
-    const int64_t end = higher(higher(c->offsets.end, c->hw), other->compacted_below);
+    const int64_t end =
+        higher(c->own.is_verified && !is_older_broker(other) ? c->hw : higher(c->offsets.end, c->hw),
+               other->compacted_below);
 
     *order = comparison_first_order(c, other);
     order->depth = COMPARE_KEYS;
-    order->offsets.end = other->end == INT64_MAX ? end : lower(c->own.end, other->end);
+    order->offsets.end = is_older_broker(other) ? end : lower(c->own.end, other->end);
     return !c->lags && order->offsets.end >= end && order->offsets.end <= c->own.end;
 }
 
@@ -140,20 +148,69 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
         return false;
     }
     o->difference = done->difference;
+    o->cause = done->cause;
     return cast_vote(o, VOTE_AGAINST);
 }
 
-struct verdict comparison_judge_records(const struct comparison_case *c)
+bool comparison_is_confirmed_by(const struct comparison_case *c, const struct opinion *o)
+{
+    return o->vote == VOTE_FOR && (c->own.is_verified ? replica_vouches_for(&o->facts, c->offsets)
+                                                      : !replica_doubts(&o->facts, c->offsets));
+}
+
+/* Rule 2. */
+static bool is_refuted_by(const struct opinion *o)
+{
+    return o->vote == VOTE_AGAINST && replica_vouches_for(&o->facts, o->cause);
+}
+
+/* Rule 6. An unverified log has lost its manifest, and so is more likely to be on the bad disk. */
+static bool wins_dispute(const struct comparison_case *c, int64_t offset)
+{
+    int lead = 1;
+
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
+        if (o->facts.id == c->leader && o->vote != VOTE_AGAINST && !is_older_broker(&o->facts))
+            return false;
+        if ((o->facts.is_verified || is_older_broker(&o->facts)) && !o->facts.is_damaged)
+            lead += o->vote == VOTE_AGAINST ? -1 : o->facts.end > offset;
+    }
+    return lead > 0 || (lead == 0 && c->own.id == c->leader);
+}
+
+/* Kafka and weir 0.1.0 never vouch, so two of them have to do. */
+static struct verdict judge_doubted(const struct comparison_case *c)
+{
+    struct verdict v = {.kind = VERDICT_OPEN};
+    bool is_unsure = false;
+    int n_older = 0;
+
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
+        v.has_silent |= o->vote == VOTE_SILENT;
+        is_unsure |= o->vote == VOTE_UNSURE && !o->facts.is_damaged;
+        if (o->vote != VOTE_AGAINST)
+            continue;
+        n_older += is_older_broker(&o->facts);
+        if (is_refuted_by(o) || n_older == 2)
+            return (struct verdict){.kind = VERDICT_WRONG, .wrong = o->difference};
+        v.wrong = range_span(v.wrong, o->difference);
+        v.has_objection = true;
+    }
+    if (!v.has_silent && !is_unsure && (!v.has_objection || wins_dispute(c, v.wrong.first)))
+        v.kind = VERDICT_RIGHT;
+    v.needs_all_replicas = v.has_silent && !is_unsure && !v.has_objection && !c->awaits_agreement;
+    return v;
+}
+
+static struct verdict judge_unverified(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
     bool awaits_replica = false, has_damaged = false, can_fill_gap = false;
-    int weight = 0;
+    bool is_refuted = false, has_firm_objection = false;
 
-    if (c->n_others == 0)
-        return (struct verdict){.kind = VERDICT_RIGHT};
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
         if (o->vote == VOTE_FOR)
-            return (struct verdict){.kind = VERDICT_RIGHT};
+            v.doubted = range_intersection(o->facts.doubted, c->offsets);
         awaits_replica |= is_awaited(c, o);
         v.has_silent |= o->vote == VOTE_SILENT;
         has_damaged |= o->facts.is_damaged;
@@ -162,18 +219,33 @@ struct verdict comparison_judge_records(const struct comparison_case *c)
         if (o->vote != VOTE_AGAINST || o->difference.first < c->equal_below)
             continue;
         can_fill_gap |= o->difference.first >= c->gap.first && o->difference.first < c->gap.end;
-        if (o->facts.is_verified || weight == 0)
+        if (!is_refuted)
             v.wrong = o->difference;
-        weight += c->own.is_verified ? 1 : 2 * o->facts.is_verified;
+        is_refuted |= is_refuted_by(o);
+        has_firm_objection |= !replica_doubts(&o->facts, o->cause);
         v.has_objection = true;
     }
-    if (c->gap.first < c->gap.end && (can_fill_gap || (!awaits_replica && !v.has_objection)))
+    if (c->gap.first < c->gap.end &&
+        (can_fill_gap || (!awaits_replica && !v.has_objection && range_is_empty(v.doubted))))
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->gap};
-    if (weight >= 2)
+    if (is_refuted)
         v.kind = VERDICT_WRONG;
+    else if (!range_is_empty(v.doubted) && !has_firm_objection && (!awaits_replica || c->has_timed_out))
+        v.kind = VERDICT_RIGHT;
     else if (v.has_objection && !v.has_silent && !c->awaits_agreement)
         v.kind = VERDICT_DISPUTED;
     else if (!v.has_objection && has_damaged && (!awaits_replica || c->has_timed_out))
         v.kind = VERDICT_RIGHT;
     return v;
+}
+
+struct verdict comparison_judge_records(const struct comparison_case *c)
+{
+    bool is_right = c->n_others == 0;
+
+    for (int i = 0; i < c->n_others; i++)
+        is_right |= comparison_is_confirmed_by(c, &c->others[i]);
+    if (is_right)
+        return (struct verdict){.kind = VERDICT_RIGHT};
+    return c->own.is_verified ? judge_doubted(c) : judge_unverified(c);
 }

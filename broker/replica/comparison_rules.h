@@ -2,13 +2,19 @@
  *
  * At most one disk is bad. So:
  *  1. A log is right if it equals one other replica. It is also right if another one is damaged, and none differs or is down.
- *  2. Records are replaced only if two replicas are against them. A verified one counts as two against an unverified log, because it has
+ *  2. Records are replaced only if a replica that vouches for its own is against them: it has received them itself, or has
  *     equaled another. One against one decides nothing: if only one of two compacted logs has a key, the other may have lost its value, or
  *     this one its tombstone.
  *  3. Adding records loses nothing. So one replica is enough to show that a log starts too late. And without compaction, a gap that nobody
  *     confirms is damage.
  *  4. The start is lowered only to the highest start of the other replicas, so it undoes no DeleteRecords that one of them knows of. Those
- *     that don't answer are awaited, unless the records can be copied now. */
+ *     that don't answer are awaited, unless the records can be copied now.
+ *
+ * Two replicas that doubt the same batches (log/damage/doubt.h) may have them from the same disk. So rule 1 doesn't hold for those:
+ *  5. The doubt ends if an equal replica vouches for them, or if all replicas have answered and none differs. An unverified log that is
+ *     confirmed by doubted batches takes over the doubt.
+ *  6. If they differ and nobody vouches, the majority ends its doubt, and rule 2 replaces the rest. A follower that equals the leader may
+ *     have copied it, and leaves that to the leader. A tie can't be decided, so the leader wins: clients may have read its version. */
 #pragma once
 #include "broker/replica/repair_rules.h"
 #include "log/damage/compare.h"
@@ -24,8 +30,8 @@ enum vote {
 struct opinion {
     struct replica_facts facts;
     enum vote vote;
-    struct offset_range difference; /* VOTE_AGAINST the records */
-    int64_t expired_below;          /* as far as its batches before our start were read */
+    struct offset_range difference, cause; /* VOTE_AGAINST the records; as in struct log_compare */
+    int64_t expired_below;                 /* as far as its batches before our start were read */
 };
 
 struct comparison_case {
@@ -41,6 +47,7 @@ struct comparison_case {
 
     /* For the records. */
     struct offset_range offsets; /* that have to be confirmed */
+    int32_t leader;
     int64_t hw;
     bool lags; /* behind the leader's high watermark */
     int64_t
@@ -52,8 +59,10 @@ struct verdict {
     enum { VERDICT_OPEN, VERDICT_RIGHT, VERDICT_WRONG, VERDICT_DISPUTED } kind;
     struct offset_range wrong;
     /* Only of the records. */
+    struct offset_range doubted; /* VERDICT_RIGHT: by rule 5 */
     bool has_silent, has_objection;
-    int64_t contested_end; /* of the longest replica that differs, for whatever reason; 0: none does */
+    bool needs_all_replicas; /* those that have answered have nothing more to say */
+    int64_t contested_end;   /* of the longest replica that differs, for whatever reason; 0: none does */
 };
 
 /* Counts a replica's piece at *offset, which is 0 at first. Returns false if it has to be asked again, for the new *offset. */
@@ -66,4 +75,6 @@ struct compare_order comparison_first_order(const struct comparison_case *c,
 /* Counts a result. Returns false if the two have to be compared again, as *next says. */
 bool comparison_vote_on_records(const struct comparison_case *c, struct opinion *o,
                                 const struct log_compare *done, struct compare_order *next);
+bool comparison_is_confirmed_by(const struct comparison_case *c,
+                                const struct opinion *o); /* whatever the others say */
 struct verdict comparison_judge_records(const struct comparison_case *c);

@@ -1,6 +1,8 @@
+#include "base/cover.h"
 #include "broker/peer/channel.h"
 #include "broker/replica/leader_batches.h"
 #include "broker/replica/partitions_internal.h"
+#include "log/damage/doubt.h"
 #include "log/old_format.h"
 #include "proto_gen.h"
 
@@ -98,19 +100,24 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
     return (struct follower_work){.kind = WORK_TRUNCATE, .step = step};
 }
 
-static enum err append_records(struct partitions *ps, struct partition *p, struct slice records,
-                               struct follower_work *work)
+static enum err append_records(struct partitions *ps, struct partition *p,
+                               const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {
     const struct follower_position at = {.end = follower_fetch_offset(p),
                                          .last_epoch = epochs_latest(log_epochs(p->log)),
                                          .leader_epoch = p->rep.leader_epoch,
                                          .leader_hw = p->follower.leader_hw};
-    struct log_append a = {.bytes = batches_from_leader(records, &at),
+    struct log_append a = {.bytes = batches_from_leader(in->records, &at),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(ps->io),
                            .base_offset = -1};
     enum err err = a.bytes.len > 0 ? log_append(p->log, &a) : E_CORRUPT_MESSAGE;
 
+    if (in->doubted_from >= 0 && a.base_offset >= 0) {
+        COVER(follower_copies_doubted_batches);
+        log_add_doubt(p->log, (struct offset_range){in->doubted_from, log_end(p->log)});
+        repair_check(ps, p, false);
+    }
     partition_advance_hw(ps, p); /* even after an error: earlier batches stay appended */
     if (a.base_offset >= 0) {
         ps->follower.replicated_bytes += a.bytes.len;
@@ -137,14 +144,15 @@ static enum err follow_leader_offsets(struct partitions *ps, struct partition *p
 }
 
 /* The logs match, and nothing has to be removed. */
-static enum err apply_records(struct partitions *ps, struct partition *p, struct slice records,
-                              bool may_append, struct follower_work *work)
+static enum err apply_records(struct partitions *ps, struct partition *p,
+                              const struct FetchResponse_PartitionData *in, bool may_append,
+                              struct follower_work *work)
 {
     enum err err = E_OK;
 
-    if (is_old_format(records))
+    if (is_old_format(in->records))
         return E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
-    if (records.len > 0 && !may_append) {
+    if (in->records.len > 0 && !may_append) {
         repair_alert_leader(ps, p);
         return E_CORRUPT_MESSAGE;
     }
@@ -152,7 +160,7 @@ static enum err apply_records(struct partitions *ps, struct partition *p, struct
         *work = (struct follower_work){.kind = WORK_PREPARE, .precedes_append = true};
         return E_OK;
     }
-    if (may_append && (err = append_records(ps, p, records, work)))
+    if (may_append && (err = append_records(ps, p, in, work)))
         return err;
     p->follower.lags = p->follower.leader_hw > log_end(p->log);
     return follow_leader_offsets(ps, p);
@@ -202,7 +210,7 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
         *work = (struct follower_work){.kind = WORK_STORE_EPOCH, .precedes_append = true};
         return E_OK;
     }
-    return apply_records(ps, p, in->records, step.action == FOLLOW_APPEND, work);
+    return apply_records(ps, p, in, step.action == FOLLOW_APPEND, work);
 }
 
 uint64_t partitions_replicated_bytes(const struct partitions *ps)

@@ -112,7 +112,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     list_init(&p->following.link);
     table_add(ps, p);
     partition_apply_metadata(ps, p);
-    repair_check_loaded(ps, p);
+    repair_check(ps, p, false);
 }
 
 /* The fetches that are woken don't find the partition any more. */
@@ -231,7 +231,8 @@ static enum err truncate_log(struct log_job *job, struct log *log)
     enum err err = E_OK;
 
     if (t->step.sets_aside)
-        err = log_set_aside(log, from, t->step.committed_end, t->set_aside_room);
+        err = log_set_aside(log, (struct offset_range){from, log_end(log)}, t->step.committed_end,
+                            t->set_aside_room);
     if (!err)
         err = restarts ? log_restart_at(log, t->step.offset, t->now_ms) : log_truncate(log, from);
     return err ? err : log_prepare_appends(log);
@@ -270,7 +271,6 @@ void partition_truncate(struct partitions *ps, struct partition *p, const struct
                                  .result = result,
                                  .now_ms = io_wall_ms(ps->io),
                                  .call = call};
-    t->step.sets_aside &= config_int(ps->owner->config, C_log_set_aside_retention_ms) > 0;
     p->n_truncations++;
     store_run(ps->store, p->open, &t->job);
 }

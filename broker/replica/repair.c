@@ -4,6 +4,7 @@
 #include "broker/replica/partitions_internal.h"
 #include "broker/replica/repair_round.h"
 #include "log/clean/clean.h"
+#include "log/damage/doubt.h"
 #include "log/damage/scrub.h"
 #include "log/manifest.h"
 
@@ -11,11 +12,12 @@ enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
     READERS_WAIT_MS = 30000,
+    WITHHOLD_MS = 3000,
     /* After a costly round, the back-off may grow to this multiple of the round's duration. */
     COSTLY_ROUND_FACTOR = 10
 };
 
-/* A replica that is damaged or unverified, has a doubted tail, or whose leader is damaged. */
+/* A replica that is damaged or unverified, has doubted batches, or whose leader is damaged. */
 struct damaged_replica {
     struct repairer *repairer;
     struct partition *partition;
@@ -25,7 +27,8 @@ struct damaged_replica {
     struct backoff backoff;
     struct round_options next;
     int64_t found_ms;
-    int64_t waiting_since_ms; /* for log.verification.timeout.ms */
+    int64_t withholds_until_ms; /* 0: it has withheld nothing yet */
+    int64_t waiting_since_ms;   /* for log.verification.timeout.ms */
     bool is_waiting;
     int64_t hurried_until_ms; /* 0: no reader has waited */
     bool may_be_read;         /* although it is unverified: partition_holds_back_readers() */
@@ -64,12 +67,17 @@ static bool is_damaged(const struct partition *p)
     return log_damage(p->log)->n > 0;
 }
 
+static bool has_doubts(const struct partition *p)
+{
+    return !range_is_empty(log_doubted(p->log));
+}
+
 static bool needs_round(const struct damaged_replica *d)
 {
     const struct log *log = d->partition->log;
 
     return is_damaged(d->partition) || d->next.alerts_leader ||
-           (log_is_verified(log) ? d->next.doubts_tail
+           (log_is_verified(log) ? has_doubts(d->partition)
                                  : log_is_scanned(log) || partition_doubts_start(d->partition) ||
                                        partition_is_hurried(d->partition));
 }
@@ -124,6 +132,7 @@ static void begin_round(struct msg *step)
     q->replica = d;
     q->began = loop_now(q->repairer->ps->owner->loop);
     options = d->next;
+    options.doubted = log_doubted(d->partition->log);
     options.n_failed = d->backoff.failures;
     options.has_timed_out = has_timed_out(d);
     options.is_hurried = !is_background && partition_is_hurried(d->partition);
@@ -168,7 +177,7 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     log_failure(d, state, result->obstacle);
     d->state = state;
     d->next.is_retry &= !result->was_interrupted;
-    d->next.doubts_tail &= !result->is_confirmed;
+    d->next.needs_all_replicas |= result->needs_all_replicas;
     d->next.holds_compaction = result->was_rewritten;
     if (result->equal_below > d->next.equal_below && !is_damaged(d->partition))
         d->next.equal_below = result->equal_below;
@@ -286,7 +295,7 @@ void repair_retry(struct partitions *ps, struct partition *p)
 
     if (!d)
         return;
-    d->next.is_retry = false;
+    d->next.is_retry = d->next.needs_all_replicas = false;
     backoff_reset(&d->backoff);
     schedule_round(d);
     update_replica(d);
@@ -295,7 +304,7 @@ void repair_retry(struct partitions *ps, struct partition *p)
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
 {
     struct damaged_replica *d =
-        is_damaged(p) || !log_is_verified(p->log) ? find_or_add_replica(ps, p) : p->damaged;
+        is_damaged(p) || has_doubts(p) || !log_is_verified(p->log) ? find_or_add_replica(ps, p) : p->damaged;
 
     if (is_damaged(p) && (has_grown || d->state == REPAIR_NONE)) {
         d->found_ms = d->state == REPAIR_NONE ? partitions_now_ms(ps) : d->found_ms;
@@ -307,15 +316,6 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
     } else if (d) {
         update_replica(d);
     }
-}
-
-void repair_check_loaded(struct partitions *ps, struct partition *p)
-{
-    if (p->rep.n > 0 && log_is_verified(p->log) && log_recovered_tail(p->log) < log_end(p->log)) {
-        find_or_add_replica(ps, p)->next.doubts_tail = true;
-        p->damaged->next.tail = log_recovered_tail(p->log);
-    }
-    repair_check(ps, p, false);
 }
 
 bool partition_holds_back_followers(const struct partition *p)
@@ -413,6 +413,25 @@ uint32_t partition_refutations(const struct partition *p)
 
 /* ---- a replica as the source ---- */
 
+int64_t partition_doubted_from(const struct partition *p, int64_t offset, const struct log_range *range)
+{
+    const struct offset_range doubted =
+        range_intersection(log_doubted(p->log), (struct offset_range){offset, INT64_MAX});
+
+    if (range->is_unchecked || (!log_is_verified(p->log) && offset < p->from_disk.end))
+        return offset;
+    return range_is_empty(doubted) ? -1 : doubted.first;
+}
+
+bool partition_withholds_doubted(const struct partitions *ps, struct partition *p)
+{
+    struct damaged_replica *d = p->damaged;
+
+    if (d && d->withholds_until_ms == 0)
+        d->withholds_until_ms = partitions_now_ms(ps) + WITHHOLD_MS;
+    return d && partitions_now_ms(ps) < d->withholds_until_ms;
+}
+
 /* A leader outside the ISR is a new process, whose image still shows what the last one led. */
 bool partition_agrees_with_leader(const struct partition *p)
 {
@@ -432,6 +451,7 @@ struct replica_facts partition_facts(const struct partitions *ps, const struct p
                                   .agrees = partition_agrees_with_leader(p),
                                   .is_verified = log_is_verified(log),
                                   .is_damaged = is_damaged(p),
+                                  .doubted = log_doubted(log),
                                   .may_be_compacted =
                                       log_was_compacted(log) || (!log_is_verified(log) && has_compaction),
                                   .start = log_start(log),

@@ -65,6 +65,11 @@ bool partition_holds_back_followers(const struct partition *p);
 /* True if a follower must not pass over a gap at `offset`: as above, or another replica may have records there. That one goes on, and is
  * compared when it has caught up. */
 bool partition_withholds_gap(const struct partition *p, int64_t offset);
+/* A follower's read from `offset` has found `range`. Returns the offset from which it has to doubt its copy (log/damage/doubt.h), or -1. */
+int64_t partition_doubted_from(const struct partition *p, int64_t offset, const struct log_range *range);
+/* True for a few seconds from the first call on. A comparison or a repair usually ends in that time, so that no follower copies wrong
+ * batches. It can't be awaited, because it may need that follower, or a replica that is down. */
+bool partition_withholds_doubted(const struct partitions *ps, struct partition *p);
 /* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
 bool partition_agrees_with_leader(const struct partition *p);
 struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p);
@@ -76,11 +81,8 @@ void partition_hold_compaction(struct partitions *ps, struct partition *p); /* f
 int64_t partition_damage_age_ms(const struct partitions *ps,
                                 const struct partition *p); /* since it was found */
 struct repairer *repairer_new(struct partitions *ps);
-/* Call it when log_damage() has grown or may have changed, and when the log was scanned. */
+/* Call it when log_damage() has grown or may have changed, when log_doubted() has grown, and when the log was loaded or scanned. */
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown);
-/* The same after a load. No CRC covers a leader epoch beyond the manifest, and with a higher or a lower one a batch could pass for the
- * leader's. So the other replicas have to confirm the batches there, as far as the leader has let the log keep them. */
-void repair_check_loaded(struct partitions *ps, struct partition *p);
 void repair_retry(struct partitions *ps, struct partition *p); /* its metadata has changed */
 /* The leader has sent a batch with a wrong CRC. It checks the batch, and so finds its damage. */
 void repair_alert_leader(struct partitions *ps, struct partition *p);

@@ -52,7 +52,10 @@ static void log_success(const struct repair_round *r, const struct log *log)
     const struct offset_range skip = r->order.skip, offsets = r->order.offsets;
     const int64_t damage_end = r->repair.damage_end < offsets.end ? r->repair.damage_end : offsets.end;
 
-    if (repair_has_skipped(r->pass))
+    if (repair_has_skipped(r->pass) && range_is_empty(r->repair.skip))
+        TRACE(r->ps->io, doubted_offsets_skipped, log_name(log), (long long)skip.first,
+              (long long)skip.end - 1);
+    else if (repair_has_skipped(r->pass))
         TRACE(r->ps->io, damage_skipped, log_name(log), (long long)skip.first, (long long)skip.end - 1);
     else
         TRACE(r->ps->io, damage_repaired, log_name(log), (long long)r->wanted, (long long)damage_end - 1,
@@ -215,6 +218,7 @@ static void ask_next_replica(struct repair_round *r)
         }
         r->others[r->repair.n_others++] = (struct replica_facts){.id = other->id};
     }
+    repair_rank_sources(r->others, r->repair.n_others, r->repair.offsets);
     try_next_pass(r);
 }
 
@@ -271,7 +275,7 @@ static void examine_log(struct replica_reader *reader)
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct partition *p = round_partition(r);
 
-    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || r->options.doubts_tail))
+    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || !range_is_empty(r->options.doubted)))
         comparison_begin(r);
     else
         repair_next_segment(r, 0);

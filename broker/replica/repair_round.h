@@ -26,17 +26,17 @@ enum repair_obstacle {
 };
 
 struct round_options {
-    struct offset_range skip; /* the operator's; empty: none */
-    int64_t tail;             /* where the doubted one begins */
-    bool doubts_tail;         /* repair_check_loaded() */
-    bool compares_records;    /* and not only the start */
-    bool is_hurried;          /* it ends when partition_is_hurried() does */
-    bool holds_compaction;    /* of the logs that it compares */
-    int64_t equal_below;      /* as in struct comparison_case */
-    int n_failed;             /* rounds since anything has changed */
-    bool is_retry;            /* one of them wasn't interrupted */
-    bool alerts_leader;       /* repair_alert_leader() */
-    bool has_timed_out;       /* log.verification.timeout.ms */
+    struct offset_range skip;    /* the operator's; empty: none */
+    struct offset_range doubted; /* log_doubted() when the round began */
+    bool compares_records;       /* and not only the start */
+    bool is_hurried;             /* it ends when partition_is_hurried() does */
+    bool holds_compaction;       /* of the logs that it compares */
+    int64_t equal_below;         /* as in struct comparison_case */
+    int n_failed;                /* rounds since anything has changed */
+    bool needs_all_replicas;     /* as in struct verdict, of one of them */
+    bool is_retry;               /* one of them wasn't interrupted */
+    bool alerts_leader;          /* repair_alert_leader() */
+    bool has_timed_out;          /* log.verification.timeout.ms */
 };
 
 struct round_result {
@@ -47,6 +47,7 @@ struct round_result {
     bool is_confirmed;  /* the start and the records are right */
     bool may_be_read;   /* partition_holds_back_readers() ends */
     bool was_rewritten; /* a log, while it was compared */
+    bool needs_all_replicas;
     int64_t equal_below;
     bool was_compared; /* the running replicas have had time to answer, and none is against a batch */
     enum repair_obstacle obstacle;

@@ -2,6 +2,28 @@
 #include "base/check.h"
 #include "base/cover.h"
 
+bool replica_doubts(const struct replica_facts *replica, struct offset_range offsets)
+{
+    return !range_is_empty(range_intersection(replica->doubted, offsets));
+}
+
+bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets)
+{
+    return replica->is_verified && !replica->is_damaged && !replica_doubts(replica, offsets);
+}
+
+void repair_rank_sources(struct replica_facts *others, int n, struct offset_range offsets)
+{
+    for (int i = 0, n_front = 0; i < n; i++) {
+        const struct replica_facts other = others[i];
+
+        if (replica_vouches_for(&other, offsets)) {
+            others[i] = others[n_front];
+            others[n_front++] = other;
+        }
+    }
+}
+
 bool repair_may_use_source(const struct repair_order *order, const struct replica_facts *source)
 {
     if (order->method == REPAIR_MATCH)
@@ -95,16 +117,31 @@ static bool choose_copy(const struct repair_case *c, struct repair_attempts *a, 
     return false;
 }
 
+/* Returns the doubted offsets that no other replica has reached. Had recovery seen their damage, the log would have ended before it. */
+static struct offset_range find_unreplicated(const struct repair_case *c)
+{
+    struct offset_range rest = {c->hw, c->damage_end};
+
+    for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
+        if (!other->agrees)
+            return (struct offset_range){0};
+        rest.first = other->end > rest.first ? other->end : rest.first;
+    }
+    return range_intersection(rest, range_intersection(c->own.doubted, c->offsets));
+}
+
 static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                         int32_t *sources)
 {
-    if (c->skip.first >= c->skip.end || c->own.id != c->leader || a->n_skips++ > 0)
+    const struct offset_range skip = range_is_empty(c->skip) ? find_unreplicated(c) : c->skip;
+
+    if (range_is_empty(skip) || c->own.id != c->leader || a->n_skips++ > 0)
         return false;
     *order = (struct repair_order){.method = REPAIR_FILL,
                                    .offsets = c->offsets,
                                    .accepts_gaps = c->own.may_be_compacted,
                                    .accepts_diverged = needs_diverged_sources(c),
-                                   .skip = c->skip};
+                                   .skip = skip};
     for (int i = 0; i < c->n_others; i++)
         order->accepts_gaps |= c->others[i].may_be_compacted;
     (void)list_sources(c, 0, order, sources);

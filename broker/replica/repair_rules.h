@@ -5,7 +5,7 @@
  *     REPAIR_MATCH   in a verified log. If the result doesn't match, each other replica in turn gets the first word
  *     REPAIR_FILL    in an unverified log, which has no rows to match, unless it may have been compacted
  *     REPAIR_COPY    from each replica that qualifies
- *     REPAIR_FILL    with the operator's permission to skip offsets
+ *     REPAIR_FILL    that skips offsets: with the operator's permission, or doubted ones that no other replica has reached
  *
  * Always:
  *  1. REPAIR_MATCH waits for no leader and no high watermark. Bytes that match the manifest are right, whoever sends them.
@@ -28,7 +28,11 @@ struct replica_facts {
     int64_t start;   /* -1: not known */
     int64_t end;     /* INT64_MAX: not known */
     int64_t compacted_below;
+    struct offset_range doubted; /* log/damage/doubt.h */
 };
+bool replica_doubts(const struct replica_facts *replica, struct offset_range offsets); /* any of them */
+/* True if its batches there are right whichever disk is bad: they match rows that were made from the right ones. */
+bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets);
 
 struct repair_case {
     struct replica_facts own;
@@ -50,6 +54,8 @@ struct repair_attempts {
     bool has_mismatched, was_interrupted;
 };
 
+/* Moves the replicas that vouch for the offsets to the front. Another may have copied the very batches that are to be replaced. */
+void repair_rank_sources(struct replica_facts *others, int n, struct offset_range offsets);
 /* Chooses the next pass, and writes the ids of its sources, at most n_others. Returns false if nothing is left to try. */
 bool repair_choose(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                    int32_t *sources);

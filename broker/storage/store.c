@@ -1,6 +1,7 @@
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "log/reserve.h"
+#include "log/set_aside.h"
 
 enum { PRODUCERS_SHARE = 8 }; /* producers' state may take an eighth of the node's memory */
 /* A segment takes only 200 bytes of memory, but also four inodes, and time at each start. */
@@ -68,6 +69,8 @@ int64_t store_set_aside_room(const struct store *st, const struct open_log *o)
     const int64_t room = config_int(st->owner->config, C_log_set_aside_max_bytes) -
                          set_aside_files_committed_bytes(st->set_aside, o->stored->dir);
 
+    if (config_int(st->owner->config, C_log_set_aside_retention_ms) == 0)
+        return SET_ASIDE_NOTHING;
     return room > 0 ? room : 0;
 }
 

@@ -18,6 +18,7 @@
 #include "log/clean/map.h"
 #include "log/clean/swap.h"
 #include "log/clean/txns.h"
+#include "log/damage/doubt.h"
 #include "log/damage/scan.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
@@ -121,6 +122,10 @@ enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t sta
     summary = summarize_log(log);
     summary.checkpoint = clean_known_offset(log, checkpoint);
     summary.stable_end = stable_end;
+    /* The keys of another log would remove values of this one. */
+    if (!range_is_empty(log_doubted(log)) && log_doubted(log).first < stable_end &&
+        !log->manifest.may_compact)
+        summary.stable_end = log_doubted(log).first;
     *out = clean_range_of(&summary, c, now_ms);
     summary_drop(log, &summary);
     return E_OK;

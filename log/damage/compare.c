@@ -72,6 +72,7 @@ static void note_mismatch(struct log_compare *c, int64_t offset)
     c->result = COMPARE_DIFFERS;
     c->offset = offset > c->offset ? lower(offset, end - 1) : c->offset;
     c->difference = (struct offset_range){c->offset, end};
+    c->cause = (struct offset_range){c->offset, c->offset + 1};
 }
 
 static void compare_batches(struct log_compare *c, const struct batch_view *own,
@@ -132,7 +133,7 @@ static void end_piece(struct log_compare *c)
 
     if (c->piece.has_headers_crc && c->own_crc != c->piece.headers_crc) {
         c->result = COMPARE_DIFFERS;
-        c->difference = (struct offset_range){c->offset, c->piece.end};
+        c->difference = c->cause = (struct offset_range){c->offset, c->piece.end};
         return;
     }
     c->offset = c->piece.end;
@@ -144,7 +145,7 @@ static void end_piece(struct log_compare *c)
         c->offset = c->piece.end = all.first;
     else
         c->result = keys == KEYS_EQUAL ? COMPARE_EQUAL : COMPARE_DIFFERS;
-    c->difference = all;
+    c->difference = c->cause = all;
 }
 
 static enum err compare_next_batches(struct log_task *task)

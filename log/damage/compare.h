@@ -35,6 +35,7 @@ struct log_compare {
     enum { COMPARE_RUNNING, COMPARE_EQUAL, COMPARE_DIFFERS } result;
     int64_t offset; /* of the next piece. Unless keys are compared, the logs are equal below it */
     struct offset_range difference; /* COMPARE_DIFFERS: what this log has to replace if it is wrong */
+    struct offset_range cause;      /* the part of that which has a batch that differs */
     int64_t bytes_read;             /* of both logs; the caller may reset it */
     /* ---- compare.c's own ---- */
     struct log_task task;

@@ -1,5 +1,6 @@
 #include "log/damage/damage.h"
 #include "base/cover.h"
+#include "log/damage/doubt.h"
 #include "log/log_internal.h"
 
 const struct damage *damage_at_position(const struct segment *s, int64_t at)
@@ -52,6 +53,9 @@ static bool remember_part(struct segment *s, const struct damage *part)
     *d = *part;
     d->next = s->damage;
     s->damage = d;
+    /* No repair follows damage before the log's start, and the row can no longer confirm the other batches. */
+    if (d->first <= d->last && d->last < s->log->start && !s->log->promised && !log_is_lent(s->log))
+        log_add_doubt(s->log, (struct offset_range){s->base, s->row.end});
     return true;
 }
 

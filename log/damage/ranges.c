@@ -58,3 +58,17 @@ void ranges_remove(struct ranges *set, struct heap *heap, struct offset_range r)
     ranges_add(set, heap, before);
     ranges_add(set, heap, after);
 }
+
+struct offset_range range_intersection(struct offset_range a, struct offset_range b)
+{
+    const struct offset_range r = {a.first > b.first ? a.first : b.first, a.end < b.end ? a.end : b.end};
+
+    return range_is_empty(r) ? (struct offset_range){0} : r;
+}
+
+struct offset_range range_span(struct offset_range a, struct offset_range b)
+{
+    if (range_is_empty(a) || range_is_empty(b))
+        return range_is_empty(b) ? a : b;
+    return (struct offset_range){a.first < b.first ? a.first : b.first, a.end > b.end ? a.end : b.end};
+}

@@ -7,6 +7,13 @@ struct offset_range {
     int64_t end; /* the offset after its last */
 };
 
+static inline bool range_is_empty(struct offset_range r)
+{
+    return r.first >= r.end;
+}
+struct offset_range range_intersection(struct offset_range a, struct offset_range b); /* zeroed if empty */
+struct offset_range range_span(struct offset_range a, struct offset_range b); /* the smallest that has both */
+
 struct ranges {
     VECTOR(struct offset_range);
 };

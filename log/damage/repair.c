@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "log/clean/swap.h"
 #include "log/damage/damage.h"
+#include "log/damage/doubt.h"
 #include "log/log_internal.h"
 
 enum { STEP_BYTES = 1 << 20, UNSYNCED_BYTES_MAX = 32 << 20 };
@@ -26,7 +27,8 @@ struct repair {
     struct bytes batch; /* one that is read or made here */
     int64_t bytes_written, bytes_synced;
     struct epochs epochs;
-    struct ranges lost; /* they stay damaged */
+    struct offset_range doubted; /* by a source */
+    struct ranges lost;          /* they stay damaged */
     bool has_skipped, is_compacted, needs_reindex;
     struct log_swap swap;
 };
@@ -386,10 +388,12 @@ static void on_switched(struct log_task *task)
     struct log_damage *state = log_damage_edit(log);
 
     r->outcome = OUTCOME_INSTALLED;
-    if (r->needs_reindex)
+    /* Doubted batches may have brought the producers of another log. */
+    if (r->needs_reindex || !range_is_empty(range_intersection(log_doubted(log), r->range)))
         state->reindex_from = lower(state->reindex_from, r->range.first);
     if (r->order.method == REPAIR_MATCH)
         return;
+    log_add_doubt(log, range_intersection(r->doubted, r->range));
     if (r->is_compacted)
         log_set_compacted(log);
     if (log->config->cleanup_compact)
@@ -503,6 +507,7 @@ void repair_supply(struct repair *r, const struct repair_piece *piece)
     if (!batch_head(piece->batches, &v) && v.last_offset >= r->offset)
         next = v.base_offset > r->offset ? v.base_offset : v.last_offset + 1;
     r->lacking_end = lower(r->lacking_end, next);
+    r->doubted = range_span(r->doubted, piece->doubted);
     r->piece = *piece;
     r->needs_piece = false;
     r->n_asked++;

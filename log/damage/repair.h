@@ -30,7 +30,7 @@ struct repair_order {
     bool prefers_sources;        /* REPAIR_MATCH: to the log's own batches */
     bool accepts_gaps;           /* of a source; otherwise that source lacks the offsets */
     bool accepts_diverged;       /* REPAIR_FILL: sources whose logs may not be a part of the leader's */
-    /* REPAIR_FILL: the operator has given these offsets up. Empty batches replace those that no source has. Other offsets that no source has
+    /* REPAIR_FILL: these offsets are given up. Empty batches replace those that no source has. Other offsets that no source has
      * then stay damaged, and don't end the pass. */
     struct offset_range skip;
 };
@@ -38,6 +38,7 @@ struct repair_order {
 /* What a source has from the offset that it was asked for up to `end`. */
 struct repair_piece {
     int64_t end;
+    struct offset_range doubted; /* by the source */
     bool may_diverge; /* then a batch counts only with the leader epoch that the log expects there */
     bool is_lacking;  /* they are damaged, deleted, or beyond its end */
     /* Unless it lacks them: all that it has there. Lent until the next piece is needed, or the task has ended. */

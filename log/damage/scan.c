@@ -17,6 +17,15 @@ enum err segment_scan_open(struct segment_walk *w, struct segment *s, const stru
     return err;
 }
 
+static bool has_damaged_offsets(const struct segment *s)
+{
+    const struct damage *d = s->damage;
+
+    while (d && d->last < d->first)
+        d = d->next;
+    return d;
+}
+
 enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, enum err err,
                             const struct batch_view *v)
 {
@@ -28,7 +37,7 @@ enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, e
         seen->size = w->at;
         seen->end = w->next;
         err = E_CORRUPT_MESSAGE;
-    } else if (err == E_EOF && segment_has_row(s) && s->size > 0 && !s->damage &&
+    } else if (err == E_EOF && segment_has_row(s) && s->size > 0 && !has_damaged_offsets(s) &&
                !manifest_rows_match(seen, &s->row)) {
         COVER(only_the_manifest_shows_damage);
         damage_add_whole(s);
@@ -231,7 +240,7 @@ static enum err refuse_damaged(struct segment *s)
 }
 
 enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
-                               int64_t *end)
+                               bool accepts_doubt, int64_t *end)
 {
     const int64_t end_max = at + (int64_t)first->len + COLD_SCAN_MAX;
     int64_t size;
@@ -247,7 +256,7 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
     if (err || !s->damage)
         return err;
     /* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's, whose first batches fit by chance. */
-    if (!s->row.compacted && (size == s->row.size || s->preallocated))
+    if ((!s->row.compacted || accepts_doubt) && (size == s->row.size || s->preallocated))
         return walk_headers(s, first, at, end);
     return refuse_damaged(s);
 }

@@ -7,8 +7,8 @@
  *    before a scan has confirmed its headers.
  * 4. A scan for a copy may begin at a row that the segment had earlier. So a follower that lacks little causes a short scan.
  *
- * Limit:  no scan can confirm a segment with known damage. If it has the right size and no gaps, its good batches are still handed out,
- *         because they may be the last copy.
+ * Limit:  no scan can confirm a segment with known damage. If it has the right size, its good batches are still handed out,
+ *         because they may be the last copy. A replica that takes them doubts them (doubt.h).
  * Loop:   the log's.
  * Memory: a segment that segment_check_headers() had to scan keeps a row for each 256 KB, until the next segment is scanned.
  *         The past rows of a segment of 1 GB take less than 2 KB. */
@@ -29,7 +29,7 @@ enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t e
 /* log_limits.checks_header, for a read from `offset` that has found `first` at the position `at`, and ends at *end.
  * It may lower *end. */
 enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
-                               int64_t *end);
+                               bool accepts_doubt, int64_t *end);
 /* Scans the segment at *offset, and advances that to the next one, or to INT64_MAX. It waits for the disk.
  * E_CORRUPT_MESSAGE: the log has damage. */
 enum err log_check_segment(struct log *log, int64_t *offset);

@@ -61,6 +61,8 @@ response
             Records               records?                  0+
             # weir's own, after OwesEpoch: the follower has all records of earlier epochs, and may store this one.
             HasReachedEpoch       bool                      12+   tag=0x7000
+            # weir's own: from this offset on, only the leader's disk vouches for Records (log/damage/doubt.h).
+            DoubtedFrom           int64                     12+   tag=0x7001 default=-1 ignorable
     NodeEndpoints                 []NodeEndpoint            16+   tag=0
         NodeId                    int32                     16+   key entity=brokerId
         Host                      string                    16+

@@ -27,3 +27,5 @@ response
     IsDamaged         bool   0+  tag=4
     MayBeCompacted    bool   0+  tag=5
     HeadersCrc        int64  0+  tag=6 default=-1
+    DoubtedFirst      int64  0+  tag=7
+    DoubtedEnd        int64  0+  tag=8

@@ -95,6 +95,19 @@ static enum err compare_logs(const struct fetch_read *read)
     return answer.verdict == FOLLOW_OUT_OF_RANGE ? E_OFFSET_OUT_OF_RANGE : E_OK;
 }
 
+/* Producers wait for a member of the ISR, so nothing is withheld from it. */
+static void mark_or_withhold_doubted(const struct fetch_read *read, const struct replica *follower)
+{
+    struct fetch_records *records = read->part->records;
+
+    if (records->is_search)
+        return;
+    records->doubted_from = partition_doubted_from(read->partition, read->part->offset, &records->range);
+    if (records->doubted_from >= 0 && !follower->in_isr &&
+        partition_withholds_doubted(read->owner->partitions, read->partition))
+        fetch_part_drop_records(read->part, read->owner->node->heap, read->found);
+}
+
 /* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost those records. */
 static enum err follower_read(const struct fetch_read *read)
 {
@@ -129,8 +142,10 @@ static enum err follower_read(const struct fetch_read *read)
     err = fetch_part_find_records(read, end, part->max_bytes);
     if (err == E_CORRUPT_MESSAGE)
         partition_blocks_follower(read->owner->partitions, p, part->offset);
-    if (part->records)
+    if (part->records) {
         part->records->is_throttled = is_throttled;
+        mark_or_withhold_doubted(read, follower);
+    }
     return err;
 }
 

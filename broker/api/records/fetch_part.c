@@ -70,6 +70,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
                                       .max_bytes = (size_t)max_bytes,
                                       .min_one = true,
                                       .checks_header = must_check_headers(read),
+                                      .accepts_doubt = true,
                                       .aborted = read->reader->reads_committed ? &aborted : NULL};
     struct log_range range;
     enum err err;
@@ -93,6 +94,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     *part->records = (struct fetch_records){.range = range,
                                             .dir = partition_dir(read->owner->partitions, read->partition),
                                             .aborted = aborted,
+                                            .doubted_from = -1,
                                             .is_search = err == E_COLD};
     part->is_idle = false;
     count_records(read->found, part->records, 1);

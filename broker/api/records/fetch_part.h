@@ -10,6 +10,7 @@ struct fetch_records {
     struct log_range range;
     struct store_dir *dir;       /* for reading the range from disk */
     struct aborted_list aborted; /* for read_committed */
+    int64_t doubted_from;        /* for a follower: partition_doubted_from() */
     bool is_search;    /* `range` isn't the records yet, but what the log needs in memory to find them */
     bool is_throttled; /* they count against leader.replication.throttled.rate */
     size_t len;        /* how much of the range the response has */

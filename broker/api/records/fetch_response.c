@@ -147,6 +147,7 @@ static void fill_records(struct response *x, struct fetch_part *part, struct Fet
                                .observer = x->observes ? fetch_tls_observer(r, part) : NULL};
 
     out->records = request_attach_range(r, &range);
+    out->doubted_from = records->doubted_from;
     if (records->aborted.n > 0)
         fill_aborted_transactions(r, &records->aborted, out);
     net_counts_add_read(net_counts(r->net->net), r->net->image, &part->id.topic_id, records->len,

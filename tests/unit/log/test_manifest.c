@@ -26,7 +26,8 @@ static void encode_both(struct run *r, struct log_world *w)
                                .compact_from = 4,
                                .tip = {.generation = 5,
                                        .log_id = 6,
-                                       .active = {{10, 20, 7, 8, 9, 10, 11, true}},
+                                       .active = {{10, 20, 7, 8, 9, 10, 11, true, 18, 19}},
+                                       .doubted = {20, 21},
                                        .snapshot = 12,
                                        .snapshot_crc = 13,
                                        .has_producers = true},
@@ -42,11 +43,12 @@ static void encode_both(struct run *r, struct log_world *w)
                   "02000000000000000100000000000000030000000000000004"
                   "00000006000000000000000501000000000000000c0000000d"
                   "000000000000000a000000000000001400000000000000070000000000000008000000090000000a0000000b01"
+                  "000000120000001300000000000000140000000000000015"
                   "00000001"
                   "000000000000000000000000000000000000000000000000ffffffffffffffff00000000000000000000000002"
                   "000000010000000e0000000000000001"
                   "00000001000000000000000f0000000000000010"
-                  "887b6b19");
+                  "98eef994");
     for (size_t len = 0; len <= b.len; len++) {
         CHECK_EQ(manifest_decode(heap, slice_of(b.p, len), &back), len == b.len);
         manifest_drop(&back);
@@ -57,10 +59,11 @@ static void encode_both(struct run *r, struct log_world *w)
     b.len = 0;
     CHECK_OK(whole_file_read(w->io, WORLD_DIR "/" MANIFEST_CHECKPOINT, FILE_MAX, &b));
     check_hex(&b, "0000aa00000000000000000000000000000000000003"
-                  "887b6b19"
+                  "98eef994"
                   "00000006000000000000000501000000000000000c0000000d"
                   "000000000000000a000000000000001400000000000000070000000000000008000000090000000a0000000b01"
-                  "520f4819");
+                  "000000120000001300000000000000140000000000000015"
+                  "03be9d23");
     bytes_drop(&b);
     manifest_drop(&m);
 }

@@ -172,6 +172,31 @@ TEST(scan, a_copy_gets_nothing_from_a_foreign_file)
     run(&(struct run){.step = 1}, replace_by_foreign_file);
 }
 
+static void replace_by_smaller_batches(struct run *r)
+{
+    struct bytes file;
+    int64_t offset = 0;
+
+    fill(r);
+    bytes_init(&file, io_heap(r->w.io));
+    for (int i = 0; i < BATCHES; i++) {
+        struct bytes b = build_batch(r, i, i / 5, SLICE(""));
+
+        bytes_add(&file, b.p, b.len);
+        bytes_drop(&b);
+    }
+    CHECK_OK(sim_file_put(r->sim, 1, SEGMENT ".log", file.p, file.len));
+    CHECK_EQ(log_check_segment(r->w.log, &offset), E_CORRUPT_MESSAGE);
+    check_damage(r, 0, BATCHES);
+    bytes_drop(&file);
+}
+
+/* Another log's file is damage, also if it has all the offsets, and only bytes are left over. */
+TEST(scan, a_file_with_all_offsets_in_fewer_bytes_is_damaged)
+{
+    run(&(struct run){.step = 1, .value_len = 10}, replace_by_smaller_batches);
+}
+
 static void replace_one_batch(struct run *r)
 {
     static uint8_t value[VALUE_MAX] = {1};

@@ -210,7 +210,7 @@ TEST(replica_log, keeps_the_records_before_a_corrupt_batch)
     CHECK_OK(sim_file_flip(w.sim, 1, segment, sim_file_size(w.sim, 1, segment) - 1, 1));
     weir_node_start(w.v[1]);
     CHECK(sim_run(w.sim, weir_node_up, w.v[1], 20000 * NS_PER_MS));
-    three_nodes_run(&w, 2000);
+    three_nodes_run(&w, 6000); /* the leader first tries to repair the segment */
     weir_node_crash(w.v[0], SIM_PROCESS);
     three_nodes_run(&w, 5000);
     CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));

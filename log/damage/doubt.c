@@ -1,0 +1,36 @@
+#include "log/damage/doubt.h"
+#include "base/check.h"
+#include "base/cover.h"
+#include "log/log_internal.h"
+#include "log/set_aside.h"
+
+struct offset_range log_doubted(const struct log *log)
+{
+    return range_intersection(log->manifest.doubted, (struct offset_range){log->start, log->end});
+}
+
+void log_add_doubt(struct log *log, struct offset_range offsets)
+{
+    ASSERT(!log_is_lent(log));
+    log->manifest.doubted = range_span(log->manifest.doubted, offsets);
+}
+
+/* As a rule, the doubt ends before a checkpoint has saved it. */
+void log_end_doubt(struct log *log, int64_t below)
+{
+    ASSERT(!log_is_lent(log));
+    log->manifest.doubted = range_intersection(log_doubted(log), (struct offset_range){below, INT64_MAX});
+    log->manifest.dirty |= !range_is_empty(log->manifest.tip.doubted);
+}
+
+enum err log_refute_doubted(struct log *log, struct offset_range *refuted, int64_t set_aside_room)
+{
+    struct offset_range lost = range_intersection(log_doubted(log), *refuted);
+
+    if (range_is_empty(lost))
+        return E_OK;
+    COVER(doubted_batches_are_refuted);
+    lost.end = log_doubted(log).end;
+    *refuted = range_span(*refuted, lost);
+    return log_set_aside(log, lost, lost.end, set_aside_room);
+}

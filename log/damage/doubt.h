@@ -1,0 +1,21 @@
+/* The batches of a log for which only a disk vouches.
+ *
+ * Nothing in a batch names its log. So a bad disk can show valid batches of another log, with fitting offsets and leader epochs. A row of
+ * the manifest exposes them, but only if it was made from the right batches.
+ *
+ * 1. A batch is doubted if recovery has found it beyond the manifest, or if its row can never be checked again.
+ * 2. So is the copy of a batch that its source doubted, or couldn't check against a row. A copy never counts for more than its original.
+ * 3. Only a comparison with the other replicas ends the doubt. No row is saved without it, so it survives restarts.
+ * 4. Doubted batches that lose the comparison are set aside: if two disks contradict each other, the wrong one may have won.
+ *
+ * Loop:   the log's.
+ * Memory: one range, which may include batches that needn't be doubted. */
+#pragma once
+#include "log/log.h"
+
+struct offset_range log_doubted(const struct log *log); /* empty as a rule */
+void log_add_doubt(struct log *log, struct offset_range offsets);
+void log_end_doubt(struct log *log, int64_t below);
+/* Call it on a lent log before *refuted becomes damage. If it has doubted offsets, it grows by all later ones, as recovery believes nothing
+ * after a bad batch, and they are set aside. E_FULL: they have to stay. */
+enum err log_refute_doubted(struct log *log, struct offset_range *refuted, int64_t set_aside_room);

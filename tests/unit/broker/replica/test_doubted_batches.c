@@ -1,0 +1,268 @@
+/* A disk shows valid batches of another log, with fitting offsets and leader epochs (log/damage/doubt.h). On whole nodes. */
+#include "base/codec.h"
+#include "proto/bigend.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+#define FOLDER  "/data/0/t-0"
+#define SEGMENT FOLDER "/00000000000000000000.log"
+enum { SETTLE_MS = 20000, CHECKPOINT_MS = 62000, SEGMENT_BYTES = 4096 };
+
+struct cluster {
+    struct three_nodes nodes;
+    struct uuid topic;
+    int n_replicas;
+};
+
+static void cluster_init(struct cluster *c, int n_replicas, const char *policy)
+{
+    three_nodes_init(&c->nodes, 1);
+    c->n_replicas = n_replicas;
+    c->topic = three_nodes_topic(&c->nodes, 1, n_replicas, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&c->nodes, "cleanup.policy", policy);
+}
+
+static void produce(struct cluster *c, int n_batches)
+{
+    for (int i = 0; i < n_batches; i++)
+        three_nodes_produce(&c->nodes, 0, c->topic, 0, 1);
+    three_nodes_run(&c->nodes, 2000);
+}
+
+/* `nodes` has a digit for each. */
+static void kill_nodes(struct cluster *c, const char *nodes)
+{
+    for (; *nodes; nodes++)
+        weir_node_crash(c->nodes.v[*nodes - '0'], SIM_PROCESS);
+}
+
+static void stop_nodes(struct cluster *c, const char *nodes)
+{
+    for (const char *at = nodes; *at; at++)
+        weir_node_stop(c->nodes.v[*at - '0']);
+    for (; *nodes; nodes++)
+        CHECK(sim_run(c->nodes.sim, weir_node_over, c->nodes.v[*nodes - '0'], 3 * SETTLE_MS * NS_PER_MS));
+}
+
+static void start_nodes(struct cluster *c, const char *nodes)
+{
+    for (; *nodes; nodes++)
+        weir_node_start(c->nodes.v[*nodes - '0']);
+    three_nodes_run(&c->nodes, SETTLE_MS);
+}
+
+static void update_crc(uint8_t *batch, size_t len)
+{
+    put_be32(batch + BATCH_MAGIC_AT + 1, crc32c(0, batch + BATCH_CRC_FROM, len - BATCH_CRC_FROM));
+}
+
+/* Gives node 0 foreign batches at these offsets. All batches have one record, and the same size. */
+static void put_foreign_batches(struct cluster *c, size_t first, size_t end)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    struct batch_view v;
+    size_t len;
+
+    CHECK_OK(sim_file_read(c->nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &len));
+    CHECK_OK(batch_view(slice_of(bytes, len), &v));
+    for (size_t offset = first; offset < end; offset++) {
+        uint8_t *batch = memmove(bytes + offset * v.len, bytes, v.len);
+
+        put_be64(batch, offset);
+        batch[v.len - 2]++;
+        update_crc(batch, v.len);
+    }
+    CHECK_OK(sim_file_put(c->nodes.sim, 1, SEGMENT, bytes, len > end * v.len ? len : end * v.len));
+}
+
+struct digest {
+    struct sim *sim;
+    int node;
+    const char *prefix;
+    uint32_t sum;
+};
+
+static void add_file(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    struct digest *d = arg;
+    uint8_t bytes[SEGMENT_BYTES];
+    struct slice rest = slice_of(bytes, 0);
+    struct batch_view v;
+
+    if (!strstr(path, d->prefix) || strcmp(path + strlen(path) - strlen(".log"), ".log") != 0)
+        return;
+    CHECK_OK(sim_file_read(d->sim, d->node, path, 0, bytes, sizeof(bytes), &rest.len));
+    while (!batch_next(&rest, &v))
+        d->sum += v.count > 0 ? crc32c(0, v.p, v.len) : 0;
+}
+
+/* Of the records in some files of node i, wherever it has rolled. */
+static uint32_t digest_files(struct cluster *c, int i, const char *prefix)
+{
+    struct digest d = {.sim = c->nodes.sim, .node = i + 1, .prefix = prefix};
+
+    sim_files(d.sim, d.node, "/data/0", add_file, &d);
+    return d.sum;
+}
+
+static void check_all_have_and_drop(struct cluster *c, uint32_t digest)
+{
+    for (int i = 0; i < c->n_replicas; i++)
+        CHECK_EQ(digest_files(c, i, FOLDER), digest);
+    three_nodes_drop(&c->nodes);
+}
+
+/* Batches that appear after a clean stop reach no replica. */
+TEST(doubted_batches, nothing_follows_a_clean_stop)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    stop_nodes(&c, "012");
+    put_foreign_batches(&c, 3, 5);
+    start_nodes(&c, "012");
+    check_all_have_and_drop(&c, good);
+}
+
+/* A longer file of another log doesn't lengthen this one, although a batch ends just where the manifest does. */
+TEST(doubted_batches, nothing_follows_a_foreign_batch_within_the_manifest)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 3);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 0, 5);
+    start_nodes(&c, "012");
+    check_all_have_and_drop(&c, good);
+}
+
+static void produce_two_keys(struct cluster *c)
+{
+    struct ProduceRequest *in = three_nodes_produce_in(&c->nodes, 0, c->topic, 0, 1, 2);
+    const struct slice batch = in->topic_data.v[0].partition_data.v[0].records;
+
+    *(uint8_t *)memrchr(batch.p, 'k', batch.len) = 'j';
+    update_crc(batch.p, batch.len);
+    (void)three_nodes_request(&c->nodes, 0, in);
+    three_nodes_run(&c->nodes, 2000);
+}
+
+/* Only a replica that lags can repair the compacted log of its leader. It catches up through the damaged segment, and is then copied. */
+TEST(doubted_batches, a_damaged_leader_lets_its_only_source_catch_up)
+{
+    struct cluster c;
+
+    cluster_init(&c, 2, "compact");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "1");
+    produce_two_keys(&c);
+    stop_nodes(&c, "1");
+    produce(&c, 1);
+    three_nodes_set(&c.nodes, "segment.ms", "1000");
+    produce(&c, 1);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS); /* compaction takes a record out of the first batch */
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
+    start_nodes(&c, "1");
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 1);
+    three_nodes_drop(&c.nodes);
+}
+
+static const char *const policies[] = {"delete", "compact"};
+
+/* A foreign tail wins the election by its length. The others refute its beginning, and none of it stays. */
+TEST_EACH(doubted_batches, a_refuted_tail_goes_as_a_whole, policies)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, *row);
+    three_nodes_set(&c.nodes, "min.compaction.lag.ms", "86400000");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 1, 5);
+    start_nodes(&c, "012");
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped), 1);
+    check_all_have_and_drop(&c, good);
+}
+
+/* One replica that has received the batches itself refutes the other's tail, even if that was checkpointed and loaded again meanwhile. */
+TEST(doubted_batches, the_doubt_survives_a_restart)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, 2, "delete");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "0");
+    three_nodes_run(&c.nodes, SETTLE_MS);
+    stop_nodes(&c, "1");
+    put_foreign_batches(&c, 1, 2);
+    start_nodes(&c, "0");
+    stop_nodes(&c, "0");
+    start_nodes(&c, "01");
+    check_all_have_and_drop(&c, good);
+}
+
+/* Nobody can tell which of two tails is right. The replicas become equal, and the other version is kept for the operator. */
+TEST(doubted_batches, the_loser_of_a_tie_is_set_aside)
+{
+    struct cluster c;
+    uint32_t good, foreign;
+
+    cluster_init(&c, 2, "delete");
+    produce(&c, 3);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 0, 3);
+    foreign = digest_files(&c, 0, FOLDER);
+    good = digest_files(&c, 1, FOLDER);
+    start_nodes(&c, "012");
+    CHECK_EQ(digest_files(&c, 1, "weir-set-aside.committed."), good);
+    check_all_have_and_drop(&c, foreign);
+}
+
+/* A follower copies a foreign tail while the intact replica is away. The two don't outvote it when it returns. */
+TEST(doubted_batches, a_copy_is_no_second_vote)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    three_nodes_set(&c.nodes, "unclean.leader.election.enable", "true");
+    stop_nodes(&c, "2");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "0");
+    stop_nodes(&c, "1");
+    put_foreign_batches(&c, 1, 3);
+    start_nodes(&c, "02");
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    CHECK_EQ(digest_files(&c, 2, FOLDER), digest_files(&c, 0, FOLDER));
+    start_nodes(&c, "1");
+    check_all_have_and_drop(&c, good);
+}
+
+/* Other damage hides a foreign batch from the leader's row. A follower that has copied it gets the right one later. */
+TEST(doubted_batches, a_copy_from_a_damaged_segment_is_compared)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 2);
+    stop_nodes(&c, "2");
+    produce(&c, 2);
+    good = digest_files(&c, 0, FOLDER);
+    stop_nodes(&c, "1");
+    put_foreign_batches(&c, 2, 3);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
+    start_nodes(&c, "2");
+    start_nodes(&c, "1");
+    check_all_have_and_drop(&c, good);
+}

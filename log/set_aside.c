@@ -19,8 +19,9 @@ bool set_aside_parse(const char *name, struct set_aside_file *out)
     if (!slice_cut(&rest, '.', &prefix) || !slice_is(prefix, PREFIX) || !slice_cut(&rest, '.', &state) ||
         !slice_cut(&rest, '.', &time) || !slice_cut(&rest, '.', &id))
         return false;
-    if (rest.len < BASE_DIGITS + strlen(".log"))
+    if (rest.len <= BASE_DIGITS + strlen(".log"))
         return false;
+    out->partition = slice_of(rest.p, rest.len - strlen(".") - BASE_DIGITS - strlen(".log"));
     out->first_offset = strtoll(name + strlen(name) - strlen(".log") - BASE_DIGITS, NULL, 10);
     out->state = 0;
     while (out->state < SET_ASIDE_STATES && !slice_is(state, STATE_NAMES[out->state]))

@@ -25,6 +25,7 @@ struct set_aside_file {
     enum set_aside_state state;
     int64_t time_ms;
     struct uuid topic_id;
+    struct slice partition; /* <topic>-<partition>; a part of the name */
     int64_t first_offset;
 };
 bool set_aside_parse(const char *name, struct set_aside_file *out); /* false: it is another file's name */

@@ -137,7 +137,8 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->unreachable_leaders = (struct ids){status->unreachable_leaders.v, status->unreachable_leaders.n};
     b->omits_logs = status->leaderless_logs.n >= LOG_REPORTS_MAX;
     b->metadata_damaged = status->metadata_damaged;
-    b->committed_set_aside = status->committed_set_aside;
+    b->committed_set_aside =
+        (struct view_names){status->committed_set_aside.v, status->committed_set_aside.n};
     b->unconfirmed_set_aside = status->unconfirmed_set_aside;
     b->unverified_replicas = status->unverified_replicas;
     b->replicas_in_repair = status->replicas_in_repair;

@@ -308,6 +308,7 @@ static void repairs_check(struct examination *x)
 {
     const struct view *v = x->view;
     struct subjects s = {0}, unverified = {0}, metadata = {0}, set_aside = {0}, unconfirmed = {0};
+    struct subjects truncated = {0};
     int n = 0;
 
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
@@ -324,7 +325,10 @@ static void repairs_check(struct examination *x)
             SUBJECT_PRINTF(x, &unverified, "%d", b->id);
         if (b->metadata_damaged)
             subject_add(&metadata, SLICE(node_name(x, b)));
-        if (b->committed_set_aside)
+        for (int i = 0; i < b->committed_set_aside.n; i++)
+            SUBJECT_PRINTF(x, &truncated, "%.*s on broker %d", (int)b->committed_set_aside.v[i].len,
+                           b->committed_set_aside.v[i].p, b->id);
+        if (b->committed_set_aside.n > 0)
             subject_add(&set_aside, SLICE(node_name(x, b)));
         if (b->unconfirmed_set_aside)
             subject_add(&unconfirmed, SLICE(node_name(x, b)));
@@ -334,7 +338,7 @@ static void repairs_check(struct examination *x)
                     (struct values){n, subjects_text(x->arena, &s), NULL});
     add_cause(x, FINDING_REPLICAS_UNVERIFIED, &unverified, NULL);
     add_cause(x, FINDING_METADATA_DAMAGED, &metadata, NULL);
-    add_cause(x, FINDING_RECORDS_SET_ASIDE, &set_aside, NULL);
+    add_cause(x, FINDING_RECORDS_SET_ASIDE, &set_aside, subjects_text(x->arena, &truncated));
     add_cause(x, FINDING_UNCONFIRMED_SET_ASIDE, &unconfirmed, NULL);
 }
 

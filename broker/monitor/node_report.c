@@ -1,4 +1,5 @@
 #include "broker/monitor/node_report.h"
+#include "base/text.h"
 #include "base/trace.h"
 #include "broker/controller/control.h"
 #include "broker/coordinator/coordinator.h"
@@ -46,6 +47,17 @@ static int32_t *ids_copy(struct arena *a, const int32_t *v, int n)
     return copy;
 }
 
+static void add_set_aside(struct node_report *r, struct slice partitions)
+{
+    VECTOR(struct slice) names = {0};
+    struct slice name;
+
+    while (partitions.len > 0 && slice_cut(&partitions, '/', &name))
+        *vector_add(&r->arena, &names) = arena_copy(&r->arena, name);
+    r->out.committed_set_aside.v = names.v;
+    r->out.committed_set_aside.n = names.n;
+}
+
 static void add_ailments(struct node_report *r, const struct node *node, int64_t now,
                          const struct ailment_summary *s)
 {
@@ -53,7 +65,7 @@ static void add_ailments(struct node_report *r, const struct node *node, int64_t
 
     out->limits_reached = limits_reached(node, now);
     out->metadata_damaged = trace_count(io_trace(node->io), TR_metadata_log_damaged) > 0;
-    out->committed_set_aside = node->set_aside_committed_bytes > 0;
+    add_set_aside(r, s->set_aside);
     out->unconfirmed_set_aside = node->set_aside_bytes > node->set_aside_committed_bytes;
     out->full_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));
     out->hanging_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));

@@ -72,3 +72,9 @@ void report_replica_damage(struct node *node, struct partition_id partition, enu
 {
     report_ailment(node, (struct ailment_report){.about = ABOUT_REPLICA, .replica = {partition, damage}});
 }
+
+void report_set_aside(struct node *node, const char *dir, struct slice partitions)
+{
+    report_ailment(node, (struct ailment_report){.about = ABOUT_SET_ASIDE,
+                                                 .set_aside = {dir, heap_str(node->heap, partitions)}});
+}

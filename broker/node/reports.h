@@ -97,13 +97,21 @@ struct damage_report {
     enum replica_damage damage;
 };
 
-/* The message of these three functions. The receiver frees it. */
+/* The partitions of which a log directory has set aside committed records. */
+struct set_aside_report {
+    const char *dir;  /* lives as long as the node */
+    char *partitions; /* a slash follows each name; the receiver frees it */
+};
+void report_set_aside(struct node *node, const char *dir, struct slice partitions);
+
+/* The message of these four functions. The receiver frees it. */
 struct ailment_report {
     struct report report;
-    enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA } about;
+    enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_SET_ASIDE } about;
     union {
         struct directory_health directory;
         struct leader_health leader;
         struct damage_report replica;
+        struct set_aside_report set_aside;
     };
 };

@@ -15,6 +15,7 @@ struct ailment_reports {
     struct loop *loop;
     VECTOR(struct directory_health) directories;
     VECTOR(struct unreachable_leader) leaders;
+    VECTOR(struct set_aside_report) set_aside;
     struct map damaged;    /* partition id → struct damage_report, oldest first */
     struct map unverified; /* likewise */
     void (*changed)(void *arg);
@@ -47,6 +48,18 @@ static void set_leader(struct ailment_reports *a, const struct leader_health *he
         vector_remove(&a->leaders, i, 1);
         TRACE(a->io, leader_reachable, health->id);
     }
+}
+
+static void note_set_aside(struct ailment_reports *a, const struct set_aside_report *now)
+{
+    int i = 0;
+
+    while (i < a->set_aside.n && a->set_aside.v[i].dir != now->dir)
+        i++;
+    if (i == a->set_aside.n)
+        (void)vector_add(a->heap, &a->set_aside);
+    heap_free(a->heap, a->set_aside.v[i].partitions);
+    a->set_aside.v[i] = *now;
 }
 
 static void list_replica(struct ailment_reports *a, struct map *list, const struct damage_report *now,
@@ -90,6 +103,10 @@ static void report_receive(struct msg *msg)
         break;
     case ABOUT_REPLICA:
         is_urgent = set_replica(a, &r->replica);
+        break;
+    case ABOUT_SET_ASIDE:
+        note_set_aside(a, &r->set_aside);
+        is_urgent = false;
         break;
     }
     heap_free(a->heap, r);
@@ -175,11 +192,15 @@ void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
 struct ailment_summary ailment_reports_summary(const struct ailment_reports *a, struct arena *arena)
 {
     struct directory_health *dirs = arena_alloc(arena, (size_t)a->directories.n * sizeof(*dirs));
+    const char *set_aside = "";
 
+    for (int i = 0; i < a->set_aside.n; i++)
+        set_aside = arena_printf(arena, "%s%s", set_aside, a->set_aside.v[i].partitions);
     for (int i = 0; i < a->directories.n; i++)
         dirs[i] = a->directories.v[i];
     return (struct ailment_summary){.dirs = dirs,
                                     .n_dirs = a->directories.n,
+                                    .set_aside = SLICE(set_aside),
                                     .unreachable_leaders = {copy_leader_ids(a, arena), a->leaders.n}};
 }
 
@@ -210,6 +231,9 @@ void ailment_reports_drop(struct ailment_reports *a)
         heap_free(a->heap, r);
     map_each (struct damage_report, r, &a->unverified)
         heap_free(a->heap, r);
+    for (int i = 0; i < a->set_aside.n; i++)
+        heap_free(a->heap, a->set_aside.v[i].partitions);
+    vector_drop(a->heap, &a->set_aside);
     map_drop(&a->damaged);
     map_drop(&a->unverified);
     vector_drop(a->heap, &a->directories);

@@ -22,6 +22,7 @@ void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
 struct ailment_summary {
     const struct directory_health *dirs;
     int n_dirs;
+    struct slice set_aside; /* set_aside_report.partitions of all directories */
     struct ids unreachable_leaders;
 };
 struct ailment_summary ailment_reports_summary(const struct ailment_reports *a, struct arena *arena);

@@ -1,4 +1,5 @@
 /* A check of one directory:  list_files() in the pool ─► choose_files() on the loop ─► remove_files() in the pool */
+#include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "log/set_aside.h"
 #include <stdlib.h>
@@ -50,6 +51,7 @@ static void add_if_set_aside(void *arg, const char *name, bool is_dir)
 
     if (is_dir || !set_aside_parse(name, &found.name))
         return;
+    found.name.partition = arena_copy(&d->arena, found.name.partition);
     found.path = arena_printf(&d->arena, "%s/%s", d->dir->path, name);
     *vector_add(&d->arena, &d->files) = found;
 }
@@ -129,6 +131,27 @@ static bool has_expired(const struct serving_loop *owner, const struct set_aside
            !image_topic_by_id(owner->image, f->topic_id);
 }
 
+static void report_partitions(struct checked_dir *d)
+{
+    enum { NAMES_MAX = 1000 };
+    struct bytes names;
+    struct map seen;
+
+    bytes_init(&names, d->all->node->heap);
+    map_init(&seen, names.heap, 0);
+    for (int i = 0; i < d->files.n && seen.count < NAMES_MAX; i++) {
+        struct set_aside_file *f = &d->files.v[i].name;
+
+        if (!d->files.v[i].is_due && f->state == SET_ASIDE_COMMITTED && !map_get(&seen, f->partition)) {
+            map_put(&seen, f->partition, f);
+            bytes_printf(&names, "%.*s/", (int)f->partition.len, f->partition.p);
+        }
+    }
+    report_set_aside(d->all->node, d->dir->path, names.len > 0 ? bytes_slice(&names) : SLICE(""));
+    map_drop(&seen);
+    bytes_drop(&names);
+}
+
 /* Sets is_due, and counts the files that stay. */
 static void choose_files(struct checked_dir *d)
 {
@@ -150,6 +173,8 @@ static void choose_files(struct checked_dir *d)
             bytes -= f->bytes;
         }
     }
+    if (committed > 0 || d->committed_bytes > 0)
+        report_partitions(d);
     owner->node->set_aside_bytes += bytes - atomic_exchange(&d->bytes, bytes);
     owner->node->set_aside_committed_bytes += committed - atomic_exchange(&d->committed_bytes, committed);
 }

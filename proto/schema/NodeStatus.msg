@@ -4,8 +4,8 @@
 # LimitsReached has the bits of enum node_limit. The directories are given by their paths.
 # A group may have several entries in ShareGroups, which add up. Lag is -1 in those that count deliveries.
 # FollowsKafka is true if the last active controller that the node knew is Apache Kafka.
-# CommittedSetAside is true while a log directory has committed records that a replica has truncated (log/set_aside.h).
-# UnconfirmedSetAside is the same for records that aren't known to be committed.
+# CommittedSetAside names the partitions of which a log directory has committed records that a replica has truncated (log/set_aside.h).
+# UnconfirmedSetAside is true while it has such records that aren't known to be committed.
 api NodeStatus key=28674 versions=0 flexible=0+ listeners=broker,controller
 
 request
@@ -50,7 +50,7 @@ response
         StuckRecords    int64           0+
         StuckReason     string          0+
     FollowsKafka        bool            0+  tag=13
-    CommittedSetAside   bool            0+  tag=14
+    CommittedSetAside   []string        0+  tag=14
     # Only with Brief: what this broker has of partitions that wait for a comparison of logs.
     LeaderlessLogs      []LeaderlessLog  0+  tag=15
         Topic           string          0+  entity=topicName

@@ -85,7 +85,7 @@ def test_records_that_a_forced_election_has_dropped_are_produced_again(site):
     site.acknowledged["orders"] = before
     site.check_served()
     site.start().wait_in_sync()
-    assert "CRITICAL" in site.wait_for_status("set aside")
+    assert "CRITICAL" in site.wait_for_status("no longer have (orders-0 on broker")
     follow(site, "Records were set aside")
     assert list(site.read("orders").values()) == everything
     site.check_healed()

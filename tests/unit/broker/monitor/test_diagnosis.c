@@ -128,7 +128,10 @@ static void records_lost(struct world *w)
 }
 static void records_set_aside(struct world *w)
 {
-    w->brokers[1].committed_set_aside = true;
+    static struct slice partition;
+
+    partition = SLICE("t-0");
+    w->brokers[1].committed_set_aside = (struct view_names){&partition, 1};
 }
 
 static void metadata_damaged(struct world *w)
@@ -206,7 +209,8 @@ static const struct {
      "`weir scrub --topic t --partition 0 --skip 1470-1499 -b h:1`"},
     {metadata_damaged, VERDICT_CRITICAL, "broker 2 found damage in its metadata log", "metadata.log.dir"},
     {records_set_aside, VERDICT_CRITICAL,
-     "broker 2 has set aside possibly acknowledged records that their partitions no longer have",
+     "broker 2 has set aside possibly acknowledged records that their partitions no longer have (t-0 on "
+     "broker 2)",
      "weir-set-aside.committed.*"},
     {group_lags, VERDICT_WARNING, "consumer group billing falls further behind",
      "`weir consumer-groups --describe --group billing -b h:1`"},

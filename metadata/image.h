@@ -89,9 +89,7 @@ struct image_partition {
     int32_t leader; /* -1: none */
     int32_t leader_epoch;
     int32_t partition_epoch;
-    /* The last leader epoch in which it was recovering from an unclean election; 0: none is known. No snapshot has this, so nodes may
-     * differ in it. Only alarms may depend on it. */
-    int32_t unclean_epoch;
+    int32_t unclean_epoch; /* as in struct record_partition */
     uint16_t n_replicas, n_isr, n_removing, n_adding, n_elr, n_last_elr;
     bool recovering;
     int32_t ids[];

@@ -167,6 +167,7 @@ static int16_t write_partition(const struct record_partition *r, struct Partitio
     m->leader_epoch = r->leader_epoch;
     m->partition_epoch = r->partition_epoch;
     m->leader_recovery_state = r->recovering;
+    m->unclean_epoch = r->unclean_epoch;
     LIST_WRITE(m->replicas, r->replicas);
     LIST_WRITE(m->isr, r->isr);
     LIST_WRITE(m->removing_replicas, r->removing);
@@ -185,6 +186,7 @@ static bool read_partition(const struct PartitionRecord *m, struct record_partit
                                    .leader = m->leader,
                                    .leader_epoch = m->leader_epoch,
                                    .partition_epoch = m->partition_epoch,
+                                   .unclean_epoch = m->unclean_epoch,
                                    .recovering = m->leader_recovery_state != 0,
                                    .replicas = IDS(m->replicas),
                                    .isr = IDS(m->isr),
@@ -204,6 +206,7 @@ static int16_t write_partition_change(const struct record_partition_change *r,
     m->partition_id = r->index;
     m->leader = r->leader;
     m->leader_recovery_state = r->recovering;
+    m->unclean_epoch = r->unclean_epoch;
     LIST_WRITE(m->replicas, r->replicas);
     LIST_WRITE(m->isr, r->isr);
     LIST_WRITE(m->removing_replicas, r->removing);
@@ -221,6 +224,7 @@ static bool read_partition_change(const struct PartitionChangeRecord *m, struct 
     *r = (struct record_partition_change){.topic = m->topic_id,
                                           .index = m->partition_id,
                                           .leader = m->leader,
+                                          .unclean_epoch = m->unclean_epoch,
                                           .recovering = m->leader_recovery_state,
                                           .replicas = IDS_MAYBE(m->replicas),
                                           .isr = IDS_MAYBE(m->isr),

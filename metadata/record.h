@@ -71,6 +71,9 @@ struct record_partition {
     int32_t leader; /* -1: none */
     int32_t leader_epoch;
     int32_t partition_epoch;
+    /* The last leader epoch that may lack committed records, after an unclean election or without a witness that was given up; 0: none.
+     * Kafka and weir 0.1.0 leave it out of their snapshots, so only alarms may depend on it. */
+    int32_t unclean_epoch;
     bool recovering; /* LeaderRecoveryState: elected uncleanly */
     struct ids replicas;
     struct ids isr;
@@ -97,7 +100,8 @@ struct record_partition_change {
     struct uuid topic;
     int32_t index;
     int32_t leader;
-    int8_t recovering; /* -1: unchanged */
+    int32_t unclean_epoch; /* 0: unchanged, unless the partition is recovering */
+    int8_t recovering;     /* -1: unchanged */
     /* The record has replicas but no directories, and `dirs` is all zeros. If the number of replicas stays, so do their directories.
      * Otherwise Kafka can replay the record only if no directory was known before. */
     bool omits_dirs;

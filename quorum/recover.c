@@ -105,6 +105,7 @@ static void append_raised_numbers(struct quorum_files *d, struct image *newest, 
         arena_reset(&lists);
         witnesses_give_up(&lists, &r.partition, lost);
         r.partition.leader_epoch = raised_epoch(r.partition.leader_epoch, changes);
+        r.partition.unclean_epoch = r.partition.leader_epoch; /* the ISR may be an old one, too */
         r.partition.partition_epoch = raised_epoch(r.partition.partition_epoch, changes);
         add_record(&x, &r);
     }

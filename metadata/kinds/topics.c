@@ -22,8 +22,7 @@ static uint16_t put_ids(int32_t **at, struct ids ids)
     return (uint16_t)ids.n;
 }
 
-static struct image_partition *partition_make(struct free_list *fl, const struct record_partition *r,
-                                              const struct image_partition *old)
+static struct image_partition *partition_make(struct free_list *fl, const struct record_partition *r)
 {
     size_t n = (size_t)(r->replicas.n + r->isr.n + r->removing.n + r->adding.n + r->elr.n + r->last_elr.n);
     size_t dirs = (size_t)r->dirs.n * sizeof(struct uuid);
@@ -38,7 +37,7 @@ static struct image_partition *partition_make(struct free_list *fl, const struct
     p->leader_epoch = r->leader_epoch;
     p->partition_epoch = r->partition_epoch;
     p->recovering = r->recovering;
-    p->unclean_epoch = r->recovering ? r->leader_epoch : old ? old->unclean_epoch : 0;
+    p->unclean_epoch = r->unclean_epoch;
     at = p->ids;
     p->n_replicas = put_ids(&at, r->replicas);
     p->n_isr = put_ids(&at, r->isr);
@@ -270,6 +269,7 @@ void partition_record(const struct image_topic *t, const struct image_partition 
     r->leader_epoch = p->leader_epoch;
     r->partition_epoch = p->partition_epoch;
     r->recovering = p->recovering;
+    r->unclean_epoch = p->unclean_epoch;
     r->replicas = next_ids(&at, p->n_replicas);
     r->isr = next_ids(&at, p->n_isr);
     r->removing = next_ids(&at, p->n_removing);
@@ -321,6 +321,10 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
     }
     if (c->recovering >= 0)
         p->recovering = c->recovering > 0;
+    if (p->recovering)
+        p->unclean_epoch = p->leader_epoch;
+    if (c->unclean_epoch > 0)
+        p->unclean_epoch = c->unclean_epoch;
     if (c->isr.n >= 0)
         p->isr = c->isr;
     if (c->removing.n >= 0)
@@ -448,7 +452,7 @@ static void put_partition(struct image *i, struct free_list *fl, const struct re
 
     ASSERT(t && r->index >= 0 && (uint32_t)r->index <= t->partitions.count);
     before = t->partitions.count;
-    pmap_put(&t->partitions, fl, &partition_make(fl, r, image_partition(t, r->index))->ref);
+    pmap_put(&t->partitions, fl, &partition_make(fl, r)->ref);
     while ((next = (const struct early_partition *)pmap_get(
                 &i->early_partitions, partition_key_write(key, t->id, (int32_t)t->partitions.count)))) {
         next->partition->ref.refs++;
@@ -483,7 +487,7 @@ void replay_partition(struct image *i, struct free_list *fl, const struct meta_r
     early = heap_alloc(fl->heap, sizeof(*early));
     early->ref.refs = 1;
     (void)partition_key_write(early->key, p->topic, p->index);
-    early->partition = partition_make(fl, p, NULL);
+    early->partition = partition_make(fl, p);
     pmap_put(&i->early_partitions, fl, &early->ref);
 }
 

@@ -11,3 +11,5 @@ data PartitionChangeRecord metadata=5 versions=0-2 flexible=0+
     Directories             []uuid   1+  null=1+ tag=8@1+ default=null
     EligibleLeaderReplicas  []int32  2+  null=2+ tag=6@2+ default=null entity=brokerId
     LastKnownElr            []int32  2+  null=2+ tag=7@2+ default=null entity=brokerId
+    # weir's own: record_partition.unclean_epoch.
+    UncleanEpoch            int32    0+  tag=0x7000

@@ -13,3 +13,5 @@ data PartitionRecord metadata=3 versions=0-2 flexible=0+
     Directories             []uuid   1+
     EligibleLeaderReplicas  []int32  2+  null=2+ tag=1@2+ default=null entity=brokerId
     LastKnownElr            []int32  2+  null=2+ tag=2@2+ default=null entity=brokerId
+    # weir's own: record_partition.unclean_epoch.
+    UncleanEpoch            int32    0+  tag=0x7000

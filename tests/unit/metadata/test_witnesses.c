@@ -183,6 +183,20 @@ TEST(witnesses, an_unregistered_broker_is_not_awaited)
     cluster_stop(&c);
 }
 
+/* What a replica truncates after a witness was given up may have been acknowledged. */
+TEST(witnesses, giving_one_up_is_remembered)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    wait_for_broker_2(&c);
+    CHECK_EQ(cluster_part(&c, "t", 0)->unclean_epoch, 0);
+    cluster_call(&c, decide_unregister_broker, &(struct UnregisterBrokerRequest){.broker_id = 2},
+                 &(struct UnregisterBrokerResponse){0}, 0);
+    CHECK_EQ(cluster_part(&c, "t", 0)->unclean_epoch, 1);
+    cluster_stop(&c);
+}
+
 /* An unclean election on request takes the best log, and leaves no other witness. */
 TEST(witnesses, an_unclean_election_takes_the_best_log)
 {

@@ -144,6 +144,13 @@ enum err file_size(const struct file *f, int64_t *size)
     return err;
 }
 
+enum err file_skip_hole(struct file *f, int64_t at, int64_t *out)
+{
+    assert_may_block();
+    *out = lseek(f->fd, at, SEEK_DATA);
+    return *out >= 0 ? E_OK : errno == ENXIO ? E_EOF : err_of_syscall(-1);
+}
+
 enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got)
 {
     assert_may_block();

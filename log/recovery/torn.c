@@ -93,12 +93,17 @@ enum err tail_find_unused(struct heap *h, struct file *file, int64_t at, int64_t
     size_t got;
     enum err err;
 
-    while (!(err = file_read(file, at, buf, UNUSED_BYTES_MIN, &got)) && !is_all_zero(slice_of(buf, got))) {
-        while (!buf[got - 1])
-            got--;
-        at = (at + (int64_t)got + SECTOR - 1) / SECTOR * SECTOR;
+    *out = at;
+    while (!(err = file_skip_hole(file, at, &at)) &&
+           !(err = file_read(file, at, buf, UNUSED_BYTES_MIN, &got)) && got > 0) {
+        size_t used = got;
+
+        while (used > 0 && !buf[used - 1])
+            used--;
+        if (used > 0)
+            *out = (at + (int64_t)used + SECTOR - 1) / SECTOR * SECTOR;
+        at += (int64_t)got;
     }
     heap_free(h, buf);
-    *out = at;
-    return err;
+    return err == E_EOF ? E_OK : err;
 }

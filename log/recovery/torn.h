@@ -17,5 +17,5 @@ enum tail {
 };
 /* The bad batch is at position `at` of a file with `size` bytes. */
 enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out);
-/* Finds where the unused space of a preallocated file begins: at `at` or at a later sector, with UNUSED_BYTES_MIN zeros or the file's end. */
+/* Finds where the unused space of a preallocated file begins: at `at` or at a later sector, from which on it has only zeros. */
 enum err tail_find_unused(struct heap *h, struct file *file, int64_t at, int64_t *out);

@@ -28,7 +28,8 @@ TEST(manifest, the_log_ends_at_the_first_bad_batch)
 
 static void zero_preallocated_header(struct run *r, struct log_world *w)
 {
-    uint8_t bytes[FILE_MAX] = {0};
+    enum { LONG_HOLE = 600 << 10 };
+    static uint8_t bytes[LONG_HOLE + FILE_MAX];
     size_t len;
 
     w->config.preallocate = true;
@@ -36,18 +37,20 @@ static void zero_preallocated_header(struct run *r, struct log_world *w)
     run_append_until(r, 3);
     world_drop(w);
     CHECK_OK(sim_file_read(r->sim, 1, run_path_of(r, 0, ".log"), 0, bytes, sizeof(bytes), &len));
+    if (r->variant == 2)
+        memcpy(bytes + LONG_HOLE, bytes, FILE_MAX);
     if (r->variant)
-        memset(bytes + r->at[1], 0, BATCH_HEAD);
+        memset(bytes + r->at[1], 0, r->variant == 2 ? FILE_MAX : BATCH_HEAD);
     CHECK_OK(sim_file_put(r->sim, 1, r->path, bytes, sizeof(bytes)));
     CHECK_OK(world_start(w, w->io));
-    CHECK_EQ(world_has_set_aside(w, SET_ASIDE_COMMITTED), r->variant);
+    CHECK_EQ(world_has_set_aside(w, SET_ASIDE_COMMITTED), r->variant > 0);
     CHECK(!world_has_set_aside(w, SET_ASIDE_UNCONFIRMED));
 }
 
-/* The batches after a hole in a preallocated file are set aside. Its unused space isn't. */
+/* The batches after a hole of any length in a preallocated file are set aside. Its unused space isn't. */
 TEST(manifest, a_hole_is_not_taken_for_preallocated_space)
 {
-    run_variants(zero_preallocated_header, 2);
+    run_variants(zero_preallocated_header, 3);
 }
 
 /* Any client can set a delete horizon, so only missing records show compaction. */

@@ -73,6 +73,15 @@ enum err log_meta_read(struct io *io, const char *dir, struct log_meta *out)
     return err;
 }
 
+bool log_meta_is_missing(struct io *io, const char *dir)
+{
+    char *path = path_join(io_heap(io), dir, META_FILE);
+    const enum err err = path_check_writable(io, path);
+
+    heap_free(io_heap(io), path);
+    return err == E_NOENT;
+}
+
 enum err log_meta_write(struct io *io, const char *dir, const struct log_meta *meta)
 {
     char id[UUID_TEXT_LEN + 1];

@@ -50,6 +50,7 @@ struct log_meta {
     struct uuid directory_id;
 };
 enum err log_meta_read(struct io *io, const char *dir, struct log_meta *out);
+bool log_meta_is_missing(struct io *io, const char *dir); /* it opens nothing */
 enum err log_meta_write(struct io *io, const char *dir, const struct log_meta *meta);
 
 /* Creates the directory and those above it, unless they exist. */

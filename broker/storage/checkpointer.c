@@ -163,8 +163,13 @@ static void write_files(struct pool_job *job)
 {
     struct dir_checkpoint *d = checkpoint_of(&job->call);
 
-    log_dirs_update_reserve(d->all->dirs, d->path);
-    d->err = d->changed ? rows_save(d) : E_OK;
+    /* Open files go on working in a directory that was emptied or unmounted, so nothing else would notice that. */
+    if (d->dir != METADATA_DIR && log_meta_is_missing(d->all->node->io, d->path)) {
+        d->err = E_NOENT;
+    } else {
+        log_dirs_update_reserve(d->all->dirs, d->path);
+        d->err = d->changed ? rows_save(d) : E_OK;
+    }
     rows_drop(&d->rows);
 }
 

@@ -211,3 +211,14 @@ def test_a_disk_that_dies_affects_only_its_partitions(tmp_path):
 def test_a_directory_that_is_renamed_affects_only_its_partitions(tmp_path):
     directory = tmp_path / "failing"
     check_one_directory_fails(tmp_path, directory, lambda: directory.rename(tmp_path / "renamed"))
+
+
+def test_an_idle_directory_that_is_emptied_fails_at_the_next_checkpoint(tmp_path):
+    emptied = tmp_path / "emptied"
+    node = Node(tmp_path, [f"log.dirs={tmp_path / 'good'},{emptied}", "log.flush.offset.checkpoint.interval.ms=200"]).start()
+    node.weir("status")
+    for file in emptied.iterdir():
+        file.unlink(missing_ok=True)
+    node.wait_for_output("offline")
+    assert node.weir("status", code=None).returncode != 0
+    node.stop()

@@ -10,6 +10,7 @@ from harness.certificates import Authority
 from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.kdc import Realm
+from harness.replica_files import NotWhole, compare_replicas, read_replica
 from harness.wait import LIMIT, until
 
 TOPIC = "secured"
@@ -81,6 +82,22 @@ def test_a_cluster_with_tls_and_passwords_survives_its_active_controller(cluster
     consumer.subscribe([TOPIC])
     assert sorted(int(message.value()) for message in consumer.consume(400, LIMIT)) == list(range(400))
     controller.start()
+
+
+@pytest.mark.needs("openssl")
+def test_a_damaged_replica_is_repaired_over_tls(cluster, alice):
+    admin, victim = clients.admin(cluster, alice), cluster.node(1)
+    admin.create_topics([NewTopic(TOPIC, 1, 3)], operation_timeout=LIMIT, request_timeout=LIMIT)[TOPIC].result()
+    directories, producer = [node.data / f"{TOPIC}-0" for node in cluster.nodes], clients.producer(cluster, alice)
+    for _ in range(30):
+        producer.produce(TOPIC, bytes(100_000))
+    assert producer.flush(LIMIT) == 0
+
+    victim.stop()
+    next(iter(read_replica(directories[0]))).path.unlink()
+    victim.start()
+    victim.wait_for_output("repaired the damage")
+    until("all replicas are whole", lambda: compare_replicas(directories, reached=30), ignore=NotWhole)
 
 
 @pytest.mark.needs("openssl")

@@ -632,6 +632,8 @@ static void put_last_elr(struct changer *c, const struct change *ch, struct reco
 
     partition_merge(&now, r);
     if (witnesses_are_kept(c->tip, now.replicas)) {
+        if (ch->old.leader == NOBODY && ids_has(witnesses_of(c->out->work, &ch->old), c->unregistered))
+            r->unclean_epoch = ch->old.leader_epoch;
         list = witnesses_as_last_elr(c->out->work, next_witnesses(c, ch, &now), &ch->old, &now);
     } else if (now.leader == NOBODY) {
         list = c->elr && ch->old.leader != NOBODY ? single_id(c->out, ch->old.leader) : ch->old.last_elr;

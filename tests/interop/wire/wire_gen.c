@@ -49,9 +49,15 @@ static void without_ours(const struct proto_type *t, void *msg)
         struct FetchResponse *r = msg;
 
         for (int i = 0; i < r->responses.n; i++)
-            for (int k = 0; k < r->responses.v[i].partitions.n; k++)
+            for (int k = 0; k < r->responses.v[i].partitions.n; k++) {
                 r->responses.v[i].partitions.v[k].has_reached_epoch = false;
+                r->responses.v[i].partitions.v[k].doubted_from = -1;
+            }
     }
+    if (t == &PartitionRecord_type)
+        ((struct PartitionRecord *)msg)->unclean_epoch = 0;
+    if (t == &PartitionChangeRecord_type)
+        ((struct PartitionChangeRecord *)msg)->unclean_epoch = 0;
     if (t == &KRaftVersionRecord_type) {
         struct KRaftVersionRecord *r = msg;
 

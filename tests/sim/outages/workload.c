@@ -418,9 +418,9 @@ static bool check_status(struct workload *w, int node)
     if (!out || out->error_code)
         return false;
     ledger_check_reports(w->ledger, node,
-                         out->committed_set_aside     ? ALARM_CRITICAL
-                         : out->unconfirmed_set_aside ? ALARM_NOTE
-                                                      : ALARM_NONE);
+                         out->committed_set_aside.n > 0 ? ALARM_CRITICAL
+                         : out->unconfirmed_set_aside   ? ALARM_NOTE
+                                                        : ALARM_NONE);
     return true;
 }
 

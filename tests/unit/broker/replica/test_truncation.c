@@ -85,7 +85,7 @@ static const struct NodeStatusResponse *node_status(struct three_nodes *w)
 
 static bool has_alarm(struct three_nodes *w)
 {
-    return node_status(w)->committed_set_aside;
+    return node_status(w)->committed_set_aside.n > 0;
 }
 
 /* Committed records are on disk in their own file before they leave the log. The alarm outlasts a restart, and ends with the file. */

@@ -182,6 +182,7 @@ TEST_EACH(doubted_batches, a_refuted_tail_goes_as_a_whole, policies)
 
     cluster_init(&c, N, *row);
     three_nodes_set(&c.nodes, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
     produce(&c, 3);
     good = digest_files(&c, 0, FOLDER);
     kill_nodes(&c, "012");

@@ -115,7 +115,7 @@ groups:
         expr: weir_set_aside_committed_bytes > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has set aside possibly acknowledged records that their partitions no longer have"
+          summary: "{{ $labels.instance }} has set aside possibly acknowledged records that their partitions no longer have (weir status names them)"
           action: "They are in the files weir-set-aside.committed.* of the log directories, named after their partitions, until log.set.aside.retention.ms is over: read them with weir dump, produce again what you need, and then move or remove the files, which ends this alarm."
 
       - alert: WeirRepairWaits

@@ -202,11 +202,19 @@ static struct verdict judge_doubted(const struct comparison_case *c)
     return v;
 }
 
+/* Compacted replicas that have missed tombstones can all differ, and must not all become damaged. A follower can wait until the other two
+ * have confirmed each other. The leader's clients can't. */
+static bool may_be_outvoted(const struct comparison_case *c)
+{
+    return !c->own.may_be_compacted || c->own.id == c->leader;
+}
+
 static struct verdict judge_unverified(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
     bool awaits_replica = false, has_damaged = false, can_fill_gap = false;
-    bool is_refuted = false, has_firm_objection = false;
+    bool is_refuted = false;
+    int n_firm_objections = 0;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
         if (o->vote == VOTE_FOR)
@@ -222,15 +230,15 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         if (!is_refuted)
             v.wrong = o->difference;
         is_refuted |= is_refuted_by(o);
-        has_firm_objection |= !replica_doubts(&o->facts, o->cause);
+        n_firm_objections += !replica_doubts(&o->facts, o->cause);
         v.has_objection = true;
     }
     if (c->gap.first < c->gap.end &&
         (can_fill_gap || (!awaits_replica && !v.has_objection && range_is_empty(v.doubted))))
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->gap};
-    if (is_refuted)
+    if (is_refuted || (n_firm_objections >= 2 && may_be_outvoted(c)))
         v.kind = VERDICT_WRONG;
-    else if (!range_is_empty(v.doubted) && !has_firm_objection && (!awaits_replica || c->has_timed_out))
+    else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && (!awaits_replica || c->has_timed_out))
         v.kind = VERDICT_RIGHT;
     else if (v.has_objection && !v.has_silent && !c->awaits_agreement)
         v.kind = VERDICT_DISPUTED;

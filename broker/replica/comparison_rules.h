@@ -2,7 +2,7 @@
  *
  * At most one disk is bad. So:
  *  1. A log is right if it equals one other replica. It is also right if another one is damaged, and none differs or is down.
- *  2. Records are replaced only if a replica that vouches for its own is against them: it has received them itself, or has
+ *  2. Records are replaced only if two replicas are against them, or one that vouches for its own: it has received them itself, or has
  *     equaled another. One against one decides nothing: if only one of two compacted logs has a key, the other may have lost its value, or
  *     this one its tombstone.
  *  3. Adding records loses nothing. So one replica is enough to show that a log starts too late. And without compaction, a gap that nobody

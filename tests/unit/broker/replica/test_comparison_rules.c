@@ -13,7 +13,7 @@ static const struct {
     int verdict;
 } votes[] = {
     {RECORDS, "", VERDICT_RIGHT},     {RECORDS, "ds", VERDICT_RIGHT},    {RECORDS, "-s", VERDICT_RIGHT},
-    {RECORDS, "d", VERDICT_DISPUTED}, {RECORDS, "d-", VERDICT_OPEN},     {RECORDS, "dd", VERDICT_DISPUTED},
+    {RECORDS, "d", VERDICT_DISPUTED}, {RECORDS, "d-", VERDICT_OPEN},     {RECORDS, "dd", VERDICT_WRONG},
     {RECORDS, "D-", VERDICT_WRONG},   {RECORDS, "bb", VERDICT_OPEN},     {RECORDS, "xb", VERDICT_RIGHT},
     {RECORDS, "x-", VERDICT_OPEN},    {RECORDS, "xd", VERDICT_DISPUTED}, {GAP, "d", VERDICT_WRONG},
     {GAP, "ds", VERDICT_RIGHT},       {GAP, "--", VERDICT_OPEN},         {GAP, "d-", VERDICT_WRONG},

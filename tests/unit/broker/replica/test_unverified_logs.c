@@ -36,31 +36,6 @@ static void write_and_stop(struct three_nodes *w, const char *policy)
         CHECK(sim_run(w->sim, weir_node_over, w->v[i], 3 * WAIT_MS * NS_PER_MS));
 }
 
-struct search {
-    const char *part;
-    char path[PATH_BYTES];
-};
-
-static void note_match(void *arg, const char *path, bool is_dir, int64_t size)
-{
-    struct search *s = arg;
-
-    if (strstr(path, s->part))
-        (void)snprintf(s->path, sizeof(s->path), "%s", path);
-}
-
-static void remove_files(struct three_nodes *w, int i, const char *part)
-{
-    for (;;) {
-        struct search s = {.part = part};
-
-        sim_files(w->sim, i + 1, "/data/0", note_match, &s);
-        if (!s.path[0])
-            return;
-        CHECK_OK(sim_file_remove(w->sim, i + 1, s.path));
-    }
-}
-
 static void add_segment_size(void *sum, const char *path, bool is_dir, int64_t size)
 {
     *(int64_t *)sum += strcmp(path + strlen(path) - strlen(".log"), ".log") == 0 ? size : 0;
@@ -75,7 +50,7 @@ static void settle(struct three_nodes *w)
 
 static void start_unverified(struct three_nodes *w, int i)
 {
-    remove_files(w, i, "weir-manifest");
+    three_nodes_remove_files(w, i, "weir-manifest");
     weir_node_start(w->v[i]);
 }
 
@@ -125,7 +100,7 @@ TEST_EACH(unverified_logs, only_a_replica_that_has_lost_files_copies, losses)
         write_and_stop(&w, row->policy);
         size = SEGMENTS * three_nodes_replica_size(&w, 0, 0);
         if (row->lost)
-            remove_files(&w, bad, row->lost);
+            three_nodes_remove_files(&w, bad, row->lost);
         start_without_manifests(&w);
         for (int i = 0; i < N; i++)
             check_whole_and_verified(&w, i, size, row->lost && i == bad);
@@ -162,7 +137,7 @@ TEST(unverified_logs, a_wrong_epoch_is_replaced)
 
     write_and_stop(&w, "delete");
     size = SEGMENTS * three_nodes_replica_size(&w, 0, 0);
-    remove_files(&w, 1, FOLDER "/leader-epoch-checkpoint");
+    three_nodes_remove_files(&w, 1, FOLDER "/leader-epoch-checkpoint");
     for (int at = BATCH_PREFIX; at < BATCH_MAGIC_AT; at++)
         CHECK_OK(sim_file_flip(w.sim, 2, path, at, 0xff));
     start_without_manifests(&w);
@@ -182,7 +157,7 @@ TEST_EACH(unverified_logs, two_replicas_need_no_third, losses)
         write_and_stop(&w, row->policy);
         size = SEGMENTS * three_nodes_replica_size(&w, 0, 0);
         if (row->lost)
-            remove_files(&w, bad, row->lost);
+            three_nodes_remove_files(&w, bad, row->lost);
         for (int i = 0; i < 2; i++)
             start_unverified(&w, i);
         three_nodes_run(&w, 3 * WAIT_MS);
@@ -205,7 +180,7 @@ TEST(unverified_logs, a_gap_within_a_segment_is_filled)
     write_and_stop(&w, "delete");
     CHECK_OK(sim_file_read(w.sim, 2, SEGMENT(2), 0, batch, sizeof(batch), &len));
     CHECK_OK(sim_file_put(w.sim, 2, SEGMENT(1), batch, len));
-    remove_files(&w, 1, FOLDER "/00000000000000000002.");
+    three_nodes_remove_files(&w, 1, FOLDER "/00000000000000000002.");
     start_without_manifests(&w);
     check_whole_and_verified(&w, 1, SEGMENTS * (int64_t)len, true);
     three_nodes_drop(&w);
@@ -220,12 +195,12 @@ TEST(unverified_logs, a_follower_does_not_copy_a_refuted_gap)
     write_and_stop(&w, "compact");
     batch_size = three_nodes_replica_size(&w, 0, 0);
     for (int i = 0; i < N; i++) {
-        remove_files(&w, i, FOLDER "/00000000000000000002.");
+        three_nodes_remove_files(&w, i, FOLDER "/00000000000000000002.");
         if (i != 1)
-            remove_files(&w, i, FOLDER "/00000000000000000001.");
+            three_nodes_remove_files(&w, i, FOLDER "/00000000000000000001.");
         if (i != 0) {
-            remove_files(&w, i, FOLDER "/00000000000000000003.");
-            remove_files(&w, i, "offset-checkpoint");
+            three_nodes_remove_files(&w, i, FOLDER "/00000000000000000003.");
+            three_nodes_remove_files(&w, i, "offset-checkpoint");
         }
     }
     start_without_manifests(&w);
@@ -316,8 +291,8 @@ TEST(unverified_logs, nobody_takes_a_start_that_is_not_confirmed)
     const struct uuid topic = write_and_outlive(&w);
     const int64_t size = stored_bytes(&w, 1);
 
-    remove_files(&w, 0, FOLDER "/00000000000000000000.");
-    remove_files(&w, 0, "checkpoint");
+    three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000000.");
+    three_nodes_remove_files(&w, 0, "checkpoint");
     start_unverified(&w, 0);
     three_nodes_run(&w, 5 * WAIT_MS);
     settle(&w);
@@ -519,12 +494,58 @@ TEST(unverified_logs, the_checkpoint_vouches_for_a_folder_without_an_id)
         weir_node_start(w.v[i]);
     three_nodes_run(&w, WAIT_MS);
     weir_node_crash(w.v[0], SIM_POWER);
-    remove_files(&w, 0, FOLDER "/weir-manifest");
-    remove_files(&w, 0, FOLDER "/partition.metadata");
-    remove_files(&w, 0, "recovery-point-offset-checkpoint");
+    three_nodes_remove_files(&w, 0, FOLDER "/weir-manifest");
+    three_nodes_remove_files(&w, 0, FOLDER "/partition.metadata");
+    three_nodes_remove_files(&w, 0, "recovery-point-offset-checkpoint");
     weir_node_start(w.v[0]);
     settle(&w);
     CHECK_EQ(three_nodes_log_count(&w, 0, TR_partition_stray), 0);
     check_whole_and_verified(&w, 0, size, false);
     three_nodes_drop(&w);
+}
+
+static void produce_record(struct three_nodes *w, struct uuid topic, const char *key, struct slice value)
+{
+    struct ProduceRequest *in = three_nodes_produce_in(w, 0, topic, 0, 1, 1);
+    struct batch_spec spec;
+    struct bytes batch;
+
+    batch_spec_init(&spec);
+    spec.v = &(struct batch_record){.key = SLICE(key), .value = value};
+    spec.n = 1;
+    bytes_init(&batch, io_heap(w->client));
+    batch_build(NULL, &spec, &batch);
+    in->topic_data.v[0].partition_data.v[0].records = bytes_slice(&batch);
+    (void)three_nodes_request(w, 0, in);
+    bytes_drop(&batch);
+    three_nodes_run(w, WAIT_MS);
+}
+
+/* The other replicas have removed a key and its tombstone. A replica that still has the key is replaced only if it has lost the tombstone. */
+TEST(unverified_logs, a_deleted_key_does_not_return)
+{
+    for (int is_lost = 0; is_lost < 2; is_lost++) {
+        struct three_nodes w;
+        struct uuid topic;
+
+        three_nodes_init(&w, 1);
+        topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+        three_nodes_set(&w, "segment.ms", "1000");
+        three_nodes_set(&w, "delete.retention.ms", "0");
+        three_nodes_set(&w, "min.cleanable.dirty.ratio", "0");
+        produce_record(&w, topic, "deleted", SLICE("v"));
+        produce_record(&w, topic, "deleted", SLICE_NULL);
+        produce_record(&w, topic, "kept", SLICE("v"));
+        stop_node(&w, 2);
+        three_nodes_set(&w, "cleanup.policy", "compact");
+        for (int i = 0; i < 3; i++)
+            produce_record(&w, topic, "later", SLICE("v"));
+        if (is_lost)
+            three_nodes_remove_files(&w, 2, FOLDER "/00000000000000000001.");
+        start_unverified(&w, 2);
+        settle(&w);
+        CHECK(is_verified(&w, 2));
+        CHECK_EQ(three_nodes_log_count(&w, 2, TR_damage_repaired), is_lost);
+        three_nodes_drop(&w);
+    }
 }

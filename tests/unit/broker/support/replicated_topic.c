@@ -140,3 +140,28 @@ void three_nodes_wait_reassigned(struct three_nodes *w, int32_t partition)
     CHECK(sim_run(w->sim, is_reassigned, &r, 30000 * NS_PER_MS));
     three_nodes_run(w, 100); /* the loops of the partitions get the new metadata a little later */
 }
+
+struct search {
+    const char *part;
+    char path[200];
+};
+
+static void note_match(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    struct search *s = arg;
+
+    if (strstr(path, s->part))
+        (void)snprintf(s->path, sizeof(s->path), "%s", path);
+}
+
+void three_nodes_remove_files(struct three_nodes *w, int i, const char *part)
+{
+    for (;;) {
+        struct search s = {.part = part};
+
+        sim_files(w->sim, i + 1, "/data/0", note_match, &s);
+        if (!s.path[0])
+            return;
+        CHECK_OK(sim_file_remove(w->sim, i + 1, s.path));
+    }
+}

@@ -18,3 +18,5 @@ int16_t three_nodes_reassign(struct three_nodes *w, int32_t partition, struct id
 int64_t three_nodes_replica_size(const struct three_nodes *w, int i, int32_t partition);
 /* Waits until the reassignment of t's partition has ended. */
 void three_nodes_wait_reassigned(struct three_nodes *w, int32_t partition);
+/* Removes the files of node i whose paths contain `part`. */
+void three_nodes_remove_files(struct three_nodes *w, int i, const char *part);

@@ -1,0 +1,147 @@
+/* Tests coordinators whose logs have no manifest, as after an upgrade. */
+#include "tests/unit/broker/support/replicated_topic.h"
+
+#define FOLDER "/data/0/__consumer_offsets-0"
+enum { GROUPS = 6, LOST = 2, OFFSET = 7, WAIT_MS = 60000, POLL_MS = 5 };
+
+static struct slice group_name(int group)
+{
+    return slice_of(SLICE("abcdef").p + group, 1);
+}
+
+static bool commit_offset(struct three_nodes *w, int i, struct uuid topic, int group)
+{
+    struct OffsetCommitRequest *in = wire_in(&w->requests[i], API_OffsetCommit);
+    struct arena *a = &w->requests[i].arena;
+    const struct OffsetCommitResponse *out;
+
+    in->group_id = group_name(group);
+    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].topic_id = topic;
+    in->topics.v[0].partitions.v[0].committed_offset = OFFSET;
+    out = three_nodes_request(w, i, in);
+    return out->topics.v[0].partitions.v[0].error_code == 0;
+}
+
+/* Returns the first answer of a coordinator; -1: the group has no offset. */
+static int64_t fetch_offset(struct three_nodes *w, int group, int within_ms)
+{
+    for (int i = 0;; i = (i + 1) % N, within_ms -= POLL_MS) {
+        struct OffsetFetchRequest *in = wire_in(&w->requests[i], API_OffsetFetch);
+        const struct OffsetFetchResponse *out;
+
+        CHECK(within_ms > 0);
+        three_nodes_run(w, POLL_MS);
+        if (weir_node_over(w->v[i]))
+            continue;
+        PROTO_ARRAY_NEW(&w->requests[i].arena, OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, 1);
+        in->groups.v[0].group_id = group_name(group);
+        in->groups.v[0].topics.n = -1;
+        out = three_nodes_request(w, i, in);
+        if (out->groups.v[0].error_code == 0)
+            return out->groups.v[0].topics.n > 0
+                       ? out->groups.v[0].topics.v[0].partitions.v[0].committed_offset
+                       : -1;
+    }
+}
+
+/* Each group has an offset in a segment of its own. */
+static void commit_offsets(struct three_nodes *w, const char *setting)
+{
+    const char *const settings[] = {"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=3",
+                                    "log.roll.ms=1000", "log.cleaner.min.compaction.lag.ms=86400000",
+                                    setting};
+    struct FindCoordinatorRequest *in;
+    struct uuid topic;
+    int coordinator = 0;
+
+    three_nodes_init_with(w, 1, settings, sizeof(settings) / sizeof(settings[0]));
+    topic = three_nodes_topic(w, 1, N, "cleanup.policy", "delete");
+    in = wire_in(&w->requests[0], API_FindCoordinator);
+    in->coordinator_keys.v = (struct slice[]){group_name(0)};
+    in->coordinator_keys.n = 1;
+    (void)three_nodes_request(w, 0, in);
+    for (int group = 0; group < GROUPS; group++) {
+        three_nodes_run(w, 2000);
+        while (!commit_offset(w, coordinator, topic, group))
+            CHECK(++coordinator < N);
+    }
+}
+
+static bool are_all_ready(void *arg)
+{
+    const struct three_nodes *w = arg;
+
+    return w->v[0]->ready && w->v[1]->ready && w->v[2]->ready;
+}
+
+static void upgrade_with_lost_segment(struct three_nodes *w, int bad)
+{
+    for (int i = 0; i < N; i++)
+        weir_node_stop(w->v[i]);
+    for (int i = 0; i < N; i++) {
+        CHECK(sim_run(w->sim, weir_node_over, w->v[i], WAIT_MS * NS_PER_MS));
+        three_nodes_remove_files(w, i, "weir-manifest");
+    }
+    CHECK_OK(sim_file_remove(w->sim, bad + 1, FOLDER "/00000000000000000002.log"));
+    for (int i = 0; i < N; i++)
+        weir_node_start(w->v[i]);
+    CHECK(sim_run(w->sim, are_all_ready, w, WAIT_MS * NS_PER_MS));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, three_nodes_client_dial, w));
+    three_nodes_run(w, 10 * POLL_MS);
+}
+
+/* Whichever replica has lost a segment, no coordinator answers without its offsets. */
+TEST(unverified_state, a_coordinator_waits_for_the_comparison)
+{
+    for (int bad = 0; bad < N; bad++) {
+        struct three_nodes w;
+
+        commit_offsets(&w, "log.scrub.io.max.bytes.per.second=100");
+        upgrade_with_lost_segment(&w, bad);
+        CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), OFFSET);
+        three_nodes_drop(&w);
+    }
+}
+
+/* A coordinator that can reach no other replica serves what it has. When it reaches them, it drops that state. */
+TEST(unverified_state, a_coordinator_waits_for_no_replica_that_is_down)
+{
+    int n_incomplete = 0;
+
+    for (int bad = 0; bad < N; bad++) {
+        struct three_nodes w;
+
+        commit_offsets(&w, "min.insync.replicas=1");
+        for (int i = 1; i <= N; i++)
+            sim_partition_port(w.sim, i, N, WEIR_NODE_PORT);
+        upgrade_with_lost_segment(&w, bad);
+        CHECK_EQ(fetch_offset(&w, 0, WAIT_MS), OFFSET);
+        n_incomplete += fetch_offset(&w, LOST, WAIT_MS) < 0;
+        for (int i = 1; i <= N; i++)
+            sim_partition_port(w.sim, i, 0, 0);
+        three_nodes_run(&w, WAIT_MS);
+        CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), OFFSET);
+        three_nodes_drop(&w);
+    }
+    CHECK(n_incomplete > 0);
+}
+
+/* A comparison for which nobody waits reads no more than log.repair.io.max.bytes.per.second. */
+TEST(unverified_state, a_followers_comparison_obeys_the_throttle)
+{
+    struct three_nodes w;
+
+    commit_offsets(&w, "log.repair.io.max.bytes.per.second=20");
+    weir_node_stop(w.v[0]);
+    CHECK(sim_run(w.sim, weir_node_over, w.v[0], WAIT_MS * NS_PER_MS));
+    three_nodes_remove_files(&w, 0, "weir-manifest");
+    three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000002.");
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, WAIT_MS / 3);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_differs), 0);
+    three_nodes_run(&w, 2 * WAIT_MS);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_differs), 1);
+    three_nodes_drop(&w);
+}

@@ -271,6 +271,12 @@ static void check_new_disk(const struct model *t, int32_t id)
     }
 }
 
+static void set_dirs(struct model_broker *b, struct uuids dirs)
+{
+    for (b->n_dirs = 0; b->n_dirs < dirs.n && b->n_dirs < MODEL_DIRS; b->n_dirs++)
+        b->dirs[b->n_dirs] = dirs.v[b->n_dirs];
+}
+
 static void registered(struct model *t, const struct record_register_broker *r)
 {
     struct model_broker *b = broker(t, r->id);
@@ -282,8 +288,7 @@ static void registered(struct model *t, const struct record_register_broker *r)
               (long long)b->epoch);
     if (b->n_dirs > 0 && other_disks(b, r) && model_level(t, MODEL_ELR, 1, t->offset))
         check_new_disk(t, r->id);
-    for (b->n_dirs = 0; b->n_dirs < r->dirs.n && b->n_dirs < MODEL_DIRS; b->n_dirs++)
-        b->dirs[b->n_dirs] = r->dirs.v[b->n_dirs];
+    set_dirs(b, r->dirs);
     b->registered = true;
     b->fenced = r->fenced;
     b->epoch = r->epoch;
@@ -300,6 +305,8 @@ static void broker_changed(struct model *t, const struct record_broker_change *r
     b->fencings += r->fenced > 0 && !b->fenced;
     b->unfencings += r->fenced < 0 && b->fenced;
     b->leavings += r->in_controlled_shutdown > 0;
+    if (r->dirs.n > 0) /* one has failed, and no controller elects a replica in it */
+        set_dirs(b, r->dirs);
     if (r->fenced)
         b->fenced = r->fenced > 0;
 }

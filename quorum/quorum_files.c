@@ -40,7 +40,7 @@ enum {
  * 0: the log is about to restart after a snapshot that came from a leader.
  *
  * 1. Everything before it was synced: it is raised after each sync of the log, and lowered, durably, before the log is truncated.
- * 2. Raising it isn't synced: it is exact after a killed process, and may be an older number after a power cut. */
+ * 2. No acknowledgement waits for the sync of a raise: it is exact after a killed process, and may be an older number after a power cut. */
 
 #define END_FILE "weir-log-end"
 enum { DIGITS = 20, LINE_LEN = DIGITS + 1 + 8 + 1 };
@@ -108,6 +108,13 @@ static enum err save_log_end_offset(struct quorum_files *d, int64_t at)
     if (!err)
         d->reached = at;
     return quorum_files_record_error(d, err, "writing " END_FILE);
+}
+
+void quorum_files_sync_end(struct quorum_files *d)
+{
+    const enum err err = d->err || d->reached <= 0 ? E_OK : end_file_write(d, d->reached, true);
+
+    (void)!quorum_files_record_error(d, err == E_FULL ? E_OK : err, "syncing " END_FILE);
 }
 
 /* ---- the entries of the log ---- */

@@ -81,6 +81,8 @@ enum err quorum_files_append(struct quorum_files *d, struct slice bytes);
 /* Updates d->on_reserve. */
 void quorum_files_check_reserve(struct quorum_files *d);
 enum err quorum_files_sync(struct quorum_files *d);
+/* Makes weir-log-end durable. Beyond it, a start takes a zeroed sector for an incomplete append, and forgets the rest of the log. */
+void quorum_files_sync_end(struct quorum_files *d);
 enum err quorum_files_truncate(struct quorum_files *d, int64_t offset); /* durable when it returns */
 /* Gives the leader's snapshot, which was fetched completely, its final name, and restarts the log after it. */
 enum err quorum_files_install(struct quorum_files *d, struct snapshot_id id);

@@ -135,6 +135,16 @@ static void set_disk_full(struct storage *s, bool is_full)
     schedule_retry(s);
 }
 
+/* At most once a second. The first write only starts the clock, so that the node's start doesn't wait. */
+static void sync_end_if_due(struct storage *s)
+{
+    if (loop_now(s->loop) < s->end_sync_due_ns)
+        return;
+    if (s->end_sync_due_ns > 0)
+        quorum_files_sync_end(&s->files);
+    s->end_sync_due_ns = loop_now(s->loop) + NS_PER_S;
+}
+
 static void write_and_sync_queue(struct storage *s)
 {
     struct list *unwritten = s->queue.next;
@@ -147,11 +157,13 @@ static void write_and_sync_queue(struct storage *s)
     if (unwritten != &s->queue && s->ending)
         (void)!quorum_files_record_error(&s->files, E_FULL, "waiting for disk space for the metadata log");
     s->working = unwritten != &s->queue && !s->files.err;
+    if (!s->files.err)
+        set_disk_full(s, s->working);
+    if (!s->working)
+        sync_end_if_due(s);
     if (s->files.err) {
         return_writes(s, &s->queue, s->files.err);
         report_failure(s);
-    } else {
-        set_disk_full(s, s->working);
     }
 }
 

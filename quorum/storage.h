@@ -85,6 +85,7 @@ struct storage {
     struct quorum_files files;
     struct list queue; /* of struct storage_write */
     bool working, is_full, unopened, ending, failure_reported, watching;
+    int64_t end_sync_due_ns;
     struct timer retry;
     struct msg work;
 };

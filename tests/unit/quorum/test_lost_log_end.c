@@ -369,3 +369,28 @@ TEST(lost_end, a_batch_of_another_log_stops_the_start)
     }
     sim_drop(s);
 }
+
+/* A power cut doesn't make the loss of older entries look like an incomplete append. */
+TEST(lost_end, a_power_cut_hides_no_loss_of_older_entries)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct segments s = {.what = TRUNCATED};
+        struct quorum_world w;
+
+        qworld_init(&w, seed);
+        CHECK(qworld_start(&w));
+        for (int i = 0; i < 3; i++) {
+            qworld_submit(&w, 10);
+            CHECK(qworld_settle(&w));
+            (void)sim_run(w.sim, NULL, NULL, NS_PER_S);
+        }
+        sim_crash(w.sim, WORLD_NODE, SIM_POWER);
+        sim_files(w.sim, WORLD_NODE, WORLD_DIR, segment_seen, &s);
+        lose(w.sim, WORLD_NODE, &s);
+        qworld_begin(&w);
+        CHECK(qworld_start(&w) && !qworld_up(&w));
+        CHECK_EQ(w.failed, E_OFFSET_OUT_OF_RANGE);
+        CHECK(qworld_stop(&w));
+        qworld_drop(&w);
+    }
+}

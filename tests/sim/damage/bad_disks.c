@@ -147,7 +147,8 @@ static struct hole predict_hole(const struct file_fault *f, const struct replica
     /* A process may go on appending to its last segment. */
     h.end =
         segment + 1 == r->segments.n && sim_up(f->s, f->node) ? INT64_MAX : replica_segment_end(r, segment);
-    for (int i = 0; i < r->batches.n && !r->flaw; i++) {
+    /* Only the checksum of the whole segment shows foreign batches, so its other batches are no better. */
+    for (int i = 0; i < r->batches.n && !r->flaw && f->kind != FILE_FAULT_foreign_batches; i++) {
         const struct stored_batch *batch = &r->batches.v[i];
 
         if (batch->segment == segment && batch->at + (int64_t)batch->view.len <= f->from)

@@ -143,15 +143,29 @@ static const char *find_own_flaw(const struct replica_files *r)
     return r->flaw ?: replica_check_indexes(r) ?: replica_check_epochs(r) ?: replica_check_aborted(r);
 }
 
-static bool has_compacted_away(const struct replica_files *r, int64_t first, int64_t end)
+/* True if each record at these offsets is gone, or has a later one with its key. */
+static bool has_only_outdated(const struct replica_files *r, int64_t first, int64_t end)
 {
+    struct codec_cache *codecs = codec_cache_new(r->arena->heap);
+    VECTOR(uint64_t) keys = {0}; /* of those that have no later one so far */
+
     for (int i = 0; i < r->batches.n; i++) {
         const struct batch_view *v = &r->batches.v[i].view;
+        struct record_iter it;
+        struct record record;
 
-        if (v->count > 0 && v->last_offset >= first && v->base_offset < end)
-            return false;
+        record_iter_open(&it, r->arena->heap, codecs, v, INT32_MAX);
+        while (!(v->attributes & BATCH_CONTROL) && record_next(&it, &record) == E_OK) {
+            for (int k = keys.n; k-- > 0;)
+                if (keys.v[k] == sim_hash(record.key))
+                    vector_remove(&keys, k, 1);
+            if (record.offset >= first && record.offset < end)
+                *vector_add(r->arena, &keys) = sim_hash(record.key);
+        }
+        record_iter_close(&it);
     }
-    return r->end >= end;
+    codec_cache_drop(codecs);
+    return keys.n == 0 && r->end >= end;
 }
 
 static bool ends_as_in_manifest(const struct replica_files *r, const struct stored_segment *s)
@@ -169,8 +183,8 @@ static bool ends_as_in_manifest(const struct replica_files *r, const struct stor
     return does;
 }
 
-/* A log that has lost batches along with its manifest needn't get back what compaction has removed from another replica. Of
- * the two, one is intact, so those records have left by compaction; and that replica may be the only source. */
+/* A log that has lost batches along with its manifest needn't get back what compaction has removed from another replica, or may remove.
+ * Kafka's compaction leaves the same files, and those must be verified without a copy. */
 static const char *check_gaps(const struct replica_files *r, const struct replica_files *all, int n)
 {
     for (int i = 0; i + 1 < r->segments.n; i++) {
@@ -179,7 +193,7 @@ static const char *check_gaps(const struct replica_files *r, const struct replic
 
         for (int k = 0; k < n && !is_right; k++)
             is_right =
-                &all[k] != r && has_compacted_away(&all[k], s->end, s[1].base) && ends_as_in_manifest(r, s);
+                &all[k] != r && has_only_outdated(&all[k], s->end, s[1].base) && ends_as_in_manifest(r, s);
         if (!is_right)
             return arena_printf(r->arena, "%s follows offset %lld", s[1].path, (long long)s->end - 1);
     }

@@ -46,6 +46,7 @@ struct bad_disks {
     uint64_t faults;
     char last_hit[256]; /* faults tend to come close together */
     struct {
+        uint32_t nodes; /* that may be damaged */
         int node;
         bool awaits_write; /* or else a truncation, a rename or a removal */
         uint64_t changes_left;
@@ -351,10 +352,12 @@ static void before_change(struct sim_watcher *w, int node, const char *path, enu
 {
     struct bad_disks *b = container_of(w, struct bad_disks, watcher);
 
-    if (b->trigger.changes_left > 0 && node == b->trigger.node &&
+    if (b->trigger.changes_left > 0 && b->trigger.nodes & NODE_BIT(node) &&
         (change == SIM_WRITES) == b->trigger.awaits_write && strstr(path, ".log") &&
-        --b->trigger.changes_left == 0)
+        --b->trigger.changes_left == 0) {
         snprintf(b->last_hit, sizeof(b->last_hit), "%s", path);
+        b->trigger.node = node;
+    }
 }
 
 static bool is_triggered(void *arg)
@@ -367,8 +370,9 @@ static bool is_triggered(void *arg)
 void bad_disks_damage_during_a_change(struct bad_disks *b, int64_t limit_ns)
 {
     b->trigger.node = choose_node(b);
+    b->trigger.nodes = bad_disks_nodes(b) || b->only_node ? NODE_BIT(b->trigger.node) : UINT32_MAX;
     b->trigger.awaits_write = sim_below(b->s, 3);
-    b->trigger.changes_left = 1 + sim_below(b->s, 3);
+    b->trigger.changes_left = sim_below(b->s, 2) ? 1 : 1 + sim_below(b->s, 4);
     tally_add(TALLY_damage_during_a_change, sim_run(b->s, is_triggered, b, limit_ns));
     b->trigger.changes_left = 0;
     for (uint64_t n = 1 + sim_below(b->s, FAULTS_MAX); n > 0; n--)

@@ -38,7 +38,7 @@ void bad_disks_remove_all_manifests(struct bad_disks *b);
 
 /* Causes a few faults. A new turn goes to a node that is down, if there is one. */
 void bad_disks_damage(struct bad_disks *b);
-/* Runs the simulation until the node changes a segment, and damages that folder at once: before a follower has fetched the batch, or in the
+/* Runs the simulation until a node changes a segment, and damages that folder at once: before a follower has fetched the batch, or in the
  * middle of a compaction, a repair or a move. */
 void bad_disks_damage_during_a_change(struct bad_disks *b, int64_t limit_ns);
 uint32_t bad_disks_nodes(const struct bad_disks *b); /* those whose turn it is */

@@ -171,6 +171,17 @@ static void mend_links(struct world *w)
     ledger_note_unreachable(w->ledger, 0);
 }
 
+/* A waiting fetch gets a new batch at once. So half of the time, the followers have just lost their connections. */
+static void damage_during_a_change(struct world *w)
+{
+    for (int node = 1, is_cut = below(w, 2); is_cut && node <= w->n; node++) {
+        sim_partition_port(w->s, node, w->n, WEIR_NODE_PORT);
+        fault_resets(w->s, node, w->n);
+    }
+    bad_disks_damage_during_a_change(w->disks, 2 * NS_PER_S);
+    mend_links(w);
+}
+
 /* Starts the nodes that are held down, except those in `away`. Some crash again while they recover. */
 static void bring_back(struct world *w, uint32_t away)
 {
@@ -241,7 +252,7 @@ static void run_round(struct world *w)
         if (below(w, 2))
             bad_disks_damage(w->disks);
         else
-            bad_disks_damage_during_a_change(w->disks, 2 * NS_PER_S);
+            damage_during_a_change(w);
         run_for(w, below(w, 2000));
     }
     if (w->cuts_links && below(w, 3) == 0) { /* a leader may be replaced, and have to truncate */

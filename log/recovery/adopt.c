@@ -69,6 +69,16 @@ static bool may_have_hole_at(const struct adoption *a, int64_t offset)
 
 /* ---- one segment ---- */
 
+/* A cleanly closed log ends at its recovery point, and nothing compacts the last segment. So a gap there that leads beyond the point was
+ * copied from a compacted log before a crash. Otherwise the file is another log's, and would make this replica the longest. */
+static bool is_gap_foreign(const struct adoption *a, const struct batch_view *v)
+{
+    const struct log_start *from = a->recovery->from;
+
+    return from->is_replicated && a->next_base == INT64_MAX && v->last_offset >= a->point &&
+           (from->past.clean || !(a->by_kafka || a->segment->log->config->cleanup_compact));
+}
+
 /* A gap may be a damaged offset. So it counts only if what follows the batch leaves room for it. A last batch after a true gap
  * was copied from another replica, and can be copied again. */
 static enum err check_gap(struct adoption *a, int64_t at, const struct batch_view *v)
@@ -85,7 +95,7 @@ static enum err check_gap(struct adoption *a, int64_t at, const struct batch_vie
                (log->config->cleanup_compact && !a->recovery->from->is_replicated);
     else
         fits = after.base_offset > v->last_offset;
-    return fits && !log->promised ? E_OK : E_CORRUPT_MESSAGE;
+    return fits && !log->promised && !is_gap_foreign(a, v) ? E_OK : E_CORRUPT_MESSAGE;
 }
 
 /* Adds batches to the row. E_EOF: up to the file's end. E_CORRUPT_MESSAGE: up to a bad one. */

@@ -244,3 +244,30 @@ TEST(manifest, an_unverified_log_goes_on_after_damage)
 {
     run_variants(damage_without_manifest, 8);
 }
+
+static void replace_by_later_offsets(struct run *r, struct log_world *w)
+{
+    struct bytes file, next;
+
+    w->replicated = true;
+    run_checkpoint_at(r, 1);
+    if (r->variant)
+        CHECK_OK(world_stop(w));
+    else
+        world_drop(w);
+    world_remove_manifest(w);
+    world_batch(io_heap(w->io), 0, 100, &file);
+    world_batch(io_heap(w->io), 0, 101, &next);
+    bytes_add(&file, next.p, next.len);
+    CHECK_OK(sim_file_put(r->sim, 1, run_path_of(r, 0, ".log"), file.p, file.len));
+    CHECK_OK(world_start(w, w->io));
+    CHECK_EQ(log_end(w->log), 1);
+    bytes_drop(&file);
+    bytes_drop(&next);
+}
+
+/* Without its manifest, a replica doesn't claim the far later offsets of another log's file. It would win the election with them. */
+TEST(manifest, no_gap_leads_beyond_the_recovery_point)
+{
+    run_variants(replace_by_later_offsets, 2);
+}

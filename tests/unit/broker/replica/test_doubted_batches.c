@@ -139,6 +139,7 @@ TEST(doubted_batches, nothing_follows_a_foreign_batch_within_the_manifest)
     kill_nodes(&c, "012");
     put_foreign_batches(&c, 0, 5);
     start_nodes(&c, "012");
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_tail_damaged), 1); /* before any scrub */
     check_all_have_and_drop(&c, good);
 }
 
@@ -163,6 +164,7 @@ TEST(doubted_batches, a_damaged_leader_lets_its_only_source_catch_up)
     produce_two_keys(&c);
     stop_nodes(&c, "1");
     produce(&c, 1);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS); /* the first roll needs a sync */
     three_nodes_set(&c.nodes, "segment.ms", "1000");
     produce(&c, 1);
     three_nodes_run(&c.nodes, CHECKPOINT_MS); /* compaction takes a record out of the first batch */

@@ -113,7 +113,7 @@ static struct follow_step decide_out_of_range(const struct follow_replica *r, co
 }
 
 /* A log can't end within a batch. An empty one seems to after DeleteRecords, and begins anew with that batch. A member of the ISR has the
- * right end, so the batch's offset is wrong: no checksum covers it. */
+ * right end, so the batch's offset is wrong: no checksum covers it. A doubted batch may be another log's. */
 static struct follow_step decide_for_batch(const struct follow_replica *r, const struct follow_answer *a)
 {
     if (a->batch.first >= r->log.end)
@@ -122,7 +122,8 @@ static struct follow_step decide_for_batch(const struct follow_replica *r, const
         return (struct follow_step){.action = FOLLOW_WAIT};
     if (is_empty(r))
         return (struct follow_step){.action = FOLLOW_RESTART, .offset = a->batch.first};
-    return r->in_isr ? (struct follow_step){.action = FOLLOW_WAIT} : remove_from(r, a, a->batch.first);
+    return r->in_isr || a->is_batch_doubted ? (struct follow_step){.action = FOLLOW_WAIT}
+                                            : remove_from(r, a, a->batch.first);
 }
 
 static struct follow_step decide(const struct follow_replica *r, const struct follow_answer *a)

@@ -44,6 +44,7 @@ struct follow_answer {
     /* FOLLOW_DIVERGES: the last epoch that both may have, and its end at the source. */
     struct epoch_end diverging;
     struct offset_range batch; /* FOLLOW_MATCHES: the first batch that the source has read; empty: none */
+    bool is_batch_doubted;     /* by the source (damage/doubt.h) */
 };
 
 /* Where `epoch` ends in a leader's log. Unlike epochs_end_of(), it knows the epochs in which nothing was appended. */

@@ -48,7 +48,7 @@ static struct follow_answer read_answer(const struct partition *p,
                               .start =
                                   in->log_start_offset >= 0 ? in->log_start_offset : p->follower.asked_start,
                               .diverging = {in->diverging_epoch.epoch, in->diverging_epoch.end_offset}};
-    struct batch_view first;
+    struct batch_view first = {0};
 
     if (in->error_code)
         a.verdict = FOLLOW_OUT_OF_RANGE;
@@ -58,6 +58,7 @@ static struct follow_answer read_answer(const struct partition *p,
              (first.base_offset >= log_end(p->log) || batch_crc_ok(&first)))
         a.batch = (struct offset_range){first.base_offset,
                                         first.last_offset + 1}; /* an append checks the CRC itself */
+    a.is_batch_doubted = in->doubted_from >= 0 && in->doubted_from < a.batch.end && first.count > 0;
     return a;
 }
 

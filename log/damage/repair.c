@@ -393,6 +393,9 @@ static void on_switched(struct log_task *task)
         state->reindex_from = lower(state->reindex_from, r->range.first);
     if (r->order.method == REPAIR_MATCH)
         return;
+    if (r->order.method == REPAIR_FILL &&
+        log_is_verified(log)) /* no row has confirmed the batches that it kept */
+        r->doubted = r->range;
     log_add_doubt(log, range_intersection(r->doubted, r->range));
     if (r->is_compacted)
         log_set_compacted(log);

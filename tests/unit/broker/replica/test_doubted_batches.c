@@ -1,5 +1,6 @@
 /* A disk shows valid batches of another log, with fitting offsets and leader epochs (log/damage/doubt.h). On whole nodes. */
 #include "base/codec.h"
+#include "broker/api/admin/scrub.h"
 #include "proto/bigend.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
@@ -266,6 +267,31 @@ TEST(doubted_batches, a_copy_from_a_damaged_segment_is_compared)
     put_foreign_batches(&c, 2, 3);
     CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
     start_nodes(&c, "2");
+    start_nodes(&c, "1");
+    check_all_have_and_drop(&c, good);
+}
+
+/* An operator's skip keeps the rest of the damaged segment. A foreign batch in it is replaced when the intact replica returns. */
+TEST(doubted_batches, what_a_skip_keeps_is_compared)
+{
+    static const int8_t actions[] = {SCRUB_START, SCRUB_SKIP};
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, 2, "delete");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    stop_nodes(&c, "1");
+    put_foreign_batches(&c, 2, 3);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
+    for (size_t i = 0; i < sizeof(actions); i++) {
+        struct ScrubRequest *in = wire_in(&c.nodes.requests[0], API_Scrub);
+
+        *in = (struct ScrubRequest){.action = actions[i], .topic = SLICE("t")};
+        (void)three_nodes_request(&c.nodes, 0, in);
+        three_nodes_run(&c.nodes, 3000);
+    }
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_skipped), 1);
     start_nodes(&c, "1");
     check_all_have_and_drop(&c, good);
 }

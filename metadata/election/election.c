@@ -12,6 +12,11 @@ static int64_t lower(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
+static int64_t higher(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+
 /* ---- two logs ---- */
 
 /* Offsets alone prove no records: they may come from the names of empty files. */
@@ -25,18 +30,38 @@ static int64_t epoch_end(const struct log_summary *log, int row)
     return row + 1 < log->n_epochs ? log->epochs[row + 1].start : log->end;
 }
 
-/* Returns the offset up to which nothing shows that the logs differ. One leader wrote each epoch, so they agree as far as both have it. */
-static int64_t common_end(const struct log_summary *a, const struct log_summary *b)
+/* One leader wrote each epoch, so two logs agree as far as both have it. Compaction may have moved the starts of their epochs. */
+static int64_t end_of_common_epoch(const struct log_summary *a, const struct log_summary *b)
 {
-    const int64_t shorter = lower(a->end, b->end);
-
-    if (a->n_epochs == 0 || b->n_epochs == 0)
-        return shorter;
     for (int i = a->n_epochs - 1; i >= 0; i--)
         for (int j = b->n_epochs - 1; j >= 0; j--)
             if (a->epochs[i].epoch == b->epochs[j].epoch)
                 return lower(epoch_end(a, i), epoch_end(b, j));
-    return lower(shorter, a->epochs[0].start > b->epochs[0].start ? a->epochs[0].start : b->epochs[0].start);
+    return higher(a->epochs[0].start, b->epochs[0].start);
+}
+
+/* From here on a bad disk may have made up the epochs. Those of Kafka have to be believed. */
+static int64_t first_unproven(const struct log_summary *log)
+{
+    return log->followed_epoch < 0 ? log->end : log->followed_end;
+}
+
+/* Returns the offset up to which nothing shows that the logs differ. Unproven epochs must be equal at every offset. */
+static int64_t common_end(const struct log_summary *a, const struct log_summary *b)
+{
+    const int64_t from = higher(lower(first_unproven(a), first_unproven(b)), higher(a->start, b->start));
+    int64_t end = lower(a->end, b->end);
+
+    if (a->n_epochs == 0 || b->n_epochs == 0)
+        return end;
+    for (int i = 0; i < a->n_epochs && from < end; i++)
+        for (int j = 0; j < b->n_epochs; j++) {
+            const int64_t first = higher(from, higher(a->epochs[i].start, b->epochs[j].start));
+
+            if (a->epochs[i].epoch != b->epochs[j].epoch && first < lower(epoch_end(a, i), epoch_end(b, j)))
+                end = lower(end, first);
+        }
+    return lower(end, end_of_common_epoch(a, b));
 }
 
 /* ---- how far a log counts (rule 3) ---- */
@@ -279,6 +304,15 @@ static enum election_outcome outcome_of(const struct log_election *e)
     return e->unclean == UNCLEAN_FORBIDDEN ? ELECTION_WAITS : ELECTION_UNCLEAN;
 }
 
+/* Rule 3. A range of damage may have good batches, which count again when a repair has replaced the bad ones. */
+static bool awaits_repair(const struct log_election *e, const struct contender *leader)
+{
+    each_candidate (c, e)
+        if (c->log->damaged && c->log->end > leader->log->end)
+            return !e->timed_out && e->unclean != UNCLEAN_REQUESTED;
+    return false;
+}
+
 struct election_result election_decide(struct log_election *e)
 {
     enum election_outcome outcome;
@@ -293,7 +327,7 @@ struct election_result election_decide(struct log_election *e)
         return (struct election_result){ELECTION_CLEAN, leader->id};
     }
     outcome = outcome_of(e);
-    if (outcome == ELECTION_WAITS || !(leader = best_log(e)))
+    if (outcome == ELECTION_WAITS || !(leader = best_log(e)) || awaits_repair(e, leader))
         return (struct election_result){ELECTION_WAITS, -1};
     if (outcome != ELECTION_UNCLEAN && !leader->is_witness)
         COVER(election_prefers_a_replica_that_is_no_witness);

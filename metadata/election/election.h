@@ -5,7 +5,8 @@
  *  2. Otherwise all replicas are awaited. After the timeout, two witnesses suffice, or the only one, or one that was closed cleanly and
  *     matches its manifest. An unclean election needs none.
  * Who:
- *  3. The longest log leads, of those that have lost at no fork. Offsets that no replica can supply don't count.
+ *  3. The longest log leads, of those that have lost at no fork. Damaged offsets that no replica can supply don't count, but their
+ *     repair is awaited until the timeout.
  *  4. Where logs fork, a branch with two witnesses wins. Otherwise the one with the highest stored epoch does (followed_epoch), or else
  *     the one with the newest batch.
  *  5. Kafka and weir 0.1.0 store no epochs. So if a witness at the fork comes from them, only the witnesses decide.

@@ -97,8 +97,6 @@ static const struct {
     {{"11", "111 WUN", "1"}},
     /* damage */
     {{"1a11 W", "111 W", "1"}},
-    {{"111 W", "1aaa| W", "1"}},
-    {{"11 W", "11|a1 W", "1"}},
     {{"11a1| W", "11 W", "1"}},
     {{"1a11 W", "1a1 W", "1"}},
     {{"1aa1 W", "11 W", "1a1"}},
@@ -124,6 +122,11 @@ static const struct {
     {{"12 W", "1?11 WF5", "1"}},
     {{"12 W", "111 WF9", "1"}},
     {{"12", "1 W", "1?11 W"}},
+    /* an epoch that begins at different offsets: made up by a disk, or moved by compaction */
+    {{"13 W", "1?133 F3", "1 W"}},
+    {{"133 W", "1?133 WF3", "1"}},
+    {{"1133 W", "133 WF4", "1"}},
+    {{"1133 WK", "133 WK", "1"}},
     /* of two forks, the first is decided first */
     {{"1?5 W", "1?4 WF3", "222"}},
     /* logs from Kafka */
@@ -150,6 +153,8 @@ static const struct {
     {{"11 W", "1 W", "WO"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 W", "1 W", "WA"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
     {{"11 W", "1 W", "WL"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_WAITS},
+    {{"111 W", "1aaa| W", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
+    {{"11 W", "11|a1 W", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 W", "A", "A"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 W", "WO", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 WE", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},
@@ -201,6 +206,7 @@ TEST(election, accepts_any_reports)
                 logs[i].epochs[j].start = any_number(&r);
             }
         }
-        CHECK(election_decide(&(struct log_election){.v = v, .n = 3}).outcome != ELECTION_WAITS);
+        CHECK(election_decide(&(struct log_election){.v = v, .n = 3, .timed_out = true}).outcome !=
+              ELECTION_WAITS);
     }
 }

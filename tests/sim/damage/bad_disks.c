@@ -367,6 +367,16 @@ static bool is_triggered(void *arg)
     return b->trigger.changes_left == 0;
 }
 
+/* Only a few of the drawn faults would leave the new batch in place, and change it. */
+static bool flip_bit_in_last_write(struct bad_disks *b)
+{
+    struct file_fault f = new_fault(b, b->trigger.node, FILE_FAULT_flipped_bit);
+
+    f.near = b->last_hit;
+    f.aims_at_end = true;
+    return b->last_hit[0] && file_fault_aim(&f) && try_fault(b, &f);
+}
+
 void bad_disks_damage_during_a_change(struct bad_disks *b, int64_t limit_ns)
 {
     b->trigger.node = choose_node(b);
@@ -375,6 +385,8 @@ void bad_disks_damage_during_a_change(struct bad_disks *b, int64_t limit_ns)
     b->trigger.changes_left = sim_below(b->s, 2) ? 1 : 1 + sim_below(b->s, 4);
     tally_add(TALLY_damage_during_a_change, sim_run(b->s, is_triggered, b, limit_ns));
     b->trigger.changes_left = 0;
+    if (b->trigger.awaits_write && sim_below(b->s, 2) && flip_bit_in_last_write(b))
+        return;
     for (uint64_t n = 1 + sim_below(b->s, FAULTS_MAX); n > 0; n--)
         damage_node(b, b->trigger.node, true);
 }

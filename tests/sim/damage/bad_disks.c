@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { TRIES = 20, FAULTS_MAX = 3, REPAIR_S = 90 };
+enum { TRIES = 20, FAULTS_MAX = 3, REPAIR_S = 90, SCRUB_S = 25 };
 enum { FOREIGN_KINDS = 1 << FILE_FAULT_foreign_batches | 1 << FILE_FAULT_foreign_tail };
 static const int64_t LOOK_NS = 1000000000;
 
@@ -43,6 +43,7 @@ struct bad_disks {
     bool hits_several, hides_damage;
     VECTOR(struct hole) holes;
     int64_t next_look;
+    int64_t scrubbed_ns; /* the turn lasts at least until then */
     uint64_t faults;
     char last_hit[256]; /* faults tend to come close together */
     struct {
@@ -245,6 +246,15 @@ static bool hits_watched_records(const struct bad_disks *b, const struct file_fa
     return false;
 }
 
+/* Foreign batches among deleted records damage the rest of their segment, but no comparison of replicas shows them. Only a scrub does. */
+static bool needs_scrub(const struct bad_disks *b, const struct file_fault *f)
+{
+    for (int i = 0; i < b->view.n_partitions; i++)
+        if (strstr(f->first, b->view.partitions[i].folder))
+            return f->kind == FILE_FAULT_foreign_batches && b->view.partitions[i].name.trimmed;
+    return false;
+}
+
 static struct file_fault new_fault(struct bad_disks *b, int node, enum file_fault_kind kind)
 {
     arena_reset(&b->scratch);
@@ -266,6 +276,8 @@ static bool try_fault(struct bad_disks *b, const struct file_fault *f)
     sim_damage_begin(b->s, f->node); /* what the node has done so far, it has done with intact disks */
     m->bad_until = m->damaged_until = INT64_MAX;
     b->view.unread |= b->hits_several || hits_watched_records(b, f) ? 0 : NODE_BIT(f->node);
+    if (needs_scrub(b, f))
+        b->scrubbed_ns = sim_now(b->s) + SCRUB_S * NS_PER_S;
     apply_fault(b, f);
     return true;
 }
@@ -443,7 +455,8 @@ static void end_turn_if_whole(struct bad_disks *b)
 
     for (int node = 1; node <= b->view.n; node++)
         is_damaged |= bad_disks_was_damaged(b, node, INT64_MAX);
-    if (!bad_disks_nodes(b) || (must_restart && !is_damaged) || bad_disks_find_flaw(b))
+    if (!bad_disks_nodes(b) || sim_now(b->s) < b->scrubbed_ns || (must_restart && !is_damaged) ||
+        bad_disks_find_flaw(b))
         return;
     for (int node = 1; node <= b->view.n; node++)
         b->machines[node].damaged_until = MIN(b->machines[node].damaged_until, sim_now(b->s));

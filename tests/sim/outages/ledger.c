@@ -162,7 +162,7 @@ static void check_set_aside(struct ledger *l, struct account *a, const struct en
 
         for (int i = 0; i < files.n; i++)
             if (strstr(files.v[i].path, name_of(a)))
-                ledger_see_file(l, a, node, files.v[i].path, NODE_BIT(node));
+                ledger_see_file(l, a, node, files.v[i].path, INT64_MAX, NODE_BIT(node));
     }
     if (e->seen != l->pass)
         convict(l, describe(l, a, e, node, "is intact, and hasn't set aside"));

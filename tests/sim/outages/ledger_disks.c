@@ -1,5 +1,6 @@
 /* Finds the copies of records on the disks, also behind damage. */
 #include "ledger_internal.h"
+#include <stdlib.h>
 #include <sys/param.h>
 
 static uint64_t hash_of(struct slice bytes)
@@ -68,13 +69,14 @@ bool ledger_is_smuggled(const struct batch_view *v)
     return is;
 }
 
-void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, uint32_t forged_on)
+void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, int64_t end,
+                     uint32_t forged_on)
 {
     struct slice rest = stored_file_read(l->s, &l->scratch, node, path);
     struct batch_view v;
 
     while (find_next_batch(&rest, &v))
-        if (!ledger_is_smuggled(&v))
+        if (v.base_offset < end && !ledger_is_smuggled(&v))
             ledger_see_batch(l, a, &v, forged_on);
 }
 
@@ -85,8 +87,22 @@ bool ledger_is_segment(const char *path)
            !strstr(path, "-delete/") && !strstr(path, "-stray/");
 }
 
+/* Returns where the next segment of that file's folder begins. */
+static int64_t find_next_base(const struct stored_files *files, int i)
+{
+    const char *path = files->v[i].path;
+    const size_t name_at = (size_t)(strrchr(path, '/') + 1 - path);
+
+    while (++i < files->n && strncmp(files->v[i].path, path, name_at) == 0)
+        if (path_ends_with(path, ".log") && path_ends_with(files->v[i].path, ".log"))
+            return atoll(files->v[i].path + name_at);
+    return INT64_MAX;
+}
+
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault)
 {
+    /* What a misdirected write has put into an older segment is no copy. But compaction merges segments. */
+    const bool may_have_strays = !is_intact(l, node) && !a->partition->name.compacted;
     struct stored_files files;
     const char *copy_dir = NULL; /* the log directory to which it moves */
     int folders = 0;
@@ -110,7 +126,8 @@ void ledger_see_replica(struct ledger *l, struct account *a, int node, bool afte
         if (folders > 1 && copy_dir && path_is_within(path, copy_dir))
             continue;
         if (ledger_is_segment(path) && (is_intact(l, node) || !path_ends_with(path, ".cleaned")))
-            ledger_see_file(l, a, node, path, after_fault ? NODE_BIT(node) : 0);
+            ledger_see_file(l, a, node, path, may_have_strays ? find_next_base(&files, i) : INT64_MAX,
+                            after_fault ? NODE_BIT(node) : 0);
     }
 }
 

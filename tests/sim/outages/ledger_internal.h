@@ -99,7 +99,8 @@ bool ledger_is_smuggled(const struct batch_view *v);
 struct entry *ledger_find_record(struct account *a, const struct record *r);
 /* These mark records as seen in this pass, and enter new ones. ledger_see_replica() begins a pass. */
 void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, uint32_t forged_on);
-void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, uint32_t forged_on);
+void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, int64_t end,
+                     uint32_t forged_on);
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault);
 /* Call it after ledger_see_replica(). */
 struct losses ledger_update_holders(struct ledger *l, struct account *a, int node, bool after_fault);

@@ -235,6 +235,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
     }
     if (old && !log->config->durable) /* a new descriptor may not report a failed write */
         segment_files_close(old);
+    fresh->snapshot_crc = log->producers.snapshot == base ? log->producers.snapshot_crc : 0;
     log_segment_push(log, fresh);
     log->manifest.dirty = true;
     log->first_name_unsynced |= !old;

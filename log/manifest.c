@@ -169,7 +169,7 @@ static struct manifest_segment describe_segment(const struct segment *s)
 {
     const bool has_wrong_crc = !log_is_verified(s->log) && s->to_reindex & REINDEX_ABORTED;
 
-    return (struct manifest_segment){s->row, s->unscanned || has_wrong_crc};
+    return (struct manifest_segment){s->row, s->unscanned || has_wrong_crc, s->snapshot_crc};
 }
 
 struct manifest_tip log_current_tip(const struct log *log)
@@ -227,6 +227,7 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
 
         s->row = saved->row;
         s->unscanned = saved->unscanned;
+        s->snapshot_crc = saved->snapshot_crc;
         unverified |= saved->unscanned;
         log_segment_push(log, s);
     }

@@ -40,6 +40,7 @@ bool manifest_rows_match(const struct manifest_row *a, const struct manifest_row
 struct manifest_segment {
     struct manifest_row row;
     bool unscanned;
+    uint32_t snapshot_crc; /* of the producers' snapshot at its base; 0: none is known */
 };
 
 /* The end of a log as of its last LOG_SYNC_ALL. It extends one manifest. A zeroed tip says that there is none. */

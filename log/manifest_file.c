@@ -44,6 +44,7 @@ static void put_segment(struct bytes *out, const struct manifest_segment *s)
     put(out, s->row.aborted_n, 4);
     put(out, s->row.aborted_crc, 4);
     put(out, (s->row.compacted ? ROW_COMPACTED : 0) | (s->unscanned ? ROW_UNSCANNED : 0), 1);
+    put(out, s->snapshot_crc, 4);
 }
 
 static void put_tip(struct bytes *out, const struct manifest_tip *tip)
@@ -151,6 +152,7 @@ static struct manifest_segment take_segment(struct input *in, int64_t min_base)
     flags = take(in, 1);
     s.row.compacted = flags & ROW_COMPACTED;
     s.unscanned = flags & ROW_UNSCANNED;
+    s.snapshot_crc = (uint32_t)take(in, 4);
     return s;
 }
 

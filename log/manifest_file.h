@@ -9,7 +9,8 @@
  *
  *     a tip:  log id 4, generation 8, has producers 1, snapshot 8, snapshot CRC 4, a row,
  *             its last batch (length 4, CRC 4), the doubted offsets (first 8, end 8)
- *     a row:  base 8, end 8, size 8, max timestamp 8, headers CRC 4, rows of .txnindex 4, its CRC 4, flags 1 (1: compacted, 2: unscanned)
+ *     a row:  base 8, end 8, size 8, max timestamp 8, headers CRC 4, rows of .txnindex 4, its CRC 4, flags 1 (1: compacted, 2: unscanned),
+ *             the CRC of the snapshot at its base 4
  *
  * Kafka and weir 0.1.0 remove all files named *.deleted when they open a log, before they change it. So a manifest never outlives their
  * work, however they end. The highest generation counts, so two writers need no lock; each removes the generations before its own.

@@ -378,9 +378,12 @@ uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiratio
             p->rows[left++] = *r;
     }
     if (left == 0) {
-        int64_t snapshot = p->snapshot;
+        const int64_t snapshot = p->snapshot;
+        const uint32_t snapshot_crc = p->snapshot_crc;
+
         producers_clear(p, p->end);
         p->snapshot = snapshot;
+        p->snapshot_crc = snapshot_crc;
     } else if (left < had) {
         shrink_table(p, left);
     }

@@ -36,6 +36,7 @@ struct segment *segment_copy(struct log *log, const struct segment *s)
 
     copy->row = s->row;
     copy->unscanned = s->unscanned;
+    copy->snapshot_crc = s->snapshot_crc;
     copy->size = s->size;
     copy->max_timestamp = INT64_MIN;
     segment_indexes_forget(copy);

@@ -46,6 +46,7 @@ struct segment {
     uint32_t index_n;         /* rows, those in the tail included; INDEX_UNKNOWN: not loaded */
     uint32_t time_n;
     uint32_t aborted_n;          /* rows that .txnindex has; row.aborted_n says how many it must have */
+    uint32_t snapshot_crc;       /* as in struct manifest_segment */
     uint8_t unsynced;            /* a bit per segment_file */
     uint8_t to_reindex;          /* what log_reindex() has to rebuild: enum reindex (cold.h) */
     bool unscanned;              /* its row is incomplete until a scan has read all batches (manifest.h) */

@@ -101,7 +101,7 @@ static enum err read_row_before(struct segment *s, int64_t offset, struct manife
     struct batch_reader reader;
     enum err err;
 
-    *cut = (struct manifest_segment){find_checkpointed_row(s, offset), !segment_has_row(s)};
+    *cut = (struct manifest_segment){find_checkpointed_row(s, offset), !segment_has_row(s), s->snapshot_crc};
     err = cut->unscanned ? skip_by_index(s, offset, &cut->row) : E_OK;
     if (err || cut->row.end == offset || (err = segment_open_reader(s, &reader)))
         return err;
@@ -136,9 +136,9 @@ static enum err find_cut(struct segment *s, int64_t offset, struct manifest_segm
 {
     enum err err = E_OK;
 
-    *cut = (struct manifest_segment){.row = manifest_row_empty(s->base)};
+    *cut = (struct manifest_segment){manifest_row_empty(s->base), false, s->snapshot_crc};
     if (offset >= s->row.end)
-        *cut = (struct manifest_segment){s->row, s->unscanned};
+        *cut = (struct manifest_segment){s->row, s->unscanned, s->snapshot_crc};
     else if (offset > s->base && !(err = read_row_before(s, offset, cut)) && cut->unscanned)
         err = find_unchecked_cut(s, offset, &cut->row);
     if (!err && (err = aborted_describe_before(s, cut->row.end, &cut->row)) == E_MALFORMED &&

@@ -77,18 +77,20 @@ struct replay {
 static enum err replay_and_snapshot(struct log *log, const struct batch_view *v, void *arg)
 {
     struct replay *r = arg;
-    int64_t base = log_segment_at(log, v->last_offset)->base;
+    struct segment *s = log_segment_at(log, v->last_offset);
     enum err err = E_OK;
 
-    if (base > r->snapshot) {
+    if (s->base > r->snapshot) {
         char *path = log_path(log);
         struct producers at_base;
 
-        producers_advance(&log->producers, base);
+        producers_advance(&log->producers, s->base);
         at_base = log->producers;
         err = snapshot_write(&at_base, log->env->io, path);
         heap_free(log->env->heap, path);
-        r->snapshot = base;
+        r->snapshot = s->base;
+        log->manifest.dirty |= s->snapshot_crc != at_base.snapshot_crc;
+        s->snapshot_crc = at_base.snapshot_crc;
     }
     return err && err != E_FULL ? err : replay_producer_batch(log, v, &r->rewrite_from);
 }
@@ -148,20 +150,38 @@ static enum err aborted_truncate_from(struct log *log, int64_t *rewrite_from)
     return err;
 }
 
-/* Loads the newest snapshot up to `end`. One that differs from the manifest's is another history's, or another partition's. */
+/* Returns the CRC that the manifest has for the snapshot at `offset`, or 0. */
+static uint32_t known_snapshot_crc(const struct log *log, int64_t offset)
+{
+    const struct segment *s = log_segment_at(log, offset);
+
+    if (s && s->base == offset && s->snapshot_crc)
+        return s->snapshot_crc;
+    return offset == log->manifest.tip.snapshot ? log->manifest.tip.snapshot_crc : 0;
+}
+
+/* Any other snapshot may be another history's, or another partition's. Only an unverified log has to believe its files. */
+static bool is_own_snapshot(const struct log *log, const struct producers *loaded)
+{
+    const uint32_t known = known_snapshot_crc(log, loaded->snapshot);
+
+    return known ? known == loaded->snapshot_crc : !log_is_verified(log);
+}
+
+/* Loads the log's newest snapshot up to `end`, and removes the later ones. */
 static enum err load_snapshot(struct log *log, int64_t end)
 {
-    const struct manifest_tip *tip = &log->manifest.tip;
     struct producers *p = &log->producers;
     char *path = log_path(log);
-    enum err err = snapshot_reload(p, log->env->io, path, log->start, end, io_wall_ms(log->env->io),
-                                   log->env->config.producer_expiration_ms);
+    enum err err;
 
+    do {
+        err = snapshot_reload(p, log->env->io, path, log->start, end, io_wall_ms(log->env->io),
+                              log->env->config.producer_expiration_ms);
+        end = p->snapshot - 1;
+    } while (!err && p->snapshot > log->start && !is_own_snapshot(log, p));
     heap_free(log->env->heap, path);
-    if (err || p->snapshot <= log->start || p->snapshot != tip->snapshot ||
-        p->snapshot_crc == tip->snapshot_crc)
-        return err;
-    return load_snapshot(log, p->snapshot - 1);
+    return err;
 }
 
 /* True if the log is being opened, and had no producers at its last sync. Otherwise a clean stop writes a snapshot. */

@@ -26,7 +26,7 @@ static void encode_both(struct run *r, struct log_world *w)
                                .compact_from = 4,
                                .tip = {.generation = 5,
                                        .log_id = 6,
-                                       .active = {{10, 20, 7, 8, 9, 10, 11, true, 18, 19}},
+                                       .active = {{10, 20, 7, 8, 9, 10, 11, true, 18, 19}, false, 22},
                                        .doubted = {20, 21},
                                        .snapshot = 12,
                                        .snapshot_crc = 13,
@@ -34,7 +34,7 @@ static void encode_both(struct run *r, struct log_world *w)
                                .epochs.heap = heap};
     struct bytes b;
 
-    *vector_add(heap, &m.closed) = (struct manifest_segment){manifest_row_empty(0), true};
+    *vector_add(heap, &m.closed) = (struct manifest_segment){manifest_row_empty(0), true, 17};
     (void)epochs_assign(&m.epochs, 14, 1);
     ranges_add(&m.damage, heap, (struct offset_range){15, 16});
     bytes_init(&b, heap);
@@ -43,12 +43,13 @@ static void encode_both(struct run *r, struct log_world *w)
                   "02000000000000000100000000000000030000000000000004"
                   "00000006000000000000000501000000000000000c0000000d"
                   "000000000000000a000000000000001400000000000000070000000000000008000000090000000a0000000b01"
-                  "000000120000001300000000000000140000000000000015"
+                  "00000016000000120000001300000000000000140000000000000015"
                   "00000001"
                   "000000000000000000000000000000000000000000000000ffffffffffffffff00000000000000000000000002"
+                  "00000011"
                   "000000010000000e0000000000000001"
                   "00000001000000000000000f0000000000000010"
-                  "98eef994");
+                  "f3ef5f4e");
     for (size_t len = 0; len <= b.len; len++) {
         CHECK_EQ(manifest_decode(heap, slice_of(b.p, len), &back), len == b.len);
         manifest_drop(&back);
@@ -59,11 +60,11 @@ static void encode_both(struct run *r, struct log_world *w)
     b.len = 0;
     CHECK_OK(whole_file_read(w->io, WORLD_DIR "/" MANIFEST_CHECKPOINT, FILE_MAX, &b));
     check_hex(&b, "0000aa00000000000000000000000000000000000003"
-                  "98eef994"
+                  "f3ef5f4e"
                   "00000006000000000000000501000000000000000c0000000d"
                   "000000000000000a000000000000001400000000000000070000000000000008000000090000000a0000000b01"
-                  "000000120000001300000000000000140000000000000015"
-                  "03be9d23");
+                  "00000016000000120000001300000000000000140000000000000015"
+                  "6e08bfe0");
     bytes_drop(&b);
     manifest_drop(&m);
 }
@@ -186,6 +187,32 @@ static void lose_snapshot(struct run *r, struct log_world *w)
 TEST(manifest, a_wrong_snapshot_loses_no_producer)
 {
     run_variants(lose_snapshot, 2);
+}
+
+static void replace_older_snapshot(struct run *r, struct log_world *w)
+{
+    uint8_t other[FILE_MAX];
+    size_t len;
+
+    w->idempotent = true;
+    run_checkpoint_at(r, 2);
+    CHECK_OK(
+        sim_file_read(r->sim, 1, run_path_of(r, w->base[2], ".snapshot"), 0, other, sizeof(other), &len));
+    run_checkpoint_at(r, BATCHES);
+    world_kill_and_start(w);
+
+    const int64_t offset = r->variant ? r->segment[BATCHES / 2] : w->base[5];
+
+    CHECK_OK(sim_file_put(r->sim, 1, run_path_of(r, offset, ".snapshot"), other, len));
+    CHECK_OK(log_truncate(w->log, offset));
+    world_adopt_end(w);
+    world_verify_producers(w);
+}
+
+/* A truncation or a repair goes back to an older snapshot. A valid one with other producers doesn't count, at a segment's base or elsewhere. */
+TEST(manifest, it_vouches_for_older_snapshots)
+{
+    run_variants(replace_older_snapshot, 2);
 }
 
 /* ---- while the log is open ---- */

@@ -116,7 +116,7 @@ static enum err read_row_before(struct segment *s, int64_t offset, struct manife
     return err;
 }
 
-/* Damaged offsets may have been committed, so the log still ends at `offset`. */
+/* Damaged offsets may have been committed, so the log still ends at `offset`. A damaged part may have good batches, which stay. */
 static enum err find_unchecked_cut(struct segment *s, int64_t offset, struct manifest_row *row)
 {
     struct batch_view head = {.base_offset = offset};
@@ -125,6 +125,8 @@ static enum err find_unchecked_cut(struct segment *s, int64_t offset, struct man
 
     if (err && err != E_EOF && (err != E_CORRUPT_MESSAGE || (s->log->promised && head.base_offset != offset)))
         return err;
+    if (err == E_CORRUPT_MESSAGE && at < row->size && !s->log->promised)
+        at = row->size;
     if (err || at != row->size || ranges_contain(log_damage(s->log), offset - 1))
         row->end = !err && head.base_offset < offset ? head.base_offset : offset;
     row->size = at;

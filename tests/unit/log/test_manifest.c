@@ -1,4 +1,5 @@
 /* Opening a log against its manifest, whatever has become of its files. test_missing.c has lost segments, and test_log_faults.c crashes. */
+#include "log/damage/damage.h"
 #include "log/damage/scrub.h"
 #include "log/whole_file.h"
 #include "tests/unit/log/manifest_world.h"
@@ -235,6 +236,22 @@ static void truncate_after_fault(struct run *r, struct log_world *w)
 TEST(manifest, truncation_checks_what_it_keeps)
 {
     run_variants(truncate_after_fault, 2);
+}
+
+static void truncate_in_damaged_segment(struct run *r, struct log_world *w)
+{
+    run_checkpoint_at(r, BATCHES);
+    run_flip(r, 1, BATCH_HEAD - 5, 1);
+    damage_add_whole(w->log->segments[0]);
+    CHECK_OK(log_truncate(w->log, w->base[5]));
+    CHECK_EQ(sim_file_size(r->sim, 1, run_path_of(r, 0, ".log")), r->at[5]);
+    CHECK(ranges_contain(log_damage(w->log), w->base[4]));
+}
+
+/* One foreign batch makes a whole segment damaged. A truncation keeps the batches before its offset, which may be the last copies. */
+TEST(manifest, truncation_keeps_the_batches_of_a_damaged_part)
+{
+    run_variants(truncate_in_damaged_segment, 1);
 }
 
 static void truncate_after_checkpoint(struct run *r, struct log_world *w)

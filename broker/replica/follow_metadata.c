@@ -2,6 +2,7 @@
  * or moved away, leaders, ISRs, and settings. */
 #include "broker/config/topic_config.h"
 #include "broker/replica/partitions_internal.h"
+#include "log/damage/doubt.h"
 
 static struct partition *find_loaded_partition(struct partitions *ps, const struct image_topic *topic,
                                                int32_t index)
@@ -16,6 +17,39 @@ const struct image_partition *partition_in_image(const struct partitions *ps, co
     const struct image_topic *t = image_topic_by_id(ps->owner->image, p->id.topic_id);
 
     return t ? image_partition(t, p->id.index) : NULL;
+}
+
+/* ---- before an elected replica leads ---- */
+
+struct epoch_cut {
+    struct msg call;
+    struct heap *heap;
+    enum err err;
+};
+
+static void on_epochs_cut(struct msg *call)
+{
+    struct epoch_cut *cut = container_of(call, struct epoch_cut, call);
+
+    heap_free(cut->heap, cut);
+}
+
+/* A leader's log has no later epoch than its own: no follower could copy such batches, and the election hasn't counted them. Returns true
+ * if a truncation has begun. */
+static bool cut_made_up_epochs(struct partitions *ps, struct partition *p, int32_t leader_epoch)
+{
+    const int64_t end = log_end(p->log), from = log_made_up_from(p->log, leader_epoch);
+    const struct follow_step step = {
+        .action = FOLLOW_TRUNCATE, .offset = from, .sets_aside = true, .committed_end = end};
+    struct epoch_cut *cut;
+
+    if (from == end || from < partition_followed_epoch(p).end || p->cut_epoch == leader_epoch)
+        return false;
+    p->cut_epoch = leader_epoch;
+    cut = heap_alloc(ps->heap, sizeof(*cut));
+    cut->heap = ps->heap;
+    partition_truncate(ps, p, &step, &cut->err, call_begin(ps->owner->loop, &cut->call, on_epochs_cut));
+    return true;
 }
 
 /* ---- role, epochs, ISR ---- */
@@ -48,6 +82,9 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     if (!ip) /* it is about to be deleted */
         return;
     if (p->n_truncations > 0) /* the end of the truncation calls this again */
+        return;
+    if (ip->leader == self && p->rep.role == ROLE_NONE && p->rep.n > 0 && is_registered(ps) &&
+        cut_made_up_epochs(ps, p, ip->leader_epoch))
         return;
     s = (struct replication_state){.leader = ip->leader,
                                    .leader_epoch = ip->leader_epoch,

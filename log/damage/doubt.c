@@ -34,3 +34,13 @@ enum err log_refute_doubted(struct log *log, struct offset_range *refuted, int64
     *refuted = range_span(*refuted, lost);
     return log_set_aside(log, lost, lost.end, set_aside_room);
 }
+
+int64_t log_made_up_from(const struct log *log, int32_t newest_epoch)
+{
+    const int64_t from = epochs_end_of(&log->epochs, newest_epoch, log->end).end;
+    const struct offset_range doubted = log_doubted(log);
+
+    if (from < log->start || from >= log->end || from < log_segment_at(log, log->end - 1)->base)
+        return log->end;
+    return !log_is_verified(log) || (doubted.first <= from && from < doubted.end) ? from : log->end;
+}

@@ -295,3 +295,25 @@ TEST(doubted_batches, what_a_skip_keeps_is_compared)
     start_nodes(&c, "1");
     check_all_have_and_drop(&c, good);
 }
+
+/* The longest log ends with an epoch that no leader has had. It leads without that batch, which no follower would take. */
+TEST(doubted_batches, a_leader_sets_a_made_up_epoch_aside)
+{
+    enum { EPOCH_BYTE = 13 };
+    struct cluster c;
+    int64_t size;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    produce(&c, 3);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 3, 4);
+    good = digest_files(&c, 0, FOLDER);
+    size = sim_file_size(c.nodes.sim, 1, SEGMENT);
+    put_foreign_batches(&c, 4, 5);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, size + EPOCH_BYTE, 1));
+    start_nodes(&c, "012");
+    CHECK(digest_files(&c, 0, "weir-set-aside.committed.") != 0);
+    check_all_have_and_drop(&c, good);
+}

@@ -159,6 +159,7 @@ static bool begin_incarnation(const struct image *tip, const struct image_broker
     over = changer_walk_dirs(&c, &s->dirs, missing);
     if (over) {
         c.unclean = kept ? NOBODY : req->broker_id;
+        c.has_lost_disk = missing.n > 0;
         c.alone = kept ? ALONE_STAYS : ALONE_NEW_EPOCH;
         over = changer_walk(&c, &s->isr, WALK_ISR);
     }

@@ -155,7 +155,7 @@ void changer_set_topic(struct changer *c, const struct image_topic *t)
 
 static bool has_lost_records(const struct changer *c, int32_t id)
 {
-    return id == c->unregistered || (id == c->unclean && !c->durable);
+    return id == c->unregistered || (id == c->unclean && (!c->durable || c->has_lost_disk));
 }
 
 /* ---- starting a change ---- */

@@ -40,6 +40,7 @@ struct changer {
     /* This broker may have lost unsynced records: it leaves every ISR, and the ELR unless the topic is
      * durable. */
     int32_t unclean;
+    bool has_lost_disk;   /* that broker has, so it leaves the ELR of durable topics too */
     int32_t unregistered; /* this broker is gone for good: it leaves the ELR, and is no witness any more */
     int timed_out;        /* counts the leaders that were elected without a witness that is away */
     enum {

@@ -183,6 +183,21 @@ TEST(witnesses, an_unregistered_broker_is_not_awaited)
     cluster_stop(&c);
 }
 
+/* With log.durable a replica stays eligible after a power cut, but not with a new disk. */
+TEST(witnesses, a_new_disk_leaves_the_elr_of_a_durable_topic)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    cluster_set(&c, CONFIG_TOPIC, "t", "log.durable", "true");
+    wait_for_broker_2(&c);
+    for (c.dirs_gone = 0; c.dirs_gone < 2; c.dirs_gone++) {
+        CHECK_OK(cluster_register(&c, 2, NULL, false));
+        CHECK_EQ(ids_has(cluster_part(&c, "t", 0)->elr, 2), c.dirs_gone == 0);
+    }
+    cluster_stop(&c);
+}
+
 /* What a replica truncates after a witness was given up may have been acknowledged. */
 TEST(witnesses, giving_one_up_is_remembered)
 {

@@ -160,8 +160,15 @@ enum err log_prepare_roll(struct log *log)
     return err ? log_handle_error(log, err, "rolling a segment") : E_OK;
 }
 
-static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t last_offset, int64_t now_ms)
+/* True if neither a digest nor a row would vouch for the batches. */
+static bool needs_row(const struct log *log, const struct log_append *a)
 {
+    return a->has_followers && !log_has_room_for_digest(log) && !segment_has_row(log_active(log));
+}
+
+static enum err roll_if_due(struct log *log, const struct log_append *a, const struct batch_view *v)
+{
+    const int64_t last_offset = v->last_offset, now_ms = a->now_ms;
     struct segment *s = log_active(log);
     bool too_far = last_offset - (s ? s->base : log->end) > INT32_MAX;
     enum err err;
@@ -176,6 +183,7 @@ static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t
     if (err)
         return log_handle_error(log, err, "reading timestamps");
     if ((s->size > 0 && is_roll_due_by_size(log, v->len, now_ms)) || too_far || is_txn_index_full(s) ||
+        needs_row(log, a) ||
         ((are_indexes_full(log, s) || is_roll_due_by_time(log, s, v->max_timestamp, now_ms)) &&
          may_roll(log, s->size + (int64_t)v->len, now_ms))) {
         err = log_prepare_roll(log);
@@ -332,7 +340,7 @@ static enum err fill_batch_group(struct log *log, const struct log_append *a, st
                          v.last_offset - s->base > INT32_MAX || v.leader_epoch != g->views[0].leader_epoch))
             break;
         if (g->n == 0) {
-            err = roll_if_due(log, &v, v.last_offset, a->now_ms);
+            err = roll_if_due(log, a, &v);
             if (err)
                 return err;
         }
@@ -522,6 +530,9 @@ static void record_appended_group(struct log *log, struct log_append *a, const s
     for (int i = 0; i < g->n; i++)
         if (g->views[i].max_timestamp > a->max_timestamp)
             a->max_timestamp = g->views[i].max_timestamp;
+    if (a->has_followers && log_has_room_for_digest(log))
+        for (int i = 0; i < g->n; i++)
+            log_remember_digest(log, &g->views[i]);
     if (log->dir->full) {
         log->dir->full = false;
         TRACE(log->env->io, log_dir_has_space, log->dir->path);

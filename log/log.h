@@ -216,6 +216,7 @@ struct log_append {
     /* For a marker: the value in WriteTxnMarkers, 0 in versions without the field. For a client's transactional batch: 2 if its producer
      * gets a new epoch for each transaction. producers_check() has the rules. */
     int8_t transaction_version;
+    bool has_followers; /* the log remembers the digests, until log_forget_digests() */
     /* results */
     int64_t base_offset;
     int64_t last_offset;
@@ -277,6 +278,8 @@ struct log_limits {
     bool checks_header;
     bool
         accepts_doubt; /* such a reader also takes the gaps of a damaged segment, and heeds log_range.is_unchecked */
+    /* If not NULL, it is emptied, and receives the digests of the range's whole batches (digests.h). */
+    struct bytes *digests;
     /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
      * frees aborted->v. Such a read treats a transactional batch as damaged if there is damage after it, which may hide its marker. */
     struct aborted_list *aborted;

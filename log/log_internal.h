@@ -3,6 +3,7 @@
 #include "base/list.h"
 #include "base/trace.h"
 #include "log/cold.h"
+#include "log/digests.h"
 #include "log/recent.h"
 #include "log/removals.h"
 #include "log/segment.h"
@@ -45,9 +46,10 @@ struct log_env {
     struct cold cold;
     int64_t removals_n; /* of all directories */
     struct list logs;
-    int64_t segments_n;      /* of all logs */
-    int64_t transactions_n;  /* open ones, of all logs */
-    int64_t producers_added; /* new producers since evict_excess_producers() last counted them */
+    int64_t segments_n;       /* of all logs */
+    int64_t transactions_n;   /* open ones, of all logs */
+    int64_t digests_capacity; /* of all logs */
+    int64_t producers_added;  /* new producers since evict_excess_producers() last counted them */
     int64_t rolls_warned_ms;
     int64_t transactions_warned_ms;
     VECTOR(struct log_dir *) dirs;
@@ -123,6 +125,7 @@ struct log {
     struct producers producers;
     struct log_damage *damage; /* NULL: there never was any */
     struct log_manifest manifest;
+    VECTOR(struct remembered_batch) digests; /* by offset */
     struct log_lent lent;
 };
 

@@ -134,7 +134,8 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     struct file *file;
     int64_t at, cut, end = 0;
     size_t max_len;
-    enum err err = (limits->checks_header ? segment_find : find_batch)(s, offset, &at, &head);
+    const bool scans = limits->checks_header || (limits->digests && !log_remembers_digest(log, offset));
+    enum err err = (scans ? segment_find : find_batch)(s, offset, &at, &head);
 
     if (err)
         return err;
@@ -147,8 +148,10 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
         err = stop_before_transactions(s, at, head.base_offset, &end);
     max_len = limits->min_one && head.len > limits->max_bytes ? head.len : limits->max_bytes;
     cut = end - at < (int64_t)max_len ? end : at + (int64_t)max_len;
-    if (!err && limits->checks_header)
-        err = segment_check_headers(s, offset, &head, at, limits->accepts_doubt, &cut);
+    if (!err && scans)
+        err = segment_check_headers(s, offset, &head, at, limits, &cut);
+    else if (!err && limits->digests)
+        cut = at + log_list_digests(log, offset, cut - at, limits->digests);
     if (!err)
         err = segment_file(s, SEGMENT_LOG, &file);
     if (err)
@@ -161,7 +164,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     if (out->len == 0)
         return E_OK;
     out->file = file_ref(file);
-    out->is_unchecked = limits->checks_header && (s->damage || !segment_has_row(s));
+    out->is_unchecked = scans && (s->damage || !segment_has_row(s));
     out->warm = s->tail && recent_is_warm(&s->tail->recent, at, io_wall_ms(log->env->io));
     if (limits->aborted)
         err = collect_aborted_in_range(log, i, offset, limits, cut, end);
@@ -200,6 +203,8 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     enum err err;
 
     *out = (struct log_range){.base_offset = -1};
+    if (limits->digests)
+        limits->digests->len = 0;
     if (log_directory(log)->offline || (log_is_lent(log) && offset != log->end))
         return E_KAFKA_STORAGE_ERROR;
     if (offset < log->start || offset > log->end)

@@ -169,6 +169,7 @@ static enum err cut_files(struct log *log, struct segment *s, const struct manif
     if (err)
         return err;
     log->truncations++;
+    log_forget_digests(log, (struct offset_range){cut->row.end, INT64_MAX});
     if ((err = segments_drop(log, log_segment_number(log, s) + 1, log->env->now_ms)) ||
         (err = segment_truncate(s, &cut->row)))
         return fail_halfway(log, err);
@@ -235,6 +236,7 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
                                      (struct manifest_segment){.row = manifest_row_empty(offset)})))
         return log_handle_error(log, err, "resetting a log");
     log->truncations++;
+    log_forget_digests(log, (struct offset_range){0, INT64_MAX});
     if ((err = segments_drop(log, 0, now_ms)))
         return fail_halfway(log, err);
     log->manifest.compacted = false;

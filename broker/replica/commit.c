@@ -6,6 +6,7 @@
  * The pool does the flush (storage/flush.h). replication.h decides how far the high watermark rises. */
 #include "broker/replica/partitions_internal.h"
 #include "broker/replica/repair.h"
+#include "log/digests.h"
 
 /* ---- the append ---- */
 
@@ -39,6 +40,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     if (!err && may_lack_sequence(ps, p, a))
         err = E_KAFKA_STORAGE_ERROR;
     a->leader_epoch = p->rep.leader_epoch;
+    a->has_followers = p->rep.n > 0;
     if (!err)
         err = log_append(p->log, a);
     if (err == E_FULL && log_directory(p->log)->full)
@@ -112,6 +114,7 @@ void partition_advance_hw(struct partitions *ps, struct partition *p)
 void partition_hw_rose(struct partitions *ps, struct partition *p)
 {
     (void)partition_last_stable(p); /* makes the log forget the transactions whose markers are replicated */
+    log_forget_digests(p->log, (struct offset_range){0, p->rep.hw});
     watchers_wake_all(p);
     store_offsets_changed(ps->store);
     waits_hw_rose(p);

@@ -6,6 +6,7 @@
 #include "broker/replica/leader_watch.h"
 #include "broker/replica/partitions_internal.h"
 #include "broker/storage/throttle.h"
+#include "log/digests.h"
 #include "proto_gen.h"
 
 enum {
@@ -510,6 +511,7 @@ static struct FetchRequest *build_request(struct fetch_stream *s)
                           : (int32_t)config_int(owner->config, C_replica_fetch_wait_max_ms);
     in->min_bytes = (int32_t)config_int(owner->config, C_replica_fetch_min_bytes);
     in->max_bytes = response_bytes_max(s);
+    in->wants_digests = true;
     in->session_id = s->session;
     in->session_epoch = s->kind == STREAM_STEADY ? s->session_epoch : NO_SESSION;
     if (s->session_epoch == 0)
@@ -559,6 +561,7 @@ static void send_request(struct fetch_stream *s)
                                  .done = on_response};
     /* The leader sends its first batch whole, even if that is more than was asked for. */
     s->call.records_max = (size_t)in->max_bytes + (size_t)s->batch_max;
+    s->call.records_max += s->call.records_max / BATCH_HEAD * DIGEST_BYTES;
     if (s->has_large_turn)
         s->call.records_max += (size_t)io_memory_max(s->ps->io) / LARGE_BATCH_SHARE;
     s->busy = true;

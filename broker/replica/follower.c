@@ -3,6 +3,7 @@
 #include "broker/replica/leader_batches.h"
 #include "broker/replica/partitions_internal.h"
 #include "log/damage/doubt.h"
+#include "log/digests.h"
 #include "log/old_format.h"
 #include "proto_gen.h"
 
@@ -39,6 +40,12 @@ static void note_agreement(struct partitions *ps, struct partition *p)
         repair_retry(ps, p);
 }
 
+/* Kafka and weir 0.1.0 send no digests. */
+static struct slice confirmed_records(const struct FetchResponse_PartitionData *in)
+{
+    return in->digests.p ? digests_confirm(in->digests, in->records) : in->records;
+}
+
 /* The response has no error, or OFFSET_OUT_OF_RANGE. */
 static struct follow_answer read_answer(const struct partition *p,
                                         const struct FetchResponse_PartitionData *in)
@@ -54,7 +61,7 @@ static struct follow_answer read_answer(const struct partition *p,
         a.verdict = FOLLOW_OUT_OF_RANGE;
     else if (a.diverging.epoch >= 0)
         a.verdict = FOLLOW_DIVERGES;
-    else if (!batch_view(in->records, &first) &&
+    else if (!batch_view(confirmed_records(in), &first) &&
              (first.base_offset >= log_end(p->log) || batch_crc_ok(&first)))
         a.batch = (struct offset_range){first.base_offset,
                                         first.last_offset + 1}; /* an append checks the CRC itself */
@@ -108,7 +115,7 @@ static enum err append_records(struct partitions *ps, struct partition *p,
                                          .last_epoch = epochs_latest(log_epochs(p->log)),
                                          .leader_epoch = p->rep.leader_epoch,
                                          .leader_hw = p->follower.leader_hw};
-    struct log_append a = {.bytes = batches_from_leader(in->records, &at),
+    struct log_append a = {.bytes = batches_from_leader(confirmed_records(in), &at),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(ps->io),
                            .base_offset = -1};

@@ -16,6 +16,7 @@
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
 #include "log/damage/scan.h"
+#include "log/digests.h"
 #include "log/follow.h"
 #include "log/whole_file.h"
 
@@ -64,7 +65,7 @@ struct directory_move {
     char *placeholder; /* its path; NULL: there is none yet */
     int64_t offset;    /* to truncate at, or the replica's end when the piece was chosen */
     struct log_range range;
-    struct bytes piece;
+    struct bytes piece, digests;
     int64_t unsynced; /* bytes */
     int64_t checked;  /* the copy was read back up to this offset; INT64_MAX: to its end */
 };
@@ -178,7 +179,7 @@ static struct follow_step decide(const struct log *copy, struct follow_answer an
 /* An empty piece: the offsets up to the replica's end have no records any more. */
 static enum err append_piece(struct directory_move *m, struct log *copy)
 {
-    struct log_append a = {.bytes = batches_trim_partial(bytes_slice(&m->piece)),
+    struct log_append a = {.bytes = digests_confirm(bytes_slice(&m->digests), bytes_slice(&m->piece)),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(m->store->io)};
     const struct follow_step step = decide(
@@ -300,6 +301,7 @@ static void move_free(struct directory_move *m, enum err err)
     if (m->placeholder || (err && !m->canceled))
         st->dirs[t->dir].close_failed = true;
     release_source(m);
+    bytes_drop(&m->digests);
     if (m->log)
         log_abandon(m->log);
     if (m->source)
@@ -365,12 +367,14 @@ static struct throttle_rate move_rate(const struct store *st)
 /* Finds the replica's records from the copy's end on. */
 static enum err find_piece(struct directory_move *m, int64_t max_bytes)
 {
-    struct log *log = m->source->log;
-    struct log_limits limits = {
-        .up_to = log_end(log), .max_bytes = (size_t)max_bytes, .min_one = true, .checks_header = true};
+    struct log_limits limits = {.up_to = log_end(m->source->log),
+                                .max_bytes = (size_t)max_bytes,
+                                .min_one = true,
+                                .checks_header = true,
+                                .digests = &m->digests};
 
-    m->offset = log_end(log);
-    return log_read(log, log_end(m->log), &limits, &m->range);
+    m->offset = limits.up_to;
+    return log_read(m->source->log, log_end(m->log), &limits, &m->range);
 }
 
 static bool is_source_unchanged(const struct directory_move *m)
@@ -385,7 +389,7 @@ static void end_piece(struct directory_move *m, enum err err)
     throttle_add(&m->store->owner->node->throttles->directories, &rate, (int64_t)m->piece.len,
                  loop_now(m->store->owner->loop));
     bytes_drop(&m->piece);
-    bytes_init(&m->piece, m->store->heap);
+    bytes_drop(&m->digests);
     m->caught_up = log_end(m->log) >= m->offset;
     if (err == E_CORRUPT_MESSAGE && is_source_unchanged(m) && log_end(m->log) < m->range.first_end)
         log_note_bad_batch(m->source->log, &m->range); /* a later one is the first of the next piece */
@@ -443,22 +447,18 @@ static enum err copy_rest(struct directory_move *m)
 {
     struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = io_wall_ms(m->store->io)};
     struct log_range *r = &m->range;
-    uint8_t *p = NULL;
-    size_t got = 0;
     enum err err;
 
     if (log_end(m->log) == log_end(m->source->log))
         return E_OK;
     err = find_piece(m, MOVE_BYTES);
-    if (!err && r->len > 0 && r->len < MOVE_BYTES && r->base_offset == log_end(m->log)) {
-        p = heap_resize(m->store->heap, NULL, r->len);
-        err = file_peek(r->file, r->at, p, r->len, &got);
-    }
-    a.bytes = batches_trim_partial(slice_of(p, got));
+    if (!err && r->len > 0 && r->len < MOVE_BYTES && r->base_offset == log_end(m->log))
+        err = file_peek(r->file, r->at, bytes_more(&m->piece, r->len), r->len, &m->piece.len);
+    a.bytes = digests_confirm(bytes_slice(&m->digests), bytes_slice(&m->piece));
     if (!err && a.bytes.len > 0)
         err = log_append(m->log, &a);
     log_range_drop(r);
-    heap_free(m->store->heap, p);
+    bytes_drop(&m->piece);
     return err == E_CORRUPT_MESSAGE || (!err && log_end(m->log) < log_end(m->source->log)) ? E_COLD : err;
 }
 
@@ -710,7 +710,7 @@ static void move_begin(struct store *st, struct open_log *o, int dir, const char
                                  .name = heap_str(st->heap, o->stored->name)};
     m->log = log_new(st->env, st->dirs[dir].log_dir, name ? name : fresh, &o->topic_id, &m->config);
     heap_free(st->heap, fresh);
-    bytes_init(&m->piece, st->heap);
+    m->piece = m->digests = (struct bytes){.heap = st->heap};
     list_init(&m->requests);
     list_add(&m->target->moves, &m->link);
     o->move = m;

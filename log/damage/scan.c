@@ -51,7 +51,9 @@ enum err segment_scan_next(struct segment_walk *w, struct manifest_row *seen, st
     return segment_scan_count(w, seen, segment_walk_batch(w, v), v);
 }
 
-enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t end)
+/* `digests` may be NULL. */
+static enum err scan_and_list(struct segment *s, struct manifest_row *seen, int64_t end,
+                              struct bytes *digests)
 {
     struct segment_walk w;
     struct batch_view v;
@@ -59,10 +61,18 @@ enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t e
 
     if (err)
         return err;
-    while ((!err || err == E_CORRUPT_MESSAGE) && w.at < end)
+    while ((!err || err == E_CORRUPT_MESSAGE) && w.at < end) {
         err = segment_scan_next(&w, seen, &v);
+        if (!err && digests && w.at <= end)
+            digests_add(digests, &v);
+    }
     segment_walk_close(&w);
     return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
+}
+
+enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t end)
+{
+    return scan_and_list(s, seen, end, NULL);
 }
 
 enum err log_check_segment(struct log *log, int64_t *offset)
@@ -196,7 +206,8 @@ static enum err narrow_by_marks(struct segment *s, struct bracket *b)
 }
 
 /* Scans from a known row before the read to one after it. */
-static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, int64_t end)
+static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, int64_t end,
+                                 struct bytes *digests)
 {
     struct bracket b = {offset, at, end, .before = manifest_row_empty(s->base), .after = s->row};
     enum err err = E_OK;
@@ -204,6 +215,8 @@ static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, 
     narrow_bracket(&b, s->past_rows.v, s->past_rows.n);
     if (b.after.size - b.before.size > 2 * (end - at + MARK_BYTES))
         err = narrow_by_marks(s, &b);
+    if (!err && !s->damage && digests && !(err = segment_scan_to(s, &b.before, at)))
+        err = scan_and_list(s, &b.before, end, digests);
     if (!err && !s->damage)
         err = segment_scan_to(s, &b.before, b.after.size);
     if (!err && !s->damage && !manifest_rows_match(&b.before, &b.after))
@@ -211,7 +224,8 @@ static enum err compare_with_row(struct segment *s, int64_t offset, int64_t at, 
     return err;
 }
 
-static enum err walk_headers(struct segment *s, const struct batch_view *first, int64_t at, int64_t *end)
+static enum err walk_headers(struct segment *s, const struct batch_view *first, int64_t at, int64_t *end,
+                             struct bytes *digests)
 {
     struct segment_walk w;
     struct batch_view v;
@@ -221,8 +235,11 @@ static enum err walk_headers(struct segment *s, const struct batch_view *first, 
         return err;
     w.at = at;
     w.next = first->base_offset;
-    while (!err && w.at < *end)
-        err = segment_walk_head(&w, &v);
+    if (digests) /* a scan may have listed some before it found damage */
+        digests->len = 0;
+    while (w.at < *end && !(err = segment_walk_head(&w, &v)))
+        if (digests && w.at <= *end && w.at <= damage_next(s, at))
+            digests_add(digests, &v);
     segment_walk_close(&w);
     if (damage_next(s, at) < *end)
         *end = damage_next(s, at);
@@ -240,7 +257,7 @@ static enum err refuse_damaged(struct segment *s)
 }
 
 enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
-                               bool accepts_doubt, int64_t *end)
+                               const struct log_limits *limits, int64_t *end)
 {
     const int64_t end_max = at + (int64_t)first->len + COLD_SCAN_MAX;
     int64_t size;
@@ -251,12 +268,14 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
     *end = *end < end_max ? *end : end_max;
     cold_expect(s, (size_t)(*end - at));
     if (!segment_has_row(s))
-        return walk_headers(s, first, at, end);
-    err = s->damage ? E_OK : compare_with_row(s, offset, at, *end);
+        return walk_headers(s, first, at, end, limits->digests);
+    err = s->damage ? E_OK : compare_with_row(s, offset, at, *end, limits->digests);
     if (err || !s->damage)
         return err;
+    if (!limits->checks_header) /* rule 4 of digests.h: a producer may be waiting for this copy */
+        return refuse_damaged(s);
     /* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's, whose first batches fit by chance. */
-    if ((!s->row.compacted || accepts_doubt) && (size == s->row.size || s->preallocated))
-        return walk_headers(s, first, at, end);
+    if ((!s->row.compacted || limits->accepts_doubt) && (size == s->row.size || s->preallocated))
+        return walk_headers(s, first, at, end, limits->digests);
     return refuse_damaged(s);
 }

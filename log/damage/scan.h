@@ -27,9 +27,9 @@ enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, e
 enum err segment_scan_to(struct segment *s, struct manifest_row *seen, int64_t end);
 
 /* log_limits.checks_header, for a read from `offset` that has found `first` at the position `at`, and ends at *end.
- * It may lower *end. */
+ * It may lower *end, and lists limits->digests. */
 enum err segment_check_headers(struct segment *s, int64_t offset, const struct batch_view *first, int64_t at,
-                               bool accepts_doubt, int64_t *end);
+                               const struct log_limits *limits, int64_t *end);
 /* Scans the segment at *offset, and advances that to the next one, or to INT64_MAX. It waits for the disk.
  * E_CORRUPT_MESSAGE: the log has damage. */
 enum err log_check_segment(struct log *log, int64_t *offset);

@@ -31,6 +31,8 @@ request
         TopicId                 uuid              13+   ignorable
         Partitions              []int32           7+
     RackId                      string            11+   ignorable
+    # weir's own: the follower asks for Digests.
+    WantsDigests                bool              12+   tag=0x7000 ignorable
 
 response
     ThrottleTimeMs                int32                     1+    ignorable
@@ -63,6 +65,8 @@ response
             HasReachedEpoch       bool                      12+   tag=0x7000
             # weir's own: from this offset on, only the leader's disk vouches for Records (log/damage/doubt.h).
             DoubtedFrom           int64                     12+   tag=0x7001 default=-1 ignorable
+            # weir's own: of the batches that Records must begin with (log/digests.h).
+            Digests               bytes?                    12+   tag=0x7002 default=null ignorable
     NodeEndpoints                 []NodeEndpoint            16+   tag=0
         NodeId                    int32                     16+   key entity=brokerId
         Host                      string                    16+

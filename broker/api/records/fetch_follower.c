@@ -33,6 +33,7 @@ static void follower_begin(struct request *r, struct fetch_reader *reader)
     reader->is_broker = authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
     if (!reader->is_broker)
         return;
+    reader->wants_digests = in->wants_digests;
     request_exempt_from_quota(r);
     lost_brokers_remove(r->net->node->lost_brokers, reader->replica);
 }

@@ -66,11 +66,13 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     struct fetch_part *part = read->part;
     struct heap *heap = read->owner->node->heap;
     struct aborted_list aborted = {.heap = heap};
+    struct bytes digests = {.heap = heap};
     const struct log_limits limits = {.up_to = up_to,
                                       .max_bytes = (size_t)max_bytes,
                                       .min_one = true,
                                       .checks_header = must_check_headers(read),
                                       .accepts_doubt = true,
+                                      .digests = read->reader->wants_digests ? &digests : NULL,
                                       .aborted = read->reader->reads_committed ? &aborted : NULL};
     struct log_range range;
     enum err err;
@@ -88,12 +90,14 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     err = log_read(partition_log(read->partition), part->offset, &limits, &range);
     if (!range.file) {
         vector_drop(heap, &aborted);
+        bytes_drop(&digests);
         return err;
     }
     part->records = heap_alloc(heap, sizeof(*part->records));
     *part->records = (struct fetch_records){.range = range,
                                             .dir = partition_dir(read->owner->partitions, read->partition),
                                             .aborted = aborted,
+                                            .digests = digests,
                                             .doubted_from = -1,
                                             .is_search = err == E_COLD};
     part->is_idle = false;
@@ -108,6 +112,7 @@ void fetch_part_drop_records(struct fetch_part *part, struct heap *heap, struct 
     count_records(found, part->records, -1);
     log_range_drop(&part->records->range);
     vector_drop(heap, &part->records->aborted);
+    bytes_drop(&part->records->digests);
     heap_free(heap, part->records);
     part->records = NULL;
 }

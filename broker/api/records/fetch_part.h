@@ -10,6 +10,7 @@ struct fetch_records {
     struct log_range range;
     struct store_dir *dir;       /* for reading the range from disk */
     struct aborted_list aborted; /* for read_committed */
+    struct bytes digests;        /* for a follower that wants them */
     int64_t doubted_from;        /* for a follower: partition_doubted_from() */
     bool is_search;    /* `range` isn't the records yet, but what the log needs in memory to find them */
     bool is_throttled; /* they count against leader.replication.throttled.rate */
@@ -57,7 +58,8 @@ struct fetch_reader {
     const struct fetch_kind *kind;
     int32_t replica; /* -1: a consumer */
     int64_t replica_epoch;
-    bool is_broker; /* a follower that has CLUSTER_ACTION */
+    bool is_broker;     /* a follower that has CLUSTER_ACTION */
+    bool wants_digests; /* log/digests.h */
     bool reads_committed;
     bool may_read_followers; /* KIP-392 */
     bool is_malformed;       /* max.bytes is negative, or the isolation level unknown */

@@ -3,6 +3,7 @@
 #include "broker/api/records/new_leaders.h"
 #include "broker/metrics/net_counts.h"
 #include "broker/net/net.h"
+#include "log/digests.h"
 
 /* ---- max.bytes ---- */
 
@@ -137,6 +138,15 @@ static void fill_aborted_transactions(struct request *r, const struct aborted_li
     }
 }
 
+/* max.bytes may have cut the range. A follower expects no more digests than there can be batches. */
+static struct slice copy_digests(struct request *r, const struct fetch_records *records)
+{
+    const size_t max = records->len / BATCH_HEAD * DIGEST_BYTES;
+    const size_t len = records->digests.len < max ? records->digests.len : max;
+
+    return len > 0 ? arena_copy(&r->arena, slice_of(records->digests.p, len)) : SLICE("");
+}
+
 static void fill_records(struct response *x, struct fetch_part *part, struct FetchResponse_PartitionData *out)
 {
     struct request *r = x->r;
@@ -148,6 +158,8 @@ static void fill_records(struct response *x, struct fetch_part *part, struct Fet
 
     out->records = request_attach_range(r, &range);
     out->doubted_from = records->doubted_from;
+    if (x->reader->wants_digests)
+        out->digests = copy_digests(r, records);
     if (records->aborted.n > 0)
         fill_aborted_transactions(r, &records->aborted, out);
     net_counts_add_read(net_counts(r->net->net), r->net->image, &part->id.topic_id, records->len,

@@ -41,6 +41,7 @@ static void without_ours(const struct proto_type *t, void *msg)
     if (t == &FetchRequest_type) {
         struct FetchRequest *r = msg;
 
+        r->wants_digests = false;
         for (int i = 0; i < r->topics.n; i++)
             for (int k = 0; k < r->topics.v[i].partitions.n; k++)
                 r->topics.v[i].partitions.v[k].owes_epoch = false;
@@ -52,6 +53,7 @@ static void without_ours(const struct proto_type *t, void *msg)
             for (int k = 0; k < r->responses.v[i].partitions.n; k++) {
                 r->responses.v[i].partitions.v[k].has_reached_epoch = false;
                 r->responses.v[i].partitions.v[k].doubted_from = -1;
+                r->responses.v[i].partitions.v[k].digests = SLICE_NULL;
             }
     }
     if (t == &PartitionRecord_type)

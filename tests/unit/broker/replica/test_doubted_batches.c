@@ -317,3 +317,41 @@ TEST(doubted_batches, a_leader_sets_a_made_up_epoch_aside)
     CHECK(digest_files(&c, 0, "weir-set-aside.committed.") != 0);
     check_all_have_and_drop(&c, good);
 }
+
+/* Foreign batches replace those that a leader has just appended. No follower takes them, and the leader gives way. */
+TEST(doubted_batches, followers_take_only_what_the_leader_has_appended)
+{
+    struct cluster c;
+    uint32_t good = 0;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 2);
+    sim_pause(c.nodes.sim, 2, true);
+    sim_pause(c.nodes.sim, 3, true);
+    for (int i = 0; i < 3; i++) { /* the waiting fetches get the first one */
+        good = digest_files(&c, 0, FOLDER);
+        (void)three_nodes_request(&c.nodes, 0, three_nodes_produce_in(&c.nodes, 0, c.topic, 0, 1, 1));
+        three_nodes_run(&c.nodes, 20);
+    }
+    put_foreign_batches(&c, 4, 5);
+    sim_pause(c.nodes.sim, 2, false);
+    sim_pause(c.nodes.sim, 3, false);
+    three_nodes_run(&c.nodes, 3000);
+    check_all_have_and_drop(&c, good);
+}
+
+/* Foreign batches replace committed ones on a running leader. A follower that lags gets the right ones, and so does the leader. */
+TEST(doubted_batches, a_lagging_follower_gets_the_committed_batches)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 1);
+    stop_nodes(&c, "2");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    put_foreign_batches(&c, 2, 3);
+    start_nodes(&c, "2");
+    check_all_have_and_drop(&c, good);
+}

@@ -380,9 +380,10 @@ static bool is_triggered(void *arg)
 }
 
 /* Only a few of the drawn faults would leave the new batch in place, and change it. */
-static bool flip_bit_in_last_write(struct bad_disks *b)
+static bool change_last_write(struct bad_disks *b)
 {
-    struct file_fault f = new_fault(b, b->trigger.node, FILE_FAULT_flipped_bit);
+    struct file_fault f = new_fault(
+        b, b->trigger.node, b->kinds & FOREIGN_KINDS ? FILE_FAULT_foreign_batches : FILE_FAULT_flipped_bit);
 
     f.near = b->last_hit;
     f.aims_at_end = true;
@@ -397,7 +398,7 @@ void bad_disks_damage_during_a_change(struct bad_disks *b, int64_t limit_ns)
     b->trigger.changes_left = sim_below(b->s, 2) ? 1 : 1 + sim_below(b->s, 4);
     tally_add(TALLY_damage_during_a_change, sim_run(b->s, is_triggered, b, limit_ns));
     b->trigger.changes_left = 0;
-    if (b->trigger.awaits_write && sim_below(b->s, 2) && flip_bit_in_last_write(b))
+    if (b->trigger.awaits_write && sim_below(b->s, 2) && change_last_write(b))
         return;
     for (uint64_t n = 1 + sim_below(b->s, FAULTS_MAX); n > 0; n--)
         damage_node(b, b->trigger.node, true);

@@ -491,6 +491,19 @@ static void after_event(struct sim_watcher *w)
 
 /* ---- clients and the operator ---- */
 
+/* A leader that still has the record's epoch has run ever since the append, so it knows the record without its disk. */
+static void check_no_foreign_copy(struct ledger *l, struct account *a, const struct entry *e, uint32_t nodes)
+{
+    if (!e->destroyed_on || e->epoch != a->state.leader_epoch)
+        return;
+    review_account(l, a);
+    for (const struct entry *rival = a->buckets[e->offset % BUCKETS]; rival; rival = rival->next)
+        if (rival->is_foreign && rival->offset == e->offset && rival->epoch == e->epoch &&
+            rival->holders & nodes)
+            convict(l, describe(l, a, e, __builtin_ctz(rival->holders & nodes),
+                                "has acknowledged a foreign batch in place of"));
+}
+
 void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const struct record *r,
                               const enum commit *commit)
 {
@@ -523,6 +536,7 @@ void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const
         review_account(l, a);
     if ((e->was_hit && !e->keepers) || (isr == NODE_BIT(leader) && isr & bad))
         grant_exception(l, a, e, DESTROYED);
+    check_no_foreign_copy(l, a, e, isr & ~bad);
 }
 
 void ledger_note_deletion(struct ledger *l, int partition, int64_t below)

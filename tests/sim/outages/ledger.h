@@ -19,6 +19,7 @@
  *  - with log.durable, a power cut takes no demanded record from an intact replica
  *  - no intact replica stores a record that damage has made up, or one from inside another's value. A foreign batch that displaces no
  *    demanded record may stay: it looks like one that a producer has sent just before a crash
+ *  - no follower's copy of a foreign batch makes a leader acknowledge the record that it has appended there
  *  - a node that has never had a bad disk finds no damaged batch on it
  *  - a consumer of an intact replica gets valid batches, misses no demanded record, and is told which transactions were aborted
  *

@@ -389,6 +389,26 @@ TEST(scan, a_scrub_computes_a_missing_row)
     run(&(struct run){.step = 1}, scan_during_appends);
 }
 
+static void read_before_a_cut(struct run *r)
+{
+    const struct log_limits limits = {
+        .up_to = INT64_MAX, .max_bytes = INT32_MAX, .checks_header = true, .accepts_doubt = true};
+    struct log_range range;
+
+    fill(r);
+    CHECK_OK(sim_file_cut(r->sim, 1, SEGMENT ".log", 10 * r->batch_len));
+    CHECK_OK(world_read(r->w.log, 0, &limits, &range));
+    check_damage(r, 10, BATCHES);
+    CHECK(range.is_unchecked && (int64_t)range.len == 10 * r->batch_len);
+    log_range_drop(&range);
+}
+
+/* A follower gets the batches before the cut of a file. They aren't reported as damaged, so they may have won an election. */
+TEST(scan, a_follower_gets_what_a_cut_has_left)
+{
+    run(&(struct run){.step = 1}, read_before_a_cut);
+}
+
 /* ---- digests ---- */
 
 static void append_as_leader(struct run *r, int n)

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "broker/controller/control_internal.h"
 #include "log/manifest_file.h"
+#include "log/marker.h"
 #include "stored_files.h"
 #include <stdio.h>
 
@@ -143,7 +144,25 @@ static const char *find_own_flaw(const struct replica_files *r)
     return r->flaw ?: replica_check_indexes(r) ?: replica_check_epochs(r) ?: replica_check_aborted(r);
 }
 
-/* True if each record at these offsets is gone, or has a later one with its key. */
+enum batch_fate { FATE_COMMITTED, FATE_ABORTED, FATE_OPEN };
+
+static enum batch_fate find_fate(const struct replica_files *r, int i)
+{
+    const struct batch_view *v = &r->batches.v[i].view;
+    struct marker m;
+
+    if (!(v->attributes & BATCH_TRANSACTIONAL))
+        return FATE_COMMITTED;
+    for (; i < r->batches.n; i++) {
+        const struct batch_view *later = &r->batches.v[i].view;
+
+        if (later->attributes & BATCH_CONTROL && marker_read(later, &m) && m.producer_id == v->producer_id)
+            return m.commit ? FATE_COMMITTED : FATE_ABORTED;
+    }
+    return FATE_OPEN;
+}
+
+/* True if each record at these offsets is gone, was aborted, or has a later committed one with its key. */
 static bool has_only_outdated(const struct replica_files *r, int64_t first, int64_t end)
 {
     struct codec_cache *codecs = codec_cache_new(r->arena->heap);
@@ -151,15 +170,16 @@ static bool has_only_outdated(const struct replica_files *r, int64_t first, int6
 
     for (int i = 0; i < r->batches.n; i++) {
         const struct batch_view *v = &r->batches.v[i].view;
+        const enum batch_fate fate = find_fate(r, i);
         struct record_iter it;
         struct record record;
 
         record_iter_open(&it, r->arena->heap, codecs, v, INT32_MAX);
         while (!(v->attributes & BATCH_CONTROL) && record_next(&it, &record) == E_OK) {
             for (int k = keys.n; k-- > 0;)
-                if (keys.v[k] == sim_hash(record.key))
+                if (fate == FATE_COMMITTED && keys.v[k] == sim_hash(record.key))
                     vector_remove(&keys, k, 1);
-            if (record.offset >= first && record.offset < end)
+            if (fate != FATE_ABORTED && record.offset >= first && record.offset < end)
                 *vector_add(r->arena, &keys) = sim_hash(record.key);
         }
         record_iter_close(&it);

@@ -49,16 +49,27 @@ static bool is_as_produced(const struct batch_view *v)
     return v->count > v->last_offset_delta && !(v->attributes & BATCH_DELETE_HORIZON);
 }
 
+static bool may_be_cleaned(const struct log_compare *c, const struct batch_view *v)
+{
+    return v->base_offset < c->order.compacted_below ||
+           (v->base_offset < c->cleanable_below && v->max_timestamp <= c->cleanable_ms);
+}
+
+static bool may_lose_tombstones(const struct log_compare *c, const struct batch_view *v)
+{
+    return v->base_offset < c->order.compacted_below || v->max_timestamp <= c->deletable_ms;
+}
+
 /* Here and below, a batch is NULL if that log has no records at the offsets of the other batch. */
-static bool do_batches_fit(const struct compare_order *order, const struct batch_view *own,
+static bool do_batches_fit(const struct log_compare *c, const struct batch_view *own,
                            const struct batch_view *other)
 {
     if (own && other && add_header(0, own) == add_header(0, other))
         return true;
-    if (order->depth != COMPARE_KEYS)
+    if (c->order.depth != COMPARE_KEYS)
         return false;
     if (!own || !other)
-        return own || other->base_offset < order->compacted_below;
+        return own || may_be_cleaned(c, other);
     return own->base_offset == other->base_offset && own->last_offset == other->last_offset &&
            own->leader_epoch == other->leader_epoch && own->producer_id == other->producer_id &&
            !(is_as_produced(own) && is_as_produced(other));
@@ -82,13 +93,14 @@ static void compare_batches(struct log_compare *c, const struct batch_view *own,
 
     if (c->result != COMPARE_RUNNING)
         return;
-    if (!do_batches_fit(&c->order, own, other)) {
+    if (!do_batches_fit(c, own, other)) {
         note_mismatch(c, lower(own ? own->base_offset : INT64_MAX, other ? other->base_offset : INT64_MAX));
     } else if (c->order.depth == COMPARE_KEYS) {
         if (own)
-            live_keys_add(&c->keys, codecs, own, true);
+            live_keys_add(&c->keys, codecs, own, KEYS_OWN);
         if (other)
-            live_keys_add(&c->keys, codecs, other, false);
+            live_keys_add(&c->keys, codecs, other,
+                          own || may_lose_tombstones(c, other) ? KEYS_OTHER : KEYS_MISSED);
     }
 }
 
@@ -121,6 +133,8 @@ static void pass_own_batch(struct log_compare *c, const struct batch_view *own)
     pass_own_gap(c, own->base_offset);
     if (c->piece.has_headers_crc)
         c->own_crc = add_header(c->own_crc, own);
+    else if (c->offset >= c->order.offsets.end)
+        compare_batches(c, own, own);
     else
         compare_batches(c, own, take_other_batch(c, own->last_offset + 1, &other) ? &other : NULL);
     c->own_offset = own->last_offset + 1;
@@ -139,6 +153,10 @@ static void end_piece(struct log_compare *c)
     c->offset = c->piece.end;
     if (c->offset < all.end)
         return;
+    if (c->order.depth == COMPARE_KEYS && c->offset < c->outdated_by_end) {
+        c->piece = (struct repair_piece){.end = c->outdated_by_end};
+        return;
+    }
     if (c->order.depth == COMPARE_KEYS)
         keys = live_keys_end_pass(&c->keys, all.first);
     if (keys == KEYS_NEED_PASS)
@@ -203,6 +221,7 @@ struct log_task *log_compare_step(struct log_compare *c, struct log *log)
 
 void log_compare_init(struct log_compare *c, const struct log *log, const struct compare_order *order)
 {
+    const int64_t lag_ms = log->config->min_compaction_lag_ms;
     uint64_t secret[2];
 
     *c = (struct log_compare){.order = *order, .offset = order->offsets.first};
@@ -210,6 +229,10 @@ void log_compare_init(struct log_compare *c, const struct log *log, const struct
         c->result = COMPARE_EQUAL;
     if (order->depth != COMPARE_KEYS)
         return;
+    if (log->config->cleanup_compact && log->segments_n > 0)
+        c->cleanable_below = log_active(log)->base;
+    c->cleanable_ms = lag_ms > 0 ? io_wall_ms(log->env->io) - lag_ms : INT64_MAX;
+    c->deletable_ms = io_wall_ms(log->env->io) - log->config->delete_retention_ms;
     io_random(log->env->io, secret, sizeof(secret));
     live_keys_init(&c->keys, log->env->heap, order->key_bytes, secret);
 }

@@ -8,6 +8,7 @@
  *
  * Always: 1. Empty batches don't count. Compaction and repairs leave different ones in each replica.
  *         2. Each step is a short task (task.h), so retention goes on. The caller begins anew if either log was rewritten.
+ *         3. A compaction notes how far it came only when it ends. So beyond that offset too, a log may lack what is old enough for it.
  *
  * Loop:   the log's, but never during log_task_work().
  * Memory: one batch, and for COMPARE_KEYS `key_bytes`. */
@@ -26,7 +27,7 @@ struct compare_order {
     enum compare_depth depth;
     struct offset_range offsets;
     /* For COMPARE_KEYS. */
-    int64_t compacted_below; /* from there on, this log must have every record that the other one has */
+    int64_t compacted_below; /* as this log has noted it */
     int64_t key_bytes;
 };
 
@@ -37,7 +38,12 @@ struct log_compare {
     struct offset_range difference; /* COMPARE_DIFFERS: what this log has to replace if it is wrong */
     struct offset_range cause;      /* the part of that which has a batch that differs */
     int64_t bytes_read;             /* of both logs; the caller may reset it */
+    /* Keys that this log has between the order's end and this offset don't count. The caller raises it if it wouldn't notice that the
+     * other log is compacted meanwhile. */
+    int64_t outdated_by_end;
     /* ---- compare.c's own ---- */
+    int64_t cleanable_below, cleanable_ms; /* no compaction has reached later offsets or timestamps */
+    int64_t deletable_ms;                  /* nor has it removed later tombstones */
     struct log_task task;
     struct repair_piece piece;
     int64_t own_offset; /* within the piece */

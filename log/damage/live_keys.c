@@ -67,7 +67,8 @@ static void make_room(struct live_keys *k)
     }
 }
 
-static void add_record(struct live_keys *k, struct key_records *to, const struct record *r, bool is_own)
+static void add_record(struct live_keys *k, struct key_records *to, const struct record *r,
+                       enum keys_side side)
 {
     uint64_t hash[2], content = 0;
 
@@ -80,8 +81,11 @@ static void add_record(struct live_keys *k, struct key_records *to, const struct
 
         siphash_128(salt, r->value, value_hash);
         content = value_hash[0] | 1;
+    } else if (side == KEYS_MISSED) {
+        content = hash[1] | 1;
     }
-    *vector_add(k->heap, to) = (struct key_record){(hash[0] & ~UINT64_C(1)) | is_own, r->offset, content};
+    *vector_add(k->heap, to) =
+        (struct key_record){(hash[0] & ~UINT64_C(1)) | (side == KEYS_OWN), r->offset, content};
     /* No range is small enough if many transactions have the same key. So each may have one record more. */
     if (++k->n - k->open.n >= k->n_max)
         make_room(k);
@@ -106,8 +110,10 @@ static void end_transaction(struct live_keys *k, struct key_records *transaction
 }
 
 /* Records that can't be parsed don't count. Nothing compacts their batch, so its CRC is compared. */
-void live_keys_add(struct live_keys *k, struct codec_cache *codecs, const struct batch_view *v, bool is_own)
+void live_keys_add(struct live_keys *k, struct codec_cache *codecs, const struct batch_view *v,
+                   enum keys_side side)
 {
+    const bool is_own = side == KEYS_OWN;
     struct key_records *to = &k->committed;
     struct record_iter it;
     struct record r;
@@ -123,7 +129,7 @@ void live_keys_add(struct live_keys *k, struct codec_cache *codecs, const struct
     record_iter_open(&it, k->heap, codecs, v, CLEAN_RECORD_MAX);
     while (!record_next(&it, &r))
         if (r.key.p)
-            add_record(k, to, &r, is_own);
+            add_record(k, to, &r, side);
     record_iter_close(&it);
 }
 
@@ -135,6 +141,13 @@ enum live_keys_result live_keys_end_pass(struct live_keys *k, int64_t from)
     for (int i = 0; i < k->committed.n; i++)
         if (k->committed.v[i].offset >= from)
             unpaired ^= k->committed.v[i].content;
+    for (int i = 0; i < k->open.n; i++) {
+        struct key_records *open = &k->open.v[i];
+
+        keep_newest(k, open);
+        for (int n = 0; n < open->n; n++) /* so that it pairs with no committed record */
+            unpaired ^= open->v[n].content + (open->v[n].key | 1);
+    }
     live_keys_drop(k);
     if (unpaired)
         return KEYS_DIFFER;

@@ -1,5 +1,5 @@
 /* Finds out whether two logs have the same live records, which is what no compaction changes. A record is live if it is the newest
- * committed one of its key, and no tombstone. Pure.
+ * committed one of its key, and no tombstone. Nor does compaction change an open transaction. Pure.
  *
  * Order:  add the batches of each log in their order, up to the same offset. Repeat that while live_keys_end_pass() asks for it.
  * Always: a pass covers a range of the keys' hashes. It halves that range when it runs out of memory.
@@ -29,10 +29,16 @@ struct live_keys {
     VECTOR(struct key_records) open;
 };
 
+enum keys_side {
+    KEYS_OWN,
+    KEYS_OTHER,
+    KEYS_MISSED /* the other log's; this one lacks it, and can't have removed a tombstone in it that is its key's newest record */
+};
 enum live_keys_result { KEYS_EQUAL, KEYS_DIFFER, KEYS_NEED_PASS };
 
 /* `secret` is random, so that no client can make keys with the same hash. */
 void live_keys_init(struct live_keys *k, struct heap *heap, int64_t bytes, const uint64_t secret[2]);
-void live_keys_add(struct live_keys *k, struct codec_cache *codecs, const struct batch_view *v, bool is_own);
+void live_keys_add(struct live_keys *k, struct codec_cache *codecs, const struct batch_view *v,
+                   enum keys_side side);
 enum live_keys_result live_keys_end_pass(struct live_keys *k, int64_t from); /* earlier offsets don't count */
 void live_keys_drop(struct live_keys *k);

@@ -1,5 +1,6 @@
 /* Tests the comparison of two logs. */
 #include "log/damage/compare.h"
+#include "log/marker.h"
 #include "tests/unit/log/repair_world.h"
 
 enum { PIECE_BYTES = 500, SEEDS = 20, KEYS = 200 };
@@ -22,14 +23,14 @@ static void supply_piece(struct log_compare *c, struct log *own, struct log *oth
     log_compare_supply(c, own, &piece);
 }
 
-static bool equals_other(struct repair_world *w, int i, enum compare_depth depth, int64_t compacted_below)
+static bool equals_in_order(struct repair_world *w, int i, struct compare_order order,
+                            int64_t outdated_by_end)
 {
-    const struct compare_order order = {
-        .depth = depth, .offsets = {0, w->base[w->n]}, .compacted_below = compacted_below};
     uint8_t bytes[PIECE_BYTES];
     struct log_compare c;
 
     log_compare_init(&c, w->logs[i], &order);
+    c.outdated_by_end = outdated_by_end;
     while (c.result == COMPARE_RUNNING)
         if (log_compare_needs_piece(&c))
             supply_piece(&c, w->logs[i], w->logs[!i], bytes);
@@ -37,6 +38,24 @@ static bool equals_other(struct repair_world *w, int i, enum compare_depth depth
             CHECK_OK(log_task_run(log_compare_step(&c, w->logs[i]), w->now_ms));
     log_compare_drop(&c);
     return c.result == COMPARE_EQUAL;
+}
+
+static bool equals_other(struct repair_world *w, int i, enum compare_depth depth, int64_t compacted_below)
+{
+    const struct compare_order order = {
+        .depth = depth, .offsets = {0, w->base[w->n]}, .compacted_below = compacted_below};
+
+    return equals_in_order(w, i, order, 0);
+}
+
+static void run_in_world(uint64_t seed, void (*run)(struct loop *loop, void *arg))
+{
+    struct sim *s = sim_new(seed);
+
+    repair_world_init(&world, s, seed, true);
+    world.io = sim_node(s, 1);
+    CHECK(sim_call(s, world.io, LOOP_DISK, run, &world));
+    sim_drop(s);
 }
 
 static void compact_in_turns(struct loop *loop, void *arg)
@@ -53,22 +72,64 @@ static void compact_in_turns(struct loop *loop, void *arg)
         repair_world_compact(w, i);
         CHECK(equals_other(w, i, COMPARE_KEYS, w->compacted_below[i]));
         CHECK(equals_other(w, !i, COMPARE_KEYS, w->compacted_below[!i]));
+        CHECK(equals_other(w, i, COMPARE_KEYS, 0));
+        w->config.min_compaction_lag_ms = INT64_MAX;
         CHECK(!equals_other(w, i, COMPARE_KEYS, 0));
+        w->config.min_compaction_lag_ms = 0;
     }
     repair_world_close(w);
 }
 
-/* Replicas are equal however each was compacted, but a log may lack batches only where it was. */
+/* Replicas are equal however each was compacted, but a log may lack batches only where it can have been. */
 TEST(log_compare, compaction_makes_no_difference)
 {
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        struct sim *s = sim_new(seed);
+    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+        run_in_world(seed, compact_in_turns);
+}
 
-        repair_world_init(&world, s, seed, true);
-        world.io = sim_node(s, 1);
-        CHECK(sim_call(s, world.io, LOOP_DISK, compact_in_turns, &world));
-        sim_drop(s);
+static void compact_beyond_the_order(struct loop *loop, void *arg)
+{
+    struct repair_world *w = arg;
+    struct compare_order order = {.depth = COMPARE_KEYS};
+
+    CHECK_OK(repair_world_open(w, w->io, false));
+    repair_world_fill(w, 20);
+    order.offsets.end = w->base[w->n];
+    repair_world_fill(w, 20);
+    repair_world_roll(w);
+    repair_world_compact(w, 1);
+    CHECK(!equals_in_order(w, 0, order, 0));
+    CHECK(equals_in_order(w, 0, order, w->base[w->n]));
+    repair_world_close(w);
+}
+
+/* Kafka compacts while it is read, and doesn't tell. Records that arrive during the comparison explain what it lacks then. */
+TEST(log_compare, later_records_explain_what_the_other_log_lacks)
+{
+    run_in_world(1, compact_beyond_the_order);
+}
+
+static void remove_a_tombstone(struct loop *loop, void *arg)
+{
+    struct repair_world *w = arg;
+
+    CHECK_OK(repair_world_open(w, w->io, false));
+    repair_world_put(w, (const int[]){-1}, 1);
+    for (int i = 0; i < 3; i++) {
+        repair_world_put(w, (const int[]){2}, 1);
+        repair_world_roll(w);
+        repair_world_compact(w, 0);
     }
+    w->config.delete_retention_ms = INT64_MAX;
+    CHECK(equals_other(w, 0, COMPARE_KEYS, w->compacted_below[0]));
+    CHECK(!equals_other(w, 0, COMPARE_KEYS, 0));
+    repair_world_close(w);
+}
+
+/* A young tombstone that is missing beyond the last compaction was lost. */
+TEST(log_compare, an_interrupted_compaction_explains_no_missing_tombstone)
+{
+    run_in_world(1, remove_a_tombstone);
 }
 
 /* Each key gets a value, and then the odd ones get a tombstone, and the even ones a new value. */
@@ -87,7 +148,7 @@ static void add_record(struct live_keys *k, int offset, bool is_own)
     bytes_init(&batch, k->heap);
     batch_build(NULL, &spec, &batch);
     CHECK_OK(batch_view(bytes_slice(&batch), &v));
-    live_keys_add(k, NULL, &v, is_own);
+    live_keys_add(k, NULL, &v, is_own ? KEYS_OWN : KEYS_OTHER);
     bytes_drop(&batch);
 }
 
@@ -112,5 +173,39 @@ TEST(log_compare, a_lost_record_counts_unless_it_was_outdated)
         } while ((result = live_keys_end_pass(&k, 0)) == KEYS_NEED_PASS);
         CHECK_EQ(result, lost < KEYS ? KEYS_EQUAL : KEYS_DIFFER);
     }
+    heap_drop(heap);
+}
+
+/* A log that has lost the marker of an aborted transaction has the same live records, but would stop its consumers there for ever. */
+TEST(log_compare, a_lost_marker_counts)
+{
+    struct heap *heap = heap_new(false);
+    struct batch_view records, marker;
+    struct batch_spec spec;
+    struct bytes batches[2];
+
+    for (int i = 0; i < 2; i++)
+        bytes_init(&batches[i], heap);
+    batch_spec_init(&spec);
+    spec.attributes = BATCH_TRANSACTIONAL;
+    spec.producer_id = 1;
+    spec.v = &(struct batch_record){.key = SLICE("k"), .value = SLICE("v")};
+    spec.n = 1;
+    batch_build(NULL, &spec, &batches[0]);
+    marker_build(&(struct marker){.producer_id = 1}, 0, &batches[1]);
+    CHECK_OK(batch_view(bytes_slice(&batches[0]), &records));
+    CHECK_OK(batch_view(bytes_slice(&batches[1]), &marker));
+    for (int is_lost = 0; is_lost < 2; is_lost++) {
+        struct live_keys k;
+
+        live_keys_init(&k, heap, 0, (const uint64_t[]){1, 2});
+        live_keys_add(&k, NULL, &records, KEYS_OWN);
+        live_keys_add(&k, NULL, &records, KEYS_OTHER);
+        if (is_lost)
+            live_keys_add(&k, NULL, &marker, KEYS_OTHER);
+        CHECK_EQ(live_keys_end_pass(&k, 0), is_lost ? KEYS_DIFFER : KEYS_EQUAL);
+    }
+    for (int i = 0; i < 2; i++)
+        bytes_drop(&batches[i]);
     heap_drop(heap);
 }

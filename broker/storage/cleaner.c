@@ -8,6 +8,8 @@
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
 #include "log/clean/clean.h"
+#include "log/damage/doubt.h"
+#include "log/manifest.h"
 
 enum {
     MAPS_SHARE = 8,            /* the offset maps of all compactions may take 1/8 of the node's memory */
@@ -18,9 +20,10 @@ enum {
 /* The offset up to which a partition has been compacted. */
 struct cleaned {
     struct slice name;
-    int64_t offset;     /* -1: never */
-    int64_t held_until; /* loop time: store_hold_compaction() */
-    bool broken;        /* cleaning failed, which was logged: it isn't tried again before the next start */
+    int64_t offset;       /* -1: never */
+    int64_t held_until;   /* loop time: store_hold_compaction() */
+    int64_t awaits_since; /* loop time: for a comparison with the other replicas; 0: it awaits none */
+    bool broken;          /* cleaning failed, which was logged: it isn't tried again before the next start */
 };
 
 /* A node's compactions take turns. Only the first serving loop uses this. */
@@ -165,17 +168,32 @@ static void take_turn_back(struct msg *call)
 
 /* ---- choosing a log ---- */
 
+/* A comparison may take days, or need a broker that is down. Compaction changes no live record, and the disk must not fill up. */
+static void limit_wait_for_comparison(const struct cleaner *c, struct cleaned *row, struct log *log)
+{
+    const struct serving_loop *owner = c->store->owner;
+    const int64_t now = loop_now(owner->loop);
+
+    if (log_is_verified(log) && range_is_empty(log_doubted(log)))
+        row->awaits_since = 0;
+    else if (row->awaits_since == 0)
+        row->awaits_since = now;
+    else if ((now - row->awaits_since) / NS_PER_MS >=
+             config_int(owner->config, C_log_verification_timeout_ms))
+        log_permit_compaction(log);
+}
+
 /* E_COLD: as in clean_find_range(). */
 static enum err find_range(struct cleaner *c, const struct open_log *o, struct clean_range *range)
 {
-    const struct cleaned *row =
-        log_settings(o->log)->cleanup_compact ? find_or_add_row(c, o->stored->name) : NULL;
+    struct cleaned *row = log_settings(o->log)->cleanup_compact ? find_or_add_row(c, o->stored->name) : NULL;
     int64_t stable;
 
     range->due = false;
     if (!row || row->broken || loop_now(c->store->owner->loop) < row->held_until ||
         log_directory(o->log)->offline || !store_task_may_start(o))
         return E_OK;
+    limit_wait_for_comparison(c, row, o->log);
     stable = log_last_stable(o->log, c->store->ops->high_watermark(o->user));
     return clean_find_range(o->log, row->offset, stable, io_wall_ms(c->store->io), range);
 }

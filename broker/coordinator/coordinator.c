@@ -614,13 +614,13 @@ static void continue_loading(struct coordinator *c)
     if (!err) {
         c->refutations = partition_refutations(p);
         c->may_be_refuted = partition_may_be_refuted(p);
-        partition_hurry_comparison(p);
+        partition_hurry_comparison(p, READER_COORDINATOR);
     }
     if (was_refuted) {
         wait_for_repair(c);
     } else if (c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED) {
         pause_loading(c, LOAD_RETRY_MS);
-    } else if (!err && partition_is_hurried(p)) {
+    } else if (!err && partition_is_hurried(p) && partition_holds_back_readers(p)) {
         pause_loading(c, COMPARISON_POLL_MS);
     } else if ((err = err ? err : replay_next_chunk(c, p)) != E_COLD) {
         if (err && p && log_damage(partition_log(p))->n > 0)

@@ -9,7 +9,7 @@
 enum {
     PIECE_BYTES = 1 << 20,
     KEY_BYTES_MAX = 128 << 20,
-    KEY_MEMORY_SHARE = 64, /* of the node's, for each comparison */
+    KEY_MEMORY_SHARE = 32, /* of a loop's part of the node's memory, for each comparison */
     PAUSE_MAX_NS = 100 * NS_PER_MS,
     BUSY_PAUSES_MAX = 20, /* in a row, for another task of the log */
     QUIET_ROUNDS = 30     /* about 10 minutes, in which a difference usually ends by itself */
@@ -36,13 +36,18 @@ static struct opinion *last_opinion(struct repair_round *r)
     return &r->comparison.opinions[r->comparison.known.n_others - 1];
 }
 
+static int64_t committed_end(const struct partition *p)
+{
+    return p->rep.hw < log_end(p->log) ? p->rep.hw : log_end(p->log);
+}
+
 static void describe_own_log(struct repair_round *r, const struct partition *p)
 {
     struct comparison_case *known = &r->comparison.known;
 
     known->own = partition_facts(r->ps, p);
     known->own.compacted_below = store_compacted_below(r->ps->store, p->open);
-    known->hw = p->rep.hw < known->own.end ? p->rep.hw : known->own.end;
+    known->hw = committed_end(p);
     known->leader = p->rep.leader;
     known->lags = p->rep.role != ROLE_LEADER && follower_lags(p);
     if (known->offsets.first < known->own.start)
@@ -59,7 +64,9 @@ static bool turn_to_next_replica(struct repair_round *r, const struct partition 
     while (known->n_others < p->rep.n) {
         const struct replica *other = &p->rep.followers[known->n_others++];
 
-        *last_opinion(r) = (struct opinion){.facts = {.id = other->id, .start = -1}};
+        *last_opinion(r) = (struct opinion){.facts = {.id = other->id, .start = -1},
+                                            .is_running = other->active,
+                                            .fetched_end = p->rep.role == ROLE_LEADER ? other->end : -1};
         if (other->active)
             return true;
     }
@@ -125,7 +132,10 @@ static void report_verdict(struct repair_round *r, const struct verdict *v, bool
     struct round_result *result = &r->result;
 
     result->is_confirmed = v->kind == VERDICT_RIGHT && r->comparison.is_start_right && is_scanned;
-    result->may_be_read = v->kind == VERDICT_RIGHT || (!known->awaits_agreement && v->contested_end == 0);
+    if (!known->own.is_verified)
+        result->standing = v->kind == VERDICT_RIGHT     ? STANDING_RIGHT
+                           : comparison_is_stuck(known) ? STANDING_STUCK
+                                                        : STANDING_OPEN;
     /* Only a replica that has caught up can decide between two compacted logs. */
     result->was_compared =
         is_scanned && !known->awaits_agreement && (!v->has_objection || known->own.may_be_compacted);
@@ -148,7 +158,7 @@ static void judge_records(struct repair_round *r, struct partition *p)
         refute_log(r, v.wrong);
         return;
     }
-    report_verdict(r, &v, log_is_scanned(p->log));
+    report_verdict(r, &v, log_is_scanned(p->log) && (log_is_verified(p->log) || r->options.scanned_end >= 0));
     if (r->result.is_confirmed) {
         if (log_is_verified(p->log))
             log_end_doubt(p->log, r->options.doubted.end);
@@ -192,7 +202,7 @@ static void end_vote_on_records(struct repair_round *r, struct partition *p)
 static void begin_compare(struct repair_round *r, struct compare_order order)
 {
     struct comparison *c = &r->comparison;
-    const int64_t key_bytes = io_memory_max(r->ps->io) / KEY_MEMORY_SHARE;
+    const int64_t key_bytes = io_memory_max(r->ps->io) / r->ps->owner->node->serving->n / KEY_MEMORY_SHARE;
 
     order.key_bytes = key_bytes < KEY_BYTES_MAX ? key_bytes : KEY_BYTES_MAX;
     c->generation = r->reader.generation;
@@ -212,6 +222,8 @@ static void on_piece(struct replica_reader *reader)
     if (!take_facts(r)) {
         compare_with_next_replica(r);
     } else if (!reader->piece.is_lacking) {
+        if (replica_is_older_broker(&o->facts))
+            r->comparison.compare.outdated_by_end = committed_end(r->partition);
         log_compare_supply(&r->comparison.compare, r->partition->log, &reader->piece);
         advance_comparison(r);
     } else if (!o->facts.is_damaged && reader->piece.end < INT64_MAX) { /* it has deleted these offsets */
@@ -226,13 +238,15 @@ static void on_piece(struct replica_reader *reader)
 static void ask_for_piece(struct repair_round *r, struct partition *p)
 {
     const struct log_compare *compare = &r->comparison.compare;
+    const bool holds_compaction =
+        r->options.holds_compaction && !repair_has_timed_out(r->ps, r->comparison.began_ms);
 
-    if (r->options.holds_compaction)
+    if (holds_compaction)
         partition_hold_compaction(r->ps, p);
     ask_replica(r,
                 (struct replica_query){.offset = compare->offset,
                                        .max_bytes = PIECE_BYTES,
-                                       .holds_compaction = r->options.holds_compaction,
+                                       .holds_compaction = holds_compaction,
                                        .headers_end = log_compare_headers_end(compare, p->log)},
                 on_piece);
 }
@@ -305,6 +319,7 @@ static void advance_comparison(struct repair_round *r)
     } else if (c->n_busy_pauses++ < BUSY_PAUSES_MAX) {
         timer_set(loop, &c->pause, loop_now(loop) + PAUSE_MAX_NS);
     } else {
+        r->result.was_rewritten = true; /* only a compaction takes that long */
         round_postpone(r);
     }
 }
@@ -334,7 +349,7 @@ static void compare_with_next_replica(struct repair_round *r)
         end_vote_on_records(r, p);
 }
 
-/* What was appended since the load has come from memory, and needs no comparison. */
+/* What was appended since the scan has come from memory, and needs no comparison. */
 static void begin_vote_on_records(struct repair_round *r, const struct partition *p)
 {
     struct comparison_case *known = &r->comparison.known;
@@ -344,7 +359,7 @@ static void begin_vote_on_records(struct repair_round *r, const struct partition
         known->offsets = r->options.doubted;
     } else {
         known->equal_below = known->own.may_be_compacted ? 0 : r->options.equal_below;
-        known->offsets = (struct offset_range){known->equal_below, p->from_disk.end};
+        known->offsets = (struct offset_range){known->equal_below, partition_unverified_end(p)};
     }
     describe_own_log(r, p);
     compare_with_next_replica(r);
@@ -423,11 +438,10 @@ void comparison_begin(struct repair_round *r)
                                        .expired_ms = find_expired_ms(r, p->log),
                                        .starts_within_segment = log_starts_within_segment(p->log)},
                              .is_start_right = !partition_doubts_start(p),
+                             .began_ms = partitions_now_ms(r->ps),
                              .pause.fire = on_pause_ended};
     list_init(&c->pause.link);
     describe_own_log(r, p);
-    if (r->options.has_timed_out) /* it changes no live record, and the disk must not fill up */
-        log_permit_compaction(p->log);
     if (c->known.own.agrees && !c->is_start_right)
         ask_next_replica_for_start(r, p);
     else if (c->known.own.agrees && r->options.compares_records && !would_be_in_vain(r, p))

@@ -19,6 +19,7 @@ struct comparison {
     struct comparison_case known;
     struct opinion opinions[REPLICAS_MAX]; /* the last one is of the replica that is being asked */
     bool is_start_right;
+    int64_t began_ms;
     int64_t asked_offset;
     struct log_compare compare;
     int64_t generation, rewrites; /* of that replica's log and of this one, when `compare` began */

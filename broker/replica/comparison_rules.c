@@ -85,12 +85,6 @@ struct verdict comparison_judge_start(const struct comparison_case *c)
 
 /* ---- the records ---- */
 
-/* Kafka or weir 0.1.0. */
-static bool is_older_broker(const struct replica_facts *other)
-{
-    return other->end == INT64_MAX;
-}
-
 /* If such a log has lost its end, the leader may no longer have the tombstones that were there. So it is compared when it has caught up. */
 static bool may_lack_tombstones(const struct comparison_case *c)
 {
@@ -117,12 +111,12 @@ static bool choose_keys(const struct comparison_case *c, const struct replica_fa
                         struct compare_order *order)
 {
     const int64_t end =
-        higher(c->own.is_verified && !is_older_broker(other) ? c->hw : higher(c->offsets.end, c->hw),
+        higher(c->own.is_verified && !replica_is_older_broker(other) ? c->hw : higher(c->offsets.end, c->hw),
                other->compacted_below);
 
     *order = comparison_first_order(c, other);
     order->depth = COMPARE_KEYS;
-    order->offsets.end = is_older_broker(other) ? end : lower(c->own.end, other->end);
+    order->offsets.end = replica_is_older_broker(other) ? end : lower(c->own.end, other->end);
     return !c->lags && order->offsets.end >= end && order->offsets.end <= c->own.end;
 }
 
@@ -170,9 +164,9 @@ static bool wins_dispute(const struct comparison_case *c, int64_t offset)
     int lead = 1;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
-        if (o->facts.id == c->leader && o->vote != VOTE_AGAINST && !is_older_broker(&o->facts))
+        if (o->facts.id == c->leader && o->vote != VOTE_AGAINST && !replica_is_older_broker(&o->facts))
             return false;
-        if ((o->facts.is_verified || is_older_broker(&o->facts)) && !o->facts.is_damaged)
+        if ((o->facts.is_verified || replica_is_older_broker(&o->facts)) && !o->facts.is_damaged)
             lead += o->vote == VOTE_AGAINST ? -1 : o->facts.end > offset;
     }
     return lead > 0 || (lead == 0 && c->own.id == c->leader);
@@ -190,7 +184,7 @@ static struct verdict judge_doubted(const struct comparison_case *c)
         is_unsure |= o->vote == VOTE_UNSURE && !o->facts.is_damaged;
         if (o->vote != VOTE_AGAINST)
             continue;
-        n_older += is_older_broker(&o->facts);
+        n_older += replica_is_older_broker(&o->facts);
         if (is_refuted_by(o) || n_older == 2)
             return (struct verdict){.kind = VERDICT_WRONG, .wrong = o->difference};
         v.wrong = range_span(v.wrong, o->difference);
@@ -209,6 +203,11 @@ static bool may_be_outvoted(const struct comparison_case *c)
     return !c->own.may_be_compacted || c->own.id == c->leader;
 }
 
+static int64_t known_end(const struct opinion *o)
+{
+    return replica_is_older_broker(&o->facts) && o->fetched_end >= 0 ? o->fetched_end : o->facts.end;
+}
+
 static struct verdict judge_unverified(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
@@ -223,7 +222,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         v.has_silent |= o->vote == VOTE_SILENT;
         has_damaged |= o->facts.is_damaged;
         if (o->vote == VOTE_AGAINST || o->vote == VOTE_UNSURE)
-            v.contested_end = higher(v.contested_end, o->facts.end);
+            v.contested_end = higher(v.contested_end, known_end(o));
         if (o->vote != VOTE_AGAINST || o->difference.first < c->equal_below)
             continue;
         can_fill_gap |= o->difference.first >= c->gap.first && o->difference.first < c->gap.end;
@@ -256,4 +255,21 @@ struct verdict comparison_judge_records(const struct comparison_case *c)
     if (is_right)
         return (struct verdict){.kind = VERDICT_RIGHT};
     return c->own.is_verified ? judge_doubted(c) : judge_unverified(c);
+}
+
+/* A replica that never answers counts as down, unless another one objects: Kafka's ACLs may deny our reads for good. */
+bool comparison_is_stuck(const struct comparison_case *c)
+{
+    bool has_objection = false;
+    int n_running = 0;
+
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
+        const bool may_still_vote = o->vote == VOTE_SILENT || o->vote == VOTE_UNSURE;
+
+        if (is_refuted_by(o) || (may_still_vote && o->facts.has_answered && !o->facts.is_damaged))
+            return false;
+        has_objection |= o->vote == VOTE_AGAINST;
+        n_running += o->is_running;
+    }
+    return !has_objection || n_running == 1;
 }

@@ -29,6 +29,8 @@ enum vote {
 
 struct opinion {
     struct replica_facts facts;
+    bool is_running;     /* by the metadata */
+    int64_t fetched_end; /* its end, if it has fetched from this log; otherwise -1 */
     enum vote vote;
     struct offset_range difference, cause; /* VOTE_AGAINST the records; as in struct log_compare */
     int64_t expired_below;                 /* as far as its batches before our start were read */
@@ -78,3 +80,5 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
 bool comparison_is_confirmed_by(const struct comparison_case *c,
                                 const struct opinion *o); /* whatever the others say */
 struct verdict comparison_judge_records(const struct comparison_case *c);
+/* For a log that wasn't found right: true if the replicas that run can't decide, so that its readers would wait in vain. */
+bool comparison_is_stuck(const struct comparison_case *c);

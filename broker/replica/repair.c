@@ -11,7 +11,7 @@
 enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
-    READERS_WAIT_MS = 30000,
+    SILENCE_MS = 30000, /* how long readers wait for replicas whose requests time out */
     WITHHOLD_MS = 3000,
     /* After a costly round, the back-off may grow to this multiple of the round's duration. */
     COSTLY_ROUND_FACTOR = 10
@@ -30,17 +30,26 @@ struct damaged_replica {
     int64_t withholds_until_ms; /* 0: it has withheld nothing yet */
     int64_t waiting_since_ms;   /* for log.verification.timeout.ms */
     bool is_waiting;
-    int64_t hurried_until_ms; /* 0: no reader has waited */
-    bool may_be_read;         /* although it is unverified: partition_holds_back_readers() */
-    bool may_be_followed;     /* although it is unverified: partition_holds_back_followers() */
-    int64_t contested_end;    /* of the last comparison */
+    enum log_reader reader; /* who has hurried the comparison */
+    int64_t hurried_ms;
+    enum standing standing;
+    bool may_be_followed;  /* although it is unverified: partition_holds_back_followers() */
+    int64_t contested_end; /* of the last comparison */
     enum repair_state state;
     enum replica_damage reported;
     enum repair_obstacle logged;
 };
 
-/* Each runs one round at a time. Comparing all logs takes hours after an upgrade, and neither repairs nor clients can wait for that. */
-enum queue_kind { QUEUE_REPAIRS, QUEUE_URGENT, QUEUE_BACKGROUND, QUEUES };
+/* Each runs one round at a time, and a round may take hours. So there is one for each kind of work that waits for a round. */
+enum queue_kind {
+    QUEUE_REPAIRS,
+    QUEUE_COORDINATORS,
+    QUEUE_CONSUMERS,
+    QUEUE_STARTS,
+    QUEUE_SOON, /* doubted batches and compacted logs, for which followers and compaction may wait */
+    QUEUE_BACKGROUND,
+    QUEUES
+};
 
 struct round_queue {
     struct repairer *repairer;
@@ -88,10 +97,29 @@ static enum queue_kind choose_queue(const struct damaged_replica *d)
 
     if (is_damaged(p) || d->next.alerts_leader)
         return QUEUE_REPAIRS;
-    if (log_is_verified(p->log) || partition_is_hurried(p) || !log_is_scanned(p->log))
-        return QUEUE_URGENT;
-    return partition_doubts_start(p) && d->backoff.failures < AGREEMENT_ROUNDS ? QUEUE_URGENT
-                                                                               : QUEUE_BACKGROUND;
+    if (partition_is_hurried(p))
+        return d->reader == READER_COORDINATOR ? QUEUE_COORDINATORS : QUEUE_CONSUMERS;
+    if (partition_doubts_start(p) && (!log_is_scanned(p->log) || d->backoff.failures < AGREEMENT_ROUNDS))
+        return QUEUE_STARTS;
+    return log_is_verified(p->log) || log_settings(p->log)->cleanup_compact ? QUEUE_SOON : QUEUE_BACKGROUND;
+}
+
+/* The scan takes a segment's row from the disk, even for what was appended since the load. */
+static void note_scanned_end(struct damaged_replica *d)
+{
+    const struct log *log = d->partition->log;
+
+    if (log_is_verified(log) || !log_is_scanned(log))
+        d->next.scanned_end = -1;
+    else if (d->next.scanned_end < 0)
+        d->next.scanned_end = log_end(log);
+}
+
+int64_t partition_unverified_end(const struct partition *p)
+{
+    const int64_t end = p->damaged ? p->damaged->next.scanned_end : -1;
+
+    return end < 0 ? p->from_disk.end : end < log_end(p->log) ? end : log_end(p->log);
 }
 
 /* ---- rounds ---- */
@@ -105,20 +133,22 @@ static void note_waiting(struct damaged_replica *d, const struct round_result *r
         d->partition->rep.role != ROLE_NONE && log_is_scanned(d->partition->log) && !result->has_progressed;
 }
 
+bool repair_has_timed_out(const struct partitions *ps, int64_t since_ms)
+{
+    return partitions_now_ms(ps) - since_ms >= config_int(ps->owner->config, C_log_verification_timeout_ms);
+}
+
 static bool has_timed_out(const struct damaged_replica *d)
 {
-    const struct partitions *ps = d->repairer->ps;
-
     return d->is_waiting && d->backoff.failures >= AGREEMENT_ROUNDS &&
-           partitions_now_ms(ps) - d->waiting_since_ms >=
-               config_int(ps->owner->config, C_log_verification_timeout_ms);
+           repair_has_timed_out(d->repairer->ps, d->waiting_since_ms);
 }
 
 static void begin_round(struct msg *step)
 {
     struct round_queue *q = container_of(step, struct round_queue, step);
     struct damaged_replica *d = list_first(&q->due, struct damaged_replica, due);
-    const bool is_background = q == &q->repairer->queues[QUEUE_BACKGROUND];
+    const enum queue_kind kind = (enum queue_kind)(q - q->repairer->queues);
     struct round_options options;
 
     q->is_busy = d && !q->stopped;
@@ -131,12 +161,13 @@ static void begin_round(struct msg *step)
     d->is_due_again = false;
     q->replica = d;
     q->began = loop_now(q->repairer->ps->owner->loop);
+    note_scanned_end(d);
     options = d->next;
     options.doubted = log_doubted(d->partition->log);
     options.n_failed = d->backoff.failures;
     options.has_timed_out = has_timed_out(d);
-    options.is_hurried = !is_background && partition_is_hurried(d->partition);
-    options.compares_records = is_background || options.is_hurried || log_is_verified(d->partition->log);
+    options.is_hurried = kind == QUEUE_COORDINATORS || kind == QUEUE_CONSUMERS;
+    options.compares_records = kind != QUEUE_REPAIRS && kind != QUEUE_STARTS;
     d->next.alerts_leader = false;
     d->next.is_retry = true;
     repair_round_begin(&q->round, d->partition, &options);
@@ -163,6 +194,19 @@ static void log_failure(struct damaged_replica *d, enum repair_state state, enum
                                             : "it needs a replica that runs, is verified and has no damage");
 }
 
+/* A comparison is stuck only when the other replicas have had time to answer. */
+static void note_standing(struct damaged_replica *d, const struct round_result *result)
+{
+    const bool had_time =
+        d->backoff.failures >= AGREEMENT_ROUNDS ||
+        (d->reader != READER_NONE && partitions_now_ms(d->repairer->ps) - d->hurried_ms >= SILENCE_MS);
+
+    if (result->standing == STANDING_RIGHT)
+        d->standing = STANDING_RIGHT;
+    else if (result->was_costly && d->standing != STANDING_RIGHT && !d->is_due_again)
+        d->standing = had_time ? result->standing : STANDING_OPEN;
+}
+
 static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result)
 {
     struct loop *loop = rr->ps->owner->loop;
@@ -181,7 +225,7 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     d->next.holds_compaction = result->was_rewritten;
     if (result->equal_below > d->next.equal_below && !is_damaged(d->partition))
         d->next.equal_below = result->equal_below;
-    d->may_be_read |= result->may_be_read;
+    note_standing(d, result);
     note_waiting(d, result);
     if (result->was_compared)
         d->contested_end = result->contested_end;
@@ -237,7 +281,7 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
     if (d)
         return d;
     d = p->damaged = heap_alloc(ps->heap, sizeof(*d));
-    *d = (struct damaged_replica){.repairer = ps->repairer, .partition = p};
+    *d = (struct damaged_replica){.repairer = ps->repairer, .partition = p, .next.scanned_end = -1};
     list_init(&d->due);
     backoff_init(&d->backoff, on_backoff_ended);
     d->backoff.first_ms = RETRY_FIRST_MS;
@@ -273,6 +317,7 @@ static void update_replica(struct damaged_replica *d)
 {
     struct partition *p = d->partition;
 
+    note_scanned_end(d);
     if (!ranges_overlap(log_damage(p->log), d->next.skip)) /* the permission doesn't hold for later damage */
         d->next.skip = (struct offset_range){0};
     if (!is_damaged(p)) {
@@ -289,6 +334,12 @@ static void update_replica(struct damaged_replica *d)
         schedule_round(d);
 }
 
+static void reopen_for_readers(struct damaged_replica *d)
+{
+    d->standing = STANDING_OPEN;
+    d->reader = READER_NONE;
+}
+
 void repair_retry(struct partitions *ps, struct partition *p)
 {
     struct damaged_replica *d = p->damaged;
@@ -296,6 +347,8 @@ void repair_retry(struct partitions *ps, struct partition *p)
     if (!d)
         return;
     d->next.is_retry = d->next.needs_all_replicas = false;
+    if (d->standing == STANDING_STUCK) /* a replica may have returned */
+        reopen_for_readers(d);
     backoff_reset(&d->backoff);
     schedule_round(d);
     update_replica(d);
@@ -309,8 +362,9 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
     if (is_damaged(p) && (has_grown || d->state == REPAIR_NONE)) {
         d->found_ms = d->state == REPAIR_NONE ? partitions_now_ms(ps) : d->found_ms;
         d->state = REPAIR_RUNNING;
-        d->may_be_followed = d->may_be_read = d->is_waiting = false;
-        d->hurried_until_ms = d->next.equal_below = 0;
+        d->may_be_followed = d->is_waiting = false;
+        d->next.equal_below = 0;
+        reopen_for_readers(d);
         ps->repairer->n_found++;
         repair_retry(ps, p);
     } else if (d) {
@@ -377,27 +431,33 @@ enum err partition_skip_damage(struct partitions *ps, struct partition *p, struc
 
 /* ---- readers ---- */
 
-bool partition_holds_back_readers(const struct partition *p)
+static bool concerns_readers(const struct partition *p)
 {
     const struct damaged_replica *d = p->damaged;
 
-    if (!d || log_is_verified(p->log) || p->rep.n == 0 || d->may_be_read)
+    if (!d || log_is_verified(p->log) || p->rep.n == 0 || d->standing == STANDING_RIGHT)
         return false;
-    return d->hurried_until_ms == 0 || partitions_now_ms(d->repairer->ps) < d->hurried_until_ms;
+    return d->reader == READER_NONE || !repair_has_timed_out(d->repairer->ps, d->hurried_ms);
+}
+
+bool partition_holds_back_readers(const struct partition *p)
+{
+    return concerns_readers(p) && p->damaged->standing == STANDING_OPEN;
 }
 
 bool partition_is_hurried(const struct partition *p)
 {
-    return partition_holds_back_readers(p) && p->damaged->hurried_until_ms > 0;
+    return concerns_readers(p) && p->damaged->reader != READER_NONE;
 }
 
-void partition_hurry_comparison(struct partition *p)
+void partition_hurry_comparison(struct partition *p, enum log_reader reader)
 {
     struct damaged_replica *d = p->damaged;
 
-    if (!partition_holds_back_readers(p) || d->hurried_until_ms > 0 || is_damaged(p))
+    if (!concerns_readers(p) || d->reader >= reader || is_damaged(p))
         return;
-    d->hurried_until_ms = partitions_now_ms(d->repairer->ps) + READERS_WAIT_MS;
+    d->reader = reader;
+    d->hurried_ms = partitions_now_ms(d->repairer->ps);
     schedule_round(d);
 }
 
@@ -418,7 +478,7 @@ int64_t partition_doubted_from(const struct partition *p, int64_t offset, const 
     const struct offset_range doubted =
         range_intersection(log_doubted(p->log), (struct offset_range){offset, INT64_MAX});
 
-    if (range->is_unchecked || (!log_is_verified(p->log) && offset < p->from_disk.end))
+    if (range->is_unchecked || (!log_is_verified(p->log) && offset < partition_unverified_end(p)))
         return offset;
     return range_is_empty(doubted) ? -1 : doubted.first;
 }

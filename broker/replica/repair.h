@@ -10,7 +10,7 @@
  * A round that doesn't succeed is repeated after a back-off, or at once when the partition's metadata changes or more damage is found.
  *
  * Loop:   the partitions'.
- * Memory: a small struct for each such replica, and three rounds. */
+ * Memory: a small struct for each such replica, and a round for each of six queues. */
 #pragma once
 #include "base/io.h"
 #include "broker/replica/repair_rules.h"
@@ -48,10 +48,12 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 
 /* ---- for those who read an unverified log ---- */
 
-/* True while no reader should rely on the log being complete. That ends when one replica has confirmed it, or none that runs differs. It
- * ends at the latest 30 s after a reader has called the second function, which lets the comparison go first and without a throttle. */
+enum log_reader { READER_NONE, READER_CONSUMER, READER_COORDINATOR };
+
+/* True while no reader should rely on the log being complete: until it is confirmed, or the replicas that run can't decide. A reader calls
+ * the second function, which lets the comparison go first and without a throttle. Both end log.verification.timeout.ms after that. */
 bool partition_holds_back_readers(const struct partition *p);
-void partition_hurry_comparison(struct partition *p);
+void partition_hurry_comparison(struct partition *p, enum log_reader reader);
 bool partition_is_hurried(const struct partition *p);
 /* How often the other replicas have refuted the log. What was read before that may be wrong or incomplete. */
 uint32_t partition_refutations(const struct partition *p);
@@ -80,6 +82,9 @@ void partition_hold_compaction(struct partitions *ps, struct partition *p); /* f
 
 int64_t partition_damage_age_ms(const struct partitions *ps,
                                 const struct partition *p); /* since it was found */
+/* Below it, the rows of an unverified log were made from what its disk showed. */
+int64_t partition_unverified_end(const struct partition *p);
+bool repair_has_timed_out(const struct partitions *ps, int64_t since_ms); /* log.verification.timeout.ms */
 struct repairer *repairer_new(struct partitions *ps);
 /* Call it when log_damage() has grown or may have changed, when log_doubted() has grown, and when the log was loaded or scanned. */
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown);

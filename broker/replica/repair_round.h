@@ -25,12 +25,20 @@ enum repair_obstacle {
     OBSTACLE_UNDECIDED
 };
 
+/* What the comparisons have shown about an unverified log's records. */
+enum standing {
+    STANDING_OPEN,  /* readers wait */
+    STANDING_STUCK, /* comparison_is_stuck() */
+    STANDING_RIGHT
+};
+
 struct round_options {
     struct offset_range skip;    /* the operator's; empty: none */
     struct offset_range doubted; /* log_doubted() when the round began */
+    int64_t scanned_end;         /* of an unverified log when its scan had ended; -1: it hasn't */
     bool compares_records;       /* and not only the start */
     bool is_hurried;             /* it ends when partition_is_hurried() does */
-    bool holds_compaction;       /* of the logs that it compares */
+    bool holds_compaction;       /* of the logs that it compares, for log.verification.timeout.ms */
     int64_t equal_below;         /* as in struct comparison_case */
     int n_failed;                /* rounds since anything has changed */
     bool needs_all_replicas;     /* as in struct verdict, of one of them */
@@ -45,11 +53,11 @@ struct round_result {
     bool has_progressed;
     bool was_costly;    /* a pass has failed, or the records were compared in vain */
     bool is_confirmed;  /* the start and the records are right */
-    bool may_be_read;   /* partition_holds_back_readers() ends */
     bool was_rewritten; /* a log, while it was compared */
     bool needs_all_replicas;
     int64_t equal_below;
     bool was_compared; /* the running replicas have had time to answer, and none is against a batch */
+    enum standing standing;
     enum repair_obstacle obstacle;
     int64_t contested_end; /* below it, another replica may have records in a gap of this log */
 };

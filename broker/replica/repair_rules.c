@@ -2,6 +2,11 @@
 #include "base/check.h"
 #include "base/cover.h"
 
+bool replica_is_older_broker(const struct replica_facts *replica)
+{
+    return replica->end == INT64_MAX;
+}
+
 bool replica_doubts(const struct replica_facts *replica, struct offset_range offsets)
 {
     return !range_is_empty(range_intersection(replica->doubted, offsets));

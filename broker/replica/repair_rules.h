@@ -30,6 +30,7 @@ struct replica_facts {
     int64_t compacted_below;
     struct offset_range doubted; /* log/damage/doubt.h */
 };
+bool replica_is_older_broker(const struct replica_facts *replica); /* Kafka or weir 0.1.0 */
 bool replica_doubts(const struct replica_facts *replica, struct offset_range offsets); /* any of them */
 /* True if its batches there are right whichever disk is bad: they match rows that were made from the right ones. */
 bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets);

@@ -295,7 +295,7 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
     read.awaits_comparison = partition_holds_back_readers(p);
     err = share_read(&read);
     if (err == E_CORRUPT_MESSAGE)
-        partition_hurry_comparison(p);
+        partition_hurry_comparison(p, READER_CONSUMER);
     if (err == E_COLD) {
         begin_job(sp);
         store_warm(owner->loop, t->dir, &read.cold, &sp->job, on_job_done);

@@ -79,7 +79,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
 
     if (log_may_have_lost(partition_log(read->partition), part->offset,
                           !read->reader->is_broker && partition_holds_back_readers(read->partition))) {
-        partition_hurry_comparison(read->partition);
+        partition_hurry_comparison(read->partition, READER_CONSUMER);
         return E_CORRUPT_MESSAGE;
     }
     /* A follower that had copied a gap would confirm it. */

@@ -33,7 +33,7 @@ static int64_t fetch_offset(struct three_nodes *w, int group, int within_ms)
 
         CHECK(within_ms > 0);
         three_nodes_run(w, POLL_MS);
-        if (weir_node_over(w->v[i]))
+        if (weir_node_over(w->v[i]) || !w->wires[i].open)
             continue;
         PROTO_ARRAY_NEW(&w->requests[i].arena, OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, 1);
         in->groups.v[0].group_id = group_name(group);
@@ -46,8 +46,8 @@ static int64_t fetch_offset(struct three_nodes *w, int group, int within_ms)
     }
 }
 
-/* Each group has an offset in a segment of its own. */
-static void commit_offsets(struct three_nodes *w, const char *setting)
+/* Each group has an offset in a segment of its own. Returns the id of the topic t. */
+static struct uuid commit_offsets(struct three_nodes *w, const char *setting)
 {
     const char *const settings[] = {"offsets.topic.num.partitions=1", "offsets.topic.replication.factor=3",
                                     "log.roll.ms=1000", "log.cleaner.min.compaction.lag.ms=86400000",
@@ -67,6 +67,7 @@ static void commit_offsets(struct three_nodes *w, const char *setting)
         while (!commit_offset(w, coordinator, topic, group))
             CHECK(++coordinator < N);
     }
+    return topic;
 }
 
 static bool are_all_ready(void *arg)
@@ -76,7 +77,7 @@ static bool are_all_ready(void *arg)
     return w->v[0]->ready && w->v[1]->ready && w->v[2]->ready;
 }
 
-static void upgrade_with_lost_segment(struct three_nodes *w, int bad)
+static void stop_and_remove_manifests(struct three_nodes *w)
 {
     for (int i = 0; i < N; i++)
         weir_node_stop(w->v[i]);
@@ -84,12 +85,35 @@ static void upgrade_with_lost_segment(struct three_nodes *w, int bad)
         CHECK(sim_run(w->sim, weir_node_over, w->v[i], WAIT_MS * NS_PER_MS));
         three_nodes_remove_files(w, i, "weir-manifest");
     }
-    CHECK_OK(sim_file_remove(w->sim, bad + 1, FOLDER "/00000000000000000002.log"));
+}
+
+static void start_all(struct three_nodes *w)
+{
     for (int i = 0; i < N; i++)
         weir_node_start(w->v[i]);
     CHECK(sim_run(w->sim, are_all_ready, w, WAIT_MS * NS_PER_MS));
     CHECK(sim_call(w->sim, w->client, LOOP_NET, three_nodes_client_dial, w));
     three_nodes_run(w, 10 * POLL_MS);
+}
+
+static void upgrade_with_lost_segment(struct three_nodes *w, int bad)
+{
+    stop_and_remove_manifests(w);
+    CHECK_OK(sim_file_remove(w->sim, bad + 1, FOLDER "/00000000000000000002.log"));
+    start_all(w);
+}
+
+static const struct image_partition *offsets_partition(const struct three_nodes *w, int i)
+{
+    const struct image *image = control_image(weir_node_control(w->v[i]));
+
+    return image_partition(image_topic_by_name(image, SLICE("__consumer_offsets")), 0);
+}
+
+static void stop_node(struct three_nodes *w, int i)
+{
+    weir_node_stop(w->v[i]);
+    CHECK(sim_run(w->sim, weir_node_over, w->v[i], WAIT_MS * NS_PER_MS));
 }
 
 /* Whichever replica has lost a segment, no coordinator answers without its offsets. */
@@ -103,6 +127,104 @@ TEST(unverified_state, a_coordinator_waits_for_the_comparison)
         CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), OFFSET);
         three_nodes_drop(&w);
     }
+}
+
+/* Leaves a leader that is alone in the ISR, has lost a segment, and can't reach the other replicas. Returns its index. */
+static int isolate_leader_with_lost_segment(struct three_nodes *w)
+{
+    const int leader = offsets_partition(w, 0)->leader - 1;
+
+    for (int i = 0; i < N; i++) {
+        if (i == leader)
+            continue;
+        stop_node(w, i);
+        three_nodes_remove_files(w, i, "weir-manifest");
+        sim_partition_port(w->sim, i + 1, N, WEIR_NODE_PORT);
+        weir_node_start(w->v[i]);
+        CHECK(sim_run(w->sim, are_all_ready, w, WAIT_MS * NS_PER_MS));
+    }
+    stop_node(w, leader);
+    three_nodes_remove_files(w, leader, "weir-manifest");
+    CHECK_OK(sim_file_remove(w->sim, leader + 1, FOLDER "/00000000000000000002.log"));
+    weir_node_start(w->v[leader]);
+    CHECK(sim_run(w->sim, are_all_ready, w, WAIT_MS * NS_PER_MS));
+    three_nodes_dial(w);
+    return leader;
+}
+
+static void connect_brokers(struct three_nodes *w)
+{
+    for (int i = 1; i <= N; i++)
+        sim_partition_port(w->sim, i, 0, 0);
+}
+
+/* A coordinator loads its state again when its log is refuted, although it stays the leader. */
+TEST(unverified_state, a_refuted_state_is_loaded_again)
+{
+    struct three_nodes w;
+    int32_t leader, epoch;
+
+    commit_offsets(&w, "min.insync.replicas=1");
+    leader = isolate_leader_with_lost_segment(&w);
+    CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), -1);
+    epoch = offsets_partition(&w, leader)->leader_epoch;
+    connect_brokers(&w);
+    for (int i = 1; i <= N; i++) /* without a controller, nobody can take over */
+        sim_partition_port(w.sim, i, N, WEIR_NODE_CONTROL_PORT);
+    three_nodes_run(&w, WAIT_MS);
+    CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), OFFSET);
+    CHECK_EQ(offsets_partition(&w, leader)->leader_epoch, epoch);
+    connect_brokers(&w);
+    three_nodes_run(&w, WAIT_MS / 3);
+    three_nodes_drop(&w);
+}
+
+/* No coordinator answers without its offsets, even if slow disks of the others draw the comparison out. */
+TEST(unverified_state, a_coordinator_waits_for_a_slow_comparison)
+{
+    for (int bad = 0; bad < N; bad++) {
+        struct three_nodes w;
+
+        commit_offsets(&w, "log.scrub.io.max.bytes.per.second=1");
+        for (int i = 1; i <= N; i++)
+            sim_partition_port(w.sim, i, N, WEIR_NODE_PORT);
+        upgrade_with_lost_segment(&w, bad);
+        for (int i = 1; i <= N; i++) {
+            if (i == bad + 1)
+                continue;
+            sim_cache_drop(w.sim, i, FOLDER);
+            sim_disk_slow(w.sim, i, FOLDER, 4 * NS_PER_S, SIM_FOREVER);
+        }
+        connect_brokers(&w);
+        CHECK_EQ(fetch_offset(&w, LOST, 5 * WAIT_MS), OFFSET);
+        for (int i = 1; i <= N; i++)
+            sim_disk_slow(w.sim, i, NULL, 0, 0);
+        three_nodes_drop(&w);
+    }
+}
+
+/* After a kill, the slow comparison of another log's tail doesn't hold a coordinator up. */
+TEST(unverified_state, a_coordinator_waits_for_no_other_log)
+{
+    struct three_nodes w;
+    const struct uuid topic = commit_offsets(&w, "log.repair.io.max.bytes.per.second=20");
+
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_set(&w, "retention.ms", "-1");
+    three_nodes_run(&w, WAIT_MS);
+    for (int i = 0; i < 3; i++) {
+        three_nodes_produce(&w, 0, topic, 0, 100);
+        three_nodes_run(&w, 2000);
+    }
+    for (int i = 0; i < N; i++) {
+        weir_node_crash(w.v[i], SIM_PROCESS);
+        three_nodes_remove_files(&w, i, FOLDER "/weir-manifest");
+    }
+    start_all(&w);
+    three_nodes_run(&w, WAIT_MS / 12);
+    stop_node(&w, offsets_partition(&w, 0)->leader - 1);
+    CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS / 12), OFFSET);
+    three_nodes_drop(&w);
 }
 
 /* A coordinator that can reach no other replica serves what it has. When it reaches them, it drops that state. */
@@ -119,8 +241,7 @@ TEST(unverified_state, a_coordinator_waits_for_no_replica_that_is_down)
         upgrade_with_lost_segment(&w, bad);
         CHECK_EQ(fetch_offset(&w, 0, WAIT_MS), OFFSET);
         n_incomplete += fetch_offset(&w, LOST, WAIT_MS) < 0;
-        for (int i = 1; i <= N; i++)
-            sim_partition_port(w.sim, i, 0, 0);
+        connect_brokers(&w);
         three_nodes_run(&w, WAIT_MS);
         CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), OFFSET);
         three_nodes_drop(&w);
@@ -134,8 +255,7 @@ TEST(unverified_state, a_followers_comparison_obeys_the_throttle)
     struct three_nodes w;
 
     commit_offsets(&w, "log.repair.io.max.bytes.per.second=20");
-    weir_node_stop(w.v[0]);
-    CHECK(sim_run(w.sim, weir_node_over, w.v[0], WAIT_MS * NS_PER_MS));
+    stop_node(&w, 0);
     three_nodes_remove_files(&w, 0, "weir-manifest");
     three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000002.");
     weir_node_start(w.v[0]);

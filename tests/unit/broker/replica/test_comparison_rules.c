@@ -6,7 +6,7 @@ enum subject { START, RECORDS, GAP };
 enum { END = 9 };
 
 /* One letter for each other replica. s: it has the same; d: it differs; D: it differs and is verified; b: it is behind; x: it is damaged;
- * -: it doesn't answer. */
+ * u: it differs, but lags; r: it was rewritten meanwhile; -: it is down. */
 static const struct {
     enum subject subject;
     const char *others;
@@ -22,17 +22,15 @@ static const struct {
 
 static struct opinion opinion_of_letter(char letter)
 {
-    static const enum vote of_letter[] = {['s'] = VOTE_FOR,
-                                          ['d'] = VOTE_AGAINST,
-                                          ['D'] = VOTE_AGAINST,
-                                          ['b'] = VOTE_ABSTAIN,
-                                          ['x'] = VOTE_ABSTAIN};
+    static const enum vote of_letter[] = {['s'] = VOTE_FOR,    ['d'] = VOTE_AGAINST, ['D'] = VOTE_AGAINST,
+                                          ['u'] = VOTE_UNSURE, ['b'] = VOTE_ABSTAIN, ['x'] = VOTE_ABSTAIN};
 
     return (struct opinion){.facts = {.has_answered = letter != '-',
                                       .agrees = letter != '-',
                                       .is_verified = letter == 'D',
                                       .is_damaged = letter == 'x',
                                       .end = END},
+                            .is_running = letter != '-',
                             .vote = of_letter[(int)letter],
                             .difference = {2, END}};
 }
@@ -50,6 +48,33 @@ TEST_EACH(comparison_rules, the_other_replicas_decide, votes)
         others[c.n_others++] = opinion_of_letter(*letter);
     CHECK_EQ((row->subject == START ? comparison_judge_start(&c) : comparison_judge_records(&c)).kind,
              row->verdict);
+}
+
+static const struct {
+    const char *others;
+    bool is_stuck;
+} waits[] = {{"--", true},  {"b-", true},  {"d-", true},  {"d", true},
+             {"db", false}, {"u-", false}, {"rr", false}, {"D-", false}};
+
+/* Readers wait as long as the replicas that run can still decide, and no longer. */
+TEST_EACH(comparison_rules, readers_wait_while_a_decision_can_come, waits)
+{
+    struct opinion others[2];
+    struct comparison_case c = {.others = others};
+
+    for (const char *letter = row->others; *letter; letter++)
+        others[c.n_others++] = opinion_of_letter(*letter);
+    CHECK_EQ(comparison_is_stuck(&c), row->is_stuck);
+}
+
+/* Kafka doesn't tell its end. If it contested the gaps beyond it, it could never catch up and decide. */
+TEST(comparison_rules, a_kafka_follower_contests_only_what_it_has)
+{
+    struct opinion o = {
+        .facts = {.has_answered = true, .end = INT64_MAX}, .fetched_end = 3, .vote = VOTE_UNSURE};
+    const struct comparison_case c = {.own.may_be_compacted = true, .others = &o, .n_others = 1};
+
+    CHECK_EQ(comparison_judge_records(&c).contested_end, 3);
 }
 
 /* Retention explains a later start only if every batch before it has expired, in whatever order their timestamps are. That also holds if the

@@ -372,7 +372,7 @@ TEST(unverified_logs, a_batch_does_not_pass_for_the_leaders)
 }
 
 /* Puts a valid batch with the same offset and epoch in its place. */
-static void replace_second_batch(struct three_nodes *w, int i)
+static void replace_batch(struct three_nodes *w, int i, int number)
 {
     uint8_t bytes[SEGMENT_BYTES];
     struct slice all = slice_of(bytes, 0), rest;
@@ -380,7 +380,7 @@ static void replace_second_batch(struct three_nodes *w, int i)
 
     CHECK_OK(sim_file_read(w->sim, i + 1, SEGMENT(0), 0, bytes, sizeof(bytes), &all.len));
     rest = all;
-    for (int k = 0; k < 2; k++)
+    for (int k = 0; k <= number; k++)
         CHECK_OK(batch_next(&rest, &v));
     v.p[v.len - 2] ^= 1;
     put_be32(v.p + BATCH_MAGIC_AT + 1, crc32c(0, v.p + BATCH_CRC_FROM, v.len - BATCH_CRC_FROM));
@@ -426,12 +426,34 @@ TEST_EACH(unverified_logs, a_foreign_batch_is_replaced, foreign_batches)
         weir_node_stop(w.v[i]);
     for (int i = 0; i < row->n_unverified; i++)
         CHECK(sim_run(w.sim, weir_node_over, w.v[i], 3 * WAIT_MS * NS_PER_MS));
-    replace_second_batch(&w, 0);
+    replace_batch(&w, 0, 1);
     for (int i = 0; i < row->n_unverified; i++)
         start_unverified(&w, i);
     settle(&w);
     for (int i = 0; i < N; i++)
         CHECK(is_verified(&w, i) && segment_crc(&w, i) == crc);
+    three_nodes_drop(&w);
+}
+
+/* The scan believes the disk even about a batch that was appended after the start. So that one is compared too. */
+TEST(unverified_logs, what_arrives_before_the_scan_is_compared)
+{
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init_with(&w, 1, (const char *const[]){"log.scrub.io.max.bytes.per.second=10"}, 1);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    for (int i = 0; i < 2; i++)
+        three_nodes_produce(&w, 0, topic, 0, 15);
+    three_nodes_run(&w, 1000);
+    stop_node(&w, 2);
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    start_unverified(&w, 2);
+    three_nodes_run(&w, WAIT_MS / 4);
+    replace_batch(&w, 2, 2);
+    three_nodes_run(&w, 10 * WAIT_MS);
+    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_differs), 1);
+    CHECK_EQ(segment_crc(&w, 2), segment_crc(&w, 0));
     three_nodes_drop(&w);
 }
 
@@ -442,7 +464,7 @@ TEST(unverified_logs, a_batch_does_not_pass_for_an_older_one)
     const uint32_t crc = write_one_segment(&w, "delete", 2);
 
     weir_node_crash(w.v[1], SIM_PROCESS);
-    replace_second_batch(&w, 1);
+    replace_batch(&w, 1, 1);
     weir_node_start(w.v[1]);
     settle(&w);
     CHECK_EQ(segment_crc(&w, 1), crc);
@@ -457,7 +479,7 @@ TEST(unverified_logs, a_foreign_batch_beyond_the_manifest_is_replaced)
         const uint32_t crc = write_one_segment(&w, is_compacted ? "compact" : "delete", 3);
 
         weir_node_crash(w.v[1], SIM_PROCESS);
-        replace_second_batch(&w, 1);
+        replace_batch(&w, 1, 1);
         weir_node_start(w.v[1]);
         settle(&w);
         CHECK_EQ(segment_crc(&w, 1), crc);
@@ -548,4 +570,55 @@ TEST(unverified_logs, a_deleted_key_does_not_return)
         CHECK_EQ(three_nodes_log_count(&w, 2, TR_damage_repaired), is_lost);
         three_nodes_drop(&w);
     }
+}
+
+/* Kafka notes how far it has compacted only at the end of a pass. What it leaves if it is stopped before that is no damage. */
+TEST(unverified_logs, an_interrupted_compaction_is_no_damage)
+{
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init_with(&w, 1, (const char *const[]){"log.cleaner.backoff.ms=86400000"}, 1);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    produce_record(&w, topic, "kept", SLICE("v"));
+    for (int i = 0; i < 3; i++)
+        produce_record(&w, topic, "changed", SLICE("v"));
+    stop_node(&w, 2);
+    CHECK_OK(sim_file_remove(w.sim, 3, SEGMENT(1)));
+    three_nodes_remove_files(&w, 2, FOLDER "/00000000000000000001.");
+    start_unverified(&w, 2);
+    settle(&w);
+    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_differs), 0);
+    CHECK(is_verified(&w, 2));
+    three_nodes_drop(&w);
+}
+
+/* The timeout also ends the wait for a comparison that is slow, or still has to get its turn. */
+TEST(unverified_logs, a_slow_comparison_does_not_hold_compaction_up)
+{
+    const char *const settings[] = {"log.verification.timeout.ms=20000",
+                                    "log.repair.io.max.bytes.per.second=1"};
+    struct three_nodes w;
+    struct uuid topic;
+    int64_t size;
+
+    three_nodes_init_with(&w, 1, settings, 2);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    for (int i = 0; i < 3 * SEGMENTS; i++) {
+        three_nodes_produce(&w, 0, topic, 0, 10);
+        three_nodes_run(&w, 2000);
+    }
+    stop_node(&w, 2);
+    size = stored_bytes(&w, 2);
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    three_nodes_run(&w, WAIT_MS);
+    start_unverified(&w, 2);
+    three_nodes_run(&w, 2 * WAIT_MS);
+    settle(&w);
+    CHECK(!is_verified(&w, 2));
+    CHECK(stored_bytes(&w, 2) < size);
+    three_nodes_drop(&w);
 }

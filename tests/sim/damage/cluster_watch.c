@@ -111,8 +111,7 @@ static const char *compare_replicas(const struct replica_files *r, const struct 
     if (r->end < other->high_watermark && other->batches.n > 0)
         return arena_printf(r->arena, "it ends at %lld, but node %d has committed up to %lld",
                             (long long)r->end, other->node, (long long)other->high_watermark);
-    for (int i = 0; i < other->batches.n && other->batches.v[i].view.base_offset < other->high_watermark;
-         i++) {
+    for (int i = 0; i < other->batches.n; i++) {
         const struct batch_view *theirs = &other->batches.v[i].view, *ours;
 
         while (at < r->batches.n && r->batches.v[at].view.last_offset < theirs->base_offset)
@@ -122,7 +121,8 @@ static const char *compare_replicas(const struct replica_files *r, const struct 
             continue;
         if (at == r->batches.n || r->batches.v[at].view.base_offset > theirs->last_offset ||
             is_filler(&r->batches.v[at].view)) {
-            if (r->partition->compacted || r->partition->pruned || theirs->max_timestamp < EXPIRED_BEFORE_MS)
+            if (r->partition->compacted || r->partition->pruned ||
+                theirs->max_timestamp < EXPIRED_BEFORE_MS || theirs->base_offset >= other->high_watermark)
                 continue;
             return arena_printf(r->arena, "it lacks the batch at %lld, which node %d has",
                                 (long long)theirs->base_offset, other->node);

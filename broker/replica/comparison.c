@@ -41,6 +41,16 @@ static int64_t committed_end(const struct partition *p)
     return p->rep.hw < log_end(p->log) ? p->rep.hw : log_end(p->log);
 }
 
+/* After a crash, the high watermark and the cleaner's checkpoint may lie before what was compacted in an earlier leader epoch. */
+static int64_t find_compaction_bound(const struct partition *p)
+{
+    const bool is_known = epochs_at(log_epochs(p->log), p->rep.hw) == p->rep.leader_epoch;
+
+    if (!p->rep.in_isr)
+        return INT64_MAX;
+    return is_known ? committed_end(p) : log_end(p->log);
+}
+
 static void describe_own_log(struct repair_round *r, const struct partition *p)
 {
     struct comparison_case *known = &r->comparison.known;
@@ -48,6 +58,7 @@ static void describe_own_log(struct repair_round *r, const struct partition *p)
     known->own = partition_facts(r->ps, p);
     known->own.compacted_below = store_compacted_below(r->ps->store, p->open);
     known->hw = committed_end(p);
+    known->compaction_bound = find_compaction_bound(p);
     known->leader = p->rep.leader;
     known->lags = p->rep.role != ROLE_LEADER && follower_lags(p);
     if (known->offsets.first < known->own.start)

@@ -130,7 +130,8 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
         return cast_vote(o, done->order.offsets.end < needed_end(c) || (c->lags && may_lack_tombstones(c))
                                 ? VOTE_ABSTAIN
                                 : VOTE_FOR);
-    if (!other->agrees || other->is_damaged)
+    if (!other->agrees || other->is_damaged ||
+        (done->differs_in_keys && done->order.offsets.end < c->compaction_bound))
         return cast_vote(o, VOTE_UNSURE);
     if (done->order.depth < COMPARE_KEYS && (c->own.may_be_compacted || other->may_be_compacted)) {
         COVER(verification_compares_keys);

@@ -51,6 +51,8 @@ struct comparison_case {
     struct offset_range offsets; /* that have to be confirmed */
     int32_t leader;
     int64_t hw;
+    /* No replica's compaction has used a later record. INT64_MAX: this one is outside the ISR, and can't know. */
+    int64_t compaction_bound;
     bool lags; /* behind the leader's high watermark */
     int64_t
         equal_below; /* each batch before it equals that of some replica; 0 in a compacted log, which must be no mixture */

@@ -77,6 +77,23 @@ TEST(comparison_rules, a_kafka_follower_contests_only_what_it_has)
     CHECK_EQ(comparison_judge_records(&c).contested_end, 3);
 }
 
+/* After a crash a follower seems to have caught up, while the others have compacted with records that it has yet to get. */
+TEST(comparison_rules, keys_differ_only_beyond_all_compaction)
+{
+    const struct log_compare done = {.order = {.depth = COMPARE_KEYS, .offsets = {0, END}},
+                                     .result = COMPARE_DIFFERS,
+                                     .differs_in_keys = true};
+
+    for (int64_t bound = END; bound <= END + 1; bound++) {
+        const struct comparison_case c = {.own.end = END, .compaction_bound = bound};
+        struct opinion o = opinion_of_letter('D');
+        struct compare_order next;
+
+        CHECK(comparison_vote_on_records(&c, &o, &done, &next));
+        CHECK_EQ(o.vote, bound == END ? VOTE_AGAINST : VOTE_UNSURE);
+    }
+}
+
 /* Retention explains a later start only if every batch before it has expired, in whatever order their timestamps are. That also holds if the
  * other replica tells its start only at an offset that it has. */
 TEST(comparison_rules, one_unexpired_batch_refutes_a_start)

@@ -1,6 +1,7 @@
 #include "log/damage/scan.h"
 #include "base/check.h"
 #include "base/cover.h"
+#include "log/damage/abort_check.h"
 #include "log/damage/damage.h"
 #include "log/log_internal.h"
 
@@ -106,8 +107,10 @@ struct segment_scans *segment_scans(struct segment *s)
 
 void segment_scans_drop(struct segment *s)
 {
-    if (s->scans)
-        vector_drop(s->log->env->heap, &s->scans->marks);
+    if (!s->scans)
+        return;
+    abort_check_drop(s->scans->aborts);
+    vector_drop(s->log->env->heap, &s->scans->marks);
     heap_free(s->log->env->heap, s->scans);
     s->scans = NULL;
 }

@@ -45,6 +45,8 @@ struct segment_scans {
     int n_confirmed;                   /* the marks of a scan that has ended with a match */
     struct manifest_row scrubbed;      /* `seen` of the scrub */
     int64_t scrub_next;                /* the stretch that continues it; 0: none */
+    struct abort_check *aborts;        /* of the scrub; may be NULL */
+    int64_t aborts_end;                /* it has seen the batches below it */
 };
 struct segment_scans *segment_scans(struct segment *s); /* creates it if there is none */
 void segment_scans_drop(struct segment *s);

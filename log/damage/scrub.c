@@ -1,5 +1,6 @@
 #include "log/damage/scrub.h"
 #include "log/aborted.h"
+#include "log/damage/abort_check.h"
 #include "log/damage/damage.h"
 #include "log/damage/scan.h"
 #include "log/log_internal.h"
@@ -7,13 +8,6 @@
 #include "log/whole_file.h"
 
 enum { SCRUB_AHEAD = 256 << 10 };
-
-/* An abort marker, and what the stretch shows of its transaction. */
-struct abort {
-    struct aborted row;     /* first is -1 if the stretch has none of its records */
-    bool complete;          /* the stretch also has the producer's marker before it */
-    bool may_abort_earlier; /* records before the stretch */
-};
 
 /* A walk over a stretch. The rows of the indexes are read along with the batches. */
 struct stretch {
@@ -23,8 +17,6 @@ struct stretch {
     int64_t first;            /* offset */
     uint32_t index_i, time_i; /* the next rows */
     int64_t indexed_at;       /* position of the last batch that had a row */
-    struct producers producers;
-    VECTOR(struct abort) aborts;
     bool damaged;
 };
 
@@ -82,79 +74,12 @@ static enum err defer_if_malformed(struct segment *s, enum err err, enum reindex
     return err == E_MALFORMED ? E_OK : err;
 }
 
-/* ---- the .txnindex of an unscanned segment ---- */
+/* ---- the walk, in the pool ---- */
 
-/* Compaction removes the records and markers of aborted transactions. Kafka keeps their rows, and weir doesn't. */
 static bool is_compacted(const struct stretch *x)
 {
     return x->s->log->config->cleanup_compact || x->scrub->seen.compacted;
 }
-
-static void follow_transaction(struct stretch *x, const struct batch_view *v)
-{
-    const struct producer *known = producers_get(&x->producers, v->producer_id);
-    struct abort a = {.row = {.producer_id = v->producer_id,
-                              .first = -1,
-                              .last = v->last_offset,
-                              .stable = v->last_offset + 1},
-                      .complete = known && known->coordinator_epoch >= 0};
-    struct producer_batch b;
-
-    producer_batch_from_view(v, &b);
-    if (!b.control && v->count == 0 && is_compacted(x))
-        return;
-    a.may_abort_earlier = !a.complete && x->first > x->s->log->start;
-    if (producers_describe_abort(&x->producers, &b, &a.row) ||
-        (b.aborts && (!is_compacted(x) || a.may_abort_earlier)))
-        *vector_add(x->producers.heap, &x->aborts) = a;
-    producers_apply(&x->producers, &b);
-    (void)producers_last_stable_offset(&x->producers, v->last_offset + 1); /* forgets ended transactions */
-}
-
-static bool is_row_of(const struct stretch *x, const struct aborted *row, const struct abort *a)
-{
-    bool may_begin_earlier = is_compacted(x) && a->row.first >= 0 ? row->first < a->row.first
-                                                                  : row->first < x->first && !a->complete;
-
-    return row->producer_id == a->row.producer_id && row->stable <= a->row.stable &&
-           (row->first == a->row.first || may_begin_earlier);
-}
-
-/* Each row must belong to a marker, and each marker that may abort records must have a row. Both lists are sorted by the marker's offset. */
-static bool do_rows_match_aborts(const struct stretch *x, const struct aborted_list *rows, int64_t end)
-{
-    int i = 0;
-
-    for (int j = 0; j <= x->aborts.n; j++) {
-        const struct abort *a = j < x->aborts.n ? &x->aborts.v[j] : NULL;
-
-        for (; i < rows->n && rows->v[i].last < (a ? a->row.last : end); i++)
-            if (!is_compacted(x))
-                return false;
-        if (a && i < rows->n && rows->v[i].last == a->row.last) {
-            if (!is_row_of(x, &rows->v[i++], a))
-                return false;
-        } else if (a && (a->row.first >= 0 || a->may_abort_earlier)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* It finds the rows as a consumer's fetch would. */
-static enum err check_aborted_rows(const struct stretch *x, int64_t end)
-{
-    struct aborted_list rows = {.heap = x->producers.heap};
-    bool more;
-    enum err err = x->s->aborted_n ? aborted_find(x->s, x->first, end, &rows, &more) : E_OK;
-
-    if (!err && !do_rows_match_aborts(x, &rows, end))
-        err = E_MALFORMED;
-    vector_drop(rows.heap, &rows);
-    return err;
-}
-
-/* ---- the walk, in the pool ---- */
 
 /* The page cache may have the last good copy of a batch that is damaged on disk. Writing it back also makes the disk replace a bad sector.
  * Returns what segment_walk_batch() does. */
@@ -202,7 +127,7 @@ static enum err check_next_batch(struct stretch *x)
     if (err)
         return err;
     if (x->s->unscanned && v.producer_id >= 0 && v.attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL))
-        follow_transaction(x, &v);
+        abort_check_add(x->scrub->aborts, &v, is_compacted(x));
     err = check_index_row(x, &v, at);
     return err ? err : check_time_row(x, &v);
 }
@@ -210,9 +135,10 @@ static enum err check_next_batch(struct stretch *x)
 static enum err check_txn_index(const struct stretch *x)
 {
     const struct log_scrub *scrub = x->scrub;
+    const struct offset_range offsets = {x->first, scrub->is_partial ? x->walk.next : x->s->log->end};
 
     if (x->s->unscanned)
-        return x->damaged ? E_OK : check_aborted_rows(x, scrub->is_partial ? x->walk.next : x->s->log->end);
+        return x->damaged ? E_OK : abort_check_end_stretch(scrub->aborts, x->s, offsets, is_compacted(x));
     return scrub->is_partial || x->s->damage || !scrub->check_aborts ? E_OK : aborted_verify(x->s);
 }
 
@@ -308,10 +234,15 @@ static enum err check_names(struct log_scrub *scrub)
     return err;
 }
 
+static void drop_abort_check(struct log_scrub *scrub)
+{
+    abort_check_drop(scrub->aborts);
+    scrub->aborts = NULL;
+}
+
 static enum err scrub_stretch(struct log_task *task)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
-    struct log_env *env = task->view->env;
     struct stretch x = {.scrub = scrub, .s = task->view->segments[0], .first = scrub->seen.end};
     int64_t most = scrub->max_bytes < x.s->size ? scrub->max_bytes : x.s->size;
     size_t ahead = most < SCRUB_AHEAD ? (size_t)most : SCRUB_AHEAD;
@@ -322,10 +253,9 @@ static enum err scrub_stretch(struct log_task *task)
         err = segment_file(x.s, SEGMENT_LOG, &file);
     if (err || (err = segment_scan_open(&x.walk, x.s, &scrub->seen, ahead)))
         return err;
-    producers_init(&x.producers, env->heap, env->seed);
     err = walk_stretch(&x);
-    vector_drop(env->heap, &x.aborts);
-    producers_drop(&x.producers);
+    if (scrub->aborts && (x.damaged || abort_check_is_full(scrub->aborts)))
+        drop_abort_check(scrub);
     segment_walk_close(&x.walk);
     if (err || !scrub->is_first || (err = check_names(scrub)) || (err = check_manifest(scrub)))
         return err;
@@ -423,6 +353,29 @@ static enum err save_progress(struct log_scrub *scrub)
     return err || !copy->unsynced ? err : log_task_continue(&scrub->task, sync_trimmed_files, end_trimming);
 }
 
+/* Leaves the check where the next stretch finds it. */
+static void pass_abort_check_on(struct log_scrub *scrub)
+{
+    struct segment *s = log_segment_at(scrub->task.log, scrub->next);
+
+    if (!s || !s->unscanned)
+        return;
+    abort_check_drop(segment_scans(s)->aborts);
+    s->scans->aborts = scrub->aborts;
+    s->scans->aborts_end = scrub->is_partial ? scrub->seen.end : scrub->next;
+    scrub->aborts = NULL;
+}
+
+static struct abort_check *take_abort_check(struct segment *s, int64_t offset)
+{
+    struct abort_check *c = segment_scans(s)->aborts;
+
+    if (!c || s->scans->aborts_end != offset)
+        return abort_check_new(s->log, offset);
+    s->scans->aborts = NULL;
+    return c;
+}
+
 /* A stretch that was read counts, even if the task was canceled meanwhile. */
 static enum err end_stretch(struct log_task *task, enum err err)
 {
@@ -437,6 +390,9 @@ static enum err end_stretch(struct log_task *task, enum err err)
         task->log->manifest.generation = scrub->found_generation;
     vector_drop(view->env->heap, &scrub->bases);
     epochs_drop(&scrub->saved_epochs);
+    if (!is_stale && !err)
+        pass_abort_check_on(scrub);
+    drop_abort_check(scrub);
     if (is_stale)
         return E_CANCELED;
     ranges_add_all(&scrub->damage, view->env->heap, log_damage(view));
@@ -485,6 +441,8 @@ static enum err begin_stretch(struct log_task *task, enum err err)
     scrub->seen = manifest_row_empty(s->base);
     if (offset > 0 && s->scans && segment_scans(s)->scrub_next == offset)
         scrub->seen = s->scans->scrubbed;
+    if (s->unscanned)
+        scrub->aborts = take_abort_check(s, scrub->seen.end);
     (void)!segment_tail_write(s); /* these index rows may lead past damage */
     scrub->active = s == log_active(log);
     scrub->is_first = scrub->next == log->start;

@@ -3,8 +3,7 @@
  * The stretches of a segment make one scan (scan.h), of the files that its names lead to. So a stretch that doesn't continue the last one
  * goes back to the segment's start. Damaged batches go to log_damage(), and wrong indexes to log_reindex().
  *
- * An unscanned segment (manifest.h) gets its row from that scan. Its .txnindex is compared with the markers instead of a CRC. It is also
- * rebuilt if a marker has no row, and the stretch doesn't show that its transaction had no records.
+ * An unscanned segment (manifest.h) gets its row from that scan. Its .txnindex is compared with the markers (abort_check.h).
  *
  * The first stretch also compares the manifest and leader-epoch-checkpoint with memory. The next full sync writes again what differs.
  * It removes the files of segments that the log doesn't have.
@@ -13,7 +12,7 @@
  * since the last checkpoint is checked as consumers would get it, because appends would have to wait for a read from the disk. Where the disk
  * and the page cache differ, the right copy wins: a good batch in the cache is written back, and otherwise the cache is dropped.
  *
- * Memory: a buffer and the stretch's transactions, while the pool works. */
+ * Memory: a buffer, while the pool works. */
 #pragma once
 #include "log/task.h"
 
@@ -30,9 +29,10 @@ struct log_scrub {
     /* ---- scrub.c's own ---- */
     int64_t max_bytes;
     struct manifest_row seen;
-    bool active;            /* the segment may grow, and its last index rows may still be in memory */
-    int64_t indexed_offset; /* the highest that a row of an index has named */
-    bool is_first;          /* the stretch begins at the log's start */
+    struct abort_check *aborts; /* of an unscanned segment */
+    bool active;                /* the segment may grow, and its last index rows may still be in memory */
+    int64_t indexed_offset;     /* the highest that a row of an index has named */
+    bool is_first;              /* the stretch begins at the log's start */
     bool wrong_manifest;
     int64_t found_generation;   /* of the newest manifest in the directory */
     struct ranges bases;        /* at which the log has a segment, or may roll one */

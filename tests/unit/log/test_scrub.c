@@ -350,3 +350,30 @@ TEST(scrub, leaves_the_page_cache_alone)
 {
     run(scrub_cold_log);
 }
+
+static void scan_wrong_first_offsets(struct run *r)
+{
+    enum { FIRST_OFFSET_END = 18 };
+    const char *path = FIRST_SEGMENT ".txnindex";
+    const struct slice good = read_file(r, path);
+
+    for (int i = 0; i < 4; i++) {
+        const size_t at = good.len - ABORTED_ROW + FIRST_OFFSET_END - 1;
+        const bool is_wrong = i % 2;
+
+        r->w.config.cleanup_compact = i / 2;
+        CHECK_OK(world_stop(&r->w));
+        world_remove_manifest(&r->w);
+        if (is_wrong)
+            CHECK_OK(sim_file_flip(r->sim, 1, path, (int64_t)at, good.p[at]));
+        CHECK_OK(world_start(&r->w, r->w.io));
+        CHECK_EQ(scrub_log(r, 1).wrong_indexes, is_wrong);
+        world_verify_aborted(&r->w, 0, FILE_MAX);
+    }
+}
+
+/* Without a manifest, a row that would abort earlier transactions too is found, however many stretches lie between them. */
+TEST(scrub, a_scan_finds_a_transaction_that_begins_too_early)
+{
+    run(scan_wrong_first_offsets);
+}

@@ -62,11 +62,14 @@ static bool is_empty(const struct follow_replica *r)
 }
 
 /* A replica's high watermark lags. After a clean election, what the leader lacks wasn't committed. After an unclean one it may have been. */
-static int64_t committed_end(const struct follow_replica *r, int64_t offset)
+static int64_t committed_end(const struct follow_replica *r, const struct follow_answer *a, int64_t offset)
 {
     if (r->unclean_epoch > 0 &&
         epochs_at(r->log.epochs, offset > r->log.start ? offset : r->log.start) < r->unclean_epoch)
         return r->log.end;
+    /* A source that was copied from a compacted log lacks the epochs of the removed batches. That is no loss. */
+    if (a->verdict == FOLLOW_DIVERGES && r->is_compacted && a->diverging.end >= r->log.end)
+        return 0;
     return r->hw < r->vouched_end ? r->hw : r->vouched_end;
 }
 
@@ -83,18 +86,14 @@ static struct follow_step remove_from(const struct follow_replica *r, const stru
     return (struct follow_step){.action = restarts ? FOLLOW_RESTART : FOLLOW_TRUNCATE,
                                 .offset = restarts ? a->start : offset,
                                 .sets_aside = !is_empty(r) && (!r->in_isr || offset < r->hw),
-                                .committed_end = committed_end(r, offset)};
+                                .committed_end = committed_end(r, a, offset)};
 }
 
 static struct follow_step decide_for_divergence(const struct follow_replica *r, const struct follow_answer *a)
 {
     const int64_t own_end = epochs_end_of(r->log.epochs, a->diverging.epoch, r->log.end).end;
-    struct follow_step step = remove_from(r, a, own_end < a->diverging.end ? own_end : a->diverging.end);
 
-    /* A source that was copied from a compacted log lacks the epochs of the removed batches. That looks the same, and is no loss. */
-    if (r->is_compacted && a->diverging.end >= r->log.end)
-        step.committed_end = 0;
-    return step;
+    return remove_from(r, a, own_end < a->diverging.end ? own_end : a->diverging.end);
 }
 
 static struct follow_step decide_out_of_range(const struct follow_replica *r, const struct follow_answer *a)

@@ -231,6 +231,16 @@ TEST(follow, only_a_later_unclean_election_is_a_loss)
         CHECK_EQ(follow_decide(&r, &a).committed_end, r.unclean_epoch == 2 ? 3 : 0);
 }
 
+/* An unclean leader that lacks a whole epoch raises the alarm, although compaction could explain that too. */
+TEST(follow, compaction_hides_no_unclean_election)
+{
+    struct model m = {.end = 3, .epoch = {0, 1, 1}};
+    const struct follow_replica r = {.log = claim_of(&m), .unclean_epoch = 2, .is_compacted = true};
+    const struct follow_answer a = {.verdict = FOLLOW_DIVERGES, .diverging = {0, 3}};
+
+    CHECK_EQ(follow_decide(&r, &a).committed_end, 3);
+}
+
 /* An epoch that no checksum covers may differ although the leader has the same records. They are set aside without an alarm. */
 TEST(follow, a_wrong_epoch_on_the_own_disk_is_no_loss)
 {

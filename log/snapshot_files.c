@@ -214,7 +214,7 @@ static enum err remove_snapshots_outside_log(struct io *io, const char *dir, con
     return !err && removed ? dir_sync(io, dir) : err;
 }
 
-static enum err load_snapshot_file(struct producers *p, struct io *io, const char *dir, int64_t offset)
+enum err snapshot_read(struct producers *p, struct io *io, const char *dir, int64_t offset)
 {
     struct bytes text;
     char *path = snapshot_path(p->heap, dir, offset);
@@ -249,7 +249,7 @@ enum err snapshot_reload(struct producers *p, struct io *io, const char *dir, in
         int64_t at = l.v[i];
         if (at <= log_start || at > log_end)
             continue;
-        err = load_snapshot_file(p, io, dir, at);
+        err = snapshot_read(p, io, dir, at);
         if (!err) {
             p->end = p->snapshot = at;
             p->snapshot_dirty = true;

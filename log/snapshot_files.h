@@ -38,6 +38,8 @@ enum err snapshot_write(struct producers *p, struct io *io, const char *dir);
 /* Opens the newest snapshot, so that the caller can sync it together with other files. */
 enum err snapshot_open(const struct producers *p, struct io *io, const char *dir, struct file **out);
 
+/* Fills an empty `p` from the file for that offset. */
+enum err snapshot_read(struct producers *p, struct io *io, const char *dir, int64_t offset);
 /* Sets `p` from the newest valid snapshot in (log_start, log_end], without expired producers. Deletes files outside
  * that range, and damaged ones. The log must then be applied from p->end on: the snapshot's offset, or log_start.
  * Also used after a truncation. */

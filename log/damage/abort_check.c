@@ -2,6 +2,7 @@
 #include "base/map.h"
 #include "log/aborted.h"
 #include "log/log_internal.h"
+#include "log/snapshot_files.h"
 
 /* An abort marker, and what the check has seen of its transaction. */
 struct abort {
@@ -21,6 +22,7 @@ struct abort_check {
     struct producers producers;
     struct map last_commits; /* producer id → struct commit */
     /* Of the stretch. */
+    struct producers claimed;
     VECTOR(struct abort) aborts;
     VECTOR(struct commit) commits;
 };
@@ -31,6 +33,7 @@ struct abort_check *abort_check_new(const struct log *log, int64_t from)
 
     *c = (struct abort_check){.heap = log->env->heap, .from = from, .has_earlier_batches = from > log->start};
     producers_init(&c->producers, c->heap, log->env->seed);
+    producers_init(&c->claimed, c->heap, log->env->seed);
     map_init(&c->last_commits, c->heap, log->env->seed);
     return c;
 }
@@ -142,6 +145,52 @@ enum err abort_check_end_stretch(struct abort_check *c, struct segment *s, struc
     return err || is_right ? err : E_MALFORMED;
 }
 
+void abort_check_note_open(struct abort_check *c, const struct log *log)
+{
+    producers_clear(&c->claimed, log->end);
+    for (uint32_t i = 0; i < log->producers.n; i++)
+        if (log->producers.rows[i].txn_first >= 0)
+            producers_put(&c->claimed, &log->producers.rows[i]);
+}
+
+/* `is_outdated`: compaction may have removed records of the transactions that were open then. */
+static bool are_open_as_claimed(const struct abort_check *c, bool is_outdated)
+{
+    uint32_t n_covered = 0;
+
+    for (uint32_t i = 0; i < c->claimed.n; i++) {
+        const struct producer *claim = &c->claimed.rows[i], *seen = producers_get(&c->producers, claim->id);
+        const struct commit *last = find_last_commit(c, claim->id);
+        const int64_t first = seen ? seen->txn_first : -1;
+        const bool has_marker = seen && seen->coordinator_epoch >= 0;
+
+        if (claim->txn_first < 0)
+            continue;
+        if (last && claim->txn_first <= last->offset)
+            return false;
+        if (claim->txn_first != first && !is_outdated && (claim->txn_first >= c->from || has_marker))
+            return false;
+        n_covered += claim->txn_first <= first;
+    }
+    return n_covered == c->producers.open_n;
+}
+
+/* A snapshot that can't be read is never loaded either. */
+enum err abort_check_end_segment(struct abort_check *c, const struct log *view, bool is_compacted)
+{
+    const bool is_current = c->claimed.end == view->end;
+    enum err err = E_OK;
+
+    if (!is_current) {
+        char *dir = log_path(view);
+
+        producers_clear(&c->claimed, 0);
+        err = snapshot_read(&c->claimed, view->env->io, dir, view->end);
+        heap_free(c->heap, dir);
+    }
+    return err || are_open_as_claimed(c, is_compacted && !is_current) ? E_OK : E_MALFORMED;
+}
+
 bool abort_check_is_full(const struct abort_check *c)
 {
     return c->producers.n >= PRODUCERS_MAX;
@@ -156,6 +205,7 @@ void abort_check_drop(struct abort_check *c)
     map_drop(&c->last_commits);
     vector_drop(c->heap, &c->aborts);
     vector_drop(c->heap, &c->commits);
+    producers_drop(&c->claimed);
     producers_drop(&c->producers);
     heap_free(c->heap, c);
 }

@@ -15,5 +15,9 @@ void abort_check_add(struct abort_check *c, const struct batch_view *v, bool is_
 /* The batches at these offsets were added. E_MALFORMED: a row is wrong or missing. */
 enum err abort_check_end_stretch(struct abort_check *c, struct segment *s, struct offset_range offsets,
                                  bool is_compacted);
+/* Later rows are made from the open transactions that a snapshot names, so these are compared too. The first function keeps those in the
+ * log's memory. The second takes them if the view's segment ends there, and otherwise the snapshot at its end. E_MALFORMED: they differ. */
+void abort_check_note_open(struct abort_check *c, const struct log *log);
+enum err abort_check_end_segment(struct abort_check *c, const struct log *view, bool is_compacted);
 bool abort_check_is_full(const struct abort_check *c);
 void abort_check_drop(struct abort_check *c); /* may be NULL */

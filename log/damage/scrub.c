@@ -81,6 +81,11 @@ static bool is_compacted(const struct stretch *x)
     return x->s->log->config->cleanup_compact || x->scrub->seen.compacted;
 }
 
+static bool has_passed_lost_offsets(const struct stretch *x)
+{
+    return x->damaged || (x->scrub->seen.end < x->scrub->next && !x->scrub->is_partial && !is_compacted(x));
+}
+
 /* The page cache may have the last good copy of a batch that is damaged on disk. Writing it back also makes the disk replace a bad sector.
  * Returns what segment_walk_batch() does. */
 static enum err restore_from_cache(struct stretch *x, struct batch_view *v)
@@ -132,13 +137,23 @@ static enum err check_next_batch(struct stretch *x)
     return err ? err : check_time_row(x, &v);
 }
 
-static enum err check_txn_index(const struct stretch *x)
+static enum err check_transactions(const struct stretch *x)
 {
     const struct log_scrub *scrub = x->scrub;
     const struct offset_range offsets = {x->first, scrub->is_partial ? x->walk.next : x->s->log->end};
+    const enum err err = abort_check_end_stretch(scrub->aborts, x->s, offsets, is_compacted(x));
+
+    if (err || scrub->is_partial || !scrub->check_aborts || has_passed_lost_offsets(x))
+        return err;
+    return abort_check_end_segment(scrub->aborts, x->s->log, is_compacted(x));
+}
+
+static enum err check_txn_index(const struct stretch *x)
+{
+    const struct log_scrub *scrub = x->scrub;
 
     if (x->s->unscanned)
-        return x->damaged ? E_OK : abort_check_end_stretch(scrub->aborts, x->s, offsets, is_compacted(x));
+        return x->damaged ? E_OK : check_transactions(x);
     return scrub->is_partial || x->s->damage || !scrub->check_aborts ? E_OK : aborted_verify(x->s);
 }
 
@@ -254,7 +269,7 @@ static enum err scrub_stretch(struct log_task *task)
     if (err || (err = segment_scan_open(&x.walk, x.s, &scrub->seen, ahead)))
         return err;
     err = walk_stretch(&x);
-    if (scrub->aborts && (x.damaged || abort_check_is_full(scrub->aborts)))
+    if (scrub->aborts && (has_passed_lost_offsets(&x) || abort_check_is_full(scrub->aborts)))
         drop_abort_check(scrub);
     segment_walk_close(&x.walk);
     if (err || !scrub->is_first || (err = check_names(scrub)) || (err = check_manifest(scrub)))
@@ -441,8 +456,10 @@ static enum err begin_stretch(struct log_task *task, enum err err)
     scrub->seen = manifest_row_empty(s->base);
     if (offset > 0 && s->scans && segment_scans(s)->scrub_next == offset)
         scrub->seen = s->scans->scrubbed;
-    if (s->unscanned)
+    if (s->unscanned) {
         scrub->aborts = take_abort_check(s, scrub->seen.end);
+        abort_check_note_open(scrub->aborts, log);
+    }
     (void)!segment_tail_write(s); /* these index rows may lead past damage */
     scrub->active = s == log_active(log);
     scrub->is_first = scrub->next == log->start;

@@ -222,6 +222,13 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
     return err;
 }
 
+/* In an unverified log, a wrong row may come from a wrong snapshot. But only snapshots know what was at missing offsets. */
+static bool trusts_only_batches(const struct log *log)
+{
+    return !log_is_verified(log) && log_damage(log)->n == 0 &&
+           (log->config->cleanup_compact || !log_has_gap_between_segments(log));
+}
+
 /* A rebuild that fails halfway has lost rows, and consumers would read aborted records. So any error fails the directory. */
 enum err log_rebuild_aborted(struct segment *s)
 {
@@ -235,7 +242,7 @@ enum err log_rebuild_aborted(struct segment *s)
         return E_CANCELED;
     }
     TRACE(log->env->io, log_aborted_rebuilt, log->name, (long long)s->base);
-    err = log_producers_rebuild(log, s->base);
+    err = log_producers_rebuild(log, trusts_only_batches(log) ? log->segments[0]->base : s->base);
     if (!err)
         err = log_sync_rewritten_txn_indexes(log);
     if (err)

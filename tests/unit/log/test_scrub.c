@@ -3,6 +3,7 @@
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
+#include "log/snapshot_files.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>
 
@@ -376,4 +377,26 @@ static void scan_wrong_first_offsets(struct run *r)
 TEST(scrub, a_scan_finds_a_transaction_that_begins_too_early)
 {
     run(scan_wrong_first_offsets);
+}
+
+static void scan_wrong_snapshot(struct run *r)
+{
+    const uint32_t n_open = r->w.log->producers.open_n;
+    struct producers none;
+
+    CHECK(n_open > 0);
+    producers_init(&none, io_heap(r->w.io), 1);
+    producers_advance(&none, log_end(r->w.log));
+    CHECK_OK(world_stop(&r->w));
+    world_remove_manifest(&r->w);
+    CHECK_OK(snapshot_write(&none, r->w.io, WORLD_DIR "/" WORLD_LOG));
+    CHECK_OK(world_start(&r->w, r->w.io));
+    CHECK_EQ(scrub_log(r, 1).wrong_indexes, 1);
+    CHECK_EQ(r->w.log->producers.open_n, n_open);
+}
+
+/* Without a manifest, a valid snapshot that lacks open transactions is found. Their aborts would get no rows. */
+TEST(scrub, a_scan_finds_a_snapshot_that_hides_a_transaction)
+{
+    run(scan_wrong_snapshot);
 }

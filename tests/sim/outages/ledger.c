@@ -165,7 +165,8 @@ static void check_set_aside(struct ledger *l, struct account *a, const struct en
                 ledger_see_file(l, a, node, files.v[i].path, INT64_MAX, NODE_BIT(node));
     }
     if (e->seen != l->pass)
-        convict(l, describe(l, a, e, node, "is intact, and hasn't set aside"));
+        convict(l, describe(l, a, e, node,
+                            is_intact(l, node) ? "is intact, and hasn't set aside" : "hasn't set aside"));
     tally_add(TALLY_outages_records_set_aside, 1);
     r->alarm = MAX(r->alarm, e->exception == CONTRADICTED || (e->exception == UNCLEAN_ELECTION && !e->was_hit)
                                  ? ALARM_CRITICAL
@@ -203,6 +204,11 @@ static void review_replica(struct ledger *l, struct account *a, int node)
             tell(l, a, "node %d drops offsets %lld to %lld: it %s", node, (long long)lost.first,
                  (long long)lost.last, r->removal ?: "overwrites them");
         told = true;
+        if (!is_intact(l, node) && !e->keepers && !e->exception &&
+            e->beside_foreign & NODE_BIT(node)) { /* exception 5 */
+            grant_exception(l, a, e, CONTRADICTED);
+            check_set_aside(l, a, e, node);
+        }
         if (is_intact(l, node) && is_contradicted(l, a, e, node))
             grant_exception(l, a, e, CONTRADICTED);
         if (is_intact(l, node) && !e->exception)

@@ -9,10 +9,12 @@
  *  2. They have left the only copy on a node that returned after the election's timeout.
  *  3. An operator has forced or allowed an unclean election.
  *
- * A fourth has a proof:
+ * Two more have a proof:
  *
  *  4. Only one intact replica has the record, and has crashed before its checkpoint covered it. The bad disk has a foreign batch with the
  *     same offset and epoch. With the two roles swapped, every disk would look the same.
+ *  5. Its last copy is on the bad disk, in one segment with a foreign batch. The segment's checksum doesn't tell which of the two that is,
+ *     and no other replica has the record. That node must set it aside.
  *
  * An exception ends when all replicas have the record again. After 2 to 4, an intact replica must set its copy aside, and say so in its
  * log and to `weir status`. Besides:

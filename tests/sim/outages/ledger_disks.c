@@ -69,15 +69,40 @@ bool ledger_is_smuggled(const struct batch_view *v)
     return is;
 }
 
+/* The pass has just seen a file of these nodes with the offsets from `first` to `last`. */
+static void note_foreign_neighbours(const struct ledger *l, struct account *a, uint32_t nodes, int64_t first,
+                                    int64_t last)
+{
+    bool has_foreign = false;
+
+    for (int i = 0; i < a->entries.n; i++) {
+        const struct entry *e = a->entries.v[i];
+
+        has_foreign |= e->is_foreign && e->seen == l->pass && e->offset >= first && e->offset <= last;
+    }
+    for (int i = 0; i < a->entries.n; i++) {
+        struct entry *e = a->entries.v[i];
+
+        if (e->offset >= first && e->offset <= last)
+            e->beside_foreign = has_foreign ? e->beside_foreign | nodes : e->beside_foreign & ~nodes;
+    }
+}
+
 void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, int64_t end,
                      uint32_t forged_on)
 {
     struct slice rest = stored_file_read(l->s, &l->scratch, node, path);
+    int64_t first = INT64_MAX, last = -1;
     struct batch_view v;
 
     while (find_next_batch(&rest, &v))
-        if (v.base_offset < end && !ledger_is_smuggled(&v))
+        if (v.base_offset < end && !ledger_is_smuggled(&v)) {
             ledger_see_batch(l, a, &v, forged_on);
+            first = MIN(first, v.base_offset);
+            last = MAX(last, v.last_offset);
+        }
+    if (forged_on)
+        note_foreign_neighbours(l, a, forged_on, first, last);
 }
 
 bool ledger_is_segment(const char *path)

@@ -22,6 +22,7 @@ struct entry {
         torn; /* a fault has taken their copy beyond the checkpoint, so their later records don't count */
     uint32_t recovered_on;    /* have gone down while their copy was beyond the checkpoint */
     uint32_t destroyed_on;    /* a fault has ever taken their copy */
+    uint32_t beside_foreign;  /* the last fault has left their copy in one file with a foreign batch */
     bool was_hit;             /* a fault has destroyed a keeper's copy */
     bool was_replicated;      /* two members of the ISR have had it */
     uint32_t acknowledged_by; /* the ISR; 0: it wasn't acknowledged */

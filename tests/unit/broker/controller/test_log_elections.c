@@ -72,7 +72,7 @@ TEST(log_elections, an_old_image_does_not_vouch_for_a_log)
     for (int i = 0; i < 3; i++)
         weir_node_crash(w.v[i], SIM_PROCESS);
     /* The registration commits only when the log is loaded. */
-    sim_disk_slow(w.sim, 3, "/data/0/__cluster_metadata-0", 50 * NS_PER_MS, SIM_FOREVER);
+    sim_disk_slow(w.sim, 3, "/meta/__cluster_metadata-0", 50 * NS_PER_MS, SIM_FOREVER);
     for (int i = 1; i < 3; i++)
         weir_node_start(w.v[i]);
     three_nodes_run(&w, 2 * SETTLE_MS);
@@ -122,7 +122,7 @@ TEST(log_elections, an_old_image_does_not_make_a_log_the_leaders)
     start(&w);
     for (int i = 0; i < 3; i++)
         weir_node_crash(w.v[i], SIM_PROCESS);
-    sim_disk_slow(w.sim, 3, "/data/0/__cluster_metadata-0", 50 * NS_PER_MS, SIM_FOREVER);
+    sim_disk_slow(w.sim, 3, "/meta/__cluster_metadata-0", 50 * NS_PER_MS, SIM_FOREVER);
     weir_node_start(w.v[0]);
     weir_node_start(w.v[2]);
     CHECK(sim_run(w.sim, has_leader_loaded, &w, SETTLE_MS * NS_PER_MS));
@@ -152,7 +152,7 @@ TEST_EACH(log_elections, an_old_record_commits_only_with_a_stored_epoch, SLOW_NO
 
     three_nodes_init_with(&w, 1, (const char *[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
     three_nodes_produce(&w, 0, three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2"), 0, 3);
-    sim_disk_slow(w.sim, *row, "/data/0/weir-epoch-journal", 100 * NS_PER_MS, SIM_FOREVER);
+    sim_disk_slow(w.sim, *row, "/meta/weir-epoch-journal", 100 * NS_PER_MS, SIM_FOREVER);
     for (int i = 0; i < 2; i++) {
         weir_node_crash(w.v[i], SIM_PROCESS);
         weir_node_start(w.v[i]);
@@ -254,7 +254,7 @@ TEST(log_elections, partitions_store_their_epochs_together)
     three_nodes_produce(&w, 0, three_nodes_topic(&w, MANY, 2, "min.insync.replicas", "2"), 0, 3);
     for (int i = 0; i < 2; i++) {
         weir_node_crash(w.v[i], SIM_PROCESS);
-        sim_disk_slow(w.sim, i + 1, "/data/0/weir-epoch-journal", 1000 * NS_PER_MS, SIM_FOREVER);
+        sim_disk_slow(w.sim, i + 1, "/meta/weir-epoch-journal", 1000 * NS_PER_MS, SIM_FOREVER);
         weir_node_start(w.v[i]);
     }
     CHECK(sim_run(w.sim, are_all_in_sync_again, &w, SETTLE_MS * NS_PER_MS));

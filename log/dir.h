@@ -40,6 +40,7 @@ struct log_dir {
     int64_t full_retry_ms;    /* wall clock: no append is attempted before this time */
     int64_t budget;           /* bytes that may be appended without checking the free space again */
     int64_t budget_until_ms;  /* when that budget expires */
+    unsigned budget_releases; /* log_env_config.reserve_releases when it began */
     struct list removals;     /* files that wait to be deleted, by due time (removals.h) */
 };
 

@@ -113,11 +113,13 @@ bool log_is_still_full(const struct log *log, int64_t now_ms)
 enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms)
 {
     struct log_dir *dir = log->dir;
-    int64_t keep = log->env->config.keep_free, bytes_free, all;
+    const struct log_env_config *config = &log->env->config;
+    const unsigned releases = config->reserve_releases ? atomic_load(config->reserve_releases) : 0;
+    int64_t keep = config->keep_free, bytes_free, all;
 
     if (keep == 0)
         return E_OK;
-    if (!dir->full && (int64_t)bytes <= dir->budget &&
+    if (!dir->full && (int64_t)bytes <= dir->budget && releases == dir->budget_releases &&
         is_still_waiting(now_ms, dir->budget_until_ms, SPACE_CHECK_MS)) {
         dir->budget -= (int64_t)bytes;
         return E_OK;
@@ -128,6 +130,7 @@ enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms)
         return log_handle_error(log, E_FULL, "appending");
     dir->budget = (bytes_free - keep - (int64_t)bytes) / BUDGET_DIVISOR;
     dir->budget_until_ms = now_ms + SPACE_CHECK_MS;
+    dir->budget_releases = releases;
     return E_OK;
 }
 

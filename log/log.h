@@ -16,6 +16,7 @@
 #include "log/manifest.h"
 #include "log/producers.h"
 #include "proto/batch.h"
+#include <stdatomic.h>
 
 struct log;
 struct log_env;
@@ -37,6 +38,8 @@ struct log_env_config {
     bool syncs_before_roll;
     bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
     int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
+    /* When it rises, appends check the free space again, so that they don't use a released reserve (reserve.h). May be NULL. */
+    const atomic_uint *reserve_releases;
     /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
     /* A write to that log directory has found no space. May be NULL. For a log that is lent, it runs on the borrower's thread. */

@@ -42,10 +42,13 @@ static enum err check_reserve_complete(struct io *io, const char *path, bool *wh
     return err;
 }
 
-static enum err release_reserve(struct io *io, const char *dir, const char *path)
+static enum err release_reserve(struct io *io, const char *dir, const char *path, atomic_uint *releases)
 {
-    enum err err = path_remove(io, path);
+    enum err err;
 
+    if (releases)
+        atomic_fetch_add(releases, 1);
+    err = path_remove(io, path);
     if (err == E_NOENT)
         return E_OK;
     if (!err)
@@ -53,7 +56,7 @@ static enum err release_reserve(struct io *io, const char *dir, const char *path
     return err;
 }
 
-enum err log_reserve_update(struct io *io, const char *dir, bool *on_reserve)
+enum err log_reserve_update(struct io *io, const char *dir, atomic_uint *releases, bool *on_reserve)
 {
     int64_t bytes_free, bytes;
     bool whole;
@@ -67,12 +70,12 @@ enum err log_reserve_update(struct io *io, const char *dir, bool *on_reserve)
     err = check_reserve_complete(io, path, &whole);
     *on_reserve = bytes_free < LOG_RESERVE_BYTES || (!whole && bytes_free < (int64_t)3 * LOG_RESERVE_BYTES);
     if (!err && *on_reserve)
-        err = release_reserve(io, dir, path);
+        err = release_reserve(io, dir, path, releases);
     else if (!err && !whole)
         err = write_reserve(io, dir, path);
     if (err == E_FULL) { /* another writer took the space first: delete the partial file */
         *on_reserve = true;
-        err = release_reserve(io, dir, path);
+        err = release_reserve(io, dir, path, releases);
     }
     heap_free(io_heap(io), path);
     return err;

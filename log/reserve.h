@@ -12,14 +12,15 @@
  * Memory: one block, while the file is written. */
 #pragma once
 #include "base/io.h"
+#include <stdatomic.h>
 
 #define LOG_RESERVE_FILE "weir-reserve"
 enum { LOG_RESERVE_BYTES = 1 << 20, LOG_KEEP_FREE_BYTES = 2 * LOG_RESERVE_BYTES };
 
 /* Checks the free space, and deletes or writes the reserve accordingly. Call it at a start, when a write finds no space, and from time to
  * time while *on_reserve is true. A written file is synced. Fails only if the disk fails; if the free space is unknown, it counts as
- * enough. */
-enum err log_reserve_update(struct io *io, const char *dir, bool *on_reserve);
+ * enough. It raises *releases, unless that is NULL, before it deletes the file (log_env_config.reserve_releases). */
+enum err log_reserve_update(struct io *io, const char *dir, atomic_uint *releases, bool *on_reserve);
 /* Returns when the disk has done a small write: it overwrites one sector of the reserve and syncs it, which needs no free space. Without a
  * reserve it syncs the directory. An error is a response of the disk too, and is ignored. */
 void log_reserve_touch(struct io *io, const char *dir);

@@ -39,7 +39,8 @@ enum {
 };
 
 struct quorum_settings {
-    const char *dir; /* metadata.log.dir; exists */
+    const char *dir;               /* metadata.log.dir; exists */
+    atomic_uint *reserve_releases; /* for log_reserve_update() */
     int32_t node_id;
     struct uuid directory_id;
     /* The node ids of a new log's initial voters, and their directory ids if known (else zero). If there are none, this node is the only

@@ -452,8 +452,9 @@ enum err quorum_files_append(struct quorum_files *d, struct slice bytes)
 void quorum_files_check_reserve(struct quorum_files *d)
 {
     if (!d->err)
-        (void)quorum_files_record_error(d, log_reserve_update(d->io, d->settings->dir, &d->on_reserve),
-                                        "checking the reserved disk space");
+        (void)quorum_files_record_error(
+            d, log_reserve_update(d->io, d->settings->dir, d->settings->reserve_releases, &d->on_reserve),
+            "checking the reserved disk space");
 }
 
 enum err quorum_files_sync(struct quorum_files *d)

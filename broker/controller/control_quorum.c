@@ -436,6 +436,7 @@ void control_quorum_start(struct control *c)
         .election_ms = (int32_t)config_int(cfg, C_quorum_election_ms),
         .heartbeat_ms = (int32_t)config_int(cfg, C_quorum_election_ms) / HEARTBEATS,
         .dir = config_metadata_dir(cfg),
+        .reserve_releases = &c->node->reserve_releases,
         .listener = controller_listener(c),
         .node_id = c->node->id,
         .directory_id = c->settings.metadata_dir_id,

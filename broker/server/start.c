@@ -331,7 +331,7 @@ static void read_directories_and_certificates(struct server *s, struct msg *call
     service_notify_starting(s);
     if (prepare_start(s)) {
         net_limits_from_config(s->node.io, s->node.heap, s->node.config, &s->limits);
-        log_dirs_update_reserves(&s->log_dirs);
+        log_dirs_update_reserves(&s->node, &s->log_dirs);
         snprintf(s->node.cluster_id, sizeof(s->node.cluster_id), "%s", s->log_dirs.metadata.meta.cluster_id);
         io_random(s->node.io, s->node.incarnation.b, sizeof(s->node.incarnation.b));
     }

@@ -167,7 +167,7 @@ static void write_files(struct pool_job *job)
     if (d->dir != METADATA_DIR && log_meta_is_missing(d->all->node->io, d->path)) {
         d->err = E_NOENT;
     } else {
-        log_dirs_update_reserve(d->all->dirs, d->path);
+        log_dirs_update_reserve(d->all->node, d->path);
         d->err = d->changed ? rows_save(d) : E_OK;
     }
     rows_drop(&d->rows);

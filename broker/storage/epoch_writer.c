@@ -55,7 +55,7 @@ static void write_entries(struct pool_job *job)
     w->err =
         epoch_journal_append(w->journal, bytes_slice(&entries), (struct epoch_journal_filter){is_gone, w});
     if (w->err == E_FULL)
-        log_dirs_update_reserve(w->dirs, w->dirs->metadata.path);
+        log_dirs_update_reserve(w->node, w->dirs->metadata.path);
     bytes_drop(&entries);
 }
 

@@ -219,22 +219,22 @@ enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config
     return err;
 }
 
-void log_dirs_update_reserve(const struct log_dirs *all, const char *path)
+void log_dirs_update_reserve(struct node *node, const char *path)
 {
     bool disk_full;
-    enum err err = log_reserve_update(all->io, path, &disk_full);
+    enum err err = log_reserve_update(node->io, path, &node->reserve_releases, &disk_full);
 
     if (err)
-        TRACE(all->io, log_reserve_failed, path, err_text(err));
+        TRACE(node->io, log_reserve_failed, path, err_text(err));
 }
 
-void log_dirs_update_reserves(struct log_dirs *all)
+void log_dirs_update_reserves(struct node *node, const struct log_dirs *all)
 {
     for (int i = 0; i < all->n; i++)
         if (!all->dirs[i].offline)
-            log_dirs_update_reserve(all, all->dirs[i].path);
+            log_dirs_update_reserve(node, all->dirs[i].path);
     if (all->metadata.lock) /* a directory of its own */
-        log_dirs_update_reserve(all, all->metadata.path);
+        log_dirs_update_reserve(node, all->metadata.path);
 }
 
 static bool had_power_cut(const struct locked_dir *d)

@@ -34,8 +34,8 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
  * if it can be created. It sets only `why`, and `metadata` if that directory is formatted. There is nothing to drop. */
 enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config *config, bool formats);
 /* Reserves space for metadata in each directory, or releases it if the disk is full (log/reserve.h). */
-void log_dirs_update_reserves(struct log_dirs *all);
-void log_dirs_update_reserve(const struct log_dirs *all, const char *path); /* each checkpoint, in the pool */
+void log_dirs_update_reserves(struct node *node, const struct log_dirs *all);
+void log_dirs_update_reserve(struct node *node, const char *path); /* each checkpoint, in the pool */
 /* Notes a topic that was certainly deleted, perhaps while this node was down. Before log_dirs_find_partitions(). */
 void log_dirs_note_deleted(struct log_dirs *all, const struct image_topic *topic);
 void log_dirs_drop(struct log_dirs *all);

@@ -501,6 +501,7 @@ static struct log_env *env_new(struct store *st)
                                  .segments_max = io_memory_max(st->io) / MEMORY_PER_SEGMENT / loops,
                                  .never_wait = true,
                                  .keep_free = LOG_KEEP_FREE_BYTES,
+                                 .reserve_releases = &st->owner->node->reserve_releases,
                                  .failed = on_dir_failed,
                                  .no_space = on_no_space,
                                  .set_aside = on_set_aside,

@@ -153,7 +153,6 @@ TEST(sick_node, the_partition_comes_to_rest_if_all_disks_are_full)
     int32_t epoch;
 
     world_init(&w, ROLES[0]);
-    three_nodes_run(&w.nodes, 1000); /* for so long, appends rely on the free space that they last saw */
     for (int i = 0; i < N; i++)
         fill_disk(&w, i);
     CHECK(longest_gap_ms(&w, 10000) >= 10000);

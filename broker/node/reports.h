@@ -74,7 +74,7 @@ struct directory_health {
     struct uuid dir;
     const char *path; /* as in log.dirs; lives as long as the node */
     bool full, hanging;
-    bool blocked; /* a serving loop doesn't run, so this directory's partitions may stand still too */
+    bool blocked; /* a serving loop or the epoch journal stands still, and so may these partitions */
 };
 void report_directory_health(struct node *node, struct directory_health health);
 

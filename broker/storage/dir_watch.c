@@ -47,6 +47,14 @@ struct watched_dir {
     bool has_room; /* the probe's result */
 };
 
+struct watched_journal {
+    const struct epoch_writer *writer;
+    const char *dir;
+    uint64_t awaited; /* at the last check */
+    int64_t waited_ms;
+    struct ailment blocked;
+};
+
 struct dir_watch {
     struct node *node;
     struct loop *loop;
@@ -55,6 +63,7 @@ struct dir_watch {
     struct msg ping_call; /* returns when every serving loop has run */
     struct timed_call ping;
     struct ailment blocked;
+    struct watched_journal journal;
     struct msg *stopped; /* the call of dir_watch_stop() */
     int n_calls;         /* pings and probes in progress */
     int n;
@@ -68,11 +77,13 @@ static bool observe(const struct dir_watch *w, struct ailment *a, bool symptom)
 
 static void report(const struct watched_dir *d)
 {
+    const bool blocked = d->watch->blocked.present || d->watch->journal.blocked.present;
+
     report_directory_health(d->watch->node, (struct directory_health){.dir = d->dir->meta.directory_id,
                                                                       .path = d->dir->path,
                                                                       .full = d->ailments[FULL].present,
                                                                       .hanging = d->ailments[HANGING].present,
-                                                                      .blocked = d->watch->blocked.present});
+                                                                      .blocked = blocked});
 }
 
 static void observe_dir(struct watched_dir *d, enum dir_ailment kind, bool symptom)
@@ -256,6 +267,23 @@ static void ping_loops(struct dir_watch *w)
     call_group_close(g);
 }
 
+static void check_journal(struct dir_watch *w)
+{
+    struct watched_journal *j = &w->journal;
+    const uint64_t awaited = epoch_writer_awaited(j->writer);
+
+    j->waited_ms = awaited != 0 && awaited == j->awaited ? j->waited_ms + CHECK_MS : 0;
+    j->awaited = awaited;
+    if (!observe(w, &j->blocked, j->waited_ms >= w->timeout_ms))
+        return;
+    if (j->blocked.present)
+        TRACE(w->node->io, epoch_journal_blocked, j->dir, (long long)w->timeout_ms);
+    else
+        TRACE(w->node->io, epoch_journal_recovered, j->dir);
+    for (int i = 0; i < w->n; i++)
+        report(&w->v[i]);
+}
+
 static void on_check_due(struct timer *timer)
 {
     struct dir_watch *w = container_of(timer, struct dir_watch, timer);
@@ -267,19 +295,21 @@ static void on_check_due(struct timer *timer)
         observe_loops(w, true);
     for (int i = 0; i < w->n; i++)
         check_dir(&w->v[i], loop_stalled);
+    check_journal(w);
     dir_watch_start(w);
 }
 
 /* ---- start and stop ---- */
 
 struct dir_watch *dir_watch_new(struct node *node, struct loop *control, const struct log_dirs *dirs,
-                                struct pool_queue *queues)
+                                struct pool_queue *queues, const struct epoch_writer *epoch_writer)
 {
     struct dir_watch *w = heap_alloc(node->heap, sizeof(*w) + (size_t)dirs->n * sizeof(*w->v));
 
     *w = (struct dir_watch){.node = node,
                             .loop = control,
                             .timeout_ms = config_int(node->config, C_log_dir_hang_timeout_ms),
+                            .journal = {.writer = epoch_writer, .dir = dirs->metadata.path},
                             .timer.fire = on_check_due};
     for (int i = 0; i < dirs->n; i++) {
         struct watched_dir *d = &w->v[w->n];

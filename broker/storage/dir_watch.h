@@ -6,19 +6,19 @@
  *          log.dir.hang.timeout.ms. A disk that has no work isn't probed, and may sleep. The reads of requests are short jobs, so
  *          the directory also hangs if none of them ends in that time.
  * Blocked: a serving loop hasn't run for that time, usually because it writes to a hanging directory. That stops its partitions in all
- *          directories.
+ *          directories. So does an epoch journal that has kept replicas waiting for that time, whether it hangs or fails.
  * Waits are counted in checks and not by the clock, so a pause of the whole process doesn't count.
  *
  * Loop:    the control loop. */
 #pragma once
 #include "base/pool.h"
-#include "broker/storage/log_dirs.h"
+#include "broker/storage/epoch_writer.h"
 
 struct dir_watch;
 
 /* Reports the directories that are full already. `queues` has DIR_WORK_KINDS for each directory. */
 struct dir_watch *dir_watch_new(struct node *node, struct loop *control, const struct log_dirs *dirs,
-                                struct pool_queue *queues);
+                                struct pool_queue *queues, const struct epoch_writer *epoch_writer);
 void dir_watch_start(struct dir_watch *w); /* begins the periodic checks */
 /* A write to the log directory `path` has found no space. On any thread. */
 void dir_watch_note_full(struct dir_watch *w, const char *path);

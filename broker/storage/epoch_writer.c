@@ -16,7 +16,9 @@ struct epoch_writer {
     int64_t image_offset; /* the newest one that a write has named */
     struct timer timer;   /* begins the next job */
     int64_t maintenance_due;
-    int failures; /* in a row */
+    int failures;    /* in a row */
+    uint64_t n_done; /* jobs that have succeeded */
+    _Atomic uint64_t awaited;
     struct msg *stopped;
     /* The job. It maintains the files if it has nothing to write. */
     struct pool_job job;
@@ -87,6 +89,7 @@ static void return_writes(struct list *writes, bool are_stored)
 
 static void advance(struct epoch_writer *w)
 {
+    atomic_store(&w->awaited, list_empty(&w->waiting) && list_empty(&w->writing) ? 0 : w->n_done + 1);
     if (w->held)
         return;
     if (w->stopped) {
@@ -114,6 +117,7 @@ static void end_job(struct msg *call)
                   loop_now(loop) + backoff_ms(w->failures++, BACKOFF_FIRST_MS, RETRY_MAX_MS) * NS_PER_MS);
     } else {
         w->failures = 0;
+        w->n_done++;
         return_writes(&w->writing, true);
     }
     advance(w);
@@ -181,6 +185,11 @@ void store_write_epochs(struct store *st, struct epochs_write *write, msg_fn don
 }
 
 /* ---- on the control loop ---- */
+
+uint64_t epoch_writer_awaited(const struct epoch_writer *w)
+{
+    return atomic_load(&w->awaited);
+}
 
 /* Rule 5. */
 static enum err open_journal(const struct node *node, const char *dir, const struct image *image,

@@ -3,7 +3,7 @@
  * 1. This is a group commit for all loops and log directories: the entries that arrive during a write share the next one.
  * 2. It has its own queue, so it waits for no other work. The journal lies beside the metadata log, where each new leader epoch was written
  *    a moment before. So it doesn't depend on a further disk, nor on where a replica is.
- * 3. A write that fails is repeated until the node stops.
+ * 3. A write that fails is repeated until the node stops. If that takes long, its replicas give way (dir_watch.h).
  * 4. The files are checked at the start, and every log.flush.offset.checkpoint.interval.ms.
  * 5. Kafka and weir 0.1.0 acknowledge records without the journal. If this broker's last registration is theirs, each replica gets an empty
  *    entry, which says so. A missing entry doesn't.
@@ -17,5 +17,7 @@ struct epoch_writer;
 enum err epoch_writer_new(struct node *node, struct log_dirs *dirs, const struct image *image,
                           struct epoch_writer **out);
 void epoch_writer_start(struct epoch_writer *w);
+/* Returns the number of the write that replicas wait for; 0: none. On any loop. */
+uint64_t epoch_writer_awaited(const struct epoch_writer *w);
 void epoch_writer_stop(struct epoch_writer *w, struct msg *call); /* no loop may ask for a write any more */
 void epoch_writer_drop(struct epoch_writer *w);

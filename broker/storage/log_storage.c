@@ -51,7 +51,7 @@ enum err log_storage_new(struct node *node, struct loop *control, struct log_dir
     s->dirs = dirs;
     s->epoch_writer = epoch_writer;
     s->queues = queues_new(node, dirs->n);
-    s->watch = dir_watch_new(node, control, dirs, s->queues);
+    s->watch = dir_watch_new(node, control, dirs, s->queues, epoch_writer);
     s->set_aside = set_aside_files_new(node, dirs, s->queues);
     s->previous_epoch = log_dirs_kept_epoch(dirs, image_broker(image, node->id));
     s->awaited = 1;

@@ -146,6 +146,35 @@ TEST(sick_node, a_former_controller_whose_disk_hangs_gives_way)
     three_nodes_drop(&w.nodes);
 }
 
+static const struct {
+    int sick; /* node 1 becomes the leader */
+    bool hangs;
+} JOURNALS[] = {{1, false}, {1, true}, {2, false}, {2, true}};
+
+/* A node that can't store a new leader epoch gives way, though its logs and its metadata work. It returns when it can. */
+TEST_EACH(sick_node, an_unwritable_epoch_journal_costs_clients_a_few_seconds, JOURNALS)
+{
+    static const char JOURNAL[] = "/meta/weir-epoch-journal";
+    struct world w;
+
+    world_init(&w, ROLES[0]);
+    w.sick = row->sick;
+    if (row->hangs)
+        sim_disk_hang(w.nodes.sim, w.sick + 1, JOURNAL, true);
+    else
+        sim_disk_break(w.nodes.sim, w.sick + 1, JOURNAL);
+    report_replica_damage(w.nodes.v[0]->node, (struct partition_id){w.topic, 0}, REPLICA_DAMAGED);
+    three_nodes_run(&w.nodes, 300);
+    CHECK_EQ(partition(&w)->leader, 2);
+    report_replica_damage(w.nodes.v[0]->node, (struct partition_id){w.topic, 0}, REPLICA_WHOLE);
+    CHECK(longest_gap_ms(&w, 14000) < HANGING_MS);
+    CHECK(!is_sick_node_in_isr(&w));
+    sim_disk_hang(w.nodes.sim, w.sick + 1, NULL, false);
+    sim_disk_break(w.nodes.sim, w.sick + 1, NULL);
+    CHECK(sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 30 * NS_PER_S));
+    three_nodes_drop(&w.nodes);
+}
+
 /* A broker finds its disk full when a write fails. So if all disks are full, each replica leads at most once, and then nothing moves. */
 TEST(sick_node, the_partition_comes_to_rest_if_all_disks_are_full)
 {

@@ -57,7 +57,7 @@ void epoch_journal_encode(struct bytes *entries, struct uuid topic_id, int32_t p
     }
 }
 
-bool epoch_journal_find(const struct epoch_journal *j, struct uuid topic_id, int32_t partition,
+void epoch_journal_find(const struct epoch_journal *j, struct uuid topic_id, int32_t partition,
                         struct epochs *out)
 {
     uint8_t key[KEY_BYTES];
@@ -71,7 +71,6 @@ bool epoch_journal_find(const struct epoch_journal *j, struct uuid topic_id, int
         if (row.epoch >= 0 && row.start >= 0)
             (void)epochs_assign(out, row.epoch, row.start);
     }
-    return entry != NULL;
 }
 
 static bool are_whole_entries(struct slice entries)

@@ -5,6 +5,7 @@
  *     version 2 (0), generation 8, blocks, and then any bytes
  *     a block:   length of its entries 4, entries, CRC-32C of the file up to here 4
  *     an entry:  topic id 16, partition 4, count 4, and that many times: leader epoch 4, start offset 8
+ *                A single epoch that starts at EPOCH_START_UNKNOWN says that Kafka or weir 0.1.0 has run up to that epoch.
  *
  * 1. A file ends before its first invalid block. Of the files that have a block, the one with the higher generation counts, and there the
  *    last entry of each partition.
@@ -18,14 +19,15 @@
 #include "log/epochs.h"
 #include "proto/uuid.h"
 
-#define EPOCH_JOURNAL_FILE "weir-epoch-journal"
+#define EPOCH_JOURNAL_FILE  "weir-epoch-journal"
+#define EPOCH_START_UNKNOWN INT64_MAX
 
 struct epoch_journal;
 /* Missing and damaged files are no error. `dir` is borrowed. It appends `entries`; on a full disk the next write does. */
 enum err epoch_journal_open(struct io *io, const char *dir, struct slice entries, struct epoch_journal **out);
 void epoch_journal_drop(struct epoch_journal *j);
-/* Adds the partition's epochs to `out`, as they were when the journal was opened; false: it had no entry. On any loop, at any time. */
-bool epoch_journal_find(const struct epoch_journal *j, struct uuid topic_id, int32_t partition,
+/* Adds the partition's epochs to `out`, as they were when the journal was opened. On any loop, at any time. */
+void epoch_journal_find(const struct epoch_journal *j, struct uuid topic_id, int32_t partition,
                         struct epochs *out);
 
 /* Says whose entries rule 2 may leave out. */

@@ -8,9 +8,14 @@
  * 3. So an entry describes that leader's log, and stays true whatever happens to the replica's files. It confirms a log as far as both
  *    have the same epochs at the same offsets.
  * 4. It reaches back before all that a power cut or the next leader can take from the log. So it confirms what is left.
+ * 5. A batch that the manifest vouches for proves its epoch as well. So the journal may be lost with the metadata, even on all nodes.
  *
  * Epoch 0 begins at offset 0, and needs no entry. Nor does a single replica. */
+#include "base/cover.h"
 #include "broker/replica/partitions_internal.h"
+#include "log/damage/doubt.h"
+#include "log/epoch_journal.h"
+#include "metadata/election/reported_logs.h"
 
 struct entry_write {
     struct epochs_write write;
@@ -18,11 +23,29 @@ struct entry_write {
     struct msg *call; /* may be NULL */
 };
 
+/* Rule 5. Returns the end of those batches. */
+static int64_t vouched_end(const struct log *log)
+{
+    if (!log_is_verified(log) || log_damage(log)->n > 0)
+        return 0;
+    return range_is_empty(log_doubted(log)) ? log_end(log) : log_doubted(log).first;
+}
+
 void followed_epoch_load(struct partitions *ps, struct partition *p)
 {
-    epochs_init(&p->followed.entry, ps->heap);
-    if (!store_find_epochs(ps->store, &p->id, &p->followed.entry))
-        (void)epochs_assign(&p->followed.entry, 0, 0);
+    const int64_t end = vouched_end(p->log);
+    const int32_t proven = epochs_at(log_epochs(p->log), end - 1);
+    struct epochs *entry = &p->followed.entry;
+
+    epochs_init(entry, ps->heap);
+    store_find_epochs(ps->store, &p->id, entry);
+    if (entry->n == 0)
+        (void)epochs_assign(entry, 0, 0);
+    if (proven > epochs_latest(entry)) {
+        COVER(manifest_proves_a_later_epoch);
+        (void)epochs_truncate_end(entry, 0);
+        follow_make_entry(log_claim(p->log), proven, end < p->rep.hw ? end : p->rep.hw, entry);
+    }
 }
 
 void followed_epoch_drop(struct partition *p)
@@ -34,14 +57,29 @@ struct epoch_end partition_followed_epoch(const struct partition *p)
 {
     const struct epochs *entry = &p->followed.entry;
 
-    if (entry->n == 0)
-        return (struct epoch_end){-1, log_start(p->log)};
     return (struct epoch_end){epochs_latest(entry), follow_confirmed_end(log_claim(p->log), entry)};
+}
+
+bool partition_is_from_kafka(const struct partition *p)
+{
+    return p->followed.entry.v[0].start == EPOCH_START_UNKNOWN;
+}
+
+void followed_epoch_summarize(const struct partition *p, struct log_summary *out)
+{
+    const struct epochs *entry = &p->followed.entry;
+    const struct epoch_end followed = partition_followed_epoch(p);
+
+    out->from_kafka = partition_is_from_kafka(p);
+    out->followed_epoch = followed.epoch;
+    out->followed_end = followed.end;
+    for (int i = summary_first_row(entry->n); i < entry->n && !out->from_kafka; i++)
+        out->stored[out->n_stored++] = (struct summary_epoch){entry->v[i].epoch, entry->v[i].start};
 }
 
 bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch)
 {
-    return p->followed.entry.n == 0 || p->followed.stored_epoch < leader_epoch ||
+    return partition_is_from_kafka(p) || p->followed.stored_epoch < leader_epoch ||
            follow_entry_is_outdated(log_claim(p->log), &p->followed.entry);
 }
 

@@ -17,8 +17,7 @@ static void summarize(const struct partitions *ps, const struct partition *p, st
     int n = log_start(p->log) < log_end(p->log) && log_size(p->log) > 0 ? epochs->n : 0;
 
     out->start = log_start(p->log);
-    out->followed_epoch = partition_followed_epoch(p).epoch;
-    out->followed_end = partition_followed_epoch(p).end;
+    followed_epoch_summarize(p, out);
     out->hw = p->rep.hw;
     out->end = log_end(p->log);
     out->verified = log_is_verified(p->log);
@@ -27,7 +26,7 @@ static void summarize(const struct partitions *ps, const struct partition *p, st
     out->stopped_cleanly = store_was_closed_cleanly(ps->store, p->open);
     while (n > 0 && epochs->v[n - 1].start >= out->end) /* Kafka also lists epochs without records */
         n--;
-    for (int i = n > SUMMARY_EPOCHS_MAX ? n - SUMMARY_EPOCHS_MAX : 0; i < n; i++)
+    for (int i = summary_first_row(n); i < n; i++)
         out->epochs[out->n_epochs++] = (struct summary_epoch){epochs->v[i].epoch, epochs->v[i].start};
     for (int i = 0; i < damage->n && out->n_damage < SUMMARY_DAMAGE_MAX; i++)
         if (damage->v[i].end >= out->hw)

@@ -117,9 +117,9 @@ void partition_wait_deleted(struct partitions *ps, struct partition *p, struct h
 
 /* ---- a leader and its followers (isr.c) ---- */
 
-/* The last leader epoch that the replica has stored, and the offset up to which its log is known to be a part of that leader's.
- * The epoch is -1 if Kafka or weir 0.1.0 has run since. */
+/* The last leader epoch that the replica has stored, and the offset up to which its log is known to be a part of that leader's. */
 struct epoch_end partition_followed_epoch(const struct partition *p);
+bool partition_is_from_kafka(const struct partition *p); /* log_summary.from_kafka */
 /* A follower fetches from `offset`, so it has all records before it. This is what raises the high watermark.
  * E_NOT_LEADER_OR_FOLLOWER: it isn't a replica, or that process isn't the registered one any more */
 enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p, int32_t replica,

@@ -18,7 +18,7 @@ struct partition_commit {
 
 struct partition_followed {
     /* ---- followed_epoch.c's own ---- */
-    struct epochs entry;  /* as the journal has it; empty: Kafka or weir 0.1.0 has run since the last one */
+    struct epochs entry;  /* never empty */
     int32_t stored_epoch; /* by this partition, since it was loaded; 0: none */
     bool is_storing;
 };
@@ -179,6 +179,8 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p);
 /* followed_epoch.c */
 void followed_epoch_load(struct partitions *ps, struct partition *p);
 void followed_epoch_drop(struct partition *p);
+struct log_summary;
+void followed_epoch_summarize(const struct partition *p, struct log_summary *out);
 bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch);
 void followed_epoch_store(struct partitions *ps, struct partition *p, struct msg *call); /* by its rule 2 */
 /* Has a leader store the epoch if it owes it, and lets it go on if it doesn't. */

@@ -172,9 +172,9 @@ void epoch_writer_stop(struct epoch_writer *w, struct msg *call)
 
 /* ---- on any serving loop ---- */
 
-bool store_find_epochs(const struct store *st, const struct partition_id *id, struct epochs *out)
+void store_find_epochs(const struct store *st, const struct partition_id *id, struct epochs *out)
 {
-    return epoch_journal_find(st->epoch_writer->journal, id->topic_id, id->index, out);
+    epoch_journal_find(st->epoch_writer->journal, id->topic_id, id->index, out);
 }
 
 void store_write_epochs(struct store *st, struct epochs_write *write, msg_fn done)
@@ -191,6 +191,13 @@ uint64_t epoch_writer_awaited(const struct epoch_writer *w)
     return atomic_load(&w->awaited);
 }
 
+static void encode_from_kafka(struct bytes *entries, const struct image_topic *topic, int32_t index)
+{
+    struct epoch_row row = {image_partition(topic, index)->leader_epoch, EPOCH_START_UNKNOWN};
+
+    epoch_journal_encode(entries, topic->id, index, &(struct epochs){.v = &row, .n = 1});
+}
+
 /* Rule 5. */
 static enum err open_journal(const struct node *node, const char *dir, const struct image *image,
                              struct epoch_journal **out)
@@ -205,7 +212,7 @@ static enum err open_journal(const struct node *node, const char *dir, const str
     while (last && !broker_reports_logs(last) && (topic = image_topics_next(&topics)))
         for (int32_t i = 0; i < (int32_t)topic->partitions.count; i++)
             if (needs_entry(node, image_partition(topic, i)))
-                epoch_journal_encode(&entries, topic->id, i, &(struct epochs){0});
+                encode_from_kafka(&entries, topic, i);
     err = epoch_journal_open(node->io, dir, bytes_slice(&entries), out);
     bytes_drop(&entries);
     return err;

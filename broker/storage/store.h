@@ -92,8 +92,8 @@ struct epochs_write {
 };
 /* Replaces the partition's entry; then `done` gets write->call. Writes end in the order in which they began. */
 void store_write_epochs(struct store *st, struct epochs_write *write, msg_fn done);
-/* Adds the epochs of the entry that the partition had when the node started; false: it had none. */
-bool store_find_epochs(const struct store *st, const struct partition_id *id, struct epochs *out);
+/* Adds the epochs of the entry that the partition had when the node started, if any. */
+void store_find_epochs(const struct store *st, const struct partition_id *id, struct epochs *out);
 
 /* ---- work in the pool ---- */
 

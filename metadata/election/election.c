@@ -43,7 +43,7 @@ static int64_t end_of_common_epoch(const struct log_summary *a, const struct log
 /* From here on a bad disk may have made up the epochs. Those of Kafka have to be believed. */
 static int64_t first_unproven(const struct log_summary *log)
 {
-    return log->followed_epoch < 0 ? log->end : log->followed_end;
+    return log->from_kafka ? log->end : log->followed_end;
 }
 
 /* Returns the offset up to which nothing shows that the logs differ. Unproven epochs must be equal at every offset. */
@@ -170,14 +170,50 @@ static int64_t first_fork(const struct log_election *e)
     return fork;
 }
 
-/* -1: none covers the log's record at the fork. If two logs have no offset in common, one ends there, and its last record counts. */
-static int32_t stored_epoch(const struct contender *c, int64_t fork)
+/* Rule 5. -1: no witness at the fork comes from Kafka. */
+static int32_t upgrade_epoch(const struct log_election *e, int64_t fork)
+{
+    int32_t epoch = -1;
+
+    each_candidate (c, e)
+        if (c->is_witness && c->log->from_kafka && c->log->followed_epoch > epoch &&
+            first_fork_of(e, c) == fork)
+            epoch = c->log->followed_epoch;
+    return epoch;
+}
+
+/* If two logs have no offset in common, one ends at the fork, and its last record counts. */
+static bool confirms_itself(const struct contender *c, int64_t fork)
 {
     const struct log_summary *log = c->log;
-    const bool is_covered =
-        log->followed_end > log->start && (log->followed_end > fork || log->followed_end >= c->reach);
 
-    return is_covered && log->followed_epoch < log->leader_epoch ? log->followed_epoch : -1;
+    return log->followed_end > log->start && (log->followed_end > fork || log->followed_end >= c->reach);
+}
+
+/* True if the leader that `follower` has followed had the record that `log` has at the fork. */
+static bool confirms(const struct log_summary *follower, const struct log_summary *log, int64_t fork)
+{
+    struct log_summary leader = {.followed_end = INT64_MAX, .end = INT64_MAX, .n_epochs = follower->n_stored};
+
+    memcpy(leader.epochs, follower->stored, sizeof(leader.epochs));
+    return leader.n_epochs > 0 && log->n_epochs > 0 &&
+           fork >= higher(leader.epochs[0].start, log->epochs[0].start) && common_end(&leader, log) > fork;
+}
+
+/* Returns the highest one that covers the log's record at the fork, or -1. Those of other replicas count from `upgrade` on. */
+static int32_t stored_epoch(const struct log_election *e, const struct contender *c, int64_t fork,
+                            int32_t upgrade)
+{
+    int32_t epoch = -1;
+
+    for (const struct contender *by = e->v; by < e->v + e->n; by++) {
+        if (!by->log || by->log->followed_epoch <= epoch || by->log->followed_epoch >= by->log->leader_epoch)
+            continue;
+        if (by == c ? confirms_itself(c, fork)
+                    : by->log->followed_epoch >= upgrade && confirms(by->log, c->log, fork))
+            epoch = by->log->followed_epoch;
+    }
+    return epoch;
 }
 
 static bool has_two_witnesses(const struct log_election *e, const struct contender *branch, int64_t fork)
@@ -194,8 +230,8 @@ static bool outranks(const struct log_election *e, const struct contender *a, co
 {
     if (has_two_witnesses(e, a, fork) != has_two_witnesses(e, b, fork))
         return has_two_witnesses(e, a, fork);
-    if (stored_epoch(a, fork) != stored_epoch(b, fork))
-        return stored_epoch(a, fork) > stored_epoch(b, fork);
+    if (a->stored_epoch != b->stored_epoch)
+        return a->stored_epoch > b->stored_epoch;
     return last_epoch(a) > last_epoch(b);
 }
 
@@ -203,13 +239,13 @@ static bool outranks(const struct log_election *e, const struct contender *a, co
 static void choose_branch(struct log_election *e, int64_t fork)
 {
     const struct contender *best = NULL;
-    bool only_witnesses = false;
+    const int32_t upgrade = upgrade_epoch(e, fork);
 
     COVER(election_compares_diverged_logs);
     each_candidate (c, e)
-        only_witnesses |= c->is_witness && c->log->followed_epoch < 0 && first_fork_of(e, c) == fork;
+        c->stored_epoch = stored_epoch(e, c, fork, upgrade);
     each_candidate (c, e)
-        if ((c->is_witness || !only_witnesses) && first_fork_of(e, c) == fork &&
+        if ((c->is_witness || c->stored_epoch >= upgrade) && first_fork_of(e, c) == fork &&
             (!best || outranks(e, c, best, fork)))
             best = c;
     ASSERT(best);

@@ -8,12 +8,14 @@
  *  3. The longest log leads, of those that have lost at no fork. Damaged offsets that no replica can supply don't count, but their
  *     repair is awaited until the timeout.
  *  4. Where logs fork, a branch with two witnesses wins. Otherwise the one with the highest stored epoch does (followed_epoch), or else
- *     the one with the newest batch.
- *  5. Kafka and weir 0.1.0 store no epochs. So if a witness at the fork comes from them, only the witnesses decide.
+ *     the one with the newest batch. What a replica has stored describes that leader's log, so it counts for any log that agrees with it.
+ *  5. Kafka and weir 0.1.0 store no epochs. So if a witness at the fork comes from them, the others have a say only with an
+ *     epoch that is at least that of its upgrade.
  *
  * No committed record is lost. Of two witnesses one is intact. It has the record, and has stored the epoch of the commit or a later one.
  * All leaders since then have had the record too. So a branch that forks off before it has only lower stored epochs, and no intact
  * witness: it loses. A disk may lose its stored epoch, but can't invent one. The logs that are left agree, so the longest has the record.
+ * A power cut may take the record from the intact witness, but not its stored epoch, which then counts for the copy on the bad disk.
  *
  * That doesn't cover what Kafka has committed, until a witness has followed a leader on this version. Rule 5 keeps those records on intact
  * disks, and no rule can do more: of two logs from Kafka that differ, either may be the one that was damaged or put back.
@@ -34,16 +36,18 @@ struct log_summary {
     bool verified, damaged;
     bool was_in_sync;     /* this process has had the log open as a member of the ISR */
     bool stopped_cleanly; /* in the broker epoch that the controller knew before this one */
+    bool from_kafka;      /* Kafka or weir 0.1.0 has run up to followed_epoch, and nothing is stored */
     /* A checksum proves that the log up to followed_end is a part of the log of that epoch's leader. A replica stores this before it
-     * acknowledges a record, and before it joins or proposes an ISR. -1: Kafka or weir 0.1.0 has run on the log since. */
+     * acknowledges a record, and before it joins or proposes an ISR. */
     int32_t followed_epoch;
     int64_t followed_end;
     int64_t start, hw, end;
-    int n_epochs, n_damage;
+    int n_epochs, n_stored, n_damage;
     struct summary_epoch {
         int32_t epoch;
         int64_t start;
-    } epochs[SUMMARY_EPOCHS_MAX]; /* the newest ones, in rising order */
+    } epochs[SUMMARY_EPOCHS_MAX];                    /* the newest ones, in rising order */
+    struct summary_epoch stored[SUMMARY_EPOCHS_MAX]; /* the same for the log of followed_epoch's leader */
     struct summary_range {
         int64_t first, end;
     } damage[SUMMARY_DAMAGE_MAX]; /* the first ranges that reach the high watermark */
@@ -62,8 +66,9 @@ struct contender {
     enum replica_health health;
     const struct log_summary *log; /* NULL unless CONTENDER_REPORTED */
     /* ---- election.c's own ---- */
-    int64_t reach; /* the log's end by rule 3 */
-    bool has_lost; /* at a fork */
+    int64_t reach;        /* the log's end by rule 3 */
+    int32_t stored_epoch; /* that counts for it at the fork that is being decided */
+    bool has_lost;        /* at a fork */
 };
 
 struct log_election {

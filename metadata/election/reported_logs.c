@@ -38,6 +38,11 @@ bool log_summary_is_current(const struct log_summary *log, const struct image *i
            ids_has(partition_replicas(p), broker);
 }
 
+int summary_first_row(int n_epochs)
+{
+    return n_epochs > SUMMARY_EPOCHS_MAX ? n_epochs - SUMMARY_EPOCHS_MAX : 0;
+}
+
 void log_summary_write(const struct log_summary *log, struct arena *a, struct BrokerHeartbeatRequest_Log *out)
 {
     *out = (struct BrokerHeartbeatRequest_Log){.topic_id = log->topic,
@@ -45,6 +50,7 @@ void log_summary_write(const struct log_summary *log, struct arena *a, struct Br
                                                .leader_epoch = log->leader_epoch,
                                                .followed_epoch = log->followed_epoch,
                                                .followed_end_offset = log->followed_end,
+                                               .from_kafka = log->from_kafka,
                                                .offline = log->offline,
                                                .verified = log->verified,
                                                .damaged = log->damaged,
@@ -57,6 +63,10 @@ void log_summary_write(const struct log_summary *log, struct arena *a, struct Br
     for (int i = 0; i < log->n_epochs; i++)
         out->epochs.v[i] = (struct BrokerHeartbeatRequest_Epoch){.epoch = log->epochs[i].epoch,
                                                                  .start_offset = log->epochs[i].start};
+    PROTO_ARRAY_NEW(a, BrokerHeartbeatRequest_StoredEpoch, out->stored_epochs, log->n_stored);
+    for (int i = 0; i < log->n_stored; i++)
+        out->stored_epochs.v[i] = (struct BrokerHeartbeatRequest_StoredEpoch){
+            .epoch = log->stored[i].epoch, .start_offset = log->stored[i].start};
     PROTO_ARRAY_NEW(a, BrokerHeartbeatRequest_Range, out->damage, log->n_damage);
     for (int i = 0; i < log->n_damage; i++)
         out->damage.v[i] = (struct BrokerHeartbeatRequest_Range){.first_offset = log->damage[i].first,
@@ -70,6 +80,7 @@ static struct log_summary summary_read(const struct BrokerHeartbeatRequest_Log *
                               .leader_epoch = in->leader_epoch,
                               .followed_epoch = in->followed_epoch,
                               .followed_end = in->followed_end_offset,
+                              .from_kafka = in->from_kafka,
                               .offline = in->offline,
                               .verified = in->verified,
                               .damaged = in->damaged,
@@ -79,10 +90,12 @@ static struct log_summary summary_read(const struct BrokerHeartbeatRequest_Log *
                               .hw = in->high_watermark,
                               .end = in->end_offset};
 
-    for (int i = in->epochs.n > SUMMARY_EPOCHS_MAX ? in->epochs.n - SUMMARY_EPOCHS_MAX : 0; i < in->epochs.n;
-         i++)
+    for (int i = summary_first_row(in->epochs.n); i < in->epochs.n; i++)
         log.epochs[log.n_epochs++] =
             (struct summary_epoch){in->epochs.v[i].epoch, in->epochs.v[i].start_offset};
+    for (int i = summary_first_row(in->stored_epochs.n); i < in->stored_epochs.n; i++)
+        log.stored[log.n_stored++] =
+            (struct summary_epoch){in->stored_epochs.v[i].epoch, in->stored_epochs.v[i].start_offset};
     for (int i = 0; i < in->damage.n && i < SUMMARY_DAMAGE_MAX; i++)
         log.damage[log.n_damage++] =
             (struct summary_range){in->damage.v[i].first_offset, in->damage.v[i].end_offset};

@@ -38,5 +38,6 @@ const struct reported_log *reported_logs_find(const struct reported_logs *all,
 bool partition_awaits_comparison(const struct image *image, const struct image_partition *p);
 /* True if the partition still waits for this log of that broker. */
 bool log_summary_is_current(const struct log_summary *log, const struct image *image, int32_t broker);
+int summary_first_row(int n_epochs); /* a summary has only the newest ones */
 void log_summary_write(const struct log_summary *log, struct arena *a,
                        struct BrokerHeartbeatRequest_Log *out);

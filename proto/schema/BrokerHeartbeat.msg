@@ -32,6 +32,7 @@ request
         LeaderEpoch        int32    0+
         FollowedEpoch      int32    0+
         FollowedEndOffset  int64    0+
+        FromKafka          bool     0+
         Offline            bool     0+
         Verified           bool     0+
         Damaged            bool     0+
@@ -41,6 +42,9 @@ request
         HighWatermark      int64    0+
         EndOffset          int64    0+
         Epochs             []Epoch  0+
+            Epoch          int32    0+
+            StartOffset    int64    0+
+        StoredEpochs       []StoredEpoch  0+
             Epoch          int32    0+
             StartOffset    int64    0+
         Damage             []Range  0+

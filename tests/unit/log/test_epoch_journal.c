@@ -69,7 +69,7 @@ static int32_t found_epoch(const struct world *w, int partition)
     struct epochs found = {.heap = io_heap(w->io)};
     int32_t epoch;
 
-    (void)epoch_journal_find(w->journal, TOPIC, partition, &found);
+    epoch_journal_find(w->journal, TOPIC, partition, &found);
     epoch = found.n > 0 ? epochs_at(&found, 70) : 0;
     epochs_drop(&found);
     return epoch;
@@ -178,29 +178,31 @@ TEST(epoch_journal, forgets_deleted_partitions)
     run_two(delete_first, check_first_is_gone);
 }
 
-static void check_first_is_empty(struct world *w)
+static void check_first_is_from_kafka(struct world *w)
 {
-    struct epochs found = {0};
+    struct epochs found = {.heap = io_heap(w->io)};
 
-    CHECK(epoch_journal_find(w->journal, TOPIC, 0, &found) && found.n == 0);
-    CHECK(!epoch_journal_find(w->journal, TOPIC, 1, &found));
+    epoch_journal_find(w->journal, TOPIC, 0, &found);
+    CHECK(found.n == 1 && found.v[0].epoch == 6 && found.v[0].start == EPOCH_START_UNKNOWN);
+    epochs_drop(&found);
 }
 
-static void open_with_an_empty_entry(struct world *w)
+static void open_after_kafka(struct world *w)
 {
     struct bytes entry;
 
     CHECK_OK(store(w, 0, 1, 5));
     epoch_journal_drop(w->journal);
     bytes_init(&entry, io_heap(w->io));
-    epoch_journal_encode(&entry, TOPIC, 0, &(struct epochs){0});
+    epoch_journal_encode(&entry, TOPIC, 0,
+                         &(struct epochs){.v = &(struct epoch_row){6, EPOCH_START_UNKNOWN}, .n = 1});
     CHECK_OK(epoch_journal_open(w->io, DIR, bytes_slice(&entry), &w->journal));
     bytes_drop(&entry);
-    check_first_is_empty(w);
+    check_first_is_from_kafka(w);
 }
 
-/* The empty entry that says that Kafka has run replaces the older one for good, and differs from a lost one. */
-TEST(epoch_journal, an_empty_entry_is_not_a_missing_one)
+/* The entry that says that Kafka has run replaces the older one for good. */
+TEST(epoch_journal, remembers_that_kafka_has_run)
 {
-    run_two(open_with_an_empty_entry, check_first_is_empty);
+    run_two(open_after_kafka, check_first_is_from_kafka);
 }

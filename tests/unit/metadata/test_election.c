@@ -3,10 +3,25 @@
 #include "tests/check.h"
 #include <ctype.h>
 
+static void add_epoch(struct summary_epoch *rows, int *n, int32_t epoch, int64_t start)
+{
+    if (*n == 0 || rows[*n - 1].epoch < epoch)
+        rows[(*n)++] = (struct summary_epoch){epoch, start};
+}
+
+static void add_lost_records(struct log_summary *log, const char *epochs)
+{
+    for (int i = 0; isdigit(epochs[i]); i++) {
+        log->followed_epoch = epochs[i] - '0';
+        add_epoch(log->stored, &log->n_stored, log->followed_epoch, log->end + i);
+    }
+}
+
 /* A replica is "log flags". The log has a character for each offset: its epoch, or '_' if it is deleted. The letters a, b, … are damaged
  * records of the epochs 1, 2, …, and '|' is the high watermark. The partition is in epoch 8.
  * Flags: Witness, Eligible, Running since it was in sync, Cleanly stopped, Unverified, from Kafka; Away, Loading, Offline.
- * N: it knows no epochs. F3: it has stored epoch 3, instead of that of its last record. The stored epoch covers nothing after a '?'. */
+ * N: it knows no epochs. F3: it has stored epoch 3, instead of that of its last record. The stored epoch covers nothing after a '?'.
+ * Kafka has run up to epoch 7, or that of F. '>' marks where the log is cut: the rest is known only from its stored epochs. */
 static struct contender parse_replica(const char *text, struct log_summary *log)
 {
     struct contender c = {.is_witness = strchr(text, 'W'), .is_eligible = strchr(text, 'E')};
@@ -14,10 +29,11 @@ static struct contender parse_replica(const char *text, struct log_summary *log)
 
     *log = (struct log_summary){.leader_epoch = 8,
                                 .verified = !strpbrk(text, "UK"),
-                                .followed_epoch = is_covered ? 0 : -1,
+                                .from_kafka = !is_covered,
+                                .followed_epoch = is_covered ? 0 : 7,
                                 .was_in_sync = strchr(text, 'R'),
                                 .stopped_cleanly = strchr(text, 'C')};
-    for (const char *at = text; *at && *at != ' ' && !isupper(*at); at++) {
+    for (const char *at = text; *at && *at != ' ' && *at != '>' && !isupper(*at); at++) {
         const int32_t epoch = islower(*at) ? *at - 'a' + 1 : *at - '0';
 
         if (*at == '?') {
@@ -29,20 +45,24 @@ static struct contender parse_replica(const char *text, struct log_summary *log)
             log->hw = log->end += *at == '_';
             continue;
         }
-        if (log->n_epochs == 0 || log->epochs[log->n_epochs - 1].epoch != epoch)
-            log->epochs[log->n_epochs++] = (struct summary_epoch){epoch, log->end};
+        add_epoch(log->epochs, &log->n_epochs, epoch, log->end);
         if (islower(*at) && (at == text || !islower(at[-1])))
             log->damage[log->n_damage++].first = log->end;
         if (islower(*at))
             log->damage[log->n_damage - 1].end = log->end + 1;
         log->end++;
         if (is_covered) {
+            add_epoch(log->stored, &log->n_stored, epoch, log->end - 1);
             log->followed_epoch = epoch;
             log->followed_end = log->end;
         }
     }
     if (strchr(text, 'F'))
         log->followed_epoch = strchr(text, 'F')[1] - '0';
+    if (!log->from_kafka)
+        add_epoch(log->stored, &log->n_stored, log->followed_epoch, log->followed_end);
+    if (strchr(text, '>'))
+        add_lost_records(log, strchr(text, '>') + 1);
     if (strchr(text, 'N'))
         log->n_epochs = 0;
     log->damaged = log->n_damage > 0;
@@ -129,7 +149,16 @@ static const struct {
     {{"1133 WK", "133 WK", "1"}},
     /* of two forks, the first is decided first */
     {{"1?5 W", "1?4 WF3", "222"}},
+    /* the bad disk has lost its stored epoch, and the other witness its last records */
+    {{"?12 W", "111", "1>2 W"}},
+    {{"?11 W", "122", "1>13 W"}},
+    {{"11", "?122 W", "1>13 W"}},
+    {{"1223 W", "111 W", "1>1134"}},
     /* logs from Kafka */
+    {{"12", "111 WKF1", "1"}},
+    {{"12", "111 WKF2", "1"}},
+    {{"11 WKF3", "122", "1"}},
+    {{"12 WK", "111 WK", "1"}},
     {{"11 WK", "122", "1"}},
     {{"122", "11 WU", "1"}},
     {{"11 WK", "122 K", "1 WK"}},
@@ -201,9 +230,11 @@ TEST(election, accepts_any_reports)
             logs[i].end = any_number(&r);
             logs[i].followed_epoch = (int32_t)any_number(&r);
             logs[i].followed_end = any_number(&r);
+            logs[i].from_kafka = test_random_below(&r, 2);
             for (int j = 0; j < logs[i].n_epochs; j++) {
                 logs[i].epochs[j].epoch = (int32_t)any_number(&r);
                 logs[i].epochs[j].start = any_number(&r);
+                logs[i].stored[j].start = any_number(&r);
             }
         }
         CHECK(election_decide(&(struct log_election){.v = v, .n = 3, .timed_out = true}).outcome !=

@@ -232,6 +232,67 @@ TEST_EACH(log_elections, the_journal_confirms_the_epoch_of_the_last_batch, LAST_
     three_nodes_drop(&w);
 }
 
+/* Node 0 dies with five records that only it has, from offset 3 on. Node 1 then commits another one there. Returns its position. */
+static int64_t start_with_a_fork(struct three_nodes *w, int n_replicas, const char *min_isr)
+{
+    struct uuid topic;
+    int64_t position;
+
+    three_nodes_init_with(w, 1, (const char *[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
+    topic = three_nodes_topic(w, 1, n_replicas, "min.insync.replicas", min_isr);
+    three_nodes_produce(w, 0, topic, 0, 3);
+    CHECK(sim_run(w->sim, has_committed, w, SETTLE_MS * NS_PER_MS));
+    position = three_nodes_replica_size(w, 0, 0);
+    for (int other = 2; other <= 3; other++)
+        sim_partition(w->sim, 1, other, true);
+    three_nodes_produce(w, 0, topic, 0, 5);
+    weir_node_crash(w->v[0], SIM_PROCESS);
+    three_nodes_run(w, SETTLE_MS);
+    sim_heal(w->sim);
+    three_nodes_produce(w, 1, topic, 0, 1);
+    CHECK(sim_run(w->sim, has_committed_fourth, w, SETTLE_MS * NS_PER_MS));
+    return position;
+}
+
+static void remove_journal(struct three_nodes *w, int i)
+{
+    (void)!sim_file_remove(w->sim, i + 1, "/meta/weir-epoch-journal.0");
+    (void)!sim_file_remove(w->sim, i + 1, "/meta/weir-epoch-journal.1");
+}
+
+/* A power cut leaves a record only on the bad disk, which has lost its journal. That of the other witness still confirms it. */
+TEST(log_elections, one_journal_confirms_the_log_of_another_replica)
+{
+    struct three_nodes w;
+    const int64_t position = start_with_a_fork(&w, 3, "2");
+
+    for (int i = 1; i < 3; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    remove_journal(&w, 1);
+    CHECK_OK(sim_file_cut(w.sim, 3, "/data/0/t-0/00000000000000000000.log", position));
+    for (int i = 0; i < 3; i++)
+        weir_node_start(w.v[i]);
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK_EQ(partition_hw(replica(&w, 0)), 4);
+    three_nodes_drop(&w);
+}
+
+/* The journals are lost with the metadata directories, as before a restore. A stale log doesn't win by that. */
+TEST(log_elections, a_manifest_stands_in_for_a_lost_journal)
+{
+    struct three_nodes w;
+
+    (void)start_with_a_fork(&w, 2, "1");
+    stop_node(&w, 1);
+    for (int i = 0; i < 2; i++) {
+        remove_journal(&w, i);
+        weir_node_start(w.v[i]);
+    }
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK_EQ(partition_hw(replica(&w, 0)), 4);
+    three_nodes_drop(&w);
+}
+
 enum { MANY = 50 };
 
 static bool are_all_in_sync_again(void *arg)
@@ -289,10 +350,13 @@ TEST(log_elections, kafka_makes_the_stored_epoch_unknown)
         weir_node_crash(w.v[0], SIM_POWER);
         weir_node_start(w.v[0]);
         three_nodes_run(&w, SETTLE_MS);
-        CHECK_EQ(partition_followed_epoch(replica(&w, 0)).epoch, -1);
+        CHECK(partition_is_from_kafka(replica(&w, 0)));
+        CHECK(partition_followed_epoch(replica(&w, 0)).epoch >= 1);
+        CHECK_EQ(partition_followed_epoch(replica(&w, 0)).end, 0);
     }
     weir_node_start(w.v[1]);
     three_nodes_run(&w, SETTLE_MS);
+    CHECK(!partition_is_from_kafka(replica(&w, 0)));
     CHECK_EQ(partition_followed_epoch(replica(&w, 0)).epoch, partition(&w)->leader_epoch);
     three_nodes_drop(&w);
 }

@@ -14,11 +14,14 @@
  * Left out: known damage within a log, compaction, retention, unclean elections, a single witness that has stopped cleanly, offline
  * directories, and a change of min.insync.replicas. A record is just its epoch, so no disk forges one under the epoch of another. */
 
-#define KILLS       0 /* nothing */
-#define SHORT_LOG   1 /* broker 0 loses any number of its last records */
-#define WRONG_LOG   2 /* its log becomes any other: an earlier one, or one with damaged epochs */
-#define WRONG_FILES 3 /* and independently of that, its stored epoch is put back to any earlier state, or lost */
-#define POWER_CUT   4 /* every broker loses last records. Only what a witness has kept is demanded */
+#define KILLS        0 /* nothing */
+#define SHORT_LOG    1 /* broker 0 loses any number of its last records */
+#define WRONG_LOG    2 /* its log becomes any other: an earlier one, or one with damaged epochs */
+#define WRONG_FILES  3 /* and independently of that, its stored epoch is put back to any earlier state, or lost */
+#define POWER_CUT    4 /* every broker loses last records. Only what a witness has kept is demanded */
+#define CUT_AND_LOST 5 /* and broker 0 loses its stored epoch */
+
+#define CUTS_POWER (FAULT >= POWER_CUT)
 
 #define WEIR            0
 #define ANY_WITNESS     1  /* no log is looked at */
@@ -33,6 +36,8 @@
 #define STALE_WITNESSES 10 /* a leader commits without a witness that has left the ISR */
 #define STALE_REPORTS   11 /* a report outlives its broker epoch */
 #define HASTY_MOVES     12 /* a reassignment removes a replica whatever the ISR is */
+#define ONLY_OWN_EPOCH  13 /* a stored epoch counts for no other replica's log */
+#define KAFKA_FOR_EVER  14 /* against a witness that comes from Kafka, not even a later epoch has a say */
 
 #define NOBODY 3
 
@@ -53,44 +58,47 @@
 
 /* The brokers. Each stores the epoch that it follows, and which log it has had from that leader. */
 byte disk[3], followed[3], followed_log[3], old_followed, old_followed_log;
-byte from_kafka = 3 * UPGRADE; /* those whose followed_epoch is -1 */
-byte mark[3];                  /* high watermarks, for KEEP_BELOW_MARK. A broker that restarts forgets its own */
+byte from_kafka = 3 * UPGRADE, upgrade_epoch;
+byte mark[3]; /* high watermarks, for KEEP_BELOW_MARK. A broker that restarts forgets its own */
 byte was_in_sync = 7;
 byte epoch;
 bool is_epoch_used, is_upgraded = !UPGRADE;
 
 /* The controller. It may use a report long after it was made. */
 byte replicas = 7, isr = 7, witnesses = 7, leader;
-byte reported, report[3], reported_epoch[3], reported_end[3], reported_in_sync, reported_from_kafka;
+byte reported, report[3], reported_epoch[3], reported_log[3], reported_in_sync, reported_from_kafka;
 
 /* What clients know. */
 byte committed, promised;
 
 /* Zero between two steps. */
-byte i, offset, left, voters, weight, most, branch, target;
+byte i, offset, left, stored, weight, most, branch, target;
 
 /* ---- the election ---- */
 
 #define REACHES(b, n)   (LENGTH(report[b]) > (n))
 #define IS_ON(b, r)     (RECORD(offset, report[b]) == (r))
-#define STORED_EPOCH(b) (RULE != NO_STORED_EPOCH && reported_end[b] > offset -> reported_epoch[b] : 0)
+#define UPGRADE_EPOCH   (RULE != ALL_HAVE_A_SAY && (left & witnesses & reported_from_kafka) -> \
+                         (RULE == KAFKA_FOR_EVER -> EPOCHS + 1 : upgrade_epoch) : 0)
+#define CONFIRMS(by, b) (RULE != NO_STORED_EPOCH && COMMON(reported_log[by], report[b]) > offset && \
+                         (by == b || (RULE != ONLY_OWN_EPOCH && reported_epoch[by] >= UPGRADE_EPOCH)))
 
 /* The timeout may pass at any moment, unless the only copy may be on the replica that is away. */
 #define PRESENT (reported & witnesses)
-#define ENOUGH  (FAULT != POWER_CUT && (COUNT(PRESENT) >= 2 - (RULE == ONE_WITNESS) || (PRESENT == witnesses && FAULT == KILLS)))
+#define ENOUGH  (!CUTS_POWER && (COUNT(PRESENT) >= 2 - (RULE == ONE_WITNESS) || (PRESENT == witnesses && FAULT == KILLS)))
 
 inline make_report(b) {
     reported = reported | ONLY(b);
     reported_in_sync = reported_in_sync | (was_in_sync & ONLY(b));
     reported_from_kafka = reported_from_kafka | (from_kafka & ONLY(b));
     report[b] = disk[b];
-    reported_end[b] = (RULE == UNTIED_EPOCH -> LENGTH(disk[b]) : COMMON(disk[b], followed_log[b]));
-    reported_epoch[b] = (reported_end[b] -> followed[b] : 0)
+    reported_log[b] = (RULE == UNTIED_EPOCH -> disk[b] : followed_log[b]);
+    reported_epoch[b] = (reported_log[b] -> followed[b] : 0)
 }
 
 inline forget_report(b) {
     reported = reported & ~ONLY(b); reported_in_sync = reported_in_sync & reported; reported_from_kafka = reported_from_kafka & reported;
-    report[b] = 0; reported_epoch[b] = 0; reported_end[b] = 0
+    report[b] = 0; reported_epoch[b] = 0; reported_log[b] = 0
 }
 
 inline elect(b) {
@@ -103,13 +111,14 @@ inline elect(b) {
 
 /* Rules 4 and 5, for the logs that are `left`. All of them have a record at `offset`. */
 inline choose_branch() {
-    voters = (RULE != ALL_HAVE_A_SAY && (left & witnesses & reported_from_kafka) -> left & witnesses : left);
     most = 0;
     for (i : 0 .. 2) {
+        stored = 0;
+        for (target : 0 .. 2) { stored = (CONFIRMS(target, i) && reported_epoch[target] > stored -> reported_epoch[target] : stored) }
         target = RECORD(offset, report[i]);
         target = THOSE(IS_ON, target) & left;
-        weight = 16 * (COUNT(target & witnesses) >= 2) + 4 * STORED_EPOCH(i) + LAST_EPOCH(report[i]);
-        if :: HAS(voters, i) && weight > most -> most = weight; branch = target :: else fi
+        weight = 16 * (COUNT(target & witnesses) >= 2) + 4 * stored + LAST_EPOCH(report[i]);
+        if :: HAS(left, i) && (HAS(witnesses, i) || stored >= UPGRADE_EPOCH) && weight > most -> most = weight; branch = target :: else fi
     }
     left = (RULE == LONGEST_LOG -> left : branch)
 }
@@ -122,7 +131,7 @@ inline compare_logs(b) {
     }
     assert(left);
     if :: HAS(left, b) -> elect(b) :: else fi;
-    i = 0; offset = 0; left = 0; voters = 0; weight = 0; most = 0; branch = 0; target = 0
+    i = 0; offset = 0; left = 0; stored = 0; weight = 0; most = 0; branch = 0; target = 0
 }
 
 /* ---- replication ---- */
@@ -187,7 +196,7 @@ inline restart(b) {
 
 inline excuse_power_cut() {
     for (i : 1 .. RECORDS) {
-        promised = (FAULT == POWER_CUT && !(THOSE(HOLDS, promised) & witnesses) -> FIRST(LENGTH(promised) - 1, promised) : promised)
+        promised = (CUTS_POWER && !(THOSE(HOLDS, promised) & witnesses) -> FIRST(LENGTH(promised) - 1, promised) : promised)
     }
     i = 0
 }
@@ -197,7 +206,7 @@ active [3] proctype broker() {
 #define LEADS         (leader == me)
 #define FOLLOWS       (leader != NOBODY && HAS(replicas, me))
 #define AGREES        EXTENDS(disk[leader], disk[me])
-#define SUFFERS(f)    (FAULT >= f && FAULT != POWER_CUT && me == 0 && is_upgraded)
+#define SUFFERS(f)    (FAULT >= f && !CUTS_POWER && me == 0 && is_upgraded)
 #define MAY_INVENT(r) (SUFFERS(WRONG_LOG) && LENGTH(disk[0]) < RECORDS && LAST_EPOCH(disk[0]) <= r && r <= epoch)
     do
     :: d_step { LEADS && LENGTH(disk[me]) < RECORDS && HAS_EPOCH ->
@@ -217,17 +226,17 @@ active [3] proctype broker() {
 
     /* Faults. No broker notices what happens to its disk. */
     :: d_step { HAS(isr, me) -> leave_isr(me); mark[me] = 0; printf("%d is fenced or restarts\n", me) }
-    :: d_step { disk[me] && (SUFFERS(SHORT_LOG) || FAULT == POWER_CUT) ->
+    :: d_step { disk[me] && (SUFFERS(SHORT_LOG) || CUTS_POWER) ->
            restart(me); drop_last_record(me); excuse_power_cut(); printf("%d loses a record\n", me) }
     :: d_step { MAY_INVENT(1) -> restart(0); add_record(0, 1); printf("0 finds a record of epoch 1\n") }
     :: d_step { MAY_INVENT(2) -> restart(0); add_record(0, 2); printf("0 finds a record of epoch 2\n") }
     :: d_step { MAY_INVENT(3) -> restart(0); add_record(0, 3); printf("0 finds a record of epoch 3\n") }
     :: d_step { FAULT == WRONG_FILES && me == 0 && followed_log[0] ->
            old_followed = followed[0]; old_followed_log = followed_log[0]; printf("0 has its stored epoch copied\n") }
-    :: d_step { SUFFERS(WRONG_FILES) ->
+    :: d_step { SUFFERS(WRONG_FILES) || (FAULT == CUT_AND_LOST && me == 0) ->
            restart(0); followed[0] = old_followed; followed_log[0] = old_followed_log; from_kafka = from_kafka & ~ONLY(0);
            printf("0 has its stored epoch put back\n") }
-    :: d_step { SUFFERS(WRONG_FILES) && MIN_ISR > 1 -> /* for the only witness, election.h says why no rule can help */
+    :: d_step { SUFFERS(WRONG_FILES) ->
            restart(0); followed[0] = 0; followed_log[0] = 0; from_kafka = from_kafka | ONLY(0); printf("0 is put back to Kafka\n") }
 
     /* Elections. The controller doesn't know who is down. */
@@ -242,7 +251,8 @@ active [3] proctype broker() {
            leave_isr(me); replicas = replicas & ~ONLY(me); witnesses = witnesses & replicas; was_in_sync = was_in_sync & replicas;
            disk[me] = 0; followed[me] = 0; followed_log[me] = 0; printf("%d is removed\n", me) }
     :: d_step { !HAS(replicas, me) -> replicas = 7; printf("%d is added\n", me) }
-    :: d_step { me == 0 && !is_upgraded && !(isr & from_kafka) -> is_upgraded = true; printf("0 and 1 are upgraded\n") }
+    :: d_step { me == 0 && !is_upgraded && !(isr & from_kafka) ->
+           is_upgraded = true; upgrade_epoch = epoch + !is_epoch_used; printf("0 and 1 are upgraded\n") }
 
     /* The promises: the records are on some disk, and the leader has them. */
     :: d_step { me == 0 ->

@@ -32,7 +32,7 @@ def find_loss(folder, parameters):
 @pytest.mark.parametrize("parameters", [
     "FAULT=WRONG_FILES MOVES=1",
     "FAULT=WRONG_LOG RECORDS=2 EPOCHS=2 MOVES=1",
-    "FAULT=POWER_CUT",
+    "FAULT=CUT_AND_LOST",
     "UPGRADE=1",
     "MIN_ISR=1 FAULT=WRONG_FILES",
     "MIN_ISR=1 FAULT=KILLS RECORDS=2 EPOCHS=2",
@@ -57,6 +57,8 @@ def test_the_election_loses_no_record(tmp_path, parameters):
     "RULE=ONLY_WITNESSES MIN_ISR=1",
     "RULE=NO_STORED_EPOCH FAULT=WRONG_LOG",
     "RULE=HASTY_MOVES MOVES=1",
+    "RULE=ONLY_OWN_EPOCH FAULT=CUT_AND_LOST",
+    "RULE=KAFKA_FOR_EVER MIN_ISR=1 FAULT=WRONG_FILES",
 ])
 def test_each_simpler_rule_loses_records(tmp_path, parameters):
     """No part of the election can be left out."""

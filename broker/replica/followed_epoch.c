@@ -3,7 +3,7 @@
  * Here that would use up an offset, so each replica stores an entry in the node's journal instead: where the leader's epoch begins, and
  * where the ones before it do.
  *
- * 1. Until its entry is on disk, a replica owes the epoch: a follower acknowledges nothing, and a leader commits nothing and proposes no ISR.
+ * 1. Until its entry is on disk, a replica owes the epoch: a follower acknowledges nothing, and a leader commits nothing (replication.h).
  * 2. A leader stores its entry at once. A follower does when the leader has found that its log agrees, and reaches the epoch's start.
  * 3. So an entry describes that leader's log, and stays true whatever happens to the replica's files. It confirms a log as far as both
  *    have the same epochs at the same offsets.

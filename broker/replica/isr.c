@@ -78,6 +78,7 @@ static void log_proposal(struct partitions *ps, const struct partition *p)
 
 static void propose_if_due(struct partitions *ps, struct partition *p)
 {
+    p->rep.cannot_store_epoch = store_is_journal_blocked(ps->store);
     if (ps->stopping || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
     log_proposal(ps, p);

@@ -313,10 +313,22 @@ static bool is_release_due(const struct replication *r, int64_t now_ms)
     return false;
 }
 
+/* Rule 3. */
+static bool awaits_stored_epoch(const struct replication *r, int64_t now_ms)
+{
+    for (int i = 0; i < r->n && r->cannot_store_epoch; i++) {
+        const struct replica *f = &r->followers[i];
+
+        if (!f->in_isr && now_ms >= f->retry_ms && belongs_in_isr(r, f, now_ms))
+            return false;
+    }
+    return r->owes_epoch;
+}
+
 /* Returns true if a new ISR is to be sent to the controller. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms)
 {
-    if (r->role != ROLE_LEADER || r->proposing || r->owes_epoch)
+    if (r->role != ROLE_LEADER || r->proposing || awaits_stored_epoch(r, now_ms))
         return false;
     for (int i = 0; i < r->n; i++) {
         struct replica *f = &r->followers[i];

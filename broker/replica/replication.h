@@ -12,7 +12,8 @@
  *  2. A leader's high watermark rises only to an offset that all of these have reached: the replicas in the ISR,
  *     those in a proposed ISR, followers that are about to join, and witnesses (metadata/election/witnesses.h).
  *  3. One ISR at a time is proposed. It contains the leader. A leader that owes its epoch proposes none: the witnesses that it would
- *     release may be the only ones whose logs show that its records were committed.
+ *     release may be the only ones whose logs show that its records were committed. If it can't store the epoch, its own disk is the
+ *     bad one. It then admits followers, which have stored it, so that one of them can take over.
  *  4. A follower is proposed to join the ISR only when it has reached the high watermark and the start of the
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
  *  5. Below min.insync.replicas the high watermark stands still. So it does while the leader owes its epoch (followed_epoch.c).
@@ -66,6 +67,7 @@ struct replication {
     int64_t end_asked, end_asked_ms; /* the last question of replication_confirm_end(); INT64_MAX: none */
     bool in_isr;
     bool owes_epoch;
+    bool cannot_store_epoch;  /* the caller sets it before replication_propose_isr() */
     bool proposing;           /* an ISR was proposed, and neither refused nor seen in an image yet */
     int64_t proposed_ms;      /* the time of the last proposal */
     int64_t release_retry_ms; /* an unchanged ISR isn't proposed before then */

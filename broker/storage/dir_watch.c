@@ -53,6 +53,7 @@ struct watched_journal {
     uint64_t awaited; /* at the last check */
     int64_t waited_ms;
     struct ailment blocked;
+    atomic_bool is_overdue;
 };
 
 struct dir_watch {
@@ -274,7 +275,8 @@ static void check_journal(struct dir_watch *w)
 
     j->waited_ms = awaited != 0 && awaited == j->awaited ? j->waited_ms + CHECK_MS : 0;
     j->awaited = awaited;
-    if (!observe(w, &j->blocked, j->waited_ms >= w->timeout_ms))
+    atomic_store(&j->is_overdue, j->waited_ms >= w->timeout_ms);
+    if (!observe(w, &j->blocked, atomic_load(&j->is_overdue)))
         return;
     if (j->blocked.present)
         TRACE(w->node->io, epoch_journal_blocked, j->dir, (long long)w->timeout_ms);
@@ -282,6 +284,11 @@ static void check_journal(struct dir_watch *w)
         TRACE(w->node->io, epoch_journal_recovered, j->dir);
     for (int i = 0; i < w->n; i++)
         report(&w->v[i]);
+}
+
+bool dir_watch_is_journal_blocked(const struct dir_watch *w)
+{
+    return atomic_load(&w->journal.is_overdue);
 }
 
 static void on_check_due(struct timer *timer)

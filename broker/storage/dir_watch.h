@@ -24,5 +24,6 @@ void dir_watch_start(struct dir_watch *w); /* begins the periodic checks */
 void dir_watch_note_full(struct dir_watch *w, const char *path);
 /* True if the log directory `path` is full or hangs. On any thread. */
 bool dir_watch_is_ailing(struct dir_watch *w, const char *path);
-void dir_watch_stop(struct dir_watch *w, struct msg *call); /* while the serving loops still run */
+bool dir_watch_is_journal_blocked(const struct dir_watch *w); /* on any thread */
+void dir_watch_stop(struct dir_watch *w, struct msg *call);   /* while the serving loops still run */
 void dir_watch_drop(struct dir_watch *w);

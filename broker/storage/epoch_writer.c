@@ -177,6 +177,11 @@ void store_find_epochs(const struct store *st, const struct partition_id *id, st
     epoch_journal_find(st->epoch_writer->journal, id->topic_id, id->index, out);
 }
 
+bool store_is_journal_blocked(const struct store *st)
+{
+    return dir_watch_is_journal_blocked(st->watch);
+}
+
 void store_write_epochs(struct store *st, struct epochs_write *write, msg_fn done)
 {
     write->writer = st->epoch_writer;

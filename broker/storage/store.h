@@ -92,6 +92,7 @@ struct epochs_write {
 };
 /* Replaces the partition's entry; then `done` gets write->call. Writes end in the order in which they began. */
 void store_write_epochs(struct store *st, struct epochs_write *write, msg_fn done);
+bool store_is_journal_blocked(const struct store *st); /* dir_watch.h */
 /* Adds the epochs of the entry that the partition had when the node started, if any. */
 void store_find_epochs(const struct store *st, const struct partition_id *id, struct epochs *out);
 

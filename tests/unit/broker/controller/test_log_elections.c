@@ -165,6 +165,24 @@ TEST_EACH(log_elections, an_old_record_commits_only_with_a_stored_epoch, SLOW_NO
     three_nodes_drop(&w);
 }
 
+/* The elected replica is alone in the ISR, and can't store its epoch. Another one takes over. */
+TEST(log_elections, a_leader_with_an_unwritable_journal_hands_over)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 1);
+    three_nodes_produce(&w, 0, three_nodes_topic(&w, 1, 3, "min.insync.replicas", "2"), 0, 3);
+    for (int i = 0; i < 3; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    sim_disk_break(w.sim, 1, "/meta/weir-epoch-journal");
+    for (int i = 0; i < 3; i++)
+        weir_node_start(w.v[i]);
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_epoch_journal_blocked), 1);
+    CHECK(partition(&w)->leader > 1 && has_committed(&w));
+    three_nodes_drop(&w);
+}
+
 static const int FULL_DISKS[] = {1, 3};
 
 /* The reserve of a full disk has room for the epoch, so consumers get the records after a crash. A leader with space takes over. */

@@ -407,6 +407,25 @@ TEST(replication, a_leader_stores_its_epoch_before_it_goes_on)
     fixture_drop(&w);
 }
 
+/* A leader that can't store its epoch admits a follower, and does nothing else. */
+TEST(replication, a_leader_that_cannot_store_its_epoch_admits_a_successor)
+{
+    struct fixture w;
+    char text[8];
+
+    fixture_init(&w);
+    w.state.owes_epoch = w.r.cannot_store_epoch = true;
+    w.replicas[1].in_isr = false;
+    w.replicas[1].witness = true;
+    apply_image(&w);
+    follower_fetch(&w, 2, 10);
+    CHECK_STR(proposal(&w, text), "");
+    follower_fetch(&w, 3, 10);
+    CHECK_STR(proposal(&w, text), "123");
+    CHECK_EQ(w.r.hw, 0);
+    fixture_drop(&w);
+}
+
 static const bool STAYS_LISTED[] = {false, true};
 
 /* Nothing commits without a fenced witness before the controller has accepted an ISR without it. Older controllers leave it listed. */

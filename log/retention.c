@@ -9,6 +9,7 @@
  * 3. The next segment's name is on disk before that. It preserves the end offset.
  * 4. A manifest with the new start is on disk before the segment leaves the log (manifest.h, 6).
  *
+ * The snapshot at the new start is never read, and goes first: after a crash, weir 0.1.0 would conclude from it that segments were lost.
  * The active segment is chosen only when the others are gone, because a full disk may refuse the roll that it needs.
  * A segment's age and size are those of its row. Only an unscanned one is dated by its batches. */
 #include "log/retention.h"
@@ -75,8 +76,12 @@ bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
 static enum err rename_segment(struct log_task *task)
 {
     struct log *view = task->view;
-    enum err err = log_names_sync(view);
+    char *path = log_path(view);
+    enum err err = snapshot_remove(view->env->io, path, view->end);
 
+    heap_free(view->env->heap, path);
+    if (!err)
+        err = log_names_sync(view);
     if (!err)
         err = segment_mark_deleted(view->segments[0]);
     return err ? err : log_names_sync(view);
@@ -120,6 +125,8 @@ static enum err take_out_segment(struct log_task *task, enum err err)
     if (err || task->canceled)
         return err ? err : E_CANCELED;
     log_task_view(task, 0, 1);
+    if (task->log->producers.snapshot == task->view->end)
+        task->log->producers.snapshot_dirty = false;
     segment_free(task->log->segments[0]);
     log_segments_splice(task->log, 0, 1, NULL, 0);
     return log_task_continue(task, rename_segment, on_segment_renamed);

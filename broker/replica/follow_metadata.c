@@ -35,7 +35,7 @@ static void on_epochs_cut(struct msg *call)
 }
 
 /* A leader's log has no later epoch than its own: no follower could copy such batches, and the election hasn't counted them. Returns true
- * if a truncation has begun. */
+ * if the replica has to wait for their truncation. That needs space, so the lag timer repeats it (isr.c). */
 static bool cut_made_up_epochs(struct partitions *ps, struct partition *p, int32_t leader_epoch)
 {
     const int64_t end = log_end(p->log), from = log_made_up_from(p->log, leader_epoch);
@@ -43,9 +43,12 @@ static bool cut_made_up_epochs(struct partitions *ps, struct partition *p, int32
         .action = FOLLOW_TRUNCATE, .offset = from, .sets_aside = true, .committed_end = end};
     struct epoch_cut *cut;
 
-    if (from == end || from < partition_followed_epoch(p).end || p->cut_epoch == leader_epoch)
+    if (from == end || from < partition_followed_epoch(p).end)
         return false;
-    p->cut_epoch = leader_epoch;
+    if (p->has_tried_cut)
+        return true;
+    p->has_tried_cut = true;
+    isr_start_lag_timer(ps);
     cut = heap_alloc(ps->heap, sizeof(*cut));
     cut->heap = ps->heap;
     partition_truncate(ps, p, &step, &cut->err, call_begin(ps->owner->loop, &cut->call, on_epochs_cut));

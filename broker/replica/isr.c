@@ -161,6 +161,11 @@ static void check_lagging_followers(struct timer *t)
     list_each_safe (it, &ps->loaded) {
         struct partition *p = container_of(it, struct partition, link);
 
+        if (p->has_tried_cut) {
+            p->has_tried_cut = false;
+            partition_apply_metadata(ps, p);
+            leads |= p->has_tried_cut;
+        }
         if (p->rep.role != ROLE_LEADER || p->rep.n == 0)
             continue;
         leads = true;

@@ -116,7 +116,7 @@ struct partition {
     int64_t deleted_below;  /* DeleteRecords has named this offset, or another replica starts there */
 
     struct replication rep; /* changed only by the functions of replication.h */
-    int32_t cut_epoch;      /* in which it has tried to cut off made-up epochs */
+    bool has_tried_cut;     /* of made-up epochs, since the lag timer last fired */
     bool was_in_sync;       /* it has been in the ISR since it was loaded; set by follow_metadata.c */
     struct partition_commit commit;
     struct partition_followed followed;

@@ -296,8 +296,10 @@ TEST(doubted_batches, what_a_skip_keeps_is_compared)
     check_all_have_and_drop(&c, good);
 }
 
+static const bool IS_FULL_AT_FIRST[] = {false, true};
+
 /* The longest log ends with an epoch that no leader has had. It leads without that batch, which no follower would take. */
-TEST(doubted_batches, a_leader_sets_a_made_up_epoch_aside)
+TEST_EACH(doubted_batches, a_leader_sets_a_made_up_epoch_aside, IS_FULL_AT_FIRST)
 {
     enum { EPOCH_BYTE = 13 };
     struct cluster c;
@@ -313,7 +315,12 @@ TEST(doubted_batches, a_leader_sets_a_made_up_epoch_aside)
     size = sim_file_size(c.nodes.sim, 1, SEGMENT);
     put_foreign_batches(&c, 4, 5);
     CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, size + EPOCH_BYTE, 1));
+    if (*row)
+        sim_disk_limit(c.nodes.sim, 1, sim_disk_used(c.nodes.sim, 1));
     start_nodes(&c, "012");
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_set_aside_waits) > 0, *row);
+    sim_disk_limit(c.nodes.sim, 1, -1);
+    three_nodes_run(&c.nodes, 2 * SETTLE_MS);
     CHECK(digest_files(&c, 0, "weir-set-aside.committed.") != 0);
     check_all_have_and_drop(&c, good);
 }

@@ -6,6 +6,7 @@
 #include "broker/monitor/status.h"
 #include "broker/net/net.h"
 #include "broker/registration/log_reports.h"
+#include "log/epoch_journal.h"
 
 void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in)
 {
@@ -74,6 +75,14 @@ static void add_ailments(struct node_report *r, const struct node *node, int64_t
             out->full_log_dirs.v[out->full_log_dirs.n++] = SLICE(s->dirs[i].path);
         if (s->dirs[i].hanging)
             out->hanging_log_dirs.v[out->hanging_log_dirs.n++] = SLICE(s->dirs[i].path);
+    }
+    /* The journal blocks all directories. It is named unless one of them has a fault that may be the cause. */
+    if (s->n_dirs > 0 && s->dirs[0].blocked_journal_dir &&
+        out->full_log_dirs.n + out->hanging_log_dirs.n == 0) {
+        const char *files =
+            arena_printf(&r->arena, "%s/" EPOCH_JOURNAL_FILE ".*", s->dirs[0].blocked_journal_dir);
+
+        out->hanging_log_dirs.v[out->hanging_log_dirs.n++] = SLICE(files);
     }
     out->unreachable_leaders.v = ids_copy(&r->arena, s->unreachable_leaders.v, s->unreachable_leaders.n);
     out->unreachable_leaders.n = s->unreachable_leaders.n;

@@ -75,6 +75,7 @@ struct directory_health {
     const char *path; /* as in log.dirs; lives as long as the node */
     bool full, hanging;
     bool blocked; /* a serving loop or the epoch journal stands still, and so may these partitions */
+    const char *blocked_journal_dir; /* NULL unless it is the journal; lives as long as the node */
 };
 void report_directory_health(struct node *node, struct directory_health health);
 

@@ -78,13 +78,16 @@ static bool observe(const struct dir_watch *w, struct ailment *a, bool symptom)
 
 static void report(const struct watched_dir *d)
 {
-    const bool blocked = d->watch->blocked.present || d->watch->journal.blocked.present;
+    const struct watched_journal *j = &d->watch->journal;
+    const bool blocked = d->watch->blocked.present || j->blocked.present;
 
-    report_directory_health(d->watch->node, (struct directory_health){.dir = d->dir->meta.directory_id,
-                                                                      .path = d->dir->path,
-                                                                      .full = d->ailments[FULL].present,
-                                                                      .hanging = d->ailments[HANGING].present,
-                                                                      .blocked = blocked});
+    report_directory_health(
+        d->watch->node, (struct directory_health){.dir = d->dir->meta.directory_id,
+                                                  .path = d->dir->path,
+                                                  .full = d->ailments[FULL].present,
+                                                  .hanging = d->ailments[HANGING].present,
+                                                  .blocked = blocked,
+                                                  .blocked_journal_dir = j->blocked.present ? j->dir : NULL});
 }
 
 static void observe_dir(struct watched_dir *d, enum dir_ailment kind, bool symptom)

@@ -185,16 +185,19 @@ static void on_partition_changed(void *arg, const struct image_topic *topic,
                        ps->follow_metadata.registered);
 }
 
-/* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led here. */
+/* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led here.
+ * This process counts as in sync only once it has registered, and that needn't change its partitions. */
 static void on_broker_changed(void *arg, const struct image_broker *before, const struct image_broker *after)
 {
     struct partitions *ps = arg;
     const int32_t id = (before ? before : after)->reg.id;
+    const bool has_registered =
+        id == ps->owner->node->id && !ps->follow_metadata.registered && is_registered(ps);
 
     list_each_safe (it, &ps->loaded) {
         struct partition *p = container_of(it, struct partition, link);
 
-        if (replication_follower(&p->rep, id))
+        if (has_registered || replication_follower(&p->rep, id))
             partition_apply_metadata(ps, p);
     }
 }

@@ -165,10 +165,12 @@ TEST_EACH(log_elections, an_old_record_commits_only_with_a_stored_epoch, SLOW_NO
     three_nodes_drop(&w);
 }
 
-/* The elected replica is alone in the ISR, and can't store its epoch. Another one takes over. */
+/* The elected replica is alone in the ISR, and can't store its epoch. Another one takes over, and `weir status` says why. */
 TEST(log_elections, a_leader_with_an_unwritable_journal_hands_over)
 {
     struct three_nodes w;
+    struct NodeStatusRequest *in;
+    const struct NodeStatusResponse *status;
 
     three_nodes_init(&w, 1);
     three_nodes_produce(&w, 0, three_nodes_topic(&w, 1, 3, "min.insync.replicas", "2"), 0, 3);
@@ -180,6 +182,13 @@ TEST(log_elections, a_leader_with_an_unwritable_journal_hands_over)
     three_nodes_run(&w, SETTLE_MS);
     CHECK_EQ(three_nodes_log_count(&w, 0, TR_epoch_journal_blocked), 1);
     CHECK(partition(&w)->leader > 1 && has_committed(&w));
+    three_nodes_dial(&w);
+    in = wire_in(&w.requests[0], API_NodeStatus);
+    in->node_id = 1;
+    in->brief = true;
+    status = three_nodes_request(&w, 0, in);
+    CHECK_EQ(status->hanging_log_dirs.n, 1);
+    CHECK(slice_eq(status->hanging_log_dirs.v[0], SLICE("/meta/weir-epoch-journal.*")));
     three_nodes_drop(&w);
 }
 
@@ -208,6 +217,45 @@ TEST_EACH(log_elections, old_records_commit_on_full_disks, FULL_DISKS)
 static bool has_committed_fourth(void *arg)
 {
     return partition_hw(replica(arg, 1)) == 4;
+}
+
+/* Makes the controller take node 1's new process for the old one, so that its registration changes no partition. */
+static bool hide_restart_until_ready(void *arg)
+{
+    struct three_nodes *w = arg;
+    const struct image *tip = ctl_tip(weir_node_control(w->v[three_nodes_leader(w)])->ctl);
+
+    if (w->v[1]->node)
+        ((struct image_broker *)image_broker(tip, 2))->reg.incarnation = w->v[1]->node->incarnation;
+    return weir_node_ready(w->v[1]);
+}
+
+/* Under Kafka's controller a leader may restart and stay the leader. It then commits, even if it has loaded its log before it registered. */
+TEST(log_elections, a_restarted_leader_commits_without_a_partition_change)
+{
+    struct three_nodes w;
+    int32_t partition_epoch;
+
+    start(&w);
+    three_nodes_set(&w, "flush.messages", "1");
+    stop_node(&w, 0);
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, SETTLE_MS);
+    CHECK(partition(&w)->leader == 2 && three_nodes_leader(&w) != 1);
+    partition_epoch = partition(&w)->partition_epoch;
+    for (int id = 1; id <= 3; id += 2)
+        sim_disk_slow(w.sim, id, "/meta/__cluster_metadata-0", 50 * NS_PER_MS, SIM_FOREVER);
+    weir_node_crash(w.v[1], SIM_POWER);
+    weir_node_start(w.v[1]);
+    CHECK(sim_run(w.sim, hide_restart_until_ready, &w, SETTLE_MS * NS_PER_MS));
+    three_nodes_create_begin(&w, 1); /* the client finds its old connection closed */
+    CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[1], SETTLE_MS * NS_PER_MS));
+    three_nodes_dial(&w);
+    three_nodes_produce(&w, 1, partition_id(replica(&w, 1))->topic_id, 0, 1);
+    /* The follower's last fetch has to time out first. */
+    CHECK(sim_run(w.sim, has_committed_fourth, &w, 2 * SETTLE_MS * NS_PER_MS));
+    CHECK_EQ(partition(&w)->partition_epoch, partition_epoch);
+    three_nodes_drop(&w);
 }
 
 static const struct {

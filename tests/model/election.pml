@@ -12,7 +12,9 @@
  * A broker that is down just takes no step. A restart with an intact disk is the same step as being fenced.
  *
  * Left out: known damage within a log, compaction, retention, unclean elections, a single witness that has stopped cleanly, offline
- * directories, and a change of min.insync.replicas. A record is just its epoch, so no disk forges one under the epoch of another. */
+ * directories, and a change of min.insync.replicas. A record is just its epoch, so no disk forges one under the epoch of another.
+ * A manifest vouches for all of a log or none of it. No epoch journal is blocked, so no leader admits a successor without having stored its
+ * epoch (broker/replica/replication.h). That leaves the same state as a bad disk that stores the epoch and is put back. */
 
 #define KILLS        0 /* nothing */
 #define SHORT_LOG    1 /* broker 0 loses any number of its last records */
@@ -38,6 +40,7 @@
 #define HASTY_MOVES     12 /* a reassignment removes a replica whatever the ISR is */
 #define ONLY_OWN_EPOCH  13 /* a stored epoch counts for no other replica's log */
 #define KAFKA_FOR_EVER  14 /* against a witness that comes from Kafka, not even a later epoch has a say */
+#define NO_DOUBT        15 /* a record proves its epoch although no manifest vouches for it */
 
 #define NOBODY 3
 
@@ -62,6 +65,7 @@ byte from_kafka = 3 * UPGRADE, upgrade_epoch;
 byte mark[3]; /* high watermarks, for KEEP_BELOW_MARK. A broker that restarts forgets its own */
 byte was_in_sync = 7;
 byte epoch;
+bool is_doubted; /* broker 0 has records that only its disk vouches for */
 bool is_epoch_used, is_upgraded = !UPGRADE;
 
 /* The controller. It may use a report long after it was made. */
@@ -94,6 +98,15 @@ inline make_report(b) {
     report[b] = disk[b];
     reported_log[b] = (RULE == UNTIED_EPOCH -> disk[b] : followed_log[b]);
     reported_epoch[b] = (reported_log[b] -> followed[b] : 0)
+}
+
+/* Rule 5 of broker/replica/followed_epoch.c. */
+#define PROVES_LATER_EPOCH(b) (LAST_EPOCH(disk[b]) > (HAS(from_kafka, b) -> upgrade_epoch : followed[b]) && \
+                               (b != 0 || !is_doubted || RULE == NO_DOUBT))
+
+inline report_from_manifest(b) {
+    make_report(b);
+    reported_from_kafka = reported_from_kafka & ~ONLY(b); reported_log[b] = disk[b]; reported_epoch[b] = LAST_EPOCH(disk[b])
 }
 
 inline forget_report(b) {
@@ -180,7 +193,8 @@ inline append(b, r) {
 }
 
 inline drop_last_record(b) {
-    disk[b] = FIRST(LENGTH(disk[b]) - 1, disk[b])
+    disk[b] = FIRST(LENGTH(disk[b]) - 1, disk[b]);
+    is_doubted = is_doubted && disk[0]
 }
 
 inline truncate(b) {
@@ -192,6 +206,10 @@ inline truncate(b) {
 inline restart(b) {
     if :: RULE != STALE_REPORTS -> forget_report(b) :: else fi;
     leave_isr(b); was_in_sync = was_in_sync & ~ONLY(b); mark[b] = 0
+}
+
+inline invent(r) {
+    restart(0); add_record(0, r); is_doubted = true; printf("0 finds a record of epoch %d\n", r)
 }
 
 inline excuse_power_cut() {
@@ -206,6 +224,7 @@ active [3] proctype broker() {
 #define LEADS         (leader == me)
 #define FOLLOWS       (leader != NOBODY && HAS(replicas, me))
 #define AGREES        EXTENDS(disk[leader], disk[me])
+#define MAY_REPORT    (is_upgraded && isr == 0 && HAS(replicas & ~reported, me))
 #define SUFFERS(f)    (FAULT >= f && !CUTS_POWER && me == 0 && is_upgraded)
 #define MAY_INVENT(r) (SUFFERS(WRONG_LOG) && LENGTH(disk[0]) < RECORDS && LAST_EPOCH(disk[0]) <= r && r <= epoch)
     do
@@ -213,7 +232,7 @@ active [3] proctype broker() {
            use_epoch(); append(me, epoch); printf("%d appends in epoch %d\n", me, epoch) }
     :: d_step { FOLLOWS && AGREES && OWES_EPOCH(me) && HAS_EPOCH ->
            use_epoch(); followed[me] = epoch; followed_log[me] = disk[me]; from_kafka = from_kafka & ~ONLY(me);
-           printf("%d stores epoch %d\n", me, epoch) }
+           is_doubted = is_doubted && me != 0; printf("%d stores epoch %d\n", me, epoch) }
     :: d_step { LEADS && MAY_COMMIT(1) -> commit(1) }
     :: d_step { LEADS && MAY_COMMIT(2) -> commit(2) }
     :: d_step { LEADS && !OWES_EPOCH(me) && witnesses != isr -> propose(isr); printf("%d proposes its ISR\n", me) }
@@ -228,9 +247,9 @@ active [3] proctype broker() {
     :: d_step { HAS(isr, me) -> leave_isr(me); mark[me] = 0; printf("%d is fenced or restarts\n", me) }
     :: d_step { disk[me] && (SUFFERS(SHORT_LOG) || CUTS_POWER) ->
            restart(me); drop_last_record(me); excuse_power_cut(); printf("%d loses a record\n", me) }
-    :: d_step { MAY_INVENT(1) -> restart(0); add_record(0, 1); printf("0 finds a record of epoch 1\n") }
-    :: d_step { MAY_INVENT(2) -> restart(0); add_record(0, 2); printf("0 finds a record of epoch 2\n") }
-    :: d_step { MAY_INVENT(3) -> restart(0); add_record(0, 3); printf("0 finds a record of epoch 3\n") }
+    :: d_step { MAY_INVENT(1) -> invent(1) }
+    :: d_step { MAY_INVENT(2) -> invent(2) }
+    :: d_step { MAY_INVENT(3) -> invent(3) }
     :: d_step { FAULT == WRONG_FILES && me == 0 && followed_log[0] ->
            old_followed = followed[0]; old_followed_log = followed_log[0]; printf("0 has its stored epoch copied\n") }
     :: d_step { SUFFERS(WRONG_FILES) || (FAULT == CUT_AND_LOST && me == 0) ->
@@ -241,7 +260,8 @@ active [3] proctype broker() {
 
     /* Elections. The controller doesn't know who is down. */
     :: d_step { (HAS(isr, me) && leader != me) || (!is_upgraded && isr == 0 && HAS(witnesses, me)) -> elect(me) }
-    :: d_step { is_upgraded && isr == 0 && HAS(replicas & ~reported, me) -> make_report(me); printf("%d reports\n", me) }
+    :: d_step { MAY_REPORT -> make_report(me); printf("%d reports\n", me) }
+    :: d_step { MAY_REPORT && PROVES_LATER_EPOCH(me) -> report_from_manifest(me); printf("%d reports its manifest's epoch\n", me) }
     :: d_step { HAS(PRESENT, me) && (HAS(reported_in_sync, me) || RULE == ANY_WITNESS || RULE == KEEP_BELOW_MARK) -> elect(me) }
     :: d_step { HAS(reported, me) && (reported == replicas || ENOUGH) -> compare_logs(me) }
 
@@ -249,7 +269,7 @@ active [3] proctype broker() {
     :: d_step { MOVES && replicas == 7 &&
                 COUNT(isr & witnesses & ~ONLY(me)) >= (HAS(witnesses, me) && RULE != HASTY_MOVES -> MIN_ISR : 1) ->
            leave_isr(me); replicas = replicas & ~ONLY(me); witnesses = witnesses & replicas; was_in_sync = was_in_sync & replicas;
-           disk[me] = 0; followed[me] = 0; followed_log[me] = 0; printf("%d is removed\n", me) }
+           disk[me] = 0; followed[me] = 0; followed_log[me] = 0; is_doubted = is_doubted && me != 0; printf("%d is removed\n", me) }
     :: d_step { !HAS(replicas, me) -> replicas = 7; printf("%d is added\n", me) }
     :: d_step { me == 0 && !is_upgraded && !(isr & from_kafka) ->
            is_upgraded = true; upgrade_epoch = epoch + !is_epoch_used; printf("0 and 1 are upgraded\n") }

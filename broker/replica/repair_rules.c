@@ -101,6 +101,8 @@ static bool may_copy(const struct repair_case *c, const struct replica_facts *so
         .method = REPAIR_COPY, .offsets = c->offsets, .n_sources = 1, .accepts_gaps = is_whole};
     if (is_whole)
         order->offsets = (struct offset_range){c->own.start, c->own.end};
+    else if (!c->own.is_verified && !source->is_damaged && source->end >= c->own.end)
+        order->offsets.end = c->own.end; /* its next segment may begin within one of the right batches */
     if (!repair_may_use_source(order, source) || !source->has_offset || source->start > order->offsets.first)
         return false;
     return !is_whole ||

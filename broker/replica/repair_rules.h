@@ -4,7 +4,7 @@
  *
  *     REPAIR_MATCH   in a verified log. If the result doesn't match, each other replica in turn gets the first word
  *     REPAIR_FILL    in an unverified log, which has no rows to match, unless it may have been compacted
- *     REPAIR_COPY    from each replica that qualifies
+ *     REPAIR_COPY    from each replica that qualifies. An unverified log takes all later segments too, if that replica has them
  *     REPAIR_FILL    that skips offsets: with the operator's permission, or doubted ones that no other replica has reached
  *
  * Always:

@@ -57,6 +57,22 @@ TEST(repair_rules, every_attempt_keeps_the_rules)
     }
 }
 
+/* A folder that was put back may have a segment that begins within a batch of the leader. No pass can end there. */
+TEST(repair_rules, an_unverified_log_that_cannot_be_filled_is_copied_to_its_end)
+{
+    const struct replica_facts other = facts_of_bits(2, 3);
+    const struct repair_case c = {
+        .own = facts_of_bits(1, 5), .others = &other, .n_others = 1, .offsets = {20, 30}};
+    struct repair_attempts a = {0};
+    struct repair_order order;
+    int32_t source;
+
+    CHECK(repair_choose(&c, &a, &order, &source) && order.method == REPAIR_FILL);
+    repair_note_failure(&a, OUTCOME_LACKING);
+    CHECK(repair_choose(&c, &a, &order, &source) && order.method == REPAIR_COPY);
+    CHECK(order.offsets.first == 20 && order.offsets.end == c.own.end);
+}
+
 /* Offsets aren't skipped while an interrupted pass may still restore them. */
 TEST(repair_rules, nothing_is_skipped_after_an_interruption)
 {

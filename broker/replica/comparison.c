@@ -199,6 +199,7 @@ static void end_vote_on_records(struct repair_round *r, struct partition *p)
     struct comparison *c = &r->comparison;
 
     if (c->known.own.is_verified || c->known.own.may_be_compacted) {
+        c->known.final_gap = log_final_gap(p->log);
         judge_records(r, p);
     } else if (store_task_may_start(p->open)) {
         gap_search_init(&c->search, p->log, c->known.equal_below);

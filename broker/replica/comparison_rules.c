@@ -209,6 +209,15 @@ static int64_t known_end(const struct opinion *o)
     return replica_is_older_broker(&o->facts) && o->fetched_end >= 0 ? o->fetched_end : o->facts.end;
 }
 
+/* Rule 3. Followers advance only by batches, and nothing may be appended until one has caught up. */
+static bool is_end_out_of_reach(const struct comparison_case *c)
+{
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++)
+        if (o->vote == VOTE_SILENT || known_end(o) >= c->final_gap.end)
+            return false;
+    return c->own.id == c->leader && !range_is_empty(c->final_gap) && !c->awaits_agreement;
+}
+
 static struct verdict judge_unverified(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
@@ -236,6 +245,8 @@ static struct verdict judge_unverified(const struct comparison_case *c)
     if (c->gap.first < c->gap.end &&
         (can_fill_gap || (!awaits_replica && !v.has_objection && range_is_empty(v.doubted))))
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->gap};
+    if (is_end_out_of_reach(c))
+        return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->final_gap};
     if (is_refuted || (n_firm_objections >= 2 && may_be_outvoted(c)))
         v.kind = VERDICT_WRONG;
     else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && (!awaits_replica || c->has_timed_out))

@@ -6,7 +6,7 @@
  *     equaled another. One against one decides nothing: if only one of two compacted logs has a key, the other may have lost its value, or
  *     this one its tombstone.
  *  3. Adding records loses nothing. So one replica is enough to show that a log starts too late. And without compaction, a gap that nobody
- *     confirms is damage.
+ *     confirms is damage. So is one at the end of any leader's log: no follower could get past it.
  *  4. The start is lowered only to the highest start of the other replicas, so it undoes no DeleteRecords that one of them knows of. Those
  *     that don't answer are awaited, unless the records can be copied now.
  *
@@ -56,7 +56,8 @@ struct comparison_case {
     bool lags; /* behind the leader's high watermark */
     int64_t
         equal_below; /* each batch before it equals that of some replica; 0 in a compacted log, which must be no mixture */
-    struct offset_range gap; /* the first one after that, if compaction can't explain it; empty: none */
+    struct offset_range gap;       /* the first one after that, if compaction can't explain it; empty: none */
+    struct offset_range final_gap; /* after the last batch of a compacted log */
 };
 
 struct verdict {

@@ -10,6 +10,14 @@ bool log_is_between_segments(const struct log *log, int64_t offset)
     return s && offset >= s->row.end && offset >= log->start && offset < log->end;
 }
 
+struct offset_range log_final_gap(const struct log *log)
+{
+    for (uint32_t i = log->segments_n; i-- > 0;)
+        if (log->segments[i]->size > 0 && log->segments[i]->row.end > log->start)
+            return (struct offset_range){log->segments[i]->row.end, log->end};
+    return (struct offset_range){log->start, log->end};
+}
+
 bool log_starts_within_segment(const struct log *log)
 {
     return log->segments_n > 0 && log->start > log->segments[0]->base;

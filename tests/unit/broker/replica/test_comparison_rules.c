@@ -67,6 +67,21 @@ TEST_EACH(comparison_rules, readers_wait_while_a_decision_can_come, waits)
     CHECK_EQ(comparison_is_stuck(&c), row->is_stuck);
 }
 
+/* A compacted leader whose last segments are lost doesn't wait for followers that can never reach its end. */
+TEST(comparison_rules, a_final_gap_that_nobody_has_passed_is_damage)
+{
+    struct opinion o = opinion_of_letter('u');
+    const struct comparison_case c = {
+        .own = {.may_be_compacted = true, .end = END}, .others = &o, .n_others = 1, .final_gap = {4, END}};
+
+    CHECK_EQ(comparison_judge_records(&c).kind, VERDICT_OPEN);
+    o.facts.end = 5;
+    CHECK_EQ(comparison_judge_records(&c).kind, VERDICT_WRONG);
+    CHECK_EQ(comparison_judge_records(&c).wrong.first, 4);
+    o.vote = VOTE_SILENT;
+    CHECK_EQ(comparison_judge_records(&c).kind, VERDICT_OPEN);
+}
+
 /* Kafka doesn't tell its end. If it contested the gaps beyond it, it could never catch up and decide. */
 TEST(comparison_rules, a_kafka_follower_contests_only_what_it_has)
 {

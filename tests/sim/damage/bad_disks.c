@@ -149,8 +149,7 @@ static struct hole predict_hole(const struct file_fault *f, const struct replica
     /* A process may go on appending to its last segment. */
     h.end =
         segment + 1 == r->segments.n && sim_up(f->s, f->node) ? INT64_MAX : replica_segment_end(r, segment);
-    /* Only the checksum of the whole segment shows foreign batches, so its other batches are no better. */
-    for (int i = 0; i < r->batches.n && !r->flaw && f->kind != FILE_FAULT_foreign_batches; i++) {
+    for (int i = 0; i < r->batches.n && !r->flaw; i++) {
         const struct stored_batch *batch = &r->batches.v[i];
 
         if (batch->segment == segment && batch->at + (int64_t)batch->view.len <= f->from)
@@ -426,6 +425,15 @@ void bad_disks_remove_all_manifests(struct bad_disks *b)
     }
 }
 
+void bad_disks_remove_replica(struct bad_disks *b, int node, int partition)
+{
+    struct file_fault f = new_fault(b, node, FILE_FAULT_removed);
+
+    f.first = f.last = replica_files_read(b->s, f.arena, node, &b->view.partitions[partition].name).dir;
+    if (f.first)
+        (void)try_fault(b, &f);
+}
+
 /* ---- turns ---- */
 
 const char *bad_disks_find_flaw(struct bad_disks *b)
@@ -514,8 +522,7 @@ static void after_event(struct sim_watcher *w)
     end_turn_if_whole(b);
     for (int node = 1; node <= b->view.n; node++) {
         maybe_copy_disks(b, node, b->machines[node].earlier.n > 0 ? 16 : 2);
-        if ((b->machines[node].recipes.offline || b->machines[node].recipes.has_wrong_cluster_id) &&
-            sim_up(b->s, node))
+        if (recipes_need_restart(&b->machines[node].recipes) && sim_up(b->s, node))
             weir_node_stop(b->view.nodes[node]);
     }
 }

@@ -35,6 +35,7 @@ void bad_disks_separate_metadata(struct bad_disks *b,
 void bad_disks_draw_foreign_batches(struct bad_disks *b);
 /* Leaves the logs of a stopped cluster as Kafka or weir 0.1.0 would. That is no damage. Under the second rule it does nothing. */
 void bad_disks_remove_all_manifests(struct bad_disks *b);
+void bad_disks_remove_replica(struct bad_disks *b, int node, int partition); /* as the operator */
 
 /* Causes a few faults. A new turn goes to a node that is down, if there is one. */
 void bad_disks_damage(struct bad_disks *b);

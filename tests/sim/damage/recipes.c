@@ -26,6 +26,13 @@ void recipes_read_log_line(struct recipes *r, struct slice line)
             r->offline |= 1u << i;
     if (mentions(line, "compare cluster.id=") && !mentions(line, "cluster.id=sim-cluster "))
         r->has_wrong_cluster_id = true;
+    if (mentions(line, "weir-epoch-journal.* can't be written") && mentions(line, "no such file"))
+        r->has_lost_metadata_dir = true;
+}
+
+bool recipes_need_restart(const struct recipes *r)
+{
+    return r->offline || r->has_wrong_cluster_id || r->has_lost_metadata_dir;
 }
 
 static void format(struct recipes *r, const char *dir)
@@ -96,7 +103,7 @@ void recipes_follow(struct recipes *r, struct arena *a)
         acted = true;
     }
     r->offline = 0;
-    r->has_wrong_cluster_id = false;
+    r->has_wrong_cluster_id = r->has_lost_metadata_dir = false;
     r->refusals = has_failed && !acted ? r->refusals + 1 : 0;
     SIM_CHECK(r->refusals < REFUSALS_MAX, "node %d doesn't start, and no recipe fits: %s", n->id, n->text);
 }

@@ -147,7 +147,13 @@ static struct replica_files read_in_log_dir(struct replica_files r, const char *
     return r;
 }
 
-/* A fault can bring back a folder that has moved to another log directory. Then the newer one counts. */
+static int64_t credible_end(const struct replica_files *r)
+{
+    return r->flaw && stored_files_list(r->s, r->arena, r->node, r->dir, "/weir-manifest.").n == 0 ? 0
+                                                                                                   : r->end;
+}
+
+/* A fault can bring back a folder that has moved to another log directory, or make the node leave one behind. Then the newer one counts. */
 struct replica_files replica_files_read(struct sim *s, struct arena *a, int node,
                                         const struct partition_name *partition)
 {
@@ -157,7 +163,7 @@ struct replica_files replica_files_read(struct sim *s, struct arena *a, int node
     for (int i = 0; i < LOG_DIRS_MAX; i++) {
         struct replica_files r = read_in_log_dir(none, arena_printf(a, DISKS_ROOT "/%d", i));
 
-        if (!newest.dir || r.end > newest.end)
+        if (!newest.dir || (r.dir && credible_end(&r) > credible_end(&newest)))
             newest = r;
     }
     return newest;

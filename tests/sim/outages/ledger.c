@@ -156,15 +156,7 @@ static void check_set_aside(struct ledger *l, struct account *a, const struct en
 {
     struct replica *r = &a->replicas[node];
 
-    if (e->seen != l->pass) {
-        struct stored_files files =
-            stored_files_list(l->s, &l->scratch, node, DISKS_ROOT, "/weir-set-aside.");
-
-        for (int i = 0; i < files.n; i++)
-            if (strstr(files.v[i].path, name_of(a)))
-                ledger_see_file(l, a, node, files.v[i].path, INT64_MAX, NODE_BIT(node));
-    }
-    if (e->seen != l->pass)
+    if (!ledger_is_in_copy(l, a, e, node, "/weir-set-aside."))
         convict(l, describe(l, a, e, node,
                             is_intact(l, node) ? "is intact, and hasn't set aside" : "hasn't set aside"));
     tally_add(TALLY_outages_records_set_aside, 1);
@@ -180,8 +172,22 @@ static bool is_contradicted(const struct ledger *l, const struct account *a, con
     if (!(e->recovered_on & NODE_BIT(node)) || e->holders & ~bad_disks_nodes(l->disks))
         return false;
     for (const struct entry *rival = a->buckets[e->offset % BUCKETS]; rival; rival = rival->next)
-        if (rival->is_foreign && rival->offset == e->offset && rival->epoch == e->epoch)
+        if (rival->is_foreign && rival->offset == e->offset && rival->epoch == e->epoch &&
+            l->absent_ns[__builtin_ctz(rival->forged_on)] >= e->acknowledged_ns)
             return true;
+    return false;
+}
+
+/* Exception 5. With the displaced records from another replica, the segment's checksum would confirm this one. */
+static bool is_beyond_proof(const struct account *a, const struct entry *e, int node)
+{
+    for (int i = 0; i < a->entries.n && !e->keepers && e->beside_foreign & NODE_BIT(node); i++) {
+        const struct entry *displaced = a->entries.v[i];
+
+        if (displaced->beside_foreign & displaced->destroyed_on & NODE_BIT(node) && !displaced->forged_on &&
+            !displaced->keepers)
+            return true;
+    }
     return false;
 }
 
@@ -198,19 +204,21 @@ static void review_replica(struct ledger *l, struct account *a, int node)
     for (int i = 0; i < lost.n; i++) {
         struct entry *e = lost.v[i];
 
+        if (is_intact(l, node) && is_contradicted(l, a, e, node))
+            grant_exception(l, a, e, CONTRADICTED);
+        if (!is_intact(l, node) && !e->keepers && r->has_lost_id && r->has_lost_manifest &&
+            ledger_is_in_copy(l, a, e, node, "-stray/"))
+            grant_exception(l, a, e, CONTRADICTED); /* exception 6 */
         if (!e->acknowledged_by || may_be_deleted(l, a, e))
             continue;
         if (!told)
             tell(l, a, "node %d drops offsets %lld to %lld: it %s", node, (long long)lost.first,
                  (long long)lost.last, r->removal ?: "overwrites them");
         told = true;
-        if (!is_intact(l, node) && !e->keepers && !e->exception &&
-            e->beside_foreign & NODE_BIT(node)) { /* exception 5 */
+        if (!is_intact(l, node) && !e->exception && is_beyond_proof(a, e, node)) {
             grant_exception(l, a, e, CONTRADICTED);
             check_set_aside(l, a, e, node);
         }
-        if (is_intact(l, node) && is_contradicted(l, a, e, node))
-            grant_exception(l, a, e, CONTRADICTED);
         if (is_intact(l, node) && !e->exception)
             convict(l, describe(l, a, e, node, "is intact, and has deleted"));
         if (is_intact(l, node) && e->exception != DESTROYED)
@@ -258,17 +266,16 @@ static void before_change(struct sim_watcher *w, int node, const char *path, enu
 
 static void on_log_line(struct sim_watcher *w, int node, struct slice line)
 {
-    static const char report[] = "are set aside in", damage[] = ".log is damaged from position";
     struct ledger *l = container_of(w, struct ledger, watcher);
 
-    if (memmem(line.p, line.len, damage, strlen(damage)) && !bad_disks_was_bad(l->disks, node, 0))
+    if (mentions(line, ".log is damaged from position") && !bad_disks_was_bad(l->disks, node, 0))
         convict(l, arena_printf(&l->scratch, "node %d has never had a bad disk, and says: %.*s", node,
                                 (int)line.len, line.p));
-    if (!memmem(line.p, line.len, report, strlen(report)))
-        return;
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
-        a->replicas[node].has_logged_set_aside |=
-            memmem(line.p, line.len, name_of(a), strlen(name_of(a))) != NULL;
+        if (!mentions(line, name_of(a)))
+            continue;
+        a->replicas[node].has_logged_set_aside |= mentions(line, "are set aside in");
+        a->is_disputed |= is_intact(l, node) && mentions(line, "and neither is verified");
     }
 }
 
@@ -280,12 +287,14 @@ static void before_fault(struct sim_watcher *w, int node)
 
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
         review_account(l, a);
+        ledger_see_topic_ids(l, a, node, false);
     }
 }
 
 static void note_tears(struct ledger *l, struct account *a, int node)
 {
-    int64_t checkpoint = -1;
+    /* A power cut takes nothing that was synced, whatever a checkpoint from before a truncation says. */
+    int64_t checkpoint = is_intact(l, node) ? 0 : -1;
 
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
@@ -318,6 +327,7 @@ static void assess_fault(struct ledger *l, struct account *a, int node, const ch
         if (l->rules.durable && is_intact(l, node) && is_demanded(l, a, e))
             convict(l, describe(l, a, e, node, "has log.durable, and hadn't synced"));
         e->was_hit = true;
+        a->had_single_copy |= damage && __builtin_popcount(e->holders) == 1;
         if (!e->keepers)
             grant_exception(l, a, e, DESTROYED);
     }
@@ -334,6 +344,7 @@ static void after_fault(struct sim_watcher *w, int node, const char *damage)
 
     tell(l, NULL, "node %d: %s", node, damage ?: "power cut");
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
+        ledger_see_topic_ids(l, a, node, damage != NULL);
         assess_fault(l, a, node, damage);
         for (int other = 1; other <= l->view->n; other++)
             if (other != node && !is_intact(l, other))
@@ -361,6 +372,7 @@ static void assess_election(struct ledger *l, struct account *a, int leader)
     bool is_unclean = l->rules.allows_unclean || a->forced_elections > 0;
     uint32_t late = find_late_nodes(l, a) & ~NODE_BIT(leader);
 
+    a->had_risky_election |= is_unclean || late;
     if (is_unclean || late)
         tell(l, a, "  that election %s be unclean; late nodes: %d", is_unclean ? "may" : "must not",
              digits_of(late));
@@ -558,6 +570,32 @@ void ledger_note_forced_election(struct ledger *l, int partition, int change)
     l->accounts[partition].forced_elections += change;
 }
 
+/* True if every replica has the record in one segment with a foreign batch, or has lost it, and two have such a segment. */
+static bool needs_backup(const struct ledger *l, const struct entry *e)
+{
+    const uint32_t unproven = e->beside_foreign & bad_disks_nodes(l->disks);
+
+    return !e->forged_on && __builtin_popcount(unproven) > 1 && !(e->keepers & ~unproven);
+}
+
+static void check_nothing_deleted(struct ledger *l, struct account *a)
+{
+    review_account(l, a);
+    for (int i = 0; i < a->entries.n; i++) {
+        const struct entry *e = a->entries.v[i];
+
+        if (!e->holders && is_demanded(l, a, e))
+            convict(l, describe(l, a, e, a->state.leader, "waits for a backup, but no replica has kept"));
+    }
+}
+
+bool ledger_awaits_backup(struct ledger *l)
+{
+    for (struct account *a = l->accounts; l->awaits_backup && a < l->accounts_end; a++)
+        check_nothing_deleted(l, a);
+    return l->awaits_backup;
+}
+
 /* The range may also have records whose bytes are left behind the damage, while faults have destroyed all other copies. No broker may
  * search for those: a record's value can look the same. */
 bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last)
@@ -565,6 +603,14 @@ bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last
     struct account *a = &l->accounts[partition];
 
     review_account(l, a);
+    for (int i = 0; i < a->entries.n; i++) {
+        const struct entry *e = a->entries.v[i];
+
+        if (e->offset >= first && e->offset <= last && needs_backup(l, e)) {
+            l->awaits_backup = true;
+            return false;
+        }
+    }
     if (!has_loss_within(a, first, last))
         return false;
     tell(l, a, "the operator gives up offsets %lld to %lld", (long long)first, (long long)last);
@@ -585,24 +631,6 @@ void ledger_note_unreachable(struct ledger *l, uint32_t nodes)
 }
 
 /* ---- consumers ---- */
-
-/* As a client decides it: a transaction that the response lists lasts until its producer's next marker. */
-static bool is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch)
-{
-    struct slice before = slice_of(p->records.p, (size_t)(batch->p - p->records.p));
-    int64_t marker = -1;
-    struct batch_view v;
-
-    while (batch_next(&before, &v) == E_OK)
-        if (v.attributes & BATCH_CONTROL && v.producer_id == batch->producer_id)
-            marker = v.base_offset;
-    for (int i = 0; i < p->aborted_transactions.n; i++)
-        if (p->aborted_transactions.v[i].producer_id == batch->producer_id &&
-            p->aborted_transactions.v[i].first_offset > marker &&
-            p->aborted_transactions.v[i].first_offset <= batch->last_offset)
-            return true;
-    return false;
-}
 
 /* Checks the batch, and the gap from `next` to it. */
 static void check_batch(struct ledger *l, struct account *a, const struct fetched *f,
@@ -626,7 +654,7 @@ static void check_batch(struct ledger *l, struct account *a, const struct fetche
         if (e->seen != l->pass || !e->commit || !f->read_committed)
             continue;
         tally_add(TALLY_outages_transactions_checked, !is_outcome_in_doubt(l, a, e));
-        if (is_listed_as_aborted(f->data, v) ? !may_be_aborted(l, a, e) : !may_be_committed(l, a, e))
+        if (ledger_is_listed_as_aborted(f->data, v) ? !may_be_aborted(l, a, e) : !may_be_committed(l, a, e))
             convict(l, describe(l, a, e, f->node, "reverses the transaction of"));
     }
 }
@@ -666,6 +694,11 @@ bool ledger_awaits_lost_disk(const struct ledger *l, int partition)
                                             l->disks_when_whole[__builtin_ctz(a->last_isr)];
 }
 
+bool ledger_awaits_choice(const struct ledger *l, int partition)
+{
+    return l->accounts[partition].had_single_copy && l->accounts[partition].is_disputed;
+}
+
 void ledger_check_range(struct ledger *l, int partition, int64_t start, int64_t end)
 {
     struct account *a = &l->accounts[partition];
@@ -695,8 +728,23 @@ const char *ledger_find_missing(struct ledger *l)
     return NULL;
 }
 
+/* True if an intact replica may have had to drop records of which it can't know that they weren't acknowledged. */
+static bool has_cause_for_alarm(const struct ledger *l)
+{
+    bool has = false;
+
+    for (const struct account *a = l->accounts; a < l->accounts_end; a++) {
+        has |= a->has_loss || a->had_risky_election;
+        for (int i = 0; i < a->entries.n; i++)
+            has |= a->entries.v[i]->forged_on != 0;
+    }
+    return has;
+}
+
 void ledger_check_reports(struct ledger *l, int node, enum alarm shown)
 {
+    if (shown == ALARM_CRITICAL && !bad_disks_was_bad(l->disks, node, 0) && !has_cause_for_alarm(l))
+        convict(l, arena_printf(&l->scratch, "the status of node %d is critical without a cause", node));
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
         const struct replica *r = &a->replicas[node];
 

@@ -9,12 +9,12 @@
  *  2. They have left the only copy on a node that returned after the election's timeout.
  *  3. An operator has forced or allowed an unclean election.
  *
- * Two more have a proof:
+ * Three more have their proofs in ../README.md:
  *
- *  4. Only one intact replica has the record, and has crashed before its checkpoint covered it. The bad disk has a foreign batch with the
- *     same offset and epoch. With the two roles swapped, every disk would look the same.
- *  5. Its last copy is on the bad disk, in one segment with a foreign batch. The segment's checksum doesn't tell which of the two that is,
- *     and no other replica has the record. That node must set it aside.
+ *  4. Only one intact replica has the record, and has crashed before its checkpoint covered it. The node with the bad disk has restarted
+ *     too, and has a foreign batch with the same offset and epoch.
+ *  5. Its last copy is on the bad disk, in one segment with a foreign batch that has displaced another last copy. That node must set it aside.
+ *  6. Its last copy is on the bad disk, in a folder that has lost both its manifest and its topic id. That node must keep it as a stray.
  *
  * An exception ends when all replicas have the record again. After 2 to 4, an intact replica must set its copy aside, and say so in its
  * log and to `weir status`. Besides:
@@ -22,7 +22,7 @@
  *  - no intact replica stores a record that damage has made up, or one from inside another's value. A foreign batch that displaces no
  *    demanded record may stay: it looks like one that a producer has sent just before a crash
  *  - no follower's copy of a foreign batch makes a leader acknowledge the record that it has appended there
- *  - a node that has never had a bad disk finds no damaged batch on it
+ *  - a node that has never had a bad disk finds no damaged batch on it, and its status isn't critical without a cause
  *  - a consumer of an intact replica gets valid batches, misses no demanded record, and is told which transactions were aborted
  *
  * Partitions have their numbers in the cluster_watch. A failure prints the partition's story first. */
@@ -79,6 +79,10 @@ bool ledger_has_lost_transaction(const struct ledger *l, int partition);
 /* True if its last ISR was one node, which has since lost a log directory or its identity. A destroyed disk looks like one that isn't
  * mounted, and has the only copy of acknowledged records. So only the operator can end the wait. */
 bool ledger_awaits_lost_disk(const struct ledger *l, int partition);
+/* True if damage has left a record on one intact replica, which has no manifest and has asked the operator to choose. */
+bool ledger_awaits_choice(const struct ledger *l, int partition);
+/* True if the leader has reported offsets that foreign batches on several disks keep it from repairing. Fails if a record is gone. */
+bool ledger_awaits_backup(struct ledger *l);
 /* Fails if a demanded record lies outside of the offsets that the leader offers. */
 void ledger_check_range(struct ledger *l, int partition, int64_t start, int64_t end);
 /* Returns which replica lacks a demanded record, or NULL. */

@@ -69,6 +69,24 @@ bool ledger_is_smuggled(const struct batch_view *v)
     return is;
 }
 
+/* As a client decides it: a transaction that the response lists lasts until its producer's next marker. */
+bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch)
+{
+    struct slice before = slice_of(p->records.p, (size_t)(batch->p - p->records.p));
+    int64_t marker = -1;
+    struct batch_view v;
+
+    while (batch_next(&before, &v) == E_OK)
+        if (v.attributes & BATCH_CONTROL && v.producer_id == batch->producer_id)
+            marker = v.base_offset;
+    for (int i = 0; i < p->aborted_transactions.n; i++)
+        if (p->aborted_transactions.v[i].producer_id == batch->producer_id &&
+            p->aborted_transactions.v[i].first_offset > marker &&
+            p->aborted_transactions.v[i].first_offset <= batch->last_offset)
+            return true;
+    return false;
+}
+
 /* The pass has just seen a file of these nodes with the offsets from `first` to `last`. */
 static void note_foreign_neighbours(const struct ledger *l, struct account *a, uint32_t nodes, int64_t first,
                                     int64_t last)
@@ -88,7 +106,7 @@ static void note_foreign_neighbours(const struct ledger *l, struct account *a, u
     }
 }
 
-void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, int64_t end,
+static void see_file(struct ledger *l, struct account *a, int node, const char *path, int64_t end,
                      uint32_t forged_on)
 {
     struct slice rest = stored_file_read(l->s, &l->scratch, node, path);
@@ -151,9 +169,48 @@ void ledger_see_replica(struct ledger *l, struct account *a, int node, bool afte
         if (folders > 1 && copy_dir && path_is_within(path, copy_dir))
             continue;
         if (ledger_is_segment(path) && (is_intact(l, node) || !path_ends_with(path, ".cleaned")))
-            ledger_see_file(l, a, node, path, may_have_strays ? find_next_base(&files, i) : INT64_MAX,
-                            after_fault ? NODE_BIT(node) : 0);
+            see_file(l, a, node, path, may_have_strays ? find_next_base(&files, i) : INT64_MAX,
+                     after_fault ? NODE_BIT(node) : 0);
     }
+}
+
+bool ledger_is_in_copy(struct ledger *l, struct account *a, const struct entry *e, int node, const char *part)
+{
+    struct stored_files files;
+
+    if (e->seen == l->pass)
+        return true;
+    files = stored_files_list(l->s, &l->scratch, node, DISKS_ROOT, part);
+    for (int i = 0; i < files.n; i++)
+        if (strstr(files.v[i].path, a->partition->folder + 1) && path_ends_with(files.v[i].path, ".log"))
+            see_file(l, a, node, files.v[i].path, INT64_MAX, NODE_BIT(node));
+    return e->seen == l->pass;
+}
+
+/* Of the replica's files whose names begin with `prefix`. 0: there is none. */
+static uint64_t hash_files(struct ledger *l, const struct account *a, int node, const char *prefix)
+{
+    const char *part = arena_printf(&l->scratch, "%s/%s", a->partition->folder, prefix);
+    const struct stored_files files = stored_files_list(l->s, &l->scratch, node, DISKS_ROOT, part);
+    uint64_t hash = 0;
+
+    for (int i = 0; i < files.n; i++)
+        hash += hash_of(stored_file_read(l->s, &l->scratch, node, files.v[i].path));
+    return hash;
+}
+
+void ledger_see_topic_ids(struct ledger *l, struct account *a, int node, bool after_damage)
+{
+    struct replica *r = &a->replicas[node];
+    const uint64_t id = hash_files(l, a, node, "partition.metadata");
+    const uint64_t manifest = hash_files(l, a, node, "weir-manifest.");
+
+    if (is_intact(l, node))
+        r->has_lost_id = r->has_lost_manifest = false;
+    r->has_lost_id |= after_damage && id != r->id_hash;
+    r->has_lost_manifest |= after_damage && (manifest != r->manifest_hash || manifest == 0);
+    r->id_hash = id;
+    r->manifest_hash = manifest;
 }
 
 /* Returns the offset at which the replica's unbroken run of batches ends, after ledger_see_replica(). */

@@ -40,6 +40,9 @@ struct replica {
     enum alarm alarm;    /* that is due for what it has set aside */
     int64_t set_aside_ns;
     bool has_logged_set_aside;
+    /* The two files that name its topic, and whether faults have hit them in this turn. */
+    uint64_t id_hash, manifest_hash;
+    bool has_lost_id, has_lost_manifest;
 };
 
 struct account {
@@ -50,7 +53,10 @@ struct account {
     VECTOR(struct entry *) entries;
     struct entry *buckets[BUCKETS]; /* by offset */
     struct replica replicas[VIEW_NODES_MAX + 1];
-    int forced_elections; /* requests that may still take effect */
+    int forced_elections;    /* requests that may still take effect */
+    bool had_risky_election; /* one that may have been unclean, or without a late node */
+    bool had_single_copy;    /* of a record, after damage */
+    bool is_disputed;        /* an intact replica has asked the operator to choose */
     bool has_loss;
     bool has_unseen_loss; /* the only copy of a record may have gone into a file that a fault had removed */
 };
@@ -72,6 +78,7 @@ struct ledger {
     const struct account *coordinator; /* __transaction_state, or NULL */
     VECTOR(struct story_line) story;
     uint64_t pass;
+    bool awaits_backup;
     int64_t metadata_offset, next_look;
     uint32_t running, unreachable, absent, bad; /* sets of nodes */
     int64_t absent_ns[VIEW_NODES_MAX + 1];      /* when each node was last down or unreachable */
@@ -89,6 +96,11 @@ static inline bool is_intact(const struct ledger *l, int node)
     return !bad_disks_was_bad(l->disks, node, INT64_MAX);
 }
 
+static inline bool mentions(struct slice line, const char *text)
+{
+    return memmem(line.p, line.len, text, strlen(text));
+}
+
 static inline bool has_coordinator_loss(const struct ledger *l)
 {
     return l->coordinator && l->coordinator->has_loss;
@@ -96,12 +108,14 @@ static inline bool has_coordinator_loss(const struct ledger *l)
 
 bool ledger_is_segment(const char *path);
 bool ledger_is_smuggled(const struct batch_view *v);
+bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch);
 /* By its offset and value. NULL: no disk has had it. */
 struct entry *ledger_find_record(struct account *a, const struct record *r);
 /* These mark records as seen in this pass, and enter new ones. ledger_see_replica() begins a pass. */
 void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, uint32_t forged_on);
-void ledger_see_file(struct ledger *l, struct account *a, int node, const char *path, int64_t end,
-                     uint32_t forged_on);
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault);
-/* Call it after ledger_see_replica(). */
+void ledger_see_topic_ids(struct ledger *l, struct account *a, int node, bool after_damage);
+/* Call these after ledger_see_replica(). The first searches the files outside the log whose paths contain `part`. */
+bool ledger_is_in_copy(struct ledger *l, struct account *a, const struct entry *e, int node,
+                       const char *part);
 struct losses ledger_update_holders(struct ledger *l, struct account *a, int node, bool after_fault);

@@ -66,13 +66,16 @@ static const char *run_until_none(struct world *w, const char *(*find)(struct wo
     return found;
 }
 
-static void demand_none(struct world *w, const char *(*find)(struct world *w), const char *when)
+static void check_none(struct world *w, const char *found, const char *when)
 {
-    const char *found = run_until_none(w, find, HEAL_MS);
-
     if (found)
         ledger_print_story(w->ledger, found);
     SIM_CHECK(!found, "%d s after %s, %s", HEAL_MS / 1000, when, found);
+}
+
+static void demand_none(struct world *w, const char *(*find)(struct world *w), const char *when)
+{
+    check_none(w, run_until_none(w, find, HEAL_MS), when);
 }
 
 static enum ending draw_ending(const struct world *w)
@@ -264,8 +267,29 @@ static void run_round(struct world *w)
     run_outage(w);
 }
 
+/* The recipe for two unverified replicas that differ. Returns false if it applies to no partition. */
+static bool settle_disputes(struct world *w)
+{
+    bool has_acted = false;
+
+    for (int i = 0; i < w->view->n_partitions && bad_disks_nodes(w->disks); i++) {
+        const int node = __builtin_ctz(bad_disks_nodes(w->disks));
+
+        if (!ledger_awaits_choice(w->ledger, i))
+            continue;
+        take_down(w, node, CLEAN_STOP);
+        demand_none(w, find_stopping, "the operator's stop");
+        bad_disks_remove_replica(w->disks, node, i);
+        has_acted = true;
+    }
+    w->held_down = 0;
+    return has_acted;
+}
+
 static void await_healing(struct world *w)
 {
+    const char *flaw;
+
     sim_note(w->s, "FAULTS end");
     sim_calm(w->s);
     for (int node = 1; node <= w->n; node++)
@@ -273,7 +297,12 @@ static void await_healing(struct world *w)
     workload_set_phase(w->workload, WORKLOAD_RESTS);
     (void)run_until_none(w, find_flaw, RESCUE_MS);
     workload_set_phase(w->workload, WORKLOAD_RESCUES);
-    demand_none(w, find_flaw, "the last fault");
+    flaw = run_until_none(w, find_flaw, HEAL_MS);
+    if (flaw && ledger_awaits_backup(w->ledger))
+        return;
+    if (flaw && settle_disputes(w))
+        flaw = run_until_none(w, find_flaw, HEAL_MS);
+    check_none(w, flaw, "the last fault");
     if (run_until_none(w, find_bad_disk, 1000)) { /* its turn lasts until it has read its files again */
         take_down(w, draw_node(w, bad_disks_nodes(w->disks)), KILL);
         w->held_down = 0;

@@ -70,6 +70,8 @@ struct log_damage {
     /* A repair has put batches back from these offsets on; INT64_MAX: it hasn't. */
     int64_t reindex_from; /* producers and .txnindex don't have them yet */
     int64_t compact_from; /* compaction hasn't seen them yet */
+
+    int64_t missed_purges_below; /* clean/purges.h */
 };
 
 /* What a log knows of its manifest (manifest.h). */
@@ -79,6 +81,7 @@ struct log_manifest {
     int64_t described_end;       /* no manifest or tip reaches further */
     int64_t required_end;        /* the records before it need a manifest to survive a crash */
     struct offset_range doubted; /* damage/doubt.h */
+    int64_t purged_below;        /* clean/purges.h */
     uint8_t n_writers;           /* running syncs that write one */
     bool unverified;
     bool may_compact; /* although it is unverified; only in memory */

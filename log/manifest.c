@@ -33,13 +33,18 @@ static void encode_header(const struct batch_view *v, uint8_t head[BATCH_HEAD])
     put_be32(head + 57, (uint32_t)v->count);
 }
 
+bool batch_shows_gap(const struct batch_view *header, int64_t end)
+{
+    return header->base_offset != end || header->count - 1 != header->last_offset_delta;
+}
+
 void manifest_row_add(struct manifest_row *row, const struct batch_view *header)
 {
     uint8_t head[BATCH_HEAD];
 
     encode_header(header, head);
     row->headers_crc = crc32c(row->headers_crc, head, sizeof(head));
-    row->compacted |= header->base_offset != row->end || header->count - 1 != header->last_offset_delta;
+    row->compacted |= batch_shows_gap(header, row->end);
     row->end = header->last_offset + 1;
     row->size += (int64_t)header->len;
     row->last_len = (uint32_t)header->len;
@@ -93,6 +98,8 @@ void log_set_verified(struct log *log)
     }
     log->manifest.compacted |= log_has_gap_between_segments(log);
     log->manifest.unverified = false;
+    if (log->damage)
+        log->damage->missed_purges_below = 0;
     log->manifest.dirty = true;
 }
 
@@ -132,7 +139,7 @@ enum err log_inherit_claim(struct log *copy, const struct log *original)
 
 bool log_is_continued_by(const struct log *log, int64_t end, const struct batch_view *v)
 {
-    return v->base_offset == end && v->leader_epoch >= epochs_latest(&log->epochs);
+    return !batch_shows_gap(v, end) && v->leader_epoch >= epochs_latest(&log->epochs);
 }
 
 void log_require_manifest(struct log *log, int64_t end)
@@ -197,6 +204,8 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
                          .start = start,
                          .reindex_from = damage->reindex_from,
                          .compact_from = damage->compact_from,
+                         .purged_below = own->purged_below,
+                         .missed_purges_below = damage->missed_purges_below,
                          .tip = *tip,
                          .epochs.heap = heap};
 
@@ -233,15 +242,18 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
     }
     log->start = m->start;
     epochs_merge(&log->epochs, &m->epochs);
-    if (m->damage.n > 0 || m->reindex_from < INT64_MAX || m->compact_from < INT64_MAX) {
+    if (m->damage.n > 0 || m->reindex_from < INT64_MAX || m->compact_from < INT64_MAX ||
+        m->missed_purges_below > 0) {
         ranges_add_all(&log_damage_edit(log)->ranges, log->env->heap, &m->damage);
         log->damage->reindex_from = m->reindex_from;
         log->damage->compact_from = m->compact_from;
+        log->damage->missed_purges_below = m->missed_purges_below;
     }
     log->manifest = (struct log_manifest){.tip = m->tip,
                                           .doubted = m->tip.doubted,
                                           .generation = m->tip.generation,
                                           .described_end = m->tip.active.row.end,
+                                          .purged_below = m->purged_below,
                                           .unverified = unverified,
                                           .compacted = m->compacted};
 }

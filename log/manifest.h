@@ -32,6 +32,8 @@ struct manifest_row {
     uint32_t last_len, last_crc; /* of its last batch; 0: not known. Only a tip saves them */
 };
 
+/* True if an offset from `end` up to the end of the batch has no record. */
+bool batch_shows_gap(const struct batch_view *header, int64_t end);
 struct manifest_row manifest_row_empty(int64_t base);
 void manifest_row_add(struct manifest_row *row, const struct batch_view *header); /* header->p isn't used */
 /* True if both describe the same batches. .txnindex isn't compared: it depends on where the log began when a marker was appended. */

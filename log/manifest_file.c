@@ -70,6 +70,8 @@ void manifest_encode(struct manifest *m, struct bytes *out)
     put(out, m->start, 8);
     put(out, m->reindex_from, 8);
     put(out, m->compact_from, 8);
+    put(out, m->purged_below, 8);
+    put(out, m->missed_purges_below, 8);
     put_tip(out, &m->tip);
     put(out, m->closed.n, 4);
     for (int i = 0; i < m->closed.n; i++)
@@ -209,6 +211,8 @@ bool manifest_decode(struct heap *heap, struct slice bytes, struct manifest *out
     out->start = take_offset(&in, 0);
     out->reindex_from = take_within(&in, 8, 0, INT64_MAX);
     out->compact_from = take_within(&in, 8, 0, INT64_MAX);
+    out->purged_below = take_offset(&in, 0);
+    out->missed_purges_below = take_offset(&in, 0);
     take_tip(&in, &out->tip);
     take_lists(&in, out);
     if (!in.is_valid || in.rest.len > 0)

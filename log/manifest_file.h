@@ -2,8 +2,8 @@
  *
  * <partition>/weir-manifest.<generation>.deleted
  *     version 2 (0), topic id 16, partition 4, flags 1 (1: unverified, 2: compacted), start 8, reindex_from 8,
- *     compact_from 8, a tip; then three lists, each after its count 4: the rows before the tip's, leader epochs (epoch 4, start 8),
- *     damage (first 8, end 8)
+ *     compact_from 8, purged_below 8, missed_purges_below 8, a tip; then three lists, each after its count 4: the rows before the tip's,
+ *     leader epochs (epoch 4, start 8), damage (first 8, end 8)
  * <log directory>/weir-manifest-checkpoint
  *     version 2 (0); then for each partition: topic id 16, partition 4, the CRC of its manifest 4, a tip
  *
@@ -27,7 +27,8 @@ struct manifest {
     int32_t partition;
     bool unverified, compacted;
     int64_t start;
-    int64_t reindex_from, compact_from; /* as in struct log_damage */
+    int64_t reindex_from, compact_from;        /* as in struct log_damage */
+    int64_t purged_below, missed_purges_below; /* clean/purges.h */
     VECTOR(struct manifest_segment) closed;
     struct manifest_tip tip;
     struct epochs epochs; /* its heap is that of all lists */

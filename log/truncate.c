@@ -240,6 +240,9 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     if ((err = segments_drop(log, 0, now_ms)))
         return fail_halfway(log, err);
     log->manifest.compacted = false;
+    log->manifest.purged_below = 0;
+    if (log->damage)
+        log->damage->missed_purges_below = 0;
     log->start = log->end = log->synced = log->recovered = offset;
     log->epochs_dirty |= epochs_truncate_end(&log->epochs, 0);
     log_damage_trim(log);

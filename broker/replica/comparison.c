@@ -2,6 +2,7 @@
 #include "broker/replica/partitions_internal.h"
 #include "broker/replica/repair_round.h"
 #include "broker/storage/throttle.h"
+#include "log/clean/purges.h"
 #include "log/damage/doubt.h"
 #include "log/damage/scrub.h"
 #include "log/manifest.h"
@@ -23,7 +24,9 @@ static struct partition *partition_or_end(struct repair_round *r)
 {
     struct partition *p = round_partition(r);
 
-    if (p && log_damage(p->log)->n == 0 && (!r->options.is_hurried || partition_is_hurried(p)))
+    if (p && log_damage(p->log)->n == 0 &&
+        log_missed_purges_below(p->log) == r->comparison.known.missed_purges_below &&
+        (!r->options.is_hurried || partition_is_hurried(p)))
         return p;
     round_postpone(r);
     return NULL;
@@ -447,6 +450,7 @@ void comparison_begin(struct repair_round *r)
     *c = (struct comparison){.known = {.others = c->opinions,
                                        .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS,
                                        .has_timed_out = r->options.has_timed_out,
+                                       .missed_purges_below = log_missed_purges_below(p->log),
                                        .expired_ms = find_expired_ms(r, p->log),
                                        .starts_within_segment = log_starts_within_segment(p->log)},
                              .is_start_right = !partition_doubts_start(p),

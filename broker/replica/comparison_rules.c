@@ -147,10 +147,30 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
     return cast_vote(o, VOTE_AGAINST);
 }
 
-bool comparison_is_confirmed_by(const struct comparison_case *c, const struct opinion *o)
+static bool is_equal_beyond_doubt(const struct comparison_case *c, const struct opinion *o)
 {
     return o->vote == VOTE_FOR && (c->own.is_verified ? replica_vouches_for(&o->facts, c->offsets)
                                                       : !replica_doubts(&o->facts, c->offsets));
+}
+
+bool comparison_is_confirmed_by(const struct comparison_case *c, const struct opinion *o)
+{
+    return is_equal_beyond_doubt(c, o) && (o->facts.is_verified || c->missed_purges_below == 0);
+}
+
+/* Rule 7. */
+static bool awaits_verified_replica(const struct comparison_case *c)
+{
+    bool may_come = false;
+
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
+        if (o->facts.is_verified && o->vote == VOTE_FOR)
+            return false;
+        may_come |= o->facts.has_answered ? o->facts.is_verified && !o->facts.is_damaged &&
+                                                o->facts.end >= c->missed_purges_below
+                                          : !c->has_timed_out;
+    }
+    return may_come && c->missed_purges_below > 0;
 }
 
 /* Rule 2. */
@@ -260,13 +280,18 @@ static struct verdict judge_unverified(const struct comparison_case *c)
 
 struct verdict comparison_judge_records(const struct comparison_case *c)
 {
+    const bool waits = awaits_verified_replica(c);
     bool is_right = c->n_others == 0;
+    struct verdict v;
 
     for (int i = 0; i < c->n_others; i++)
-        is_right |= comparison_is_confirmed_by(c, &c->others[i]);
-    if (is_right)
+        is_right |= is_equal_beyond_doubt(c, &c->others[i]);
+    if (is_right && !waits)
         return (struct verdict){.kind = VERDICT_RIGHT};
-    return c->own.is_verified ? judge_doubted(c) : judge_unverified(c);
+    v = c->own.is_verified ? judge_doubted(c) : judge_unverified(c);
+    if (v.kind == VERDICT_RIGHT && waits)
+        v.kind = VERDICT_OPEN;
+    return v;
 }
 
 /* A replica that never answers counts as down, unless another one objects: Kafka's ACLs may deny our reads for good. */

@@ -14,7 +14,10 @@
  *  5. The doubt ends if an equal replica vouches for them, or if all replicas have answered and none differs. An unverified log that is
  *     confirmed by doubted batches takes over the doubt.
  *  6. If they differ and nobody vouches, the majority ends its doubt, and rule 2 replaces the rest. A follower that equals the leader may
- *     have copied it, and leaves that to the leader. A tie can't be decided, so the leader wins: clients may have read its version. */
+ *     have copied it, and leaves that to the leader. A tie can't be decided, so the leader wins: clients may have read its version.
+ *
+ * Two replicas on intact disks may have missed the same tombstone (log/clean/purges.h):
+ *  7. Such a log is right by rule 1 only if a verified replica equals it, or if there is none that could. */
 #pragma once
 #include "broker/replica/repair_rules.h"
 #include "log/damage/compare.h"
@@ -49,6 +52,7 @@ struct comparison_case {
 
     /* For the records. */
     struct offset_range offsets; /* that have to be confirmed */
+    int64_t missed_purges_below;
     int32_t leader;
     int64_t hw;
     /* No replica's compaction has used a later record. INT64_MAX: this one is outside the ISR, and can't know. */

@@ -2,6 +2,7 @@
 #include "broker/peer/channel.h"
 #include "broker/replica/leader_batches.h"
 #include "broker/replica/partitions_internal.h"
+#include "log/clean/purges.h"
 #include "log/damage/doubt.h"
 #include "log/digests.h"
 #include "log/old_format.h"
@@ -108,6 +109,27 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
     return (struct follower_work){.kind = WORK_TRUNCATE, .step = step};
 }
 
+/* Precedes the append of `batches`. Kafka and weir 0.1.0 don't say what they have purged, so the follower only warns its own followers. */
+static void note_purges(struct partitions *ps, struct partition *p,
+                        const struct FetchResponse_PartitionData *in, struct slice batches)
+{
+    int64_t gaps_end = 0;
+    struct batch_view v;
+
+    if (!log_settings(p->log)->cleanup_compact || (in->digests.p && !in->may_be_purged))
+        return;
+    for (int64_t end = log_end(p->log); !batch_next(&batches, &v); end = v.last_offset + 1)
+        if (batch_shows_gap(&v, end))
+            gaps_end = v.last_offset + 1;
+    log_note_purges(p->log, gaps_end);
+    if (gaps_end <= log_end(p->log) || !in->may_be_purged || log_start(p->log) == log_end(p->log))
+        return;
+    COVER(follower_may_have_missed_a_purge);
+    partition_note_deleted(p, partition_confirmed_start(p));
+    log_note_missed_purges(p->log, gaps_end);
+    repair_check(ps, p, false);
+}
+
 static enum err append_records(struct partitions *ps, struct partition *p,
                                const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {
@@ -119,8 +141,10 @@ static enum err append_records(struct partitions *ps, struct partition *p,
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(ps->io),
                            .base_offset = -1};
-    enum err err = a.bytes.len > 0 ? log_append(p->log, &a) : E_CORRUPT_MESSAGE;
+    enum err err;
 
+    note_purges(ps, p, in, a.bytes);
+    err = a.bytes.len > 0 ? log_append(p->log, &a) : E_CORRUPT_MESSAGE;
     if (in->doubted_from >= 0 && a.base_offset >= 0) {
         COVER(follower_copies_doubted_batches);
         log_add_doubt(p->log, (struct offset_range){in->doubted_from, log_end(p->log)});

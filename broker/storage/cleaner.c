@@ -324,6 +324,8 @@ static void compact_dirtiest_log(struct msg *call)
     clean_set_limits(c->clean, map_load, step_bytes(c));
     if (may_be_loaded_by_kafka_3(c))
         clean_leave_no_empty_batches(c->clean);
+    if (c->busy->move)
+        clean_purge_nothing(c->clean);
     c->charged = 0;
     c->task = (struct store_task){
         .task = clean_task(c->clean), .pause_ns = throttle_compaction, .done = on_compacted};

@@ -15,6 +15,7 @@
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
+#include "log/clean/purges.h"
 #include "log/damage/scan.h"
 #include "log/digests.h"
 #include "log/follow.h"
@@ -24,8 +25,7 @@ enum {
     MOVE_BYTES = 1 << 20,
     SYNC_BYTES = 16 << 20,
     RESERVED_PIECES_MAX = 256,
-    RETRY_NS =
-        NS_PER_S, /* on a full disk; also the longest pause, because the rate may be raised meanwhile */
+    RETRY_NS = NS_PER_S,     /* on a full disk; also the longest pause, as the rate may be raised */
     LENT_NS = 10 * NS_PER_MS /* while another job has the replica's log */
 };
 
@@ -518,13 +518,13 @@ static bool start_realigning(struct directory_move *m)
         m->truncations == log_truncations(log) ? -1 : epochs_latest(log_epochs(m->log));
     const struct follow_step step = decide(m->log, follow_answer(&source, log_end(m->log), last_epoch));
 
-    if (!m->starts_over &&
-        (log_damage(m->log)->n > 0 || !log_is_verified(m->log) || log_start(m->log) > log_start(log))) {
+    if (!m->starts_over && !log_may_continue_copy(m->log, log)) {
         COVER(copy_of_a_move_lacks_records);
         TRACE(m->store->io, replica_move_starts_over, m->name, dir_path(m->store, m->target->dir));
         m->starts_over = true;
     }
     if (step.action == FOLLOW_NOTHING && !m->starts_over) {
+        log_note_purges(m->log, log_purged_below(log));
         m->truncations = log_truncations(log);
         return false;
     }

@@ -20,9 +20,9 @@ enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache
     return err == E_EOF ? E_OK : err;
 }
 
-static bool has_delete_horizon_passed(const struct clean_rules *rules, const struct batch_view *v)
+bool clean_may_purge(const struct clean_rules *rules, const struct batch_view *v)
 {
-    return v->attributes & BATCH_DELETE_HORIZON && rules->now_ms >= v->base_timestamp;
+    return !rules->no_purges && v->attributes & BATCH_DELETE_HORIZON && rules->now_ms >= v->base_timestamp;
 }
 
 static bool record_is_kept(const struct clean_rules *rules, const struct batch_view *v,
@@ -32,7 +32,7 @@ static bool record_is_kept(const struct clean_rules *rules, const struct batch_v
         return true;
     if (!r->key.p || r->offset < clean_map_get(rules->map, r->key))
         return false;
-    return r->value.p || !has_delete_horizon_passed(rules, v);
+    return r->value.p || !clean_may_purge(rules, v);
 }
 
 struct survey {
@@ -146,8 +146,7 @@ static enum err compact_marker(const struct clean_rules *rules, const struct bat
                                struct bytes *out, int32_t *records)
 {
     const struct survey horizon = {.stay = v->count, .tombstones = true};
-    bool removed =
-        obsolete && (v->count == 0 || has_delete_horizon_passed(rules, v)) && !must_keep_header(rules, v);
+    bool removed = obsolete && (v->count == 0 || clean_may_purge(rules, v)) && !must_keep_header(rules, v);
 
     if (obsolete && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
         return write_kept_records(rules, v, &horizon, out);

@@ -38,8 +38,11 @@ struct clean_rules {
     int64_t delete_retention_ms;
     size_t record_max;     /* a record that is larger when uncompressed gives E_NOMEM */
     bool no_empty_batches; /* see clean_leave_no_empty_batches() */
+    bool no_purges;        /* no delete horizon counts as passed */
 };
 
+bool clean_may_purge(const struct clean_rules *rules,
+                     const struct batch_view *v); /* its tombstones or marker */
 /* Appends the compacted batch to `out`, and sets *records to the number kept. `obsolete` is from clean_txns_visit(): the batch is aborted
  * data, or a marker that is no longer needed. */
 enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,

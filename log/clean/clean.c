@@ -16,6 +16,7 @@
 #include "log/aborted.h"
 #include "log/clean/batch.h"
 #include "log/clean/map.h"
+#include "log/clean/purges.h"
 #include "log/clean/swap.h"
 #include "log/clean/txns.h"
 #include "log/damage/doubt.h"
@@ -44,6 +45,7 @@ struct clean {
     struct manifest_row seen; /* its scan; size 0: it hasn't begun */
     bool is_map_full;
     int64_t map_end;      /* the map covers the dirty offsets below this one */
+    int64_t purged_below; /* clean/purges.h */
     uint32_t group_first; /* the view's segments that become one */
     uint32_t group_n;
     struct segment *fresh; /* their compacted copy; NULL between groups */
@@ -293,6 +295,8 @@ static enum err copy_batch(struct clean *c, const struct batch_view *v)
 
     if (!err && !obsolete && v->attributes & BATCH_CONTROL)
         err = keep_last_aborted_row(c, v);
+    if (!err && kept < v->count && clean_may_purge(&c->rules, v))
+        c->purged_below = v->last_offset + 1;
     if (!err) {
         c->progress.records_read += v->count;
         c->progress.records_kept += kept;
@@ -357,6 +361,7 @@ static enum err on_released(struct log_task *task, enum err err)
 static void mark_compacted(struct log_task *task)
 {
     log_set_compacted(task->log);
+    log_note_purges(task->log, clean_of(task)->purged_below);
 }
 
 static enum err on_group_swapped(struct log_task *task, enum err err)
@@ -455,6 +460,11 @@ void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes)
 void clean_leave_no_empty_batches(struct clean *c)
 {
     c->rules.no_empty_batches = true;
+}
+
+void clean_purge_nothing(struct clean *c)
+{
+    c->rules.no_purges = true;
 }
 
 struct log_task *clean_task(struct clean *c)

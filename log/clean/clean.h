@@ -41,6 +41,7 @@ void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes);
 /* Where only the header of a batch would stay, a tombstone for its first key stays too. That changes nothing for a reader of the whole log,
  * because the key has a later record or was deleted. Only for a log without transactions, and with a key in each record. */
 void clean_leave_no_empty_batches(struct clean *c);
+void clean_purge_nothing(struct clean *c); /* clean/purges.h */
 /* Segments that the task has replaced stay compacted, however it ends.
  * E_NOMEM: a record is too large. E_CORRUPT_MESSAGE: a batch is damaged or invalid. A log with log_damage() is never due.
  * Nor is an unverified one, because compaction would hide that it lacks a segment. */

@@ -1,4 +1,5 @@
 #include "log/damage/gaps.h"
+#include "log/clean/purges.h"
 #include "log/log_internal.h"
 
 enum { HEADS_AHEAD = 64 << 10 };
@@ -25,6 +26,8 @@ bool log_starts_within_segment(const struct log *log)
 
 bool log_may_have_lost(const struct log *log, int64_t offset, bool awaits_comparison)
 {
+    if (awaits_comparison && offset < log_missed_purges_below(log))
+        return true;
     return !log_is_verified(log) &&
            (awaits_comparison || (!log_was_compacted(log) && !log->config->cleanup_compact)) &&
            log_is_between_segments(log, offset);

@@ -1,5 +1,6 @@
 #include "log/damage/repair.h"
 #include "base/check.h"
+#include "log/clean/purges.h"
 #include "log/clean/swap.h"
 #include "log/damage/damage.h"
 #include "log/damage/doubt.h"
@@ -388,8 +389,9 @@ static void on_switched(struct log_task *task)
     struct log_damage *state = log_damage_edit(log);
 
     r->outcome = OUTCOME_INSTALLED;
-    /* Doubted batches may have brought the producers of another log. */
-    if (r->needs_reindex || !range_is_empty(range_intersection(log_doubted(log), r->range)))
+    /* Doubted batches may have brought the producers of another log, and a missed marker leaves its transaction open. */
+    if (r->needs_reindex || log_missed_purges_below(log) > 0 ||
+        !range_is_empty(range_intersection(log_doubted(log), r->range)))
         state->reindex_from = lower(state->reindex_from, r->range.first);
     if (r->order.method == REPAIR_MATCH)
         return;
@@ -397,8 +399,10 @@ static void on_switched(struct log_task *task)
         log_is_verified(log)) /* no row has confirmed the batches that it kept */
         r->doubted = r->range;
     log_add_doubt(log, range_intersection(r->doubted, r->range));
-    if (r->is_compacted)
+    if (r->is_compacted) {
         log_set_compacted(log);
+        log_note_purges(log, r->range.end);
+    }
     if (log->config->cleanup_compact)
         state->compact_from = lower(state->compact_from, r->range.first);
     adopt_epochs(r, log);

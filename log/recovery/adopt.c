@@ -6,6 +6,7 @@
  * 3. Gaps are believed if compaction can have left them. So the log is unverified, unless nothing says that it has had a checkpoint, and it
  *    is one unbroken run of good batches from offset 0. That is all that an empty manifest would demand. */
 #include "base/cover.h"
+#include "log/clean/purges.h"
 #include "log/damage/doubt.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
@@ -297,6 +298,8 @@ enum err recovery_adopt_files(struct recovery *r)
             log_add_doubt(log, (struct offset_range){s->base, s->row.end});
         s->unscanned = !a.is_unbroken && s->row.end > s->base;
         log->manifest.compacted |= a.is_unbroken && s->row.compacted;
+        if (s->unscanned || s->row.compacted)
+            log_note_purges(log, s->row.end);
         /* An interrupted swap leaves no index at all. After a crash the active segment may not have had any yet. */
         if (s->no_index && s->base < r->rewrite_from && (from->past.clean || s != log_active(log)))
             r->rewrite_from = s->base;

@@ -137,8 +137,6 @@ static void add_batch(struct segment *s, const struct batch_view *v)
     log->manifest.dirty |= begins_epoch;
     if (log->opening->is_replicated)
         log_add_doubt(log, (struct offset_range){v->base_offset, v->last_offset + 1});
-    if (s->row.compacted)
-        log_set_compacted(log);
     log->env->counters.recovered_bytes += v->len;
 }
 

@@ -67,6 +67,8 @@ response
             DoubtedFrom           int64                     12+   tag=0x7001 default=-1 ignorable
             # weir's own: of the batches that Records must begin with (log/digests.h).
             Digests               bytes?                    12+   tag=0x7002 default=null ignorable
+            # weir's own: tombstones or markers may have been purged from Records (log/clean/purges.h).
+            MayBePurged           bool                      12+   tag=0x7003 ignorable
     NodeEndpoints                 []NodeEndpoint            16+   tag=0
         NodeId                    int32                     16+   key entity=brokerId
         Host                      string                    16+

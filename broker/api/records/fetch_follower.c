@@ -7,6 +7,7 @@
 #include "broker/node/lost_brokers.h"
 #include "broker/replica/repair.h"
 #include "broker/storage/throttle.h"
+#include "log/clean/purges.h"
 
 /* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */
 enum { STAGGER_NS = 7 * NS_PER_MS };
@@ -145,6 +146,8 @@ static enum err follower_read(const struct fetch_read *read)
         partition_blocks_follower(read->owner->partitions, p, part->offset);
     if (part->records) {
         part->records->is_throttled = is_throttled;
+        part->records->may_be_purged =
+            reader->wants_digests && part->offset < log_purged_below(partition_log(p));
         mark_or_withhold_doubted(read, follower);
     }
     return err;

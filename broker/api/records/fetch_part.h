@@ -12,6 +12,7 @@ struct fetch_records {
     struct aborted_list aborted; /* for read_committed */
     struct bytes digests;        /* for a follower that wants them */
     int64_t doubted_from;        /* for a follower: partition_doubted_from() */
+    bool may_be_purged;          /* for a follower: log/clean/purges.h */
     bool is_search;    /* `range` isn't the records yet, but what the log needs in memory to find them */
     bool is_throttled; /* they count against leader.replication.throttled.rate */
     size_t len;        /* how much of the range the response has */

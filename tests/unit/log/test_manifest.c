@@ -25,6 +25,8 @@ static void encode_both(struct run *r, struct log_world *w)
                                .start = 1,
                                .reindex_from = 3,
                                .compact_from = 4,
+                               .purged_below = 23,
+                               .missed_purges_below = 24,
                                .tip = {.generation = 5,
                                        .log_id = 6,
                                        .active = {{10, 20, 7, 8, 9, 10, 11, true, 18, 19}, false, 22},
@@ -42,6 +44,7 @@ static void encode_both(struct run *r, struct log_world *w)
     manifest_encode(&m, &b);
     check_hex(&b, "0000aa00000000000000000000000000000000000003"
                   "02000000000000000100000000000000030000000000000004"
+                  "00000000000000170000000000000018"
                   "00000006000000000000000501000000000000000c0000000d"
                   "000000000000000a000000000000001400000000000000070000000000000008000000090000000a0000000b01"
                   "00000016000000120000001300000000000000140000000000000015"
@@ -50,7 +53,7 @@ static void encode_both(struct run *r, struct log_world *w)
                   "00000011"
                   "000000010000000e0000000000000001"
                   "00000001000000000000000f0000000000000010"
-                  "f3ef5f4e");
+                  "eb2b94a5");
     for (size_t len = 0; len <= b.len; len++) {
         CHECK_EQ(manifest_decode(heap, slice_of(b.p, len), &back), len == b.len);
         manifest_drop(&back);
@@ -61,11 +64,11 @@ static void encode_both(struct run *r, struct log_world *w)
     b.len = 0;
     CHECK_OK(whole_file_read(w->io, WORLD_DIR "/" MANIFEST_CHECKPOINT, FILE_MAX, &b));
     check_hex(&b, "0000aa00000000000000000000000000000000000003"
-                  "f3ef5f4e"
+                  "eb2b94a5"
                   "00000006000000000000000501000000000000000c0000000d"
                   "000000000000000a000000000000001400000000000000070000000000000008000000090000000a0000000b01"
                   "00000016000000120000001300000000000000140000000000000015"
-                  "6e08bfe0");
+                  "294aa695");
     bytes_drop(&b);
     manifest_drop(&m);
 }

@@ -2,7 +2,7 @@
 #include "broker/replica/comparison_rules.h"
 #include "tests/check.h"
 
-enum subject { START, RECORDS, GAP };
+enum subject { START, RECORDS, GAP, PURGE };
 enum { END = 9 };
 
 /* One letter for each other replica. s: it has the same; d: it differs; D: it differs and is verified; b: it is behind; x: it is damaged;
@@ -18,7 +18,8 @@ static const struct {
     {RECORDS, "x-", VERDICT_OPEN},    {RECORDS, "xd", VERDICT_DISPUTED}, {GAP, "d", VERDICT_WRONG},
     {GAP, "ds", VERDICT_RIGHT},       {GAP, "--", VERDICT_OPEN},         {GAP, "d-", VERDICT_WRONG},
     {GAP, "b", VERDICT_WRONG},        {START, "Ds", VERDICT_RIGHT},      {START, "D-", VERDICT_WRONG},
-    {START, "dd", VERDICT_WRONG},     {START, "--", VERDICT_OPEN}};
+    {START, "dd", VERDICT_WRONG},     {START, "--", VERDICT_OPEN},       {PURGE, "sD", VERDICT_WRONG},
+    {PURGE, "s-", VERDICT_OPEN},      {PURGE, "ss", VERDICT_RIGHT}};
 
 static struct opinion opinion_of_letter(char letter)
 {
@@ -42,6 +43,7 @@ TEST_EACH(comparison_rules, the_other_replicas_decide, votes)
     struct comparison_case c = {.own = {.start = 1, .end = END},
                                 .others = others,
                                 .offsets = {1, END},
+                                .missed_purges_below = row->subject == PURGE ? END : 0,
                                 .gap = {2, row->subject == GAP ? 3 : 0}};
 
     for (const char *letter = row->others; *letter; letter++)

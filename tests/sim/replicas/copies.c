@@ -1,7 +1,5 @@
 #include "copies.h"
-#include "log/manifest_file.h"
 #include "tests/sim/damage/replica_files.h"
-#include "tests/sim/damage/stored_files.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 #include <stdio.h>
@@ -9,28 +7,21 @@
 enum { NODES_MAX = 5, REPLICAS = 3, KEYS_MAX = 1 << 16 };
 
 struct deletion {
-    uint32_t offset;  /* of the key's first tombstone */
-    uint8_t replicas; /* a bit for each node on which it has been synced and committed */
+    uint32_t offset;   /* of the key's first tombstone */
+    bool is_committed; /* and synced, on some node */
 };
 
 struct copies {
-    struct sim_watcher watcher;
     struct sim *s;
     struct heap *heap;
     struct arena arena; /* for one partition at a time */
     int nodes;
     struct history *histories;
     int n_histories;
-    bool tombstones_expire;
     struct deletion deletions[KEYS_MAX];
-    uint64_t checkpoints;     /* hash_checkpoints() before the current fault */
-    uint8_t lost_checkpoints; /* a bit for each node on which damage has ever changed them */
 };
 
-static void before_fault(struct sim_watcher *w, int node);
-static void after_fault(struct sim_watcher *w, int node, const char *damage);
-
-struct copies *copies_new(struct sim *s, int nodes, struct clients *clients, bool tombstones_expire)
+struct copies *copies_new(struct sim *s, int nodes, struct clients *clients)
 {
     struct heap *heap = heap_new(true);
     struct copies *c = heap_alloc(heap, sizeof(*c));
@@ -39,16 +30,12 @@ struct copies *copies_new(struct sim *s, int nodes, struct clients *clients, boo
     c->heap = heap;
     c->nodes = nodes;
     c->n_histories = clients_histories(clients, &c->histories);
-    c->tombstones_expire = tombstones_expire;
     arena_init(&c->arena, heap, SIZE_MAX);
-    c->watcher = (struct sim_watcher){.before_fault = before_fault, .after_fault = after_fault};
-    sim_watch(s, &c->watcher);
     return c;
 }
 
 void copies_drop(struct copies *c)
 {
-    list_remove(&c->watcher.link);
     heap_drop(c->heap);
 }
 
@@ -91,10 +78,8 @@ static void note_tombstones(struct copies *c, const struct replica_files *r, con
     while (record_next(&it, &record) == E_OK) {
         struct deletion *d = record.value.p ? NULL : &c->deletions[key_of(&record)];
 
-        if (d && !d->replicas)
-            d->offset = (uint32_t)record.offset;
-        if (d && d->offset == record.offset)
-            d->replicas |= (uint8_t)(1 << r->node);
+        if (d && !d->is_committed)
+            *d = (struct deletion){(uint32_t)record.offset, true};
     }
     record_iter_close(&it);
 }
@@ -103,70 +88,11 @@ void copies_note_tombstones(struct copies *c)
 {
     for (const struct history *b = c->histories; b < c->histories + c->n_histories; b++) {
         struct replica_files v[NODES_MAX];
-        int n = b->compacted && c->tombstones_expire ? read_replicas(c, b, v) : 0;
+        int n = b->compacted ? read_replicas(c, b, v) : 0;
 
         for (int i = 0; i < n; i++)
             for (int k = 0; k < v[i].batches.n && !v[i].flaw; k++)
                 note_tombstones(c, &v[i], &v[i].batches.v[k].view);
-    }
-}
-
-static uint64_t hash_checkpoints(struct copies *c, int node)
-{
-    struct stored_files files;
-    uint64_t hash = 0;
-
-    arena_reset(&c->arena);
-    files = stored_files_list(c->s, &c->arena, node, DISKS_ROOT, MANIFEST_CHECKPOINT);
-    for (int i = 0; i < files.n; i++)
-        hash += sim_hash(stored_file_read(c->s, &c->arena, node, files.v[i].path));
-    return hash;
-}
-
-/* Returns the offset from which the replica's folder shows no sign of having had records. A bad or missing manifest is such a sign. */
-static int64_t find_forgotten(const struct replica_files *r)
-{
-    const struct stored_files files = stored_files_list(r->s, r->arena, r->node, r->dir, MANIFEST_PREFIX);
-    int64_t end = files.n == 0 ? INT64_MAX : r->flaw ? 0 : r->end;
-
-    for (int i = 0; i < files.n; i++) {
-        struct manifest m;
-
-        if (!manifest_decode(r->arena->heap, stored_file_read(r->s, r->arena, r->node, files.v[i].path), &m))
-            end = INT64_MAX;
-        else if (m.tip.active.row.end > end)
-            end = m.tip.active.row.end;
-        manifest_drop(&m);
-    }
-    return end;
-}
-
-static void before_fault(struct sim_watcher *w, int node)
-{
-    struct copies *c = container_of(w, struct copies, watcher);
-
-    c->checkpoints = hash_checkpoints(c, node);
-}
-
-static void after_fault(struct sim_watcher *w, int node, const char *damage)
-{
-    struct copies *c = container_of(w, struct copies, watcher);
-    const uint8_t bit = (uint8_t)(1 << node);
-
-    if (!damage || !c->tombstones_expire)
-        return;
-    if (hash_checkpoints(c, node) != c->checkpoints)
-        c->lost_checkpoints |= bit;
-    for (const struct history *b = c->histories; b < c->histories + c->n_histories; b++) {
-        struct replica_files v[NODES_MAX];
-        int64_t forgotten = INT64_MAX;
-
-        for (int i = b->compacted && c->lost_checkpoints & bit ? read_replicas(c, b, v) : 0; i-- > 0;)
-            if (v[i].node == node)
-                forgotten = find_forgotten(&v[i]);
-        for (int key = 0; key < KEYS_MAX && forgotten < INT64_MAX; key++)
-            if (c->deletions[key].offset >= forgotten)
-                c->deletions[key].replicas &= (uint8_t)~bit;
     }
 }
 
@@ -196,7 +122,7 @@ static struct key_state *read_keys(struct copies *c, const struct replica_files 
         }
         record_iter_close(&it);
     }
-    for (uint32_t number = 1; c->tombstones_expire && number <= b->numbers; number++)
+    for (uint32_t number = 1; number <= b->numbers; number++)
         if (history_is_tombstone(b, number))
             keys[history_key(b, number)].may_be_gone = true;
     return keys;
@@ -216,7 +142,7 @@ static void check_keys(struct copies *c, const struct replica_files *r, const st
     for (uint32_t key = 0; key < KEYS_MAX && key <= b->numbers; key++) {
         const struct deletion *d = &c->deletions[key];
 
-        if (__builtin_popcount(d->replicas) < REPLICAS)
+        if (!d->is_committed)
             continue;
         SIM_CHECK(!keys[key].has_value || keys[key].newest > d->offset,
                   "%s-%d on node %d: key %u was deleted at %u, and its value at %u is back", b->topic,

@@ -9,12 +9,11 @@
 
 struct copies;
 
-/* One of the clients' partitions is compacted. `tombstones_expire` requires that no replica moves. */
-struct copies *copies_new(struct sim *s, int nodes, struct clients *clients, bool tombstones_expire);
+/* One of the clients' partitions is compacted. */
+struct copies *copies_new(struct sim *s, int nodes, struct clients *clients);
 void copies_drop(struct copies *c);
 
-/* Call it often. A replica that lags may miss a tombstone and keep its key, in Kafka too. So a key counts as deleted only when its
- * tombstone has been seen on the disks of all replicas. One that is put back, with its manifest and the checkpoint, lags again. */
+/* Call it often. A key counts as deleted when its committed tombstone has been seen on the disk of one replica. */
 void copies_note_tombstones(struct copies *c);
 /* Fails if a node with intact disks has stored a batch with a wrong CRC. Call it with each of its log lines about damage: a repair would
  * soon remove the evidence. It looks at the topics that the line names. */

@@ -39,7 +39,7 @@ struct world {
     int lowest_throttle; /* bytes a second */
     bool moves;          /* true: replicas are reassigned; false: the run ends with power cuts */
     struct weir_node *nodes[BROKERS_MAX + 1];
-    bool damages, tombstones_expire;
+    bool damages;
     struct lasting_fault lasting;
     char compacted_settings[2 * WORDS];
     struct clients *clients;
@@ -424,7 +424,7 @@ static void clients_make(struct world *w)
 {
     static const char *const topics[] = {"exact", "plain", "fast", "latest"};
     struct clients *c = w->clients = clients_new(w->s, CLIENTS, 1);
-    int retention_ms = !w->tombstones_expire ? INT32_MAX : 500 + (int)sim_below(w->s, 4000);
+    int retention_ms = 500 + (int)sim_below(w->s, 4000);
 
     snprintf(w->compacted_settings, sizeof(w->compacted_settings),
              "min.insync.replicas=2,segment.ms=900,cleanup.policy=compact,min.cleanable.dirty.ratio=0.01,"
@@ -453,8 +453,6 @@ static void clients_make(struct world *w)
 static void injector_make(struct world *w)
 {
     w->injector = bad_disks_new(w->s, w->nodes, w->n, w->durable ? 0 : w->weak);
-    /* As in Kafka, a replica may have a value and miss its tombstone if it is new. */
-    w->tombstones_expire = !w->moves;
     cluster_watch_add_topic(bad_disks_view(w->injector), "exact", 2, 0);
     cluster_watch_add_topic(bad_disks_view(w->injector), "plain", 1, 0);
     cluster_watch_add_topic(bad_disks_view(w->injector), "fast", 1, 0);
@@ -500,7 +498,7 @@ void scenario_replicas(struct sim *s)
     nodes_make(&w);
     injector_make(&w);
     clients_make(&w);
-    w.copies = copies_new(s, w.n, w.clients, w.tombstones_expire);
+    w.copies = copies_new(s, w.n, w.clients);
     heal(&w);
     for (int act = 1; act <= ACTS; act++) {
         run_faults(&w);

@@ -152,3 +152,68 @@ TEST(cleaner, shutdown_cancels_a_compaction)
     CHECK(sim_now(w->sim) - began < 3 * NS_PER_S && copies(w) == 0);
     node_world_drop(w);
 }
+
+static void produce_key(struct node_world *w, struct slice key, struct slice value)
+{
+    const struct ProduceResponse *out;
+    const void *in;
+    struct batch_spec spec;
+    struct bytes batch;
+
+    node_produce_make(w, 0, "t", 0, 1, &(struct node_batch){.producer_id = -1, .n = 1}, &in);
+    batch_spec_init(&spec);
+    spec.v = &(struct batch_record){.key = key, .value = value};
+    spec.n = 1;
+    bytes_init(&batch, w->requests[0].arena.heap);
+    batch_build(NULL, &spec, &batch);
+    ((const struct ProduceRequest *)in)->topic_data.v[0].partition_data.v[0].records = bytes_slice(&batch);
+    out = node_request(w, 0, 9, in);
+    CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
+    bytes_drop(&batch);
+}
+
+static void start_move(struct node_world *w, const char *dir)
+{
+    struct AlterReplicaLogDirsRequest *in = node_in(w, 0, API_AlterReplicaLogDirs);
+    struct arena *a = &w->requests[0].arena;
+
+    PROTO_ARRAY_NEW(a, AlterReplicaLogDirsRequest_AlterReplicaLogDir, in->dirs, 1);
+    PROTO_ARRAY_NEW(a, AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic, in->dirs.v[0].topics, 1);
+    in->dirs.v[0].path = SLICE(dir);
+    in->dirs.v[0].topics.v[0].name = SLICE("t");
+    in->dirs.v[0].topics.v[0].partitions.v = arena_alloc(a, sizeof(int32_t));
+    in->dirs.v[0].topics.v[0].partitions.n = 1;
+    (void)node_request(w, 0, -1, in);
+}
+
+/* A key that is deleted after a slow move has copied it stays deleted, and the move doesn't start over. */
+TEST(cleaner, a_move_brings_no_deleted_key_back)
+{
+    static const struct node_setting settings[] = {{"cleanup.policy", "compact"},
+                                                   {"segment.index.bytes", "4"},
+                                                   {"delete.retention.ms", "0"},
+                                                   {"min.cleanable.dirty.ratio", "0"}};
+    const char *sets[] = {"log.cleaner.backoff.ms=500",
+                          "replica.alter.log.dirs.io.max.bytes.per.second=10000"};
+    const char *firsts[] = {"/data/0/t-0/00000000000000000000.log", "/data/1/t-0/00000000000000000000.log"};
+    struct node_world *w = node_world_new(1, 2, sets, 2);
+    uint8_t value[FILL] = {0};
+    int to;
+
+    CHECK_EQ(node_topic(w, "t", 1, settings, 4), 0);
+    for (char key = 'a'; key <= 'z'; key++)
+        produce_key(w, slice_of(&key, 1), slice_of(value, FILL));
+    to = sim_file_size(w->sim, 1, firsts[0]) > FILL;
+    start_move(w, to ? "/data/1" : "/data/0");
+    node_run(w, 3000);
+    produce_key(w, SLICE("a"), SLICE_NULL);
+    for (int second = 0; second < 50; second++) {
+        CHECK(second > 5 || count(w, TR_replica_moved) == 0);
+        produce_key(w, SLICE("later"), SLICE("v"));
+        node_run(w, 1000);
+    }
+    CHECK_EQ(count(w, TR_replica_moved), 1);
+    CHECK_EQ(count(w, TR_replica_move_starts_over), 0);
+    CHECK(sim_file_size(w->sim, 1, firsts[to]) < FILL);
+    node_world_drop(w);
+}

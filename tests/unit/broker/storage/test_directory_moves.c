@@ -124,50 +124,6 @@ TEST(directory_moves, an_empty_replica_moves)
     node_world_drop(w);
 }
 
-static void produce_key(struct node_world *w, struct slice key, struct slice value)
-{
-    const void *in;
-    struct batch_spec spec;
-    struct bytes batch;
-
-    node_produce_make(w, 0, "t", 0, 1, &(struct node_batch){.producer_id = -1, .n = 1}, &in);
-    batch_spec_init(&spec);
-    spec.v = &(struct batch_record){.key = key, .value = value};
-    spec.n = 1;
-    bytes_init(&batch, w->requests[0].arena.heap);
-    batch_build(NULL, &spec, &batch);
-    ((const struct ProduceRequest *)in)->topic_data.v[0].partition_data.v[0].records = bytes_slice(&batch);
-    (void)node_request(w, 0, -1, in);
-    bytes_drop(&batch);
-}
-
-/* A key that is deleted after a slow move has copied it stays deleted, and the move doesn't start over. */
-TEST(directory_moves, a_deleted_key_does_not_return)
-{
-    static const struct node_setting settings[] = {{"cleanup.policy", "compact"},
-                                                   {"segment.index.bytes", "4"},
-                                                   {"delete.retention.ms", "0"},
-                                                   {"min.cleanable.dirty.ratio", "0"}};
-    struct node_world *w = world(1, "replica.alter.log.dirs.io.max.bytes.per.second=400");
-    uint8_t value[FILL] = {0};
-    int from;
-
-    CHECK_EQ(node_topic(w, "t", 1, settings, 4), 0);
-    for (uint8_t key = 1; key <= BATCHES; key++)
-        produce_key(w, slice_of(&key, 1), slice_of(value, FILL));
-    from = dir_in_metadata(w);
-    CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
-    node_run(w, 5000);
-    produce_key(w, SLICE("\1"), SLICE_NULL);
-    for (int i = 0; i < 12; i++) {
-        produce_key(w, SLICE("later"), SLICE("v"));
-        node_run(w, 15000);
-    }
-    CHECK(size_in(w, 1 - from) >= 0 && size_in(w, 1 - from) < FILL);
-    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_replica_move_starts_over), 0);
-    node_world_drop(w);
-}
-
 /* A throttled move of a replica to another log directory continues after a restart and after a crash, and reports its lag meanwhile. */
 TEST(directory_moves, a_throttled_move_survives_restarts)
 {

@@ -104,3 +104,21 @@ TEST(repair_rules, a_follower_that_waits_to_truncate_is_the_last_source)
     CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources));
     CHECK(order.method == REPAIR_FILL && sources[0] == 2);
 }
+
+/* A compacted leader is damaged twice, and no follower has reached the second place. Unless that is committed, the operator isn't asked to
+ * give up the first. */
+TEST(repair_rules, uncommitted_damage_makes_no_repair_impossible)
+{
+    const struct replica_facts other = facts_of_bits(2, 32 + 11);
+    struct repair_case c = {.own = facts_of_bits(1, 15),
+                            .others = &other,
+                            .n_others = 1,
+                            .leader = 1,
+                            .hw = other.end,
+                            .offsets = {10, 20},
+                            .damage_end = 50};
+
+    CHECK(repair_may_succeed_later(&c, &(struct repair_attempts){0}));
+    c.hw = c.damage_end;
+    CHECK(!repair_may_succeed_later(&c, &(struct repair_attempts){0}));
+}

@@ -156,6 +156,12 @@ static const struct producer_past *find_duplicate_batch(const struct producer *r
     return NULL;
 }
 
+bool producer_ends_with(const struct producer *r, const struct producer_batch *b)
+{
+    return r->id == b->producer_id && producer_last_offset(r) == b->last_offset && !b->control &&
+           find_duplicate_batch(r, b);
+}
+
 static enum err check_sequence(const struct producer *r, const struct producer_batch *b)
 {
     if (r->epoch == -1)

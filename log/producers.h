@@ -109,6 +109,9 @@ static inline int64_t producer_last_offset(const struct producer *r)
     return r->n ? r->past[r->n - 1].last_offset : -1;
 }
 
+/* True if this is the last batch with records that `r` remembers. */
+bool producer_ends_with(const struct producer *r, const struct producer_batch *b);
+
 void producers_init(struct producers *p, struct heap *h, uint64_t seed); /* seed: from io_random */
 void producers_drop(struct producers *p);
 void producers_clear(struct producers *p, int64_t end); /* removes all producers; sets p->end */

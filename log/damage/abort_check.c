@@ -23,6 +23,7 @@ struct abort_check {
     struct map last_commits; /* producer id → struct commit */
     /* Of the stretch. */
     struct producers claimed;
+    uint32_t n_last_batches; /* of the claimed producers, as far as they were seen */
     VECTOR(struct abort) aborts;
     VECTOR(struct commit) commits;
 };
@@ -38,7 +39,7 @@ struct abort_check *abort_check_new(const struct log *log, int64_t from)
     return c;
 }
 
-void abort_check_add(struct abort_check *c, const struct batch_view *v, bool is_compacted)
+static void add_transactional(struct abort_check *c, const struct batch_view *v, bool is_compacted)
 {
     const struct producer *known = producers_get(&c->producers, v->producer_id);
     struct abort a = {.row = {.producer_id = v->producer_id,
@@ -59,6 +60,17 @@ void abort_check_add(struct abort_check *c, const struct batch_view *v, bool is_
         *vector_add(c->heap, &c->commits) = (struct commit){v->producer_id, v->last_offset};
     producers_apply(&c->producers, &b);
     (void)producers_last_stable_offset(&c->producers, v->last_offset + 1); /* forgets ended transactions */
+}
+
+void abort_check_add(struct abort_check *c, const struct batch_view *v, bool is_compacted)
+{
+    const struct producer *claim = producers_get(&c->claimed, v->producer_id);
+    struct producer_batch b;
+
+    producer_batch_from_view(v, &b);
+    c->n_last_batches += claim && producer_ends_with(claim, &b);
+    if (b.transactional || b.control)
+        add_transactional(c, v, is_compacted);
 }
 
 static bool is_row_of(const struct abort_check *c, const struct aborted *row, const struct abort *a,
@@ -145,12 +157,28 @@ enum err abort_check_end_stretch(struct abort_check *c, struct segment *s, struc
     return err || is_right ? err : E_MALFORMED;
 }
 
-void abort_check_note_open(struct abort_check *c, const struct log *log)
+static bool ends_within(const struct producer *r, struct offset_range offsets)
 {
+    return producer_last_offset(r) >= offsets.first && producer_last_offset(r) < offsets.end;
+}
+
+void abort_check_note_producers(struct abort_check *c, const struct log *log, struct offset_range offsets)
+{
+    c->n_last_batches = 0;
     producers_clear(&c->claimed, log->end);
     for (uint32_t i = 0; i < log->producers.n; i++)
-        if (log->producers.rows[i].txn_first >= 0)
+        if (log->producers.rows[i].txn_first >= 0 || ends_within(&log->producers.rows[i], offsets))
             producers_put(&c->claimed, &log->producers.rows[i]);
+}
+
+/* Compaction keeps the header of a producer's last batch. */
+bool abort_check_has_seen_last_batches(const struct abort_check *c, struct offset_range offsets)
+{
+    uint32_t n = 0;
+
+    for (uint32_t i = 0; i < c->claimed.n; i++)
+        n += ends_within(&c->claimed.rows[i], offsets);
+    return n == c->n_last_batches;
 }
 
 /* `is_outdated`: compaction may have removed records of the transactions that were open then. */

@@ -131,7 +131,7 @@ static enum err check_next_batch(struct stretch *x)
         x->s->to_reindex |= REINDEX_INDEXES;
     if (err)
         return err;
-    if (x->s->unscanned && v.producer_id >= 0 && v.attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL))
+    if (x->s->unscanned && v.producer_id >= 0)
         abort_check_add(x->scrub->aborts, &v, is_compacted(x));
     err = check_index_row(x, &v, at);
     return err ? err : check_time_row(x, &v);
@@ -143,9 +143,11 @@ static enum err check_transactions(const struct stretch *x)
     const struct offset_range offsets = {x->first, scrub->is_partial ? x->walk.next : x->s->log->end};
     const enum err err = abort_check_end_stretch(scrub->aborts, x->s, offsets, is_compacted(x));
 
-    if (err || scrub->is_partial || !scrub->check_aborts || has_passed_lost_offsets(x))
+    if (err || !scrub->check_aborts || has_passed_lost_offsets(x))
         return err;
-    return abort_check_end_segment(scrub->aborts, x->s->log, is_compacted(x));
+    if (!abort_check_has_seen_last_batches(scrub->aborts, offsets))
+        return E_MALFORMED;
+    return scrub->is_partial ? E_OK : abort_check_end_segment(scrub->aborts, x->s->log, is_compacted(x));
 }
 
 static enum err check_txn_index(const struct stretch *x)
@@ -457,8 +459,10 @@ static enum err begin_stretch(struct log_task *task, enum err err)
     if (offset > 0 && s->scans && segment_scans(s)->scrub_next == offset)
         scrub->seen = s->scans->scrubbed;
     if (s->unscanned) {
-        scrub->aborts = take_abort_check(s, scrub->seen.end);
-        abort_check_note_open(scrub->aborts, log);
+        const struct offset_range rest = {scrub->seen.end, log_segment_end(log, log_segment_number(log, s))};
+
+        scrub->aborts = take_abort_check(s, rest.first);
+        abort_check_note_producers(scrub->aborts, log, rest);
     }
     (void)!segment_tail_write(s); /* these index rows may lead past damage */
     scrub->active = s == log_active(log);

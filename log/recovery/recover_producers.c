@@ -3,7 +3,7 @@
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
 
-enum { HEADS_AHEAD = 65536 };
+enum { HEADS_AHEAD = 65536, ONE_HEAD_AHEAD = 8192 };
 
 enum err log_visit_headers(struct log *log, int64_t from,
                            bool (*needs_batch)(const struct log *log, const struct batch_view *v),
@@ -160,12 +160,44 @@ static uint32_t known_snapshot_crc(const struct log *log, int64_t offset)
     return offset == log->manifest.tip.snapshot ? log->manifest.tip.snapshot_crc : 0;
 }
 
-/* Any other snapshot may be another history's, or another partition's. Only an unverified log has to believe its files. */
+/* True if the log has another batch where the snapshot has its newest one. The scan checks the older ones (damage/abort_check.h). */
+static bool contradicts_snapshot(const struct log *log, const struct producers *loaded)
+{
+    const struct producer *newest = NULL;
+    int64_t offset = log->start - 1;
+    struct producer_batch b;
+    struct segment_walk w;
+    struct batch_view v;
+    struct segment *s;
+    enum err err;
+
+    for (uint32_t i = 0; i < loaded->n; i++) {
+        if (producer_last_offset(&loaded->rows[i]) > offset) {
+            newest = &loaded->rows[i];
+            offset = producer_last_offset(newest);
+        }
+    }
+    if (!newest || !(s = log_segment_at(log, offset)) || segment_walk_to(&w, s, offset, ONE_HEAD_AHEAD))
+        return false;
+    do
+        err = segment_walk_head(&w, &v);
+    while (!err && v.last_offset < offset);
+    segment_walk_close(&w);
+    if (err || v.base_offset > offset || v.count == 0)
+        return false;
+    if (v.attributes & BATCH_CONTROL)
+        return true;
+    producer_batch_from_view(&v, &b);
+    return !producer_ends_with(newest, &b);
+}
+
+/* Any other snapshot may be another history's, or another partition's. Only an unverified log has to do without that CRC. */
 static bool is_own_snapshot(const struct log *log, const struct producers *loaded)
 {
     const uint32_t known = known_snapshot_crc(log, loaded->snapshot);
 
-    return known ? known == loaded->snapshot_crc : !log_is_verified(log);
+    return known ? known == loaded->snapshot_crc
+                 : !log_is_verified(log) && !contradicts_snapshot(log, loaded);
 }
 
 /* Loads the log's newest snapshot up to `end`, and removes the later ones. */

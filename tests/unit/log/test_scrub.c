@@ -400,3 +400,41 @@ TEST(scrub, a_scan_finds_a_snapshot_that_hides_a_transaction)
 {
     run(scan_wrong_snapshot);
 }
+
+/* The snapshot claims that the batch ending at `offset` is the first one of an unknown producer. */
+static void start_with_stranger(struct run *r, int64_t id, int64_t offset)
+{
+    struct producers foreign;
+
+    producers_init(&foreign, io_heap(r->w.io), 1);
+    producers_advance(&foreign, log_end(r->w.log));
+    producers_put(&foreign, &(struct producer){.id = id,
+                                               .last_timestamp = io_wall_ms(r->w.io),
+                                               .txn_first = -1,
+                                               .n = 1,
+                                               .past = {{.last_offset = offset}}});
+    for (uint32_t i = 0; i < r->w.log->producers.n; i++)
+        producers_put(&foreign, &r->w.log->producers.rows[i]);
+    CHECK_OK(world_stop(&r->w));
+    world_remove_manifest(&r->w);
+    CHECK_OK(snapshot_write(&foreign, r->w.io, WORLD_DIR "/" WORLD_LOG));
+    producers_drop(&foreign);
+    CHECK_OK(world_start(&r->w, r->w.io));
+}
+
+static void scan_foreign_producers(struct run *r)
+{
+    enum { STRANGER = 77 };
+
+    start_with_stranger(r, STRANGER, r->w.base[BATCHES] - 1);
+    CHECK(!producers_get(&r->w.log->producers, STRANGER));
+    start_with_stranger(r, STRANGER, r->w.base[3] - 1);
+    CHECK_EQ(scrub_log(r, 1).wrong_indexes, 1);
+    CHECK(!producers_get(&r->w.log->producers, STRANGER));
+}
+
+/* Without a manifest, a batch that only a snapshot has is forgotten: the newest one at the start, and others by the scan. */
+TEST(scrub, a_foreign_snapshot_makes_no_batch_a_retry)
+{
+    run(scan_foreign_producers);
+}

@@ -144,6 +144,7 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
     }
     o->difference = done->difference;
     o->cause = done->cause;
+    o->differs_by_gap = done->lacks_batch || done->differs_in_keys;
     return cast_vote(o, VOTE_AGAINST);
 }
 
@@ -242,7 +243,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
     bool awaits_replica = false, has_damaged = false, can_fill_gap = false;
-    bool is_refuted = false;
+    bool is_refuted = false, is_gap_disputed = false;
     int n_firm_objections = 0;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
@@ -258,6 +259,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         can_fill_gap |= o->difference.first >= c->gap.first && o->difference.first < c->gap.end;
         if (!is_refuted)
             v.wrong = o->difference;
+        is_gap_disputed |= o->differs_by_gap;
         is_refuted |= is_refuted_by(o);
         n_firm_objections += !replica_doubts(&o->facts, o->cause);
         v.has_objection = true;
@@ -269,7 +271,8 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->final_gap};
     if (is_refuted || (n_firm_objections >= 2 && may_be_outvoted(c)))
         v.kind = VERDICT_WRONG;
-    else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && (!awaits_replica || c->has_timed_out))
+    else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && !is_gap_disputed &&
+             (!awaits_replica || c->has_timed_out))
         v.kind = VERDICT_RIGHT;
     else if (v.has_objection && !v.has_silent && !c->awaits_agreement)
         v.kind = VERDICT_DISPUTED;

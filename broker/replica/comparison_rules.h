@@ -12,7 +12,7 @@
  *
  * Two replicas that doubt the same batches (log/damage/doubt.h) may have them from the same disk. So rule 1 doesn't hold for those:
  *  5. The doubt ends if an equal replica vouches for them, or if all replicas have answered and none differs. An unverified log that is
- *     confirmed by doubted batches takes over the doubt.
+ *     confirmed by doubted batches takes over the doubt. But they confirm no gap that a replica objects to: it would win by rule 6.
  *  6. If they differ and nobody vouches, the majority ends its doubt, and rule 2 replaces the rest. A follower that equals the leader may
  *     have copied it, and leaves that to the leader. A tie can't be decided, so the leader wins: clients may have read its version.
  *
@@ -36,6 +36,7 @@ struct opinion {
     int64_t fetched_end; /* its end, if it has fetched from this log; otherwise -1 */
     enum vote vote;
     struct offset_range difference, cause; /* VOTE_AGAINST the records; as in struct log_compare */
+    bool differs_by_gap;                   /* and not by another batch at the same offsets */
     int64_t expired_below;                 /* as far as its batches before our start were read */
 };
 

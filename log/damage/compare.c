@@ -94,6 +94,7 @@ static void compare_batches(struct log_compare *c, const struct batch_view *own,
     if (c->result != COMPARE_RUNNING)
         return;
     if (!do_batches_fit(c, own, other)) {
+        c->lacks_batch = !own;
         note_mismatch(c, lower(own ? own->base_offset : INT64_MAX, other ? other->base_offset : INT64_MAX));
     } else if (c->order.depth == COMPARE_KEYS) {
         if (own)

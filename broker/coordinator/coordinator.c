@@ -592,7 +592,7 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
 
     if (log_damage(log)->n > 0)
         return E_CORRUPT_MESSAGE;
-    if (partition_doubts_start(p))
+    if (partition_withholds_start(p))
         return E_OFFSET_NOT_AVAILABLE;
     if (c->phase == COORDINATOR_DAMAGED)
         open_core(c);
@@ -603,7 +603,7 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
     return err ? err : replay_chunk(c);
 }
 
-/* An unverified log may lack records. Its state is loaded after the comparison, and again if a later one refutes it. */
+/* An unverified log may lack records. Loading gives the comparison some time, and begins again if that refutes the log later. */
 static void continue_loading(struct coordinator *c)
 {
     struct partition *p = NULL;

@@ -12,8 +12,7 @@ enum {
     KEY_BYTES_MAX = 128 << 20,
     KEY_MEMORY_SHARE = 32, /* of a loop's part of the node's memory, for each comparison */
     PAUSE_MAX_NS = 100 * NS_PER_MS,
-    BUSY_PAUSES_MAX = 20, /* in a row, for another task of the log */
-    QUIET_ROUNDS = 30     /* about 10 minutes, in which a difference usually ends by itself */
+    BUSY_PAUSES_MAX = 20 /* in a row, for another task of the log */
 };
 
 static void compare_with_next_replica(struct repair_round *r);
@@ -157,10 +156,12 @@ static void report_verdict(struct repair_round *r, const struct verdict *v, bool
         v->has_silent && !known->has_timed_out && v->contested_end == 0 ? INT64_MAX : v->contested_end;
     result->has_progressed |= result->is_confirmed;
     result->needs_all_replicas = v->needs_all_replicas;
+    result->was_judged = true;
+    result->is_contradicted = v->has_objection && v->kind != VERDICT_RIGHT;
     result->was_costly = v->kind != VERDICT_RIGHT;
     if (v->kind == VERDICT_DISPUTED && !known->own.is_verified)
         result->obstacle = OBSTACLE_DISPUTED;
-    else if (v->has_objection && r->options.n_failed >= QUIET_ROUNDS)
+    else if (result->is_contradicted && !known->awaits_agreement)
         result->obstacle = OBSTACLE_UNDECIDED;
 }
 
@@ -291,17 +292,24 @@ static int64_t charge_throttle(struct repair_round *r, const struct partition *p
     const int64_t bytes = r->comparison.compare.bytes_read;
 
     r->comparison.compare.bytes_read = 0;
-    if (partition_is_hurried(p))
+    if (partition_is_hurried(p) && partition_holds_back_readers(p))
         return 0;
     throttle_add(throttle, &rate, bytes, loop_now(owner->loop));
     return throttle_wait(throttle, &rate, loop_now(owner->loop));
+}
+
+static void pause_comparison(struct repair_round *r, int64_t ns, void (*resume)(struct timer *pause))
+{
+    struct loop *loop = r->ps->owner->loop;
+
+    r->comparison.pause.fire = resume;
+    timer_set(loop, &r->comparison.pause, loop_now(loop) + (ns < PAUSE_MAX_NS ? ns : PAUSE_MAX_NS));
 }
 
 static void advance_comparison(struct repair_round *r)
 {
     struct partition *p = partition_or_end(r);
     struct comparison *c = &r->comparison;
-    struct loop *loop = r->ps->owner->loop;
     struct compare_order next;
     int64_t wait_ns;
 
@@ -324,7 +332,7 @@ static void advance_comparison(struct repair_round *r)
         else
             begin_compare(r, next);
     } else if (wait_ns >= NS_PER_MS) {
-        timer_set(loop, &c->pause, loop_now(loop) + (wait_ns < PAUSE_MAX_NS ? wait_ns : PAUSE_MAX_NS));
+        pause_comparison(r, wait_ns, on_pause_ended);
     } else if (log_compare_needs_piece(&c->compare)) {
         ask_for_piece(r, p);
     } else if (store_task_may_start(p->open)) {
@@ -332,7 +340,7 @@ static void advance_comparison(struct repair_round *r)
         round_start_task(
             r, (struct store_task){.task = log_compare_step(&c->compare, p->log), .done = on_step_done});
     } else if (c->n_busy_pauses++ < BUSY_PAUSES_MAX) {
-        timer_set(loop, &c->pause, loop_now(loop) + PAUSE_MAX_NS);
+        pause_comparison(r, PAUSE_MAX_NS, on_pause_ended);
     } else {
         r->result.was_rewritten = true; /* only a compaction takes that long */
         round_postpone(r);
@@ -407,6 +415,22 @@ static void ask_next_replica_for_start(struct repair_round *r, struct partition 
         round_postpone(r);
 }
 
+/* The first batches don't wait for the throttle. As a rule, they already show a loss. */
+static void ask_for_start_piece(struct timer *pause)
+{
+    struct repair_round *r = container_of(pause, struct repair_round, comparison.pause);
+    int64_t wait_ns;
+
+    if (!partition_or_end(r))
+        return;
+    wait_ns = charge_throttle(r, r->partition);
+    if (wait_ns >= NS_PER_MS && last_opinion(r)->expired_below > last_opinion(r)->facts.start)
+        pause_comparison(r, wait_ns, ask_for_start_piece);
+    else
+        ask_replica(r, (struct replica_query){.offset = r->comparison.asked_offset, .max_bytes = PIECE_BYTES},
+                    on_start_piece);
+}
+
 static void on_start_piece(struct replica_reader *reader)
 {
     struct repair_round *r = container_of(reader, struct repair_round, reader);
@@ -414,10 +438,10 @@ static void on_start_piece(struct replica_reader *reader)
 
     if (!partition_or_end(r))
         return;
+    c->compare.bytes_read += (int64_t)reader->piece.batches.len;
     if (take_facts(r) &&
         !comparison_vote_on_start(&c->known, last_opinion(r), &reader->piece, &c->asked_offset))
-        ask_replica(r, (struct replica_query){.offset = c->asked_offset, .max_bytes = PIECE_BYTES},
-                    on_start_piece);
+        ask_for_start_piece(&c->pause);
     else
         ask_next_replica_for_start(r, r->partition);
 }
@@ -454,8 +478,7 @@ void comparison_begin(struct repair_round *r)
                                        .expired_ms = find_expired_ms(r, p->log),
                                        .starts_within_segment = log_starts_within_segment(p->log)},
                              .is_start_right = !partition_doubts_start(p),
-                             .began_ms = partitions_now_ms(r->ps),
-                             .pause.fire = on_pause_ended};
+                             .began_ms = partitions_now_ms(r->ps)};
     list_init(&c->pause.link);
     describe_own_log(r, p);
     if (c->known.own.agrees && !c->is_start_right)

@@ -32,6 +32,8 @@ struct damaged_replica {
     bool is_waiting;
     enum log_reader reader; /* who has hurried the comparison */
     int64_t hurried_ms;
+    int64_t due_ms;       /* since when its round is queued or runs */
+    bool is_contradicted; /* as in struct round_result */
     enum standing standing;
     bool may_be_followed;  /* although it is unverified: partition_holds_back_followers() */
     int64_t contested_end; /* of the last comparison */
@@ -207,6 +209,12 @@ static void note_standing(struct damaged_replica *d, const struct round_result *
         d->standing = had_time ? result->standing : STANDING_OPEN;
 }
 
+static void set_contradicted(struct damaged_replica *d, bool is_contradicted)
+{
+    d->repairer->ps->owner->node->contradicted_replicas += is_contradicted - d->is_contradicted;
+    d->is_contradicted = is_contradicted;
+}
+
 static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result)
 {
     struct loop *loop = rr->ps->owner->loop;
@@ -225,6 +233,8 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     d->next.holds_compaction = result->was_rewritten;
     if (result->equal_below > d->next.equal_below && !is_damaged(d->partition))
         d->next.equal_below = result->equal_below;
+    if (result->was_judged || is_damaged(d->partition))
+        set_contradicted(d, result->is_contradicted);
     note_standing(d, result);
     note_waiting(d, result);
     if (result->was_compared)
@@ -260,6 +270,8 @@ static void schedule_round(struct damaged_replica *d)
     d->is_due_again = true;
     if (rr->is_stopping || d->running || !needs_round(d))
         return;
+    if (list_empty(&d->due))
+        d->due_ms = partitions_now_ms(rr->ps);
     list_remove(&d->due);
     list_add(&q->due, &d->due);
     if (!q->is_busy)
@@ -306,6 +318,7 @@ void repair_forget(struct partitions *ps, struct partition *p)
         d->running->replica = NULL;
     }
     report(d, REPLICA_WHOLE);
+    set_contradicted(d, false);
     list_remove(&d->due);
     backoff_reset(&d->backoff);
     heap_free(ps->heap, d);
@@ -440,9 +453,30 @@ static bool concerns_readers(const struct partition *p)
     return d->reader == READER_NONE || !repair_has_timed_out(d->repairer->ps, d->hurried_ms);
 }
 
+/* That a comparison takes long is no sign of damage. */
+static bool have_readers_waited_enough(const struct damaged_replica *d, int64_t since_ms)
+{
+    const struct partitions *ps = d->repairer->ps;
+
+    return !d->is_contradicted && !is_damaged(d->partition) &&
+           partitions_now_ms(ps) - since_ms >= config_int(ps->owner->config, C_log_verification_max_wait_ms);
+}
+
 bool partition_holds_back_readers(const struct partition *p)
 {
-    return concerns_readers(p) && p->damaged->standing == STANDING_OPEN;
+    const struct damaged_replica *d = p->damaged;
+
+    return concerns_readers(p) && d->standing == STANDING_OPEN &&
+           (d->reader == READER_NONE || !have_readers_waited_enough(d, d->hurried_ms));
+}
+
+bool partition_withholds_start(const struct partition *p)
+{
+    const struct damaged_replica *d = p->damaged;
+    const bool is_vote_pending =
+        d && (d->running || !list_empty(&d->due)) && d->backoff.failures < AGREEMENT_ROUNDS;
+
+    return partition_doubts_start(p) && !(is_vote_pending && have_readers_waited_enough(d, d->due_ms));
 }
 
 bool partition_is_hurried(const struct partition *p)

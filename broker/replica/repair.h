@@ -51,10 +51,13 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 enum log_reader { READER_NONE, READER_CONSUMER, READER_COORDINATOR };
 
 /* True while no reader should rely on the log being complete: until it is confirmed, or the replicas that run can't decide. A reader calls
- * the second function, which lets the comparison go first and without a throttle. Both end log.verification.timeout.ms after that. */
+ * the second function, which lets the comparison go first for log.verification.timeout.ms. Readers wait that long only if a replica has
+ * contradicted the log, and otherwise for log.verification.max.wait.ms. */
 bool partition_holds_back_readers(const struct partition *p);
 void partition_hurry_comparison(struct partition *p, enum log_reader reader);
 bool partition_is_hurried(const struct partition *p);
+/* partition_doubts_start() for readers. They wait for replicas that are down, but only log.verification.max.wait.ms for a slow vote. */
+bool partition_withholds_start(const struct partition *p);
 /* How often the other replicas have refuted the log. What was read before that may be wrong or incomplete. */
 uint32_t partition_refutations(const struct partition *p);
 bool partition_may_be_refuted(const struct partition *p);

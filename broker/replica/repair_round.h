@@ -55,6 +55,7 @@ struct round_result {
     bool is_confirmed;  /* the start and the records are right */
     bool was_rewritten; /* a log, while it was compared */
     bool needs_all_replicas;
+    bool was_judged, is_contradicted; /* its records; by a replica, and nothing has decided between them */
     int64_t equal_below;
     bool was_compared; /* the running replicas have had time to answer, and none is against a batch */
     enum standing standing;

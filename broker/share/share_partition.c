@@ -194,7 +194,7 @@ static enum err choose_start_offset(struct share_partition *sp, struct partition
     struct offset_reset reset = sp->key.group->settings.reset;
     struct log_at at = {.offset = reset.to == RESET_TO_EARLIEST ? log_start(partition_log(p)) : -1};
 
-    if (partition_doubts_start(p) || (at.offset < 0 && !replication_hw_known(partition_replication(p))))
+    if (partition_withholds_start(p) || (at.offset < 0 && !replication_hw_known(partition_replication(p))))
         return E_OK;
     if (reset.to == RESET_BY_DURATION) {
         int64_t since = io_wall_ms(sp->all->owner->node->io) - reset.ago_ms;
@@ -219,7 +219,7 @@ static int64_t readable_end(const struct share_partition *sp, const struct parti
     int64_t end = sp->key.group->settings.reads_committed ? partition_last_stable(p) : partition_hw(p);
 
     if (sp->phase != SHARE_ACTIVE || partition_awaits_first_flush(p) ||
-        (f->start < log_start(partition_log(p)) && partition_doubts_start(p)))
+        (f->start < log_start(partition_log(p)) && partition_withholds_start(p)))
         return 0;
     return f->end < end && f->ranges.n > FEW_RANGES && !shares_may_grow(sp->all, sp->key.group->id) ? f->end
                                                                                                     : end;

@@ -116,7 +116,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has set aside possibly acknowledged records that their partitions no longer have (weir status names them)"
-          action: "They are in the files weir-set-aside.committed.* of the log directories, named after their partitions, until log.set.aside.retention.ms is over: read them with weir dump, produce again what you need, and then move or remove the files, which ends this alarm."
+          action: "They are in the files weir-set-aside.committed.* of the log directories, named after their partitions, until log.set.aside.retention.ms is over: read them with weir dump; a bad disk may have put another partition's records there, so produce again only those that belong and are missing; then move or remove the files, which ends this alarm."
 
       - alert: WeirRepairWaits
         expr: weir_replicas_in_repair > 0

@@ -102,7 +102,7 @@ static enum err consumer_read(const struct fetch_read *read)
     bool in_log = part->offset >= part->log_start && part->offset <= log_end(partition_log(p));
     enum err err;
 
-    if (part->offset < part->log_start && partition_doubts_start(p))
+    if (part->offset < part->log_start && partition_withholds_start(p))
         return E_KAFKA_STORAGE_ERROR; /* clients retry */
     if (part->last_fetched_epoch >= 0) {
         const struct epoch_end end = partition_epoch_end(p, part->last_fetched_epoch);

@@ -5,6 +5,7 @@
 #include "broker/replica/partitions.h"
 #include "broker/replica/timestamp_search.h"
 
+#include "broker/replica/repair.h"
 #include "proto_gen.h"
 
 /* ---- ListOffsets ---- */
@@ -62,7 +63,8 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
     const enum err retry = version >= 5 ? E_OFFSET_NOT_AVAILABLE : E_LEADER_NOT_AVAILABLE;
     enum err err = E_OK, not_known = E_OK;
 
-    if (part->timestamp != LATEST && partition_doubts_start(p))
+    if (part->timestamp != LATEST &&
+        (l->is_for_follower ? partition_doubts_start(p) : partition_withholds_start(p)))
         return retry;
     if (l->is_for_follower)
         end = log_end(partition_log(p));

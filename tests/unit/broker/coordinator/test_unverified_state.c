@@ -179,13 +179,13 @@ TEST(unverified_state, a_refuted_state_is_loaded_again)
     three_nodes_drop(&w);
 }
 
-/* No coordinator answers without its offsets, even if slow disks of the others draw the comparison out. */
+/* If the operator wants that, no coordinator answers without its offsets, even if slow disks of the others draw the comparison out. */
 TEST(unverified_state, a_coordinator_waits_for_a_slow_comparison)
 {
     for (int bad = 0; bad < N; bad++) {
         struct three_nodes w;
 
-        commit_offsets(&w, "log.scrub.io.max.bytes.per.second=1");
+        commit_offsets(&w, "log.verification.max.wait.ms=3600000");
         for (int i = 1; i <= N; i++)
             sim_partition_port(w.sim, i, N, WEIR_NODE_PORT);
         upgrade_with_lost_segment(&w, bad);
@@ -201,6 +201,28 @@ TEST(unverified_state, a_coordinator_waits_for_a_slow_comparison)
             sim_disk_slow(w.sim, i, NULL, 0, 0);
         three_nodes_drop(&w);
     }
+}
+
+/* By default a coordinator waits only for seconds, however long the comparison takes. */
+TEST(unverified_state, a_slow_comparison_stalls_no_coordinator)
+{
+    struct three_nodes w;
+
+    commit_offsets(&w, "log.scrub.io.max.bytes.per.second=1");
+    for (int i = 1; i <= N; i++)
+        sim_partition_port(w.sim, i, N, WEIR_NODE_PORT);
+    stop_and_remove_manifests(&w);
+    start_all(&w);
+    for (int i = 1; i <= N; i++) {
+        sim_cache_drop(w.sim, i, FOLDER);
+        if (i != offsets_partition(&w, 0)->leader)
+            sim_disk_slow(w.sim, i, FOLDER, 4 * NS_PER_S, SIM_FOREVER);
+    }
+    connect_brokers(&w);
+    CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS / 10), OFFSET);
+    for (int i = 1; i <= N; i++)
+        sim_disk_slow(w.sim, i, NULL, 0, 0);
+    three_nodes_drop(&w);
 }
 
 /* After a kill, the slow comparison of another log's tail doesn't hold a coordinator up. */

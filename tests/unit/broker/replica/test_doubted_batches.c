@@ -12,12 +12,14 @@ struct cluster {
     struct three_nodes nodes;
     struct uuid topic;
     int n_replicas;
+    int64_t judged_end; /* digests ignore later offsets */
 };
 
 static void cluster_init(struct cluster *c, int n_replicas, const char *policy)
 {
     three_nodes_init(&c->nodes, 1);
     c->n_replicas = n_replicas;
+    c->judged_end = INT64_MAX;
     c->topic = three_nodes_topic(&c->nodes, 1, n_replicas, "message.timestamp.type", "LogAppendTime");
     three_nodes_set(&c->nodes, "cleanup.policy", policy);
 }
@@ -79,6 +81,7 @@ struct digest {
     struct sim *sim;
     int node;
     const char *prefix;
+    int64_t end;
     uint32_t sum;
 };
 
@@ -93,13 +96,13 @@ static void add_file(void *arg, const char *path, bool is_dir, int64_t size)
         return;
     CHECK_OK(sim_file_read(d->sim, d->node, path, 0, bytes, sizeof(bytes), &rest.len));
     while (!batch_next(&rest, &v))
-        d->sum += v.count > 0 ? crc32c(0, v.p, v.len) : 0;
+        d->sum += v.count > 0 && v.base_offset < d->end ? crc32c(0, v.p, v.len) : 0;
 }
 
 /* Of the records in some files of node i, wherever it has rolled. */
 static uint32_t digest_files(struct cluster *c, int i, const char *prefix)
 {
-    struct digest d = {.sim = c->nodes.sim, .node = i + 1, .prefix = prefix};
+    struct digest d = {.sim = c->nodes.sim, .node = i + 1, .prefix = prefix, .end = c->judged_end};
 
     sim_files(d.sim, d.node, "/data/0", add_file, &d);
     return d.sum;
@@ -361,4 +364,98 @@ TEST(doubted_batches, a_lagging_follower_gets_the_committed_batches)
     put_foreign_batches(&c, 2, 3);
     start_nodes(&c, "2");
     check_all_have_and_drop(&c, good);
+}
+
+static bool reports_difference(struct cluster *c)
+{
+    struct NodeStatusRequest *in = wire_in(&c->nodes.requests[0], API_NodeStatus);
+    const struct NodeStatusResponse *out;
+
+    in->node_id = 1;
+    in->brief = true;
+    out = three_nodes_request(&c->nodes, 0, in);
+    return out->replicas_differ;
+}
+
+/* The operator learns of two tails that differ, for as long as the replica that can decide is down. */
+TEST_EACH(doubted_batches, an_open_dispute_is_reported, policies)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, *row);
+    three_nodes_set(&c.nodes, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 1, 3);
+    start_nodes(&c, "01");
+    CHECK(sim_call(c.nodes.sim, c.nodes.client, LOOP_NET, three_nodes_client_dial, &c.nodes));
+    three_nodes_run(&c.nodes, 1000);
+    CHECK(reports_difference(&c));
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_not_confirmed), 1);
+    start_nodes(&c, "2");
+    CHECK(!reports_difference(&c));
+    check_all_have_and_drop(&c, good);
+}
+
+/* Node 0 keeps its first batch. The others get this key, and move beyond the end of all replicas. */
+static void put_foreign_batches_after_gap(struct cluster *c, char key)
+{
+    enum { GAP = 10 };
+    uint8_t bytes[SEGMENT_BYTES];
+    struct slice all = slice_of(bytes, 0);
+    struct batch_view v;
+
+    CHECK_OK(sim_file_read(c->nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &all.len));
+    for (struct slice rest = all; !batch_next(&rest, &v);) {
+        if (v.base_offset == 0)
+            continue;
+        put_be64(v.p, (uint64_t)v.base_offset + GAP);
+        *(char *)memrchr(v.p, 'k', v.len) = key;
+        update_crc(v.p, v.len);
+    }
+    CHECK_OK(sim_file_put(c->nodes.sim, 1, SEGMENT, bytes, all.len));
+}
+
+static const struct {
+    int n_unverified;
+    enum { THIRD_RETURNS, THIRD_IS_LATE, THIRD_LAGS } third;
+    char key;
+} gaps[] = {{1, THIRD_RETURNS, 'j'}, {1, THIRD_IS_LATE, 'j'}, {1, THIRD_LAGS, 'j'},
+            {N, THIRD_RETURNS, 'j'}, {N, THIRD_IS_LATE, 'j'}, {N, THIRD_LAGS, 'j'},
+            {1, THIRD_RETURNS, 'k'}, {1, THIRD_IS_LATE, 'k'}, {1, THIRD_LAGS, 'k'},
+            {N, THIRD_RETURNS, 'k'}, {N, THIRD_IS_LATE, 'k'}, {N, THIRD_LAGS, 'k'}};
+
+/* A compacted log without a manifest wins an election by foreign batches after a gap. The records in that gap stay, even if a
+ * replica that lags copies the gap. Then the operator decides, unless the batches have replaced their keys. */
+TEST_EACH(doubted_batches, a_foreign_gap_removes_no_record, gaps)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "compact");
+    three_nodes_set(&c.nodes, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    produce(&c, 1);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    stop_nodes(&c, row->third == THIRD_LAGS ? "2" : "");
+    produce(&c, 2);
+    c.judged_end = 3;
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, row->third == THIRD_LAGS ? "01" : "012");
+    put_foreign_batches_after_gap(&c, row->key);
+    for (int i = 0; i < row->n_unverified; i++)
+        three_nodes_remove_files(&c.nodes, i, "weir-manifest");
+    start_nodes(&c, row->third == THIRD_IS_LATE ? "01" : "012");
+    start_nodes(&c, row->third == THIRD_IS_LATE ? "2" : "");
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    if (row->third != THIRD_LAGS) {
+        check_all_have_and_drop(&c, good);
+        return;
+    }
+    CHECK_EQ(digest_files(&c, 1, FOLDER), good);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_disputed), row->key != 'k');
+    three_nodes_drop(&c.nodes);
 }

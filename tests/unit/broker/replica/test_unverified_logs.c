@@ -305,6 +305,35 @@ TEST(unverified_logs, nobody_takes_a_start_that_is_not_confirmed)
     three_nodes_drop(&w);
 }
 
+/* Retention has gone further on the leader than on its follower. The throttle draws the proof of that out, but consumers go on. */
+TEST(unverified_logs, a_slow_vote_on_the_start_stalls_no_consumer)
+{
+    const char *const settings[] = {"log.repair.io.max.bytes.per.second=1",
+                                    "log.retention.check.interval.ms=86400000"};
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init_with(&w, 1, settings, 2);
+    topic = three_nodes_topic(&w, 1, 2, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    three_nodes_set(&w, "retention.ms", "1000");
+    for (int i = 0; i < SEGMENTS; i++) {
+        three_nodes_produce(&w, 0, topic, 0, 1);
+        three_nodes_run(&w, 2000);
+    }
+    stop_node(&w, 1);
+    stop_node(&w, 0);
+    stop_node(&w, 2);
+    three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000000.");
+    three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000001.");
+    three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000002.");
+    three_nodes_remove_files(&w, 0, "log-start-offset-checkpoint");
+    start_without_manifests(&w);
+    CHECK(!is_verified(&w, 0));
+    CHECK_EQ(list_earliest(&w)->offset, SEGMENTS - 1);
+    three_nodes_drop(&w);
+}
+
 /* Node 0 is killed with a batch at offset 1 that only it has. The others commit theirs in epoch 1. Returns the position of both. */
 static int64_t diverge(struct three_nodes *w)
 {

@@ -243,7 +243,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
     bool awaits_replica = false, has_damaged = false, can_fill_gap = false;
-    bool is_refuted = false, may_lack_records = false;
+    bool is_refuted = false, is_unsure = false;
     int n_firm_objections = 0;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
@@ -252,7 +252,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         awaits_replica |= is_awaited(c, o);
         v.has_silent |= o->vote == VOTE_SILENT;
         has_damaged |= o->facts.is_damaged;
-        may_lack_records |= o->differs_by_gap || (o->vote == VOTE_UNSURE && !o->facts.is_damaged);
+        is_unsure |= o->vote == VOTE_UNSURE && !o->facts.is_damaged;
         if (o->vote == VOTE_AGAINST || o->vote == VOTE_UNSURE)
             v.contested_end = higher(v.contested_end, known_end(o));
         if (o->vote != VOTE_AGAINST || o->difference.first < c->equal_below)
@@ -261,7 +261,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         if (!is_refuted)
             v.wrong = o->difference;
         is_refuted |= is_refuted_by(o);
-        n_firm_objections += !replica_doubts(&o->facts, o->cause);
+        n_firm_objections += o->differs_by_gap || !replica_doubts(&o->facts, o->cause);
         v.has_objection = true;
     }
     if (c->gap.first < c->gap.end &&
@@ -271,7 +271,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->final_gap};
     if (is_refuted || (n_firm_objections >= 2 && may_be_outvoted(c)))
         v.kind = VERDICT_WRONG;
-    else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && !may_lack_records &&
+    else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && !is_unsure &&
              (!awaits_replica || c->has_timed_out))
         v.kind = VERDICT_RIGHT;
     else if (v.has_objection && !v.has_silent && !c->awaits_agreement)

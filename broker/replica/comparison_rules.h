@@ -12,8 +12,7 @@
  *
  * Two replicas that doubt the same batches (log/damage/doubt.h) may have them from the same disk. So rule 1 doesn't hold for those:
  *  5. The doubt ends if an equal replica vouches for them, or if all replicas have answered and none differs. An unverified log that is
- *     confirmed by doubted batches takes over the doubt. But not while a replica may have records in a gap of it: that gap
- *     would win by rule 6.
+ *     confirmed by doubted batches takes over the doubt. Against a gap in it, even doubted batches count in full.
  *  6. If they differ and nobody vouches, the majority ends its doubt, and rule 2 replaces the rest. A follower that equals the leader may
  *     have copied it, and leaves that to the leader. A tie can't be decided, so the leader wins: clients may have read its version.
  *

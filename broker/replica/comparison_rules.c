@@ -271,8 +271,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->final_gap};
     if (is_refuted || (n_firm_objections >= 2 && may_be_outvoted(c)))
         v.kind = VERDICT_WRONG;
-    else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && !is_unsure &&
-             (!awaits_replica || c->has_timed_out))
+    else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && !is_unsure && !awaits_replica)
         v.kind = VERDICT_RIGHT;
     else if (v.has_objection && !v.has_silent && !c->awaits_agreement)
         v.kind = VERDICT_DISPUTED;

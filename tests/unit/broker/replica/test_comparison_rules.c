@@ -173,3 +173,16 @@ TEST(comparison_rules, a_compacted_log_catches_up_first)
     done.result = COMPARE_DIFFERS;
     CHECK(comparison_vote_on_records(&c, &o, &done, &next) && o.vote == VOTE_UNSURE);
 }
+
+/* A log's own copy doesn't confirm it, however long the third replica is down. That one may have the only right records. */
+TEST(comparison_rules, no_timeout_lets_a_copy_confirm_its_original)
+{
+    struct opinion others[] = {opinion_of_letter('s'), opinion_of_letter('-')};
+    const struct comparison_case c = {
+        .own.end = END, .others = others, .n_others = 2, .has_timed_out = true, .offsets = {1, END}};
+
+    others[0].facts.doubted = c.offsets;
+    CHECK(comparison_judge_records(&c).kind == VERDICT_OPEN);
+    others[1] = opinion_of_letter('b');
+    CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
+}

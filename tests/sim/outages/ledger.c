@@ -299,7 +299,8 @@ static void note_tears(struct ledger *l, struct account *a, int node)
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 
-        if (e->seen == l->pass || e->forged_on)
+        /* The original of a move may be back, and have deleted more than its copy. */
+        if (e->seen == l->pass || e->forged_on || (a->replicas[node].has_two_logs && may_be_deleted(l, a, e)))
             continue;
         /* A node may also have written its copy into a file that a fault had removed. */
         if (!(e->holders & NODE_BIT(node)) &&

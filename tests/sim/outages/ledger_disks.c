@@ -160,6 +160,7 @@ void ledger_see_replica(struct ledger *l, struct account *a, int node, bool afte
         if (path_ends_with(path, "-future"))
             copy_dir = arena_str(&l->scratch, slice_of(path, (size_t)(strrchr(path, '/') - path)));
     }
+    a->replicas[node].has_two_logs = folders > 1 && copy_dir;
     for (int i = 0; i < files.n; i++) {
         const char *path = files.v[i].path;
 

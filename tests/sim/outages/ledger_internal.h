@@ -42,6 +42,7 @@ struct replica {
     bool has_logged_set_aside;
     /* The two files that name its topic, and whether faults have hit them in this turn. */
     uint64_t id_hash, manifest_hash;
+    bool has_two_logs; /* a move is about to end, or a power cut has undone its end */
     bool has_lost_id, has_lost_manifest;
 };
 

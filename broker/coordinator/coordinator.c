@@ -4,7 +4,7 @@
 #include "base/time.h"
 #include "base/trace.h"
 #include "broker/coordinator/calls.h"
-#include "broker/replica/repair.h"
+#include "broker/replica/repair/repair.h"
 #include "broker/step/java_hash.h"
 #include "broker/storage/store.h"
 

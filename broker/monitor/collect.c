@@ -10,7 +10,7 @@
 #include "broker/net/net.h"
 #include "broker/registration/ailment_reports.h"
 #include "broker/replica/partitions.h"
-#include "broker/replica/repair.h"
+#include "broker/replica/repair/repair.h"
 #include "broker/storage/scrubber.h"
 #include "broker/storage/store.h"
 #include <stdio.h>

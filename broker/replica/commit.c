@@ -5,7 +5,7 @@
  *
  * The pool does the flush (storage/flush.h). replication.h decides how far the high watermark rises. */
 #include "broker/replica/partitions_internal.h"
-#include "broker/replica/repair.h"
+#include "broker/replica/repair/repair.h"
 #include "log/digests.h"
 
 /* ---- the append ---- */

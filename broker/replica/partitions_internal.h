@@ -7,7 +7,7 @@
 #include "broker/replica/fetcher.h"
 #include "broker/replica/follower.h"
 #include "broker/replica/partitions.h"
-#include "broker/replica/repair.h"
+#include "broker/replica/repair/repair.h"
 #include "broker/replica/watchers.h"
 #include "broker/storage/store.h"
 

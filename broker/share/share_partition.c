@@ -3,7 +3,7 @@
  *
  * Every event ends in share_partition_advance(), which decides the next step from the present state alone. Nothing is ever rolled back: if
  * a call to the coordinator fails, or the leader epoch changes, the share partition is unloaded, and the next request loads it again. */
-#include "broker/replica/repair.h"
+#include "broker/replica/repair/repair.h"
 #include "broker/share/shares_internal.h"
 
 enum {

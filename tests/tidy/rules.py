@@ -22,7 +22,7 @@ BROKER_PARTS = {
 BROKER_ORDER = [folder for folders in BROKER_PARTS.values() for folder in folders]
 BROKER_PART_OF = {folder: part for part, folders in BROKER_PARTS.items() for folder in folders}
 # Folders in which a struct's fields may be marked as one file's own.
-OWNED = ("quorum", "broker/replica", "broker/storage")
+OWNED = ("quorum", "broker/replica", "broker/replica/repair", "broker/storage")
 # The same inside tools/. The files directly in tools/ stand above all of them.
 TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata migrate lab sql ui console".split()
 SQL_ORDER = "common syntax tables continuous writing engine".split()
@@ -198,7 +198,7 @@ def check_owners(root, files):
     """Only NAME.c uses the fields of struct NAME that stand below "NAME.c's own". Other files call that struct NAME, too."""
     for header in (p for p in sources(files) if os.path.dirname(p) in OWNED):
         directory = os.path.dirname(header)
-        folder = [p for p in sources(files) if os.path.dirname(p) == directory]
+        folder = [p for p in sources(files) if p.startswith(f"{directory}/")]
         for module, section in re.findall(r"/\* ---- (\w+)\.c's own ---- \*/(.*?)\n};", read(root, header), re.S):
             names = "|".join(re.findall(r"(\w+)\s*(?:\[\w+\])?[,;]", re.sub(r"/\*.*?\*/", "", section, flags=re.S)))
             for p in folder:

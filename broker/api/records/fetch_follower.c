@@ -5,7 +5,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/records/fetch_part.h"
 #include "broker/node/lost_brokers.h"
-#include "broker/replica/repair.h"
+#include "broker/replica/repair/repair.h"
 #include "broker/storage/throttle.h"
 #include "log/clean/purges.h"
 

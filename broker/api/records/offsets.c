@@ -5,7 +5,7 @@
 #include "broker/replica/partitions.h"
 #include "broker/replica/timestamp_search.h"
 
-#include "broker/replica/repair.h"
+#include "broker/replica/repair/repair.h"
 #include "proto_gen.h"
 
 /* ---- ListOffsets ---- */

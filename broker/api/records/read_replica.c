@@ -1,4 +1,4 @@
-/* ReadReplica: another broker repairs or verifies its replica (replica/repair.h). The response describes Offset … EndOffset:
+/* ReadReplica: another broker repairs or verifies its replica (replica/repair/repair.h). The response describes Offset … EndOffset:
  *
  *     IsLacking        this replica doesn't have these offsets: they are damaged, deleted or beyond its end
  *     Records          otherwise, all batches that it has there. Their CRCs and headers were checked just now, and a wrong one is noted
@@ -11,7 +11,7 @@
  * CompactedBelow. OFFSET_NOT_AVAILABLE: the offset isn't committed, or this follower hasn't compared its log with the leader's yet. */
 #include "broker/api/handlers.h"
 #include "broker/replica/partitions.h"
-#include "broker/replica/repair.h"
+#include "broker/replica/repair/repair.h"
 #include "broker/replica/scatter.h"
 #include "broker/storage/store.h"
 #include "log/damage/compare.h"

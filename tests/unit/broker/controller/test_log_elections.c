@@ -1,6 +1,6 @@
 /* Three whole nodes, and a partition on two of them that loses its ISR. tests/unit/metadata/test_election.c tests the rules. */
 #include "broker/replica/partitions.h"
-#include "broker/replica/repair.h"
+#include "broker/replica/repair/repair.h"
 #include "metadata/features.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

@@ -1,5 +1,5 @@
 /* Tests the decisions about unverified logs. */
-#include "broker/replica/comparison_rules.h"
+#include "broker/replica/repair/comparison_rules.h"
 #include "tests/check.h"
 
 enum subject { START, RECORDS, GAP, PURGE };

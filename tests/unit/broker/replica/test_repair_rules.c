@@ -1,5 +1,5 @@
 /* Tests the decisions about repairs. */
-#include "broker/replica/repair_rules.h"
+#include "broker/replica/repair/repair_rules.h"
 #include "tests/check.h"
 
 enum { FACT_BITS = 6 };

@@ -8,8 +8,8 @@
  * Order:  exactly one read, job or task is under way, but a task may wait for a read. A new leader epoch ends the round.
  * Memory: embedded in its owner, who runs one round at a time. */
 #pragma once
-#include "broker/replica/comparison.h"
-#include "broker/replica/replica_reader.h"
+#include "broker/replica/repair/comparison.h"
+#include "broker/replica/repair/replica_reader.h"
 #include "broker/replica/replication.h"
 #include "broker/storage/tasks.h"
 

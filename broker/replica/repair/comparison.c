@@ -1,6 +1,6 @@
 #include "base/cover.h"
 #include "broker/replica/partitions_internal.h"
-#include "broker/replica/repair_round.h"
+#include "broker/replica/repair/repair_round.h"
 #include "broker/storage/throttle.h"
 #include "log/clean/purges.h"
 #include "log/damage/doubt.h"

@@ -6,7 +6,7 @@
  * Memory: one response, until the next read or replica_reader_release(). */
 #pragma once
 #include "broker/peer/channel.h"
-#include "broker/replica/repair_rules.h"
+#include "broker/replica/repair/repair_rules.h"
 
 struct partition;
 struct partitions;

@@ -19,7 +19,7 @@
  * Two replicas on intact disks may have missed the same tombstone (log/clean/purges.h):
  *  7. Such a log is right by rule 1 only if a verified replica equals it, or if there is none that could. */
 #pragma once
-#include "broker/replica/repair_rules.h"
+#include "broker/replica/repair/repair_rules.h"
 #include "log/damage/compare.h"
 
 enum vote {

@@ -1,4 +1,4 @@
-#include "broker/replica/repair_round.h"
+#include "broker/replica/repair/repair_round.h"
 #include "base/cover.h"
 #include "broker/replica/partitions_internal.h"
 #include "broker/storage/throttle.h"

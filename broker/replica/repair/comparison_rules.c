@@ -1,4 +1,4 @@
-#include "broker/replica/comparison_rules.h"
+#include "broker/replica/repair/comparison_rules.h"
 #include "base/check.h"
 #include "base/cover.h"
 

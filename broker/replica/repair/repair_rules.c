@@ -1,4 +1,4 @@
-#include "broker/replica/repair_rules.h"
+#include "broker/replica/repair/repair_rules.h"
 #include "base/check.h"
 #include "base/cover.h"
 

@@ -1,4 +1,4 @@
-#include "broker/replica/replica_reader.h"
+#include "broker/replica/repair/replica_reader.h"
 #include "broker/replica/partitions_internal.h"
 #include "proto_gen.h"
 

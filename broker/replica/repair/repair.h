@@ -13,7 +13,7 @@
  * Memory: a small struct for each such replica, and a round for each of six queues. */
 #pragma once
 #include "base/io.h"
-#include "broker/replica/repair_rules.h"
+#include "broker/replica/repair/repair_rules.h"
 
 struct partition;
 struct partitions;

@@ -9,7 +9,7 @@
  * Loop:   the partitions'.
  * Order:  exactly one read, task, job or pause is under way. */
 #pragma once
-#include "broker/replica/comparison_rules.h"
+#include "broker/replica/repair/comparison_rules.h"
 #include "broker/replica/replication.h"
 #include "log/damage/gaps.h"
 

@@ -31,7 +31,7 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
     o->epoch = log->n > 0 ? log->v[log->n - 1].epoch : d->newest.epoch;
     if (o->epoch < o->state.epoch)
         o->epoch = o->state.epoch;
-    o->log_start = log_start(d->log);
+    o->log_start = quorum_files_log_start(d);
     return E_OK;
 }
 

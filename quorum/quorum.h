@@ -180,7 +180,8 @@ struct quorum_read {
     struct snapshot_id snapshot;
     /* out */
     enum err err;
-    struct log_range range; /* the caller must drop it */
+    struct log_range range; /* of a snapshot; the caller must drop it */
+    struct bytes batches;   /* of the log; the caller must drop them */
     int64_t log_start, committed, size;
     bool needs_snapshot;   /* with `truncates`: the two logs can agree only before the start of this one */
     bool diverges;         /* this log has a different batch before `offset` */

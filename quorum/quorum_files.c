@@ -110,9 +110,18 @@ static enum err save_log_end_offset(struct quorum_files *d, int64_t at)
     return quorum_files_record_error(d, err, "writing " END_FILE);
 }
 
+static enum err save_stored_batches(struct quorum_files *d, bool sync)
+{
+    if (d->err)
+        return d->err;
+    return quorum_files_record_error(d, stored_batches_save(&d->stored, d->path, sync),
+                                     "writing " STORED_BATCHES_FILE);
+}
+
 void quorum_files_sync_end(struct quorum_files *d)
 {
-    const enum err err = d->err || d->reached <= 0 ? E_OK : end_file_write(d, d->reached, true);
+    const enum err err =
+        save_stored_batches(d, true) || d->reached <= 0 ? E_OK : end_file_write(d, d->reached, true);
 
     (void)!quorum_files_record_error(d, err == E_FULL ? E_OK : err, "syncing " END_FILE);
 }
@@ -121,22 +130,40 @@ void quorum_files_sync_end(struct quorum_files *d)
 
 enum { READ_BYTES = 1 << 20 };
 
+/* Reads into memory, where the disk can't change the batches after they are confirmed. Only a start reads beyond d->stored. */
+static enum err read_batches(struct quorum_files *d, int64_t offset, const struct log_limits *limits,
+                             struct bytes *out)
+{
+    struct log_range range;
+    enum err err = log_read(d->log, offset, limits, &range);
+
+    out->len = 0;
+    if (err || range.len == 0)
+        return err;
+    err = file_read(range.file, range.at, bytes_more(out, range.len), range.len, &out->len);
+    log_range_drop(&range);
+    if (err || !stored_batches_has(&d->stored, offset))
+        return err;
+    out->len = stored_batches_confirm(&d->stored, offset, bytes_slice(out));
+    if (out->len > 0)
+        return E_OK;
+    log_note_damage(d->log, (struct offset_range){offset, offset + 1});
+    return E_CORRUPT_MESSAGE;
+}
+
 /* Reads the next batches from the log and adds them to `out`. */
 static enum err read_more_entries(struct quorum_files *d, struct entries *out, struct bytes *buf,
                                   int32_t epoch)
 {
     struct log_limits limits = {.up_to = log_end(d->log), .max_bytes = READ_BYTES, .min_one = true};
     int64_t at = entries_end(out);
-    struct log_range range;
-    enum err err = log_read(d->log, at, &limits, &range);
+    enum err err = read_batches(d, at, &limits, buf);
 
     if (err)
         return err;
-    buf->len = 0;
-    err = file_read(range.file, range.at, bytes_more(buf, range.len), range.len, &buf->len);
-    log_range_drop(&range);
-    if (!err)
-        err = entries_read(out, bytes_slice(buf), epoch);
+    if (!stored_batches_has(&d->stored, at))
+        stored_batches_add(&d->stored, bytes_slice(buf));
+    err = entries_read(out, bytes_slice(buf), epoch);
     if (entries_end(out) == at)
         return err == E_EOF ? E_CORRUPT_MESSAGE : err;
     return err == E_EOF || err == E_TRUNCATED ? E_OK : err; /* the last batch may continue after the range */
@@ -187,7 +214,8 @@ void quorum_files_init(struct quorum_files *d, struct io *io, const struct quoru
                                  .index_pages_max = INDEX_PAGES_MAX,
                                  .producer_expiration_ms = INT64_MAX};
 
-    *d = (struct quorum_files){.io = io, .settings = settings, .name = METADATA_LOG_NAME, .reached = -1};
+    *d = (struct quorum_files){
+        .io = io, .settings = settings, .name = METADATA_LOG_NAME, .reached = -1, .stored.io = io};
     d->path = path_join(io_heap(io), settings->dir, METADATA_LOG_NAME);
     d->codecs = codec_cache_new(io_heap(io));
     env.codecs = d->codecs;
@@ -344,6 +372,8 @@ static enum err open_log(struct quorum_files *d, const struct quorum_state *stat
         err = log_restart_at(d->log, from.recovery_point, io_wall_ms(d->io));
     if (!err && log_start(d->log) > from.recovery_point)
         err = E_OFFSET_OUT_OF_RANGE;
+    if (!err && !d->takes_over) /* a takeover replaces the log */
+        err = stored_batches_load(&d->stored, d->path, d->log, d->newest.offset);
     if (!err && d->reached > 0)
         err = rewrite_unsynced_batches(d);
     if (!err)
@@ -440,6 +470,7 @@ enum err quorum_files_append(struct quorum_files *d, struct slice bytes)
 
     if (d->err)
         return d->err;
+    stored_batches_add(&d->stored, bytes); /* first, because a full disk may take only some */
     err = log_append(d->log, &a);
     if (err == E_FULL && !d->on_reserve) { /* release the reserve and retry */
         quorum_files_check_reserve(d);
@@ -462,7 +493,7 @@ enum err quorum_files_sync(struct quorum_files *d)
     if (!d->err &&
         quorum_files_record_error(d, log_sync(&d->log, 1, LOG_SYNC_DATA), "syncing the metadata log"))
         log_truncate_unsynced(d->log);
-    return d->err ? d->err : save_log_end_offset(d, log_end(d->log));
+    return save_stored_batches(d, false) ? d->err : save_log_end_offset(d, log_end(d->log));
 }
 
 enum err quorum_files_truncate(struct quorum_files *d, int64_t offset)
@@ -522,6 +553,7 @@ static enum err prune_after_snapshot(struct quorum_files *d)
 
     d->newest = d->writer.id;
     d->snapshot_readers = 0;
+    stored_batches_forget_old(&d->stored, d->newest.offset);
     TRACE(d->io, metadata_snapshot_written, (long long)d->newest.offset, d->newest.epoch);
     err = metadata_snapshot_prune(d->io, d->path, METADATA_SNAPSHOT_KEPT, &oldest);
     if (!err && oldest > 0)
@@ -593,16 +625,25 @@ static bool has_tail_diverged(const struct log *log, struct quorum_read *r)
     return ours.epoch != r->last_epoch || ours.end < r->offset;
 }
 
-static enum err read_log(struct log *log, struct quorum_read *r)
+int64_t quorum_files_log_start(const struct quorum_files *d)
 {
+    const int64_t first = d->stored.n > 0 ? d->stored.v[0].offsets.first : log_end(d->log);
+
+    return first > log_start(d->log) ? first : log_start(d->log);
+}
+
+static enum err read_log(struct quorum_files *d, struct quorum_read *r)
+{
+    const struct log *log = d->log;
     struct log_limits limits = {.up_to = r->committed, .max_bytes = r->max_bytes, .min_one = true};
 
-    r->log_start = log_start(log);
+    r->log_start = quorum_files_log_start(d);
     r->end = log_end(log);
     r->diverges = r->truncates ? has_tail_diverged(log, r) : has_reader_diverged(log, r);
     if (r->diverges || (r->offset > r->committed && r->offset <= r->end))
         return E_OK;
-    return log_read(log, r->offset, &limits, &r->range);
+    return r->offset < r->log_start ? E_OFFSET_OUT_OF_RANGE
+                                    : read_batches(d, r->offset, &limits, &r->batches);
 }
 
 static enum err read_snapshot(struct quorum_files *d, struct quorum_read *r)
@@ -653,11 +694,13 @@ void quorum_files_read(struct quorum_files *d, struct quorum_read *r)
     if (r->is_snapshot && r->offset == 0 && d->newest.offset > 0 && r->snapshot.offset == d->newest.offset)
         check_snapshot_if_read_often(d);
     r->newest = d->newest;
-    r->err = r->is_snapshot ? read_snapshot(d, r) : read_log(d->log, r);
+    r->err = r->is_snapshot ? read_snapshot(d, r) : read_log(d, r);
     if (!r->err && r->range.len > 0)
         r->err = file_warm(r->range.file, r->range.at, r->range.len); /* the request's loop sends it */
-    if (r->err)
+    if (r->err) {
         log_range_drop(&r->range);
+        bytes_drop(&r->batches);
+    }
     if (r->err == E_KAFKA_STORAGE_ERROR || r->err == E_CORRUPT_MESSAGE)
         (void)!quorum_files_record_error(d, r->err, "reading the metadata log");
 }
@@ -681,6 +724,9 @@ enum err quorum_files_close(struct quorum_files *d)
             (end > 0 || d->reached > 0))
             (void)!save_log_end_offset(d, end); /* an error is in d->err */
     }
+    if (d->stored.file)
+        (void)!save_stored_batches(d, true);
+    stored_batches_drop(&d->stored);
     if (d->end_file)
         file_unref(d->end_file);
     ASSERT(!d->free_list.first);

@@ -7,6 +7,7 @@
  *         weir-quorum-state               epoch and vote (quorum_state.h)
  *         weir-*.next                     space for storing a vote on a full disk (quorum_state.h)
  *         weir-log-end                    how far the log was synced (quorum_files.c)
+ *         weir-log-batches                which batches it has (stored_batches.h)
  *
  * Kafka writes a file named quorum-state at each start (quorum_state.h). A directory in which Kafka wrote that file belongs to Kafka,
  * and weir changes none of its files. A controller refuses to start on it, until `weir migrate take-over` has run (takeover.h).
@@ -21,6 +22,7 @@
 #include "quorum/metadata_snapshot.h"
 #include "quorum/quorum.h"
 #include "quorum/quorum_state.h"
+#include "quorum/stored_batches.h"
 
 /* What a controller says of Kafka's log or snapshot if Kafka's quorum-state has been deleted. */
 #define KAFKA_STATE_MISSING                                                                                  \
@@ -46,6 +48,7 @@ struct quorum_files {
     bool takes_over; /* set before loading, to open Kafka's files (takeover_log.h) */
     bool lacks;      /* the log ends before `least` */
     enum kafka_state_owner kafka_state; /* who wrote the quorum-state that loading found */
+    struct stored_batches stored;
     struct free_list free_list;
     struct voters voters;
     struct snapshot_id newest; /* the newest snapshot; offset 0: none */
@@ -81,7 +84,8 @@ enum err quorum_files_append(struct quorum_files *d, struct slice bytes);
 /* Updates d->on_reserve. */
 void quorum_files_check_reserve(struct quorum_files *d);
 enum err quorum_files_sync(struct quorum_files *d);
-/* Makes weir-log-end durable. Beyond it, a start takes a zeroed sector for an incomplete append, and forgets the rest of the log. */
+/* Makes weir-log-batches and weir-log-end durable. Beyond that end, a start takes a zeroed sector for an incomplete append,
+ * and forgets the rest of the log. */
 void quorum_files_sync_end(struct quorum_files *d);
 enum err quorum_files_truncate(struct quorum_files *d, int64_t offset); /* durable when it returns */
 /* Gives the leader's snapshot, which was fetched completely, its final name, and restarts the log after it. */
@@ -92,6 +96,8 @@ enum err quorum_files_restart_log(struct quorum_files *d);
  * no error. */
 enum err quorum_files_snapshot_step(struct quorum_files *d, struct snapshot_id id, const struct image *image,
                                     const struct voters *voters, bool *more);
+/* The first offset that others can read. Nothing confirms the batches before it, so their readers get the snapshot. */
+int64_t quorum_files_log_start(const struct quorum_files *d);
 /* Reads a part of the committed log or of a snapshot. A storage error is kept. */
 void quorum_files_read(struct quorum_files *d, struct quorum_read *r);
 /* Syncs, closes and frees everything. Returns the first error of all. */

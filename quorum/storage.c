@@ -251,7 +251,7 @@ static void write_next_snapshot_part(struct msg *msg)
     }
     s->snapshot_good = !s->files.err && s->files.newest.offset == s->snapshot.id.offset;
     s->newest_bytes = s->files.writer.at;
-    s->snapshot_log_start = s->files.log ? log_start(s->files.log) : 0;
+    s->snapshot_log_start = s->files.log ? quorum_files_log_start(&s->files) : 0;
     report_failure(s);
     loop_return(msg);
 }
@@ -302,6 +302,7 @@ void storage_read(struct storage *s, struct quorum_read *r)
     r->owner = s;
     r->diverges = r->needs_snapshot = false;
     r->range = (struct log_range){0};
+    bytes_init(&r->batches, io_heap(s->env->io));
     loop_post(s->loop, &r->call, serve_read);
 }
 

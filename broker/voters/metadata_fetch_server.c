@@ -122,7 +122,7 @@ static bool try_fill_response(const struct observers *f, struct observer_fetch *
     bool empty = !r->err && x->offset == 0 && x->replica >= 0 && r->newest.offset > 0;
 
     if ((outside && x->offset < r->log_start) || empty || r->needs_snapshot) {
-        log_range_drop(&x->read.range);
+        bytes_drop(&x->read.batches);
         x->begins_later = r->newest.offset > x->offset || r->needs_snapshot;
         x->err = x->begins_later ? E_OK : E_OFFSET_OUT_OF_RANGE;
         return true;
@@ -130,7 +130,7 @@ static bool try_fill_response(const struct observers *f, struct observer_fetch *
     if (outside && quorum_view(f->quorum).leader != f->node->id)
         return false;
     x->err = r->err;
-    return r->err || r->diverges || r->range.len > 0;
+    return r->err || r->diverges || r->batches.len > 0;
 }
 
 static void read_log(struct observers *f, struct observer_fetch *x);
@@ -212,7 +212,7 @@ static void start_observer_fetch(struct msg *msg)
 
 void observers_fetch(struct loop *here, struct observer_fetch *x)
 {
-    x->read.range = (struct log_range){0};
+    bytes_init(&x->read.batches, io_heap(x->observers->node->io));
     x->begins_later = false;
     loop_call(here, x->observers->control, &x->msg, start_observer_fetch, fetch_deliver);
 }

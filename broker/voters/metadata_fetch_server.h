@@ -39,7 +39,7 @@ struct observer_fetch {
     enum err err;
     int32_t leader, epoch;
     bool begins_later; /* the log begins after `offset`: the observer must load the snapshot read.newest */
-    struct quorum_read read; /* the caller drops its range */
+    struct quorum_read read; /* the caller drops its batches */
     /* private */
     struct msg msg;
     struct list link;

@@ -341,6 +341,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     for (int i = 0; i < n; i++) {
         size_t size;
         uint8_t *p = stored_edited(files, i, n, slice_of(data + 1, len - 1), &size);
+        if ((data[0] & REPAIR) && strstr(files[i].path, STORED_BATCHES_FILE))
+            size = 0; /* it would keep the changed batches from being decoded */
         if ((data[0] & REPAIR) && (strstr(files[i].path, ".log") || strstr(files[i].path, ".checkpoint")))
             fuzz_batches_repair(p, size, 4);
         if ((data[0] & REPAIR_STATE) && strstr(files[i].path, "weir-quorum-state"))

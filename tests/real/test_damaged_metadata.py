@@ -95,4 +95,4 @@ def test_damaged_epoch_stops_a_voter(tmp_path):
     batch = middle_batch(segments(node)[0])
     flip_bit(batch.path, batch.at + EPOCH_AT)
     assert node.start(wait=False).wait() > 0
-    assert f"reading the metadata log at offset {batch.end} " in node.output()
+    assert f"reading the metadata log at offset {batch.first} " in node.output()

@@ -102,13 +102,10 @@ static void on_fetched(struct observer_fetch *x)
     } else if (!x->err && read->diverges) {
         out->diverging_epoch.epoch = read->ours_epoch;
         out->diverging_epoch.end_offset = read->ours_end;
-    } else if (!x->err && read->range.len > 0) {
-        struct part part = {.file = read->range.file, .at = read->range.at, .len = read->range.len};
-
-        out->records = request_attach_range(f->r, &part); /* takes over the reference */
-        read->range = (struct log_range){0};
+    } else if (!x->err && read->batches.len > 0) {
+        out->records = arena_copy(&f->r->arena, bytes_slice(&read->batches));
     }
-    log_range_drop(&read->range);
+    bytes_drop(&read->batches);
     request_respond(f->r);
 }
 

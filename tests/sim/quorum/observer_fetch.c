@@ -131,7 +131,7 @@ static void check(const struct fetch_read *x, struct fetched_body *b)
         b->has_result = false;
     } else {
         b->err = (int32_t)r->err;
-        b->has_result = r->err || r->diverges || r->range.len > 0;
+        b->has_result = r->err || r->diverges || r->batches.len > 0;
     }
 }
 
@@ -150,19 +150,14 @@ static void fetch_read_done(struct msg *call)
                              .epoch = view.epoch,
                              .diverges = r->diverges,
                              .votes = !view.failed && !view.observes};
-    uint8_t *bytes = heap_alloc(io_heap(n->io), r->range.len + 1);
-    size_t got = 0;
 
     check(x, &b);
     if (b.err == E_KAFKA_STORAGE_ERROR)
         b.votes = false;
-    if (!r->err && r->range.len > 0 && b.snapshot_offset < 0 &&
-        file_read(r->range.file, r->range.at, bytes, r->range.len, &got))
-        b.votes = false;
-    if (!r->err)
-        log_range_drop(&r->range);
-    (void)!qnet_send(&n->net, x->to, QKIND_FETCHED, slice_of(&b, sizeof(b)), slice_of(bytes, got));
-    heap_free(io_heap(n->io), bytes);
+    if (b.snapshot_offset >= 0)
+        r->batches.len = 0;
+    (void)!qnet_send(&n->net, x->to, QKIND_FETCHED, slice_of(&b, sizeof(b)), bytes_slice(&r->batches));
+    bytes_drop(&r->batches);
     heap_free(io_heap(n->io), x);
     qnode_read_over(n);
 }

@@ -1,8 +1,11 @@
 /* One node's metadata is put back to an earlier state, or damaged. The node catches up, or it stops. */
+#include "proto/bigend.h"
+#include "quorum/stored_batches.h"
 #include "tests/unit/quorum/saved_files.h"
 #include "tests/unit/quorum/voters_world.h"
 
-#define LOG_DIR VOTERS_DIR "/__cluster_metadata-0"
+#define LOG_DIR      VOTERS_DIR "/__cluster_metadata-0"
+#define BATCHES_FILE LOG_DIR "/" STORED_BATCHES_FILE
 enum { OBSERVER = 4, EPOCH_AT = 12 /* in a batch */ };
 
 static void begin(struct vworld *w, uint64_t seed, bool takes_snapshots)
@@ -209,5 +212,116 @@ TEST(bad_disk, a_log_that_has_vanished_is_missed_when_it_is_reopened)
     CHECK_EQ(vworld_change(&w, QUORUM_ADD, OBSERVER, 1, NULL), E_REQUEST_TIMED_OUT);
     CHECK_EQ(w.nodes[OBSERVER].failed, E_OFFSET_OUT_OF_RANGE);
     vworld_stop(&w, OBSERVER);
+    vworld_drop(&w);
+}
+
+/* ---- valid batches of another log ---- */
+
+/* Gives the batch at `offset` another timestamp and a valid CRC. It can still be replayed. */
+static void put_foreign_batch(struct vworld *w, int node, int64_t offset)
+{
+    enum { TIMESTAMP_LOW_AT = 34, CRC_AT = BATCH_CRC_FROM - 4 };
+    const struct saved_file *f = newest_file(w, node, ".log");
+    struct slice rest = f->bytes;
+    struct batch_view v;
+    uint8_t flips[4];
+
+    do
+        CHECK_OK(batch_next(&rest, &v));
+    while (v.last_offset < offset);
+    v.p[TIMESTAMP_LOW_AT] ^= 1;
+    put_be32(flips, v.crc ^ crc32c(0, v.p + BATCH_CRC_FROM, v.len - BATCH_CRC_FROM));
+    CHECK_OK(sim_file_flip(w->sim, node, f->path, v.p - f->bytes.p + TIMESTAMP_LOW_AT, 1));
+    for (int i = 0; i < 4; i++)
+        CHECK_OK(sim_file_flip(w->sim, node, f->path, v.p - f->bytes.p + CRC_AT + i, flips[i]));
+}
+
+/* The disk of a running voter changes a batch that an observer lacks. The voter stops, and the observer gets the batch from another. */
+TEST(bad_disk, a_voter_stops_before_it_sends_a_foreign_batch)
+{
+    struct vworld w;
+
+    begin(&w, 7, false);
+    struct vnode *leader = vworld_leader(&w);
+
+    vworld_stop(&w, OBSERVER);
+    vworld_write(&w, 5);
+    put_foreign_batch(&w, leader->id, quorum_view(leader->quorum).end - 2);
+    vworld_start(&w, OBSERVER);
+    CHECK(vworld_until(&w, has_failed, leader));
+    CHECK_EQ(leader->failed, E_CORRUPT_MESSAGE);
+    vworld_crash(&w, leader->id, SIM_PROCESS);
+    vworld_write(&w, 1);
+    vworld_agree(&w);
+    CHECK(slice_eq(newest_file(&w, OBSERVER, ".log")->bytes,
+                   newest_file(&w, vworld_leader(&w)->id, ".log")->bytes));
+    vworld_drop(&w);
+}
+
+static const struct foreign_row {
+    int node, from_end;
+} foreign_rows[] = {{1, 1}, {1, 20}, {OBSERVER, 1}};
+
+/* A node doesn't start if its disk has changed a batch while it was down. */
+TEST_EACH(bad_disk, a_foreign_batch_stops_the_start, foreign_rows)
+{
+    struct vworld w;
+
+    begin(&w, 8, false);
+    struct vnode *victim = &w.nodes[row->node];
+    const int64_t end = quorum_view(victim->quorum).end;
+
+    vworld_crash(&w, victim->id, SIM_PROCESS);
+    put_foreign_batch(&w, victim->id, end - row->from_end);
+    vworld_start(&w, victim->id);
+    CHECK(vworld_until(&w, has_loaded_or_failed, victim));
+    CHECK_EQ(victim->failed, E_CORRUPT_MESSAGE);
+    vworld_crash(&w, victim->id, SIM_PROCESS);
+    vworld_drop(&w);
+}
+
+/* A voter starts although a version that doesn't know weir-log-batches has replaced the end of its log. */
+TEST(bad_disk, an_outdated_list_of_batches_stops_no_start)
+{
+    for (int takes_snapshots = 0; takes_snapshots <= 1; takes_snapshots++) {
+        struct vworld w;
+
+        begin(&w, 9, takes_snapshots);
+        struct vnode *victim = vworld_leader(&w);
+
+        w.isolated[victim->id] = true;
+        vworld_submit(&w, victim, 12);
+        vworld_run(&w, 3 * NS_PER_S);
+        const struct slice list = newest_file(&w, victim->id, STORED_BATCHES_FILE)->bytes;
+
+        vworld_write(&w, 30);
+        w.isolated[victim->id] = false;
+        vworld_agree(&w);
+        vworld_stop(&w, victim->id);
+        CHECK_OK(sim_file_put(w.sim, victim->id, BATCHES_FILE, list.p, list.len));
+        vworld_start(&w, victim->id);
+        vworld_agree(&w);
+        CHECK_EQ(victim->committed->topics.count, w.acknowledged);
+        vworld_drop(&w);
+    }
+}
+
+/* A voter that has no list of the batches before its snapshot sends the snapshot in their place. */
+TEST(bad_disk, unlisted_batches_are_not_sent)
+{
+    struct vworld w;
+
+    begin(&w, 10, true);
+    vworld_stop(&w, OBSERVER);
+    vworld_write(&w, 60);
+    for (int i = 1; i < OBSERVER; i++) {
+        vworld_stop(&w, i);
+        CHECK_OK(sim_file_remove(w.sim, i, BATCHES_FILE));
+        vworld_start(&w, i);
+    }
+    vworld_start(&w, OBSERVER);
+    vworld_agree(&w);
+    CHECK(quorum_view(vworld_leader(&w)->quorum).log_start > 60);
+    CHECK(quorum_view(w.nodes[OBSERVER].quorum).log_start > 60);
     vworld_drop(&w);
 }

@@ -3,6 +3,7 @@
 #include "metadata/voters.h"
 #include "proto/batch.h"
 #include "quorum/quorum_state.h"
+#include "quorum/stored_batches.h"
 #include "tests/unit/quorum/quorum_world.h"
 #include <stdlib.h>
 
@@ -64,6 +65,9 @@ static void compare_file(void *arg, const char *path, bool is_dir, int64_t size)
     size_t len = 0, n = 0;
 
     if (strstr(name, ".next")) /* only reserves space */
+        return;
+    if (strcmp(name, STORED_BATCHES_FILE) ==
+        0) /* depends on the clock; test_stored_batches.c has its bytes */
         return;
     CHECK(!is_dir && size <= (int64_t)sizeof(got));
     CHECK_OK(sim_file_read(c->w->sim, WORLD_NODE, path, 0, got, (size_t)size, &len));

@@ -156,7 +156,7 @@ static void read_done(struct msg *call)
     x->err = r->err;
     x->done = true;
     if (!r->err)
-        log_range_drop(&r->range);
+        bytes_drop(&r->batches);
 }
 
 static void read_run(struct loop *loop, void *arg)

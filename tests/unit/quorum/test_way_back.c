@@ -146,7 +146,7 @@ static void on_read(struct msg *call)
 {
     struct reading *x = container_of(call, struct reading, read.call);
 
-    log_range_drop(&x->read.range);
+    bytes_drop(&x->read.batches);
     x->done = true;
 }
 

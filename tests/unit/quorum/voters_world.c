@@ -379,7 +379,11 @@ static void bytes_run(struct loop *loop, void *arg)
 {
     struct transfer *c = arg;
 
-    c->bytes = malloc(c->read.range.len + 1);
+    c->len = c->read.batches.len;
+    c->bytes = malloc(c->len + c->read.range.len + 1);
+    if (c->len > 0)
+        memcpy(c->bytes, c->read.batches.p, c->len);
+    bytes_drop(&c->read.batches);
     if (c->read.range.len > 0)
         (void)!file_read(c->read.range.file, c->read.range.at, c->bytes, c->read.range.len, &c->len);
     log_range_drop(&c->read.range);

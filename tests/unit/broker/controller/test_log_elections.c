@@ -11,9 +11,15 @@ static const struct image_partition *partition(const struct three_nodes *w)
     return image_partition(image_topic_by_name(control_image(weir_node_control(w->v[2])), SLICE("t")), 0);
 }
 
+/* The third node, which has no replica, is the active controller. */
 static void start(struct three_nodes *w)
 {
-    three_nodes_init(w, 1);
+    uint64_t seed = 1;
+
+    for (three_nodes_init(w, seed); three_nodes_leader(w) != 2; three_nodes_init(w, ++seed)) {
+        CHECK(seed < 50);
+        three_nodes_drop(w);
+    }
     three_nodes_produce(w, 0, three_nodes_topic(w, 1, 2, "min.insync.replicas", "2"), 0, 3);
     three_nodes_run(w, 2000);
 }
@@ -275,6 +281,7 @@ TEST_EACH(log_elections, the_journal_confirms_the_epoch_of_the_last_batch, LAST_
     three_nodes_init_with(&w, 1, (const char *[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
     topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2");
     three_nodes_produce(&w, 0, topic, 0, 3);
+    three_nodes_run(&w, 2000); /* the follower copies them */
     stop_node(&w, 0);
     weir_node_start(w.v[0]);
     three_nodes_run(&w, SETTLE_MS);

@@ -595,6 +595,14 @@ enum err quorum_files_snapshot_step(struct quorum_files *d, struct snapshot_id i
 
 /* ---- reads, for observers and for tools ---- */
 
+/* A reader's disk may have made up a later epoch than this log has. A response can show a divergence only with an end offset. */
+static struct epoch_end find_epoch_up_to(const struct log *log, int32_t epoch)
+{
+    const int32_t latest = epochs_latest(log_epochs(log));
+
+    return log_epoch_end(log, epoch < latest ? epoch : latest);
+}
+
 /* Returns true if the reader has another batch before its offset. That is known only of committed batches, because later ones may still be
  * replaced. */
 static bool has_reader_diverged(const struct log *log, struct quorum_read *r)
@@ -603,7 +611,7 @@ static bool has_reader_diverged(const struct log *log, struct quorum_read *r)
 
     if (r->last_epoch < 0 || r->offset > r->committed || r->offset <= log_start(log))
         return false;
-    ours = log_epoch_end(log, r->last_epoch);
+    ours = find_epoch_up_to(log, r->last_epoch);
     r->ours_epoch = ours.epoch;
     r->ours_end = ours.end;
     return epochs_at(log_epochs(log), r->offset - 1) != r->last_epoch;
@@ -612,7 +620,7 @@ static bool has_reader_diverged(const struct log *log, struct quorum_read *r)
 /* The same for a reader that truncates. Only the leader serves it, so the whole log counts. */
 static bool has_tail_diverged(const struct log *log, struct quorum_read *r)
 {
-    struct epoch_end ours = log_epoch_end(log, r->last_epoch);
+    struct epoch_end ours = find_epoch_up_to(log, r->last_epoch);
 
     if (r->offset == 0 || r->last_epoch < 0)
         return false;

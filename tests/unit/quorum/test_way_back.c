@@ -189,6 +189,8 @@ TEST(way_back, a_kafka_broker_is_told_where_its_log_diverges)
     CHECK(!r.err && r.diverges && !r.needs_snapshot && r.ours_epoch == old.epoch && r.ours_end == old.end);
     r = read_as_kafka(&w, old.end, old.epoch);
     CHECK(!r.err && !r.diverges);
+    r = read_as_kafka(&w, old.end, old.epoch + 100);
+    CHECK(r.diverges && r.ours_end == r.end && r.ours_epoch == quorum_view(vworld_leader(&w)->quorum).epoch);
     vworld_drop(&w);
 }
 

@@ -403,7 +403,7 @@ static void fetched_run(struct loop *loop, void *arg)
     struct vnode *n = c->to;
     struct quorum_fetched f = {.offset = n->offset,
                                .node = c->from->id,
-                               .diverges = c->read.diverges,
+                               .diverges = c->read.diverges && c->read.ours_end >= 0, /* as on the wire */
                                .leader = c->read.leader,
                                .epoch = c->read.epoch,
                                .committed = c->read.committed,

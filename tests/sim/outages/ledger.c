@@ -300,7 +300,8 @@ static void note_tears(struct ledger *l, struct account *a, int node)
         struct entry *e = a->entries.v[i];
 
         /* The original of a move may be back, and have deleted more than its copy. */
-        if (e->seen == l->pass || e->forged_on || (a->replicas[node].has_two_logs && may_be_deleted(l, a, e)))
+        if (e->seen == l->pass || (e->forged_on && !is_intact(l, node)) ||
+            (a->replicas[node].has_two_logs && may_be_deleted(l, a, e)))
             continue;
         /* A node may also have written its copy into a file that a fault had removed. */
         if (!(e->holders & NODE_BIT(node)) &&

@@ -224,7 +224,7 @@ static int64_t find_tear(const struct ledger *l, struct account *a, int node)
 
         for (struct entry *same = *bucket_of(a, e->offset); same && e->torn & NODE_BIT(node);
              same = same->next)
-            if (same->offset == e->offset && same->seen == l->pass && !same->forged_on)
+            if (same->offset == e->offset && same->seen == l->pass && (!same->forged_on || e->forged_on))
                 e->torn &= ~NODE_BIT(node);
         if (e->torn & NODE_BIT(node))
             tear = MIN(tear, e->offset);

@@ -41,6 +41,7 @@ static enum err find_deletion_reason(const struct log_retention *r, const struct
     const struct log_config *c = log->config;
     const bool is_closed = i + 1 < log->segments_n;
     const struct segment *dating;
+    bool is_closed_or_damaged;
     int64_t largest_ms;
 
     *why = NULL;
@@ -48,7 +49,8 @@ static enum err find_deletion_reason(const struct log_retention *r, const struct
         return E_OK;
     dating = log->segments[find_dating_segment(log, i)];
     largest_ms = dating->unscanned ? dating->max_timestamp : dating->row.max_timestamp;
-    if (is_closed && log_segment_end(log, i) <= log->start)
+    is_closed_or_damaged = is_closed || (log->segments[i]->base < log->end && log_end_is_damaged(log));
+    if (is_closed_or_damaged && log_segment_end(log, i) <= log->start)
         *why = "it lies before the log's start";
     else if (!c->cleanup_delete)
         return E_OK;

@@ -420,7 +420,8 @@ static enum err end_stretch(struct log_task *task, enum err err)
     return err ? err : save_progress(scrub);
 }
 
-/* Returns NULL if there is nothing to scrub. An unscanned segment needs its row even if it lies before the log's start. */
+/* Returns NULL if there is nothing to scrub. An unscanned segment needs its row even if it lies before the log's start. A log whose
+ * records are all deleted still has a manifest, and a file for the next append. */
 static struct segment *choose_segment(struct log_scrub *scrub)
 {
     const struct log *log = scrub->task.log;
@@ -429,7 +430,7 @@ static struct segment *choose_segment(struct log_scrub *scrub)
     if (s && s->unscanned)
         return s;
     scrub->next = scrub->next > log->start ? scrub->next : log->start;
-    if (is_at_empty_segment(log, scrub->next))
+    if (is_at_empty_segment(log, scrub->next) || (log->start == log->end && log->segments_n > 0))
         return log_active(log);
     return scrub->next < log->end ? log_segment_at(log, scrub->next) : NULL;
 }

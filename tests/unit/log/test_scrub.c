@@ -306,6 +306,29 @@ TEST(scrub, trims_an_empty_segment)
     run(scrub_empty_segment);
 }
 
+static void scrub_deleted_records(struct run *r)
+{
+    struct log *log = r->w.log;
+    char *path = log_active_file(log);
+    int removed;
+
+    CHECK_OK(log_start_set(log, log_end(log), INT64_MAX));
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
+    CHECK_EQ(scrub_log(r, 1).wrong_indexes, 0);
+    CHECK(!log_end_is_damaged(log));
+    CHECK_OK(sim_file_remove(r->sim, 1, path));
+    heap_free(io_heap(r->w.io), path);
+    (void)scrub_log(r, 1);
+    CHECK_OK(log_apply_retention(log, WORLD_T0, INT64_MAX, &removed));
+    CHECK(log_active(log)->base == log_end(log) && !log_end_is_damaged(log));
+}
+
+/* A log whose records are all deleted gets a new active segment if the disk has lost the old one. */
+TEST(scrub, checks_a_log_whose_records_are_deleted)
+{
+    run(scrub_deleted_records);
+}
+
 static void scrub_idle_log(struct run *r)
 {
     char *path = segment_path(log_active(r->w.log), SEGMENT_LOG, "");

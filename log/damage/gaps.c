@@ -11,6 +11,21 @@ bool log_is_between_segments(const struct log *log, int64_t offset)
     return s && offset >= s->row.end && offset >= log->start && offset < log->end;
 }
 
+bool log_lacks_all(const struct log *log, struct offset_range offsets)
+{
+    while (offsets.first < offsets.end) {
+        const struct offset_range damage = ranges_next(log_damage(log), offsets.first);
+
+        if (damage.first <= offsets.first)
+            offsets.first = damage.end;
+        else if (log_is_between_segments(log, offsets.first))
+            offsets.first = log_segment_end(log, log_segment_number(log, log_segment_at(log, offsets.first)));
+        else
+            return false;
+    }
+    return true;
+}
+
 struct offset_range log_final_gap(const struct log *log)
 {
     for (uint32_t i = log->segments_n; i-- > 0;)

@@ -4,6 +4,7 @@
 #include "log/clean/swap.h"
 #include "log/damage/damage.h"
 #include "log/damage/doubt.h"
+#include "log/damage/gaps.h"
 #include "log/log_internal.h"
 
 enum { STEP_BYTES = 1 << 20, UNSYNCED_BYTES_MAX = 32 << 20 };
@@ -159,6 +160,18 @@ static enum err write_filler(struct repair *r, int64_t end)
 
 /* ---- work: choosing the next batch. The take_…() functions advance the offset if they can ---- */
 
+/* A log that was loaded without its last batches may have lost their epochs too. As in an election, the later epoch then wins. */
+static bool may_have_lost_epoch(const struct repair *r, int32_t known_epoch, int32_t epoch)
+{
+    const struct log *view = r->task.view;
+    const int64_t end = log_epoch_end(view, known_epoch).end;
+
+    if (!r->order.accepts_diverged || epoch < known_epoch || end < r->order.loaded_end ||
+        (end < view->end && epoch >= epochs_at(log_epochs(view), end)))
+        return false;
+    return log_lacks_all(view, (struct offset_range){r->offset, end});
+}
+
 /* Invariant 2. A log may start within its first batch. */
 static bool may_come_next(const struct repair *r, const struct batch_view *v)
 {
@@ -170,7 +183,9 @@ static bool may_come_next(const struct repair *r, const struct batch_view *v)
     if (v->base_offset < (is_first ? 0 : r->offset) || v->last_offset < r->offset ||
         v->last_offset >= r->range.end || (v->base_offset > r->offset && !r->order.accepts_gaps))
         return false;
-    if (known_epoch >= 0 ? v->leader_epoch != known_epoch : v->leader_epoch < epochs_latest(&r->epochs))
+    if (known_epoch >= 0 && !may_have_lost_epoch(r, known_epoch, v->leader_epoch)
+            ? v->leader_epoch != known_epoch
+            : v->leader_epoch < epochs_latest(&r->epochs))
         return false;
     return batch_crc_ok(v);
 }

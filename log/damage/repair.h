@@ -30,6 +30,7 @@ struct repair_order {
     bool prefers_sources;        /* REPAIR_MATCH: to the log's own batches */
     bool accepts_gaps;           /* of a source; otherwise that source lacks the offsets */
     bool accepts_diverged;       /* REPAIR_FILL: sources whose logs may not be a part of the leader's */
+    int64_t loaded_end;          /* for that: the log's end as it was found on the disk */
     /* REPAIR_FILL: these offsets are given up. Empty batches replace those that no source has. Other offsets that no source has
      * then stay damaged, and don't end the pass. */
     struct offset_range skip;

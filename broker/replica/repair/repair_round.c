@@ -181,6 +181,7 @@ static void try_next_pass(struct repair_round *r)
     struct partition *p = round_partition(r);
 
     if (p && repair_choose(&r->repair, &r->attempts, &r->order, r->sources)) {
+        r->order.loaded_end = p->from_disk.end;
         r->job = (struct log_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
         store_run(r->ps->store, p->open, &r->job);
         return;

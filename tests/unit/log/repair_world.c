@@ -265,7 +265,7 @@ static enum err read_piece(struct repair_world *w, int source, int64_t offset, s
     return err == E_CORRUPT_MESSAGE ? E_OK : err;
 }
 
-static enum err run_pass(struct repair_world *w, int i, const struct repair_order *order)
+enum err repair_world_run_pass(struct repair_world *w, int i, const struct repair_order *order)
 {
     struct log *log = w->logs[i];
     struct bytes buffer;
@@ -326,7 +326,7 @@ static enum err repair_segment(struct repair_world *w, int i, struct offset_rang
     int32_t source;
 
     while (first < offsets.end && repair_choose(&c, &attempts, &order, &source)) {
-        enum err err = run_pass(w, i, &order);
+        enum err err = repair_world_run_pass(w, i, &order);
 
         if (err || w->outcome == OUTCOME_INSTALLED)
             return err;

@@ -48,6 +48,7 @@ void repair_world_compact(struct repair_world *w, int i);
 struct offset_range repair_world_flip(struct repair_world *w, int i, int64_t offset);
 /* The same, and notes the damage as a reader would. */
 struct offset_range repair_world_damage(struct repair_world *w, int i, int64_t offset);
+enum err repair_world_run_pass(struct repair_world *w, int i, const struct repair_order *order);
 /* One round for replica i with the other one as its source. Damage may remain. */
 enum err repair_world_repair(struct repair_world *w, int i);
 /* Checks that the replica is whole, and that a consumer ends up with the model's values. */

@@ -673,3 +673,33 @@ TEST(repair, damage_that_a_pass_finds_is_never_skipped)
 
     CHECK(sweep_run(&c, SIM_CRASH_PROCESS, 1) > 50);
 }
+
+static void diverge_in_a_later_epoch(struct repair_piece *piece)
+{
+    piece->may_diverge = true;
+    raise_the_epoch(piece);
+}
+
+static void offer_later_epochs(struct repair_world *w)
+{
+    struct repair_order order = {
+        .method = REPAIR_FILL, .n_sources = 1, .accepts_diverged = true, .loaded_end = 3};
+
+    for (int key = 1; key <= 3; key++) {
+        w->epoch = key == 1 ? 0 : 5;
+        repair_world_put(w, &key, 1);
+        repair_world_roll(w);
+    }
+    w->tamper = diverge_in_a_later_epoch;
+    for (int offset = 0; offset < 3; offset++) {
+        order.offsets = repair_world_damage(w, 0, offset);
+        CHECK_OK(repair_world_run_pass(w, 0, &order));
+        CHECK_EQ(w->outcome, offset == 2 ? OUTCOME_INSTALLED : OUTCOME_LACKING);
+    }
+}
+
+/* A source that may have diverged supplies a later epoch than the log expects only after the log's last batch. */
+TEST(repair, takes_a_later_epoch_only_at_a_lost_end)
+{
+    run(offer_later_epochs, 1, false);
+}

@@ -64,15 +64,24 @@ static void replace_disk(struct recipes *r, const char *dir, struct arena *a)
     format(r, dir);
 }
 
+/* A later line would override the right one. */
+static bool has_right_cluster_id(struct slice text)
+{
+    static const char line[] = "\ncluster.id=sim-cluster\n";
+    const char *at = text.p ? strstr((const char *)text.p, line) : NULL;
+
+    return at && !strstr(at + strlen(line), "cluster.id");
+}
+
 static bool format_if_refused(struct recipes *r, const char *dir, struct arena *a)
 {
     const struct weir_node *n = r->node;
     const char *path = arena_printf(a, "%s/meta.properties", dir);
-    const char *text = (const char *)stored_file_read(n->s, a, n->id, path).p;
+    const struct slice text = stored_file_read(n->s, a, n->id, path);
     bool is_blamed = n->why != E_INCONSISTENT_CLUSTER_ID && strstr(n->text, dir) &&
                      (strstr(n->text, "meta.properties") || strstr(n->text, "directory.id"));
 
-    if (!is_blamed && text && strstr(text, "\ncluster.id=sim-cluster\n"))
+    if (!is_blamed && has_right_cluster_id(text))
         return false;
     tally_add(TALLY_damage_formatted_directories, 1);
     (void)sim_file_remove(n->s, n->id, path);

@@ -40,7 +40,8 @@ enum {
  * 0: the log is about to restart after a snapshot that came from a leader.
  *
  * 1. Everything before it was synced: it is raised after each sync of the log, and lowered, durably, before the log is truncated.
- * 2. No acknowledgement waits for the sync of a raise: it is exact after a killed process, and may be an older number after a power cut. */
+ * 2. No acknowledgement waits for the sync of a raise: it is exact after a killed process, and may be an older number after a power cut.
+ * 3. Each write finds it by its name. Open files take writes even if the disk has lost their names, and the next start must notice that. */
 
 #define END_FILE "weir-log-end"
 enum { DIGITS = 20, LINE_LEN = DIGITS + 1 + 8 + 1 };
@@ -80,17 +81,28 @@ static enum err end_file_read(struct quorum_files *d)
                                      "reading " END_FILE);
 }
 
+/* Rule 3. If the process has no file descriptor left, the old one has to do. */
+static enum err end_file_reopen(struct quorum_files *d)
+{
+    char *path = path_join(io_heap(d->io), d->path, END_FILE);
+    struct file *file;
+    const enum err err = file_open(d->io, path, FILE_WRITE | FILE_CREATE, &file);
+
+    heap_free(io_heap(d->io), path);
+    if (err)
+        return d->end_file ? E_OK : err;
+    if (d->end_file)
+        file_unref(d->end_file);
+    d->end_file = file;
+    return E_OK;
+}
+
 static enum err end_file_write(struct quorum_files *d, int64_t at, bool sync)
 {
-    char line[LINE_LEN + 1], *path;
+    char line[LINE_LEN + 1];
     struct slice text = format_end_offset_line(line, at);
-    enum err err = E_OK;
+    enum err err = end_file_reopen(d);
 
-    if (!d->end_file) {
-        path = path_join(io_heap(d->io), d->path, END_FILE);
-        err = file_open(d->io, path, FILE_WRITE | FILE_CREATE, &d->end_file);
-        heap_free(io_heap(d->io), path);
-    }
     if (!err)
         err = file_write(d->end_file, 0, &text, 1);
     if (!err && sync)

@@ -215,6 +215,26 @@ TEST(bad_disk, a_log_that_has_vanished_is_missed_when_it_is_reopened)
     vworld_drop(&w);
 }
 
+/* A voter that has acknowledged entries into files without a name doesn't start without those entries. */
+TEST(bad_disk, entries_in_a_removed_file_are_missed)
+{
+    struct vworld w;
+
+    begin(&w, 11, false);
+    struct vnode *victim = &w.nodes[vworld_leader(&w)->id % 3 + 1];
+
+    CHECK_OK(sim_file_remove(w.sim, victim->id, newest_file(&w, victim->id, ".log")->path));
+    CHECK_OK(sim_file_remove(w.sim, victim->id, LOG_DIR "/weir-log-end"));
+    vworld_write(&w, 1);
+    vworld_agree(&w);
+    vworld_crash(&w, victim->id, SIM_PROCESS);
+    vworld_start(&w, victim->id);
+    CHECK(vworld_until(&w, has_loaded_or_failed, victim));
+    CHECK(victim->failed);
+    vworld_crash(&w, victim->id, SIM_PROCESS);
+    vworld_drop(&w);
+}
+
 /* ---- valid batches of another log ---- */
 
 /* Gives the batch at `offset` another timestamp and a valid CRC. It can still be replayed. */

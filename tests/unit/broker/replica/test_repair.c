@@ -187,7 +187,7 @@ TEST(replica_repair, consumers_retry_until_no_replica_can_have_the_batch)
     weir_node_crash(c.nodes.v[1], SIM_PROCESS);
     three_nodes_run(&c.nodes, 5000);
     restart(&c, 0);
-    three_nodes_run(&c.nodes, 5000);
+    three_nodes_run(&c.nodes, 10000); /* longer than leader.election.timeout.ms */
     CHECK_EQ(fetch_error(&c, 2), E_KAFKA_STORAGE_ERROR);
     weir_node_start(c.nodes.v[1]);
     three_nodes_run(&c.nodes, 10000);

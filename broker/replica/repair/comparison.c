@@ -174,6 +174,8 @@ static void judge_records(struct repair_round *r, struct partition *p)
         return;
     }
     report_verdict(r, &v, log_is_scanned(p->log) && (log_is_verified(p->log) || r->options.scanned_end >= 0));
+    if (v.right_below > 0)
+        log_end_doubt(p->log, v.right_below);
     if (r->result.is_confirmed) {
         if (log_is_verified(p->log))
             log_end_doubt(p->log, r->options.doubted.end);

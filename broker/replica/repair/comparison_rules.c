@@ -194,6 +194,21 @@ static bool wins_dispute(const struct comparison_case *c, int64_t offset)
     return lead > 0 || (lead == 0 && c->own.id == c->leader);
 }
 
+/* Rule 6, if all three differ. Had the third replica compacted the first difference, it would seem to agree with both of the others. */
+static void judge_first_difference(const struct comparison_case *c, struct verdict *v)
+{
+    const int first = c->others[1].cause.first < c->others[0].cause.first;
+    const struct opinion *rival = &c->others[first], *third = &c->others[1 - first];
+
+    if (rival->vote != VOTE_AGAINST || third->vote != VOTE_AGAINST || rival->cause.end > third->cause.first ||
+        third->facts.start > rival->cause.first || !third->facts.is_verified)
+        return;
+    if (!c->own.may_be_compacted && !third->facts.may_be_compacted)
+        v->right_below = third->cause.first;
+    else if (replica_vouches_for(&third->facts, rival->cause))
+        v->kind = VERDICT_WRONG;
+}
+
 /* Kafka and weir 0.1.0 never vouch, so two of them have to do. */
 static struct verdict judge_doubted(const struct comparison_case *c)
 {
@@ -214,6 +229,8 @@ static struct verdict judge_doubted(const struct comparison_case *c)
     }
     if (!v.has_silent && !is_unsure && (!v.has_objection || wins_dispute(c, v.wrong.first)))
         v.kind = VERDICT_RIGHT;
+    else if (c->n_others == 2)
+        judge_first_difference(c, &v);
     v.needs_all_replicas = v.has_silent && !is_unsure && !v.has_objection && !c->awaits_agreement;
     return v;
 }

@@ -15,6 +15,7 @@
  *     confirmed by doubted batches takes over the doubt. Against a gap in it, even doubted batches count in full.
  *  6. If they differ and nobody vouches, the majority ends its doubt, and rule 2 replaces the rest. A follower that equals the leader may
  *     have copied it, and leaves that to the leader. A tie can't be decided, so the leader wins: clients may have read its version.
+ *     If all three differ, the first difference is decided alone. Compacted logs can't be mixed: the one that vouches there replaces both.
  *
  * Two replicas on intact disks may have missed the same tombstone (log/clean/purges.h):
  *  7. Such a log is right by rule 1 only if a verified replica equals it, or if there is none that could. */
@@ -70,6 +71,7 @@ struct verdict {
     struct offset_range wrong;
     /* Only of the records. */
     struct offset_range doubted; /* VERDICT_RIGHT: by rule 5 */
+    int64_t right_below;         /* VERDICT_OPEN: the doubt ends up to here; 0: nowhere */
     bool has_silent, has_objection;
     bool needs_all_replicas; /* those that have answered have nothing more to say */
     int64_t contested_end;   /* of the longest replica that differs, for whatever reason; 0: none does */

@@ -219,6 +219,8 @@ static void ask_next_replica(struct repair_round *r)
         }
         r->others[r->repair.n_others++] = (struct replica_facts){.id = other->id};
     }
+    /* If none vouches for the whole segment, one may do so for its first damage. */
+    repair_rank_sources(r->others, r->repair.n_others, (struct offset_range){r->wanted, r->wanted + 1});
     repair_rank_sources(r->others, r->repair.n_others, r->repair.offsets);
     try_next_pass(r);
 }

@@ -186,3 +186,21 @@ TEST(comparison_rules, no_timeout_lets_a_copy_confirm_its_original)
     others[1] = opinion_of_letter('b');
     CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
 }
+
+/* Three replicas with three versions of doubted batches have no majority. The first difference is decided all the same. */
+TEST(comparison_rules, three_versions_are_no_deadlock)
+{
+    struct opinion others[] = {opinion_of_letter('D'), opinion_of_letter('D')};
+    const struct comparison_case c = {
+        .own = {.is_verified = true, .end = END}, .others = others, .n_others = 2, .offsets = {1, END}};
+
+    others[0].facts.doubted = others[1].facts.doubted = c.offsets;
+    others[0].cause = others[1].cause = (struct offset_range){2, 3};
+    CHECK_EQ(comparison_judge_records(&c).right_below, 0);
+    others[0].cause = (struct offset_range){7, 8};
+    CHECK_EQ(comparison_judge_records(&c).right_below, 7);
+    others[0].facts.may_be_compacted = true;
+    CHECK(comparison_judge_records(&c).kind == VERDICT_OPEN && comparison_judge_records(&c).right_below == 0);
+    others[0].facts.doubted.first = 5;
+    CHECK(comparison_judge_records(&c).kind == VERDICT_WRONG);
+}

@@ -106,6 +106,30 @@ TEST(scrub, finds_flipped_bits)
     run(scrub_flipped_bits);
 }
 
+static void scrub_garbage_without_index(struct run *r)
+{
+    static uint8_t bytes[FILE_MAX];
+    char *path;
+    size_t len;
+
+    r->w.config.index_interval_bytes = FILE_MAX;
+    CHECK_OK(log_roll_durably(r->w.log));
+    for (int i = 0; i < 3; i++)
+        CHECK_OK(world_append(&r->w));
+    path = log_active_file(r->w.log);
+    CHECK_OK(sim_file_read(r->sim, 1, path, 0, bytes, sizeof(bytes), &len));
+    memset(bytes, 0, BATCH_HEAD);
+    CHECK_OK(sim_file_put(r->sim, 1, path, bytes, len));
+    heap_free(io_heap(r->w.io), path);
+    CHECK_EQ(scrub_log(r, INT32_MAX).damage.end, r->w.base[BATCHES + 2]);
+}
+
+/* The last batch stays readable although neither a header nor an index row leads to it. */
+TEST(scrub, finds_the_last_batch_behind_garbage)
+{
+    run(scrub_garbage_without_index);
+}
+
 static void scrub_junk_after_deleted_damage(struct run *r)
 {
     static uint8_t bytes[FILE_MAX];

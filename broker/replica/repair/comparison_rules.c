@@ -174,6 +174,11 @@ static bool awaits_verified_replica(const struct comparison_case *c)
     return may_come && c->missed_purges_below > 0;
 }
 
+static bool may_object_later(const struct comparison_case *c, const struct opinion *o)
+{
+    return o->facts.is_damaged ? o->vote != VOTE_FOR && c->awaits_agreement : o->vote == VOTE_UNSURE;
+}
+
 /* Rule 2. */
 static bool is_refuted_by(const struct opinion *o)
 {
@@ -218,7 +223,7 @@ static struct verdict judge_doubted(const struct comparison_case *c)
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
         v.has_silent |= o->vote == VOTE_SILENT;
-        is_unsure |= o->vote == VOTE_UNSURE && !o->facts.is_damaged;
+        is_unsure |= may_object_later(c, o);
         if (o->vote != VOTE_AGAINST)
             continue;
         n_older += replica_is_older_broker(&o->facts);
@@ -269,7 +274,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         awaits_replica |= is_awaited(c, o);
         v.has_silent |= o->vote == VOTE_SILENT;
         has_damaged |= o->facts.is_damaged;
-        is_unsure |= o->vote == VOTE_UNSURE && !o->facts.is_damaged;
+        is_unsure |= may_object_later(c, o);
         if (o->vote == VOTE_AGAINST || o->vote == VOTE_UNSURE)
             v.contested_end = higher(v.contested_end, known_end(o));
         if (o->vote != VOTE_AGAINST || o->difference.first < c->equal_below)
@@ -292,7 +297,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         v.kind = VERDICT_RIGHT;
     else if (v.has_objection && !v.has_silent && !c->awaits_agreement)
         v.kind = VERDICT_DISPUTED;
-    else if (!v.has_objection && has_damaged && (!awaits_replica || c->has_timed_out))
+    else if (!v.has_objection && has_damaged && !c->awaits_agreement && (!awaits_replica || c->has_timed_out))
         v.kind = VERDICT_RIGHT;
     return v;
 }

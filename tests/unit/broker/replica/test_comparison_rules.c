@@ -204,3 +204,18 @@ TEST(comparison_rules, three_versions_are_no_deadlock)
     others[0].facts.doubted.first = 5;
     CHECK(comparison_judge_records(&c).kind == VERDICT_WRONG);
 }
+
+/* The damage of the others confirms a log only after they have had time for their repair. */
+TEST(comparison_rules, damaged_replicas_get_time_to_vote)
+{
+    struct opinion others[] = {opinion_of_letter('x'), opinion_of_letter('x')};
+    struct comparison_case c = {.own.end = END, .others = others, .n_others = 2, .offsets = {1, END}};
+
+    for (int is_verified = 0; is_verified <= 1; is_verified++) {
+        c.own.is_verified = is_verified;
+        c.awaits_agreement = true;
+        CHECK(comparison_judge_records(&c).kind == VERDICT_OPEN);
+        c.awaits_agreement = false;
+        CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
+    }
+}

@@ -143,10 +143,11 @@ static bool has_loss_within(const struct account *a, int64_t first, int64_t last
     return a->has_unseen_loss;
 }
 
-static void add_keepers(struct account *a, struct entry *e, uint32_t nodes)
+/* A leader that is cut off may still acknowledge records when the controller has emptied its ISR. */
+static void add_keepers(const struct ledger *l, struct account *a, struct entry *e, uint32_t nodes)
 {
     if (!e->forged_on)
-        e->keepers |= e->holders & a->state.isr & nodes;
+        e->keepers |= e->holders & (a->state.isr ?: a->last_isr & ~bad_disks_nodes(l->disks)) & nodes;
     e->was_replicated |= __builtin_popcount(e->keepers) > 1;
 }
 
@@ -227,7 +228,7 @@ static void review_replica(struct ledger *l, struct account *a, int node)
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 
-        add_keepers(a, e, NODE_BIT(node));
+        add_keepers(l, a, e, NODE_BIT(node));
         /* Where every true copy is lost, nobody can contradict the bad disk. */
         if (e->forged_on && !e->is_foreign && e->holders & ~e->forged_on & NODE_BIT(node) &&
             is_intact(l, node) && !has_loss_within(a, e->offset, e->offset))
@@ -427,7 +428,7 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
         struct entry *e = a->entries.v[i];
 
         e->torn &= ~joined | l->bad | l->absent;
-        add_keepers(a, e, joined);
+        add_keepers(l, a, e, joined);
         if (e->keepers && is_destroyed_in_new_isr(l, e, now))
             grant_exception(l, a, e, DESTROYED);
         e->keepers &= ~removed;

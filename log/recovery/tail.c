@@ -177,6 +177,12 @@ static bool ends_with_foreign_batch(const struct segment *s, struct batch_reader
            v.crc != s->row.last_crc && !batch_reader_check_crc(reader, at, &v);
 }
 
+/* The same power cut may have taken acknowledged records from all other replicas. */
+static bool may_have_last_copy(const struct recovery *r)
+{
+    return r->from->is_replicated && has_lost_power(r) && !r->log->config->durable;
+}
+
 /* Finds out whether the batches after the manifest's last row can't be this log's. Nothing else on that disk is believed then. */
 static enum err check_tail_is_foreign(const struct recovery *r, struct segment *s, bool *is_foreign)
 {
@@ -194,7 +200,7 @@ static enum err check_tail_is_foreign(const struct recovery *r, struct segment *
         COVER(tail_follows_a_foreign_batch);
         ranges_add(&log_damage_edit(r->log)->ranges, r->log->env->heap,
                    (struct offset_range){s->base, s->row.end});
-        *is_foreign = true;
+        *is_foreign = !may_have_last_copy(r);
     } else if (has_tail && was_closed_at(r, s)) {
         COVER(tail_follows_a_clean_stop);
         r->log->manifest.unverified = r->log->manifest.dirty = *is_foreign = true;

@@ -147,6 +147,29 @@ TEST(doubted_batches, nothing_follows_a_foreign_batch_within_the_manifest)
     check_all_have_and_drop(&c, good);
 }
 
+/* After a power cut, the only copy of a record stays although it follows a foreign batch. */
+TEST(doubted_batches, a_last_copy_may_follow_a_foreign_batch)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    struct cluster c;
+    uint32_t good;
+    size_t len;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 3);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    produce(&c, 1);
+    good = digest_files(&c, 0, FOLDER);
+    CHECK_OK(sim_file_read(c.nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &len));
+    for (int i = 0; i < N; i++) {
+        weir_node_crash(c.nodes.v[i], SIM_POWER);
+        CHECK_OK(sim_file_put(c.nodes.sim, i + 1, SEGMENT, bytes, i == 0 ? len : len / 4 * 3));
+    }
+    put_foreign_batches(&c, 2, 3);
+    start_nodes(&c, "012");
+    check_all_have_and_drop(&c, good);
+}
+
 static void produce_two_keys(struct cluster *c)
 {
     struct ProduceRequest *in = three_nodes_produce_in(&c->nodes, 0, c->topic, 0, 1, 2);

@@ -140,6 +140,34 @@ static void add_batch(struct segment *s, const struct batch_view *v)
     log->env->counters.recovered_bytes += v->len;
 }
 
+/* Returns -1 if the segment doesn't begin with its batch. */
+static int32_t read_first_epoch(struct segment *s)
+{
+    struct batch_reader reader;
+    struct batch_view v;
+    bool has_batch;
+
+    if (segment_open_reader(s, &reader))
+        return -1;
+    has_batch = !batch_reader_head(&reader, 0, &v) && v.base_offset == s->base;
+    batch_reader_close(&reader);
+    return has_batch ? v.leader_epoch : -1;
+}
+
+/* Only a bad disk has two batches for one offset. The later segments count, unless their older epochs show that they were truncated. */
+static bool belongs_to_next_segment(const struct segment *s, const struct batch_view *v)
+{
+    const struct log *log = s->log;
+    struct segment *next = log_segment_at(log, v->base_offset);
+
+    if (next == s || next->base != v->base_offset || log->promised || read_first_epoch(next) < 0)
+        return false;
+    for (uint32_t i = log_segment_number(log, next); i < log->segments_n; i++)
+        if (read_first_epoch(log->segments[i]) >= v->leader_epoch)
+            return true;
+    return false;
+}
+
 static enum err scan_segment(struct segment *s)
 {
     struct batch_reader reader;
@@ -150,7 +178,7 @@ static enum err scan_segment(struct segment *s)
         return err;
     while (!(err = batch_reader_head(&reader, s->row.size, &v)) &&
            log_is_continued_by(s->log, s->row.end, &v) && v.last_offset - s->base <= INT32_MAX &&
-           !(err = batch_reader_check_crc(&reader, s->row.size, &v)))
+           !belongs_to_next_segment(s, &v) && !(err = batch_reader_check_crc(&reader, s->row.size, &v)))
         add_batch(s, &v);
     batch_reader_close(&reader);
     return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;

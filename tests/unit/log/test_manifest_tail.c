@@ -289,3 +289,27 @@ TEST(manifest, an_index_row_confirms_no_raised_offset)
 {
     run_variants(raise_indexed_offset, 1);
 }
+
+static void extend_closed_segment(struct run *r, struct log_world *w)
+{
+    uint8_t bytes[2 * FILE_MAX];
+    size_t len, more;
+    int next = 1;
+
+    run_checkpoint_at(r, 1);
+    run_append_until(r, BATCHES);
+    while (r->segment[next] == 0)
+        next++;
+    CHECK_OK(sim_file_read(r->sim, 1, run_path_of(r, 0, ".log"), 0, bytes, FILE_MAX, &len));
+    CHECK_OK(sim_file_read(r->sim, 1, run_path_of(r, r->segment[next], ".log"), 0, bytes + len,
+                           (size_t)r->at[next + 1], &more));
+    CHECK_OK(sim_file_put(r->sim, 1, run_path_of(r, 0, ".log"), bytes, len + more));
+    world_kill_and_start(w);
+    world_check_whole(w, true);
+}
+
+/* A batch that the disk has added to a closed segment doesn't displace the later segments. */
+TEST(manifest, a_segment_ends_where_the_next_begins)
+{
+    run_variants(extend_closed_segment, 1);
+}

@@ -573,7 +573,9 @@ enum err repair_prepare(struct log *log, const struct repair_order *order)
             bytes += log->segments[i]->row.size;
     if (!has_space_for(log, bytes))
         return E_FULL;
-    return log_active(log) && order->offsets.end <= log_active(log)->base ? E_OK : log_roll_durably(log);
+    if (!log_active(log) || order->offsets.end > log_active(log)->base)
+        return log_roll_durably(log);
+    return order->offsets.end > log->recovered ? log_sync(&log, 1, LOG_SYNC_ALL) : E_OK;
 }
 
 enum err repair_finish(const struct repair *r, struct log *log)

@@ -60,7 +60,8 @@ struct repair;
 
 /* The offsets of the segment that has `offset`, from the log's start on. */
 struct offset_range repair_segment_offsets(const struct log *log, int64_t offset);
-/* Rolls the active segment if it is to be replaced. E_FULL: there is no room for the new segments. */
+/* Rolls the active segment if it is to be replaced. The manifest then covers the damage, so that a crash doesn't end the log there.
+ * E_FULL: there is no room for the new segments. */
 enum err repair_prepare(struct log *log, const struct repair_order *order);
 
 struct repair *repair_new(struct log *log, const struct repair_order *order);

@@ -703,3 +703,23 @@ TEST(repair, takes_a_later_epoch_only_at_a_lost_end)
 {
     run(offer_later_epochs, 1, false);
 }
+
+static void crash_in_repair_of_new_segment(struct repair_world *w)
+{
+    const struct repair_order order = {.method = REPAIR_MATCH, .offsets = {0, 1}};
+
+    for (int key = 1; w->logs[0]->segments_n < 2;)
+        repair_world_put(w, &key, 1);
+    CHECK_OK(sim_file_flip(w->sim, 1, "data/events-0/00000000000000000000.log", BATCH_HEAD, 1));
+    log_note_damage(w->logs[0], order.offsets);
+    CHECK_OK(repair_prepare(w->logs[0], &order));
+    repair_world_abandon(w);
+    CHECK_OK(repair_world_open(w, w->io, false));
+    CHECK_EQ(log_end(w->logs[0]), w->base[w->n]);
+}
+
+/* A crash during a repair keeps the records after the damage, although no checkpoint has covered them. */
+TEST(repair, a_crash_keeps_what_follows_new_damage)
+{
+    run(crash_in_repair_of_new_segment, 1, false);
+}

@@ -152,6 +152,17 @@ static enum err determine_role(struct quorum_files *d, bool fetches, struct open
     return E_OK;
 }
 
+/* No checksum covers a batch's epoch, and a raised one would win any election. But each real epoch begins with a control batch. */
+static bool has_made_up_epoch(const struct entries *log, int32_t epoch)
+{
+    struct batch_view v;
+
+    for (int i = 0; i < log->n; epoch = log->v[i++].epoch)
+        if (log->v[i].epoch > epoch && !batch_view(log->v[i].batch, &v) && !(v.attributes & BATCH_CONTROL))
+            return true;
+    return false;
+}
+
 /* Writes weir-quorum-state before a voter's log gets entries that may be truncated. A single voter begins a new epoch. For a single
  * voter, and for an observer that becomes a voter, the whole log counts as committed. */
 static enum err write_initial_voter_state(struct quorum_files *d, struct opened *o)
@@ -164,6 +175,8 @@ static enum err write_initial_voter_state(struct quorum_files *d, struct opened 
                                      .founder = now->founder};
     else if (now->epoch > 0 && now->removed_index == 0)
         return E_OK;
+    else if (has_made_up_epoch(&o->disk.log, d->newest.epoch))
+        return quorum_files_record_error(d, E_CORRUPT_MESSAGE, "checking the epochs of the metadata log");
     else if (now->epoch < o->epoch)
         *now = (struct quorum_state){.epoch = o->epoch, .voted_id = -1, .founder = now->founder};
     o->committed = o->last;

@@ -172,6 +172,28 @@ TEST(bad_disk, an_observer_with_a_raised_epoch_stops)
     vworld_drop(&w);
 }
 
+/* A voter that has lost weir-quorum-state takes its epoch from its log, but not from a batch whose epoch the disk has raised. */
+TEST(bad_disk, a_voter_with_a_raised_epoch_and_no_state_stops)
+{
+    struct vworld w;
+
+    vworld_init(&w, 3, 4);
+    vworld_write(&w, 3);
+    vworld_agree(&w);
+    const struct saved_file *segment = newest_file(&w, 1, ".log");
+
+    vworld_write(&w, 1);
+    vworld_agree(&w);
+    vworld_crash(&w, 1, SIM_PROCESS);
+    CHECK_OK(sim_file_flip(w.sim, 1, segment->path, (int64_t)segment->bytes.len + EPOCH_AT, 1));
+    CHECK_OK(sim_file_remove(w.sim, 1, LOG_DIR "/weir-quorum-state"));
+    vworld_start(&w, 1);
+    CHECK(vworld_until(&w, has_loaded_or_failed, &w.nodes[1]));
+    CHECK_EQ(w.nodes[1].failed, E_CORRUPT_MESSAGE);
+    vworld_crash(&w, 1, SIM_PROCESS);
+    vworld_drop(&w);
+}
+
 /* If a voter needs the leader's snapshot and that is damaged, the leader stops. After its restart, all have caught up. */
 TEST(bad_disk, a_damaged_snapshot_of_the_leader_keeps_no_voter_out)
 {

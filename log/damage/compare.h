@@ -29,6 +29,8 @@ struct compare_order {
     /* For COMPARE_KEYS. */
     int64_t compacted_below; /* as this log has noted it */
     int64_t key_bytes;
+    bool
+        ends_early; /* compaction may have used later records, so only batches that don't fit mean anything */
 };
 
 struct log_compare {

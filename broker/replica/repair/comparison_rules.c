@@ -106,7 +106,8 @@ struct compare_order comparison_first_order(const struct comparison_case *c,
         .compacted_below = c->own.is_verified ? INT64_MAX : c->own.compacted_below};
 }
 
-/* Keys are compared up to an offset that no compaction has passed. Otherwise a later record may be why one of them lacks an earlier one. */
+/* Keys are compared up to an offset that no compaction has passed. Otherwise a later record may be why one of them lacks an earlier one.
+ * But a replica that ends within a doubted batch never gets that far. So doubted batches are compared in the end, without their keys. */
 static bool choose_keys(const struct comparison_case *c, const struct replica_facts *other,
                         struct compare_order *order)
 {
@@ -117,7 +118,9 @@ static bool choose_keys(const struct comparison_case *c, const struct replica_fa
     *order = comparison_first_order(c, other);
     order->depth = COMPARE_KEYS;
     order->offsets.end = replica_is_older_broker(other) ? end : lower(c->own.end, other->end);
-    return !c->lags && order->offsets.end >= end && order->offsets.end <= c->own.end;
+    order->ends_early = c->lags || order->offsets.end < end;
+    return order->offsets.end <= c->own.end &&
+           (!order->ends_early || (c->own.is_verified && !c->awaits_agreement));
 }
 
 bool comparison_vote_on_records(const struct comparison_case *c, struct opinion *o,
@@ -126,6 +129,8 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
     const struct replica_facts *other = &o->facts;
 
     ASSERT(done->result != COMPARE_RUNNING);
+    if (done->order.ends_early && (done->result == COMPARE_EQUAL || done->differs_in_keys))
+        return cast_vote(o, VOTE_UNSURE);
     if (done->result == COMPARE_EQUAL)
         return cast_vote(o, done->order.offsets.end < needed_end(c) || (c->lags && may_lack_tombstones(c))
                                 ? VOTE_ABSTAIN

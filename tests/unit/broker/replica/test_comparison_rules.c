@@ -219,3 +219,20 @@ TEST(comparison_rules, damaged_replicas_get_time_to_vote)
         CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
     }
 }
+
+/* A compacted replica that can't catch up votes against doubted batches that differ from its own. Its keys don't count. */
+TEST(comparison_rules, a_replica_that_stays_behind_votes_on_doubted_batches)
+{
+    const struct comparison_case c = {.own = {.is_verified = true, .may_be_compacted = true, .end = END + 1},
+                                      .offsets = {0, END + 1},
+                                      .hw = END + 1};
+    struct opinion o = opinion_of_letter('u');
+    struct log_compare done = {.order = comparison_first_order(&c, &o.facts), .result = COMPARE_DIFFERS};
+    struct compare_order next;
+
+    CHECK(!comparison_vote_on_records(&c, &o, &done, &next));
+    done.order = next;
+    CHECK(comparison_vote_on_records(&c, &o, &done, &next) && o.vote == VOTE_AGAINST);
+    done.differs_in_keys = true;
+    CHECK(comparison_vote_on_records(&c, &o, &done, &next) && o.vote == VOTE_UNSURE);
+}

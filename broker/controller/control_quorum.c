@@ -78,10 +78,10 @@ static void give_up_leadership(struct control *c)
     c->ops.leader(c->ops.arg, false);
 }
 
-static void channels_set_leader(struct control *c, int32_t leader)
+static void channels_set_leader(struct control *c, int32_t leader, int32_t epoch)
 {
-    controller_channel_set_leader(c->channel, leader);
-    controller_channel_set_leader(c->forwarding, leader);
+    controller_channel_set_leader(c->channel, leader, epoch);
+    controller_channel_set_leader(c->forwarding, leader, epoch);
 }
 
 /* An observer keeps its leader while no voter responds, so only the time of the last response counts there. */
@@ -108,13 +108,13 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
         TRACE(c->node->io, quorum_leaderless, epoch);
     if (!self) {
         /* this node may have won the election, but it can't decide yet */
-        channels_set_leader(c, leader == c->node->id ? -1 : leader);
+        channels_set_leader(c, leader == c->node->id ? -1 : leader, epoch);
         give_up_leadership(c);
         return;
     }
     ctl_become_leader(c->ctl, epoch, next_offset);
     c->leads = true;
-    channels_set_leader(c, leader);
+    channels_set_leader(c, leader, epoch);
     control_schedule_turn(c);
     control_bootstrap(c);
     controller_tasks_set_active(c->tasks, true);
@@ -180,7 +180,7 @@ static void on_failed(void *arg, enum err err, const char *what)
 
     observers_wake(c->observers);
     if (c->leads)
-        channels_set_leader(c, -1);
+        channels_set_leader(c, -1, -1);
     give_up_leadership(c);
     if (err != E_FULL)
         c->ops.failed(c->ops.arg, err, what);

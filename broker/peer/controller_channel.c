@@ -7,7 +7,8 @@
 struct controller_channel {
     struct node *node;
     struct loop *control;
-    int32_t leader;      /* -1: unknown */
+    int32_t leader; /* -1: unknown */
+    int32_t epoch;
     struct list waiting; /* for a leader or for a retry */
     struct list sent;    /* handed to the NET loop */
     struct timer former_leader_timer;
@@ -121,6 +122,7 @@ static void send_or_wait(struct controller_call *c)
         list_remove(&c->link);
         list_add(&u->sent, &c->link);
         c->to = u->leader;
+        c->epoch = u->epoch;
         c->attempt = (struct node_call){.to = to_node(c->to),
                                         .api_key = c->api_key,
                                         .arena = c->arena,
@@ -169,7 +171,8 @@ void controller_channel_send(struct controller_channel *u, struct controller_cal
 
 /* ---- changes of the leader ---- */
 
-/* A former leader that doesn't respond is disconnected after FORMER_LEADER_WAIT_MS. Its calls are sent again. */
+/* A former leader that doesn't respond is disconnected after FORMER_LEADER_WAIT_MS. Its calls are sent again. That holds even
+ * if it leads again: it may have lost power meanwhile, and then nothing ends its old connections. */
 static void on_former_leader_silent(struct timer *timer)
 {
     struct controller_channel *u = container_of(timer, struct controller_channel, former_leader_timer);
@@ -180,7 +183,7 @@ static void on_former_leader_silent(struct timer *timer)
     list_each (it, &u->sent) {
         const struct controller_call *c = container_of(it, struct controller_call, link);
 
-        if (c->to != u->leader && c->to != last)
+        if ((c->to != u->leader || c->epoch != u->epoch) && c->to != last)
             channel_cancel(u->channel, c->to);
         last = c->to;
     }
@@ -200,9 +203,10 @@ static void retry_waiting_calls(struct controller_channel *u)
     }
 }
 
-void controller_channel_set_leader(struct controller_channel *u, int32_t leader)
+void controller_channel_set_leader(struct controller_channel *u, int32_t leader, int32_t epoch)
 {
     u->leader = leader;
+    u->epoch = epoch;
     leader_apis_set_leader(u->node->leader_apis, leader);
     if (u->ending || leader < 0)
         return;

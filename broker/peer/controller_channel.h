@@ -51,7 +51,7 @@ struct controller_call {
     struct timer timer;
     struct node_call attempt;
     int64_t deadline, retry_at;
-    int32_t to;
+    int32_t to, epoch;
     bool made;
 };
 
@@ -59,7 +59,7 @@ struct controller_channel *controller_channel_new(struct node *node, struct loop
 /* Gives the channel the NET loop for its connections. Calls wait until then. */
 void controller_channel_open(struct controller_channel *u, struct net_loop *net);
 /* The leader according to the quorum; -1: unknown. Also informs node->leader_apis. */
-void controller_channel_set_leader(struct controller_channel *u, int32_t leader);
+void controller_channel_set_leader(struct controller_channel *u, int32_t leader, int32_t epoch);
 void controller_channel_send(struct controller_channel *u, struct controller_call *c);
 /* Ends all calls, also later ones, with E_NOT_CONTROLLER. Returns `call` when the NET loop isn't used any more. */
 void controller_channel_stop(struct controller_channel *u, struct msg *call);

@@ -25,7 +25,7 @@ struct caller {
     struct arena arena;
     struct MetadataRequest in;
     struct msg ended_msg;
-    int32_t leader; /* for leader_run() */
+    int32_t leader, epoch; /* for leader_run() */
     int64_t timeout_ms;
     int32_t left_ms;
     bool done, ended;
@@ -94,7 +94,7 @@ static void caller_init(struct caller *c, uint64_t seed, void (*handler)(struct 
 static void leader_run(struct loop *loop, void *arg)
 {
     struct caller *c = arg;
-    controller_channel_set_leader(c->channel, c->leader);
+    controller_channel_set_leader(c->channel, c->leader, c->epoch);
 }
 
 static void set_leader(struct caller *c, int32_t id)
@@ -282,6 +282,24 @@ TEST(controller_channel, a_silent_former_leader_is_disconnected)
     CHECK(!done_within(&c, FORMER_LEADER_WAIT_MS - 10));
     CHECK(done_within(&c, 100));
     CHECK(!c.call.err && c.call.to == LEADER);
+    caller_drop(&c);
+}
+
+/* A request of an earlier epoch is sent again even if the same controller leads. It may have lost power in between. */
+TEST(controller_channel, a_reelected_leader_gets_a_request_again)
+{
+    struct caller c;
+
+    caller_init(&c, 5, net_world_hold);
+    set_leader(&c, SILENT);
+    send_call(&c, 60000);
+    set_leader(&c, SILENT);
+    CHECK(!done_within(&c, 1000) && c.w->n_held == 1);
+    c.w->run = accept_request;
+    c.epoch++;
+    set_leader(&c, SILENT);
+    CHECK(done_within(&c, 2 * FORMER_LEADER_WAIT_MS));
+    CHECK_OK(c.call.err);
     caller_drop(&c);
 }
 

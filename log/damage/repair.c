@@ -32,6 +32,7 @@ struct repair {
     struct offset_range doubted; /* by a source */
     struct ranges lost;          /* they stay damaged */
     bool has_skipped, is_compacted, needs_reindex;
+    bool refutes_epochs;
     struct log_swap swap;
 };
 
@@ -266,6 +267,13 @@ static bool has_live_producer(const struct log_env *env, const struct batch_view
     return v->producer_id >= 0 && v->max_timestamp > env->now_ms - env->config.producer_expiration_ms;
 }
 
+/* A disk can put back a manifest from before a truncation. That shows when a source for which the caller vouches has another epoch. */
+static bool refutes_epochs(const struct repair *r, const struct batch_view *v)
+{
+    return r->order.method == REPAIR_COPY && !r->order.accepts_gaps && v->base_offset == r->offset &&
+           v->leader_epoch != epochs_at(log_epochs(r->task.view), v->base_offset);
+}
+
 static enum err take_from_piece(struct repair *r)
 {
     const int64_t end =
@@ -286,8 +294,10 @@ static enum err take_from_piece(struct repair *r)
     }
     if (!err && is_filler(&v) && batch_crc_ok(&v)) /* it may reach beyond our segment or our damage */
         return write_filler(r, lower(end, v.last_offset + 1));
-    if (err || !may_come_next(r, &v))
+    if (err || !may_come_next(r, &v)) {
+        r->refutes_epochs |= !err && refutes_epochs(r, &v);
         return E_OK;
+    }
     r->is_compacted |= v.count <= v.last_offset_delta;
     r->needs_reindex |= has_live_producer(r->task.view->env, &v);
     return write_batch(r, &v);
@@ -430,6 +440,8 @@ static enum err end_pass(struct log_task *task, enum err err)
 
 static enum err abandon_pass(struct repair *r, enum err err)
 {
+    if (r->refutes_epochs && !r->task.canceled && log_is_verified(r->task.log))
+        r->task.log->manifest.unverified = r->task.log->manifest.dirty = true;
     r->err = err ? err : E_CANCELED;
     r->needs_piece = false;
     return log_task_continue(&r->task, discard_segments, end_pass);

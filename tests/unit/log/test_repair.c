@@ -723,3 +723,24 @@ TEST(repair, a_crash_keeps_what_follows_new_damage)
 {
     run(crash_in_repair_of_new_segment, 1, false);
 }
+
+static void repair_with_outdated_epochs(struct repair_world *w)
+{
+    for (int key = 1; key <= 3; key++) {
+        w->epoch = key > 1;
+        repair_world_put(w, &key, 1);
+        repair_world_roll(w);
+    }
+    (void)repair_world_damage(w, 0, 1);
+    w->logs[0]->epochs.v[1].start = 2;
+    for (int round = 0; round < 2; round++)
+        CHECK_OK(repair_world_repair(w, 0));
+    CHECK(!log_is_verified(w->logs[0]));
+    repair_world_check_equal(w);
+}
+
+/* A manifest from before a truncation has the wrong epoch for the damaged offsets. They are repaired, and the log has to be compared. */
+TEST(repair, outdated_epochs_prevent_no_repair)
+{
+    run(repair_with_outdated_epochs, 1, false);
+}

@@ -13,6 +13,23 @@
 
 /* ---- 1. the claim ---- */
 
+/* A checkpoint saves the tip before the recovery point. So if that point covers a later segment, the disk has put the tip back. The same is
+ * likely if compaction can have removed the tip's segment. */
+static bool is_tip_outdated(const struct recovery *r)
+{
+    const struct manifest_row *row = &r->from->tip.active.row;
+    const bool is_merged =
+        r->log->config->cleanup_compact && !listing_has_file(&r->listing, row->base, SEGMENT_LOG);
+
+    for (int i = 0; i < r->listing.segments.n; i++) {
+        const int64_t base = r->listing.segments.v[i].base;
+
+        if (base > row->end && (base <= r->from->recovery_point || is_merged))
+            return true;
+    }
+    return false;
+}
+
 /* E_MALFORMED: the newest manifest is invalid, another partition's, or older than the checkpoint. */
 static enum err read_manifest(const struct recovery *r, struct manifest *m)
 {
@@ -27,7 +44,7 @@ static enum err read_manifest(const struct recovery *r, struct manifest *m)
     if (tip->generation == m->tip.generation && tip->manifest_crc == m->tip.manifest_crc &&
         tip->active.row.base == m->tip.active.row.base && tip->active.row.end >= m->tip.active.row.end) {
         m->tip = *tip;
-        return E_OK;
+        return is_tip_outdated(r) ? E_MALFORMED : E_OK;
     }
     /* A killed process may not have synced its name, and files are about to be removed on its word. */
     err = log_names_sync(r->log);

@@ -2,6 +2,7 @@
 #include "log/damage/scrub.h"
 #include "log/whole_file.h"
 #include "tests/unit/log/manifest_world.h"
+#include <stdio.h>
 #include <stdlib.h>
 
 static void damage_new_batch(struct run *r, struct log_world *w)
@@ -312,4 +313,29 @@ static void extend_closed_segment(struct run *r, struct log_world *w)
 TEST(manifest, a_segment_ends_where_the_next_begins)
 {
     run_variants(extend_closed_segment, 1);
+}
+
+static void put_back_manifest_and_tip(struct run *r, struct log_world *w)
+{
+    static uint8_t bytes[2][FILE_MAX];
+    char paths[2][sizeof(r->path)] = {WORLD_DIR "/weir-manifest-checkpoint"};
+    size_t len[2];
+
+    run_checkpoint_at(r, 1);
+    (void)snprintf(paths[1], sizeof(paths[1]), "%s", run_manifest_path(r));
+    for (int i = 0; i < 2; i++)
+        CHECK_OK(sim_file_read(r->sim, 1, paths[i], 0, bytes[i], FILE_MAX, &len[i]));
+    run_checkpoint_at(r, BATCHES);
+    CHECK_OK(sim_file_remove(r->sim, 1, run_manifest_path(r)));
+    for (int i = 0; i < 2; i++)
+        CHECK_OK(sim_file_put(r->sim, 1, paths[i], bytes[i], len[i]));
+    run_flip(r, 2, BATCH_HEAD + 1, 1);
+    world_kill_and_start(w);
+    CHECK(log_end(w->log) == w->base[BATCHES] && !log_is_verified(w->log));
+}
+
+/* Damage doesn't end a log before its recovery point, even if the disk has put back both the manifest and its tip. */
+TEST(manifest, the_recovery_point_shows_an_outdated_tip)
+{
+    run_variants(put_back_manifest_and_tip, 1);
 }

@@ -311,7 +311,7 @@ static bool suffices_alone(const struct contender *c)
            (c->log->stopped_cleanly && c->is_eligible && c->log->verified && !c->log->damaged);
 }
 
-/* Rule 2. An offline witness counts as the one with the bad disk, but only after the timeout: it may just lack a mount. */
+/* Rule 2. An offline replica counts as the one with the bad disk, but only after the timeout: it may just lack a mount. */
 static enum election_outcome outcome_of(const struct log_election *e)
 {
     int witnesses = 0, answers = 0, logs = 0; /* only the answers and logs of witnesses count */
@@ -320,7 +320,7 @@ static enum election_outcome outcome_of(const struct log_election *e)
     for (const struct contender *c = e->v; c < e->v + e->n; c++) {
         const bool has_answered = c->state == CONTENDER_OFFLINE || c->state == CONTENDER_REPORTED;
 
-        is_complete &= has_answered;
+        is_complete &= c->log || (has_answered && (e->timed_out || e->unclean == UNCLEAN_REQUESTED));
         is_loading |= c->state == CONTENDER_LOADING;
         witnesses += c->is_witness;
         answers += c->is_witness && has_answered;

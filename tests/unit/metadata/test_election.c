@@ -179,6 +179,7 @@ static const struct {
     enum election_outcome before, after, on_request;
 } WAITS[] = {
     {{"11 WR", "WA", "WL"}, ELECTION_CLEAN, ELECTION_CLEAN, ELECTION_CLEAN},
+    {{"11 W", "1 W", "O"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 W", "1 W", "WO"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 W", "1 W", "WA"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
     {{"11 W", "1 W", "WL"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_WAITS},

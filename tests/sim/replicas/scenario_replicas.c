@@ -384,6 +384,8 @@ static void await_equal_copies(struct world *w)
 {
     char why[COPIES_WHY];
 
+    /* A follower that has missed a purge is compared only when it has caught up (log/clean/purges.h). */
+    (void)sim_run(w->s, NULL, NULL, 5 * NS_PER_S);
     for (int second = 0; !copies_agree(w->copies, why); second++) {
         SIM_CHECK(second < EQUAL_S, "replicas don't become equal: %s", why);
         (void)sim_run(w->s, NULL, NULL, NS_PER_S);

@@ -107,7 +107,7 @@ struct compare_order comparison_first_order(const struct comparison_case *c,
 }
 
 /* Keys are compared up to an offset that no compaction has passed. Otherwise a later record may be why one of them lacks an earlier one.
- * But a replica that ends within a doubted batch never gets that far. So doubted batches are compared in the end, without their keys. */
+ * But a replica that ends within a doubted batch never gets that far. So in the end those and a leader's are compared without keys. */
 static bool choose_keys(const struct comparison_case *c, const struct replica_facts *other,
                         struct compare_order *order)
 {
@@ -120,7 +120,8 @@ static bool choose_keys(const struct comparison_case *c, const struct replica_fa
     order->offsets.end = replica_is_older_broker(other) ? end : lower(c->own.end, other->end);
     order->ends_early = c->lags || order->offsets.end < end;
     return order->offsets.end <= c->own.end &&
-           (!order->ends_early || (c->own.is_verified && !c->awaits_agreement));
+           (!order->ends_early ||
+            ((c->own.is_verified || (c->own.id == c->leader && !c->lags)) && !c->awaits_agreement));
 }
 
 bool comparison_vote_on_records(const struct comparison_case *c, struct opinion *o,
@@ -129,7 +130,8 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
     const struct replica_facts *other = &o->facts;
 
     ASSERT(done->result != COMPARE_RUNNING);
-    if (done->order.ends_early && (done->result == COMPARE_EQUAL || done->differs_in_keys))
+    if (done->order.ends_early &&
+        (done->result == COMPARE_EQUAL || done->differs_in_keys || done->lacks_batch))
         return cast_vote(o, VOTE_UNSURE);
     if (done->result == COMPARE_EQUAL)
         return cast_vote(o, done->order.offsets.end < needed_end(c) || (c->lags && may_lack_tombstones(c))
@@ -148,6 +150,8 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
         return false;
     }
     o->difference = done->difference;
+    if (done->order.ends_early && !c->own.is_verified && c->offsets.end > o->difference.end)
+        o->difference.end = c->offsets.end; /* no copy of that replica could replace the rest */
     o->cause = done->cause;
     o->differs_by_gap = done->lacks_batch || done->differs_in_keys;
     return cast_vote(o, VOTE_AGAINST);

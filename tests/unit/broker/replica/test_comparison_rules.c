@@ -236,3 +236,18 @@ TEST(comparison_rules, a_replica_that_stays_behind_votes_on_doubted_batches)
     done.differs_in_keys = true;
     CHECK(comparison_vote_on_records(&c, &o, &done, &next) && o.vote == VOTE_UNSURE);
 }
+
+/* The same for an unverified leader. What that replica hasn't reached can't stay either. */
+TEST(comparison_rules, a_replica_that_stays_behind_votes_on_its_leader)
+{
+    const struct comparison_case c = {.own = {.may_be_compacted = true, .end = END + 1},
+                                      .offsets = {0, END + 1}};
+    struct opinion o = opinion_of_letter('u');
+    struct log_compare done = {.order = comparison_first_order(&c, &o.facts), .result = COMPARE_DIFFERS};
+    struct compare_order next;
+
+    CHECK(!comparison_vote_on_records(&c, &o, &done, &next));
+    done.order = next;
+    CHECK(comparison_vote_on_records(&c, &o, &done, &next) && o.vote == VOTE_AGAINST);
+    CHECK_EQ(o.difference.end, END + 1);
+}

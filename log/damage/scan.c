@@ -18,13 +18,18 @@ enum err segment_scan_open(struct segment_walk *w, struct segment *s, const stru
     return err;
 }
 
-static bool has_damaged_offsets(const struct segment *s)
+/* Damage before the log's start is never repaired. So it doesn't account for bytes without records after the start. */
+static bool does_damage_explain_mismatch(const struct segment *s)
 {
-    const struct damage *d = s->damage;
+    bool has_deleted = false, has_junk = false;
 
-    while (d && d->last < d->first)
-        d = d->next;
-    return d;
+    for (const struct damage *d = s->damage; d; d = d->next) {
+        if (d->first <= d->last && d->last >= s->log->start)
+            return true;
+        has_deleted |= d->first <= d->last;
+        has_junk |= d->first > s->log->start;
+    }
+    return has_deleted && !has_junk;
 }
 
 enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, enum err err,
@@ -38,7 +43,7 @@ enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, e
         seen->size = w->at;
         seen->end = w->next;
         err = E_CORRUPT_MESSAGE;
-    } else if (err == E_EOF && segment_has_row(s) && s->size > 0 && !has_damaged_offsets(s) &&
+    } else if (err == E_EOF && segment_has_row(s) && s->size > 0 && !does_damage_explain_mismatch(s) &&
                !manifest_rows_match(seen, &s->row)) {
         COVER(only_the_manifest_shows_damage);
         damage_add_whole(s);

@@ -485,3 +485,19 @@ TEST(scrub, a_foreign_snapshot_makes_no_batch_a_retry)
 {
     run(scan_foreign_producers);
 }
+
+static void scrub_shifted_batches(struct run *r)
+{
+    struct segment *s = r->w.log->segments[0];
+
+    CHECK_OK(log_start_set(r->w.log, r->w.base[2], INT64_MAX));
+    CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".log", 70, 1));
+    s->row.size = s->size += BATCH_HEAD; /* as if the first batch had been longer */
+    CHECK_EQ(scrub_log(r, INT32_MAX).damage.end, s->row.end);
+}
+
+/* A segment whose batches end too early is repaired, even if its only bad batch is deleted. */
+TEST(scrub, deleted_damage_hides_no_other_file)
+{
+    run(scrub_shifted_batches);
+}

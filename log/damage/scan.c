@@ -18,18 +18,26 @@ enum err segment_scan_open(struct segment_walk *w, struct segment *s, const stru
     return err;
 }
 
-/* Damage before the log's start is never repaired. So it doesn't account for bytes without records after the start. */
-static bool does_damage_explain_mismatch(const struct segment *s)
+static bool has_damaged_offsets(const struct segment *s)
 {
-    bool has_deleted = false, has_junk = false;
+    const struct damage *d = s->damage;
+
+    while (d && d->last < d->first)
+        d = d->next;
+    return d;
+}
+
+/* Damage before the log's start is never repaired, so nothing would remove bytes without records after the start. */
+static bool has_junk_behind_deleted_damage(const struct segment *s)
+{
+    bool has_junk = false;
 
     for (const struct damage *d = s->damage; d; d = d->next) {
         if (d->first <= d->last && d->last >= s->log->start)
-            return true;
-        has_deleted |= d->first <= d->last;
+            return false;
         has_junk |= d->first > s->log->start;
     }
-    return has_deleted && !has_junk;
+    return has_junk && has_damaged_offsets(s);
 }
 
 enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, enum err err,
@@ -43,11 +51,13 @@ enum err segment_scan_count(struct segment_walk *w, struct manifest_row *seen, e
         seen->size = w->at;
         seen->end = w->next;
         err = E_CORRUPT_MESSAGE;
-    } else if (err == E_EOF && segment_has_row(s) && s->size > 0 && !does_damage_explain_mismatch(s) &&
+    } else if (err == E_EOF && segment_has_row(s) && s->size > 0 && !has_damaged_offsets(s) &&
                !manifest_rows_match(seen, &s->row)) {
         COVER(only_the_manifest_shows_damage);
         damage_add_whole(s);
         err = E_CORRUPT_MESSAGE;
+    } else if (err == E_EOF && segment_has_row(s) && has_junk_behind_deleted_damage(s)) {
+        damage_add_whole(s);
     }
     return err;
 }

@@ -339,3 +339,32 @@ TEST(manifest, the_recovery_point_shows_an_outdated_tip)
 {
     run_variants(put_back_manifest_and_tip, 1);
 }
+
+static void raise_epoch_of_empty_batch(struct run *r, struct log_world *w)
+{
+    struct bytes batches = {.heap = io_heap(w->io)};
+    struct batch_spec spec;
+
+    batch_spec_init(&spec);
+    spec.sparse = true;
+    spec.last_offset_delta = 0;
+    for (spec.base_offset = 0; spec.base_offset < 2; spec.base_offset++) {
+        spec.leader_epoch = 2 * (int32_t)spec.base_offset;
+        batch_build(NULL, &spec, &batches);
+    }
+    CHECK_OK(
+        log_append(w->log, &(struct log_append){.bytes = bytes_slice(&batches), .origin = LOG_FROM_LEADER}));
+    bytes_drop(&batches);
+    run_checkpoint_at(r, 0);
+    CHECK_OK(sim_file_remove(r->sim, 1, run_manifest_path(r)));
+    CHECK_OK(sim_file_flip(r->sim, 1, run_path_of(r, 0, ".log"), EPOCH_AT + 3, 1));
+    w->replicated = true;
+    world_kill_and_start(w);
+    CHECK_EQ(epochs_at(log_epochs(w->log), 0), 0);
+}
+
+/* A replica without a manifest takes no wrong epoch from an empty batch, which no other replica would contradict. */
+TEST(manifest, an_empty_batch_refutes_no_saved_epoch)
+{
+    run_variants(raise_epoch_of_empty_batch, 1);
+}

@@ -7,8 +7,7 @@
 #include <sys/param.h>
 
 static const int64_t LOOK_NS = 20000000;
-static const int64_t COMMIT_NS =
-    1000000000; /* the controller may decide so much earlier than the ledger sees it */
+static const int64_t COMMIT_NS = 1000000000; /* from the controller's decision until the ledger sees it */
 
 /* ---- messages ---- */
 
@@ -424,6 +423,8 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
     if (now.leader > 0 && __builtin_popcount(now.isr) >= l->rules.min_isr)
         a->replicas[now.leader].led_isr = a->last_isr = now.isr;
     a->state = now;
+    for (int node = 1; node <= l->view->n; node++) /* what lay behind its tears counts from now on */
+        a->replicas[node].has_changed |= (joined & NODE_BIT(node)) != 0;
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 

@@ -36,6 +36,8 @@ static enum err check_index_row(struct stretch *x, const struct batch_view *v, i
     if (err)
         return err;
     note_indexed_offset(x->scrub, row.offset);
+    if (row.at > at && row.at < at + (int64_t)v->len)
+        return E_MALFORMED;
     if (x->s->log->shared_with_kafka && row.at <= at) /* segment_walk_row() checks where such a row begins */
         row.at = row.offset > v->last_offset ? at + (int64_t)v->len : at;
     if (row.offset > v->last_offset && row.at > at)

@@ -501,3 +501,20 @@ TEST(scrub, deleted_damage_hides_no_other_file)
 {
     run(scrub_shifted_batches);
 }
+
+static void scrub_row_within_batch(struct run *r)
+{
+    struct index_row row;
+
+    r->w.log->shared_with_kafka = true;
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
+    CHECK_OK(index_get(r->w.log->segments[0], 0, &row));
+    CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".index", INDEX_ROW - 1, (uint8_t)(row.at & -row.at)));
+    CHECK_EQ(scrub_log(r, INT32_MAX).wrong_indexes, 1);
+}
+
+/* Kafka's index rows may point to an earlier batch, but not into one. */
+TEST(scrub, finds_an_index_row_within_a_batch)
+{
+    run(scrub_row_within_batch);
+}

@@ -214,10 +214,18 @@ void ledger_see_topic_ids(struct ledger *l, struct account *a, int node, bool af
     r->manifest_hash = manifest;
 }
 
-/* Returns the offset at which the replica's unbroken run of batches ends, after ledger_see_replica(). */
-static int64_t find_tear(const struct ledger *l, struct account *a, int node)
+/* Returns the offset below which the node has deleted its segments. */
+static int64_t find_deleted_end(struct ledger *l, const struct account *a, int node)
 {
-    int64_t tear = INT64_MAX;
+    const struct replica_files r = replica_files_read(l->s, &l->scratch, node, &a->partition->name);
+
+    return r.segments.n > 0 ? MIN(r.segments.v[0].base, r.log_start) : 0;
+}
+
+/* Returns the offset at which the replica's unbroken run of batches ends, after ledger_see_replica(). */
+static int64_t find_tear(struct ledger *l, struct account *a, int node)
+{
+    int64_t tear = INT64_MAX, deleted_end = a->partition->name.trimmed ? -1 : 0;
 
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
@@ -226,7 +234,9 @@ static int64_t find_tear(const struct ledger *l, struct account *a, int node)
              same = same->next)
             if (same->offset == e->offset && same->seen == l->pass && (!same->forged_on || e->forged_on))
                 e->torn &= ~NODE_BIT(node);
-        if (e->torn & NODE_BIT(node))
+        if (e->torn & NODE_BIT(node) && deleted_end < 0)
+            deleted_end = find_deleted_end(l, a, node);
+        if (e->torn & NODE_BIT(node) && e->offset >= deleted_end)
             tear = MIN(tear, e->offset);
     }
     return tear;

@@ -236,7 +236,9 @@ static int64_t find_tear(struct ledger *l, struct account *a, int node)
                 e->torn &= ~NODE_BIT(node);
         if (e->torn & NODE_BIT(node) && deleted_end < 0)
             deleted_end = find_deleted_end(l, a, node);
-        if (e->torn & NODE_BIT(node) && e->offset >= deleted_end)
+        if (e->offset < deleted_end)
+            e->torn &= ~NODE_BIT(node);
+        if (e->torn & NODE_BIT(node))
             tear = MIN(tear, e->offset);
     }
     return tear;

@@ -4,14 +4,22 @@
 #include "proto/field.h"
 #include <proto_gen.h>
 
+/* A heartbeat's lists are short (log_reports.h), and its loop also serves Raft. */
+static int64_t elements_max(const struct net_request *q)
+{
+    const struct handler *h = q->r.handler;
+    const bool may_be_long = !(h->traits & FORWARDED) && h->key != API_BrokerHeartbeat;
+
+    return may_be_long && account_is_cluster(q->net, q->account) ? CLUSTER_ELEMENTS_MAX : CLIENT_ELEMENTS_MAX;
+}
+
 enum err request_decode_body(struct net_request *q, struct proto_request *head)
 {
     struct request *r = &q->r;
-    bool of_cluster = account_is_cluster(q->net, q->account) && !(r->handler->traits & FORWARDED);
     void *in = proto_new(r->handler->in, &q->decoded, 1);
     enum err err;
 
-    head->elements_max = of_cluster ? CLUSTER_ELEMENTS_MAX : CLIENT_ELEMENTS_MAX;
+    head->elements_max = elements_max(q);
     err = proto_request_body(head, &q->decoded, in);
     if (!err)
         err = proto_repair_string(&q->decoded, &r->client_id);

@@ -5,7 +5,8 @@
 #pragma once
 #include "broker/node/reports.h"
 
-enum { LOG_REPORTS_MAX = 1000 }; /* in one heartbeat, and in one status */
+/* In one heartbeat, and in one status. With their epochs and damage, they must stay within a client's limit of elements. */
+enum { LOG_REPORTS_MAX = 1000 };
 
 struct BrokerHeartbeatRequest;
 struct NodeStatusResponse;

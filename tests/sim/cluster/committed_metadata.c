@@ -6,6 +6,7 @@
 void model_init(struct model *t, struct heap *h)
 {
     *t = (struct model){.heap = h, .offset = -1};
+    arena_init(&t->held_arena, h, SIZE_MAX);
 }
 
 static void text(char to[MODEL_NAME], struct slice s)
@@ -414,8 +415,38 @@ static void record(struct model *t, const struct meta_record *r)
         config_set(t, &r->config);
         break;
     default:
-        SIM_CHECK(r->type != RECORD_BEGIN_TRANSACTION, "no request is large enough for a transaction: %s",
-                  record_name(r->type));
+        break;
+    }
+}
+
+static void hold_record(struct model *t, const struct meta_record *r)
+{
+    struct bytes encoded;
+
+    bytes_init(&encoded, t->heap);
+    record_encode(r, &encoded);
+    SIM_CHECK(record_decode(arena_copy(&t->held_arena, bytes_slice(&encoded)), &t->held_arena,
+                            vector_add(&t->held_arena, &t->held)) == E_OK,
+              "%s can't be decoded", record_name(r->type));
+    bytes_drop(&encoded);
+}
+
+/* The records of a transaction take effect at its end. */
+static void apply_or_hold(struct model *t, const struct meta_record *r)
+{
+    if (r->type == RECORD_BEGIN_TRANSACTION) {
+        SIM_CHECK(!t->in_transaction, "a transaction begins inside another at %lld", (long long)t->offset);
+        t->in_transaction = true;
+    } else if (r->type == RECORD_END_TRANSACTION || r->type == RECORD_ABORT_TRANSACTION) {
+        SIM_CHECK(t->in_transaction, "no transaction is open at %lld", (long long)t->offset);
+        for (int i = 0; i < t->held.n && r->type == RECORD_END_TRANSACTION; i++)
+            record(t, &t->held.v[i]);
+        t->held.n = 0;
+        t->in_transaction = false;
+    } else if (t->in_transaction) {
+        hold_record(t, r);
+    } else {
+        record(t, r);
     }
 }
 
@@ -442,6 +473,6 @@ void model_batch(struct model *t, const struct batch_content *c)
         return;
     t->offset = c->last_offset;
     for (int i = 0; i < c->n; i++)
-        record(t, &c->records[i]);
+        apply_or_hold(t, &c->records[i]);
     check_leaders(t);
 }

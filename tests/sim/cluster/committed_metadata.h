@@ -11,6 +11,7 @@
  *         no topic name is used twice (see create_pending in admin_client_internal.h), unless reuses_names is set.
  * A violation fails a SIM_CHECK(). */
 #pragma once
+#include "base/vector.h"
 #include "metadata/batches.h"
 #include "tests/sim/sim.h"
 
@@ -71,6 +72,9 @@ struct model {
     struct model_level *levels;
     int n_levels, levels_capacity;
     struct model_broker brokers[MODEL_NODES];
+    bool in_transaction;
+    VECTOR(struct meta_record) held; /* its records so far */
+    struct arena held_arena;
 };
 
 void model_init(struct model *t, struct heap *h);

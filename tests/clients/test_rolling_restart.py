@@ -45,6 +45,7 @@ def controlled_shutdowns(node):
 
 
 @pytest.mark.java
+@pytest.mark.quiet  # sarama gives a record up if a change of leader takes 300 ms
 @pytest.mark.parametrize("rounds", ROUNDS)
 def test_clients_continue_without_errors(cluster, tmp_path, rounds):
     """A node hands over its partitions before its process ends. No client gets an error, each consumer reads exactly what is stored, and
@@ -77,10 +78,10 @@ def test_clients_continue_without_errors(cluster, tmp_path, rounds):
         program.kill()
 
     for name, program in programs.items():
-        assert not program.events("error"), name
+        assert not program.events("error"), f"{name} got errors: {program.events('error')[:3]}"
         stored = [list(map(int, values)) for values in TopicReader(cluster, name, PARTITIONS).read_to_end().values()]
         for numbers, written, read in zip(stored, program.numbers("written"), program.numbers("read")):
-            assert read == numbers[:len(read)], name
+            assert read == numbers[:len(read)], f"{name} has read other records than are stored"
             if name in ACKS_ALL:
                 assert set(written) <= set(numbers), name
             if name in IDEMPOTENT:

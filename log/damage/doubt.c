@@ -23,16 +23,19 @@ void log_end_doubt(struct log *log, int64_t below)
     log->manifest.dirty |= !range_is_empty(log->manifest.tip.doubted);
 }
 
-enum err log_refute_doubted(struct log *log, struct offset_range *refuted, int64_t set_aside_room)
+enum err log_keep_refuted(struct log *log, struct refutation *r, int64_t set_aside_room)
 {
-    struct offset_range lost = range_intersection(log_doubted(log), *refuted);
+    struct offset_range kept = range_intersection(log_doubted(log), r->offsets);
 
-    if (range_is_empty(lost))
-        return E_OK;
-    COVER(doubted_batches_are_refuted);
-    lost.end = log_doubted(log).end;
-    *refuted = range_span(*refuted, lost);
-    return log_set_aside(log, lost, lost.end, set_aside_room);
+    if (!range_is_empty(kept)) {
+        COVER(doubted_batches_are_refuted);
+        kept.end = log_doubted(log).end;
+        r->offsets = range_span(r->offsets, kept);
+    }
+    if (r->exceeds_other_log)
+        kept = r->offsets;
+    return range_is_empty(kept) ? E_OK
+                                : log_set_aside(log, kept, r->is_outdated ? 0 : kept.end, set_aside_room);
 }
 
 int64_t log_made_up_from(const struct log *log, int32_t newest_epoch)

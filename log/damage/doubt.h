@@ -16,9 +16,17 @@
 struct offset_range log_doubted(const struct log *log); /* empty as a rule */
 void log_add_doubt(struct log *log, struct offset_range offsets);
 void log_end_doubt(struct log *log, int64_t below);
-/* Call it on a lent log before *refuted becomes damage. If it has doubted offsets, it grows by all later ones, as recovery believes nothing
- * after a bad batch, and they are set aside. E_FULL: they have to stay. */
-enum err log_refute_doubted(struct log *log, struct offset_range *refuted, int64_t set_aside_room);
+
+struct refutation {
+    struct offset_range offsets;
+    bool exceeds_other_log; /* so it may have the last copy of a record */
+    bool
+        is_outdated; /* a missed purge explains the difference (clean/purges.h), so nothing suggests a loss */
+};
+/* Call it on a lent log before the offsets become damage. If some are doubted, they grow by all later such ones, as recovery believes nothing
+ * after a bad batch. Those are set aside, or all if they exceed the other log. E_FULL: they have to stay. */
+enum err log_keep_refuted(struct log *log, struct refutation *r, int64_t set_aside_room);
+
 /* Returns where the log's epochs pass `newest_epoch`, if a bad disk explains that: no checksum covers them, and they are all in the last
  * segment. Otherwise the metadata may be what is wrong, and it returns the log's end. */
 int64_t log_made_up_from(const struct log *log, int32_t newest_epoch);

@@ -109,14 +109,14 @@ static bool take_facts(struct repair_round *r)
 static enum err note_difference(struct log_job *job, struct log *log)
 {
     const struct repair_round *r = container_of(job, struct repair_round, job);
-    struct offset_range wrong = r->comparison.wrong;
+    struct refutation refutation = r->comparison.refutation;
     enum err err;
 
     if (log_start(log) != r->comparison.known.own.start || log_truncations(log) != r->truncations)
         return E_OK;
-    err = log_refute_doubted(log, &wrong, r->comparison.set_aside_room);
+    err = log_keep_refuted(log, &refutation, r->comparison.set_aside_room);
     if (!err)
-        log_note_difference(log, wrong);
+        log_note_difference(log, refutation.offsets);
     return err;
 }
 
@@ -133,7 +133,7 @@ static void on_difference_noted(struct log_job *job, enum err err)
 static void refute_log(struct repair_round *r, struct offset_range wrong)
 {
     COVER(verification_finds_a_difference);
-    r->comparison.wrong = wrong;
+    r->comparison.refutation = comparison_explain(&r->comparison.known, wrong);
     r->comparison.set_aside_room = store_set_aside_room(r->ps->store, r->partition->open);
     r->job = (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
     store_run(r->ps->store, r->partition->open, &r->job);

@@ -24,7 +24,7 @@ struct comparison {
     struct log_compare compare;
     int64_t generation, rewrites; /* of that replica's log and of this one, when `compare` began */
     struct gap_search search;
-    struct offset_range wrong;
+    struct refutation refutation;
     int64_t set_aside_room;
     struct timer pause;
     int n_busy_pauses;

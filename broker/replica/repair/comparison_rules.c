@@ -327,6 +327,17 @@ struct verdict comparison_judge_records(const struct comparison_case *c)
     return v;
 }
 
+struct refutation comparison_explain(const struct comparison_case *c, struct offset_range wrong)
+{
+    struct refutation r = {.offsets = wrong, .is_outdated = c->missed_purges_below > 0};
+
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
+        r.exceeds_other_log |= o->vote == VOTE_AGAINST && o->difference.end > o->facts.end;
+        r.is_outdated &= o->vote != VOTE_AGAINST || o->differs_by_gap;
+    }
+    return r;
+}
+
 /* A replica that never answers counts as down, unless another one objects: Kafka's ACLs may deny our reads for good. */
 bool comparison_is_stuck(const struct comparison_case *c)
 {

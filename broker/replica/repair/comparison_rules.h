@@ -23,6 +23,7 @@
 #pragma once
 #include "broker/replica/repair/repair_rules.h"
 #include "log/damage/compare.h"
+#include "log/damage/doubt.h"
 
 enum vote {
     VOTE_SILENT,
@@ -91,5 +92,6 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
 bool comparison_is_confirmed_by(const struct comparison_case *c,
                                 const struct opinion *o); /* whatever the others say */
 struct verdict comparison_judge_records(const struct comparison_case *c);
+struct refutation comparison_explain(const struct comparison_case *c, struct offset_range wrong);
 /* For a log that wasn't found right: true if the replicas that run can't decide, so that its readers would wait in vain. */
 bool comparison_is_stuck(const struct comparison_case *c);

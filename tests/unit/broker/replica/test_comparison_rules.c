@@ -237,7 +237,7 @@ TEST(comparison_rules, a_replica_that_stays_behind_votes_on_doubted_batches)
     CHECK(comparison_vote_on_records(&c, &o, &done, &next) && o.vote == VOTE_UNSURE);
 }
 
-/* The same for an unverified leader. What that replica hasn't reached can't stay either. */
+/* The same for an unverified leader. What that replica hasn't reached can't stay either, and is set aside. */
 TEST(comparison_rules, a_replica_that_stays_behind_votes_on_its_leader)
 {
     const struct comparison_case c = {.own = {.may_be_compacted = true, .end = END + 1},
@@ -250,4 +250,6 @@ TEST(comparison_rules, a_replica_that_stays_behind_votes_on_its_leader)
     done.order = next;
     CHECK(comparison_vote_on_records(&c, &o, &done, &next) && o.vote == VOTE_AGAINST);
     CHECK_EQ(o.difference.end, END + 1);
+    CHECK(comparison_explain(&(struct comparison_case){.others = &o, .n_others = 1}, o.difference)
+              .exceeds_other_log);
 }

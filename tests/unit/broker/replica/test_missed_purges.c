@@ -83,9 +83,15 @@ static const struct {
     const char *deleted; /* NULL: a transaction is aborted instead */
     const char *retention_ms;
     bool is_copied;
-} absences[] = {{"old", "0", true}, {NULL, "0", true}, {"unknown", "0", false}, {"old", "86400000", false}};
+    enum { STOPS, IS_KILLED } how;
+} absences[] = {{"old", "0", true, STOPS},
+                {"old", "0", true, IS_KILLED},
+                {NULL, "0", true, STOPS},
+                {"unknown", "0", false, STOPS},
+                {"old", "86400000", false, STOPS}};
 
-/* A replica that has missed the end of a key or of a transaction is copied anew, also after all others have restarted. */
+/* A replica that has missed the end of a key or of a transaction is copied anew, also after all others have restarted.
+ * That raises no alarm. */
 TEST_EACH(missed_purges, only_a_replica_that_differs_is_copied, absences)
 {
     const char *const settings[] = {"transaction.partition.verification.enable=false",
@@ -101,7 +107,10 @@ TEST_EACH(missed_purges, only_a_replica_that_differs_is_copied, absences)
     three_nodes_set(&w, "min.cleanable.dirty.ratio", "0");
     three_nodes_set(&w, "cleanup.policy", "compact");
     produce(&w, topic, "old", SLICE("v"), !row->deleted);
-    stop_node(&w, 2);
+    if (row->how == IS_KILLED)
+        weir_node_crash(w.v[2], SIM_PROCESS);
+    else
+        stop_node(&w, 2);
     produce(&w, topic, "later", SLICE("v"), false);
     if (row->deleted)
         produce(&w, topic, row->deleted, SLICE_NULL, false);
@@ -119,6 +128,8 @@ TEST_EACH(missed_purges, only_a_replica_that_differs_is_copied, absences)
     out = three_nodes_request(&w, 2, wire_in(&w.requests[2], API_Scrub));
     CHECK_EQ(out->unverified_replicas, 0);
     CHECK_EQ(three_nodes_log_count(&w, 2, TR_damage_repaired), row->is_copied);
+    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_set_aside_committed), 0);
+    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_set_aside) > 0, row->how == IS_KILLED);
     check_no_open_transaction(&w, 2);
     three_nodes_drop(&w);
 }

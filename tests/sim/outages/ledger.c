@@ -616,7 +616,7 @@ bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last
         }
     }
     if (!has_loss_within(a, first, last))
-        return false;
+        return ledger_has_foreign_end(l, a, first, last);
     tell(l, a, "the operator gives up offsets %lld to %lld", (long long)first, (long long)last);
     tally_add(TALLY_outages_records_given_up, 1);
     for (int i = 0; i < a->entries.n; i++) {

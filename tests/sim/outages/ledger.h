@@ -66,7 +66,8 @@ void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const
 void ledger_note_deletion(struct ledger *l, int partition, int64_t below);
 /* An unclean election is requested (+1), or has been answered (-1). */
 void ledger_note_forced_election(struct ledger *l, int partition, int change);
-/* The leader says that no replica has these offsets. Returns true if an exception explains that; the operator then gives them up. */
+/* The leader says that no replica has these offsets. Returns true if an exception explains that, or a foreign batch beyond the intact
+ * replicas, which excuses no loss. The operator then gives them up. */
 bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last);
 void ledger_note_unreachable(struct ledger *l, uint32_t nodes); /* from now on, although they may run */
 /* Checks a response, and returns the offset at which the consumer goes on. */

@@ -277,3 +277,18 @@ struct entry *ledger_find_record(struct account *a, const struct record *r)
         e = e->next;
     return e;
 }
+
+bool ledger_has_foreign_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last)
+{
+    int64_t last_foreign = -1, last_intact = -1;
+
+    for (int i = 0; i < a->entries.n; i++) {
+        const struct entry *e = a->entries.v[i];
+
+        if (e->holders & ~bad_disks_nodes(l->disks))
+            last_intact = MAX(last_intact, e->offset);
+        else if (e->is_foreign && e->offset <= last)
+            last_foreign = MAX(last_foreign, e->offset);
+    }
+    return last_foreign >= first && last_foreign > last_intact;
+}

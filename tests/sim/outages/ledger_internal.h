@@ -112,6 +112,8 @@ bool ledger_is_smuggled(const struct batch_view *v);
 bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch);
 /* By its offset and value. NULL: no disk has had it. */
 struct entry *ledger_find_record(struct account *a, const struct record *r);
+/* True if a foreign batch has one of these offsets, after all records of the intact replicas. */
+bool ledger_has_foreign_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last);
 /* These mark records as seen in this pass, and enter new ones. ledger_see_replica() begins a pass. */
 void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, uint32_t forged_on);
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault);

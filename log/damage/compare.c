@@ -122,6 +122,8 @@ static void pass_own_gap(struct log_compare *c, int64_t end)
 {
     struct batch_view other;
 
+    if (!range_is_empty(range_intersection(c->order.unexplained, (struct offset_range){c->own_offset, end})))
+        c->keys.n_gaps++;
     while (take_other_batch(c, end, &other))
         compare_batches(c, NULL, &other);
     c->own_offset = end;

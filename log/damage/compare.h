@@ -27,7 +27,8 @@ struct compare_order {
     enum compare_depth depth;
     struct offset_range offsets;
     /* For COMPARE_KEYS. */
-    int64_t compacted_below; /* as this log has noted it */
+    int64_t compacted_below;         /* as this log has noted it */
+    struct offset_range unexplained; /* a gap there may have had an abort marker (live_keys.h) */
     int64_t key_bytes;
     bool
         ends_early; /* compaction may have used later records, so only batches that don't fit mean anything */

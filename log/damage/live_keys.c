@@ -91,13 +91,45 @@ static void add_record(struct live_keys *k, struct key_records *to, const struct
         make_room(k);
 }
 
-static struct key_records *find_or_add_transaction(struct live_keys *k, int64_t producer_id, bool is_own)
+static struct key_records *find_transaction(struct live_keys *k, int64_t producer_id, bool is_own)
 {
     for (int i = 0; i < k->open.n; i++)
         if (k->open.v[i].producer_id == producer_id && k->open.v[i].is_own == is_own)
             return &k->open.v[i];
-    *vector_add(k->heap, &k->open) = (struct key_records){.producer_id = producer_id, .is_own = is_own};
-    return &k->open.v[k->open.n - 1];
+    return NULL;
+}
+
+static struct key_records *find_or_add_transaction(struct live_keys *k, int64_t producer_id, bool is_own)
+{
+    struct key_records *transaction = find_transaction(k, producer_id, is_own);
+
+    if (!transaction) {
+        transaction = vector_add(k->heap, &k->open);
+        *transaction =
+            (struct key_records){.producer_id = producer_id, .is_own = is_own, .n_gaps = k->n_gaps};
+    }
+    return transaction;
+}
+
+static bool may_have_ended(const struct live_keys *k, const struct key_records *transaction)
+{
+    return transaction->is_own && !transaction->is_in_both && transaction->n_gaps < k->n_gaps;
+}
+
+static void note_marker(struct live_keys *k, const struct marker *m, bool is_own)
+{
+    const struct key_records *own = find_transaction(k, m->producer_id, true);
+
+    if (own)
+        k->may_lack_marker |= is_own ? m->commit && may_have_ended(k, own) : !m->commit;
+}
+
+static void note_other_batch(struct live_keys *k, int64_t producer_id)
+{
+    struct key_records *own = find_transaction(k, producer_id, true);
+
+    if (own && own->n_gaps == k->n_gaps)
+        own->is_in_both = true;
 }
 
 static void end_transaction(struct live_keys *k, struct key_records *transaction, bool commit)
@@ -120,10 +152,14 @@ void live_keys_add(struct live_keys *k, struct codec_cache *codecs, const struct
     struct marker m;
 
     if (v->attributes & BATCH_CONTROL) {
-        if (marker_read(v, &m))
+        if (marker_read(v, &m)) {
+            note_marker(k, &m, is_own);
             end_transaction(k, find_or_add_transaction(k, m.producer_id, is_own), m.commit);
+        }
         return;
     }
+    if (v->attributes & BATCH_TRANSACTIONAL && !is_own)
+        note_other_batch(k, v->producer_id);
     if (v->attributes & BATCH_TRANSACTIONAL)
         to = find_or_add_transaction(k, v->producer_id, is_own);
     record_iter_open(&it, k->heap, codecs, v, CLEAN_RECORD_MAX);
@@ -144,12 +180,13 @@ enum live_keys_result live_keys_end_pass(struct live_keys *k, int64_t from)
     for (int i = 0; i < k->open.n; i++) {
         struct key_records *open = &k->open.v[i];
 
+        k->may_lack_marker |= may_have_ended(k, open);
         keep_newest(k, open);
         for (int n = 0; n < open->n; n++) /* so that it pairs with no committed record */
             unpaired ^= open->v[n].content + (open->v[n].key | 1);
     }
     live_keys_drop(k);
-    if (unpaired)
+    if (unpaired || k->may_lack_marker)
         return KEYS_DIFFER;
     if ((k->first | k->mask) == UINT64_MAX)
         return KEYS_EQUAL;

@@ -1,7 +1,12 @@
 /* Finds out whether two logs have the same live records, which is what no compaction changes. A record is live if it is the newest
  * committed one of its key, and no tombstone. Nor does compaction change an open transaction. Pure.
  *
- * Order:  add the batches of each log in their order, up to the same offset. Repeat that while live_keys_end_pass() asks for it.
+ * If the own log lacks an abort marker, the producer's next commit covers the aborted records, whether they are live or not. So the logs
+ * also differ if the other one has such a marker, or may have purged it: an open or committed transaction spans an unexplained gap, and
+ * the other log has none of its batches from before that gap.
+ *
+ * Order:  add the batches of each log in their order, up to the same offset, and the own one first at each offset.
+ *         Repeat that while live_keys_end_pass() asks for it.
  * Always: a pass covers a range of the keys' hashes. It halves that range when it runs out of memory.
  * Memory: about `bytes`, and one record. */
 #pragma once
@@ -18,6 +23,8 @@ struct key_records {
     VECTOR(struct key_record);
     int64_t producer_id; /* of an open transaction, in that log */
     bool is_own;
+    int64_t n_gaps;  /* when it began */
+    bool is_in_both; /* so the other log still has its marker */
 };
 
 struct live_keys {
@@ -27,6 +34,8 @@ struct live_keys {
     int64_t n, n_max;     /* records */
     struct key_records committed;
     VECTOR(struct key_records) open;
+    int64_t n_gaps; /* the caller counts the own log's unexplained gaps, where each begins */
+    bool may_lack_marker;
 };
 
 enum keys_side {

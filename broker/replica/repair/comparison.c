@@ -477,6 +477,7 @@ void comparison_begin(struct repair_round *r)
                                        .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS,
                                        .has_timed_out = r->options.has_timed_out,
                                        .missed_purges_below = log_missed_purges_below(p->log),
+                                       .copied_below = r->options.copied_below,
                                        .expired_ms = find_expired_ms(r, p->log),
                                        .starts_within_segment = log_starts_within_segment(p->log)},
                              .is_start_right = !partition_doubts_start(p),

@@ -106,6 +106,16 @@ struct compare_order comparison_first_order(const struct comparison_case *c,
         .compacted_below = c->own.is_verified ? INT64_MAX : c->own.compacted_below};
 }
 
+/* A log that waits for its comparison compacts in the end, also where it has missed a marker. A suspicion is enough to copy a verified
+ * replica, but it must not make unverified ones contradict each other. */
+static struct offset_range find_unexplained(const struct comparison_case *c,
+                                            const struct replica_facts *other)
+{
+    const int64_t first = higher(c->copied_below, c->missed_purges_below > 0 ? 0 : c->own.compacted_below);
+
+    return (struct offset_range){first, other->is_verified && !c->own.is_verified ? c->own.end : first};
+}
+
 /* Keys are compared up to an offset that no compaction has passed. Otherwise a later record may be why one of them lacks an earlier one.
  * But a replica that ends within a doubted batch never gets that far. So in the end those and a leader's are compared without keys. */
 static bool choose_keys(const struct comparison_case *c, const struct replica_facts *other,
@@ -117,6 +127,7 @@ static bool choose_keys(const struct comparison_case *c, const struct replica_fa
 
     *order = comparison_first_order(c, other);
     order->depth = COMPARE_KEYS;
+    order->unexplained = find_unexplained(c, other);
     order->offsets.end = replica_is_older_broker(other) ? end : lower(c->own.end, other->end);
     order->ends_early = c->lags || order->offsets.end < end;
     return order->offsets.end <= c->own.end &&

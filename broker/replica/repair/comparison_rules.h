@@ -57,6 +57,7 @@ struct comparison_case {
     /* For the records. */
     struct offset_range offsets; /* that have to be confirmed */
     int64_t missed_purges_below;
+    int64_t copied_below; /* as a whole, from a verified replica */
     int32_t leader;
     int64_t hw;
     /* No replica's compaction has used a later record. INT64_MAX: this one is outside the ISR, and can't know. */

@@ -233,6 +233,8 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     d->next.holds_compaction = result->was_rewritten;
     if (result->equal_below > d->next.equal_below && !is_damaged(d->partition))
         d->next.equal_below = result->equal_below;
+    if (result->copied_below > 0)
+        d->next.copied_below = result->copied_below;
     if (result->was_judged || is_damaged(d->partition))
         set_contradicted(d, result->is_contradicted);
     note_standing(d, result);

@@ -68,6 +68,8 @@ static void on_log_finished(struct log_job *job, enum err err)
 
     if (!err && r->partition)
         log_success(r, r->partition->log);
+    if (!err && r->order.method == REPAIR_COPY && r->order.accepts_gaps)
+        r->result.copied_below = r->order.offsets.end;
     r->result.has_progressed |= !err;
     r->result.may_succeed_later = true; /* finishing reads the log, and may have found more damage */
     repair_drop(r->pass);

@@ -1,6 +1,7 @@
 /* Tests the comparison of two logs. */
 #include "log/damage/compare.h"
 #include "log/marker.h"
+#include "proto/bigend.h"
 #include "tests/unit/log/repair_world.h"
 
 enum { PIECE_BYTES = 500, SEEDS = 20, KEYS = 200 };
@@ -208,4 +209,66 @@ TEST(log_compare, a_lost_marker_counts)
     for (int i = 0; i < 2; i++)
         bytes_drop(&batches[i]);
     heap_drop(heap);
+}
+
+/* One letter for each offset. t: a record of a transaction, always with the same key and producer; a: abort; c: commit; -: a gap. */
+static void append_letters(struct repair_world *w, int i, const char *letters)
+{
+    struct batch_spec spec;
+    struct bytes batch;
+
+    bytes_init(&batch, io_heap(w->io));
+    batch_spec_init(&spec);
+    spec.attributes = BATCH_TRANSACTIONAL;
+    spec.producer_id = 1;
+    spec.producer_epoch = 0;
+    spec.v = &(struct batch_record){.key = SLICE("k"), .value = SLICE("v")};
+    spec.n = 1;
+    for (int offset = 0; letters[offset]; offset++) {
+        batch.len = 0;
+        spec.base_sequence = offset;
+        if (letters[offset] == 't')
+            batch_build(NULL, &spec, &batch);
+        else
+            marker_build(&(struct marker){.producer_id = 1, .commit = letters[offset] == 'c'}, 0, &batch);
+        put_be64(batch.p, (uint64_t)offset);
+        if (letters[offset] != '-')
+            CHECK_OK(log_append(w->logs[i], &(struct log_append){.bytes = bytes_slice(&batch),
+                                                                 .origin = LOG_FROM_LEADER,
+                                                                 .now_ms = w->now_ms}));
+    }
+    bytes_drop(&batch);
+}
+
+static const struct {
+    const char *own, *other;
+    bool is_explained, is_equal;
+} transactions[] = {{"t-t", "--t", false, false},      {"tct-tc", "----tc", false, false},
+                    {"tct-tc", "---atc", true, false}, {"tct-tc", "----tc", true, true},
+                    {"tct-tc", "--t-tc", false, true}, {"t-a-tc", "----tc", false, true},
+                    {"tc-ttc", "----tc", false, true}};
+
+static const typeof(*transactions) *tested;
+
+static void compare_transactions(struct loop *loop, void *arg)
+{
+    const int64_t end = (int64_t)strlen(tested->own);
+    const struct compare_order order = {.depth = COMPARE_KEYS,
+                                        .offsets = {0, end},
+                                        .compacted_below = end,
+                                        .unexplained = {0, tested->is_explained ? 0 : end}};
+    struct repair_world *w = arg;
+
+    CHECK_OK(repair_world_open(w, w->io, false));
+    append_letters(w, 0, tested->own);
+    append_letters(w, 1, tested->other);
+    CHECK_EQ(equals_in_order(w, 0, order, 0), tested->is_equal);
+    repair_world_close(w);
+}
+
+/* A log that may lack an abort marker differs, even if later records have replaced the aborted ones. */
+TEST_EACH(log_compare, no_aborted_record_passes_for_committed, transactions)
+{
+    tested = row;
+    run_in_world(1, compare_transactions);
 }

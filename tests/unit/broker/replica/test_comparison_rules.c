@@ -253,3 +253,19 @@ TEST(comparison_rules, a_replica_that_stays_behind_votes_on_its_leader)
     CHECK(comparison_explain(&(struct comparison_case){.others = &o, .n_others = 1}, o.difference)
               .exceeds_other_log);
 }
+
+/* The gaps of a log that may have missed a marker are suspected, but not those of its new copy, or it might be copied for ever. */
+TEST(comparison_rules, only_a_verified_replica_replaces_on_suspicion)
+{
+    const struct comparison_case c = {.own = {.may_be_compacted = true, .end = END, .compacted_below = 5},
+                                      .missed_purges_below = 4,
+                                      .copied_below = 2};
+    const struct log_compare done = {.result = COMPARE_DIFFERS};
+    struct opinion verified = opinion_of_letter('D'), unverified = opinion_of_letter('d');
+    struct compare_order next;
+
+    CHECK(!comparison_vote_on_records(&c, &verified, &done, &next));
+    CHECK(next.unexplained.first == c.copied_below && next.unexplained.end == END);
+    CHECK(!comparison_vote_on_records(&c, &unverified, &done, &next));
+    CHECK(range_is_empty(next.unexplained));
+}

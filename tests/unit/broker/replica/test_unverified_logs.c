@@ -15,6 +15,14 @@ static void stop_node(struct three_nodes *w, int i)
     CHECK(sim_run(w->sim, weir_node_over, w->v[i], 3 * WAIT_MS * NS_PER_MS));
 }
 
+static void stop_all_nodes(struct three_nodes *w)
+{
+    for (int i = 0; i < N; i++)
+        weir_node_stop(w->v[i]);
+    for (int i = 0; i < N; i++)
+        CHECK(sim_run(w->sim, weir_node_over, w->v[i], 3 * WAIT_MS * NS_PER_MS));
+}
+
 /* t-0 has one batch in each segment, and all nodes are stopped. */
 static void write_and_stop(struct three_nodes *w, const char *policy)
 {
@@ -30,10 +38,7 @@ static void write_and_stop(struct three_nodes *w, const char *policy)
         three_nodes_produce(w, 0, topic, 0, 1);
     }
     three_nodes_run(w, 2000);
-    for (int i = 0; i < N; i++)
-        weir_node_stop(w->v[i]);
-    for (int i = 0; i < N; i++)
-        CHECK(sim_run(w->sim, weir_node_over, w->v[i], 3 * WAIT_MS * NS_PER_MS));
+    stop_all_nodes(w);
 }
 
 static void add_segment_size(void *sum, const char *path, bool is_dir, int64_t size)
@@ -650,4 +655,44 @@ TEST(unverified_logs, a_slow_comparison_does_not_hold_compaction_up)
     CHECK(!is_verified(&w, 2));
     CHECK(stored_bytes(&w, 2) < size);
     three_nodes_drop(&w);
+}
+
+/* Three compacted replicas each lack another key. All keep their records until the operator has chosen one, whichever that is. */
+TEST(unverified_logs, the_operator_chooses_among_three_versions)
+{
+    for (int chosen = 0; chosen < N; chosen++) {
+        struct three_nodes w;
+        struct uuid topic;
+        int64_t sizes[N], n_disputed = 0;
+
+        three_nodes_init(&w, 1);
+        topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+        three_nodes_set(&w, "segment.ms", "1000");
+        three_nodes_set(&w, "min.compaction.lag.ms", "86400000");
+        three_nodes_set(&w, "cleanup.policy", "compact");
+        for (const char *key = "abcde"; *key; key++)
+            produce_record(&w, topic, key, SLICE("v"));
+        stop_all_nodes(&w);
+        for (int i = 0; i < N; i++) {
+            char segment[PATH_BYTES];
+
+            (void)snprintf(segment, sizeof(segment), FOLDER "/%020d.", i + 1);
+            three_nodes_remove_files(&w, i, segment);
+            sizes[i] = stored_bytes(&w, i);
+        }
+        start_without_manifests(&w);
+        for (int i = 0; i < N; i++)
+            n_disputed += three_nodes_log_count(&w, i, TR_log_disputed);
+        CHECK(n_disputed > 0);
+        stop_all_nodes(&w);
+        for (int i = 0; i < N; i++) {
+            CHECK_EQ(stored_bytes(&w, i), sizes[i]);
+            three_nodes_remove_files(&w, i, i == chosen ? FOLDER "/weir-manifest." : FOLDER "/");
+            weir_node_start(w.v[i]);
+        }
+        settle(&w);
+        for (int i = 0; i < N; i++)
+            CHECK(is_verified(&w, i) && stored_bytes(&w, i) == sizes[chosen]);
+        three_nodes_drop(&w);
+    }
 }

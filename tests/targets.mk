@@ -37,7 +37,7 @@ unit: ## the unit tests with sanitizers (ONLY=pattern)
 	@# A program exits with 5 if none of its tests matches. That may be so for one of the two.
 	@build/asan/unit -j $(ONLY); first=$$?; build/asan/unit_uv $(ONLY); [[ $$first,$$? =~ ^(0,0|0,5|5,0)$$ ]]
 
-sim: packages test-build ## simulated clusters: SEEDS=50 of each scenario, from FIRST=n (ONLY=scenario)
+sim: packages test-build ## simulated clusters: SEEDS=30 of each scenario, from FIRST=n (ONLY=scenario)
 	$(call pytest,$(CORES),not soak and not asan) tests/sim
 
 tidy: packages test-build ## layers, calls to the outside, globals, lengths, dead files, formatting

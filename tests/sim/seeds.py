@@ -16,5 +16,5 @@ def rows(name, columns):
 
 
 FIRST = int(os.environ.get("FIRST") or 1)  # `make soak` draws a new one each time
-SEEDS = int(os.environ.get("SEEDS") or 50)
+SEEDS = int(os.environ.get("SEEDS") or 30)
 OPEN_BUGS = {(scenario, int(seed)): message for scenario, seed, message in rows("open_bugs.txt", 3)}

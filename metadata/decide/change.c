@@ -463,12 +463,14 @@ static const struct reported_log *describe_contender(const struct changer *c, co
                                                      const struct image_broker *b, struct contender *out)
 {
     const struct reported_log *report = reported_logs_find(c->out->rules->logs, &ch->old, b);
+    const bool is_expected =
+        ch->election != ELECT_FORCED && reported_logs_expect(c->out->rules->logs, out->id);
 
     out->health = changer_health(c, ch, out->id, NOBODY);
     if (!directory_is_online(b, replica_directory(c, ch, out->id)))
         out->state = CONTENDER_OFFLINE;
     else if (!replica_available(c, ch, out->id))
-        out->state = CONTENDER_AWAY;
+        out->state = is_expected ? CONTENDER_LOADING : CONTENDER_AWAY;
     else if (!report)
         out->state = out->health == HEALTH_UNWRITABLE ? CONTENDER_AWAY : CONTENDER_LOADING;
     else

@@ -57,7 +57,7 @@ struct contender {
     int32_t id;
     enum {
         CONTENDER_AWAY,    /* its broker is down, or its disk hangs */
-        CONTENDER_LOADING, /* its broker runs, and will report */
+        CONTENDER_LOADING, /* it will report: its broker runs, or has been gone for less than the timeout */
         CONTENDER_OFFLINE, /* its directory has failed or is gone */
         CONTENDER_REPORTED
     } state;

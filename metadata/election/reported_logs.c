@@ -16,10 +16,16 @@ struct entry {
     struct reported_log report;
 };
 
+struct sighting {
+    int32_t broker;
+    int64_t at_ms;
+};
+
 struct reported_logs {
     struct heap *heap;
     int64_t timeout_ms;
     struct map entries;
+    struct map sightings; /* the last one of each broker, for rule 4 */
 };
 
 /* ---- a summary ---- */
@@ -102,6 +108,37 @@ static struct log_summary summary_read(const struct BrokerHeartbeatRequest_Log *
     return log;
 }
 
+/* ---- the brokers that are expected back ---- */
+
+static struct slice id_bytes(const int32_t *broker)
+{
+    return slice_of(broker, sizeof(*broker));
+}
+
+static void note_sighting(struct reported_logs *all, int32_t broker, int64_t now_ms)
+{
+    struct sighting *s = map_get(&all->sightings, id_bytes(&broker));
+
+    if (!s) {
+        s = heap_alloc(all->heap, sizeof(*s));
+        s->broker = broker;
+        (void)map_put(&all->sightings, id_bytes(&s->broker), s);
+    }
+    s->at_ms = now_ms;
+}
+
+static void forget_sightings(struct reported_logs *all, int64_t until_ms)
+{
+    map_each (struct sighting, s, &all->sightings)
+        if (s->at_ms <= until_ms)
+            heap_free(all->heap, map_remove(&all->sightings, id_bytes(&s->broker)));
+}
+
+bool reported_logs_expect(const struct reported_logs *all, int32_t broker)
+{
+    return all && map_get(&all->sightings, id_bytes(&broker));
+}
+
 /* ---- the reports ---- */
 
 static struct slice key_bytes(const struct replica_key *key)
@@ -146,6 +183,8 @@ bool reported_logs_note(struct reported_logs *all, const struct image *image,
         if (log_summary_is_current(&log, image, beat->broker_id))
             has_news |= note_log(all, beat, &log, now_ms);
     }
+    if (has_news || broker_is_active(image, beat->broker_id))
+        note_sighting(all, beat->broker_id, now_ms);
     return has_news;
 }
 
@@ -160,6 +199,7 @@ bool reported_logs_age(struct reported_logs *all, const struct image *image, int
             !log_summary_is_current(&e->report.log, image, e->key.broker))
             heap_free(all->heap, map_remove(&all->entries, key_bytes(&e->key)));
     }
+    forget_sightings(all, now_ms - all->timeout_ms);
     return all->entries.count > 0;
 }
 
@@ -188,11 +228,13 @@ struct reported_logs *reported_logs_new(struct heap *h, uint64_t seed, int64_t t
 
     *all = (struct reported_logs){.heap = h, .timeout_ms = timeout_ms};
     map_init(&all->entries, h, seed);
+    map_init(&all->sightings, h, seed);
     return all;
 }
 
 void reported_logs_clear(struct reported_logs *all)
 {
+    forget_sightings(all, INT64_MAX);
     map_each (struct entry, e, &all->entries)
         heap_free(all->heap, map_remove(&all->entries, key_bytes(&e->key)));
 }
@@ -201,5 +243,6 @@ void reported_logs_drop(struct reported_logs *all)
 {
     reported_logs_clear(all);
     map_drop(&all->entries);
+    map_drop(&all->sightings);
     heap_free(all->heap, all);
 }

@@ -4,6 +4,7 @@
  * 1. A report counts only in the broker epoch and the leader epoch in which it was made. So it may be delayed for any time.
  * 2. There is at most one report for each replica of a partition that awaits a comparison of logs.
  * 3. A report's age counts from its first arrival, and only while its broker is active.
+ * 4. A broker that has been active or made a new report is expected back for one timeout, however old the reports of the others are.
  *
  * Loop:  the control loop.
  * Times: milliseconds of one monotonic clock. */
@@ -32,6 +33,7 @@ size_t reported_logs_count(const struct reported_logs *all);
 const struct reported_log *reported_logs_find(const struct reported_logs *all,
                                               const struct record_partition *p,
                                               const struct image_broker *broker);
+bool reported_logs_expect(const struct reported_logs *all, int32_t broker); /* rule 4. `all` may be NULL */
 
 /* ---- also for the brokers ---- */
 

@@ -79,6 +79,33 @@ TEST(witnesses, two_witnesses_go_on_without_a_log_that_never_loads)
     cluster_stop(&c);
 }
 
+static const bool RETURNS_IN_TIME[] = {true, false};
+
+/* A broker that has returned and fails again has a whole timeout of its own, although that of the others is over. */
+TEST_EACH(witnesses, a_broker_that_fails_again_is_awaited_again, RETURNS_IN_TIME)
+{
+    struct BrokerHeartbeatRequest beat = {.broker_id = 1};
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK(cluster_fence(&c, 3) && cluster_fence(&c, 2) && cluster_fence(&c, 1));
+    cluster_join(&c, 1, NULL);
+    return_with(&c, 2, 5);
+    return_with(&c, 3, 7);
+    cluster_time_out(&c);
+    beat.broker_epoch = image_broker(ctl_image(c.w.c), 1)->reg.epoch;
+    CHECK(!reported_logs_note(c.logs, ctl_image(c.w.c), &beat, c.now_ms));
+    CHECK(cluster_fence(&c, 1));
+    report(&c, 3, 7);
+    CHECK_EQ(leader(&c), NOBODY);
+    if (*row)
+        return_with(&c, 1, 9);
+    else
+        cluster_time_out(&c);
+    CHECK_EQ(leader(&c), *row ? 1 : 3);
+    cluster_stop(&c);
+}
+
 /* A replica without which the leader has gone on is no second witness. A new min.insync.replicas doesn't change that. */
 TEST(witnesses, a_replica_that_was_left_behind_is_no_witness)
 {

@@ -11,6 +11,7 @@
  *  5. A broker whose log directories are all full or hang counts as fenced, unless no other broker is better. */
 #include "base/check.h"
 #include "metadata/decide/change.h"
+#include "metadata/election/witnesses.h"
 #include <stdlib.h>
 
 struct broker_load {
@@ -270,6 +271,8 @@ bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topi
     if (p.isr.n == 0)
         return false;
     p.leader = p.isr.v[0];
+    if (p.isr.n == 1 && witnesses_are_kept(tip, replicas))
+        p.last_elr = witnesses_as_last_elr(o->work, replicas, &p, &p);
     ctl_emit(o, RECORD_PARTITION, glued)->partition = p;
     return true;
 }

@@ -3,6 +3,7 @@
  *
  *  1. A replica becomes a witness when a leader proposes an ISR with it. It has then stored that leader's epoch, unless its disk is
  *     the bad one. Being elected isn't enough, unless no other witness is left: the stored epoch may be older than the records' commit.
+ *     A new partition begins with its ISR. If that is only the leader, all replicas are witnesses: none has missed a record yet.
  *  2. It stays one when the controller takes it out of the ISR, because the leader may have died with it. The leader commits nothing that a
  *     witness lacks (broker/replica/replication.h).
  *  3. When a leader proposes an ISR of min.insync.replicas or more, only its members stay witnesses. After an unclean election only the

@@ -134,6 +134,7 @@ static void part_made(struct model *t, const struct record_partition *r)
                                  .preferred = r->replicas.v[0],
                                  .isr = bits(r->isr),
                                  .elr = bits(r->elr),
+                                 .last_elr = bits(r->last_elr),
                                  .replicas = bits(r->replicas)});
 }
 

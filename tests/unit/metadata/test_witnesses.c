@@ -106,6 +106,22 @@ TEST_EACH(witnesses, a_broker_that_fails_again_is_awaited_again, RETURNS_IN_TIME
     cluster_stop(&c);
 }
 
+/* A partition that was created while only its leader ran, and has committed nothing, goes on without that leader. */
+TEST(witnesses, a_new_partition_does_not_depend_on_one_disk)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK(cluster_fence(&c, 3) && cluster_fence(&c, 1));
+    cluster_place(&c, "new", 3, (const int32_t[]){1, 2, 3});
+    CHECK(cluster_fence(&c, 2));
+    return_with(&c, 1, 0);
+    return_with(&c, 3, 0);
+    cluster_time_out(&c);
+    CHECK(cluster_part(&c, "new", 0)->leader == 1 && !cluster_part(&c, "new", 0)->recovering);
+    cluster_stop(&c);
+}
+
 /* A replica without which the leader has gone on is no second witness. A new min.insync.replicas doesn't change that. */
 TEST(witnesses, a_replica_that_was_left_behind_is_no_witness)
 {

@@ -7,7 +7,6 @@
 #include <sys/param.h>
 
 static const int64_t LOOK_NS = 20000000;
-static const int64_t COMMIT_NS = 1000000000; /* from the controller's decision until the ledger sees it */
 
 /* ---- messages ---- */
 
@@ -356,28 +355,18 @@ static void after_fault(struct sim_watcher *w, int node, const char *damage)
 
 /* ---- elections: exceptions 2 and 3 ---- */
 
-static uint32_t find_late_nodes(const struct ledger *l, const struct account *a)
-{
-    int64_t due = a->leaderless_ns + l->rules.election_timeout_ns;
-    uint32_t late = 0;
-
-    if (a->state.leader > 0 || sim_now(l->s) < due - COMMIT_NS)
-        return 0;
-    for (int node = 1; node <= l->view->n; node++)
-        late |= l->absent_ns[node] + l->rules.return_ns >= due ? NODE_BIT(node) : 0;
-    return late;
-}
-
 /* The new leader wasn't in the ISR. */
 static void assess_election(struct ledger *l, struct account *a, int leader)
 {
     bool is_unclean = l->rules.allows_unclean || a->forced_elections > 0;
-    uint32_t late = find_late_nodes(l, a) & ~NODE_BIT(leader);
+    uint32_t late = ledger_find_late_nodes(l, a) & ~NODE_BIT(leader);
 
     a->had_risky_election |= is_unclean || late;
     if (is_unclean || late)
         tell(l, a, "  that election %s be unclean; late nodes: %d", is_unclean ? "may" : "must not",
              digits_of(late));
+    for (int node = 1; is_unclean && node <= l->view->n; node++)
+        a->replicas[node].is_overruled |= !(a->replicas[node].led_isr & NODE_BIT(leader));
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 
@@ -420,8 +409,10 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
         assess_election(l, a, now.leader);
     if (now.leader <= 0 && a->state.leader > 0)
         a->leaderless_ns = sim_now(l->s);
-    if (now.leader > 0 && __builtin_popcount(now.isr) >= l->rules.min_isr)
+    if (now.leader > 0 && __builtin_popcount(now.isr) >= l->rules.min_isr) {
         a->replicas[now.leader].led_isr = a->last_isr = now.isr;
+        a->replicas[now.leader].is_overruled = false;
+    }
     a->state = now;
     for (int node = 1; node <= l->view->n; node++) /* what lay behind its tears counts from now on */
         a->replicas[node].has_changed |= (joined & NODE_BIT(node)) != 0;
@@ -469,15 +460,10 @@ static void look_at_nodes(struct ledger *l)
     uint32_t repaired = l->bad & ~bad_disks_nodes(l->disks);
 
     l->bad = bad_disks_nodes(l->disks);
-    l->absent = l->unreachable;
-    for (int node = 1; node <= l->view->n; node++) {
-        if (!(l->running & NODE_BIT(node)) || bad_disks_has_offline_dir(l->disks, node))
-            l->absent |= NODE_BIT(node);
-        if (l->absent & NODE_BIT(node))
-            l->absent_ns[node] = sim_now(l->s);
+    ledger_see_absences(l);
+    for (int node = 1; node <= l->view->n; node++)
         if (is_intact(l, node))
             l->disks_when_whole[node] = l->view->nodes[node]->disks;
-    }
     if (repaired)
         tell(l, NULL, "all replicas are whole");
     for (struct account *a = l->accounts; a < l->accounts_end; a++) {
@@ -526,6 +512,16 @@ static void check_no_foreign_copy(struct ledger *l, struct account *a, const str
                                 "has acknowledged a foreign batch in place of"));
 }
 
+/* Exception 3, for a leader that is cut off. It can't know of the election, and goes on with its own ISR. */
+static void assess_overruled_record(struct ledger *l, struct account *a, struct entry *e)
+{
+    review_account(l, a);
+    if (e->holders & a->state.isr & ~e->acknowledged_by)
+        return;
+    e->keepers |= e->holders & e->acknowledged_by;
+    grant_exception(l, a, e, UNCLEAN_ELECTION);
+}
+
 void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const struct record *r,
                               const enum commit *commit)
 {
@@ -558,6 +554,8 @@ void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const
         review_account(l, a);
     if ((e->was_hit && !e->keepers) || (isr == NODE_BIT(leader) && isr & bad))
         grant_exception(l, a, e, DESTROYED);
+    if (a->replicas[leader].is_overruled)
+        assess_overruled_record(l, a, e);
     check_no_foreign_copy(l, a, e, isr & ~bad);
 }
 
@@ -627,11 +625,6 @@ bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last
             grant_exception(l, a, e, DESTROYED);
     }
     return true;
-}
-
-void ledger_note_unreachable(struct ledger *l, uint32_t nodes)
-{
-    l->unreachable = nodes;
 }
 
 /* ---- consumers ---- */

@@ -6,8 +6,8 @@
  * which follow from the faults and the commands, and never from what a node says:
  *
  *  1. The faults have destroyed every copy in the ISR. Beyond a replica's checkpoint, a copy survives only in an unbroken run of batches.
- *  2. They have left the only copy on a node that returned after the election's timeout.
- *  3. An operator has forced or allowed an unclean election.
+ *  2. They have left the only copy on a node that returned after the election's timeout. One that fails again has a new timeout.
+ *  3. An operator has forced or allowed an unclean election. That includes what the old ISR acknowledges until it learns of it.
  *
  * Three more have their proofs in ../README.md:
  *
@@ -70,6 +70,7 @@ void ledger_note_forced_election(struct ledger *l, int partition, int change);
  * replicas, which excuses no loss. The operator then gives them up. */
 bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last);
 void ledger_note_unreachable(struct ledger *l, uint32_t nodes); /* from now on, although they may run */
+void ledger_note_stop(struct ledger *l, int node); /* it may run for a while, but can't be elected */
 /* Checks a response, and returns the offset at which the consumer goes on. */
 int64_t ledger_check_fetched(struct ledger *l, int partition, const struct fetched *f);
 

@@ -1,4 +1,4 @@
-/* ledger_disks.c finds the copies of records, and ledger.c judges them. */
+/* ledger_disks.c finds the copies of records, ledger_nodes.c the nodes that are away, and ledger.c judges them. */
 #pragma once
 #include "ledger.h"
 #include "tests/sim/damage/stored_files.h"
@@ -37,6 +37,7 @@ struct replica {
     bool has_changed;    /* since it was read */
     const char *removal; /* a file call since then that may have removed records */
     uint32_t led_isr;    /* the last ISR with which it could acknowledge records */
+    bool is_overruled;   /* since then, an unclean election may have chosen a node outside that ISR */
     enum alarm alarm;    /* that is due for what it has set aside */
     int64_t set_aside_ns;
     bool has_logged_set_aside;
@@ -62,6 +63,12 @@ struct account {
     bool has_unseen_loss; /* the only copy of a record may have gone into a file that a fault had removed */
 };
 
+struct presence {
+    int stopped_life; /* the last of weir_node.lives in which the node was told to stop */
+    int64_t heard_ns; /* when the controller has last been sure to hear of it */
+    int64_t late_ns;  /* when it was last without a directory, or may have been silent for a whole timeout */
+};
+
 struct story_line {
     const struct account *account; /* NULL: it concerns all */
     const char *text;
@@ -84,6 +91,7 @@ struct ledger {
     uint32_t running, unreachable, absent, bad; /* sets of nodes */
     int64_t absent_ns[VIEW_NODES_MAX + 1];      /* when each node was last down or unreachable */
     int disks_when_whole[VIEW_NODES_MAX + 1];   /* weir_node.disks before its turn; each format adds one */
+    struct presence presence[VIEW_NODES_MAX + 1];
 };
 
 /* The records that a replica has lost at one time. */
@@ -106,6 +114,9 @@ static inline bool has_coordinator_loss(const struct ledger *l)
 {
     return l->coordinator && l->coordinator->has_loss;
 }
+
+void ledger_see_absences(struct ledger *l);
+uint32_t ledger_find_late_nodes(const struct ledger *l, const struct account *a);
 
 bool ledger_is_segment(const char *path);
 bool ledger_is_smuggled(const struct batch_view *v);

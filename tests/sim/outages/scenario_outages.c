@@ -96,6 +96,7 @@ static void take_down(struct world *w, int node, enum ending how)
     w->held_down |= NODE_BIT(node);
     if (is_down(w, node))
         return;
+    ledger_note_stop(w->ledger, node);
     if (how == CLEAN_STOP)
         weir_node_stop(w->nodes[node]);
     else

@@ -485,7 +485,8 @@ static void after_event(struct sim_watcher *w)
 {
     struct ledger *l = container_of(w, struct ledger, watcher);
 
-    if (sim_now(l->s) < l->next_look && l->view->offset == l->metadata_offset)
+    if (sim_now(l->s) < l->next_look && l->view->offset == l->metadata_offset &&
+        !(l->bad & ~bad_disks_nodes(l->disks)))
         return;
     l->next_look = sim_now(l->s) + LOOK_NS;
     l->metadata_offset = l->view->offset;

@@ -17,6 +17,7 @@ enum {
 
 static void compare_with_next_replica(struct repair_round *r);
 static void advance_comparison(struct repair_round *r);
+static void search_unshared_gap(struct repair_round *r, int64_t from);
 
 /* Ends the round if it returns NULL. */
 static struct partition *partition_or_end(struct repair_round *r)
@@ -191,27 +192,41 @@ static void judge_records(struct repair_round *r, struct partition *p)
 static void on_gap_searched(struct store_task *t, enum err err)
 {
     struct repair_round *r = container_of(t, struct repair_round, task);
+    const struct offset_range gap = r->comparison.search.gap;
 
     r->is_task_running = false;
-    r->comparison.known.gap = r->comparison.search.gap;
+    r->comparison.known.gap = gap;
     if (err)
         round_postpone(r);
-    else if (partition_or_end(r))
+    if (err || !partition_or_end(r))
+        return;
+    if (!range_is_empty(gap) && comparison_skip_equal(&r->comparison.known, gap.first) > gap.first)
+        search_unshared_gap(r, gap.first);
+    else
         judge_records(r, r->partition);
+}
+
+static void search_unshared_gap(struct repair_round *r, int64_t from)
+{
+    struct comparison *c = &r->comparison;
+
+    if (store_task_may_start(r->partition->open)) {
+        gap_search_init(&c->search, r->partition->log, comparison_skip_equal(&c->known, from));
+        round_start_task(r, (struct store_task){.task = &c->search.task, .done = on_gap_searched});
+    } else {
+        round_postpone(r);
+    }
 }
 
 static void end_vote_on_records(struct repair_round *r, struct partition *p)
 {
-    struct comparison *c = &r->comparison;
+    struct comparison_case *known = &r->comparison.known;
 
-    if (c->known.own.is_verified || c->known.own.may_be_compacted) {
-        c->known.final_gap = log_final_gap(p->log);
+    if (known->own.is_verified || known->own.may_be_compacted) {
+        known->final_gap = log_final_gap(p->log);
         judge_records(r, p);
-    } else if (store_task_may_start(p->open)) {
-        gap_search_init(&c->search, p->log, c->known.equal_below);
-        round_start_task(r, (struct store_task){.task = &c->search.task, .done = on_gap_searched});
     } else {
-        round_postpone(r);
+        search_unshared_gap(r, known->offsets.first);
     }
 }
 
@@ -324,9 +339,10 @@ static void advance_comparison(struct repair_round *r)
     }
     if (!c->known.own.is_verified && !c->known.own.may_be_compacted &&
         c->compare.order.depth != COMPARE_KEYS &&
-        !replica_doubts(&last_opinion(r)->facts, (struct offset_range){0, c->compare.offset}) &&
-        c->compare.offset > c->known.equal_below)
-        r->result.equal_below = c->known.equal_below = c->compare.offset;
+        !replica_doubts(&last_opinion(r)->facts, (struct offset_range){0, c->compare.offset})) {
+        last_opinion(r)->equal = (struct offset_range){last_opinion(r)->facts.start, c->compare.offset};
+        r->result.equal_below = comparison_skip_equal(&c->known, c->known.offsets.first);
+    }
     wait_ns = charge_throttle(r, p);
     if (c->compare.result != COMPARE_RUNNING) {
         if (comparison_vote_on_records(&c->known, last_opinion(r), &c->compare, &next))
@@ -383,8 +399,8 @@ static void begin_vote_on_records(struct repair_round *r, const struct partition
     if (log_is_verified(p->log)) {
         known->offsets = r->options.doubted;
     } else {
-        known->equal_below = known->own.may_be_compacted ? 0 : r->options.equal_below;
-        known->offsets = (struct offset_range){known->equal_below, partition_unverified_end(p)};
+        known->offsets.first = known->own.may_be_compacted ? 0 : r->options.equal_below;
+        known->offsets.end = partition_unverified_end(p);
     }
     describe_own_log(r, p);
     compare_with_next_replica(r);

@@ -96,7 +96,6 @@ static int64_t needed_end(const struct comparison_case *c)
     return may_lack_tombstones(c) ? higher(c->offsets.end, c->hw) : c->offsets.end;
 }
 
-/* What the other replica has deleted needs no confirmation. If it has lost it instead, then this disk is a good one. */
 struct compare_order comparison_first_order(const struct comparison_case *c,
                                             const struct replica_facts *other)
 {
@@ -168,15 +167,44 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
     return cast_vote(o, VOTE_AGAINST);
 }
 
+int64_t comparison_skip_equal(const struct comparison_case *c, int64_t offset)
+{
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++)
+        if (o->equal.first <= offset && offset < o->equal.end)
+            return comparison_skip_equal(c, o->equal.end);
+    return offset;
+}
+
+static bool starts_later(const struct comparison_case *c, const struct opinion *o)
+{
+    return c->offsets.first < lower(o->facts.start, c->offsets.end);
+}
+
+static bool is_questioned_before(const struct comparison_case *c, int64_t offset)
+{
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++)
+        if ((o->vote == VOTE_AGAINST && o->cause.first < offset) ||
+            (o->vote == VOTE_UNSURE && o->facts.start < offset && c->awaits_agreement))
+            return true;
+    return !range_is_empty(c->gap) && c->gap.first < offset;
+}
+
+/* Rule 1. */
+static bool is_equal(const struct comparison_case *c, const struct opinion *o)
+{
+    return o->vote == VOTE_FOR && !(starts_later(c, o) && is_questioned_before(c, o->facts.start));
+}
+
 static bool is_equal_beyond_doubt(const struct comparison_case *c, const struct opinion *o)
 {
-    return o->vote == VOTE_FOR && (c->own.is_verified ? replica_vouches_for(&o->facts, c->offsets)
-                                                      : !replica_doubts(&o->facts, c->offsets));
+    return is_equal(c, o) && (c->own.is_verified ? replica_vouches_for(&o->facts, c->offsets)
+                                                 : !replica_doubts(&o->facts, c->offsets));
 }
 
 bool comparison_is_confirmed_by(const struct comparison_case *c, const struct opinion *o)
 {
-    return is_equal_beyond_doubt(c, o) && (o->facts.is_verified || c->missed_purges_below == 0);
+    return is_equal_beyond_doubt(c, o) && !starts_later(c, o) &&
+           (o->facts.is_verified || c->missed_purges_below == 0);
 }
 
 /* Rule 7. */
@@ -214,7 +242,7 @@ static bool wins_dispute(const struct comparison_case *c, int64_t offset)
         if (o->facts.id == c->leader && o->vote != VOTE_AGAINST && !replica_is_older_broker(&o->facts))
             return false;
         if ((o->facts.is_verified || replica_is_older_broker(&o->facts)) && !o->facts.is_damaged)
-            lead += o->vote == VOTE_AGAINST ? -1 : o->facts.end > offset;
+            lead += o->vote == VOTE_AGAINST ? -1 : o->facts.start <= offset && offset < o->facts.end;
     }
     return lead > 0 || (lead == 0 && c->own.id == c->leader);
 }
@@ -289,7 +317,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
     int n_firm_objections = 0;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
-        if (o->vote == VOTE_FOR)
+        if (is_equal(c, o))
             v.doubted = range_intersection(o->facts.doubted, c->offsets);
         awaits_replica |= is_awaited(c, o);
         v.has_silent |= o->vote == VOTE_SILENT;
@@ -297,7 +325,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         is_unsure |= may_object_later(c, o);
         if (o->vote == VOTE_AGAINST || o->vote == VOTE_UNSURE)
             v.contested_end = higher(v.contested_end, known_end(o));
-        if (o->vote != VOTE_AGAINST || o->difference.first < c->equal_below)
+        if (o->vote != VOTE_AGAINST || comparison_skip_equal(c, o->difference.first) > o->difference.first)
             continue;
         can_fill_gap |= o->difference.first >= c->gap.first && o->difference.first < c->gap.end;
         if (!is_refuted)

@@ -3,6 +3,7 @@
  * At most one disk is bad. So:
  *  1. A log is right if it equals one other replica. It is also right if another one is damaged, and none differs or is down.
  *     More disks may be bad after all, so that one first gets some time to be repaired and to vote.
+ *     A replica says nothing about the offsets before its own start. They pass unless they have a gap, or another replica differs there.
  *  2. Records are replaced only if two replicas are against them, or one that vouches for its own: it has received them itself, or has
  *     equaled another. One against one decides nothing: if only one of two compacted logs has a key, the other may have lost its value, or
  *     this one its tombstone.
@@ -38,6 +39,7 @@ struct opinion {
     bool is_running;     /* by the metadata */
     int64_t fetched_end; /* its end, if it has fetched from this log; otherwise -1 */
     enum vote vote;
+    struct offset_range equal;             /* so far; empty in a compacted log, which must be no mixture */
     struct offset_range difference, cause; /* VOTE_AGAINST the records; as in struct log_compare */
     bool differs_by_gap;                   /* and not by another batch at the same offsets */
     int64_t expired_below;                 /* as far as its batches before our start were read */
@@ -63,9 +65,8 @@ struct comparison_case {
     /* No replica's compaction has used a later record. INT64_MAX: this one is outside the ISR, and can't know. */
     int64_t compaction_bound;
     bool lags; /* behind the leader's high watermark */
-    int64_t
-        equal_below; /* each batch before it equals that of some replica; 0 in a compacted log, which must be no mixture */
-    struct offset_range gap;       /* the first one after that, if compaction can't explain it; empty: none */
+    struct offset_range
+        gap; /* the first one that no replica shares, if compaction can't explain it; empty: none */
     struct offset_range final_gap; /* after the last batch of a compacted log */
 };
 
@@ -90,6 +91,8 @@ struct compare_order comparison_first_order(const struct comparison_case *c,
 /* Counts a result. Returns false if the two have to be compared again, as *next says. */
 bool comparison_vote_on_records(const struct comparison_case *c, struct opinion *o,
                                 const struct log_compare *done, struct compare_order *next);
+/* Returns the first offset from `offset` on at which no replica was found equal. */
+int64_t comparison_skip_equal(const struct comparison_case *c, int64_t offset);
 bool comparison_is_confirmed_by(const struct comparison_case *c,
                                 const struct opinion *o); /* whatever the others say */
 struct verdict comparison_judge_records(const struct comparison_case *c);

@@ -69,6 +69,27 @@ TEST_EACH(comparison_rules, readers_wait_while_a_decision_can_come, waits)
     CHECK_EQ(comparison_is_stuck(&c), row->is_stuck);
 }
 
+static const struct {
+    char third;
+    bool has_gap;
+    int verdict;
+} beginnings[] = {{'-', false, VERDICT_RIGHT}, {'D', false, VERDICT_WRONG}, {'d', true, VERDICT_WRONG},
+                  {'b', true, VERDICT_WRONG},  {'-', true, VERDICT_OPEN},   {'s', true, VERDICT_RIGHT}};
+
+/* An equal replica that has deleted more records hides no gap or difference before its start. */
+TEST_EACH(comparison_rules, a_replica_confirms_only_what_it_has, beginnings)
+{
+    struct opinion others[] = {opinion_of_letter('s'), opinion_of_letter(row->third)};
+    struct comparison_case c = {.own.end = END, .others = others, .n_others = 1, .offsets = {0, END}};
+
+    others[0].facts.start = 5;
+    others[0].equal = (struct offset_range){5, END};
+    CHECK(!comparison_is_confirmed_by(&c, &others[0]));
+    c.n_others++;
+    c.gap = (struct offset_range){2, row->has_gap ? 3 : 0};
+    CHECK_EQ(comparison_judge_records(&c).kind, row->verdict);
+}
+
 /* A compacted leader whose last segments are lost doesn't wait for followers that can never reach its end. */
 TEST(comparison_rules, a_final_gap_that_nobody_has_passed_is_damage)
 {

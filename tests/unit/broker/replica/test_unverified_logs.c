@@ -113,6 +113,25 @@ TEST_EACH(unverified_logs, only_a_replica_that_has_lost_files_copies, losses)
     }
 }
 
+/* A leader has lost a segment that the others have deleted. It doesn't serve the gap, and needs no operator. */
+TEST(unverified_logs, a_gap_before_the_start_of_the_others_is_found)
+{
+    struct three_nodes w;
+
+    write_and_stop(&w, "delete");
+    for (int i = 0; i < N; i++) {
+        three_nodes_remove_files(&w, i, "log-start-offset-checkpoint");
+        three_nodes_remove_files(&w, i, FOLDER "/00000000000000000001.");
+        if (i > 0)
+            three_nodes_remove_files(&w, i, FOLDER "/00000000000000000000.");
+    }
+    start_without_manifests(&w);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_differs), 1);
+    for (int i = 0; i < N; i++)
+        CHECK(is_verified(&w, i));
+    three_nodes_drop(&w);
+}
+
 /* No replica is verified, and each has another damaged batch. They repair each other. */
 TEST(unverified_logs, damaged_replicas_repair_each_other)
 {

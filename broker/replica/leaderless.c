@@ -22,6 +22,7 @@ static void summarize(const struct partitions *ps, const struct partition *p, st
     out->end = log_end(p->log);
     out->verified = log_is_verified(p->log);
     out->damaged = damage->n > 0;
+    out->durable = log_settings(p->log)->durable;
     out->was_in_sync = p->was_in_sync;
     out->stopped_cleanly = store_was_closed_cleanly(ps->store, p->open);
     while (n > 0 && epochs->v[n - 1].start >= out->end) /* Kafka also lists epochs without records */

@@ -6,7 +6,7 @@
  *     matches its manifest. An unclean election needs none.
  * Who:
  *  3. The longest log leads, of those that have lost at no fork. Damaged offsets that no replica can supply don't count, but their
- *     repair is awaited until the timeout.
+ *     repair is awaited until the timeout. They do count before good records that may be committed.
  *  4. Where logs fork, a branch with two witnesses wins. Otherwise the one with the highest stored epoch does (followed_epoch), or else
  *     the one with the newest batch. What a replica has stored describes that leader's log, so it counts for any log that agrees with it.
  *  5. Kafka and weir 0.1.0 store no epochs. So if a witness at the fork comes from them, the others have a say only with an
@@ -34,6 +34,7 @@ struct log_summary {
     int32_t leader_epoch; /* of the partition */
     bool offline;         /* the log can't be opened, and the rest is zero */
     bool verified, damaged;
+    bool durable;         /* log.durable */
     bool was_in_sync;     /* this process has had the log open as a member of the ISR */
     bool stopped_cleanly; /* in the broker epoch that the controller knew before this one */
     bool from_kafka;      /* Kafka or weir 0.1.0 has run up to followed_epoch, and nothing is stored */

@@ -36,6 +36,7 @@ request
         Offline            bool     0+
         Verified           bool     0+
         Damaged            bool     0+
+        Durable            bool     0+
         WasInSync          bool     0+
         StoppedCleanly     bool     0+
         StartOffset        int64    0+

@@ -19,7 +19,7 @@ static void add_lost_records(struct log_summary *log, const char *epochs)
 
 /* A replica is "log flags". The log has a character for each offset: its epoch, or '_' if it is deleted. The letters a, b, … are damaged
  * records of the epochs 1, 2, …, and '|' is the high watermark. The partition is in epoch 8.
- * Flags: Witness, Eligible, Running since it was in sync, Cleanly stopped, Unverified, from Kafka; Away, Loading, Offline.
+ * Flags: Witness, Eligible, Running since it was in sync, Cleanly stopped, Durable, Unverified, from Kafka; Away, Loading, Offline.
  * N: it knows no epochs. F3: it has stored epoch 3, instead of that of its last record. The stored epoch covers nothing after a '?'.
  * Kafka has run up to epoch 7, or that of F. '>' marks where the log is cut: the rest is known only from its stored epochs. */
 static struct contender parse_replica(const char *text, struct log_summary *log)
@@ -31,6 +31,7 @@ static struct contender parse_replica(const char *text, struct log_summary *log)
                                 .verified = !strpbrk(text, "UK"),
                                 .from_kafka = !is_covered,
                                 .followed_epoch = is_covered ? 0 : 7,
+                                .durable = strchr(text, 'D'),
                                 .was_in_sync = strchr(text, 'R'),
                                 .stopped_cleanly = strchr(text, 'C')};
     for (const char *at = text; *at && *at != ' ' && *at != '>' && !isupper(*at); at++) {
@@ -118,6 +119,7 @@ static const struct {
     /* damage */
     {{"1a11 W", "111 W", "1"}},
     {{"11a1| W", "11 W", "1"}},
+    {{"11|a1 W", "11 W", "1"}},
     {{"1a11 W", "1a1 W", "1"}},
     {{"1aa1 W", "11 W", "1a1"}},
     /* wrong epochs, and disks that were put back */
@@ -184,7 +186,9 @@ static const struct {
     {{"11 W", "1 W", "WA"}, ELECTION_WAITS, ELECTION_TIMED_OUT, ELECTION_TIMED_OUT},
     {{"11 W", "1 W", "WL"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_WAITS},
     {{"111 W", "1aaa| W", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
-    {{"11 W", "11|a1 W", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
+    {{"11 WE", "11|a1 W", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
+    {{"11 WD", "11|a1 W", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
+    {{"11 W", "11|a1 WU", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 W", "A", "A"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 W", "WO", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 WE", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},

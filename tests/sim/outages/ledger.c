@@ -177,19 +177,6 @@ static bool is_contradicted(const struct ledger *l, const struct account *a, con
     return false;
 }
 
-/* Exception 5. With the displaced records from another replica, the segment's checksum would confirm this one. */
-static bool is_beyond_proof(const struct account *a, const struct entry *e, int node)
-{
-    for (int i = 0; i < a->entries.n && !e->keepers && e->beside_foreign & NODE_BIT(node); i++) {
-        const struct entry *displaced = a->entries.v[i];
-
-        if (displaced->beside_foreign & displaced->destroyed_on & NODE_BIT(node) && !displaced->forged_on &&
-            !displaced->keepers)
-            return true;
-    }
-    return false;
-}
-
 static void review_replica(struct ledger *l, struct account *a, int node)
 {
     struct replica *r = &a->replicas[node];
@@ -214,7 +201,7 @@ static void review_replica(struct ledger *l, struct account *a, int node)
             tell(l, a, "node %d drops offsets %lld to %lld: it %s", node, (long long)lost.first,
                  (long long)lost.last, r->removal ?: "overwrites them");
         told = true;
-        if (!is_intact(l, node) && !e->exception && is_beyond_proof(a, e, node)) {
+        if (!is_intact(l, node) && !e->exception && ledger_is_beyond_proof(a, e, node)) {
             grant_exception(l, a, e, CONTRADICTED);
             check_set_aside(l, a, e, node);
         }

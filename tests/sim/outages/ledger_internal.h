@@ -1,6 +1,7 @@
 /* ledger_disks.c finds the copies of records, ledger_nodes.c the nodes that are away, and ledger.c judges them. */
 #pragma once
 #include "ledger.h"
+#include "log/damage/ranges.h"
 #include "tests/sim/damage/stored_files.h"
 
 enum { BUCKETS = 1024 };
@@ -20,12 +21,14 @@ struct entry {
     uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
     uint32_t
         torn; /* a fault has taken their copy beyond the checkpoint, so their later records don't count */
-    uint32_t recovered_on;    /* have gone down while their copy was beyond the checkpoint */
-    uint32_t destroyed_on;    /* a fault has ever taken their copy */
-    uint32_t beside_foreign;  /* the last fault has left their copy in one file with a foreign batch */
-    bool was_hit;             /* a fault has destroyed a keeper's copy */
-    bool was_replicated;      /* two members of the ISR have had it */
-    uint32_t acknowledged_by; /* the ISR; 0: it wasn't acknowledged */
+    uint32_t recovered_on;   /* have gone down while their copy was beyond the checkpoint */
+    uint32_t destroyed_on;   /* a fault has ever taken their copy */
+    uint32_t beside_foreign; /* the last fault has left their copy in one file with a foreign batch */
+    uint32_t hidden_on;      /* the last fault has left no length and no index row that leads to their copy */
+    struct offset_range hidden_in; /* the offsets of that segment */
+    bool was_hit;                  /* a fault has destroyed a keeper's copy */
+    bool was_replicated;           /* two members of the ISR have had it */
+    uint32_t acknowledged_by;      /* the ISR; 0: it wasn't acknowledged */
     int64_t acknowledged_ns;
     const enum commit *commit;
     enum exception exception;
@@ -121,6 +124,7 @@ uint32_t ledger_find_late_nodes(const struct ledger *l, const struct account *a)
 bool ledger_is_segment(const char *path);
 bool ledger_is_smuggled(const struct batch_view *v);
 bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch);
+bool ledger_is_beyond_proof(const struct account *a, const struct entry *e, int node); /* exception 5 */
 /* By its offset and value. NULL: no disk has had it. */
 struct entry *ledger_find_record(struct account *a, const struct record *r);
 /* True if a foreign batch has one of these offsets, after all records of the intact replicas. */

@@ -306,6 +306,7 @@ static void assess_fault(struct ledger *l, struct account *a, int node, const ch
     note_tears(l, a, node);
     struct losses lost = ledger_update_holders(l, a, node, true);
 
+    a->had_single_copy |= ledger_has_tie(l, a);
     if (lost.n > 0)
         tell(l, a, "  that destroys %d records on node %d, from %lld to %lld", lost.n, node,
              (long long)lost.first, (long long)lost.last);

@@ -82,7 +82,7 @@ bool ledger_has_lost_transaction(const struct ledger *l, int partition);
 /* True if its last ISR was one node, which has since lost a log directory or its identity. A destroyed disk looks like one that isn't
  * mounted, and has the only copy of acknowledged records. So only the operator can end the wait. */
 bool ledger_awaits_lost_disk(const struct ledger *l, int partition);
-/* True if damage has left a record on one intact replica, which has no manifest and has asked the operator to choose. */
+/* True if faults have left a record on one intact replica, which has no manifest and has asked the operator to choose. */
 bool ledger_awaits_choice(const struct ledger *l, int partition);
 /* True if the leader has reported offsets that foreign batches on several disks keep it from repairing. Fails if a record is gone. */
 bool ledger_awaits_backup(struct ledger *l);

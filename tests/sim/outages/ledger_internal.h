@@ -125,6 +125,8 @@ bool ledger_is_segment(const char *path);
 bool ledger_is_smuggled(const struct batch_view *v);
 bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch);
 bool ledger_is_beyond_proof(const struct account *a, const struct entry *e, int node); /* exception 5 */
+/* True if a record has one copy, and another node's bad disk has shown a foreign batch with its offset and epoch. */
+bool ledger_has_tie(const struct ledger *l, struct account *a);
 /* By its offset and value. NULL: no disk has had it. */
 struct entry *ledger_find_record(struct account *a, const struct record *r);
 /* True if a foreign batch has one of these offsets, after all records of the intact replicas. */

@@ -96,6 +96,14 @@ void batch_leader_epoch_set(struct batch_view *v, int32_t epoch)
     put_be32(v->p + 12, (uint32_t)epoch);
 }
 
+void batch_base_sequence_set(struct batch_view *v, int32_t sequence)
+{
+    v->base_sequence = sequence;
+    put_be32(v->p + 53, (uint32_t)sequence);
+    v->crc = batch_crc(v);
+    put_be32(v->p + 17, v->crc);
+}
+
 static void batch_time_set(struct batch_view *v, int64_t max_timestamp, uint16_t attributes)
 {
     v->max_timestamp = max_timestamp;

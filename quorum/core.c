@@ -29,6 +29,7 @@
 #include "quorum/core.h"
 #include "base/check.h"
 #include "proto/batch.h"
+#include "quorum/stamp.h"
 #include <limits.h>
 #include <stdio.h>
 
@@ -209,6 +210,7 @@ static struct entry make_control_entry(struct core *c, const struct voters *next
     } else {
         barrier_write_batch(&at, c->server_id, &c->voters.now, &a, &out);
     }
+    stamp_log_batches(bytes_slice(&out), c->cluster_id);
     e.batch = heap_copy(c->heap, bytes_slice(&out));
     arena_drop(&a);
     bytes_drop(&out);
@@ -634,6 +636,7 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
     int rv;
 
     c->heap = c->log.heap;
+    c->cluster_id = s->cluster_id;
     c->raft_heap = (struct raft_heap){.data = c->heap,
                                       .malloc = heap_malloc,
                                       .free = heap_release,

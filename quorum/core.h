@@ -27,6 +27,7 @@ struct core_snapshot {
 };
 
 struct core_settings {
+    const char *cluster_id;
     int32_t election_ms, heartbeat_ms;
     uint32_t seed; /* a random seed, so that servers don't all stand for election at the same time */
 };
@@ -34,7 +35,7 @@ struct core_settings {
 enum core_event_type {
     CORE_TIMEOUT,   /* core_deadline() has passed */
     CORE_MESSAGE,   /* from another server, with the `entries` of an append */
-    CORE_SUBMIT,    /* this leader appends `batch`, which has its offsets and epoch */
+    CORE_SUBMIT,    /* this leader appends `batch`, which has its offsets, epoch and stamp */
     CORE_CONFIGURE, /* this leader appends the new configuration `voters` */
     CORE_STORED,    /* `write` is on disk */
     CORE_SNAPSHOT,  /* this server has written a snapshot; `trailing` entries before its end stay in memory */
@@ -82,6 +83,7 @@ struct core {
 
     /* ---- core.c's own ---- */
     struct heap *heap; /* NULL: the library isn't running */
+    const char *cluster_id;
     struct raft_heap raft_heap;
     struct raft raft;
     struct snapshot_id snapshot; /* the end offset and epoch of the library's snapshot */

@@ -1,6 +1,7 @@
 #include "quorum/messages.h"
 #include "base/cover.h"
 #include "proto/batch.h"
+#include "quorum/stamp.h"
 
 enum {
     LIBRARY_VERSION = 2, /* of the library's messages: the one that has pre-votes */
@@ -386,6 +387,9 @@ bool messages_receive(struct messages *m, int32_t node, struct slice bytes, stru
     if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND &&
         !(message_read_entries(in, &out->entries) && continues_log(m->core, in->append, &out->entries)))
         return report_invalid(m, node);
+    for (int i = 0; i < out->entries.n; i++) /* a leader on weir 0.1.0 hasn't checked them */
+        if (!stamps_fit_log(out->entries.v[i].batch, m->env->settings.cluster_id))
+            return report_invalid(m, node);
     convert_to_raft_message(m, node, in, &out->raft);
     if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND_RESULT && in->append_result->rejected_index > 0 &&
         core_leads(m->core) && in->epoch == our_epoch)

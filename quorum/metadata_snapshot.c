@@ -3,6 +3,7 @@
 #include "base/trace.h"
 #include "log/whole_file.h"
 #include "proto/batch.h"
+#include "quorum/stamp.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -97,14 +98,15 @@ enum err metadata_snapshot_prune(struct io *io, const char *dir, int keep, int64
 
 /* ---- reading ---- */
 
-static enum err load_batches(struct snapshot_reader *s, struct file *file, struct heap *h)
+static enum err load_batches(struct snapshot_reader *s, struct file *file, const char *cluster_id,
+                             struct snapshot_id id)
 {
     size_t want = READ_AHEAD, used;
     int64_t at = 0, size;
     struct bytes buf;
     enum err err = file_size(file, &size);
 
-    bytes_init(&buf, h);
+    bytes_init(&buf, s->free_list->heap);
     while (!err && at < size) {
         struct slice rest;
 
@@ -122,14 +124,16 @@ static enum err load_batches(struct snapshot_reader *s, struct file *file, struc
             err = E_OK;
             want *= 2;
         }
+        if (!err && !stamps_fit_snapshot(bytes_slice(&buf), cluster_id, id, at))
+            err = E_INCONSISTENT_CLUSTER_ID;
         at += (int64_t)(buf.len - rest.len);
     }
     bytes_drop(&buf);
     return err;
 }
 
-enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_id id, bool part,
-                                struct free_list *g, struct image **image, struct voters *voters)
+enum err metadata_snapshot_load(struct io *io, const char *dir, const char *cluster_id, struct snapshot_id id,
+                                bool part, struct free_list *g, struct image **image, struct voters *voters)
 {
     struct snapshot_reader s;
     struct file *file;
@@ -139,7 +143,7 @@ enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_
     if (err)
         return err;
     snapshot_read_start(&s, g);
-    err = load_batches(&s, file, g->heap);
+    err = load_batches(&s, file, cluster_id, id);
     if (s.why[0])
         TRACE(io, metadata_snapshot_refused, (long long)id.offset, s.why);
     *voters = s.voters;
@@ -211,10 +215,11 @@ enum err metadata_snapshot_part_finish(struct io *io, const char *dir, struct sn
 /* ---- writing ---- */
 
 void metadata_snapshot_start(struct metadata_snapshot_writer *w, struct io *io, const char *dir,
-                             struct snapshot_id id, const struct image *image, const struct voters *voters)
+                             const char *cluster_id, struct snapshot_id id, const struct image *image,
+                             const struct voters *voters)
 {
     ASSERT(image->offset < id.offset && image->epoch <= id.epoch);
-    *w = (struct metadata_snapshot_writer){.io = io, .dir = dir, .id = id};
+    *w = (struct metadata_snapshot_writer){.io = io, .dir = dir, .cluster_id = cluster_id, .id = id};
     snapshot_start(&w->records, io_heap(io), image, voters);
     bytes_init(&w->out, io_heap(io));
 }
@@ -234,6 +239,7 @@ enum err metadata_snapshot_write_next(struct metadata_snapshot_writer *w, bool *
     w->out.len = 0;
     *more = snapshot_write_batch(&w->records, SNAPSHOT_BATCH_MAX, &w->out);
     s = bytes_slice(&w->out);
+    stamp_snapshot_batches(s, w->cluster_id, w->id, w->at);
     err = file_write(w->file, w->at, &s, 1);
     w->at += (int64_t)s.len;
     if (err || *more)

@@ -29,9 +29,10 @@ enum err metadata_snapshot_list_read(struct io *io, const char *dir, struct meta
 /* Deletes all but the newest `keep`. *oldest: the offset of the oldest one that is left; -1: there are fewer than `keep`. */
 enum err metadata_snapshot_prune(struct io *io, const char *dir, int keep, int64_t *oldest);
 
-/* Reads the sealed image and the voters. part: read the temporary file of a fetch. A format error means that the file is damaged. */
-enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_id id, bool part,
-                                struct free_list *g, struct image **image, struct voters *voters);
+/* Reads the sealed image and the voters. part: read the temporary file of a fetch. A format error means that the file is damaged.
+ * E_INCONSISTENT_CLUSTER_ID: it has a wrong stamp (stamp.h). */
+enum err metadata_snapshot_load(struct io *io, const char *dir, const char *cluster_id, struct snapshot_id id,
+                                bool part, struct free_list *g, struct image **image, struct voters *voters);
 
 /* Durably changes the file's suffix from `was` to `now`. A complete snapshot has the suffix "". */
 enum err metadata_snapshot_rename(struct io *io, const char *dir, struct snapshot_id id, const char *was,
@@ -49,16 +50,17 @@ enum err metadata_snapshot_part_finish(struct io *io, const char *dir, struct sn
 
 struct metadata_snapshot_writer {
     struct io *io;
-    const char *dir;
+    const char *dir, *cluster_id;
     struct snapshot_id id;
     struct snapshot_writer records;
     struct bytes out;
     struct file *file; /* NULL: not begun */
     int64_t at;        /* written up to here */
 };
-/* `dir` is borrowed. Only control batches may lie between the image and id.offset. No file is touched before the first step. */
+/* The strings are borrowed. Only control batches may lie between the image and id.offset. No file is touched before the first step. */
 void metadata_snapshot_start(struct metadata_snapshot_writer *w, struct io *io, const char *dir,
-                             struct snapshot_id id, const struct image *image, const struct voters *voters);
+                             const char *cluster_id, struct snapshot_id id, const struct image *image,
+                             const struct voters *voters);
 /* Writes the next batch. When it sets *more to false without an error, the file is synced and has its final name. */
 enum err metadata_snapshot_write_next(struct metadata_snapshot_writer *w, bool *more);
 /* May be called at any time. Deletes an incomplete file, if the disk allows it. */

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "metadata/batches.h"
+#include "quorum/stamp.h"
 
 /* ---- reading ---- */
 
@@ -152,13 +153,14 @@ static enum err determine_role(struct quorum_files *d, bool fetches, struct open
     return E_OK;
 }
 
-/* No checksum covers a batch's epoch, and a raised one would win any election. But each real epoch begins with a control batch. */
+/* Nothing covers the epoch of a batch without a stamp, and a raised one would win any election. But a leader begins with a control batch. */
 static bool has_made_up_epoch(const struct entries *log, int32_t epoch)
 {
     struct batch_view v;
 
     for (int i = 0; i < log->n; epoch = log->v[i++].epoch)
-        if (log->v[i].epoch > epoch && !batch_view(log->v[i].batch, &v) && !(v.attributes & BATCH_CONTROL))
+        if (log->v[i].epoch > epoch && !batch_view(log->v[i].batch, &v) && !has_stamp(&v) &&
+            !(v.attributes & BATCH_CONTROL))
             return true;
     return false;
 }

@@ -14,6 +14,7 @@
 #include "quorum/initial_voters.h"
 #include "quorum/membership.h"
 #include "quorum/observer.h"
+#include "quorum/stamp.h"
 #include "quorum/takeover.h"
 #include <stdio.h>
 
@@ -387,8 +388,7 @@ static void do_deferred_work(struct msg *msg)
     } else if (requested) {
         peers_begin_round(&q->peers);
         messages_send_heartbeats(&q->messages, core_last_index(&q->core), 0);
-        delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers),
-                              E_OK); /* if this is the only voter */
+        delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers), E_OK); /* for a single voter */
     }
     if (paused)
         deliver_and_advance(q);
@@ -634,6 +634,7 @@ void quorum_submit(struct quorum *q, struct quorum_entry *e)
         post_to_control_loop(q, &e->msg, refuse_submitted_entry);
         return;
     }
+    stamp_log_batches(e->bytes, q->env.settings.cluster_id);
     delivery_await_entry(&q->delivery, e);
     feed_event_to_core(q, &(struct core_event){.type = CORE_SUBMIT, .batch = e->bytes});
 }
@@ -712,7 +713,8 @@ static void on_storage_opened(struct storage *s)
 {
     struct quorum *q = container_of(s, struct quorum, storage);
     struct opened *o = &s->found;
-    struct core_settings settings = {.election_ms = q->env.settings.election_ms,
+    struct core_settings settings = {.cluster_id = q->env.settings.cluster_id,
+                                     .election_ms = q->env.settings.election_ms,
                                      .heartbeat_ms = q->env.settings.heartbeat_ms};
     int64_t now = loop_now(q->env.control);
     bool observed = q->core.observes;
@@ -734,9 +736,8 @@ static void on_storage_opened(struct storage *s)
         return;
     }
     core_load(&q->core, &o->disk);
-    if (q->env.settings.observes &&
-        q->core.voters.now.n > 0) /* Kafka's snapshots have no index that would show a change */
-        q->voters_reported = UINT64_MAX;
+    if (q->env.settings.observes && q->core.voters.now.n > 0)
+        q->voters_reported = UINT64_MAX; /* Kafka's snapshots have no index that would show a change */
     q->committed_at_open = o->committed;
     delivery_resume(&q->delivery, &q->core.log, o->image, o->disk.snapshot.id.epoch);
     peers_update(&q->peers);

@@ -25,7 +25,7 @@ struct quorum;
 struct quorum_entry {
     struct msg msg;     /* private to the quorum */
     void *owner;        /* private to the quorum */
-    struct slice bytes; /* one record batch; base offset and leader epoch already in it */
+    struct slice bytes; /* one record batch; it has its base offset and epoch, and gets its stamp */
     int64_t base_offset;
     int64_t last_offset;
     enum err err;
@@ -41,6 +41,7 @@ enum {
 struct quorum_settings {
     const char *dir;               /* metadata.log.dir; exists */
     atomic_uint *reserve_releases; /* for log_reserve_update() */
+    const char *cluster_id;        /* for stamp.h. It must outlive the quorum */
     int32_t node_id;
     struct uuid directory_id;
     /* The node ids of a new log's initial voters, and their directory ids if known (else zero). If there are none, this node is the only

@@ -17,11 +17,15 @@
 #include "log/reserve.h"
 #include "log/whole_file.h"
 #include "quorum/quorum_state.h"
+#include "quorum/stamp.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define COPY_NAME METADATA_LOG_NAME "/weir"
+#define HAS_WRONG_STAMP                                                                                      \
+    "is damaged, or was written with another cluster.id. See \"The metadata is damaged\" in "                \
+    "troubleshooting.md."
 enum {
     FILES_MAX = 8,
     INDEX_PAGES_MAX = 8,
@@ -41,7 +45,10 @@ enum {
  *
  * 1. Everything before it was synced: it is raised after each sync of the log, and lowered, durably, before the log is truncated.
  * 2. No acknowledgement waits for the sync of a raise: it is exact after a killed process, and may be an older number after a power cut.
- * 3. Each write finds it by its name. Open files take writes even if the disk has lost their names, and the next start must notice that. */
+ * 3. Each write finds it by its name. Open files take writes even if the disk has lost their names, and the next start must notice that.
+ * 4. Only the bytes of that line are read, so each write repairs any damage.
+ *
+ * weir-log-batches can't replace it: weir 0.1.0 reads this file, and lowers only this one when it truncates the log. */
 
 #define END_FILE "weir-log-end"
 enum { DIGITS = 20, LINE_LEN = DIGITS + 1 + 8 + 1 };
@@ -69,16 +76,18 @@ static int64_t parse_end_offset_line(struct slice text)
 static enum err end_file_read(struct quorum_files *d)
 {
     char *path = path_join(io_heap(d->io), d->path, END_FILE);
-    struct bytes text;
-    enum err err;
+    char line[LINE_LEN];
+    size_t len = 0;
+    struct file *file;
+    enum err err = file_open(d->io, path, 0, &file);
 
-    bytes_init(&text, io_heap(d->io));
-    err = whole_file_read(d->io, path, LINE_LEN, &text);
-    d->reached = err ? -1 : parse_end_offset_line(bytes_slice(&text));
-    bytes_drop(&text);
+    if (!err) {
+        err = file_read(file, 0, line, sizeof(line), &len);
+        file_unref(file);
+    }
+    d->reached = err ? -1 : parse_end_offset_line(slice_of(line, len));
     heap_free(io_heap(d->io), path);
-    return quorum_files_record_error(d, err == E_NOENT || err == E_MALFORMED ? E_OK : err,
-                                     "reading " END_FILE);
+    return quorum_files_record_error(d, err == E_NOENT ? E_OK : err, "reading " END_FILE);
 }
 
 /* Rule 3. If the process has no file descriptor left, the old one has to do. */
@@ -181,6 +190,20 @@ static enum err read_more_entries(struct quorum_files *d, struct entries *out, s
     return err == E_EOF || err == E_TRUNCATED ? E_OK : err; /* the last batch may continue after the range */
 }
 
+static enum err check_stamps(struct quorum_files *d, const struct entries *log)
+{
+    char what[200];
+
+    for (int i = 0; i < log->n; i++) {
+        if (stamps_fit_log(log->v[i].batch, d->settings->cluster_id))
+            continue;
+        (void)snprintf(what, sizeof(what), "the batch at offset %" PRId64 " " HAS_WRONG_STAMP,
+                       entries_offset(log, log->first + i));
+        return quorum_files_record_error(d, E_INCONSISTENT_CLUSTER_ID, what);
+    }
+    return E_OK;
+}
+
 enum err quorum_files_read_entries(struct quorum_files *d, int32_t epoch, struct entries *out)
 {
     enum err err = E_OK;
@@ -195,7 +218,7 @@ enum err quorum_files_read_entries(struct quorum_files *d, int32_t epoch, struct
     }
     bytes_drop(&buf);
     (void)snprintf(what, sizeof(what), "reading the metadata log at offset %" PRId64, entries_end(out));
-    return quorum_files_record_error(d, err, what);
+    return quorum_files_record_error(d, err, what) ? d->err : check_stamps(d, out);
 }
 
 /* ---- errors, and what opening needs ---- */
@@ -283,7 +306,8 @@ static bool is_format_error(enum err err)
 enum err quorum_files_load_snapshot(struct quorum_files *d, struct snapshot_id id, bool part,
                                     struct image **image, struct voters *voters)
 {
-    enum err err = metadata_snapshot_load(d->io, d->path, id, part, &d->free_list, image, voters);
+    enum err err = metadata_snapshot_load(d->io, d->path, d->settings->cluster_id, id, part, &d->free_list,
+                                          image, voters);
 
     if (err || d->settings->observes || d->takes_over || voters_have_raft_place(voters))
         return err;
@@ -308,6 +332,9 @@ static enum err load_checkpoint(struct quorum_files *d, struct image **image)
         }
         if (err == E_INCONSISTENT_VOTER_SET)
             return quorum_files_record_error(d, E_UNSUPPORTED_VERSION, KAFKA_STATE_MISSING);
+        if (err ==
+            E_INCONSISTENT_CLUSTER_ID) /* it stays, because the node's cluster.id may be the wrong one */
+            return quorum_files_record_error(d, err, "the newest snapshot " HAS_WRONG_STAMP);
         *image = NULL;
         d->voters = (struct voters){0};
         if (!is_format_error(err) || d->takes_over) /* Kafka may be able to read it */
@@ -412,6 +439,7 @@ enum err quorum_files_append_voters(struct quorum_files *d, const struct voters 
     bytes_init(&out, io_heap(d->io));
     arena_init(&a, io_heap(d->io), SIZE_MAX);
     voters_write_batch(&at, voters, &a, &out);
+    stamp_log_batches(bytes_slice(&out), d->settings->cluster_id);
     err = quorum_files_append(d, bytes_slice(&out));
     if (!err)
         err = quorum_files_sync(d);
@@ -585,7 +613,7 @@ enum err quorum_files_snapshot_step(struct quorum_files *d, struct snapshot_id i
     if (!err && !d->writing) { /* the log that the snapshot covers must be on disk first, with its indexes */
         ASSERT(image->sealed && id.offset <= log_synced(d->log));
         d->writing = true;
-        metadata_snapshot_start(&d->writer, d->io, d->path, id, image, voters);
+        metadata_snapshot_start(&d->writer, d->io, d->path, d->settings->cluster_id, id, image, voters);
         err = log_sync(&d->log, 1, LOG_SYNC_ALL);
     }
     if (!err)
@@ -701,7 +729,8 @@ static void check_snapshot_if_read_often(struct quorum_files *d)
     if (!err)
         image_unref(image, &d->free_list);
     free_list_drain(&d->free_list);
-    if (is_format_error(err) || err == E_IO || err == E_NOENT || err == E_SNAPSHOT_NOT_FOUND)
+    if (is_format_error(err) || err == E_INCONSISTENT_CLUSTER_ID || err == E_IO || err == E_NOENT ||
+        err == E_SNAPSHOT_NOT_FOUND)
         (void)!quorum_files_record_error(d, err, "reading the newest snapshot for another node");
 }
 

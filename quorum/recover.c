@@ -3,6 +3,7 @@
 #include "metadata/election/witnesses.h"
 #include "metadata/image_check.h"
 #include "quorum/opening.h"
+#include "quorum/stamp.h"
 #include "quorum/takeover_log.h"
 
 enum {
@@ -54,6 +55,7 @@ static void append_batch(struct appender *x)
     bytes_init(&batch, io_heap(d->io));
     arena_init(&a, io_heap(d->io), SIZE_MAX);
     batches_write_data(&at, bytes_slice(&x->values), x->ends, x->n, &a, &batch);
+    stamp_log_batches(bytes_slice(&batch), d->settings->cluster_id);
     (void)!quorum_files_record_error(d, quorum_files_append(d, bytes_slice(&batch)), "raising the epochs");
     arena_drop(&a);
     bytes_drop(&batch);
@@ -171,12 +173,15 @@ static struct voters single_voter_configuration(const struct quorum_files *d)
 }
 
 /* Rule 6. `voters` is the first entry that was appended. */
-static void write_snapshot(struct quorum_files *d, struct opened *o, struct voters voters)
+static void write_snapshot(struct quorum_files *d, struct opened *o, struct voters voters, bool hides_log)
 {
     struct image *image;
     bool more = true;
 
     if (quorum_files_read_entries(d, o->epoch, &o->disk.log))
+        return;
+    if (hides_log && quorum_files_record_error(d, stored_batches_remove(&d->stored, d->path),
+                                               "removing " STORED_BATCHES_FILE))
         return;
     voters.configuration_index = (int64_t)o->last + 1;
     voters.index = (int64_t)entries_next(&o->disk.log) - 1;
@@ -203,7 +208,7 @@ static void rewrite(struct quorum_files *d, struct opened *o, struct recovery *o
     if (!d->err)
         skip_lost_numbers(d, o, now.epoch, &out->voters);
     if (!d->err && !out->alone)
-        write_snapshot(d, o, v);
+        write_snapshot(d, o, v, out->has_wrong_stamps);
 }
 
 /* Rule 5. Without `confirmed` it only inspects. */
@@ -235,7 +240,8 @@ static enum err end_takeover_alone(struct io *io, const struct quorum_settings *
     return err;
 }
 
-enum err recover(struct io *io, const struct quorum_settings *settings, int gives_up, struct recovery *out)
+static enum err inspect_and_rewrite(struct io *io, const struct quorum_settings *settings, int gives_up,
+                                    bool has_wrong_stamps, struct recovery *out)
 {
     struct quorum_files d;
     struct opened o;
@@ -253,6 +259,8 @@ enum err recover(struct io *io, const struct quorum_settings *settings, int give
     err = inspect_metadata_log(&d, &o, out);
     out->reached = d.least;
     out->lacked = d.lacks;
+    out->has_wrong_stamps = has_wrong_stamps;
+    out->alone &= !has_wrong_stamps; /* it needs the snapshot */
     if (!err && out->alone && !gives_up)
         (void)!quorum_files_record_error(&d, E_INVALID_REQUEST, "looking for other voters");
     else if (!err && (gives_up & RECOVER_VOTERS || d.lacks || out->alone))
@@ -262,4 +270,15 @@ enum err recover(struct io *io, const struct quorum_settings *settings, int give
     err = quorum_files_close(&d);
     memcpy(out->what, d.what, sizeof(out->what));
     return err;
+}
+
+enum err recover(struct io *io, const struct quorum_settings *settings, int gives_up, struct recovery *out)
+{
+    const enum err err = inspect_and_rewrite(io, settings, gives_up, false, out);
+    struct quorum_settings any_cluster = *settings;
+
+    if (err != E_INCONSISTENT_CLUSTER_ID)
+        return err;
+    any_cluster.cluster_id = NULL; /* rule 8 */
+    return inspect_and_rewrite(io, &any_cluster, gives_up, true, out);
 }

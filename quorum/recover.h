@@ -18,6 +18,8 @@
  *  5. If the majority was lost during a takeover from Kafka (takeover.h), this node first ends the takeover from its own log.
  *  6. A snapshot covers the new configuration. Kafka 3.9 refuses a log in which several voters leave at once.
  *  7. If the lost voters were brokers too, partitions that have another witness no longer wait for them (metadata/election/witnesses.h).
+ *  8. Wrong stamps (stamp.h) are reported and accepted, because a backup must be usable when the cluster id is lost. The snapshot covers
+ *     those batches, and they are no longer listed (stored_batches.h), so no node reads them again.
  *
  * Loop: a DISK loop, or a thread without one. */
 #pragma once
@@ -43,6 +45,7 @@ struct recovery {
     bool votes;             /* this directory is among the voters */
     bool alone;             /* this directory was the only voter */
     bool lacked;            /* the end of the log was missing, and is given up now */
+    bool has_wrong_stamps;  /* rule 8 */
     char what[600];         /* the file that failed, and what was being done */
 };
 

@@ -164,6 +164,17 @@ enum err stored_batches_save(struct stored_batches *s, const char *dir, bool syn
     return err == E_FULL ? E_OK : err;
 }
 
+enum err stored_batches_remove(struct stored_batches *s, const char *dir)
+{
+    char *path = path_join(io_heap(s->io), dir, STORED_BATCHES_FILE);
+    const enum err err = path_remove(s->io, path);
+
+    heap_free(io_heap(s->io), path);
+    stored_batches_drop(s);
+    *s = (struct stored_batches){.io = s->io};
+    return err == E_NOENT ? E_OK : err;
+}
+
 void stored_batches_drop(struct stored_batches *s)
 {
     if (s->file)

@@ -1,5 +1,5 @@
-/* Which batches this node has stored in its metadata log. Nothing in a batch names its log, so only this list tells them from valid batches
- * of another log that a bad disk shows in their place.
+/* Which batches this node has stored in its metadata log. Only this list tells them from valid batches without a stamp (stamp.h) that
+ * a bad disk shows in their place, such as those of a partition.
  *
  * 1. The list has no gap. An append extends it from the bytes in memory, and a start from the batches that it finds after the list's end.
  * 2. A batch that is read from the log is replayed or sent only if the list confirms it.
@@ -34,6 +34,8 @@ enum err stored_batches_load(struct stored_batches *s, const char *dir, const st
                              int64_t snapshot);
 /* Writes the new rows. On a full disk, it leaves that to a later call. */
 enum err stored_batches_save(struct stored_batches *s, const char *dir, bool sync);
+/* Empties the list and removes its file. The caller syncs `dir`. */
+enum err stored_batches_remove(struct stored_batches *s, const char *dir);
 void stored_batches_drop(struct stored_batches *s);
 
 /* The batches replace those from their offset on. After a gap they replace all. */

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "metadata/image_check.h"
+#include "quorum/stamp.h"
 #include <stdio.h>
 
 /* ---- the voters ---- */
@@ -203,6 +204,7 @@ enum err takeover_log_begin_epoch(struct takeover_log *l)
         record_encode(&abort, &value);
         batches_write_data(&at, bytes_slice(&value), &value.len, 1, &a, &batches);
     }
+    stamp_log_batches(bytes_slice(&batches), l->files.settings->cluster_id);
     err = takeover_log_append(l, bytes_slice(&batches));
     arena_drop(&a);
     bytes_drop(&value);
@@ -235,7 +237,7 @@ enum err takeover_log_write_snapshot(struct takeover_log *l)
     l->voters.from_kafka = true;
     l->voters.index = l->voters.configuration_index = id.offset;
     image_seal(l->draft);
-    metadata_snapshot_start(&writer, d->io, d->path, id, l->draft, &l->voters);
+    metadata_snapshot_start(&writer, d->io, d->path, d->settings->cluster_id, id, l->draft, &l->voters);
     while (!err && more)
         err = metadata_snapshot_write_next(&writer, &more);
     metadata_snapshot_end(&writer);

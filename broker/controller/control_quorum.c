@@ -438,6 +438,7 @@ void control_quorum_start(struct control *c)
         .dir = config_metadata_dir(cfg),
         .reserve_releases = &c->node->reserve_releases,
         .listener = controller_listener(c),
+        .cluster_id = c->node->cluster_id,
         .node_id = c->node->id,
         .directory_id = c->settings.metadata_dir_id,
         .observes = !config_is_controller(cfg),

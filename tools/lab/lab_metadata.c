@@ -108,8 +108,8 @@ static bool snapshot_write(struct lab *lab, const struct lab_node *n, const stru
     voters.v[0] = (struct voter){.server_id = voter_added_server_id(&meta.directory_id),
                                  .node = n->id,
                                  .directory_id = meta.directory_id};
-    metadata_snapshot_start(&w, t->io, dir, (struct snapshot_id){image->offset + 1, image->epoch}, image,
-                            &voters);
+    metadata_snapshot_start(&w, t->io, dir, meta.cluster_id,
+                            (struct snapshot_id){image->offset + 1, image->epoch}, image, &voters);
     while (!err && more)
         err = metadata_snapshot_write_next(&w, &more);
     metadata_snapshot_end(&w);

@@ -51,6 +51,7 @@ static void print_result(struct tool *t, const struct recovery *r, bool done)
     row_int(&t->rows, "committedAtLeast", r->committed);
     row_int(&t->rows, "epoch", r->epoch);
     row_bool(&t->rows, "votes", r->votes);
+    row_bool(&t->rows, "intact", !r->has_wrong_stamps);
     rows_begin(&t->rows, "votersBefore", NULL);
     for (int i = 0; i < r->voters.n; i++)
         row_int(&t->rows, NULL, r->voters.v[i].node);
@@ -61,8 +62,11 @@ static void print_result(struct tool *t, const struct recovery *r, bool done)
 
 static void print_log_summary(struct tool *t, const struct recovery *r, const char *dir, int32_t node)
 {
-    rows_printf(&t->rows, "%s/__cluster_metadata-0 has offsets %" PRId64 " to %" PRId64 " and is intact.\n",
-                dir, r->log_start, r->end - 1);
+    rows_printf(&t->rows, "%s/__cluster_metadata-0 has offsets %" PRId64 " to %" PRId64 " and %s.\n", dir,
+                r->log_start, r->end - 1,
+                r->has_wrong_stamps ? "is damaged, or was written with another cluster.id.\nThe recovery "
+                                      "makes it this cluster's metadata as it is"
+                                    : "is intact");
     rows_printf(&t->rows, "Voters: %s.\n", voters_text(t, &r->voters));
     if (!r->votes)
         rows_printf(&t->rows,

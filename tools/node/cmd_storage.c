@@ -340,6 +340,7 @@ struct file *storage_lock_controller(struct tool *t, const struct config *c, str
                   (int)config_int(c, C_node_id));
     } else {
         *out = offline_settings(c, &meta);
+        out->cluster_id = arena_str(&t->arena, SLICE(meta.cluster_id));
         return lock;
     }
     if (lock)

@@ -229,7 +229,7 @@ static void node_make(struct qworld *w, int i, const struct quorum_settings *all
 
 static void nodes_make(struct qworld *w)
 {
-    struct quorum_settings all = {.dir = QUORUM_DIR, .fixed = w->fixed};
+    struct quorum_settings all = {.dir = QUORUM_DIR, .cluster_id = "quorum", .fixed = w->fixed};
 
     all.election_ms = 200 + (int32_t)sim_below(w->s, 800);
     all.heartbeat_ms = all.election_ms / (4 + (int32_t)sim_below(w->s, 6));

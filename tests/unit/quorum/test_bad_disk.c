@@ -154,12 +154,95 @@ static const struct saved_file *newest_file(struct vworld *w, int node, const ch
     return &files->v[i];
 }
 
+/* Lets the first `n` nodes go on like weir 0.1.0. */
+static void restart_without_stamps(struct vworld *w, int n)
+{
+    for (int i = 1; i <= n; i++) {
+        vworld_crash(w, i, SIM_PROCESS);
+        w->nodes[i].settings.cluster_id = NULL;
+        vworld_start(w, i);
+    }
+    vworld_agree(w);
+}
+
+static enum err try_start(struct vworld *w, int node)
+{
+    vworld_start(w, node);
+    CHECK(vworld_until(w, has_loaded_or_failed, &w->nodes[node]));
+    const enum err err = w->nodes[node].failed;
+
+    vworld_crash(w, node, SIM_PROCESS);
+    return err;
+}
+
+/* Node 1 stops after a barrier, and the others commit more and crash. Then its disk raises the barrier's epoch, and loses its state. */
+static void raise_epoch_of_barrier(struct vworld *w)
+{
+    struct batch_view v;
+
+    vworld_init(w, 3, 12);
+    vworld_agree(w);
+    const struct saved_file *f = newest_file(w, 1, ".log");
+
+    vworld_crash(w, 1, SIM_PROCESS);
+    vworld_write(w, 5);
+    for (struct slice rest = f->bytes; rest.len > 0;)
+        CHECK_OK(batch_next(&rest, &v));
+    CHECK(v.attributes & BATCH_CONTROL);
+    CHECK_OK(sim_file_flip(w->sim, 1, f->path, v.p - f->bytes.p + EPOCH_AT + 3, 64));
+    CHECK_OK(sim_file_remove(w->sim, 1, LOG_DIR "/weir-quorum-state"));
+    vworld_crash(w, 2, SIM_PROCESS);
+    vworld_crash(w, 3, SIM_PROCESS);
+}
+
+/* A control batch with a raised epoch replaces no committed entries, even if its own node doesn't check stamps. */
+TEST(bad_disk, a_raised_epoch_replaces_no_entries)
+{
+    for (int checks = 0; checks <= 1; checks++) {
+        struct vworld w;
+
+        raise_epoch_of_barrier(&w);
+        if (!checks)
+            w.nodes[1].settings.cluster_id = NULL;
+        vworld_start(&w, 1);
+        vworld_start(&w, 2);
+        vworld_run(&w, 3 * NS_PER_S);
+        const enum err failed = w.nodes[1].failed;
+
+        vworld_crash(&w, 1, SIM_PROCESS);
+        vworld_start(&w, 3);
+        CHECK_EQ(vworld_leader(&w)->committed->topics.count, w.acknowledged);
+        CHECK_EQ(failed, checks ? E_INCONSISTENT_CLUSTER_ID : E_OK);
+        vworld_drop(&w);
+    }
+}
+
+/* A voter misses the end of its log although bytes were added to weir-log-end. */
+TEST(bad_disk, a_longer_end_file_is_still_read)
+{
+    static const char garbage[100];
+    struct vworld w;
+
+    vworld_init(&w, 3, 13);
+    vworld_agree(&w);
+    const struct saved_file *earlier = newest_file(&w, 1, ".log");
+
+    CHECK_OK(sim_file_put(w.sim, 1, LOG_DIR "/weir-log-end", garbage, sizeof(garbage)));
+    vworld_write(&w, 3);
+    vworld_agree(&w);
+    vworld_crash(&w, 1, SIM_PROCESS);
+    CHECK_OK(sim_file_cut(w.sim, 1, earlier->path, (int64_t)earlier->bytes.len));
+    CHECK_EQ(try_start(&w, 1), E_OFFSET_OUT_OF_RANGE);
+    vworld_drop(&w);
+}
+
 /* An observer whose last batch has got an epoch that no leader has reached stops, instead of waiting for such a leader. */
 TEST(bad_disk, an_observer_with_a_raised_epoch_stops)
 {
     struct vworld w;
 
     begin(&w, 4, false);
+    restart_without_stamps(&w, OBSERVER);
     const struct saved_file *segment = newest_file(&w, OBSERVER, ".log");
 
     vworld_write(&w, 1);
@@ -172,12 +255,14 @@ TEST(bad_disk, an_observer_with_a_raised_epoch_stops)
     vworld_drop(&w);
 }
 
-/* A voter that has lost weir-quorum-state takes its epoch from its log, but not from a batch whose epoch the disk has raised. */
+/* A voter that has lost weir-quorum-state takes its epoch from its log, but not from a batch whose epoch the disk has raised.
+ * That needs no stamp. */
 TEST(bad_disk, a_voter_with_a_raised_epoch_and_no_state_stops)
 {
     struct vworld w;
 
     vworld_init(&w, 3, 4);
+    restart_without_stamps(&w, 3);
     vworld_write(&w, 3);
     vworld_agree(&w);
     const struct saved_file *segment = newest_file(&w, 1, ".log");
@@ -187,10 +272,7 @@ TEST(bad_disk, a_voter_with_a_raised_epoch_and_no_state_stops)
     vworld_crash(&w, 1, SIM_PROCESS);
     CHECK_OK(sim_file_flip(w.sim, 1, segment->path, (int64_t)segment->bytes.len + EPOCH_AT, 1));
     CHECK_OK(sim_file_remove(w.sim, 1, LOG_DIR "/weir-quorum-state"));
-    vworld_start(&w, 1);
-    CHECK(vworld_until(&w, has_loaded_or_failed, &w.nodes[1]));
-    CHECK_EQ(w.nodes[1].failed, E_CORRUPT_MESSAGE);
-    vworld_crash(&w, 1, SIM_PROCESS);
+    CHECK_EQ(try_start(&w, 1), E_CORRUPT_MESSAGE);
     vworld_drop(&w);
 }
 
@@ -315,10 +397,51 @@ TEST_EACH(bad_disk, a_foreign_batch_stops_the_start, foreign_rows)
 
     vworld_crash(&w, victim->id, SIM_PROCESS);
     put_foreign_batch(&w, victim->id, end - row->from_end);
-    vworld_start(&w, victim->id);
-    CHECK(vworld_until(&w, has_loaded_or_failed, victim));
-    CHECK_EQ(victim->failed, E_CORRUPT_MESSAGE);
-    vworld_crash(&w, victim->id, SIM_PROCESS);
+    CHECK_EQ(try_start(&w, victim->id), E_CORRUPT_MESSAGE);
+    vworld_drop(&w);
+}
+
+/* A node starts neither from another cluster's log nor from its snapshot. The files stay usable. */
+TEST(bad_disk, metadata_of_another_cluster_stops_the_start)
+{
+    for (int ends_with_snapshot = 0; ends_with_snapshot <= 1; ends_with_snapshot++) {
+        struct vworld w;
+
+        begin(&w, 14, false);
+        vworld_crash(&w, 1, SIM_PROCESS);
+        if (ends_with_snapshot)
+            w.nodes[1].settings.snapshot_bytes = 1;
+        vworld_start(&w, 1);
+        vworld_agree(&w);
+        vworld_run(&w, NS_PER_S);
+        const struct quorum_view view = quorum_view(w.nodes[1].quorum);
+
+        CHECK_EQ(view.snapshot, ends_with_snapshot ? view.end : 0);
+        vworld_crash(&w, 1, SIM_PROCESS);
+        w.nodes[1].settings.cluster_id = "other";
+        CHECK_EQ(try_start(&w, 1), E_INCONSISTENT_CLUSTER_ID);
+        w.nodes[1].settings.cluster_id = w.nodes[2].settings.cluster_id;
+        vworld_start(&w, 1);
+        vworld_agree(&w);
+        CHECK_EQ(quorum_view(w.nodes[1].quorum).snapshot, view.snapshot);
+        vworld_drop(&w);
+    }
+}
+
+/* A node doesn't start from an older snapshot that has the name of a newer one. */
+TEST(bad_disk, a_snapshot_with_another_name_stops_the_start)
+{
+    struct vworld w;
+
+    begin(&w, 15, true);
+    const struct slice older = newest_file(&w, OBSERVER, ".checkpoint")->bytes;
+
+    vworld_write(&w, 60);
+    vworld_agree(&w);
+    vworld_stop(&w, OBSERVER);
+    CHECK_OK(
+        sim_file_put(w.sim, OBSERVER, newest_file(&w, OBSERVER, ".checkpoint")->path, older.p, older.len));
+    CHECK_EQ(try_start(&w, OBSERVER), E_INCONSISTENT_CLUSTER_ID);
     vworld_drop(&w);
 }
 

@@ -60,8 +60,8 @@ static void load_run(struct loop *loop, void *arg)
     struct free_list g;
 
     free_list_init(&g, io_heap(l->io));
-    l->err =
-        metadata_snapshot_load(l->io, "meta", (struct snapshot_id){100, 5}, false, &g, &l->image, &l->voters);
+    l->err = metadata_snapshot_load(l->io, "meta", "ours", (struct snapshot_id){100, 5}, false, &g, &l->image,
+                                    &l->voters);
     CHECK(!l->err == (l->image != NULL));
     if (l->image) {
         CHECK(image_equal(l->image, l->w->image, l->w->heap));

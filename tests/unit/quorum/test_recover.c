@@ -90,6 +90,40 @@ TEST(recover, the_remaining_voter_continues_with_its_log)
     vworld_drop(&w);
 }
 
+/* A recovery reports metadata of another cluster id, and makes it usable, also for nodes that copy it. */
+TEST(recover, metadata_can_get_a_new_cluster_id)
+{
+    struct vworld w;
+
+    survivor(&w, 1);
+    CHECK(!run(&w, 1, false).r.has_wrong_stamps);
+    w.nodes[1].settings.cluster_id = w.nodes[4].settings.cluster_id = "new";
+    CHECK(run(&w, 1, false).r.has_wrong_stamps);
+    CHECK_OK(run(&w, 1, true).err);
+    vworld_start(&w, 1);
+    vworld_start(&w, 4);
+    CHECK_OK(vworld_change(&w, QUORUM_ADD, 4, 1, NULL));
+    vworld_restart_all(&w);
+    vworld_agree(&w);
+    CHECK(all_there(&w, &w.nodes[4]));
+    vworld_drop(&w);
+}
+
+/* The recovery of a single voter begins an epoch without a control batch. That keeps no later voter out. */
+TEST(recover, a_voter_can_join_a_restored_single_voter)
+{
+    struct vworld w;
+
+    vworld_init(&w, 1, 1);
+    vworld_write(&w, 3);
+    vworld_crash(&w, 1, SIM_PROCESS);
+    CHECK_OK(run(&w, 1, true).err);
+    vworld_start(&w, 1);
+    vworld_start(&w, 2);
+    CHECK_OK(vworld_change(&w, QUORUM_ADD, 2, 1, NULL));
+    vworld_drop(&w);
+}
+
 /* After a forced quorum recovery, a former voter returns with its old disk. The recovered voter keeps leading in the same epoch. */
 TEST(recover, an_old_voter_does_not_disturb_the_new_quorum)
 {

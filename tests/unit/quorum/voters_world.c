@@ -19,6 +19,7 @@ static void make_run(struct loop *loop, void *arg)
 static void world_make(struct vworld *w, int voters, uint64_t seed)
 {
     struct quorum_settings s = {.dir = VOTERS_DIR,
+                                .cluster_id = "ours",
                                 .election_ms = 400,
                                 .heartbeat_ms = 50,
                                 .snapshot_bytes = 1 << 30,

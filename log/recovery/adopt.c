@@ -143,16 +143,19 @@ static enum err skip_to_position(struct adoption *a, int64_t at, int64_t latest)
     return E_OK;
 }
 
-/* A row has the last offset of its batch, or of a later one. No CRC covers the batch's own offset. */
+/* A row has the last offset of its batch, or of a later one, which must then exist. No CRC covers the batch's own offset. */
 static enum err skip_to_index_row(struct adoption *a, uint32_t i)
 {
     struct index_row row;
-    struct batch_view v;
+    struct batch_view v, later;
     enum err err = index_get(a->segment, i, &row);
 
     if (err || row.at <= a->segment->row.size)
         return err ? err : E_EOF;
-    if ((err = batch_reader_head(&a->reader, row.at, &v)))
+    err = batch_reader_head(&a->reader, row.at, &v);
+    if (!err && v.last_offset < row.offset)
+        err = batch_reader_head(&a->reader, row.at + (int64_t)v.len, &later);
+    if (err)
         return err == E_CORRUPT_MESSAGE ? E_EOF : err;
     return skip_to_position(a, row.at, row.offset - v.last_offset_delta);
 }

@@ -273,22 +273,22 @@ TEST(manifest, no_gap_leads_beyond_the_recovery_point)
     run_variants(replace_by_later_offsets, 2);
 }
 
-static void raise_indexed_offset(struct run *r, struct log_world *w)
+static void shift_indexed_offset(struct run *r, struct log_world *w)
 {
     w->replicated = true;
     w->config.index_interval_bytes = 1;
     run_checkpoint_at(r, 3);
     world_drop(w);
     world_remove_manifest(w);
-    run_flip(r, 2, LAST_OFFSET_BYTE, (uint8_t)(w->base[2] ^ (w->base[2] + 1)));
+    run_flip(r, 2, LAST_OFFSET_BYTE, (uint8_t)(w->base[2] ^ (w->base[2] + (r->variant ? -1 : 1))));
     CHECK_OK(world_start(w, w->io));
     CHECK_EQ(log_end(w->log), w->base[3]);
 }
 
-/* Nor does a damaged offset, although the batch still includes the offset of its index row. */
-TEST(manifest, an_index_row_confirms_no_raised_offset)
+/* A damaged offset in the last indexed batch neither raises nor lowers the log's end. */
+TEST(manifest, an_index_row_confirms_no_damaged_offset)
 {
-    run_variants(raise_indexed_offset, 1);
+    run_variants(shift_indexed_offset, 2);
 }
 
 static void extend_closed_segment(struct run *r, struct log_world *w)

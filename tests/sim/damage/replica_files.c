@@ -114,8 +114,7 @@ static bool is_leftover(const struct replica_files *r, int segment)
 {
     int64_t base = r->segments.v[segment].base;
 
-    return r->partition->skips_leftovers &&
-           (base < r->end || (segment > 0 && base == r->end && base == r->partition->end));
+    return r->partition->skips_leftovers && (base < r->end || (segment > 0 && r->end == r->partition->end));
 }
 
 static struct replica_files read_in_log_dir(struct replica_files r, const char *log_dir)

@@ -12,7 +12,7 @@ struct partition_name {
     bool trimmed;          /* its oldest records may be deleted */
     bool pruned;           /* whatever their timestamps */
     int64_t deleted_below; /* a user has asked for that */
-    /* Ignores what a running node needn't know: a segment that begins within another or at `end`, and surplus rows in the active indexes.
+    /* Ignores what a running node needn't know: a segment that begins within another or from `end` on, and surplus rows in the active indexes.
      * That only postpones the check: every scenario restarts such a node before it ends, and then ignores nothing. */
     bool skips_leftovers;
     int64_t end;      /* of the other replicas */

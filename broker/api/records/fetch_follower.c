@@ -98,13 +98,15 @@ static enum err compare_logs(const struct fetch_read *read)
 }
 
 /* Producers wait for a member of the ISR, so nothing is withheld from it. */
-static void mark_or_withhold_doubted(const struct fetch_read *read, const struct replica *follower)
+static void mark_or_withhold_doubted(const struct fetch_read *read, struct replica *follower)
 {
     struct fetch_records *records = read->part->records;
+    const int64_t offset = read->part->offset;
 
     if (records->is_search)
         return;
-    records->doubted_from = partition_doubted_from(read->partition, read->part->offset, &records->range);
+    records->doubted_from = partition_doubted_from(read->partition, offset, &records->range);
+    follower->stuck_at = records->doubted_from == offset && records->range.base_offset < offset ? offset : 0;
     if (records->doubted_from >= 0 && !follower->in_isr &&
         partition_withholds_doubted(read->owner->partitions, read->partition))
         fetch_part_drop_records(read->part, read->owner->node->heap, read->found);
@@ -117,7 +119,7 @@ static enum err follower_read(const struct fetch_read *read)
     struct fetch_part *part = read->part;
     struct partition *p = read->partition;
     const struct replication *rep = partition_replication(p);
-    const struct replica *follower = replication_follower(rep, reader->replica);
+    struct replica *follower = replication_follower(rep, reader->replica);
     const int64_t acknowledged =
         part->owes_epoch ? replication_unacknowledged_offset(rep, part->offset) : part->offset;
     int64_t end = log_end(partition_log(p));

@@ -201,7 +201,11 @@ static void ask_next_replica(struct repair_round *r);
 static void on_replica_described(struct replica_reader *reader)
 {
     struct repair_round *r = container_of(reader, struct repair_round, reader);
+    const struct partition *p = round_partition(r);
+    const struct replica *other = p ? replication_follower(&p->rep, reader->facts.id) : NULL;
 
+    reader->facts.is_stuck =
+        other && p->rep.role == ROLE_LEADER && other->stuck_at > 0 && other->stuck_at == reader->facts.end;
     r->others[r->repair.n_others++] = reader->facts;
     ask_next_replica(r);
 }

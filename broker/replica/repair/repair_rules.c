@@ -195,7 +195,8 @@ bool repair_may_succeed_later(const struct repair_case *c, const struct repair_a
     const int64_t needed_end = c->damage_end < c->hw ? c->damage_end : c->hw;
 
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++)
-        if (!other->has_answered || (other->has_offset && !other->is_damaged && other->end >= needed_end))
+        if (!other->has_answered ||
+            (other->has_offset && !other->is_damaged && other->end >= (other->is_stuck ? c->hw : needed_end)))
             return true;
     return a->was_interrupted || !c->own.agrees;
 }

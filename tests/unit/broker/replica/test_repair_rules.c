@@ -122,3 +122,18 @@ TEST(repair_rules, uncommitted_damage_makes_no_repair_impossible)
     c.hw = c.damage_end;
     CHECK(!repair_may_succeed_later(&c, &(struct repair_attempts){0}));
 }
+
+/* A compacted leader doesn't wait for a source that can't catch up. The operator is asked instead. */
+TEST(repair_rules, a_stuck_follower_is_not_awaited)
+{
+    struct replica_facts other = {.has_answered = true, .has_offset = true, .end = 25};
+    const struct repair_case c = {.own = {.agrees = true, .may_be_compacted = true},
+                                  .others = &other,
+                                  .n_others = 1,
+                                  .hw = 40,
+                                  .damage_end = 15};
+
+    CHECK(repair_may_succeed_later(&c, &(struct repair_attempts){0}));
+    other.is_stuck = true;
+    CHECK(!repair_may_succeed_later(&c, &(struct repair_attempts){0}));
+}

@@ -10,6 +10,7 @@
 #include "log/damage/doubt.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
+#include "log/set_aside.h"
 
 struct adoption {
     struct recovery *recovery;
@@ -221,6 +222,16 @@ static int64_t find_known_end(const struct adoption *a)
     return may_have_hole_at(a, s->row.end) ? 0 : a->next_base;
 }
 
+/* After a crash, the bad bytes at the log's end may hide records beyond the recovery point, which their repair would destroy. */
+static enum err keep_hidden_end(const struct adoption *a)
+{
+    struct segment *s = a->segment;
+    const bool may_hide = a->next_base == INT64_MAX && !a->recovery->from->past.clean;
+    const enum err err = may_hide ? segment_set_aside(s, s->row.size, s->row.end, false) : E_OK;
+
+    return err == E_FULL ? E_OK : err;
+}
+
 static enum err adopt_segment(struct adoption *a, uint32_t i)
 {
     struct log *log = a->recovery->log;
@@ -232,6 +243,8 @@ static enum err adopt_segment(struct adoption *a, uint32_t i)
     if ((err = read_segment(a)))
         return err;
     if (s->row.size < s->size && s->row.end < find_known_end(a)) {
+        if ((err = keep_hidden_end(a)))
+            return err;
         s->row.end = find_known_end(a);
         s->row.size = s->size;
         a->is_unbroken = false;

@@ -368,3 +368,23 @@ TEST(manifest, an_empty_batch_refutes_no_saved_epoch)
 {
     run_variants(raise_epoch_of_empty_batch, 1);
 }
+
+static void hide_last_batch(struct run *r, struct log_world *w)
+{
+    run_checkpoint_at(r, 2);
+    run_append_until(r, 3);
+    CHECK_EQ(r->segment[2], 0);
+    CHECK_OK(sim_file_remove(r->sim, 1, run_manifest_path(r)));
+    CHECK_OK(sim_file_put(r->sim, 1, run_path_of(r, 0, ".index"), "", 0));
+    run_flip(r, 1, BATCH_PREFIX - 4, 0x80);
+    w->replicated = true;
+    world_kill_and_start(w);
+    CHECK_EQ(log_end(w->log), w->base[2]);
+    CHECK(world_has_set_aside(w, SET_ASIDE_UNCONFIRMED));
+}
+
+/* Without a manifest, damage before the recovery point can hide the batches after it. They are set aside. */
+TEST(manifest, a_hidden_end_is_set_aside)
+{
+    run_variants(hide_last_batch, 1);
+}

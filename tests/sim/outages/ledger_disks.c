@@ -188,6 +188,8 @@ static void note_hidden(struct ledger *l, struct account *a, int node, const cha
 /* With the segment's other records from another replica, its checksum would confirm this one. */
 bool ledger_is_beyond_proof(const struct account *a, const struct entry *e, int node)
 {
+    if (!e->keepers && e->hidden_on & NODE_BIT(node) && a->replicas[node].has_lost_manifest)
+        return true;
     for (int i = 0; i < a->entries.n && !e->keepers; i++) {
         const struct entry *lost = a->entries.v[i];
 

@@ -1,5 +1,6 @@
 """`weir metadata` with a running node, and with its directory."""
 import json
+import re
 import struct
 from pathlib import Path
 
@@ -7,6 +8,7 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.node import COMBINED, weir
+from harness.wait import until
 
 pytestmark = [pytest.mark.basic, pytest.mark.asan]
 
@@ -89,6 +91,35 @@ def test_a_directory_is_read_while_its_node_runs_and_afterwards(node):
         assert event in history
     image = json.loads(metadata("at", node.data, "--json"))
     assert [topic["name"] for topic in image["topics"]] == ["b"]
+
+
+def test_verify_finds_a_raised_epoch(node):
+    """No checksum covers the epoch of the last batch, but its stamp does."""
+    node.stop()
+    log, last = bytearray((node.data / FIRST_SEGMENT).read_bytes()), 0
+    while (end := last + 12 + struct.unpack_from(">i", log, last + 8)[0]) < len(log):
+        last = end
+    struct.pack_into(">i", log, last + 12, 1000)
+    (node.data / FIRST_SEGMENT).write_bytes(log)
+    for path in (node.data, node.data / "__cluster_metadata-0", node.data / FIRST_SEGMENT):
+        assert f"position {last}," in metadata("verify", path, code=1)
+
+
+def test_verify_refuses_another_cluster_id_until_a_recovery(node):
+    node.stop()
+    node.settings += ["metadata.log.max.record.bytes.between.snapshots=1000"]
+    node.start()
+    node.weir("topics --create --topic a --partitions 50")
+    until("a snapshot", lambda: list(node.data.glob("__cluster_metadata-0/*.checkpoint")))
+    node.stop()
+    assert "cluster.id" not in metadata("verify", node.data)
+    meta = node.data / "meta.properties"
+    meta.write_text(re.sub("cluster.id=.*", "cluster.id=" + "b" * 21 + "A", meta.read_text()))
+    assert ".checkpoint: it is damaged, or was written with another cluster.id" in metadata("verify", node.data, code=1)
+    weir("quorum", "recover", "--config", node.config, "--give-up-the-other-voters")
+    assert metadata("verify", node.data).endswith(": no faults\n")
+    node.start()
+    assert "PartitionCount: 50" in node.weir("topics --describe --topic a").stdout
 
 
 def test_no_command_shows_a_password(node):

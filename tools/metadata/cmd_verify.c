@@ -8,8 +8,12 @@
  *  4. Each snapshot is complete. It equals the image that the log leads to at the snapshot's offset.
  *  5. image_report_faults() finds nothing wrong with any snapshot, or with the image at the end of the log. If the log
  *     ends inside a transaction, that is only a note.
+ *  6. The stamps (quorum/stamp.h) fit the cluster id in the log directory's meta.properties, if there is one. Before the newest
+ *     snapshot a wrong one is only a note, because a recovery may have changed the id.
  *
  * Memory: one image and one batch. While a snapshot is compared, its image too. */
+#include "log/dir.h"
+#include "quorum/stamp.h"
 #include "tools/metadata/cmd_metadata.h"
 #include <inttypes.h>
 
@@ -20,6 +24,8 @@ enum { FAULTS_MAX = 1000 }; /* printed one by one; more are only counted */
 struct verify {
     struct tool *t;
     struct meta_location place;
+    const char *cluster_id; /* NULL: not known */
+    int64_t reported_below; /* a run of wrong stamps is reported once */
     struct meta_state state;
     bool has_state; /* the image has all records so far */
     int64_t from;   /* lower offsets are covered by the checkpoint that was loaded */
@@ -55,6 +61,55 @@ static void on_image_fault(void *arg, const char *sentence, bool note)
     report_fault(v, v->where, sentence, note);
 }
 
+/* ---- stamps ---- */
+
+static const char *find_cluster_id(struct tool *t, const struct meta_location *place)
+{
+    struct log_meta meta;
+    const struct meta_file *f = place->n_logs > 0 ? place->logs : place->checkpoints;
+    const char *slash = strrchr(f->path, '/');
+    const int dir_len = slash ? (int)(slash + 1 - f->path) : 0;
+
+    if (f->live || log_meta_read(t->io, arena_printf(&t->arena, "%.*s..", dir_len, f->path), &meta))
+        return NULL;
+    return arena_str(&t->arena, SLICE(meta.cluster_id));
+}
+
+static int64_t newest_snapshot_offset(const struct verify *v)
+{
+    return v->place.n_checkpoints > 0 ? v->place.checkpoints[v->place.n_checkpoints - 1].offset : 0;
+}
+
+static void report_stamp(struct verify *v, const char *where, int64_t offset)
+{
+    report_fault(v, where,
+                 "it is damaged, or was written with another cluster.id than that in meta.properties",
+                 offset < newest_snapshot_offset(v));
+}
+
+static void check_snapshot_stamps(struct verify *v, const struct meta_file *f)
+{
+    const struct snapshot_id id = {f->offset, f->epoch};
+    struct meta_source *source = meta_open_files(v->t, f, 1, 0);
+    struct meta_batch b;
+    bool fits = true;
+
+    while (fits && !source->next(source, &b))
+        fits = stamps_fit_snapshot(slice_of(b.view.p, b.view.len), v->cluster_id, id, b.position);
+    source->close(source);
+    if (!fits)
+        report_stamp(v, f->path, f->offset);
+}
+
+static void check_log_stamp(struct verify *v, const struct batch_view *b, const char *where)
+{
+    if (stamps_fit_log(slice_of(b->p, b->len), v->cluster_id))
+        return;
+    if (b->base_offset != v->reported_below || b->base_offset == newest_snapshot_offset(v))
+        report_stamp(v, where, b->base_offset);
+    v->reported_below = b->last_offset + 1;
+}
+
 /* ---- checkpoints ---- */
 
 static void check_image(struct verify *v, const char *where, struct image *i)
@@ -84,6 +139,8 @@ static void check_checkpoint(struct verify *v, const struct meta_file *f)
         report_fault(v, f->path, why, false);
     else
         check_image(v, f->path, s.draft);
+    if (!why && f->offset > 0 && v->cluster_id)
+        check_snapshot_stamps(v, f);
     if (!why && f->offset > 0 && v->has_state && v->state.draft->offset == f->offset - 1 &&
         !v->state.draft->before && !image_equal(v->state.draft, s.draft, v->t->heap))
         report_fault(v, f->path, "it differs from the state that the log has at its offset", false);
@@ -126,6 +183,7 @@ static void check_batch(struct verify *v, const struct meta_item *i, struct aren
     if (b->leader_epoch < v->epoch)
         report_fault(v, where, arena_printf(a, "epoch %d follows epoch %d", b->leader_epoch, v->epoch),
                      false);
+    check_log_stamp(v, b, where);
     v->epoch = b->leader_epoch;
     v->next = b->last_offset + 1;
     v->file = i->batch.file;
@@ -213,10 +271,11 @@ static void print_summary(struct verify *v)
 
 void cmd_metadata_verify(struct tool *t)
 {
-    struct verify v = {.t = t, .next = -1, .epoch = -1, .file = -1};
+    struct verify v = {.t = t, .reported_below = -1, .next = -1, .epoch = -1, .file = -1};
 
     if (!meta_open(t, &v.place))
         return;
+    v.cluster_id = find_cluster_id(t, &v.place);
     meta_state_init(&v.state, t->heap);
     v.has_state = v.place.n_logs && v.place.logs[0].offset == 0;
     check_log(&v);

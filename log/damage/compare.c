@@ -166,7 +166,8 @@ static void end_piece(struct log_compare *c)
         c->offset = c->piece.end = all.first;
     else
         c->result = keys == KEYS_EQUAL ? COMPARE_EQUAL : COMPARE_DIFFERS;
-    c->differs_in_keys = keys == KEYS_DIFFER;
+    c->is_only_suspected = keys == KEYS_SUSPECTED;
+    c->differs_in_keys = keys == KEYS_DIFFER || c->is_only_suspected;
     c->difference = c->cause = all;
 }
 

@@ -41,6 +41,7 @@ struct log_compare {
     struct offset_range difference; /* COMPARE_DIFFERS: what this log has to replace if it is wrong */
     struct offset_range cause;      /* the part of that which has a batch that differs */
     bool differs_in_keys;           /* and in no batch, so records after the order's end may explain it */
+    bool is_only_suspected;         /* of that: KEYS_SUSPECTED */
     bool lacks_batch;               /* this log has a gap at `cause` */
     int64_t bytes_read;             /* of both logs; the caller may reset it */
     /* Keys that this log has between the order's end and this offset don't count. The caller raises it if it wouldn't notice that the

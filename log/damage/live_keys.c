@@ -120,8 +120,8 @@ static void note_marker(struct live_keys *k, const struct marker *m, bool is_own
 {
     const struct key_records *own = find_transaction(k, m->producer_id, true);
 
-    if (own)
-        k->may_lack_marker |= is_own ? m->commit && may_have_ended(k, own) : !m->commit;
+    k->lacks_marker |= own && !is_own;
+    k->may_lack_marker |= own && m->commit && may_have_ended(k, own);
 }
 
 static void note_other_batch(struct live_keys *k, int64_t producer_id)
@@ -186,10 +186,10 @@ enum live_keys_result live_keys_end_pass(struct live_keys *k, int64_t from)
             unpaired ^= open->v[n].content + (open->v[n].key | 1);
     }
     live_keys_drop(k);
-    if (unpaired || k->may_lack_marker)
+    if (unpaired || k->lacks_marker)
         return KEYS_DIFFER;
     if ((k->first | k->mask) == UINT64_MAX)
-        return KEYS_EQUAL;
+        return k->may_lack_marker ? KEYS_SUSPECTED : KEYS_EQUAL;
     k->first += k->mask + 1;
     return KEYS_NEED_PASS;
 }

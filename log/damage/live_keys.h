@@ -2,8 +2,8 @@
  * committed one of its key, and no tombstone. Nor does compaction change an open transaction. Pure.
  *
  * If the own log lacks an abort marker, the producer's next commit covers the aborted records, whether they are live or not. So the logs
- * also differ if the other one has such a marker, or may have purged it: an open or committed transaction spans an unexplained gap, and
- * the other log has none of its batches from before that gap.
+ * also differ if only the other one has a transaction's marker. The own log is suspected if the other may have purged that marker: an open
+ * or committed transaction spans an unexplained gap, and the other log has none of its batches from before that gap.
  *
  * Order:  add the batches of each log in their order, up to the same offset, and the own one first at each offset.
  *         Repeat that while live_keys_end_pass() asks for it.
@@ -35,7 +35,7 @@ struct live_keys {
     struct key_records committed;
     VECTOR(struct key_records) open;
     int64_t n_gaps; /* the caller counts the own log's unexplained gaps, where each begins */
-    bool may_lack_marker;
+    bool lacks_marker, may_lack_marker;
 };
 
 enum keys_side {
@@ -43,7 +43,7 @@ enum keys_side {
     KEYS_OTHER,
     KEYS_MISSED /* the other log's; this one lacks it, and can't have removed a tombstone in it that is its key's newest record */
 };
-enum live_keys_result { KEYS_EQUAL, KEYS_DIFFER, KEYS_NEED_PASS };
+enum live_keys_result { KEYS_EQUAL, KEYS_SUSPECTED, KEYS_DIFFER, KEYS_NEED_PASS };
 
 /* `secret` is random, so that no client can make keys with the same hash. */
 void live_keys_init(struct live_keys *k, struct heap *heap, int64_t bytes, const uint64_t secret[2]);

@@ -29,3 +29,4 @@ response
     HeadersCrc        int64  0+  tag=6 default=-1
     DoubtedFirst      int64  0+  tag=7
     DoubtedEnd        int64  0+  tag=8
+    MissedPurgesBelow int64  0+  tag=9

@@ -173,6 +173,7 @@ static void describe_replica(struct replica_read *read, struct partition *p)
     read->out->is_verified = facts.is_verified;
     read->out->is_damaged = facts.is_damaged;
     read->out->may_be_compacted = facts.may_be_compacted;
+    read->out->missed_purges_below = facts.missed_purges_below;
     read->out->compacted_below = partition_compacted_below(owner->partitions, p);
     read->out->generation =
         (int64_t)((uint64_t)(self ? self->reg.epoch : 0) << 24) ^ log_rewrites(partition_log(p));

@@ -25,7 +25,7 @@ static struct partition *partition_or_end(struct repair_round *r)
     struct partition *p = round_partition(r);
 
     if (p && log_damage(p->log)->n == 0 &&
-        log_missed_purges_below(p->log) == r->comparison.known.missed_purges_below &&
+        log_missed_purges_below(p->log) == r->comparison.known.own.missed_purges_below &&
         (!r->options.is_hurried || partition_is_hurried(p)))
         return p;
     round_postpone(r);
@@ -492,7 +492,6 @@ void comparison_begin(struct repair_round *r)
     *c = (struct comparison){.known = {.others = c->opinions,
                                        .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS,
                                        .has_timed_out = r->options.has_timed_out,
-                                       .missed_purges_below = log_missed_purges_below(p->log),
                                        .copied_below = r->options.copied_below,
                                        .expired_ms = find_expired_ms(r, p->log),
                                        .starts_within_segment = log_starts_within_segment(p->log)},

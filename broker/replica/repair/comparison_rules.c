@@ -105,14 +105,13 @@ struct compare_order comparison_first_order(const struct comparison_case *c,
         .compacted_below = c->own.is_verified ? INT64_MAX : c->own.compacted_below};
 }
 
-/* A log that waits for its comparison compacts in the end, also where it has missed a marker. A suspicion is enough to copy a verified
- * replica, but it must not make unverified ones contradict each other. */
-static struct offset_range find_unexplained(const struct comparison_case *c,
-                                            const struct replica_facts *other)
+/* A log that waits for its comparison compacts in the end, also where it has missed a marker. */
+static struct offset_range find_unexplained(const struct comparison_case *c)
 {
-    const int64_t first = higher(c->copied_below, c->missed_purges_below > 0 ? 0 : c->own.compacted_below);
+    const int64_t first =
+        higher(c->copied_below, c->own.missed_purges_below > 0 ? 0 : c->own.compacted_below);
 
-    return (struct offset_range){first, other->is_verified && !c->own.is_verified ? c->own.end : first};
+    return (struct offset_range){first, c->own.is_verified ? first : c->own.end};
 }
 
 /* Keys are compared up to an offset that no compaction has passed. Otherwise a later record may be why one of them lacks an earlier one.
@@ -126,7 +125,7 @@ static bool choose_keys(const struct comparison_case *c, const struct replica_fa
 
     *order = comparison_first_order(c, other);
     order->depth = COMPARE_KEYS;
-    order->unexplained = find_unexplained(c, other);
+    order->unexplained = find_unexplained(c);
     order->offsets.end = replica_is_older_broker(other) ? end : lower(c->own.end, other->end);
     order->ends_early = c->lags || order->offsets.end < end;
     return order->offsets.end <= c->own.end &&
@@ -143,7 +142,8 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
     if (done->order.ends_early &&
         (done->result == COMPARE_EQUAL || done->differs_in_keys || done->lacks_batch))
         return cast_vote(o, VOTE_UNSURE);
-    if (done->result == COMPARE_EQUAL)
+    o->suspects = done->is_only_suspected && !other->is_damaged; /* its repair may need this log */
+    if (done->result == COMPARE_EQUAL || (done->is_only_suspected && !other->is_verified))
         return cast_vote(o, done->order.offsets.end < needed_end(c) || (c->lags && may_lack_tombstones(c))
                                 ? VOTE_ABSTAIN
                                 : VOTE_FOR);
@@ -201,25 +201,36 @@ static bool is_equal_beyond_doubt(const struct comparison_case *c, const struct 
                                                  : !replica_doubts(&o->facts, c->offsets));
 }
 
-bool comparison_is_confirmed_by(const struct comparison_case *c, const struct opinion *o)
+/* Rules 7 and 8. */
+static bool may_hide_purge(const struct comparison_case *c, const struct opinion *o)
 {
-    return is_equal_beyond_doubt(c, o) && !starts_later(c, o) &&
-           (o->facts.is_verified || c->missed_purges_below == 0);
+    return !c->own.is_verified && !o->facts.is_verified &&
+           (c->own.missed_purges_below > 0 || o->facts.missed_purges_below > 0 || o->suspects);
 }
 
-/* Rule 7. */
+bool comparison_is_confirmed_by(const struct comparison_case *c, const struct opinion *o)
+{
+    return is_equal_beyond_doubt(c, o) && !starts_later(c, o) && !may_hide_purge(c, o);
+}
+
 static bool awaits_verified_replica(const struct comparison_case *c)
 {
-    bool may_come = false;
+    int64_t missed_below = c->own.missed_purges_below;
+    bool may_come = false, is_suspected = false;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
-        if (o->facts.is_verified && o->vote == VOTE_FOR)
+        if (o->vote != VOTE_FOR)
+            continue;
+        if (!may_hide_purge(c, o))
             return false;
-        may_come |= o->facts.has_answered ? o->facts.is_verified && !o->facts.is_damaged &&
-                                                o->facts.end >= c->missed_purges_below
-                                          : !c->has_timed_out;
+        missed_below = higher(missed_below, o->facts.missed_purges_below);
+        is_suspected |= o->suspects;
     }
-    return may_come && c->missed_purges_below > 0;
+    for (const struct opinion *o = c->others; o < c->others + c->n_others; o++)
+        may_come |= o->facts.has_answered
+                        ? o->facts.is_verified && !o->facts.is_damaged && o->facts.end >= missed_below
+                        : !c->has_timed_out;
+    return is_suspected || (may_come && missed_below > 0);
 }
 
 static bool may_object_later(const struct comparison_case *c, const struct opinion *o)
@@ -368,7 +379,7 @@ struct verdict comparison_judge_records(const struct comparison_case *c)
 
 struct refutation comparison_explain(const struct comparison_case *c, struct offset_range wrong)
 {
-    struct refutation r = {.offsets = wrong, .is_outdated = c->missed_purges_below > 0};
+    struct refutation r = {.offsets = wrong, .is_outdated = c->own.missed_purges_below > 0};
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
         r.exceeds_other_log |= o->vote == VOTE_AGAINST && o->difference.end > o->facts.end;

@@ -20,7 +20,11 @@
  *     If all three differ, the first difference is decided alone. Compacted logs can't be mixed: the one that vouches there replaces both.
  *
  * Two replicas on intact disks may have missed the same tombstone (log/clean/purges.h):
- *  7. Such a log is right by rule 1 only if a verified replica equals it, or if there is none that could. */
+ *  7. If either of two equal logs may have missed one, rule 1 holds only if the other one is verified, or if no verified replica could vote.
+ *
+ * A log with the right keys may still be suspected of lacking an abort marker (log/damage/live_keys.h):
+ *  8. That is enough to copy a verified replica. An unverified one neither confirms nor contradicts the log. It is awaited, because this
+ *     log can confirm it. */
 #pragma once
 #include "broker/replica/repair/repair_rules.h"
 #include "log/damage/compare.h"
@@ -42,6 +46,7 @@ struct opinion {
     struct offset_range equal;             /* so far; empty in a compacted log, which must be no mixture */
     struct offset_range difference, cause; /* VOTE_AGAINST the records; as in struct log_compare */
     bool differs_by_gap;                   /* and not by another batch at the same offsets */
+    bool suspects;                         /* rule 8 */
     int64_t expired_below;                 /* as far as its batches before our start were read */
 };
 
@@ -58,8 +63,7 @@ struct comparison_case {
 
     /* For the records. */
     struct offset_range offsets; /* that have to be confirmed */
-    int64_t missed_purges_below;
-    int64_t copied_below; /* as a whole, from a verified replica */
+    int64_t copied_below;        /* as a whole, from a verified replica */
     int32_t leader;
     int64_t hw;
     /* No replica's compaction has used a later record. INT64_MAX: this one is outside the ISR, and can't know. */

@@ -4,6 +4,7 @@
 #include "broker/replica/partitions_internal.h"
 #include "broker/replica/repair/repair_round.h"
 #include "log/clean/clean.h"
+#include "log/clean/purges.h"
 #include "log/damage/doubt.h"
 #include "log/damage/scrub.h"
 #include "log/manifest.h"
@@ -548,6 +549,7 @@ struct replica_facts partition_facts(const struct partitions *ps, const struct p
                                   .is_verified = log_is_verified(log),
                                   .is_damaged = is_damaged(p),
                                   .doubted = log_doubted(log),
+                                  .missed_purges_below = log_missed_purges_below(log),
                                   .may_be_compacted =
                                       log_was_compacted(log) || (!log_is_verified(log) && has_compaction),
                                   .start = log_start(log),

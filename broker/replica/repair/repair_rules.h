@@ -29,6 +29,7 @@ struct replica_facts {
     int64_t start;   /* -1: not known */
     int64_t end;     /* INT64_MAX: not known */
     int64_t compacted_below;
+    int64_t missed_purges_below; /* log/clean/purges.h */
     struct offset_range doubted; /* log/damage/doubt.h */
 };
 bool replica_is_older_broker(const struct replica_facts *replica); /* Kafka or weir 0.1.0 */

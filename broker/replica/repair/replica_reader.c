@@ -107,6 +107,7 @@ static void take_response(struct replica_reader *r, const struct ReadReplicaResp
                                       .may_be_compacted = out->may_be_compacted,
                                       .start = out->log_start_offset,
                                       .end = out->log_end_offset,
+                                      .missed_purges_below = out->missed_purges_below,
                                       .compacted_below = out->compacted_below};
 }
 

@@ -24,8 +24,8 @@ static void supply_piece(struct log_compare *c, struct log *own, struct log *oth
     log_compare_supply(c, own, &piece);
 }
 
-static bool equals_in_order(struct repair_world *w, int i, struct compare_order order,
-                            int64_t outdated_by_end)
+static struct log_compare compare_in_order(struct repair_world *w, int i, struct compare_order order,
+                                           int64_t outdated_by_end)
 {
     uint8_t bytes[PIECE_BYTES];
     struct log_compare c;
@@ -38,7 +38,13 @@ static bool equals_in_order(struct repair_world *w, int i, struct compare_order 
         else
             CHECK_OK(log_task_run(log_compare_step(&c, w->logs[i]), w->now_ms));
     log_compare_drop(&c);
-    return c.result == COMPARE_EQUAL;
+    return c;
+}
+
+static bool equals_in_order(struct repair_world *w, int i, struct compare_order order,
+                            int64_t outdated_by_end)
+{
+    return compare_in_order(w, i, order, outdated_by_end).result == COMPARE_EQUAL;
 }
 
 static bool equals_other(struct repair_world *w, int i, enum compare_depth depth, int64_t compacted_below)
@@ -242,11 +248,12 @@ static void append_letters(struct repair_world *w, int i, const char *letters)
 
 static const struct {
     const char *own, *other;
-    bool is_explained, is_equal;
-} transactions[] = {{"t-t", "--t", false, false},      {"tct-tc", "----tc", false, false},
-                    {"tct-tc", "---atc", true, false}, {"tct-tc", "----tc", true, true},
-                    {"tct-tc", "--t-tc", false, true}, {"t-a-tc", "----tc", false, true},
-                    {"tc-ttc", "----tc", false, true}};
+    bool is_explained;
+    enum live_keys_result result;
+} transactions[] = {{"t-t", "--t", false, KEYS_SUSPECTED},   {"tct-tc", "----tc", false, KEYS_SUSPECTED},
+                    {"tct-tc", "---atc", true, KEYS_DIFFER}, {"tct-tc", "----tc", true, KEYS_EQUAL},
+                    {"tct-tc", "--t-tc", false, KEYS_EQUAL}, {"t-a-tc", "----tc", false, KEYS_EQUAL},
+                    {"tc-ttc", "----tc", false, KEYS_EQUAL}, {"t-t-tc", "tc--tc", false, KEYS_DIFFER}};
 
 static const typeof(*transactions) *tested;
 
@@ -262,7 +269,8 @@ static void compare_transactions(struct loop *loop, void *arg)
     CHECK_OK(repair_world_open(w, w->io, false));
     append_letters(w, 0, tested->own);
     append_letters(w, 1, tested->other);
-    CHECK_EQ(equals_in_order(w, 0, order, 0), tested->is_equal);
+    CHECK_EQ(equals_in_order(w, 0, order, 0), tested->result == KEYS_EQUAL);
+    CHECK_EQ(compare_in_order(w, 0, order, 0).is_only_suspected, tested->result == KEYS_SUSPECTED);
     repair_world_close(w);
 }
 

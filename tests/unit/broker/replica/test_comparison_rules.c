@@ -6,7 +6,7 @@ enum subject { START, RECORDS, GAP, PURGE };
 enum { END = 9 };
 
 /* One letter for each other replica. s: it has the same; d: it differs; D: it differs and is verified; b: it is behind; x: it is damaged;
- * u: it differs, but lags; r: it was rewritten meanwhile; -: it is down. */
+ * u: it differs, but lags; r: it was rewritten meanwhile; -: it is down; m: it has the same, but may have missed a purge. */
 static const struct {
     enum subject subject;
     const char *others;
@@ -19,17 +19,20 @@ static const struct {
     {GAP, "ds", VERDICT_RIGHT},       {GAP, "--", VERDICT_OPEN},         {GAP, "d-", VERDICT_WRONG},
     {GAP, "b", VERDICT_WRONG},        {START, "Ds", VERDICT_RIGHT},      {START, "D-", VERDICT_WRONG},
     {START, "dd", VERDICT_WRONG},     {START, "--", VERDICT_OPEN},       {PURGE, "sD", VERDICT_WRONG},
-    {PURGE, "s-", VERDICT_OPEN},      {PURGE, "ss", VERDICT_RIGHT}};
+    {PURGE, "s-", VERDICT_OPEN},      {PURGE, "ss", VERDICT_RIGHT},      {RECORDS, "mD", VERDICT_WRONG},
+    {RECORDS, "m-", VERDICT_OPEN},    {RECORDS, "mm", VERDICT_RIGHT}};
 
 static struct opinion opinion_of_letter(char letter)
 {
-    static const enum vote of_letter[] = {['s'] = VOTE_FOR,    ['d'] = VOTE_AGAINST, ['D'] = VOTE_AGAINST,
-                                          ['u'] = VOTE_UNSURE, ['b'] = VOTE_ABSTAIN, ['x'] = VOTE_ABSTAIN};
+    static const enum vote of_letter[] = {
+        ['s'] = VOTE_FOR,     ['d'] = VOTE_AGAINST, ['D'] = VOTE_AGAINST, ['u'] = VOTE_UNSURE,
+        ['b'] = VOTE_ABSTAIN, ['x'] = VOTE_ABSTAIN, ['m'] = VOTE_FOR};
 
     return (struct opinion){.facts = {.has_answered = letter != '-',
                                       .agrees = letter != '-',
                                       .is_verified = letter == 'D',
                                       .is_damaged = letter == 'x',
+                                      .missed_purges_below = letter == 'm' ? END : 0,
                                       .end = END},
                             .is_running = letter != '-',
                             .vote = of_letter[(int)letter],
@@ -40,11 +43,11 @@ static struct opinion opinion_of_letter(char letter)
 TEST_EACH(comparison_rules, the_other_replicas_decide, votes)
 {
     struct opinion others[2];
-    struct comparison_case c = {.own = {.start = 1, .end = END},
-                                .others = others,
-                                .offsets = {1, END},
-                                .missed_purges_below = row->subject == PURGE ? END : 0,
-                                .gap = {2, row->subject == GAP ? 3 : 0}};
+    struct comparison_case c = {
+        .own = {.start = 1, .end = END, .missed_purges_below = row->subject == PURGE ? END : 0},
+        .others = others,
+        .offsets = {1, END},
+        .gap = {2, row->subject == GAP ? 3 : 0}};
 
     for (const char *letter = row->others; *letter; letter++)
         others[c.n_others++] = opinion_of_letter(*letter);
@@ -276,17 +279,43 @@ TEST(comparison_rules, a_replica_that_stays_behind_votes_on_its_leader)
 }
 
 /* The gaps of a log that may have missed a marker are suspected, but not those of its new copy, or it might be copied for ever. */
-TEST(comparison_rules, only_a_verified_replica_replaces_on_suspicion)
+TEST(comparison_rules, a_new_copy_is_not_suspected)
 {
-    const struct comparison_case c = {.own = {.may_be_compacted = true, .end = END, .compacted_below = 5},
-                                      .missed_purges_below = 4,
-                                      .copied_below = 2};
+    const struct comparison_case c = {
+        .own = {.may_be_compacted = true, .end = END, .compacted_below = 5, .missed_purges_below = 4},
+        .copied_below = 2};
     const struct log_compare done = {.result = COMPARE_DIFFERS};
-    struct opinion verified = opinion_of_letter('D'), unverified = opinion_of_letter('d');
+    struct opinion o = opinion_of_letter('d');
     struct compare_order next;
 
-    CHECK(!comparison_vote_on_records(&c, &verified, &done, &next));
+    CHECK(!comparison_vote_on_records(&c, &o, &done, &next));
     CHECK(next.unexplained.first == c.copied_below && next.unexplained.end == END);
-    CHECK(!comparison_vote_on_records(&c, &unverified, &done, &next));
-    CHECK(range_is_empty(next.unexplained));
+}
+
+static const struct {
+    const char *others; /* d and D only suspect the log */
+    int verdict;
+} suspicions[] = {{"dD", VERDICT_WRONG},
+                  {"dd", VERDICT_OPEN},
+                  {"dx", VERDICT_OPEN},
+                  {"dm", VERDICT_OPEN},
+                  {"ds", VERDICT_RIGHT}};
+
+/* An unverified replica neither confirms nor refutes a log that may lack an abort marker. */
+TEST_EACH(comparison_rules, a_suspected_log_waits_for_a_verified_replica, suspicions)
+{
+    const struct log_compare done = {.order = {.depth = COMPARE_KEYS, .offsets = {0, END}},
+                                     .result = COMPARE_DIFFERS,
+                                     .differs_in_keys = true,
+                                     .is_only_suspected = true};
+    struct opinion others[] = {opinion_of_letter(row->others[0]), opinion_of_letter(row->others[1])};
+    const struct comparison_case c = {
+        .own = {.may_be_compacted = true, .end = END}, .others = others, .n_others = 2, .offsets = {0, END}};
+    struct compare_order next;
+
+    for (int i = 0; i < c.n_others; i++)
+        if (others[i].vote == VOTE_AGAINST)
+            CHECK(comparison_vote_on_records(&c, &others[i], &done, &next));
+    CHECK(!comparison_is_confirmed_by(&c, &others[0]));
+    CHECK_EQ(comparison_judge_records(&c).kind, row->verdict);
 }

@@ -90,13 +90,12 @@ static int64_t first_unsupplied(const struct log_election *e, const struct conte
     return offset;
 }
 
-/* A witness that lacks the record proves that, unless a power cut may have taken its copy. Without a manifest, nothing shows that batches
- * behind a bad one are this log's. */
+/* A witness that lacks the record proves that, unless a power cut may have taken its copy. */
 static bool is_uncommitted(const struct log_election *e, const struct contender *c, int64_t offset)
 {
     each_candidate (other, e)
         if (other->is_witness && common_end(other->log, c->log) <= offset &&
-            (other->is_eligible || other->log->durable || !c->log->verified))
+            (other->is_eligible || other->log->durable))
             return offset >= c->log->hw;
     return false;
 }

@@ -120,6 +120,7 @@ static const struct {
     {{"1a11 W", "111 W", "1"}},
     {{"11a1| W", "11 W", "1"}},
     {{"11|a1 W", "11 W", "1"}},
+    {{"11|a1 WU", "11 W", "1"}},
     {{"1a11 W", "1a1 W", "1"}},
     {{"1aa1 W", "11 W", "1a1"}},
     /* wrong epochs, and disks that were put back */
@@ -188,7 +189,6 @@ static const struct {
     {{"111 W", "1aaa| W", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 WE", "11|a1 W", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 WD", "11|a1 W", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
-    {{"11 W", "11|a1 WU", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 W", "A", "A"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 W", "WO", "1"}, ELECTION_WAITS, ELECTION_CLEAN, ELECTION_CLEAN},
     {{"11 WE", "WA", "1"}, ELECTION_WAITS, ELECTION_WAITS, ELECTION_UNCLEAN},

@@ -339,7 +339,7 @@ enum err manifest_checkpoint_save(struct io *io, const char *dir, struct slice r
     return err;
 }
 
-static bool decode_checkpoint(struct slice file, manifest_tip_fn each, void *arg)
+bool manifest_checkpoint_decode(struct slice file, manifest_tip_fn each, void *arg)
 {
     struct input in = open_input(file);
 
@@ -366,7 +366,7 @@ enum err manifest_checkpoint_load(struct io *io, const char *dir, manifest_tip_f
 
     bytes_init(&file, io_heap(io));
     err = whole_file_read(io, path, FILE_BYTES_MAX, &file);
-    if (!err && !decode_checkpoint(bytes_slice(&file), each, arg))
+    if (!err && !manifest_checkpoint_decode(bytes_slice(&file), each, arg))
         err = E_MALFORMED;
     bytes_drop(&file);
     heap_free(io_heap(io), path);

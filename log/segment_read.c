@@ -3,8 +3,8 @@
  * 1. A batch is good if its CRC holds, its offset follows the batch before, and its leader epoch is the one that the log has for that offset.
  *    Only a segment that is compacted, or has no row yet, may have gaps. If the log remembers its digest, it must have that too.
  * 2. A walk over headers believes a length if the next header is where it points. Otherwise the CRC decides.
- * 3. After damage a walk goes on only where the damaged header, an index row or the segment's row points to a good batch. It never
- *    searches, because a record's value may look like a batch. */
+ * 3. After damage a walk goes on only where the damaged header, the index, or the segment's current or checkpointed row points to a
+ *    good batch. It never searches, because a record's value may look like a batch. */
 #include "base/check.h"
 #include "base/cover.h"
 #include "log/damage/damage.h"
@@ -270,18 +270,30 @@ static enum err follow_index(struct segment_walk *w, struct damage *part)
     return err == E_MALFORMED ? E_OK : err;
 }
 
-/* The segment's row knows where its last batch is. An election counts a log only up to its last readable batch. */
-static enum err follow_row(struct segment_walk *w, struct damage *part)
+/* A row knows where its last batch is, and the one after that. */
+static enum err follow_row(struct segment_walk *w, struct damage *part, const struct manifest_row *row)
 {
-    const struct manifest_row *row = &w->s->row;
     const struct index_row last = {.offset = row->end - 1, .at = row->size - row->last_len};
     enum err err;
 
-    if (w->s->unscanned || last.at <= part->at || last.at >= part->end)
+    if (row->base != w->s->base || last.at < part->at || last.at >= part->end)
         return E_OK;
     if (!(err = segment_walk_seek(w, last)))
         err = try_to_end_part(w, part);
+    if (err == E_CORRUPT_MESSAGE) {
+        w->at = row->size;
+        w->next = row->end;
+        err = try_to_end_part(w, part);
+    }
     return err == E_CORRUPT_MESSAGE || err == E_MALFORMED ? E_OK : err;
+}
+
+/* An election counts a log only up to its last readable batch. */
+static enum err follow_rows(struct segment_walk *w, struct damage *part)
+{
+    const enum err err = follow_row(w, part, log_checkpointed_row(w->s->log));
+
+    return err || w->s->unscanned ? err : follow_row(w, part, &w->s->row);
 }
 
 enum err segment_walk_skip_damage(struct segment_walk *w)
@@ -294,7 +306,7 @@ enum err segment_walk_skip_damage(struct segment_walk *w)
         part.end = known->end;
         part.last = known->last;
     } else if (part.at < part.end && ((err = follow_index(w, &part)) || (err = follow_lengths(w, &part)) ||
-                                      (err = follow_row(w, &part)))) {
+                                      (err = follow_rows(w, &part)))) {
         return err;
     }
     damage_add(w->s, &part);

@@ -31,6 +31,13 @@ int64_t damage_next(const struct segment *s, int64_t at)
     return first;
 }
 
+const struct manifest_row *log_checkpointed_row(const struct log *log)
+{
+    if (log->opening && !log_has_manifest(log) && !log->opening->past.kafka_has_run)
+        return &log->opening->tip.active.row;
+    return &log->manifest.tip.active.row;
+}
+
 void damage_forget(struct segment *s)
 {
     while (s->damage) {

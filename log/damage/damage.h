@@ -16,6 +16,8 @@ struct damage {
 const struct damage *damage_at_position(const struct segment *s, int64_t at);
 const struct damage *damage_with_offset(const struct segment *s, int64_t offset);
 int64_t damage_next(const struct segment *s, int64_t at); /* start of the next part, or the segment's size */
+/* The active segment's row at the last checkpoint, or a zeroed one. While the log is opened, it is known even if the manifest is lost. */
+const struct manifest_row *log_checkpointed_row(const struct log *log);
 
 void damage_add(struct segment *s, const struct damage *part);
 void damage_add_whole(struct segment *s); /* the segment differs from its row, and no batch is to blame */

@@ -7,6 +7,7 @@
  *    is one unbroken run of good batches from offset 0. That is all that an empty manifest would demand. */
 #include "base/cover.h"
 #include "log/clean/purges.h"
+#include "log/damage/damage.h"
 #include "log/damage/doubt.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
@@ -178,10 +179,11 @@ static enum err skip_synced_batches(struct adoption *a)
     return err == E_EOF ? E_OK : err;
 }
 
-/* Goes on where the bad batch's own length points, or else at an index row. E_EOF: neither leads to a batch. */
+/* Goes on where the bad batch's own length points, or else the index or the checkpoint. E_EOF: none leads to a batch. */
 static enum err skip_bad_batch(struct adoption *a)
 {
     const struct segment *s = a->segment;
+    const struct manifest_row *saved = log_checkpointed_row(s->log);
     struct batch_view bad;
     enum err err = batch_reader_head(&a->reader, s->row.size, &bad);
 
@@ -191,6 +193,10 @@ static enum err skip_bad_batch(struct adoption *a)
         err = E_EOF;
     for (uint32_t i = 0; err == E_EOF && !s->no_index && i < s->index_n; i++)
         err = skip_to_index_row(a, i);
+    if (err == E_EOF && saved->base == s->base)
+        err = skip_to_position(a, saved->size - saved->last_len, saved->end - 1);
+    if (err == E_EOF && saved->base == s->base)
+        err = skip_to_position(a, saved->size, saved->end);
     return err;
 }
 
@@ -222,11 +228,12 @@ static int64_t find_known_end(const struct adoption *a)
     return may_have_hole_at(a, s->row.end) ? 0 : a->next_base;
 }
 
-/* After a crash, the bad bytes at the log's end may hide records beyond the recovery point, which their repair would destroy. */
+/* The bad bytes at the log's end may hide records beyond the recovery point, which their repair would destroy. That is so even after a
+ * clean stop, if the disk has put that point back. */
 static enum err keep_hidden_end(const struct adoption *a)
 {
     struct segment *s = a->segment;
-    const bool may_hide = a->next_base == INT64_MAX && !a->recovery->from->past.clean;
+    const bool may_hide = a->next_base == INT64_MAX;
     const enum err err = may_hide ? segment_set_aside(s, s->row.size, s->row.end, false) : E_OK;
 
     return err == E_FULL ? E_OK : err;

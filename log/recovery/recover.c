@@ -9,6 +9,7 @@
 #include "base/cover.h"
 #include "log/aborted.h"
 #include "log/clean/swap.h"
+#include "log/damage/damage.h"
 #include "log/recovery/recovery.h"
 
 /* ---- 1. the claim ---- */
@@ -182,6 +183,7 @@ static enum err check_aborted(struct recovery *r, struct segment *s)
 static enum err check_segment_end(struct segment *s)
 {
     const struct offset_range all = {s->base, s->row.end};
+    const struct damage *known = s->damage;
     struct batch_view head;
     int64_t at, size;
     enum err err = segment_find(s, INT64_MAX, &at, &head);
@@ -190,6 +192,10 @@ static enum err check_segment_end(struct segment *s)
         err = segment_file_size(s, SEGMENT_LOG, &size);
     if (!err && size < s->row.size && !ranges_contain(log_damage(s->log), all.end - 1))
         err = segment_rebuild_indexes(s); /* finds where the loss begins */
+    /* The index has to keep the way past new damage, which the next checkpoint may no longer show. */
+    if (!err && s->damage != known && s->damage->end < s->size &&
+        (err = segment_rebuild_indexes(s)) == E_FULL)
+        err = E_OK;
     if (!err && size < s->row.size && ranges_next(log_damage(s->log), all.first).first >= all.end)
         log_note_missing(s->log, all);
     return err;

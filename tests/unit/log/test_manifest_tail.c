@@ -375,6 +375,7 @@ static void hide_last_batch(struct run *r, struct log_world *w)
     run_append_until(r, 3);
     CHECK_EQ(r->segment[2], 0);
     CHECK_OK(sim_file_remove(r->sim, 1, run_manifest_path(r)));
+    CHECK_OK(sim_file_remove(r->sim, 1, WORLD_DIR "/" MANIFEST_CHECKPOINT));
     CHECK_OK(sim_file_put(r->sim, 1, run_path_of(r, 0, ".index"), "", 0));
     run_flip(r, 1, BATCH_PREFIX - 4, 0x80);
     w->replicated = true;
@@ -383,7 +384,7 @@ static void hide_last_batch(struct run *r, struct log_world *w)
     CHECK(world_has_set_aside(w, SET_ASIDE_UNCONFIRMED));
 }
 
-/* Without a manifest, damage before the recovery point can hide the batches after it. They are set aside. */
+/* Without a manifest and its tip, damage before the recovery point can hide the batches after it. They are set aside. */
 TEST(manifest, a_hidden_end_is_set_aside)
 {
     run_variants(hide_last_batch, 1);

@@ -29,6 +29,8 @@ static void read_image(struct cluster_watch *v, const struct image *image)
         const struct image_topic *topic = image_topic_by_name(image, SLICE(p->name.topic));
         const struct image_partition *now = topic ? image_partition(topic, p->name.index) : NULL;
 
+        if (topic)
+            p->topic_id = topic->id;
         p->state = (struct partition_state){0};
         if (now)
             p->state = (struct partition_state){

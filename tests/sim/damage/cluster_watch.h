@@ -18,6 +18,7 @@ struct partition_state {
 
 struct viewed_partition {
     struct partition_name name;
+    struct uuid topic_id;
     char folder[40]; /* such as "/orders-0" */
     struct partition_state state;
 };

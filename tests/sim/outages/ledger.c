@@ -201,7 +201,7 @@ static void review_replica(struct ledger *l, struct account *a, int node)
             tell(l, a, "node %d drops offsets %lld to %lld: it %s", node, (long long)lost.first,
                  (long long)lost.last, r->removal ?: "overwrites them");
         told = true;
-        if (!is_intact(l, node) && !e->exception && ledger_is_beyond_proof(a, e, node)) {
+        if (!is_intact(l, node) && !e->exception && ledger_is_beyond_proof(a, e, NODE_BIT(node))) {
             grant_exception(l, a, e, CONTRADICTED);
             check_set_aside(l, a, e, node);
         }
@@ -587,30 +587,34 @@ bool ledger_awaits_backup(struct ledger *l)
     return l->awaits_backup;
 }
 
-/* The range may also have records whose bytes are left behind the damage, while faults have destroyed all other copies. No broker may
- * search for those: a record's value can look the same. */
+/* Exception 5, for a leader that has kept such records as damage. The range may also have others that no checksum can confirm. */
 bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last)
 {
     struct account *a = &l->accounts[partition];
+    const uint32_t bad = bad_disks_nodes(l->disks);
+    bool is_explained = false;
 
     review_account(l, a);
     for (int i = 0; i < a->entries.n; i++) {
         const struct entry *e = a->entries.v[i];
 
-        if (e->offset >= first && e->offset <= last && needs_backup(l, e)) {
+        if (e->offset < first || e->offset > last)
+            continue;
+        is_explained |= e->keepers && ledger_is_beyond_proof(a, e, bad);
+        if (needs_backup(l, e)) {
             l->awaits_backup = true;
             return false;
         }
     }
-    if (!has_loss_within(a, first, last))
+    if (!is_explained && !has_loss_within(a, first, last))
         return ledger_has_foreign_end(l, a, first, last);
     tell(l, a, "the operator gives up offsets %lld to %lld", (long long)first, (long long)last);
     tally_add(TALLY_outages_records_given_up, 1);
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 
-        if (e->offset >= first && e->offset <= last && e->was_hit &&
-            !(e->keepers & ~bad_disks_nodes(l->disks)))
+        if (e->offset >= first && e->offset <= last && e->was_hit && !(e->keepers & ~bad) &&
+            (!ledger_can_confirm(a, e) || ledger_is_beyond_proof(a, e, bad)))
             grant_exception(l, a, e, DESTROYED);
     }
     return true;

@@ -13,9 +13,8 @@
  *
  *  4. Only one intact replica has the record, and has crashed before its checkpoint covered it. The node with the bad disk has restarted
  *     too, and has a foreign batch with the same offset and epoch.
- *  5. Its last copy is on the bad disk, in a segment that has lost another last copy, and so can never match its checksum. That segment
- *     also has a foreign batch, or neither a length nor an index row leads to the record. The latter is enough if the manifest is lost,
- *     which had that checksum. That node must set the record aside.
+ *  5. Its last copy is on the bad disk, beside a foreign batch or behind a destroyed header, and no checksum can confirm it. That node
+ *     must set it aside, or report it as damaged.
  *  6. Its last copy is on the bad disk, in a folder that has lost both its manifest and its topic id. That node must keep it as a stray.
  *
  * An exception ends when all replicas have the record again. After 2 to 4, an intact replica must set its copy aside, and say so in its

@@ -1,6 +1,5 @@
 /* Finds the copies of records on the disks, also behind damage. */
 #include "ledger_internal.h"
-#include "proto/bigend.h"
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -143,66 +142,6 @@ static int64_t find_next_base(const struct stored_files *files, int i)
     return INT64_MAX;
 }
 
-/* True if an index row or the lengths of earlier batches lead to the batch. */
-static bool can_be_found(struct slice file, struct slice index, int64_t base, const struct batch_view *v)
-{
-    enum { LENGTH_AT = 8, ROW_BYTES = 8 };
-    const size_t position = (size_t)(v->p - file.p);
-    struct batch_view head;
-    size_t at = 0;
-
-    for (size_t row = 0; row + ROW_BYTES <= index.len; row += ROW_BYTES) {
-        const size_t to = get_be32(index.p + row + 4);
-
-        if (to <= position && batch_head(slice_of(file.p + to, file.len - to), &head) == E_OK &&
-            head.last_offset == base + get_be32(index.p + row))
-            at = MAX(at, to);
-    }
-    while (at < position && get_be32(file.p + at + LENGTH_AT) > 0)
-        at += BATCH_PREFIX + (size_t)get_be32(file.p + at + LENGTH_AT);
-    return at == position;
-}
-
-static void note_hidden(struct ledger *l, struct account *a, int node, const char *path, int64_t end)
-{
-    const struct offset_range segment = {atoll(strrchr(path, '/') + 1), end};
-    const char *index_path = arena_printf(&l->scratch, "%.*s.index", (int)(strrchr(path, '.') - path), path);
-    const struct slice file = stored_file_read(l->s, &l->scratch, node, path);
-    const struct slice index = stored_file_read(l->s, &l->scratch, node, index_path);
-    struct batch_view v;
-
-    for (struct slice rest = file; find_next_batch(&rest, &v);) {
-        const bool is_hidden = !ledger_is_smuggled(&v) && !can_be_found(file, index, segment.first, &v);
-
-        for (int i = 0; is_hidden && i < a->entries.n; i++) {
-            struct entry *e = a->entries.v[i];
-
-            if (e->offset >= MAX(v.base_offset, segment.first) && e->offset <= MIN(v.last_offset, end - 1)) {
-                e->hidden_on |= NODE_BIT(node);
-                e->hidden_in = segment;
-            }
-        }
-    }
-}
-
-/* With the segment's other records from another replica, its checksum would confirm this one. */
-bool ledger_is_beyond_proof(const struct account *a, const struct entry *e, int node)
-{
-    if (!e->keepers && e->hidden_on & NODE_BIT(node) && a->replicas[node].has_lost_manifest)
-        return true;
-    for (int i = 0; i < a->entries.n && !e->keepers; i++) {
-        const struct entry *lost = a->entries.v[i];
-
-        if (!(lost->destroyed_on & NODE_BIT(node)) || lost->forged_on || lost->keepers)
-            continue;
-        if (e->beside_foreign & lost->beside_foreign & NODE_BIT(node) ||
-            (e->hidden_on & NODE_BIT(node) && lost->offset >= e->hidden_in.first &&
-             lost->offset < e->hidden_in.end))
-            return true;
-    }
-    return false;
-}
-
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault)
 {
     /* What a misdirected write has put into an older segment is no copy. But compaction merges segments. */
@@ -236,7 +175,7 @@ void ledger_see_replica(struct ledger *l, struct account *a, int node, bool afte
             see_file(l, a, node, path, may_have_strays ? find_next_base(&files, i) : INT64_MAX,
                      after_fault ? NODE_BIT(node) : 0);
         if (after_fault && !is_intact(l, node) && path_ends_with(path, ".log"))
-            note_hidden(l, a, node, path, find_next_base(&files, i));
+            ledger_see_evidence(l, a, node, path, find_next_base(&files, i));
     }
 }
 

@@ -1,4 +1,5 @@
-/* ledger_disks.c finds the copies of records, ledger_nodes.c the nodes that are away, and ledger.c judges them. */
+/* ledger_disks.c finds the copies of records, ledger_proofs.c what could confirm them, and ledger_nodes.c the nodes that are away.
+ * ledger.c judges them. */
 #pragma once
 #include "ledger.h"
 #include "log/damage/ranges.h"
@@ -21,14 +22,14 @@ struct entry {
     uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
     uint32_t
         torn; /* a fault has taken their copy beyond the checkpoint, so their later records don't count */
-    uint32_t recovered_on;   /* have gone down while their copy was beyond the checkpoint */
-    uint32_t destroyed_on;   /* a fault has ever taken their copy */
-    uint32_t beside_foreign; /* the last fault has left their copy in one file with a foreign batch */
-    uint32_t hidden_on;      /* the last fault has left no length and no index row that leads to their copy */
-    struct offset_range hidden_in; /* the offsets of that segment */
-    bool was_hit;                  /* a fault has destroyed a keeper's copy */
-    bool was_replicated;           /* two members of the ISR have had it */
-    uint32_t acknowledged_by;      /* the ISR; 0: it wasn't acknowledged */
+    uint32_t recovered_on;           /* have gone down while their copy was beyond the checkpoint */
+    uint32_t destroyed_on;           /* a fault has ever taken their copy */
+    uint32_t beside_foreign;         /* the last fault has left their copy in one file with a foreign batch */
+    uint32_t hidden_on;              /* the last fault has left nothing that leads to their copy */
+    struct offset_range checksummed; /* with it, on the bad disk; empty: no checksum covers it */
+    bool was_hit;                    /* a fault has destroyed a keeper's copy */
+    bool was_replicated;             /* two members of the ISR have had it */
+    uint32_t acknowledged_by;        /* the ISR; 0: it wasn't acknowledged */
     int64_t acknowledged_ns;
     const enum commit *commit;
     enum exception exception;
@@ -121,10 +122,16 @@ static inline bool has_coordinator_loss(const struct ledger *l)
 void ledger_see_absences(struct ledger *l);
 uint32_t ledger_find_late_nodes(const struct ledger *l, const struct account *a);
 
+/* Call it after a fault, for each segment on a bad disk. The next one begins at `end`. */
+void ledger_see_evidence(struct ledger *l, struct account *a, int node, const char *path, int64_t end);
+/* True if a checksum covers the bad disk's copy, and all other records that it covers survive somewhere. */
+bool ledger_can_confirm(const struct account *a, const struct entry *e);
+bool ledger_is_beyond_proof(const struct account *a, const struct entry *e,
+                            uint32_t bad_nodes); /* exception 5 */
+
 bool ledger_is_segment(const char *path);
 bool ledger_is_smuggled(const struct batch_view *v);
 bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch);
-bool ledger_is_beyond_proof(const struct account *a, const struct entry *e, int node); /* exception 5 */
 /* True if a record has one copy, and another node's bad disk has shown a foreign batch with its offset and epoch. */
 bool ledger_has_tie(const struct ledger *l, struct account *a);
 /* By its offset and value. NULL: no disk has had it. */

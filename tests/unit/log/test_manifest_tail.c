@@ -1,4 +1,5 @@
 /* Opening a log that has batches beyond its manifest. */
+#include "log/damage/doubt.h"
 #include "log/damage/scrub.h"
 #include "log/whole_file.h"
 #include "tests/unit/log/manifest_world.h"
@@ -388,4 +389,20 @@ static void hide_last_batch(struct run *r, struct log_world *w)
 TEST(manifest, a_hidden_end_is_set_aside)
 {
     run_variants(hide_last_batch, 1);
+}
+
+static void refute_end(struct run *r, struct log_world *w)
+{
+    struct refutation refutation = {.exceeds_other_log = r->variant};
+
+    run_checkpoint_at(r, 10);
+    refutation.offsets = (struct offset_range){log_end(w->log) - 1, log_end(w->log)};
+    CHECK_OK(log_keep_refuted(w->log, &refutation, INT64_MAX));
+    CHECK_EQ(world_has_set_aside(w, SET_ASIDE_COMMITTED), r->variant);
+}
+
+/* Refuted batches are set aside if the other replica hasn't reached them, even if they weren't doubted. */
+TEST(manifest, a_refuted_last_copy_is_set_aside)
+{
+    run_variants(refute_end, 2);
 }

@@ -1,4 +1,5 @@
 #include "quorum/observer.h"
+#include "quorum/stamp.h"
 
 enum { PAUSE_MS = 500, CONTRADICTED_ELECTIONS = 25 };
 
@@ -111,7 +112,9 @@ enum observer_step observer_on_fetch_response(struct observer *o, const struct q
             observer_fetch_later(o);
         return OBSERVER_WAIT;
     }
-    *err = entries_read(o->log, f->batches, last_epoch(o));
+    *err = stamps_fit_log(f->batches, o->env->settings.cluster_id)
+               ? entries_read(o->log, f->batches, last_epoch(o))
+               : E_CORRUPT_MESSAGE;
     if (f->batches.len == 0 ||
         entries_end(o->log) > f->offset) /* what follows the valid batches is fetched again */
         return OBSERVER_CONTINUE;

@@ -2,7 +2,7 @@
  * its epoch. So a bad disk could show another cluster's batch, or win an election with a raised epoch.
  *
  * 1. The node that creates a batch stamps it, and all others copy its bytes.
- * 2. A node doesn't start with a batch whose stamp is wrong. A voter doesn't take one from its leader.
+ * 2. A node doesn't start with a batch whose stamp is wrong, and doesn't take one from its leader.
  * 3. The stamp is in the base sequence, which the CRC covers, and which means nothing without a producer id. Kafka and weir 0.1.0
  *    ignore it. Their own batches have -1 there, and fit anywhere.
  *

@@ -1,4 +1,5 @@
 /* One node's metadata is put back to an earlier state, or damaged. The node catches up, or it stops. */
+#include "base/trace.h"
 #include "proto/bigend.h"
 #include "quorum/stored_batches.h"
 #include "tests/unit/quorum/saved_files.h"
@@ -488,5 +489,21 @@ TEST(bad_disk, unlisted_batches_are_not_sent)
     vworld_agree(&w);
     CHECK(quorum_view(vworld_leader(&w)->quorum).log_start > 60);
     CHECK(quorum_view(w.nodes[OBSERVER].quorum).log_start > 60);
+    vworld_drop(&w);
+}
+
+/* An observer stores no batch with a wrong stamp, which would stop its next start. */
+TEST(bad_disk, an_observer_takes_no_wrong_stamp)
+{
+    struct vworld w;
+
+    vworld_init(&w, 3, 16);
+    vworld_write(&w, 3);
+    w.nodes[OBSERVER].settings.cluster_id = "other";
+    vworld_start(&w, OBSERVER);
+    vworld_run(&w, 2 * NS_PER_S);
+    CHECK_EQ(quorum_view(w.nodes[OBSERVER].quorum).end, 0);
+    CHECK(trace_count(io_trace(w.nodes[OBSERVER].io), TR_quorum_fetch_bad) > 0);
+    vworld_crash(&w, OBSERVER, SIM_PROCESS);
     vworld_drop(&w);
 }

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
+#include "log/damage/doubt.h"
 #include "log/damage/scrub.h"
 #include "log/whole_file.h"
 #include <stdio.h>
@@ -401,6 +402,8 @@ static void on_stretch_ended(struct store_task *t, enum err err)
         sc->rest_until_ns = now + (now - sc->began_ns);
     if (ended && sc->serving == SCRUB_URGENT)
         end_urgent_scrub(sc, s, failed);
+    else if (ended && !err && s->open->user && !range_is_empty(log_doubted(s->open->log)))
+        sc->store->ops->log_synced(sc->store->owner, s->open->user);
     if (sc->serving == SCRUB_PASS)
         pause_pass(sc, x->bytes + (ended ? PARTITION_BYTES : 0));
     else

@@ -189,10 +189,10 @@ static enum err compare_next_batches(struct log_task *task)
         } else if (!err && v.count > 0 && v.last_offset >= c->own_offset) {
             pass_own_batch(c, &v);
             c->bytes_read += (int64_t)v.len;
+        } else if (err == E_CORRUPT_MESSAGE && !segment_walk_skip_damage(&w) && w.next <= task->view->start) {
+            err = E_OK; /* damage before the log's start is never repaired */
         }
     }
-    if (err == E_CORRUPT_MESSAGE)
-        (void)!segment_walk_skip_damage(&w); /* notes it */
     segment_walk_close(&w);
     if (!err && c->result == COMPARE_RUNNING && c->own_offset >= c->piece.end)
         end_piece(c);

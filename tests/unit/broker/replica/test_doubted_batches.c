@@ -297,10 +297,42 @@ TEST(doubted_batches, a_copy_from_a_damaged_segment_is_compared)
     check_all_have_and_drop(&c, good);
 }
 
+static void scrub(struct cluster *c, int8_t action)
+{
+    struct ScrubRequest *in = wire_in(&c->nodes.requests[0], API_Scrub);
+
+    *in = (struct ScrubRequest){.action = action, .topic = SLICE("t")};
+    (void)three_nodes_request(&c->nodes, 0, in);
+    three_nodes_run(&c->nodes, 3000);
+}
+
+/* Damage before the log's start stays, so its segment never matches again. Each scrub has the rest compared instead. */
+TEST(doubted_batches, deleted_damage_hides_no_foreign_batch)
+{
+    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = 2};
+    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"),
+                                                            .partitions = {.v = &partition, .n = 1}};
+    struct DeleteRecordsRequest *in;
+    struct cluster c;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 4);
+    in = wire_in(&c.nodes.requests[0], API_DeleteRecords);
+    *in = (struct DeleteRecordsRequest){.topics = {.v = &topic, .n = 1}, .timeout_ms = 2000};
+    (void)three_nodes_request(&c.nodes, 0, in);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_MAGIC_AT + 1, 1));
+    scrub(&c, SCRUB_START);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 0);
+    put_foreign_batches(&c, 2, 3);
+    scrub(&c, SCRUB_START);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 1);
+    three_nodes_drop(&c.nodes);
+}
+
 /* An operator's skip keeps the rest of the damaged segment. A foreign batch in it is replaced when the intact replica returns. */
 TEST(doubted_batches, what_a_skip_keeps_is_compared)
 {
-    static const int8_t actions[] = {SCRUB_START, SCRUB_SKIP};
     struct cluster c;
     uint32_t good;
 
@@ -310,13 +342,8 @@ TEST(doubted_batches, what_a_skip_keeps_is_compared)
     stop_nodes(&c, "1");
     put_foreign_batches(&c, 2, 3);
     CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
-    for (size_t i = 0; i < sizeof(actions); i++) {
-        struct ScrubRequest *in = wire_in(&c.nodes.requests[0], API_Scrub);
-
-        *in = (struct ScrubRequest){.action = actions[i], .topic = SLICE("t")};
-        (void)three_nodes_request(&c.nodes, 0, in);
-        three_nodes_run(&c.nodes, 3000);
-    }
+    scrub(&c, SCRUB_START);
+    scrub(&c, SCRUB_SKIP);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_skipped), 1);
     start_nodes(&c, "1");
     check_all_have_and_drop(&c, good);

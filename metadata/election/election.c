@@ -30,23 +30,30 @@ static int64_t epoch_end(const struct log_summary *log, int row)
     return row + 1 < log->n_epochs ? log->epochs[row + 1].start : log->end;
 }
 
-/* One leader wrote each epoch, so two logs agree as far as both have it. Compaction may have moved the starts of their epochs. */
-static int64_t end_of_common_epoch(const struct log_summary *a, const struct log_summary *b)
-{
-    for (int i = a->n_epochs - 1; i >= 0; i--)
-        for (int j = b->n_epochs - 1; j >= 0; j--)
-            if (a->epochs[i].epoch == b->epochs[j].epoch)
-                return lower(epoch_end(a, i), epoch_end(b, j));
-    return higher(a->epochs[0].start, b->epochs[0].start);
-}
-
 /* From here on a bad disk may have made up the epochs. Those of Kafka have to be believed. */
 static int64_t first_unproven(const struct log_summary *log)
 {
     return log->from_kafka ? log->end : log->followed_end;
 }
 
-/* Returns the offset up to which nothing shows that the logs differ. Unproven epochs must be equal at every offset. */
+static bool is_proven(const struct log_summary *log, int row)
+{
+    return log->epochs[row].start < first_unproven(log);
+}
+
+/* One leader wrote each epoch, so two logs agree as far as both have it. Compaction may have moved the starts of their epochs. */
+static int64_t end_of_common_epoch(const struct log_summary *a, const struct log_summary *b, bool needs_proof)
+{
+    for (int i = a->n_epochs - 1; i >= 0; i--)
+        for (int j = b->n_epochs - 1; j >= 0; j--)
+            if (a->epochs[i].epoch == b->epochs[j].epoch &&
+                (!needs_proof || (is_proven(a, i) && is_proven(b, j))))
+                return lower(epoch_end(a, i), epoch_end(b, j));
+    return higher(a->epochs[0].start, b->epochs[0].start);
+}
+
+/* Returns the offset up to which nothing shows that the logs differ. Unproven epochs must be equal at every offset, and say nothing about
+ * the offsets before them. */
 static int64_t common_end(const struct log_summary *a, const struct log_summary *b)
 {
     const int64_t from = higher(lower(first_unproven(a), first_unproven(b)), higher(a->start, b->start));
@@ -61,7 +68,9 @@ static int64_t common_end(const struct log_summary *a, const struct log_summary 
             if (a->epochs[i].epoch != b->epochs[j].epoch && first < lower(epoch_end(a, i), epoch_end(b, j)))
                 end = lower(end, first);
         }
-    return lower(end, end_of_common_epoch(a, b));
+    if (from > higher(a->start, b->start) && end_of_common_epoch(a, b, true) < from)
+        return lower(end, end_of_common_epoch(a, b, true));
+    return lower(end, end_of_common_epoch(a, b, false));
 }
 
 /* ---- how far a log counts (rule 3) ---- */

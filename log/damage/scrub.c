@@ -63,6 +63,21 @@ static enum err check_time_row(struct stretch *x, const struct batch_view *v)
     return row.offset >= v->base_offset && row.timestamp == v->max_timestamp ? E_OK : E_MALFORMED;
 }
 
+/* A row that is left after the last batch can only be that of an append since the walk began. */
+static enum err check_rows_left(struct stretch *x)
+{
+    struct index_row row = {.offset = INT64_MAX};
+    struct time_row time = {.offset = INT64_MAX};
+    const int64_t appended_from = x->scrub->active ? x->walk.next : INT64_MAX;
+    enum err err = x->index_i < x->s->index_n ? index_get(x->s, x->index_i, &row) : E_OK;
+
+    if (!err && x->time_i < x->s->time_n)
+        err = time_get(x->s, x->time_i, &time);
+    note_indexed_offset(x->scrub, row.offset);
+    note_indexed_offset(x->scrub, time.offset);
+    return !err && (row.offset < appended_from || time.offset < appended_from) ? E_MALFORMED : err;
+}
+
 static enum err seek_rows(struct stretch *x, int64_t offset)
 {
     x->indexed_at = x->walk.at;
@@ -130,7 +145,7 @@ static enum err check_next_batch(struct stretch *x)
         x->damaged = true;
         return seek_rows(x, x->walk.next);
     }
-    if (err == E_EOF && !x->scrub->active && (x->index_i < x->s->index_n || x->time_i < x->s->time_n))
+    if (err == E_EOF && check_rows_left(x) != E_OK)
         x->s->to_reindex |= REINDEX_INDEXES;
     if (err)
         return err;

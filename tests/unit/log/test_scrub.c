@@ -518,3 +518,32 @@ TEST(scrub, finds_an_index_row_within_a_batch)
 {
     run(scrub_row_within_batch);
 }
+
+static void scrub_surplus_rows(struct run *r)
+{
+    char path[200], *active = log_active_file(r->w.log);
+
+    snprintf(path, sizeof(path), "%.*s.timeindex", (int)(strlen(active) - strlen(".log")), active);
+    heap_free(io_heap(r->w.io), active);
+    for (uint8_t beyond_end = 0; beyond_end <= 1; beyond_end++) {
+        uint8_t rows[4096];
+        struct slice good;
+
+        CHECK_OK(world_stop(&r->w));
+        good = read_file(r, path);
+        CHECK(good.len >= TIME_ROW && good.len + TIME_ROW <= sizeof(rows));
+        memcpy(rows, good.p, good.len);
+        memcpy(rows + good.len, good.p + good.len - TIME_ROW, TIME_ROW);
+        rows[good.len + TIME_ROW - 3] = beyond_end;
+        CHECK_OK(sim_file_put(r->sim, 1, path, rows, good.len + TIME_ROW));
+        CHECK_OK(world_start(&r->w, r->w.io));
+        (void)scrub_log(r, INT32_MAX);
+        CHECK(sim_file_size(r->sim, 1, path) <= (int64_t)good.len);
+    }
+}
+
+/* A row that follows the one of the log's last batch is removed. */
+TEST(scrub, finds_surplus_rows_in_the_active_segment)
+{
+    run(scrub_surplus_rows);
+}

@@ -264,6 +264,7 @@ enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_la
             out->broker_epoch = strtoll(epoch + strlen("\"brokerEpoch\":"), NULL, 10);
         id = strstr((char *)text.p, "\"incarnationId\":\"");
         out->kafka_has_run = !id;
+        out->is_complete = strstr((char *)text.p, "\"complete\":true");
         if (id) {
             id += strlen("\"incarnationId\":\"");
             (void)uuid_parse(slice_of(id, strcspn(id, "\"")), &out->incarnation); /* else it stays zero */
@@ -298,13 +299,15 @@ enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_d
     return dir_sync(io, dir); /* even if the marker was missing: its removal may not be durable yet */
 }
 
-enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation)
+enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation,
+                            bool is_complete)
 {
     char text[128], id[UUID_TEXT_LEN + 1];
 
     uuid_text(incarnation, id);
-    snprintf(text, sizeof text, "{\"version\":0,\"brokerEpoch\":%" PRId64 ",\"incarnationId\":\"%s\"}",
-             broker_epoch, id);
+    snprintf(text, sizeof text,
+             "{\"version\":0,\"brokerEpoch\":%" PRId64 ",\"incarnationId\":\"%s\",\"complete\":%s}",
+             broker_epoch, id, is_complete ? "true" : "false");
     return whole_file_replace(io, dir, CLEAN_FILE, SLICE(text));
 }
 

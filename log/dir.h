@@ -3,8 +3,8 @@
  *
  * <dir>/.lock                 held while a process uses the directory
  *       meta.properties       version, cluster.id, node.id, directory.id
- *       .kafka_cleanshutdown  {"version":0,"brokerEpoch":N,"incarnationId":"…"}: only after a clean stop. Kafka
- *                             ignores incarnationId, and leaves it out
+ *       .kafka_cleanshutdown  {"version":0,"brokerEpoch":N,"incarnationId":"…","complete":true}: only after a clean stop.
+ *                             Kafka ignores the last two fields, and leaves them out
  *       weir-reserve          space for metadata on a full disk (reserve.h)
  *       weir-boot-id          the kernel's boot id when the last process started
  *       weir-set-aside.*      records that a replica has truncated (set_aside.h)
@@ -69,9 +69,10 @@ enum err log_dir_check_writable(struct io *io, const char *dir, struct arena *a,
 struct log_dir_last_run {
     bool clean;     /* it shut down cleanly, so no recovery is needed */
     bool same_boot; /* the page cache outlived the process */
-    /* The next two are set after a clean shutdown. That process may have registered without learning its broker epoch. */
+    /* The next three are set after a clean shutdown. That process may have registered without learning its broker epoch. */
     int64_t broker_epoch;      /* its last known epoch; -1: none */
     struct uuid incarnation;   /* zero: not written */
+    bool is_complete;          /* that process had no reason to doubt its logs */
     uint8_t kafka_checkpoints; /* a bit for each of checkpoint_names that Kafka has written last */
     bool kafka_has_run;        /* since weir's last checkpoint */
     bool kafka_has_ever_run;   /* on this directory */
@@ -82,7 +83,8 @@ enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_d
 /* Call it before Kafka's checkpoints are replaced. It removes weir-topic-checkpoint, which says nothing about their rows. */
 enum err log_dir_take_from_kafka(struct io *io, const char *dir);
 /* Writes the clean-shutdown marker. Call it after all logs are closed. */
-enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation);
+enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation,
+                            bool is_complete);
 
 enum log_dir_kind { LOG_DIR_LIVE, LOG_DIR_DELETE, LOG_DIR_STRAY, LOG_DIR_FUTURE };
 /* `topic` points into `name`. */

@@ -199,7 +199,7 @@ bool server_doubts_logs(const struct server *s)
     if (!s->storage)
         return false;
     for (int i = 0; i < s->log_dirs.n; i++)
-        began_clean &= s->log_dirs.dirs[i].past.clean;
+        began_clean &= s->log_dirs.dirs[i].past.is_complete;
     return !began_clean &&
            witnesses_may_predate(control_image(s->node.control), s->node.id, s->node.incarnation);
 }

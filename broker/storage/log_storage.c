@@ -206,8 +206,7 @@ static bool is_dir_clean(const struct log_storage *s, int dir)
 
 void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool doubts_logs)
 {
-    const int64_t epoch = doubts_logs ? -1 : broker_epoch > 0 ? broker_epoch : s->previous_epoch;
-    const struct uuid incarnation = doubts_logs ? (struct uuid){{0}} : s->node->incarnation;
+    const int64_t epoch = broker_epoch > 0 ? broker_epoch : s->previous_epoch;
 
     for (int i = 0; i < s->dirs->n; i++) {
         const struct locked_dir *dir = &s->dirs->dirs[i];
@@ -217,7 +216,7 @@ void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool do
             continue;
         err = checkpointer_write_last(s->checkpointer, i);
         if (!err && is_dir_clean(s, i))
-            err = log_dir_mark_clean(s->node->io, dir->path, epoch, incarnation);
+            err = log_dir_mark_clean(s->node->io, dir->path, epoch, s->node->incarnation, !doubts_logs);
         if (err)
             TRACE(s->node->io, checkpoint_failed, dir->path, err_text(err));
     }

@@ -30,7 +30,7 @@ void log_storage_registered(struct log_storage *s);
 void log_storage_stop_watching(struct log_storage *s, struct msg *call);
 void log_storage_stop(struct serving_loop *owner, struct msg *call);
 /* Marks the directories as closed cleanly. broker_epoch is 0 or less if the broker never registered. doubts_logs: they may still lack records
- * from an earlier crash. The next process then skips their recovery, but registers with the controller as after a crash. */
+ * from an earlier crash. The next process then skips their recovery, but an election counts them as after a kill. */
 void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool doubts_logs);
 void log_storage_drop(struct log_storage *s); /* with the stores of all loops */
 

@@ -292,7 +292,7 @@ int64_t open_log_checkpointed_hw(const struct open_log *o)
 
 bool store_was_closed_cleanly(const struct store *st, const struct open_log *o)
 {
-    return st->dirs[o->stored->dir].past.clean;
+    return st->dirs[o->stored->dir].past.is_complete;
 }
 
 struct uuid store_dir_id(const struct store *st, const struct open_log *o)

@@ -160,7 +160,7 @@ static void make_small_files(struct io *io)
     struct checkpoint c;
 
     ASSERT(quorum_state_write(io, DIR, &state) == E_OK && log_meta_write(io, DIR, &meta) == E_OK);
-    ASSERT(log_dir_mark_clean(io, DIR, 3, (struct uuid){{0}}) == E_OK);
+    ASSERT(log_dir_mark_clean(io, DIR, 3, (struct uuid){{0}}, true) == E_OK);
     checkpoint_init(&c, io_heap(io), 1);
     checkpoint_set(&c, SLICE("t"), 0, BATCHES * 3);
     ASSERT(checkpoint_save(&c, io, DIR, CHECKPOINT_RECOVERY) == E_OK);

@@ -131,7 +131,7 @@ enum err world_stop(struct log_world *w)
     if (!err)
         err = world_checkpoint(w);
     if (!err)
-        err = log_dir_mark_clean(w->io, WORLD_DIR, 7, (struct uuid){{0}});
+        err = log_dir_mark_clean(w->io, WORLD_DIR, 7, (struct uuid){{0}}, true);
     world_drop(w);
     return err;
 }

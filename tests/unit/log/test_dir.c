@@ -104,8 +104,12 @@ static void small_files(struct loop *loop, void *arg)
     CHECK_OK(log_dir_mark_running(io, "d", &past));
     CHECK_OK(log_dir_last_run_read(io, "d", &past));
     CHECK(!past.clean && past.same_boot);
-    CHECK_OK(log_dir_mark_clean(io, "d", 99, meta.directory_id));
+    CHECK_OK(log_dir_mark_clean(io, "d", 99, meta.directory_id, true));
     CHECK_OK(log_dir_last_run_read(io, "d", &past));
+    CHECK(past.is_complete);
+    CHECK_OK(log_dir_mark_clean(io, "d", 99, meta.directory_id, false));
+    CHECK_OK(log_dir_last_run_read(io, "d", &past));
+    CHECK(!past.is_complete);
     CHECK(past.clean && past.broker_epoch == 99 && uuid_eq(past.incarnation, meta.directory_id));
     CHECK_OK(log_dir_mark_running(io, "d", &past));
     CHECK_OK(log_dir_last_run_read(io, "d", &past));

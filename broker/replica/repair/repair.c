@@ -14,6 +14,8 @@ enum {
     RETRY_MAX_MS = 30000,
     SILENCE_MS = 30000, /* how long readers wait for replicas whose requests time out */
     WITHHOLD_MS = 3000,
+    /* A leader that blocks a follower is elected again if it may have the last copy of later records. It then stays for this long. */
+    REELECTED_MS = 30000,
     /* After a costly round, the back-off may grow to this multiple of the round's duration. */
     COSTLY_ROUND_FACTOR = 10
 };
@@ -28,6 +30,7 @@ struct damaged_replica {
     struct backoff backoff;
     struct round_options next;
     int64_t found_ms;
+    int64_t deposed_ms;         /* when this damage has last cost it the leadership; 0: never */
     int64_t withholds_until_ms; /* 0: it has withheld nothing yet */
     int64_t waiting_since_ms;   /* for log.verification.timeout.ms */
     bool is_waiting;
@@ -82,6 +85,11 @@ static bool is_damaged(const struct partition *p)
 static bool has_doubts(const struct partition *p)
 {
     return !range_is_empty(log_doubted(p->log));
+}
+
+static bool is_reelected(const struct damaged_replica *d)
+{
+    return d->deposed_ms > 0 && d->partition->rep.role == ROLE_LEADER;
 }
 
 static bool needs_round(const struct damaged_replica *d)
@@ -168,6 +176,7 @@ static void begin_round(struct msg *step)
     options = d->next;
     options.doubted = log_doubted(d->partition->log);
     options.n_failed = d->backoff.failures;
+    options.is_reelected = is_reelected(d);
     options.has_timed_out = has_timed_out(d);
     options.is_hurried = kind == QUEUE_COORDINATORS || kind == QUEUE_CONSUMERS;
     options.compares_records = kind != QUEUE_REPAIRS && kind != QUEUE_STARTS;
@@ -338,8 +347,11 @@ static void update_replica(struct damaged_replica *d)
         d->next.skip = (struct offset_range){0};
     if (!is_damaged(p)) {
         d->state = REPAIR_NONE;
+        d->deposed_ms = 0;
         report(d, log_is_verified(p->log) ? REPLICA_WHOLE : REPLICA_UNVERIFIED);
     } else if (d->reported != REPLICA_BLOCKS_FOLLOWER || p->rep.role != ROLE_LEADER) {
+        if (d->reported == REPLICA_BLOCKS_FOLLOWER)
+            d->deposed_ms = partitions_now_ms(d->repairer->ps);
         report(d, REPLICA_DAMAGED);
     }
     if (d->running)
@@ -408,6 +420,8 @@ void repair_alert_leader(struct partitions *ps, struct partition *p)
 void partition_blocks_follower(struct partitions *ps, struct partition *p, int64_t offset)
 {
     if (!p->damaged || offset < p->rep.hw)
+        return;
+    if (is_reelected(p->damaged) && partitions_now_ms(ps) - p->damaged->deposed_ms < REELECTED_MS)
         return;
     if (p->damaged->reported == REPLICA_DAMAGED)
         report(p->damaged, REPLICA_BLOCKS_FOLLOWER);

@@ -247,6 +247,7 @@ static void begin_repair(struct repair_round *r, struct offset_range offsets, in
                                      .damage_end = damage->n > 0 ? damage->v[damage->n - 1].end : offsets.end,
                                      .skip = ranges_overlap(damage, skip) ? skip : (struct offset_range){0},
                                      .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS,
+                                     .is_reelected = r->options.is_reelected,
                                      .is_retry = r->options.is_retry};
     r->wanted = wanted;
     r->attempts = (struct repair_attempts){0};

@@ -44,6 +44,7 @@ struct round_options {
     int n_failed;                /* rounds since anything has changed */
     bool needs_all_replicas;     /* as in struct verdict, of one of them */
     bool is_retry;               /* one of them wasn't interrupted */
+    bool is_reelected;           /* as in struct repair_case */
     bool alerts_leader;          /* repair_alert_leader() */
     bool has_timed_out;          /* log.verification.timeout.ms */
 };

@@ -189,10 +189,11 @@ void repair_note_failure(struct repair_attempts *a, enum repair_outcome outcome)
     a->was_interrupted |= outcome == OUTCOME_INTERRUPTED || outcome == OUTCOME_NO_SPACE;
 }
 
-/* A replica that has all our committed damage may yet be verified, catch up, or become the leader. The rest may be truncated then. */
+/* A replica that has all our committed damage may yet be verified, catch up, or become the leader. The rest may be truncated then,
+ * unless an election has just refused that. */
 bool repair_may_succeed_later(const struct repair_case *c, const struct repair_attempts *a)
 {
-    const int64_t needed_end = c->damage_end < c->hw ? c->damage_end : c->hw;
+    const int64_t needed_end = c->damage_end < c->hw || c->is_reelected ? c->damage_end : c->hw;
 
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++)
         if (!other->has_answered ||

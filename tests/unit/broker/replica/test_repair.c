@@ -350,3 +350,51 @@ TEST(replica_repair, kafka_is_a_source)
     CHECK(n_disguised > 0);
     three_nodes_drop(&c.nodes);
 }
+
+/* Node 1 goes down as a witness. Node 0 appends two more batches and is killed, and its disk damages the first and a committed one. */
+static void damage_uncommitted_batch(struct cluster *c, enum sim_crash witness_fault)
+{
+    cluster_init(c, 1, 2);
+    three_nodes_set(&c->nodes, "min.insync.replicas", "2");
+    weir_node_crash(c->nodes.v[1], witness_fault);
+    three_nodes_run(&c->nodes, 5000);
+    for (int b = 0; b < 2; b++)
+        (void)three_nodes_request(&c->nodes, 0, three_nodes_produce_in(&c->nodes, 0, c->topic, 0, 1, 1));
+    three_nodes_run(&c->nodes, CHECKPOINT_MS);
+    flip_batch(c, 0, BATCHES - 1);
+    flip_batch(c, 0, BATCHES);
+    restart(c, 0);
+    three_nodes_run(&c->nodes, 5000);
+    weir_node_crash(c->nodes.v[0], SIM_PROCESS);
+    start_and_run(c, 1);
+}
+
+/* A witness that was killed and then stopped has lost nothing. So what it lacks is uncommitted, and needs no operator. */
+TEST(replica_repair, a_stop_after_a_kill_is_no_power_cut)
+{
+    struct cluster c;
+
+    damage_uncommitted_batch(&c, SIM_PROCESS);
+    weir_node_stop(c.nodes.v[1]);
+    CHECK(sim_run(c.nodes.sim, weir_node_over, c.nodes.v[1], WAIT_MS * NS_PER_MS));
+    start_and_run(&c, 1);
+    start_and_run(&c, 0);
+    three_nodes_run(&c.nodes, WAIT_MS);
+    CHECK_EQ(three_nodes_replica_size(&c.nodes, 0, 0), (int64_t)c.len);
+    three_nodes_drop(&c.nodes);
+}
+
+/* After a power cut the last batch may be the only copy of acknowledged records. Its node stays the leader, and asks the operator. */
+TEST(replica_repair, a_leader_that_is_elected_again_reports_its_loss)
+{
+    struct cluster c;
+    int elections = 0;
+
+    damage_uncommitted_batch(&c, SIM_POWER);
+    start_and_run(&c, 0);
+    for (int i = 0; i < N; i++)
+        elections += three_nodes_log_count(&c.nodes, i, TR_replicas_gave_way);
+    CHECK_EQ(elections, 1);
+    CHECK(fetch_error(&c, BATCHES - 1) == E_CORRUPT_MESSAGE);
+    three_nodes_drop(&c.nodes);
+}

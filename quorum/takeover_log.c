@@ -170,7 +170,8 @@ enum err takeover_log_append(struct takeover_log *l, struct slice batches)
     struct quorum_files *d = &l->files;
     const int from = l->entries.n;
 
-    if (entries_read(&l->entries, batches, takeover_log_end(l).epoch) != E_EOF ||
+    if (!stamps_fit_log(batches, d->settings->cluster_id) ||
+        entries_read(&l->entries, batches, takeover_log_end(l).epoch) != E_EOF ||
         takeover_log_end(l).epoch > l->epoch)
         return quorum_files_record_error(d, E_CORRUPT_MESSAGE, "reading the leader's batches");
     if (replay_entries(l, from) ||

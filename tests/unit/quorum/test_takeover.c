@@ -2,6 +2,7 @@
  * scenario has the logs that only Kafka writes. */
 #include "base/trace.h"
 #include "quorum/recover.h"
+#include "quorum/stamp.h"
 #include "quorum/takeover.h"
 #include "tests/unit/quorum/voters_world.h"
 #include <stdio.h>
@@ -458,6 +459,36 @@ TEST(takeover, voters_are_reached_on_the_listener_between_controllers)
     n->settings.listener = "CONTROLLER";
     n->io = sim_node(w.sim, 1);
     CHECK(sim_call(w.sim, n->io, LOOP_DISK, register_two_listeners, n));
+    kill_all(&w);
+    vworld_drop(&w);
+}
+
+static void append_foreign_batch(struct loop *loop, void *arg)
+{
+    const struct vnode *n = arg;
+    struct takeover_log l;
+    struct bytes batch;
+    struct arena a;
+
+    arena_init(&a, io_heap(n->io), SIZE_MAX);
+    bytes_init(&batch, a.heap);
+    CHECK_OK(takeover_log_open(&l, n->io, &n->settings));
+    voters_write_batch(&(struct batch_place){takeover_log_end(&l).offset, l.epoch, 1}, &l.voters, &a, &batch);
+    stamp_log_batches(bytes_slice(&batch), "other");
+    CHECK_EQ(takeover_log_append(&l, bytes_slice(&batch)), E_CORRUPT_MESSAGE);
+}
+
+/* A follower takes no batch with another cluster's stamp. */
+TEST(takeover, a_foreign_batch_is_refused)
+{
+    struct vworld w;
+    struct vnode *n = &w.nodes[1];
+
+    vworld_init(&w, 1, 1);
+    vworld_write(&w, 1);
+    run_kafka(&w, 1, STATE_1);
+    n->io = sim_node(w.sim, 1);
+    CHECK(sim_call(w.sim, n->io, LOOP_DISK, append_foreign_batch, n));
     kill_all(&w);
     vworld_drop(&w);
 }

@@ -222,3 +222,13 @@ bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry)
 
     return at < log.end && epochs_at(log.epochs, at) <= epochs_latest(entry);
 }
+
+int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range doubted)
+{
+    if (range_is_empty(doubted) || doubted.first <= log.start ||
+        epochs_at(log.epochs, doubted.first - 1) == epochs_at(log.epochs, doubted.end - 1))
+        return -1;
+    if (first_described(log, entry) < doubted.first && first_difference(log, entry) >= doubted.end)
+        return -1;
+    return doubted.first;
+}

@@ -91,3 +91,6 @@ void follow_make_entry(struct log_claim log, int32_t leader_epoch, int64_t kept_
 int64_t follow_confirmed_end(struct log_claim log, const struct epochs *entry);
 /* True if a new entry for the same leader would confirm more. In a copy of a compacted log, an epoch may begin later than expected. */
 bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry);
+/* A later epoch in the doubted batches (damage/doubt.h) could hide a fork before them. Unless the entry rules that out, the source must
+ * first find no difference in the log without them. Returns where that log ends; -1: there is no need. */
+int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range doubted);

@@ -60,6 +60,11 @@ struct epoch_end partition_followed_epoch(const struct partition *p)
     return (struct epoch_end){epochs_latest(entry), follow_confirmed_end(log_claim(p->log), entry)};
 }
 
+int64_t followed_epoch_probe_end(const struct partition *p)
+{
+    return follow_probe_end(log_claim(p->log), &p->followed.entry, log_doubted(p->log));
+}
+
 bool partition_is_from_kafka(const struct partition *p)
 {
     return p->followed.entry.v[0].start == EPOCH_START_UNKNOWN;

@@ -14,10 +14,27 @@ void follower_begin_epoch(struct partition *p)
         (struct partition_follower){.leader_hw = -1, .leader_start = -1, .asked_start = -1, .lags = true};
 }
 
-/* That is the log's end, unless an empty log was restarted at a batch that begins before the leader's start. */
+/* Returns -1 if the next fetch is no probe. */
+static int64_t probe_offset(const struct partition *p)
+{
+    if (p->follower.has_probed || p->follower.agrees || p->rep.in_isr)
+        return -1;
+    return followed_epoch_probe_end(p);
+}
+
+/* After the probe, that is the log's end, unless an empty log was restarted at a batch that begins before the leader's start. */
 int64_t follower_fetch_offset(const struct partition *p)
 {
+    if (probe_offset(p) >= 0)
+        return probe_offset(p);
     return log_end(p->log) > p->follower.leader_start ? log_end(p->log) : p->follower.leader_start;
+}
+
+int32_t follower_last_epoch(const struct partition *p)
+{
+    const struct epochs *epochs = log_epochs(p->log);
+
+    return probe_offset(p) >= 0 ? epochs_at(epochs, probe_offset(p) - 1) : epochs_latest(epochs);
 }
 
 bool follower_lags(const struct partition *p)
@@ -206,6 +223,12 @@ static bool must_store_epoch(const struct partition *p, const struct FetchRespon
            (in->has_reached_epoch || epochs_latest(log_epochs(p->log)) == p->rep.leader_epoch);
 }
 
+/* If the offset is out of range, the leader has deleted all before it. */
+static bool passes_probe(const struct FetchResponse_PartitionData *in, enum err err)
+{
+    return err ? err == E_CORRUPT_MESSAGE || err == E_OFFSET_OUT_OF_RANGE : in->diverging_epoch.epoch < 0;
+}
+
 enum err follower_apply(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {
@@ -216,6 +239,11 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
 
     ASSERT(p->rep.role == ROLE_FOLLOWER && p->n_truncations == 0);
     *work = (struct follower_work){.kind = WORK_NONE};
+    if (probe_offset(p) >= 0 && passes_probe(in, err)) {
+        COVER(follower_probes_before_doubted_epochs);
+        p->follower.has_probed = true;
+        return E_OK;
+    }
     if (err == E_CORRUPT_MESSAGE) /* the leader compares the logs before it reads */
         note_agreement(ps, p);
     if (err && err != E_OFFSET_OUT_OF_RANGE)

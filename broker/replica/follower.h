@@ -22,6 +22,7 @@ struct follower_work {
 
 void follower_begin_epoch(struct partition *p);
 int64_t follower_fetch_offset(const struct partition *p);
+int32_t follower_last_epoch(const struct partition *p); /* before that offset */
 /* False: the last response showed that no committed records are missing. */
 bool follower_lags(const struct partition *p);
 bool follower_agrees_with_leader(const struct partition *p); /* as far as its log reaches */

@@ -81,7 +81,8 @@ struct partition_follower {
     int64_t leader_hw, leader_start; /* from the last good response; -1: unknown */
     int64_t asked_start;             /* from ListOffsets, for the next response; -1: none */
     bool lags;
-    bool agrees; /* the leader has found no divergence in this epoch */
+    bool has_probed; /* follow_probe_end() */
+    bool agrees;     /* the leader has found no divergence in this epoch */
 };
 struct loop_follower {
     /* ---- follower.c's own ---- */
@@ -179,6 +180,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p);
 /* followed_epoch.c */
 void followed_epoch_load(struct partitions *ps, struct partition *p);
 void followed_epoch_drop(struct partition *p);
+int64_t followed_epoch_probe_end(const struct partition *p); /* follow_probe_end() */
 struct log_summary;
 void followed_epoch_summarize(const struct partition *p, struct log_summary *out);
 bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch);

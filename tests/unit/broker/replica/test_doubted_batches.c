@@ -509,3 +509,31 @@ TEST_EACH(doubted_batches, a_foreign_gap_removes_no_record, gaps)
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_disputed), row->key != 'k');
     three_nodes_drop(&c.nodes);
 }
+
+/* A disk has the files from before a truncation, and one right segment from after it. No comparison refutes that segment, but the
+ * record before it is replaced all the same. */
+TEST(doubted_batches, a_later_epoch_hides_no_fork)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    struct cluster c;
+    size_t len;
+
+    cluster_init(&c, 2, "delete");
+    three_nodes_set(&c.nodes, "unclean.leader.election.enable", "true");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "1");
+    produce(&c, 1);
+    stop_nodes(&c, "1");
+    produce(&c, 1);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    kill_nodes(&c, "0");
+    start_nodes(&c, "1");
+    CHECK(sim_call(c.nodes.sim, c.nodes.client, LOOP_NET, three_nodes_client_dial, &c.nodes));
+    three_nodes_run(&c.nodes, SETTLE_MS);
+    for (int i = 0; i < 2; i++)
+        three_nodes_produce(&c.nodes, 1, c.topic, 0, 1);
+    CHECK_OK(sim_file_read(c.nodes.sim, 2, SEGMENT, 0, bytes, sizeof(bytes), &len));
+    len /= 3;
+    CHECK_OK(sim_file_put(c.nodes.sim, 1, FOLDER "/00000000000000000002.log", bytes + 2 * len, len));
+    start_nodes(&c, "0");
+    check_all_have_and_drop(&c, digest_files(&c, 1, FOLDER));
+}

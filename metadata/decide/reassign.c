@@ -81,6 +81,15 @@ static struct api_error start_reassignment(struct changer *c, struct change *ch,
     return API_OK;
 }
 
+/* The loser of an unclean election sets its records aside. A replica that is removed doesn't, so it must be no witness. */
+static bool may_cancel_uncleanly(const struct changer *c, const struct change *ch)
+{
+    for (int i = 0; i < ch->old.adding.n; i++)
+        if (is_witness_of(&ch->old, ch->old.adding.v[i]) && witnesses_are_kept(c->tip, ch->old.replicas))
+            return false;
+    return c->unclean_allowed;
+}
+
 /* Returns to the replicas from before the reassignment. If none of them is in sync, that is an unclean election. */
 static struct api_error cancel_reassignment(struct changer *c, struct change *ch)
 {
@@ -93,21 +102,19 @@ static struct api_error cancel_reassignment(struct changer *c, struct change *ch
     if (ch->replicas.n == 0)
         return api_error(c->out, E_INVALID_REPLICA_ASSIGNMENT,
                          "Invalid replica assignment: addingReplicas contains all replicas.");
-    if (ch->isr.n == 0) {
-        if (!c->unclean_allowed)
-            return api_error(c->out, E_INVALID_REPLICA_ASSIGNMENT,
-                             "Unable to revert partition assignment for %.*s:%d because it would require an "
-                             "unclean leader election.",
-                             SLICE_ARG(name), ch->old.index);
-        if (!witnesses_are_kept(c->tip, ch->replicas))
-            ch->isr = (struct ids){ch->replicas.v, 1};
-    } else if (!c->unclean_allowed && !changer_may_remove(c, ch, ch->old.adding)) {
+    if (ch->isr.n == 0 && !c->unclean_allowed)
+        return api_error(c->out, E_INVALID_REPLICA_ASSIGNMENT,
+                         "Unable to revert partition assignment for %.*s:%d because it would require an "
+                         "unclean leader election.",
+                         SLICE_ARG(name), ch->old.index);
+    if (!may_cancel_uncleanly(c, ch) && !changer_may_remove(c, ch, ch->old.adding))
         return api_error(
             c->out, E_INVALID_REPLICA_ASSIGNMENT,
             "Unable to revert partition assignment for %.*s:%d because fewer than min.insync.replicas "
             "of its original replicas are in sync and whole. Wait for them, or reassign it to them.",
             SLICE_ARG(name), ch->old.index);
-    }
+    if (ch->isr.n == 0 && !witnesses_are_kept(c->tip, ch->replicas))
+        ch->isr = (struct ids){ch->replicas.v, 1};
     ch->removing = ch->adding = (struct ids){0};
     (void)changer_emit_change(c, ch);
     return API_OK;

@@ -273,6 +273,23 @@ TEST(moves, cancelled_uncleanly_where_the_topic_allows)
     cluster_stop(&c);
 }
 
+/* Where witnesses are kept, that permission deletes no last copy, because nobody would set it aside. */
+TEST(moves, cancelling_keeps_the_only_witness)
+{
+    static const int32_t to[] = {4, 5, 6}, synced[] = {1, 4};
+    struct cluster c;
+
+    start_six_brokers(&c);
+    CHECK_EQ(cluster_feature(&c, FEATURE_ELR, 1, 1), 0);
+    cluster_set(&c, CONFIG_TOPIC, "t", "unclean.leader.election.enable", "true");
+    CHECK_EQ(reassign(&c, "t", 0, 3, to, true)->error_code, 0);
+    CHECK_OK(report_isr(&c, "t", 2, synced));
+    CHECK(cluster_fence(&c, 1));
+    CHECK_OK(report_isr(&c, "t", 1, to));
+    CHECK_EQ(reassign(&c, "t", 0, -1, NULL, true)->error_code, err_wire(E_INVALID_REPLICA_ASSIGNMENT));
+    cluster_stop(&c);
+}
+
 struct refused_move {
     const char *topic;
     int32_t index;

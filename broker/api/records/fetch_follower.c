@@ -145,7 +145,7 @@ static enum err follower_read(const struct fetch_read *read)
         return E_OK;
     err = fetch_part_find_records(read, end, part->max_bytes);
     if (err == E_CORRUPT_MESSAGE)
-        partition_blocks_follower(read->owner->partitions, p, part->offset);
+        partition_blocks_follower(read->owner->partitions, p, reader->replica, part->offset);
     if (part->records) {
         part->records->is_throttled = is_throttled;
         part->records->may_be_purged =

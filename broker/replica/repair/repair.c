@@ -417,11 +417,19 @@ void repair_alert_leader(struct partitions *ps, struct partition *p)
     schedule_round(p->damaged);
 }
 
-void partition_blocks_follower(struct partitions *ps, struct partition *p, int64_t offset)
+bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica)
+{
+    const struct image_partition *ip = partition_in_image(ps, p);
+
+    return ip && (ids_has(partition_isr(ip), replica) || ids_has(partition_elr(ip), replica));
+}
+
+void partition_blocks_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t offset)
 {
     if (!p->damaged || offset < p->rep.hw)
         return;
-    if (is_reelected(p->damaged) && partitions_now_ms(ps) - p->damaged->deposed_ms < REELECTED_MS)
+    if (is_reelected(p->damaged) && partitions_now_ms(ps) - p->damaged->deposed_ms < REELECTED_MS &&
+        !partition_may_hand_over_to(ps, p, follower))
         return;
     if (p->damaged->reported == REPLICA_DAMAGED)
         report(p->damaged, REPLICA_BLOCKS_FOLLOWER);

@@ -44,7 +44,7 @@ uint64_t partitions_damage_found(const struct partitions *ps);
  * E_BUSY             the state is REPAIR_RUNNING */
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range);
 /* A follower's fetch has met damage at that offset. */
-void partition_blocks_follower(struct partitions *ps, struct partition *p, int64_t offset);
+void partition_blocks_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t offset);
 
 /* ---- for those who read an unverified log ---- */
 
@@ -85,6 +85,8 @@ void partition_hold_compaction(struct partitions *ps, struct partition *p); /* f
 
 int64_t partition_damage_age_ms(const struct partitions *ps,
                                 const struct partition *p); /* since it was found */
+/* True if the replica is in the ISR or the ELR. What it lacks is uncommitted, so it can replace a leader that blocks it. */
+bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica);
 /* Below it, the rows of an unverified log were made from what its disk showed. */
 int64_t partition_unverified_end(const struct partition *p);
 bool repair_has_timed_out(const struct partitions *ps, int64_t since_ms); /* log.verification.timeout.ms */

@@ -206,6 +206,7 @@ static void on_replica_described(struct replica_reader *reader)
 
     reader->facts.is_stuck =
         other && p->rep.role == ROLE_LEADER && other->stuck_at > 0 && other->stuck_at == reader->facts.end;
+    reader->facts.may_take_over = p && partition_may_hand_over_to(r->ps, p, reader->facts.id);
     r->others[r->repair.n_others++] = reader->facts;
     ask_next_replica(r);
 }

@@ -124,13 +124,14 @@ static bool choose_copy(const struct repair_case *c, struct repair_attempts *a, 
     return false;
 }
 
-/* Returns the doubted offsets that no other replica has reached. Had recovery seen their damage, the log would have ended before it. */
+/* Returns the doubted offsets that no other replica has reached. Had recovery seen their damage, the log would have ended before it.
+ * A hole could break a producer's sequence. So if batches follow, the leader rather gives way, and truncates. */
 static struct offset_range find_unreplicated(const struct repair_case *c)
 {
     struct offset_range rest = {c->hw, c->damage_end};
 
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
-        if (!other->agrees)
+        if (!other->agrees || (other->may_take_over && !other->is_damaged && c->damage_end < c->own.end))
             return (struct offset_range){0};
         rest.first = other->end > rest.first ? other->end : rest.first;
     }

@@ -137,3 +137,24 @@ TEST(repair_rules, a_stuck_follower_is_not_awaited)
     other.is_stuck = true;
     CHECK(!repair_may_succeed_later(&c, &(struct repair_attempts){0}));
 }
+
+/* A leader makes no hole in its log if it can hand over to a replica that ends before the damage. */
+TEST(repair_rules, giving_way_goes_before_a_hole)
+{
+    struct replica_facts other = {.id = 2, .has_answered = true, .agrees = true, .end = 10};
+    const struct repair_case c = {
+        .own = {.id = 1, .agrees = true, .is_verified = true, .end = 30, .doubted = {10, 30}},
+        .others = &other,
+        .n_others = 1,
+        .leader = 1,
+        .hw = 10,
+        .offsets = {0, 30},
+        .damage_end = 20,
+        .is_retry = true};
+    struct repair_order order;
+    int32_t source;
+
+    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, &source) && order.skip.end == 20);
+    other.may_take_over = true;
+    CHECK(!repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
+}

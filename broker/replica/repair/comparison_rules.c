@@ -320,11 +320,21 @@ static bool is_end_out_of_reach(const struct comparison_case *c)
     return c->own.id == c->leader && !range_is_empty(c->final_gap) && !c->awaits_agreement;
 }
 
+/* Rule 1. Missed purges can make an intact replica count as damaged. */
+static bool may_have_copied_damage(const struct comparison_case *c, const struct opinion *o)
+{
+    const struct replica_facts *other = &o->facts;
+
+    return !other->is_verified && other->missed_purges_below == 0 && c->own.missed_purges_below == 0 &&
+           other->doubted.first <= o->difference.first && o->difference.end <= other->doubted.end &&
+           !o->differs_by_gap && !replica_doubts(&c->own, o->difference);
+}
+
 static struct verdict judge_unverified(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
     bool awaits_replica = false, has_damaged = false, can_fill_gap = false;
-    bool is_refuted = false, is_unsure = false;
+    bool is_refuted = false, is_unsure = false, has_rival = false;
     int n_firm_objections = 0;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
@@ -343,6 +353,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
             v.wrong = o->difference;
         is_refuted |= is_refuted_by(o);
         n_firm_objections += o->differs_by_gap || !replica_doubts(&o->facts, o->cause);
+        has_rival |= !may_have_copied_damage(c, o);
         v.has_objection = true;
     }
     if (c->gap.first < c->gap.end &&
@@ -354,10 +365,10 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         v.kind = VERDICT_WRONG;
     else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && !is_unsure && !awaits_replica)
         v.kind = VERDICT_RIGHT;
+    else if (!has_rival && has_damaged && !c->awaits_agreement && (!awaits_replica || c->has_timed_out))
+        v.kind = VERDICT_RIGHT;
     else if (v.has_objection && !v.has_silent && !c->awaits_agreement)
         v.kind = VERDICT_DISPUTED;
-    else if (!v.has_objection && has_damaged && !c->awaits_agreement && (!awaits_replica || c->has_timed_out))
-        v.kind = VERDICT_RIGHT;
     return v;
 }
 

@@ -3,6 +3,7 @@
  * At most one disk is bad. So:
  *  1. A log is right if it equals one other replica. It is also right if another one is damaged, and none differs or is down.
  *     More disks may be bad after all, so that one first gets some time to be repaired and to vote.
+ *     An unverified one may differ in batches that only it doubts: it has copied them from the damaged one.
  *     A replica says nothing about the offsets before its own start. They pass unless they have a gap, or another replica differs there.
  *  2. Records are replaced only if two replicas are against them, or one that vouches for its own: it has received them itself, or has
  *     equaled another. One against one decides nothing: if only one of two compacted logs has a key, the other may have lost its value, or

@@ -6,7 +6,8 @@ enum subject { START, RECORDS, GAP, PURGE };
 enum { END = 9 };
 
 /* One letter for each other replica. s: it has the same; d: it differs; D: it differs and is verified; b: it is behind; x: it is damaged;
- * u: it differs, but lags; r: it was rewritten meanwhile; -: it is down; m: it has the same, but may have missed a purge. */
+ * u: it differs, but lags; r: it was rewritten meanwhile; -: it is down; m: it has the same, but may have missed a purge;
+ * c: it differs in batches that it has copied, and doubts. */
 static const struct {
     enum subject subject;
     const char *others;
@@ -20,19 +21,21 @@ static const struct {
     {GAP, "b", VERDICT_WRONG},        {START, "Ds", VERDICT_RIGHT},      {START, "D-", VERDICT_WRONG},
     {START, "dd", VERDICT_WRONG},     {START, "--", VERDICT_OPEN},       {PURGE, "sD", VERDICT_WRONG},
     {PURGE, "s-", VERDICT_OPEN},      {PURGE, "ss", VERDICT_RIGHT},      {RECORDS, "mD", VERDICT_WRONG},
-    {RECORDS, "m-", VERDICT_OPEN},    {RECORDS, "mm", VERDICT_RIGHT}};
+    {RECORDS, "m-", VERDICT_OPEN},    {RECORDS, "mm", VERDICT_RIGHT},    {RECORDS, "xc", VERDICT_RIGHT},
+    {RECORDS, "bc", VERDICT_DISPUTED}};
 
 static struct opinion opinion_of_letter(char letter)
 {
     static const enum vote of_letter[] = {
         ['s'] = VOTE_FOR,     ['d'] = VOTE_AGAINST, ['D'] = VOTE_AGAINST, ['u'] = VOTE_UNSURE,
-        ['b'] = VOTE_ABSTAIN, ['x'] = VOTE_ABSTAIN, ['m'] = VOTE_FOR};
+        ['b'] = VOTE_ABSTAIN, ['x'] = VOTE_ABSTAIN, ['m'] = VOTE_FOR,     ['c'] = VOTE_AGAINST};
 
     return (struct opinion){.facts = {.has_answered = letter != '-',
                                       .agrees = letter != '-',
                                       .is_verified = letter == 'D',
                                       .is_damaged = letter == 'x',
                                       .missed_purges_below = letter == 'm' ? END : 0,
+                                      .doubted = {0, letter == 'c' ? END : 0},
                                       .end = END},
                             .is_running = letter != '-',
                             .vote = of_letter[(int)letter],

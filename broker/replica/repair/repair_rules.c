@@ -196,6 +196,8 @@ bool repair_may_succeed_later(const struct repair_case *c, const struct repair_a
 {
     const int64_t needed_end = c->damage_end < c->hw || c->is_reelected ? c->damage_end : c->hw;
 
+    if (needs_diverged_sources(c) && c->own.agrees) /* they wait for this repair */
+        return a->was_interrupted;
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++)
         if (!other->has_answered ||
             (other->has_offset && !other->is_damaged && other->end >= (other->is_stuck ? c->hw : needed_end)))

@@ -126,7 +126,7 @@ TEST(repair_rules, uncommitted_damage_makes_no_repair_impossible)
 /* A compacted leader doesn't wait for a source that can't catch up. The operator is asked instead. */
 TEST(repair_rules, a_stuck_follower_is_not_awaited)
 {
-    struct replica_facts other = {.has_answered = true, .has_offset = true, .end = 25};
+    struct replica_facts other = {.has_answered = true, .agrees = true, .has_offset = true, .end = 25};
     const struct repair_case c = {.own = {.agrees = true, .may_be_compacted = true},
                                   .others = &other,
                                   .n_others = 1,
@@ -157,4 +157,21 @@ TEST(repair_rules, giving_way_goes_before_a_hole)
     CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, &source) && order.skip.end == 20);
     other.may_take_over = true;
     CHECK(!repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
+}
+
+/* A compacted leader can't copy a follower that waits to truncate. The operator is asked, and a skip takes that follower's batches. */
+TEST(repair_rules, a_follower_that_waits_to_truncate_is_not_awaited)
+{
+    const struct replica_facts other = facts_of_bits(2, 10);
+    struct repair_case c = {
+        .own = facts_of_bits(1, 13), .others = &other, .n_others = 1, .leader = 1, .offsets = {20, 30}};
+    struct repair_attempts a = {0};
+    struct repair_order order;
+    int32_t source;
+
+    CHECK(!repair_choose(&c, &a, &order, &source) && !repair_may_succeed_later(&c, &a));
+    c.skip = c.offsets;
+    CHECK(repair_choose(&c, &a, &order, &source) && order.n_sources == 1);
+    c.awaits_agreement = true;
+    CHECK(repair_may_succeed_later(&c, &a));
 }

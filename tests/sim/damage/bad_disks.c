@@ -20,6 +20,7 @@ struct machine {
     VECTOR(uint64_t)
     misplaced; /* hashes of the headers that faults have made or moved, of batches with valid CRCs */
     bool hit_txnindex;
+    int64_t last_fault_ns;
     int64_t damaged_until; /* INT64_MAX: the cluster hasn't been whole since its last fault */
     int64_t bad_until;     /* INT64_MAX: it is its turn */
 };
@@ -274,6 +275,7 @@ static bool try_fault(struct bad_disks *b, const struct file_fault *f)
         return false;
     sim_damage_begin(b->s, f->node); /* what the node has done so far, it has done with intact disks */
     m->bad_until = m->damaged_until = INT64_MAX;
+    m->last_fault_ns = sim_now(b->s);
     b->view.unread |= b->hits_several || hits_watched_records(b, f) ? 0 : NODE_BIT(f->node);
     if (needs_scrub(b, f))
         b->scrubbed_ns = sim_now(b->s) + SCRUB_S * NS_PER_S;
@@ -573,6 +575,11 @@ uint64_t bad_disks_await_repair(struct bad_disks *b, int64_t throttled_ns, void 
 bool bad_disks_was_damaged(const struct bad_disks *b, int node, int64_t since_ns)
 {
     return b && b->machines[node].damaged_until >= since_ns;
+}
+
+bool bad_disks_was_hit(const struct bad_disks *b, int node, int64_t since_ns)
+{
+    return b && b->machines[node].last_fault_ns >= since_ns;
 }
 
 static bool is_trustworthy(const struct machine *m, const struct batch_view *v)

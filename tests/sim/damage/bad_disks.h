@@ -58,6 +58,7 @@ uint64_t bad_disks_await_repair(struct bad_disks *b, int64_t throttled_ns, void 
 
 /* True if the node may have had unrepaired damage at any moment from `since_ns` on. */
 bool bad_disks_was_damaged(const struct bad_disks *b, int node, int64_t since_ns);
+bool bad_disks_was_hit(const struct bad_disks *b, int node, int64_t since_ns); /* by a new fault */
 /* Returns the batches of the node's response up to the first that a fault has changed or misplaced. */
 struct slice bad_disks_trim_records(const struct bad_disks *b, int node, int64_t asked_ns,
                                     struct slice records);

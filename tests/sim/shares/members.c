@@ -302,6 +302,13 @@ static bool find_record(struct slice records, int64_t offset, struct batch_view 
     return found && !(batch->attributes & BATCH_CONTROL);
 }
 
+/* A leader checks the batches when it acquires them, and sends them from their files later. */
+static bool was_damaged_after_check(const struct session *s, struct slice records)
+{
+    return bad_disks_was_hit(s->all->injector, s->node, s->sent_at) &&
+           bad_disks_trim_records(s->all->injector, s->node, s->sent_at, records).len < records.len;
+}
+
 static void receive_partition(struct session *s, struct session_partition *p,
                               const struct ShareFetchResponse_PartitionData *data)
 {
@@ -313,6 +320,10 @@ static void receive_partition(struct session *s, struct session_partition *p,
         sim_note(s->c->s, "member %d: node %d refuses a partition with error %d", d.member, d.node,
                  data->error_code);
         p->retry_at = sim_now(s->c->s) + (int64_t)sim_below(s->c->s, 3 * NS_PER_S);
+        return;
+    }
+    if (was_damaged_after_check(s, data->records)) {
+        judge_fetch_lost(p->ledger);
         return;
     }
     for (int i = 0; i < data->acquired_records.n; i++) {

@@ -11,11 +11,13 @@
  * 2. A piece is read by a job of the old directory, and appended by a job of the new one, to which the copy is lent.
  * 3. The replica's log is never lent. A piece is discarded if a truncation may have run while it was read.
  * 4. A move waits while its replica is damaged or unverified. After damage it starts over: the repair may change what was copied.
- * 5. The new disk may be the bad one. So the copy is read back once it has caught up, and a copy that lacks anything starts over. */
+ * 5. The new disk may be the bad one. So the copy is read back once it has caught up, and a copy that lacks anything starts over.
+ *    So does one from an earlier run, unless its manifest covers all of it. */
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
 #include "log/clean/purges.h"
+#include "log/damage/doubt.h"
 #include "log/damage/scan.h"
 #include "log/digests.h"
 #include "log/follow.h"
@@ -149,6 +151,7 @@ static enum err open_copy(struct directory_move *m, struct log *copy)
         .past = {.clean = true, .same_boot = true, .kafka_has_ever_run = past->kafka_has_ever_run}};
     enum err err = log_load(copy, &from);
 
+    m->starts_over = !err && (!log_is_verified(copy) || !range_is_empty(log_doubted(copy)));
     if (!err)
         err = log_skip_to(copy, log_end(copy), io_wall_ms(m->store->io)); /* creates its directory */
     return err ? err : log_sync_name(copy);
@@ -570,8 +573,10 @@ static bool awaits_repair(struct directory_move *m)
     const bool is_damaged = log && log_damage(log)->n > 0,
                waits = is_damaged || (log && !log_is_verified(log));
 
-    if (waits && !m->waits)
-        TRACE(m->store->io, replica_move_waits, m->name, dir_path(m->store, m->target->dir));
+    if (is_damaged && !m->waits)
+        TRACE(m->store->io, replica_move_awaits_repair, m->name, dir_path(m->store, m->target->dir));
+    else if (waits && !m->waits)
+        TRACE(m->store->io, replica_move_awaits_check, m->name, dir_path(m->store, m->target->dir));
     m->starts_over |= is_damaged;
     m->waits = waits;
     return waits;

@@ -95,6 +95,7 @@ static void compare_batches(struct log_compare *c, const struct batch_view *own,
         return;
     if (!do_batches_fit(c, own, other)) {
         c->lacks_batch = !own;
+        c->lacks_recent_batch = !own && !may_lose_tombstones(c, other);
         note_mismatch(c, lower(own ? own->base_offset : INT64_MAX, other ? other->base_offset : INT64_MAX));
     } else if (c->order.depth == COMPARE_KEYS) {
         if (own)

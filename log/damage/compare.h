@@ -43,6 +43,7 @@ struct log_compare {
     bool differs_in_keys;           /* and in no batch, so records after the order's end may explain it */
     bool is_only_suspected;         /* of that: KEYS_SUSPECTED */
     bool lacks_batch;               /* this log has a gap at `cause` */
+    bool lacks_recent_batch;        /* and no purged tombstone can explain that yet */
     int64_t bytes_read;             /* of both logs; the caller may reset it */
     /* Keys that this log has between the order's end and this offset don't count. The caller raises it if it wouldn't notice that the
      * other log is compacted meanwhile. */

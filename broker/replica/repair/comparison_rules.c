@@ -164,6 +164,7 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
         o->difference.end = c->offsets.end; /* no copy of that replica could replace the rest */
     o->cause = done->cause;
     o->differs_by_gap = done->lacks_batch || done->differs_in_keys;
+    o->has_recent_batch = done->lacks_recent_batch;
     return cast_vote(o, VOTE_AGAINST);
 }
 
@@ -330,11 +331,17 @@ static bool may_have_copied_damage(const struct comparison_case *c, const struct
            !o->differs_by_gap && !replica_doubts(&c->own, o->difference);
 }
 
+/* Rule 7. */
+static bool has_copied_false_gap(const struct comparison_case *c, const struct opinion *o)
+{
+    return o->has_recent_batch && replica_doubts(&c->own, o->cause) && !replica_doubts(&o->facts, o->cause);
+}
+
 static struct verdict judge_unverified(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
     bool awaits_replica = false, has_damaged = false, can_fill_gap = false;
-    bool is_refuted = false, is_unsure = false, has_rival = false;
+    bool is_refuted = false, is_unsure = false, has_rival = false, has_false_gap = false;
     int n_firm_objections = 0;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
@@ -353,6 +360,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
             v.wrong = o->difference;
         is_refuted |= is_refuted_by(o);
         n_firm_objections += o->differs_by_gap || !replica_doubts(&o->facts, o->cause);
+        has_false_gap |= has_copied_false_gap(c, o);
         has_rival |= !may_have_copied_damage(c, o);
         v.has_objection = true;
     }
@@ -368,7 +376,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
     else if (!has_rival && has_damaged && !c->awaits_agreement && (!awaits_replica || c->has_timed_out))
         v.kind = VERDICT_RIGHT;
     else if (v.has_objection && !v.has_silent && !c->awaits_agreement)
-        v.kind = VERDICT_DISPUTED;
+        v.kind = has_damaged && has_false_gap ? VERDICT_WRONG : VERDICT_DISPUTED;
     return v;
 }
 

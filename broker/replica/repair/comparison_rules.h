@@ -22,6 +22,7 @@
  *
  * Two replicas on intact disks may have missed the same tombstone (log/clean/purges.h):
  *  7. If either of two equal logs may have missed one, rule 1 holds only if the other one is verified, or if no verified replica could vote.
+ *     If they differ and the third is damaged, a doubted gap yields to an undoubted batch that is younger than delete.retention.ms.
  *
  * A log with the right keys may still be suspected of lacking an abort marker (log/damage/live_keys.h):
  *  8. That is enough to copy a verified replica. An unverified one neither confirms nor contradicts the log. It is awaited, because this
@@ -47,6 +48,7 @@ struct opinion {
     struct offset_range equal;             /* so far; empty in a compacted log, which must be no mixture */
     struct offset_range difference, cause; /* VOTE_AGAINST the records; as in struct log_compare */
     bool differs_by_gap;                   /* and not by another batch at the same offsets */
+    bool has_recent_batch;                 /* in that gap */
     bool suspects;                         /* rule 8 */
     int64_t expired_below;                 /* as far as its batches before our start were read */
 };

@@ -322,3 +322,21 @@ TEST_EACH(comparison_rules, a_suspected_log_waits_for_a_verified_replica, suspic
     CHECK(!comparison_is_confirmed_by(&c, &others[0]));
     CHECK_EQ(comparison_judge_records(&c).kind, row->verdict);
 }
+
+static const bool is_recent[] = {false, true};
+
+/* Two followers have copied the gap of a leader that has lost files. The one that had more records wins, unless a purge may explain the gap. */
+TEST_EACH(comparison_rules, a_copied_gap_yields_to_a_recent_batch, is_recent)
+{
+    struct opinion others[] = {opinion_of_letter('d'), opinion_of_letter('x')};
+    const struct comparison_case c = {
+        .own = {.may_be_compacted = true, .end = END, .missed_purges_below = END, .doubted = {2, END}},
+        .others = others,
+        .n_others = 2,
+        .offsets = {0, END}};
+
+    others[0].facts.doubted = (struct offset_range){3, END};
+    others[0].cause = (struct offset_range){2, 3};
+    others[0].has_recent_batch = *row;
+    CHECK_EQ(comparison_judge_records(&c).kind, *row ? VERDICT_WRONG : VERDICT_DISPUTED);
+}

@@ -115,7 +115,7 @@ static enum err note_difference(struct log_job *job, struct log *log)
 
     if (log_start(log) != r->comparison.known.own.start || log_truncations(log) != r->truncations)
         return E_OK;
-    err = log_keep_refuted(log, &refutation, r->comparison.set_aside_room);
+    err = log_keep_refuted(log, &refutation, r->set_aside_room);
     if (!err)
         log_note_difference(log, refutation.offsets);
     return err;
@@ -135,7 +135,7 @@ static void refute_log(struct repair_round *r, struct offset_range wrong)
 {
     COVER(verification_finds_a_difference);
     r->comparison.refutation = comparison_explain(&r->comparison.known, wrong);
-    r->comparison.set_aside_room = store_set_aside_room(r->ps->store, r->partition->open);
+    r->set_aside_room = store_set_aside_room(r->ps->store, r->partition->open);
     r->job = (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
     store_run(r->ps->store, r->partition->open, &r->job);
 }

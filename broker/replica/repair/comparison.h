@@ -25,7 +25,6 @@ struct comparison {
     int64_t generation, rewrites; /* of that replica's log and of this one, when `compare` began */
     struct gap_search search;
     struct refutation refutation;
-    int64_t set_aside_room;
     struct timer pause;
     int n_busy_pauses;
 };

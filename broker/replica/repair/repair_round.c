@@ -4,6 +4,7 @@
 #include "broker/storage/throttle.h"
 #include "log/damage/scrub.h"
 #include "log/manifest.h"
+#include "log/set_aside.h"
 
 enum { PIECE_BYTES = 1 << 20 };
 
@@ -155,9 +156,15 @@ static int64_t pause_pass(struct store_task *t)
     return INT64_MAX;
 }
 
+/* What is skipped without the operator's word is set aside: after a power cut, it may have the last copy of a record. */
 static enum err prepare_log(struct log_job *job, struct log *log)
 {
-    return repair_prepare(log, &container_of(job, struct repair_round, job)->order);
+    const struct repair_round *r = container_of(job, struct repair_round, job);
+    enum err err = repair_prepare(log, &r->order);
+
+    if (err || range_is_empty(r->order.skip) || !range_is_empty(r->repair.skip))
+        return err;
+    return log_set_aside(log, r->order.skip, 0, r->set_aside_room);
 }
 
 /* The job's reservation has ended any other task. If another has begun already, the next round tries again. */
@@ -184,6 +191,7 @@ static void try_next_pass(struct repair_round *r)
 
     if (p && repair_choose(&r->repair, &r->attempts, &r->order, r->sources)) {
         r->order.loaded_end = p->from_disk.end;
+        r->set_aside_room = store_set_aside_room(r->ps->store, p->open);
         r->job = (struct log_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
         store_run(r->ps->store, p->open, &r->job);
         return;

@@ -76,6 +76,7 @@ struct repair_round {
     int32_t leader_epoch;
     uint32_t truncations;
     struct msg step;
+    int64_t set_aside_room; /* for the job */
     struct log_job job;
     struct store_task task;
     bool is_task_running;

@@ -537,3 +537,21 @@ TEST(doubted_batches, a_later_epoch_hides_no_fork)
     start_nodes(&c, "0");
     check_all_have_and_drop(&c, digest_files(&c, 1, FOLDER));
 }
+
+/* Only the leader has its last batches, and its disk changes one. It skips them by itself, so it keeps their bytes. */
+TEST(doubted_batches, skipped_batches_are_set_aside)
+{
+    struct cluster c;
+
+    cluster_init(&c, N, "delete");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    produce(&c, 3);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 3, 5);
+    start_nodes(&c, "0");
+    put_foreign_batches(&c, 2, 3);
+    start_nodes(&c, "12");
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped), 1);
+    CHECK(digest_files(&c, 0, "weir-set-aside.") != 0);
+    three_nodes_drop(&c.nodes);
+}

@@ -541,16 +541,21 @@ TEST(doubted_batches, a_later_epoch_hides_no_fork)
 /* Only the leader has its last batches, and its disk changes one. It skips them by itself, so it keeps their bytes. */
 TEST(doubted_batches, skipped_batches_are_set_aside)
 {
+    uint8_t bytes[SEGMENT_BYTES];
     struct cluster c;
+    size_t len;
 
     cluster_init(&c, N, "delete");
     three_nodes_set(&c.nodes, "min.insync.replicas", "2");
     produce(&c, 3);
     kill_nodes(&c, "012");
     put_foreign_batches(&c, 3, 5);
-    start_nodes(&c, "0");
-    put_foreign_batches(&c, 2, 3);
-    start_nodes(&c, "12");
+    weir_node_start(c.nodes.v[0]);
+    weir_node_start(c.nodes.v[1]);
+    three_nodes_run(&c.nodes, 2000); /* the election waits for the third */
+    CHECK_OK(sim_file_read(c.nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &len));
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, (int64_t)len - 2, 1));
+    start_nodes(&c, "2");
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped), 1);
     CHECK(digest_files(&c, 0, "weir-set-aside.") != 0);
     three_nodes_drop(&c.nodes);

@@ -19,6 +19,7 @@ struct stripe {
 struct heap {
     struct heap *parent;  /* NULL: a root heap, the first field of a struct whole_heap */
     _Atomic int64_t used; /* only for child heaps */
+    struct usage *usage;  /* heap_count_in() */
 };
 
 struct whole_heap {
@@ -96,13 +97,36 @@ size_t heap_used(const struct heap *h)
     return sum > 0 ? (size_t)sum : 0;
 }
 
+void usage_add(struct usage *u, int64_t amount)
+{
+    for (; u; u = u->total)
+        atomic_fetch_add_explicit(&u->amount, amount, memory_order_relaxed);
+}
+
+size_t usage_amount(const struct usage *u)
+{
+    int64_t amount = atomic_load_explicit(&u->amount, memory_order_relaxed);
+
+    return amount > 0 ? (size_t)amount : 0;
+}
+
+void heap_count_in(struct heap *part, struct usage *u)
+{
+    ASSERT(part->parent);
+    usage_add(part->usage, -part->used);
+    part->usage = u;
+    usage_add(u, part->used);
+}
+
 /* Each thread has its own stack, so the stack address selects a stripe without a thread-local variable. */
 static void add_to_bytes_used(struct heap *h, int64_t bytes)
 {
     uintptr_t stack = (uintptr_t)__builtin_frame_address(0) >> STRIPE_SHIFT;
 
-    for (; h->parent; h = h->parent)
+    for (; h->parent; h = h->parent) {
         atomic_fetch_add_explicit(&h->used, bytes, memory_order_relaxed);
+        usage_add(h->usage, bytes);
+    }
     atomic_fetch_add_explicit(&root_heap(h)->used[stack % STRIPES].bytes, bytes, memory_order_relaxed);
 }
 

@@ -45,6 +45,16 @@ struct slice heap_copy(struct heap *h, struct slice s); /* a copy; null stays nu
 /* Returns a child heap of `h`. Its blocks count in both heaps. Free all of them through the child before you drop it. */
 struct heap *heap_part(struct heap *h);
 
+/* A count that any thread may change. */
+struct usage {
+    _Atomic int64_t amount;
+    struct usage *total; /* a count that includes this one; NULL: none */
+};
+void usage_add(struct usage *u, int64_t amount); /* NULL is fine */
+size_t usage_amount(const struct usage *u);
+/* The bytes of a child heap count in `u` too, and no longer in an earlier one. No other thread may use the heap during the call. */
+void heap_count_in(struct heap *part, struct usage *u);
+
 /* Limits all memory of one piece of work, such as a request, on any number of threads. Exceeding it fails no allocation, so
  * the code that allocates needs no checks. It only sets `exceeded`. The owner checks that flag between the steps of the work and
  * before the work changes anything. If the flag is set, the owner discards the result. */

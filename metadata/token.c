@@ -154,9 +154,8 @@ static enum err make_token(const struct image *tip, const struct token_request *
         return E_POLICY_VIOLATION;
     /* Any user may create tokens. Together they count as one owner, so they leave most of the memory to topics. */
     return reserve_memory(tip, o,
-                          (struct growth){.bytes = image_token_bytes(t),
-                                          .owner_bytes = tip->tokens.bytes,
-                                          .is_new = true})
+                          (struct growth){
+                              .bytes = image_token_bytes(t), .item_bytes = tip->tokens.bytes, .is_new = true})
         .err;
 }
 

@@ -20,7 +20,7 @@ static size_t group_size(const struct group *g)
 
 bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes)
 {
-    struct growth growth = {.bytes = bytes, .owner_bytes = (g ? group_size(g) : 0) + bytes, .is_new = !g};
+    struct growth growth = {.bytes = bytes, .item_bytes = (g ? group_size(g) : 0) + bytes, .is_new = !g};
 
     return growth_fits(growth, heap_used(gs->heap), gs->config.memory_max);
 }

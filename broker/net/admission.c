@@ -20,17 +20,14 @@ enum {
     CONN_PART = 16           /* a connection may hold 1/CONN_PART of the budget, plus one request */
 };
 
-/* ---- Which account is charged ---- */
+/* ---- Which slot is charged ---- */
 
-/* Anonymous users are told apart by their address. */
-static struct account *account_of_user(struct net *net, struct slice name, const struct addr *peer)
+static struct budget_slot *budget_slot_of_user(struct net *net, struct slice name, const struct addr *peer)
 {
-    bool anonymous = !name.p || slice_eq(name, principal_anonymous.name);
-
-    return account_of_client(&net->shared->budgets, anonymous ? slice_of(peer->ip, sizeof(peer->ip)) : name);
+    return budget_slot_of_client(&net->shared->budgets, user_or_address(name, peer->ip));
 }
 
-bool account_is_cluster(const struct net *net, const struct account *a)
+bool budget_slot_is_cluster(const struct net *net, const struct budget_slot *a)
 {
     return a->requests.budget == &net->shared->budgets.cluster;
 }
@@ -51,16 +48,16 @@ static bool has_cluster_action(const struct conn *c)
 
 /* A connection uses the cluster's budget if it has CLUSTER_ACTION, and has a broker's client id or is on the controller listener.
  * CLUSTER_ACTION alone isn't enough: super users have it, and so has everybody if there are no ACLs. */
-static struct account *account_of_conn(struct conn *c)
+static struct budget_slot *budget_slot_of_conn(struct conn *c)
 {
     if (conn_is_unauthenticated(c))
-        return account_of_unauthenticated(&c->net->shared->budgets);
-    if (!c->account)
-        c->account = account_of_user(c->net, c->authentication.name, &c->peer);
-    if ((c->has_broker_client_id || c->net_listener->early) && !account_is_cluster(c->net, c->account) &&
+        return budget_slot_of_unauthenticated(&c->net->shared->budgets);
+    if (!c->slot)
+        c->slot = budget_slot_of_user(c->net, c->authentication.name, &c->peer);
+    if ((c->has_broker_client_id || c->net_listener->early) && !budget_slot_is_cluster(c->net, c->slot) &&
         has_cluster_action(c))
-        c->account = account_of_node(&c->net->shared->budgets);
-    return c->account;
+        c->slot = budget_slot_of_node(&c->net->shared->budgets);
+    return c->slot;
 }
 
 void admission_note_client_id(struct conn *c, struct slice client_id)
@@ -76,7 +73,7 @@ void admission_note_client_id(struct conn *c, struct slice client_id)
 
 static struct share *request_memory_share(const struct net_request *q)
 {
-    return &q->account->requests;
+    return &q->slot->requests;
 }
 
 /* Any thread. */
@@ -101,32 +98,32 @@ void request_charge(struct net_request *q, int64_t bytes)
 }
 
 /* taken: the bytes that share_try_reserve() has already reserved for the request. */
-static void start_request_accounting(struct net_request *q, struct account *account, int64_t taken)
+static void start_request_charging(struct net_request *q, struct budget_slot *slot, int64_t taken)
 {
     size_t size = sizeof(*q) + q->buf.capacity + q->encoded.capacity + arena_size(&q->decoded) +
                   arena_size(&q->r.arena);
 
-    q->account = account;
-    q->growth_max = budget_request_max(account->requests.budget) - (int64_t)q->r.frame.len;
+    q->slot = slot;
+    q->growth_max = budget_request_max(slot->requests.budget) - (int64_t)q->r.frame.len;
     q->allowance.count = charge_request_growth;
     q->decoded.allowance = q->r.arena.allowance = &q->allowance;
     q->charged = taken;
     request_charge(q, (int64_t)size - taken);
 }
 
-void request_start_accounting_embedded(struct net_request *q, struct net_request *outer)
+void request_start_charging_embedded(struct net_request *q, struct net_request *outer)
 {
-    struct account *account = account_of_user(q->net, q->r.principal->name, q->r.peer);
+    struct budget_slot *slot = budget_slot_of_user(q->net, q->r.principal->name, q->r.peer);
 
     (void)share_charge(request_memory_share(outer), -request_bytes_held(outer));
-    outer->account = account;
+    outer->slot = slot;
     (void)share_charge(request_memory_share(outer), request_bytes_held(outer));
-    start_request_accounting(q, account, 0);
+    start_request_charging(q, slot, 0);
 }
 
-void request_start_accounting_local(struct net_request *q)
+void request_start_charging_local(struct net_request *q)
 {
-    start_request_accounting(q, account_of_node(&q->net->shared->budgets), 0);
+    start_request_charging(q, budget_slot_of_node(&q->net->shared->budgets), 0);
 }
 
 /* Updates how much of its connection's memory limit the request uses. */
@@ -137,7 +134,7 @@ static void conn_charge(struct net_request *q, int64_t bytes)
     q->conn_charged = bytes;
 }
 
-void request_end_accounting(struct net_request *q)
+void request_end_charging(struct net_request *q)
 {
     conn_charge(q, 0);
     (void)share_charge(request_memory_share(q), -request_bytes_held(q));
@@ -172,7 +169,7 @@ void memory_exceeded_log(struct net *net, const struct addr *peer, const char *r
 
 /* ---- Connections that wait ---- */
 
-static void start_reading_frame(struct conn *c, struct account *account, int64_t taken)
+static void start_reading_frame(struct conn *c, struct budget_slot *slot, int64_t taken)
 {
     size_t size = get_be32(c->head);
     struct net_request *q = request_new(
@@ -180,7 +177,7 @@ static void start_reading_frame(struct conn *c, struct account *account, int64_t
 
     q->r.frame.len = size;
     q->r.conn = c;
-    start_request_accounting(q, account, taken);
+    start_request_charging(q, slot, taken);
     conn_charge(q, (int64_t)q->r.frame.len);
     c->has_started = true;
     conn_read_frame(c, q);
@@ -190,21 +187,21 @@ static void start_reading_frame(struct conn *c, struct account *account, int64_t
 static bool try_admit_frame(struct conn *c)
 {
     struct net *net = c->net;
-    struct account *account = account_of_conn(c);
-    bool *waits = &net->account_waits[account - net->shared->budgets.accounts];
+    struct budget_slot *slot = budget_slot_of_conn(c);
+    bool *waits = &net->slot_waits[slot - net->shared->budgets.slots];
     int64_t size = get_be32(c->head);
 
-    if (c->held > account->requests.budget->max / CONN_PART)
+    if (c->held > slot->requests.budget->max / CONN_PART)
         return false;
-    if (size <= SMALL_FRAME_BYTES && share_try_reserve_small(&account->requests, size)) {
-        start_reading_frame(c, account, size);
+    if (size <= SMALL_FRAME_BYTES && share_try_reserve_small(&slot->requests, size)) {
+        start_reading_frame(c, slot, size);
         return true;
     }
-    *waits = *waits || !share_try_reserve(&account->requests, size, loop_now(net->loop));
+    *waits = *waits || !share_try_reserve(&slot->requests, size, loop_now(net->loop));
     if (*waits)
         atomic_store(&net->shared->waited_at, loop_now(net->loop));
     else
-        start_reading_frame(c, account, size);
+        start_reading_frame(c, slot, size);
     return !*waits;
 }
 
@@ -223,7 +220,7 @@ void admission_retry(struct timer *timer)
     list_init(&turn);
     list_init(&refused);
     list_take(&turn, &net->waiting);
-    memset(net->account_waits, 0, sizeof(net->account_waits));
+    memset(net->slot_waits, 0, sizeof(net->slot_waits));
     while ((c = list_first(&turn, struct conn, wait))) {
         list_remove(&c->wait);
         if (try_admit_frame(c))
@@ -239,16 +236,16 @@ void admission_retry(struct timer *timer)
 
 bool admission_admit_frame(struct conn *c)
 {
-    struct account *account = account_of_conn(c);
+    struct budget_slot *slot = budget_slot_of_conn(c);
     size_t size = get_be32(c->head);
 
-    if ((int64_t)size > budget_request_max(account->requests.budget)) {
+    if ((int64_t)size > budget_request_max(slot->requests.budget)) {
         memory_exceeded_log(c->net, &c->peer, "its frame");
         conn_close(c);
         return false;
     }
-    if (!c->has_started && size <= FIRST_FRAME_BYTES && share_charge(&account->requests, 0)) {
-        start_reading_frame(c, account, 0);
+    if (!c->has_started && size <= FIRST_FRAME_BYTES && share_charge(&slot->requests, 0)) {
+        start_reading_frame(c, slot, 0);
         return true;
     }
     if (try_admit_frame(c))

@@ -166,6 +166,43 @@ void identity_copy(const struct conn *c, struct net_request *q)
     q->r.principal = &q->principal;
 }
 
+static struct account *open_account_of(const struct node *node, const struct principal *who)
+{
+    struct account *a = account_open(node->accounts, who->name.p ? who->name : SLICE(""));
+
+    account_set_super(a, node->authorizer && authorizer_is_super_user(node->authorizer, who));
+    return a;
+}
+
+struct account *conn_account(struct conn *c)
+{
+    const struct principal who = {.type = SLICE("User"), .name = c->authentication.name};
+
+    if (!c->account)
+        c->account = open_account_of(c->net->shared->node, who.name.p ? &who : &principal_anonymous);
+    return c->account;
+}
+
+struct account *request_account(const struct request *r)
+{
+    struct net_request *q = container_of(r, struct net_request, r);
+
+    if (q->account)
+        return q->account;
+    if (q->local)
+        q->account = account_open(r->net->node->accounts, SLICE_NULL);
+    else if (r->conn && !conn_is_unauthenticated(r->conn))
+        q->account = account_ref(conn_account(r->conn));
+    else
+        q->account = open_account_of(r->net->node, r->principal);
+    return q->account;
+}
+
+uint64_t request_user_hash(const struct request *r)
+{
+    return map_hash(0, user_or_address(r->principal->name, r->peer->ip));
+}
+
 /* ---- Requests ---- */
 
 bool request_is_allowed(const struct conn *c, int16_t key)

@@ -10,12 +10,12 @@ void budgets_init(struct budgets *b, int64_t max, uint64_t seed)
     b->clients.max = b->cluster.max = max;
     b->unauthenticated.max = INT64_MAX / 8;
     b->seed = seed;
-    for (int i = 0; i < ACCOUNTS; i++) {
-        struct budget *of = i < CLIENT_ACCOUNTS ? &b->clients
-                            : i < ACCOUNTS - 1  ? &b->cluster
-                                                : &b->unauthenticated;
+    for (int i = 0; i < BUDGET_SLOTS; i++) {
+        struct budget *of = i < CLIENT_SLOTS       ? &b->clients
+                            : i < BUDGET_SLOTS - 1 ? &b->cluster
+                                                   : &b->unauthenticated;
 
-        b->accounts[i].requests.budget = b->accounts[i].responses.budget = of;
+        b->slots[i].requests.budget = b->slots[i].responses.budget = of;
     }
 }
 
@@ -29,19 +29,19 @@ int64_t budget_request_max(const struct budget *b)
     return b->max / 3;
 }
 
-struct account *account_of_client(struct budgets *b, struct slice user)
+struct budget_slot *budget_slot_of_client(struct budgets *b, struct slice user)
 {
-    return &b->accounts[map_hash(b->seed, user) % CLIENT_ACCOUNTS];
+    return &b->slots[map_hash(b->seed, user) % CLIENT_SLOTS];
 }
 
-struct account *account_of_node(struct budgets *b)
+struct budget_slot *budget_slot_of_node(struct budgets *b)
 {
-    return &b->accounts[CLIENT_ACCOUNTS + atomic_fetch_add(&b->next, 1) % CLUSTER_ACCOUNTS];
+    return &b->slots[CLIENT_SLOTS + atomic_fetch_add(&b->next, 1) % CLUSTER_SLOTS];
 }
 
-struct account *account_of_unauthenticated(struct budgets *b)
+struct budget_slot *budget_slot_of_unauthenticated(struct budgets *b)
 {
-    return &b->accounts[ACCOUNTS - 1];
+    return &b->slots[BUDGET_SLOTS - 1];
 }
 
 static int64_t budget_bytes_left(const struct budget *b)

@@ -17,7 +17,7 @@
 #pragma once
 #include "base/io.h"
 
-enum { CLIENT_ACCOUNTS = 256, CLUSTER_ACCOUNTS = 64, ACCOUNTS = CLIENT_ACCOUNTS + CLUSTER_ACCOUNTS + 1 };
+enum { CLIENT_SLOTS = 256, CLUSTER_SLOTS = 64, BUDGET_SLOTS = CLIENT_SLOTS + CLUSTER_SLOTS + 1 };
 
 struct budget {
     int64_t max;
@@ -31,7 +31,7 @@ struct share {
     _Atomic int64_t wanted_until; /* until then its user counts as waiting for memory */
 };
 
-struct account {
+struct budget_slot {
     struct share requests, responses;
 };
 
@@ -40,18 +40,18 @@ struct budgets {
     /* Without a limit: connections that haven't logged in have limits of their own. */
     struct budget unauthenticated;
     uint64_t seed;
-    _Atomic unsigned next; /* of the cluster's accounts */
-    struct account accounts[ACCOUNTS];
+    _Atomic unsigned next; /* of the cluster's slots */
+    struct budget_slot slots[BUDGET_SLOTS];
 };
 
 void budgets_init(struct budgets *b, int64_t max, uint64_t seed);
 int64_t budgets_used(const struct budgets *b);
 int64_t budget_request_max(const struct budget *b);
 
-/* `user` is a principal's name or an address. Accounts are found by a hash, so different users may share one. */
-struct account *account_of_client(struct budgets *b, struct slice user);
-struct account *account_of_node(struct budgets *b); /* for one connection of another node */
-struct account *account_of_unauthenticated(struct budgets *b);
+/* `user` is a principal's name or an address. Slots are found by a hash, so different users may share one. */
+struct budget_slot *budget_slot_of_client(struct budgets *b, struct slice user);
+struct budget_slot *budget_slot_of_node(struct budgets *b); /* for one connection of another node */
+struct budget_slot *budget_slot_of_unauthenticated(struct budgets *b);
 
 /* Reserves memory for a new request or response. False: there isn't enough; the share then counts as waiting for the next second. */
 bool share_try_reserve(struct share *s, int64_t bytes, int64_t now);

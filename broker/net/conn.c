@@ -369,7 +369,7 @@ static void close_if_still_blocked(struct timer *timer)
     const struct net_request *first = list_first(&c->requests, struct net_request, r.link);
 
     if (c->state != CONN_CLOSING && is_blocked(c) &&
-        share_is_wanted(&first->account->requests, loop_now(c->net->loop))) {
+        share_is_wanted(&first->slot->requests, loop_now(c->net->loop))) {
         TRACE_CLIENT(c->net, &c->peer, net_blocked, (long long)(c->held - first->conn_charged),
                      proto_api(first->r.handler->key)->name);
         conn_close(c);
@@ -461,6 +461,7 @@ static void on_conn_closed(struct sock *s, enum err why)
     }
     stash_drop(c);
     login_wait_end(c);
+    account_unref(c->account);
     authentication_drop(&c->authentication, net->heap);
     listener_security_unref(c->security);
     nodes_conn_closed(c);
@@ -551,8 +552,8 @@ static void close_slow_conns(struct timer *timer)
         timer_set(net->loop, &net->slow, now + SLOW_CHECK_NS);
     list_each (it, &net->transfers) {
         struct net_request *q = container_of(it, struct net_request, turn);
-        bool wanted = share_is_wanted(&q->account->requests, now) ||
-                      (q->r.ended && share_is_wanted(&q->account->responses, now));
+        bool wanted = share_is_wanted(&q->slot->requests, now) ||
+                      (q->r.ended && share_is_wanted(&q->slot->responses, now));
         int64_t bytes = bytes_transferred(q) - q->transferred;
         bool unread = !q->r.ended && is_throttled(q->r.conn); /* a quota keeps us from reading its frame */
 
@@ -628,11 +629,6 @@ void request_resume_connection(struct request *r, int64_t busy_ns)
     r->conn->paused = false;
     r->conn->busy_ns += busy_ns;
     conn_resume(r->conn);
-}
-
-uint64_t request_user_hash(const struct request *r)
-{
-    return map_hash(map_hash(0, slice_of(r->peer->ip, sizeof(r->peer->ip))), r->principal->name);
 }
 
 void request_set_software(struct request *r, struct slice name, struct slice version)

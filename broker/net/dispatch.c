@@ -10,7 +10,8 @@ static int64_t elements_max(const struct net_request *q)
     const struct handler *h = q->r.handler;
     const bool may_be_long = !(h->traits & FORWARDED) && h->key != API_BrokerHeartbeat;
 
-    return may_be_long && account_is_cluster(q->net, q->account) ? CLUSTER_ELEMENTS_MAX : CLIENT_ELEMENTS_MAX;
+    return may_be_long && budget_slot_is_cluster(q->net, q->slot) ? CLUSTER_ELEMENTS_MAX
+                                                                  : CLIENT_ELEMENTS_MAX;
 }
 
 enum err request_decode_body(struct net_request *q, struct proto_request *head)

@@ -58,7 +58,7 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
     q->r.peer = origin->peer;
     q->r.time_left_ms = origin->time_left_ms;
     q->r.received_at = outer->received_at;
-    request_start_accounting_embedded(q, outer_request);
+    request_start_charging_embedded(q, outer_request);
     err = request_decode_body(q, &head);
     if (err) {
         request_free(q);
@@ -111,7 +111,7 @@ void request_run_local(struct msg *call)
     q->r.peer = &no_address;
     q->r.listener = &no_listener;
     q->r.received_at = loop_now(net->loop);
-    request_start_accounting_local(q);
+    request_start_charging_local(q);
     local->err = request_decode_body(q, &head);
     if (local->err) {
         request_free(q);

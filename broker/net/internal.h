@@ -48,11 +48,11 @@ struct net_request;
 bool admission_admit_frame(struct conn *c);
 void admission_retry(struct timer *timer);                             /* net.retry */
 void admission_note_client_id(struct conn *c, struct slice client_id); /* for each request */
-bool account_is_cluster(const struct net *net, const struct account *a);
+bool budget_slot_is_cluster(const struct net *net, const struct budget_slot *a);
 /* Charges the request inside an Envelope to the client that sent it. Moves the Envelope's own memory to that client, too. */
-void request_start_accounting_embedded(struct net_request *q, struct net_request *outer);
-void request_start_accounting_local(struct net_request *q); /* charges it to the cluster */
-void request_end_accounting(struct net_request *q);         /* returns all its memory */
+void request_start_charging_embedded(struct net_request *q, struct net_request *outer);
+void request_start_charging_local(struct net_request *q); /* charges it to the cluster */
+void request_end_charging(struct net_request *q);         /* returns all its memory */
 /* Counts memory that the request already uses outside its arenas. A negative number releases it. */
 void request_charge(struct net_request *q, int64_t bytes);
 void request_charge_to_conn(struct net_request *q); /* counts all its memory against its connection's limit */
@@ -89,11 +89,11 @@ struct net {
     struct loop *loop;
     struct io *io;
     struct heap *heap;
-    struct list waiting;          /* conn.wait: connections whose next request waits for memory */
-    struct timer retry;           /* runs while there are any */
-    bool account_waits[ACCOUNTS]; /* true if a waiting connection belongs to that account */
-    struct list conns;            /* the longest idle first */
-    struct list transfers;        /* net_request.turn: frames being read and responses being sent */
+    struct list waiting;           /* conn.wait: connections whose next request waits for memory */
+    struct timer retry;            /* runs while there are any */
+    bool slot_waits[BUDGET_SLOTS]; /* true if a waiting connection belongs to that slot */
+    struct list conns;             /* the longest idle first */
+    struct list transfers;         /* net_request.turn: frames being read and responses being sent */
     int n_conns;
     _Atomic int n_admitted; /* counted by the acceptor, and changed when a connection moves (nodes.c) */
     int n_leaving;          /* connections on their way to another loop */
@@ -142,12 +142,13 @@ struct net_request {
     struct long_response *response; /* the pages of its long response */
     struct published *held;         /* keeps the image and settings alive while the long response is built */
     int16_t error;                  /* the first error code in its response; 0: none */
-    struct account *account;        /* the account that its memory is charged to */
+    struct budget_slot *slot;       /* the slot that its memory is charged to */
     int64_t charged;                /* bytes of its frame, its encoded response and its initial buffers */
     _Atomic int64_t grown;          /* bytes that its arenas have allocated since it started, on any loop */
     int64_t growth_max;
     struct allowance allowance; /* of those arenas */
     int64_t conn_charged;       /* its part of conn.held */
+    struct account *account;    /* NULL until request_account() */
     struct principal principal; /* copied from its connection, like `peer` */
     struct addr peer;
     struct request *outer_request; /* the Envelope that contained it; then it has no connection */
@@ -165,6 +166,7 @@ struct conn {
     struct stream stream;
     struct listener_security *security; /* NULL: plain text without SASL */
     struct authentication authentication;
+    struct account *account;             /* NULL until conn_account() */
     struct timer login_timer;            /* closes the connection after a late or failed authentication */
     struct pending_conn unauthenticated; /* until it has authenticated */
     size_t login_frame_bytes;            /* the memory of its largest frame until then */
@@ -190,9 +192,9 @@ struct conn {
     uint8_t got; /* bytes of head that have arrived */
     uint8_t head[4];
     int n_requests;
-    struct list link;        /* in net.conns; before that, in the listener's queue */
-    struct list wait;        /* in net.waiting */
-    struct account *account; /* NULL: not known yet */
+    struct list link;         /* in net.conns; before that, in the listener's queue */
+    struct list wait;         /* in net.waiting */
+    struct budget_slot *slot; /* NULL: not known yet */
     int64_t held;         /* bytes of its requests' frames, and all memory of waiting or finished requests */
     struct list requests; /* in order of arrival */
     struct list in_send;  /* requests whose responses the socket is sending */
@@ -237,6 +239,7 @@ bool request_is_allowed(const struct conn *c, int16_t key);
 void token_dispatch(struct net_request *q);
 /* The TLS handshake is complete. False: close the connection. */
 bool identity_set_from_certificate(struct conn *c);
+struct account *conn_account(struct conn *c);                    /* of its user; it must have authenticated */
 void identity_copy(const struct conn *c, struct net_request *q); /* copies the principal and address into q */
 
 /* ---- Connections of other nodes (nodes.c) ---- */

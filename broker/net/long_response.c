@@ -6,7 +6,7 @@
  * Invariants:
  * 1. A response is in response_queue only while its request is the first of its connection and nothing is being sent there.
  * 2. A long response in progress holds the published image until it is complete.
- * 3. Each account has at most one response in `large`, and no two there are identical. They take turns.
+ * 3. Each slot has at most one response in `large`, and no two there are identical. They take turns.
  * 4. The first page counts as memory of the request. From `large` on, all pages count in the user's share for responses, until no
  *    request uses them. The response that is kept for equal requests (`kept`) isn't counted while it is unused. */
 #include "broker/net/long_response.h"
@@ -275,7 +275,7 @@ static bool reuse_cached_response(struct response_queue *l, struct net_request *
     long_response_unref(q->response);
     q->response = l->kept;
     if (q->response->users++ == 0) {
-        q->response->share = &q->account->responses;
+        q->response->share = &q->slot->responses;
         (void)charge_new_pages(q->response);
     }
     response_complete(q);
@@ -324,14 +324,14 @@ static void try_promote_to_large(struct response_queue *l, struct net_request *q
     list_each (it, &l->large) {
         const struct net_request *other = container_of(it, struct net_request, turn);
 
-        if (other->account == q->account || has_same_content(other->response, q->response))
+        if (other->slot == q->slot || has_same_content(other->response, q->response))
             return;
     }
-    if (!share_try_reserve(&q->account->responses, 0, loop_now(l->net->loop))) {
+    if (!share_try_reserve(&q->slot->responses, 0, loop_now(l->net->loop))) {
         atomic_store(&l->net->shared->waited_at, loop_now(l->net->loop));
         return;
     }
-    q->response->share = &q->account->responses;
+    q->response->share = &q->slot->responses;
     list_remove(&q->turn);
     list_add(&l->large, &q->turn);
 }

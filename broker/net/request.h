@@ -19,6 +19,7 @@
  *         closes.
  * Always: a handler calls authorize() for each resource before it shows or changes anything of it. */
 #pragma once
+#include "base/account.h"
 #include "base/io.h"
 #include "base/vector.h"
 #include "broker/security/authorize.h"
@@ -108,7 +109,9 @@ bool request_may_wait(struct request *r);
  * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's request time quota. */
 void request_pause_connection(struct request *r);
 void request_resume_connection(struct request *r, int64_t busy_ns);
-uint64_t request_user_hash(const struct request *r);  /* of its principal and its IP address */
+/* The account of its user; the common one for a local request. It is valid until the request ends, also on other loops. */
+struct account *request_account(const struct request *r);
+uint64_t request_user_hash(const struct request *r);  /* of user_or_address() */
 void request_end_without_response(struct request *r); /* no response: acks=0 */
 void request_abort(struct request *r); /* closes the connection, as Kafka does after an error with acks=0 */
 

@@ -159,7 +159,8 @@ void request_free(struct net_request *q)
         long_response_unref(q->response);
     if (q->local)
         loop_return(&q->local->call);
-    request_end_accounting(q);
+    request_end_charging(q);
+    account_unref(q->account);
     net->n_requests--;
     arena_trim(&q->decoded);
     arena_trim(&q->r.arena);

@@ -35,6 +35,7 @@
 #include "metadata/image.h"
 #include <stdatomic.h>
 
+struct accounts;
 struct ailment_reports;
 struct authorizer;
 struct client_security;
@@ -173,6 +174,7 @@ struct node {
     /* shared by the control plane and the data plane */
     struct net_shared *net_shared;          /* net/net.h: listeners, limits and the table of APIs */
     const struct authorizer *authorizer;    /* security/authorize.h; NULL: everything is allowed */
+    struct accounts *accounts;              /* base/account.h */
     struct quotas *quotas;                  /* security/quotas.h */
     struct client_security *to_brokers;     /* peer/dial.h; NULL: plain text */
     struct client_security *to_controllers; /* peer/dial.h; NULL: plain text */

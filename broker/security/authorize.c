@@ -1,9 +1,10 @@
 #include "broker/security/authorize.h"
+#include "base/account.h"
 #include "base/text.h"
 
 const struct principal principal_anonymous = {
     .type = {.p = (uint8_t *)"User", .len = sizeof("User") - 1},
-    .name = {.p = (uint8_t *)"ANONYMOUS", .len = sizeof("ANONYMOUS") - 1}};
+    .name = {.p = (uint8_t *)ANONYMOUS_USER, .len = sizeof(ANONYMOUS_USER) - 1}};
 
 bool authorizer_init(struct authorizer *a, const struct config *c)
 {

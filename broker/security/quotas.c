@@ -3,7 +3,7 @@
 #include "base/map.h"
 #include <stdatomic.h>
 
-enum { ACCOUNTS = 8192, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000 };
+enum { METERS = 8192, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000 };
 
 /* A sample has the number of its window and the amount used in it in one word, so that both change atomically. */
 #define AMOUNT_BITS 40
@@ -11,7 +11,7 @@ enum { ACCOUNTS = 8192, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000
 #define WINDOW_MASK (((uint64_t)1 << (64 - AMOUNT_BITS)) - 1)
 
 /* samples[n % windows] holds the usage of window n, or of an older window. */
-struct account {
+struct meter {
     _Atomic uint64_t key; /* 0: free */
     _Atomic uint64_t samples[];
 };
@@ -21,7 +21,7 @@ struct quotas {
     int windows;
     uint64_t seed;
     size_t stride;
-    uint8_t *accounts; /* ACCOUNTS of them, and one more that clients share when no other is free */
+    uint8_t *meters; /* METERS of them, and one more that clients share when no other is free */
 };
 
 struct quotas *quotas_new(struct heap *h, const struct config *c, uint64_t seed)
@@ -32,25 +32,25 @@ struct quotas *quotas_new(struct heap *h, const struct config *c, uint64_t seed)
     q->window_ms = config_int(c, C_quota_window_size_seconds) * 1000;
     q->windows = windows < WINDOWS_MAX ? (int)windows : WINDOWS_MAX;
     q->seed = seed;
-    q->stride = sizeof(struct account) + (size_t)q->windows * sizeof(_Atomic uint64_t);
-    q->accounts = heap_alloc(h, (ACCOUNTS + 1) * q->stride); /* pages that are never used take no RAM */
+    q->stride = sizeof(struct meter) + (size_t)q->windows * sizeof(_Atomic uint64_t);
+    q->meters = heap_alloc(h, (METERS + 1) * q->stride); /* pages that are never used take no RAM */
     return q;
 }
 
 void quotas_free(struct quotas *q, struct heap *h)
 {
-    heap_free(h, q->accounts);
+    heap_free(h, q->meters);
     heap_free(h, q);
 }
 
-static struct account *account_at(const struct quotas *q, size_t i)
+static struct meter *meter_at(const struct quotas *q, size_t i)
 {
-    return (struct account *)(void *)(q->accounts + i * q->stride);
+    return (struct meter *)(void *)(q->meters + i * q->stride);
 }
 
 /* ---- samples ---- */
 
-static uint64_t amount_in_recent_windows(const struct quotas *q, const struct account *a, int64_t window)
+static uint64_t amount_in_recent_windows(const struct quotas *q, const struct meter *a, int64_t window)
 {
     uint64_t sum = 0;
 
@@ -63,7 +63,7 @@ static uint64_t amount_in_recent_windows(const struct quotas *q, const struct ac
     return sum;
 }
 
-static void add_to_window(const struct quotas *q, struct account *a, int64_t window, uint64_t amount)
+static void add_to_window(const struct quotas *q, struct meter *a, int64_t window, uint64_t amount)
 {
     _Atomic uint64_t *at = &a->samples[window % q->windows];
     uint64_t is = atomic_load_explicit(at, memory_order_relaxed), sum, then;
@@ -75,18 +75,18 @@ static void add_to_window(const struct quotas *q, struct account *a, int64_t win
     } while (!atomic_compare_exchange_weak(at, &is, then));
 }
 
-/* ---- accounts ---- */
+/* ---- meters ---- */
 
-/* If two loops open the same account at once, one of them succeeds and the other finds it. If an account is given to
+/* If two loops open the same meter at once, one of them succeeds and the other finds it. If a meter is given to
  * a new client while a loop still adds to it, that amount counts for the new client. It is too small to matter. */
-static struct account *find_or_claim_account(const struct quotas *q, uint64_t key, int64_t window)
+static struct meter *find_or_claim_meter(const struct quotas *q, uint64_t key, int64_t window)
 {
     for (int round = 0; round < 4; round++) {
-        struct account *free = NULL;
+        struct meter *free = NULL;
         uint64_t was = 0;
 
         for (uint64_t i = 0; i < PROBES; i++) {
-            struct account *a = account_at(q, (key + i) % ACCOUNTS);
+            struct meter *a = meter_at(q, (key + i) % METERS);
             uint64_t is = atomic_load(&a->key);
 
             if (is == key)
@@ -101,11 +101,10 @@ static struct account *find_or_claim_account(const struct quotas *q, uint64_t ke
         if (!free)
             break;
     }
-    return account_at(q, ACCOUNTS);
+    return meter_at(q, METERS);
 }
 
-static uint64_t account_key(const struct quotas *q, const char *name, struct slice user,
-                            struct slice client_id)
+static uint64_t meter_key(const struct quotas *q, const char *name, struct slice user, struct slice client_id)
 {
     uint64_t parts[3] = {map_hash(q->seed, SLICE(name)), map_hash(q->seed + 1, user),
                          map_hash(q->seed + 2, client_id)};
@@ -118,7 +117,7 @@ static int32_t charge_and_get_delay_ms(struct quotas *q, uint64_t key, double pe
 {
     int64_t now_ms = now_ns / NS_PER_MS, window = now_ms / q->window_ms;
     int64_t elapsed_ms = (q->windows - 1) * q->window_ms + now_ms % q->window_ms;
-    struct account *a = find_or_claim_account(q, key, window);
+    struct meter *a = find_or_claim_meter(q, key, window);
     double before = (double)amount_in_recent_windows(q, a, window);
     int32_t delay = quota_delay_ms(before + amount, per_second, elapsed_ms);
 
@@ -140,8 +139,8 @@ int32_t quotas_use(struct quotas *q, const struct image *i, const struct quota_c
 
     if (!quota_of_client(i, c, name, &limit))
         return 0;
-    key = account_key(q, name, limit.of_user ? c->user : SLICE_NULL,
-                      limit.of_client_id ? c->client_id : SLICE_NULL);
+    key = meter_key(q, name, limit.of_user ? c->user : SLICE_NULL,
+                    limit.of_client_id ? c->client_id : SLICE_NULL);
     delay =
         charge_and_get_delay_ms(q, key, limit.per_second * (is_time ? NS_A_PERCENT : 1), amount, how, now_ns);
     return is_time && delay > q->window_ms ? (int32_t)q->window_ms : delay; /* as in Kafka */
@@ -158,8 +157,8 @@ int32_t quotas_charge_connection(struct quotas *q, const struct image *i, const 
     ip_text(ip, text);
     if (!quota_of_ip(i, SLICE(text), QUOTA_CONNECTS, &limit))
         return 0;
-    return charge_and_get_delay_ms(q, account_key(q, QUOTA_CONNECTS, SLICE(text), SLICE_NULL),
-                                   limit.per_second, 1, QUOTA_IF_FITS, now_ns);
+    return charge_and_get_delay_ms(q, meter_key(q, QUOTA_CONNECTS, SLICE(text), SLICE_NULL), limit.per_second,
+                                   1, QUOTA_IF_FITS, now_ns);
 }
 
 int64_t quotas_max_amount(const struct quotas *q, const struct image *i, const struct quota_client *c,

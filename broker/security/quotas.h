@@ -1,11 +1,11 @@
 /* Counts how much each client uses of this broker, and how long it must wait if it exceeds its quota (metadata/quota.h).
  *
- *   An account counts the use of one user, one client id, or one pair of both, over all connections, in windows of
+ *   A meter counts the use of one user, one client id, or one pair of both, over all connections, in windows of
  *   quota.window.size.seconds. It is opened when it is needed. It may be given to another client when its own client has
  *   used nothing for quota.window.num windows.
  *
- * Loop:   any; all loops share the accounts by atomics.
- * Memory: constant. If all ACCOUNTS are in use, further clients share one.
+ * Loop:   any; all loops share the meters by atomics.
+ * Memory: constant. If all METERS are in use, further clients share one.
  * Always: a client may use up the quota of quota.window.num - 1 windows at once. After that, it gets its quota on average. */
 #pragma once
 #include "broker/config/config.h"

@@ -513,6 +513,7 @@ struct node *server_start(struct io *io, const struct server_options *options)
     n->id = (int32_t)config_int(n->config, C_node_id);
     s->serves = config_is_broker(n->config);
     io_random(io, &seed, sizeof(seed));
+    n->accounts = accounts_new(n->heap, io, seed);
     n->quotas = quotas_new(n->heap, n->config, seed);
     if (authorizer_init(&s->authorizer, n->config))
         n->authorizer = &s->authorizer;

@@ -260,6 +260,7 @@ void server_free(struct server *s)
         listener_security_unref(s->listeners[i].security);
     client_security_unref(s->node.to_brokers);
     client_security_unref(s->node.to_controllers);
+    accounts_free(s->node.accounts);
     quotas_free(s->node.quotas, s->node.heap);
     log_dirs_drop(&s->log_dirs);
     arena_drop(&s->arena);

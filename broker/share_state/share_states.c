@@ -240,7 +240,7 @@ static bool memory_allows(const struct decision *d, const struct share_entry *ne
 {
     struct growth g = {.bytes =
                            growth_between(d->stored ? state_bytes(&d->stored->entry) : 0, state_bytes(next)),
-                       .owner_bytes = state_bytes(next),
+                       .item_bytes = state_bytes(next),
                        .is_new = !d->stored};
 
     if (next->batches.n <= SHARE_BATCHES_MAX &&

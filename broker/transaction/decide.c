@@ -238,7 +238,7 @@ static void add_partitions(struct step *s, struct step_request *r, const struct 
 
     if (transaction_add(&s->fx->arena, &v, in->topics.v, in->topics.n) || is_new) {
         size_t size = transaction_partitions_size(&v);
-        struct growth growth = {.bytes = size - transaction_partitions_size(&t->state), .owner_bytes = size};
+        struct growth growth = {.bytes = size - transaction_partitions_size(&t->state), .item_bytes = size};
 
         if (!admit_growth(s, r, in->transactional_id, growth))
             return;

@@ -23,6 +23,7 @@ static void all_closed(struct msg *msg)
     (void)msg;
     net_free(net_loop.net);
     net_shared_drop(shared);
+    accounts_free(node.accounts);
     loop_stop(net_loop.loop, NULL);
 }
 
@@ -67,6 +68,7 @@ static void start(void *arg)
                                 .listeners[0] = {10, 100}};
 
     (void)arg;
+    node.accounts = accounts_new(node.heap, node.io, 1);
     shared = net_shared_new(&node, &limits, handler_find);
     net_loop.net = net_new(shared, &net_loop);
     at = (struct listener_open){.serve = handler_find_broker};

@@ -162,6 +162,7 @@ static void start_run(struct loop *loop, void *arg)
     w->node.heap = io_heap(w->io);
     w->node.pool = pool_start(w->io);
     w->node.lost_brokers = lost_brokers_new(w->node.heap);
+    w->node.accounts = accounts_new(w->node.heap, w->io, 1);
     w->shared = w->node.net_shared = net_shared_new(&w->node, &w->limits, at.serve);
     for (int i = 0; i < NET_WORLD_LOOPS; i++) {
         struct net_loop *l = &w->loops[i];
@@ -227,6 +228,7 @@ static void drop_end(struct loop *loop, void *arg)
         net_free(w->loops[i].net);
     pool_drop(w->node.pool);
     net_shared_drop(w->shared);
+    accounts_free(w->node.accounts);
     heap_free(w->node.heap, w->node.lost_brokers);
 }
 

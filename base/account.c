@@ -1,0 +1,174 @@
+#include "account.h"
+#include "check.h"
+#include "io.h"
+#include "map.h"
+
+struct account {
+    struct accounts *all;
+    struct slice user;
+    _Atomic int64_t references; /* becomes 0 only under the lock, so account_open() finds no dying account */
+    atomic_bool is_super;
+    struct usage used[ACCOUNT_KINDS];
+};
+
+struct accounts {
+    struct heap *heap;
+    struct io *io;
+    struct map by_user; /* under the lock */
+    struct account common;
+    atomic_bool has_logins;
+    struct usage used[ACCOUNT_KINDS];
+};
+
+static void lock_accounts(struct accounts *all)
+{
+    if (all->io)
+        io_lock(all->io);
+}
+
+static void unlock_accounts(struct accounts *all)
+{
+    if (all->io)
+        io_unlock(all->io);
+}
+
+static void account_init(struct account *a, struct accounts *all, struct slice user)
+{
+    a->all = all;
+    a->user = heap_copy(all->heap, user);
+    for (int kind = 0; kind < ACCOUNT_KINDS; kind++)
+        a->used[kind].total = &all->used[kind];
+}
+
+struct accounts *accounts_new(struct heap *heap, struct io *io, uint64_t seed)
+{
+    struct accounts *all = heap_alloc(heap, sizeof(*all));
+
+    all->heap = heap;
+    all->io = io;
+    map_init(&all->by_user, heap, seed);
+    account_init(&all->common, all, SLICE_NULL);
+    account_set_super(account_ref(&all->common), true);
+    return all;
+}
+
+void accounts_free(struct accounts *all)
+{
+    ASSERT(all->by_user.count == 0 && all->common.references == 1);
+    map_drop(&all->by_user);
+    heap_free(all->heap, all);
+}
+
+size_t accounts_used(const struct accounts *all, enum account_kind kind)
+{
+    return usage_amount(&all->used[kind]);
+}
+
+struct account *accounts_largest(struct accounts *all, enum account_kind kind)
+{
+    struct account *largest = &all->common;
+
+    lock_accounts(all);
+    map_each (struct account, a, &all->by_user)
+        if (account_used(a, kind) > account_used(largest, kind))
+            largest = a;
+    account_ref(largest);
+    unlock_accounts(all);
+    return largest;
+}
+
+void accounts_each(struct accounts *all, void (*visit)(const struct account *a, void *arg), void *arg)
+{
+    lock_accounts(all);
+    visit(&all->common, arg);
+    map_each (struct account, a, &all->by_user)
+        visit(a, arg);
+    unlock_accounts(all);
+}
+
+struct account *account_open(struct accounts *all, struct slice user)
+{
+    struct account *a;
+
+    if (!user.p)
+        return account_ref(&all->common);
+    lock_accounts(all);
+    a = map_get(&all->by_user, user);
+    if (!a) {
+        a = heap_alloc(all->heap, sizeof(*a));
+        account_init(a, all, user);
+        map_put(&all->by_user, a->user, a);
+        if (!slice_eq(user, SLICE(ANONYMOUS_USER)))
+            all->has_logins = true;
+    }
+    account_ref(a);
+    unlock_accounts(all);
+    return a;
+}
+
+struct account *account_ref(struct account *a)
+{
+    a->references++;
+    return a;
+}
+
+void account_unref(struct account *a)
+{
+    struct accounts *all;
+
+    if (!a)
+        return;
+    for (int64_t n = a->references; n > 1;)
+        if (atomic_compare_exchange_weak(&a->references, &n, n - 1))
+            return;
+    all = a->all;
+    lock_accounts(all);
+    if (--a->references == 0) {
+        for (int kind = 0; kind < ACCOUNT_KINDS; kind++)
+            ASSERT(a->used[kind].amount == 0);
+        map_remove(&all->by_user, a->user);
+        heap_free(all->heap, a->user.p);
+        heap_free(all->heap, a);
+    }
+    unlock_accounts(all);
+}
+
+struct slice account_user(const struct account *a)
+{
+    return a->user;
+}
+
+void account_set_super(struct account *a, bool is_super)
+{
+    a->is_super = is_super;
+}
+
+enum user_rank account_rank(const struct account *a)
+{
+    return !a->all->has_logins ? USER_SOLE : a->is_super ? USER_SUPER : USER_ORDINARY;
+}
+
+void account_charge(struct account *a, enum account_kind kind, int64_t amount)
+{
+    usage_add(&a->used[kind], amount);
+}
+
+size_t account_used(const struct account *a, enum account_kind kind)
+{
+    return usage_amount(&a->used[kind]);
+}
+
+struct growth_user account_growth_user(const struct account *a, enum account_kind kind)
+{
+    return (struct growth_user){.rank = account_rank(a), .bytes = account_used(a, kind)};
+}
+
+void account_charge_heap(struct account *a, enum account_kind kind, struct heap *part)
+{
+    heap_count_in(part, &a->used[kind]);
+}
+
+struct slice user_or_address(struct slice user, const uint8_t ip[16])
+{
+    return !user.p || slice_eq(user, SLICE(ANONYMOUS_USER)) ? slice_of(ip, 16) : user;
+}

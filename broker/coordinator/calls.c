@@ -20,8 +20,30 @@ void coordinator_call_decide(struct coordinator_call *call)
     coordinator_finish_step(c, now);
 }
 
+bool coordinator_call_may(const struct coordinator_call *call, enum acl_operation op, enum acl_resource type,
+                          struct slice name)
+{
+    const struct request *r = call->calls->from;
+    const struct serving_loop *owner = call->shard->owner;
+    const struct acl_question q = {
+        .who = *r->principal, .ip = r->peer->ip, .operation = op, .type = type, .name = name};
+
+    return !owner->node->authorizer || request_is_local(r) ||
+           authorizer_allows(owner->node->authorizer, owner->image, &q);
+}
+
+static void continue_listing(struct msg *msg)
+{
+    coordinator_call_decide(container_of(msg, struct coordinator_call, next_step));
+}
+
 void coordinator_call_return(struct coordinator_call *call, enum err err)
 {
+    if (!err && call->request.listing.continues) {
+        call->request.listing.continues = false;
+        loop_post(call->shard->owner->loop, &call->next_step, continue_listing);
+        return;
+    }
     if (err)
         call->calls->kind->refuse(&call->request, err);
     shard_release(call->shard);
@@ -65,6 +87,7 @@ struct coordinator_calls *coordinator_calls_new(struct request *r, const struct 
     calls->common = (struct step_request){.api = r->handler->key,
                                           .version = r->version,
                                           .arena = &r->arena,
+                                          .user = request_account(r),
                                           .client_id = r->client_id,
                                           .connected_ns = r->connected_at,
                                           .new_producer_id = -1};

@@ -38,6 +38,7 @@ struct coordinator_call {
     struct shard *shard;      /* set on the serving loop */
     struct step_request request;
     struct coordinator_wait wait;
+    struct msg next_step; /* of a listing */
 };
 
 /* ---- On the request's loop ---- */
@@ -64,5 +65,8 @@ struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *
 
 /* Passes the call to the partition's coordinator, which decides and returns it. */
 void coordinator_call_decide(struct coordinator_call *call);
+/* As may(), which can't be used here, because it reads the image of the request's loop. */
+bool coordinator_call_may(const struct coordinator_call *call, enum acl_operation op, enum acl_resource type,
+                          struct slice name);
 /* Returns the call to its request's loop, which may free it at once. An error replaces the response. */
 void coordinator_call_return(struct coordinator_call *call, enum err err);

@@ -6,6 +6,7 @@
 #include "broker/coordinator/calls.h"
 #include "broker/replica/repair/repair.h"
 #include "broker/step/java_hash.h"
+#include "broker/step/owner.h"
 #include "broker/storage/store.h"
 
 enum {
@@ -508,9 +509,12 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
             set->kind->transaction_ended(c->core, m.producer_id, m.commit);
     } else {
         record_iter_open(&it, set->owner->node->heap, set->codecs, v, RECORD_MAX);
-        while (!(err = record_next(&it, &r)))
-            c->skipped += (pending ? set->kind->replay_pending(c->core, v->producer_id, r.key, r.value)
-                                   : set->kind->replay(c->core, r.key, r.value)) != E_OK;
+        while (!(err = record_next(&it, &r))) {
+            struct slice owner = owner_of_log_record(&r);
+
+            c->skipped += (pending ? set->kind->replay_pending(c->core, v->producer_id, r.key, r.value, owner)
+                                   : set->kind->replay(c->core, r.key, r.value, owner)) != E_OK;
+        }
         record_iter_close(&it);
         if (err != E_EOF)
             return err;

@@ -35,8 +35,8 @@ struct coordinator_kind {
     /* The pure core of one partition. */
     void *(*open)(struct coordinator *c,
                   uint64_t seed); /* returns an empty core; the seed is for its hash maps */
-    /* Applies the next record of the log. value.p == NULL: a tombstone. A record that gives an error is skipped. */
-    enum err (*replay)(void *core, struct slice key, struct slice value);
+    /* Applies the next record of the log. value.p == NULL: a tombstone. owner: see step/owner.h. A record that gives an error is skipped. */
+    enum err (*replay)(void *core, struct slice key, struct slice value, struct slice owner);
     void (*loaded)(void *core, struct step_time now, struct step_effects *fx); /* requests may follow */
     void (*request)(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
     int64_t (*due)(const void *core); /* when tick() has work; INT64_MAX: never */
@@ -49,7 +49,8 @@ struct coordinator_kind {
 
     /* All remaining members are optional. The next two are for topics that transactions write to: they apply a record that takes effect
      * when its transaction commits, and the transaction's marker. */
-    enum err (*replay_pending)(void *core, int64_t producer_id, struct slice key, struct slice value);
+    enum err (*replay_pending)(void *core, int64_t producer_id, struct slice key, struct slice value,
+                               struct slice owner);
     void (*transaction_ended)(void *core, int64_t producer_id, bool commit);
 
     /* Work that a pure core can't do. Its state is `shared` by the kind's coordinators on one serving loop. */

@@ -32,16 +32,9 @@ struct searching_call {
 
 /* ---- subscriptions by regular expression ---- */
 
-/* Checks the ACLs with this loop's image. authorize() can't be used here, because it reads the image of the request's loop. */
-static bool may_describe(const void *arg, struct slice topic)
+static bool may_describe(const void *call, struct slice topic)
 {
-    const struct coordinator_call *call = arg;
-    const struct request *r = call->calls->from;
-    const struct acl_question q = {
-        .who = *r->principal, .ip = r->peer->ip, .operation = OP_DESCRIBE, .type = RES_TOPIC, .name = topic};
-    const struct serving_loop *owner = call->shard->owner;
-
-    return !owner->node->authorizer || authorizer_allows(owner->node->authorizer, owner->image, &q);
+    return coordinator_call_may(call, OP_DESCRIBE, RES_TOPIC, topic);
 }
 
 /* Decides the heartbeat, or refuses it with `err`. */
@@ -209,6 +202,8 @@ static struct group_config read_group_config(struct group_shared *shared)
         .offset_metadata_max_bytes = (int32_t)config_int(c, C_offset_metadata_max_bytes),
         .offsets_retention_ms = config_int(c, C_offsets_retention_minutes) * MS_PER_MINUTE,
         .offsets_retention_check_ms = config_int(c, C_offsets_retention_check_interval_ms),
+        .accounts = shared->owner->node->accounts,
+        .new_id_max_bytes = (size_t)config_int(c, C_max_new_id_bytes),
         .memory_max = state_memory_max(shared->owner->node->io, STATE_GROUPS),
         .record_max_bytes = (int32_t)log.max_message_bytes,
         .consumer_max_size = (int32_t)config_int(c, C_group_consumer_max_size),

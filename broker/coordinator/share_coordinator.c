@@ -49,6 +49,7 @@ static void *open_share_states(struct coordinator *c, uint64_t seed)
     struct share_states_config config = {
         .updates_per_snapshot =
             (int32_t)config_int(node->config, C_share_coordinator_snapshot_update_records_per_snapshot),
+        .accounts = node->accounts,
         .memory_max = state_memory_max(node->io, STATE_GROUPS)};
     struct share_states *ss = share_states_new(node->state_memory.groups, seed, &config);
 

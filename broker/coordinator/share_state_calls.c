@@ -358,6 +358,7 @@ static struct share_entry make_entry(const struct share_state_call *c, struct sl
 
     return (struct share_entry){
         .group_id = group_id,
+        .owner = arena_copy(a, c->owner),
         .topic_id = c->topic_id,
         .partition = c->partition,
         .state_epoch = c->state_epoch,

@@ -8,7 +8,7 @@
  * reached, is loading or has moved, or doesn't know the topic yet.
  *
  * Loop:   any serving loop. `done` runs there.
- * Memory: the call, its group id and its batches are lent until `done` or share_state_call_cancel().
+ * Memory: the call, its group id, its owner and its batches are lent until `done` or share_state_call_cancel().
  * Order:  `done` runs once, never inside a function of this header, and may free or restart the call. Calls may overtake each other, and a
  *         call that has failed or was cancelled may still take effect. That is safe: within a state epoch the start offset never moves
  *         back, and a record that is finished stays finished.
@@ -39,6 +39,7 @@ enum share_state_call_type {
 struct share_state_call {
     enum share_state_call_type type;
     struct slice group_id;
+    struct slice owner; /* of an INITIALIZE: the user who pays for the state; null: unknown */
     struct uuid topic_id;
     int32_t partition;
     int32_t timeout_ms; /* 0: request.timeout.ms */

@@ -31,6 +31,7 @@ static struct share_state_call prepare_call(struct share_state_series *s, int32_
 
     return (struct share_state_call){.type = task->deletes ? SHARE_STATE_DELETE : SHARE_STATE_INITIALIZE,
                                      .group_id = task->group_id,
+                                     .owner = task->owner,
                                      .topic_id = task->partitions.v[i].topic_id,
                                      .partition = task->partitions.v[i].partition,
                                      .only_to_weir = task->restores,

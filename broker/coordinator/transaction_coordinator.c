@@ -98,6 +98,8 @@ static struct transaction_config read_transaction_config(const struct serving_lo
         .expiration_ms = config_int(c, C_transactional_id_expiration_ms),
         .wait_ms = (int32_t)config_int(c, C_add_partitions_to_txn_retry_backoff_max_ms),
         .version = image_feature(owner->image, FEATURE_TRANSACTION),
+        .accounts = owner->node->accounts,
+        .new_id_max_bytes = (size_t)config_int(c, C_max_new_id_bytes),
         .memory_max = state_memory_max(owner->node->io, STATE_TRANSACTIONS),
         .two_phase_commit = config_bool(c, C_transaction_two_phase_commit_enable)};
 }

@@ -75,6 +75,8 @@ void offsets_move(struct group *from, struct group *to)
     to->offsets_heap = to->topics.heap;
     from->topics = none;
     from->offsets_heap = none.heap;
+    account_charge_heap(to->owner, ACCOUNT_GROUPS, to->offsets_heap);
+    account_charge_heap(from->owner, ACCOUNT_GROUPS, from->offsets_heap);
     map_each (struct topic_offsets, t, &to->topics)
         t->group = to;
 }

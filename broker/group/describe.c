@@ -47,24 +47,24 @@ void groups_list(struct step *s, struct step_request *r)
 {
     const struct ListGroupsRequest *in = r->in;
     struct ListGroupsResponse *out = r->out;
-    int32_t n = 0;
 
-    PROTO_ARRAY_NEW(r->arena, ListGroupsResponse_ListedGroup, out->groups, (int32_t)s->gs->by_id.count);
-    map_each (struct group, g, &s->gs->by_id) {
+    for (const struct group *g; (g = step_list_next(r, &s->gs->by_id));) {
         const char *state = g->type->state(g);
         struct slice protocol_type = g->type->protocol_type(g);
 
         if (!filter_matches(in->states_filter.v, in->states_filter.n, state) ||
-            !filter_matches(in->types_filter.v, in->types_filter.n, g->type->name))
+            !filter_matches(in->types_filter.v, in->types_filter.n, g->type->name) ||
+            (r->listing.may_see && !r->listing.may_see(r, g->id)))
             continue;
-        out->groups.v[n].group_id = arena_copy(r->arena, g->id);
-        if (protocol_type.p)
-            out->groups.v[n].protocol_type = arena_copy(r->arena, protocol_type);
-        out->groups.v[n].group_state = SLICE(state);
-        out->groups.v[n++].group_type = SLICE(g->type->name);
+        out->groups.v =
+            step_list_reserve(r, &s->gs->by_id, out->groups.v, out->groups.n, sizeof(*out->groups.v));
+        out->groups.v[out->groups.n++] = (struct ListGroupsResponse_ListedGroup){
+            .group_id = arena_copy(r->arena, g->id),
+            .protocol_type = protocol_type.p ? arena_copy(r->arena, protocol_type) : SLICE(""),
+            .group_state = SLICE(state),
+            .group_type = SLICE(g->type->name)};
     }
-    out->groups.n = n;
-    group_respond_committed(s, r);
+    step_list_respond(s->fx, r, group_refuse);
 }
 
 /* ---- Errors ---- */

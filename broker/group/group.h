@@ -43,6 +43,8 @@ struct group_config {
     int32_t offset_metadata_max_bytes;  /* offset.metadata.max.bytes */
     int64_t offsets_retention_ms;       /* offsets.retention.minutes */
     int64_t offsets_retention_check_ms; /* offsets.retention.check.interval.ms */
+    size_t new_id_max_bytes;            /* max.new.id.bytes */
+    struct accounts *accounts;          /* of the owners (step/owner.h) */
     size_t memory_max;                  /* for the heap of groups_new(); 0: no limit */
     int32_t record_max_bytes;           /* max.message.bytes of __consumer_offsets */
     struct group_timing timing[GROUP_PROTOCOLS];
@@ -114,9 +116,10 @@ void groups_close(void *core, enum err err, struct step_effects *fx);
  * session timeouts. Until then the caller refuses every request. A null value is a tombstone. Records of kinds
  * that weir doesn't know are skipped. Any error means that the record can't be read; nothing of it was applied
  * and loading may go on. */
-enum err groups_replay(void *core, struct slice key, struct slice value);
+enum err groups_replay(void *core, struct slice key, struct slice value, struct slice owner);
 /* The same for a record in a transaction. It takes effect when the transaction is committed. */
-enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key, struct slice value);
+enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key, struct slice value,
+                               struct slice owner);
 void groups_loaded(void *core, struct step_time now, struct step_effects *fx);
 /* Applies a transaction marker, whether it was just appended or is replayed. */
 void groups_transaction_ended(void *core, int64_t producer_id, bool commit);

@@ -5,6 +5,7 @@
 #include "broker/group/assignor.h"
 #include "broker/group/group.h"
 #include "broker/group/group_type.h"
+#include "broker/step/owner.h"
 #include "metadata/image.h"
 #include "proto/stored_record.h"
 #include "proto_gen.h"
@@ -19,6 +20,7 @@ struct step {
     struct groups *gs;
     struct step_time now;
     struct step_effects *fx;
+    struct account *user;            /* of a request that may enlarge a group; else NULL */
     const struct topology *topology; /* of a streams heartbeat's group; its records need it to name tasks */
     bool too_many_topics;            /* its records would take a group beyond limits_allow_topics() */
 };
@@ -96,6 +98,7 @@ struct classic_group {
 
 struct group {
     struct slice id;
+    struct account *owner; /* pays for it: step/owner.h */
     /* Child heaps of groups.heap, which measure the group's size: one for its offsets, one for everything else. */
     struct heap *offsets_heap;
     struct heap *heap;
@@ -123,6 +126,9 @@ const struct image_topic *group_topic_by_name(const struct groups *gs, struct sl
 const struct image_topic *group_topic_by_id(const struct groups *gs, struct uuid id);
 struct group *group_find(const struct groups *gs, struct slice id);
 struct group *group_new(struct groups *gs, struct slice id, int64_t wall_ms);
+void group_set_owner(struct groups *gs, struct group *g, struct slice name); /* null: it keeps its owner */
+/* The name that the step's records of that group have. */
+struct slice group_next_owner(const struct step *s, struct slice id);
 void group_drop(struct groups *gs, struct group *g);
 /* Schedules a tick for the group, unless an earlier one is scheduled. If a deadline is postponed, as with each heartbeat, the group gets
  * one early tick that does nothing. */
@@ -567,8 +573,9 @@ enum {
     RECORD_FACTOR = 8, /* a record takes about this many times its size in memory */
 };
 
-/* True if the memory limit lets the group grow by `bytes`. g == NULL: the group is new. */
-bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes);
+size_t group_size(const struct group *g);
+/* True if the step's user, or else the owner, may enlarge the group by `bytes`. g == NULL: the group is new. */
+bool group_may_grow(const struct step *s, const struct group *g, size_t bytes);
 /* What a list of topics costs in a step: 1 for each name, and 1 for each 128 bytes of names. */
 size_t topic_names_weight(const struct names *names);
 /* True if the group's lists_weight and subscriptions may grow by so much. cg == NULL: the group is new. */

@@ -1,5 +1,7 @@
 #include "base/check.h"
+#include "base/text.h"
 #include "broker/group/share/share_internal.h"
+#include "proto/bigend.h"
 
 /* All groups of one partition of __consumer_offsets. This file passes each request to its group, loads the
  * groups from the log, and finds the group whose deadline comes first. */
@@ -37,6 +39,19 @@ void group_respond_committed(struct step *s, struct step_request *r)
     list_add(&s->fx->responses_committed, &r->link);
 }
 
+struct slice group_next_owner(const struct step *s, struct slice id)
+{
+    const struct group *g = group_find(s->gs, id);
+
+    return owner_name(owner_after_write(g ? g->owner : NULL, s->user));
+}
+
+/* Every key begins with its type and the group's id. */
+static struct slice group_id_in_key(struct slice key)
+{
+    return key.len < 4 ? SLICE("") : slice_head(slice_of(key.p + 4, key.len - 4), get_be16(key.p + 2));
+}
+
 void group_record_add(struct step *s, int16_t type, const void *key, int value_version, const void *value)
 {
     /* Once the allowance is exceeded, skip offset records, which alone can be much larger than their request. Other records are never
@@ -44,6 +59,9 @@ void group_record_add(struct step *s, int16_t type, const void *key, int value_v
     if (type == OFFSET_COMMIT_RECORD && s->fx->records.n > 0 && allowance_exceeded(s->fx->allowance))
         return;
     step_add_record(s->fx, proto_record_find(SLICE(TOPIC), type), key, value_version, value, s->now.wall_ms);
+    if (value)
+        step_name_owner(s->fx,
+                        group_next_owner(s, group_id_in_key(s->fx->records.v[s->fx->records.n - 1].key)));
 }
 
 /* ---- Deleted topics ---- */
@@ -162,6 +180,34 @@ struct group *group_find(const struct groups *gs, struct slice id)
     return map_get(&gs->by_id, id);
 }
 
+/* What a group takes outside its two heaps. */
+static int64_t group_entry_bytes(const struct group *g)
+{
+    return (int64_t)(sizeof(*g) + g->id.len + 2 * ENTRY_BYTES);
+}
+
+static void release_owner(struct group *g)
+{
+    if (g->owner)
+        account_charge(g->owner, ACCOUNT_GROUPS, -group_entry_bytes(g));
+    account_unref(g->owner);
+}
+
+void group_set_owner(struct groups *gs, struct group *g, struct slice name)
+{
+    struct account *owner = owner_after_record(gs->config.accounts, g->owner, name);
+
+    if (owner == g->owner) {
+        account_unref(owner);
+        return;
+    }
+    account_charge(owner, ACCOUNT_GROUPS, group_entry_bytes(g));
+    account_charge_heap(owner, ACCOUNT_GROUPS, g->heap);
+    account_charge_heap(owner, ACCOUNT_GROUPS, g->offsets_heap);
+    release_owner(g);
+    g->owner = owner;
+}
+
 struct group *group_new(struct groups *gs, struct slice id, int64_t wall_ms)
 {
     struct group *g = heap_alloc(gs->heap, sizeof(*g));
@@ -169,6 +215,7 @@ struct group *group_new(struct groups *gs, struct slice id, int64_t wall_ms)
     g->heap = heap_part(gs->heap);
     g->offsets_heap = heap_part(gs->heap);
     g->id = heap_copy(gs->heap, id);
+    group_set_owner(gs, g, SLICE_NULL);
     classic_init(gs, g);
     g->classic.state_since_ms = wall_ms;
     map_init(&g->topics, g->offsets_heap, gs->seed);
@@ -198,6 +245,7 @@ void group_drop(struct groups *gs, struct group *g)
     map_remove(&gs->by_id, g->id);
     heap_drop(g->heap);
     heap_drop(g->offsets_heap);
+    release_owner(g);
     heap_free(gs->heap, g->id.p);
     heap_free(gs->heap, g);
 }
@@ -261,31 +309,37 @@ const struct group_type *group_type_of_record(int16_t record)
 /* producer_id: the record's transaction; -1: in none. decided: the record comes from a step and not from the
  * log. */
 static enum err apply_record(struct groups *gs, int64_t producer_id, struct slice key, struct slice value,
-                             bool decided)
+                             struct slice owner, bool decided)
 {
     const struct proto_record *row;
     const struct group_type *type;
+    struct group *g;
     enum err err = proto_record_type(SLICE(TOPIC), key, &row);
 
     arena_reset(&gs->scratch);
     if (err)
         return err == E_UNSUPPORTED_VERSION ? E_OK : err;
-    if (row->type == OFFSET_COMMIT_RECORD || row->type == LEGACY_OFFSET_COMMIT_RECORD)
-        return replay_offset(gs, producer_id, row, key, value);
     type = group_type_of_record(row->type);
-    if (!type || (decided && value.p && !type->membership))
+    if (row->type == OFFSET_COMMIT_RECORD || row->type == LEGACY_OFFSET_COMMIT_RECORD)
+        err = replay_offset(gs, producer_id, row, key, value);
+    else if (!type)
         return E_OK;
-    return type->replay(gs, row, key, value);
+    else if (!decided || !value.p || type->membership)
+        err = type->replay(gs, row, key, value);
+    if (!err && owner.p && (g = group_find(gs, group_id_in_key(key))))
+        group_set_owner(gs, g, owner);
+    return err;
 }
 
-enum err groups_replay(void *core, struct slice key, struct slice value)
+enum err groups_replay(void *core, struct slice key, struct slice value, struct slice owner)
 {
-    return apply_record(core, -1, key, value, false);
+    return apply_record(core, -1, key, value, owner, false);
 }
 
-enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key, struct slice value)
+enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key, struct slice value,
+                               struct slice owner)
 {
-    return apply_record(core, producer_id, key, value, false);
+    return apply_record(core, producer_id, key, value, owner, false);
 }
 
 void groups_loaded(void *core, struct step_time now, struct step_effects *fx)
@@ -313,7 +367,8 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
             gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
     }
     for (int32_t i = 0; i < fx->records.n; i++)
-        ASSERT(!apply_record(gs, fx->producer.id, fx->records.v[i].key, fx->records.v[i].value, true));
+        ASSERT(!apply_record(gs, fx->producer.id, fx->records.v[i].key, fx->records.v[i].value,
+                             owner_of_step_record(&fx->records.v[i]), true));
     for (const struct group_type *const *type = group_types; *type; type++)
         if ((*type)->appended)
             (*type)->appended(&s, err);
@@ -362,6 +417,8 @@ static void handle_join_group(struct step *s, struct step_request *r)
     }
     if (!g)
         g = group_new(s->gs, in->group_id, s->now.wall_ms);
+    if (!g->type->membership) /* it grows before it writes a record */
+        group_set_owner(s->gs, g, group_next_owner(s, g->id));
     g->type->join(s, g, r);
     if (creates) /* so that the next coordinator knows the group, too */
         classic_record_group(s, g, false);

@@ -9,7 +9,7 @@ enum { RECORDS_PER_MEMBER = 3 };
 
 /* Returns the memory that a group is charged for. Each record has the group id in its key, and one step builds the tombstones of all
  * members or offsets. So the id is charged once for each of them. */
-static size_t group_size(const struct group *g)
+size_t group_size(const struct group *g)
 {
     size_t offsets = heap_used(g->offsets_heap);
     size_t members = g->type->membership ? RECORDS_PER_MEMBER * (size_t)g->consumer->members.count : 0;
@@ -18,17 +18,38 @@ static size_t group_size(const struct group *g)
            g->id.len * (members + offsets / (sizeof(struct committed) + ENTRY_BYTES));
 }
 
-bool group_may_grow(const struct groups *gs, const struct group *g, size_t bytes)
+static struct growth_user paying_user(const struct step *s, const struct group *g)
 {
-    struct growth growth = {.bytes = bytes, .item_bytes = (g ? group_size(g) : 0) + bytes, .is_new = !g};
+    return account_growth_user(s->user ? s->user : g->owner, ACCOUNT_GROUPS);
+}
 
-    return growth_fits(growth, heap_used(gs->heap), gs->config.memory_max);
+bool group_may_grow(const struct step *s, const struct group *g, size_t bytes)
+{
+    struct growth growth = {.bytes = bytes,
+                            .item_bytes = (g ? group_size(g) : 0) + bytes,
+                            .is_new = !g,
+                            .user = paying_user(s, g)};
+
+    return growth_fits(growth, heap_used(s->gs->heap), s->gs->config.memory_max);
+}
+
+/* Rebalances and the offsets of transactions must go on when a user can't grow any more, but they take memory too. They may use half
+ * of the room that the user leaves to others. If loaded state has left no room, there is none to protect. */
+static bool may_overdraw(const struct step *s, size_t bytes)
+{
+    struct growth growth = {.bytes = bytes, .user = paying_user(s, NULL)};
+    const struct growth least = {.bytes = 1, .user.rank = USER_ORDINARY};
+    size_t used = heap_used(s->gs->heap), max = s->gs->config.memory_max;
+
+    growth.user.bytes /= 2;
+    return growth.user.rank != USER_ORDINARY || growth_fits(growth, used, max) ||
+           !growth_fits(least, used, max);
 }
 
 /* ---- Estimates from the request, before it is decided ---- */
 
-/* The first pending offset of a partition with a committed offset isn't charged, so that transactions can commit at the memory limit. */
-static size_t commit_growth(const struct group *g, const struct step_request *r)
+/* The first pending offset of a partition with a committed offset counts in *overdraft instead, so that transactions can commit at the memory limit. */
+static size_t commit_growth(const struct group *g, const struct step_request *r, size_t *overdraft)
 {
     const struct OffsetCommitRequest *in = r->in;
     size_t bytes = 0;
@@ -42,6 +63,8 @@ static size_t commit_growth(const struct group *g, const struct step_request *r)
             const struct committed *c = committed_find(g, t->name, t->partitions.v[j].partition_index);
             size_t metadata = t->partitions.v[j].committed_metadata.len;
 
+            if (c && r->producer && !c->pending)
+                *overdraft += sizeof(*c) + ENTRY_BYTES + metadata;
             if (c && !(r->producer && c->pending))
                 bytes += growth_between(c->metadata.len, metadata);
             else
@@ -65,6 +88,8 @@ static struct slice growing_group(const struct step_request *r)
         return ((const struct SyncGroupRequest *)r->in)->group_id;
     case API_OffsetCommit:
         return ((const struct OffsetCommitRequest *)r->in)->group_id;
+    case API_AlterShareGroupOffsets:
+        return ((const struct AlterShareGroupOffsetsRequest *)r->in)->group_id;
     case API_StreamsGroupHeartbeat:
         return streams->member_epoch < 0 ? SLICE_NULL : streams->group_id;
     case API_ShareGroupHeartbeat:
@@ -77,10 +102,10 @@ static struct slice growing_group(const struct step_request *r)
 }
 
 static enum err estimate_growth(const struct groups *gs, const struct group *g, const struct step_request *r,
-                                size_t *bytes)
+                                size_t *bytes, size_t *overdraft)
 {
     if (r->api == API_OffsetCommit) {
-        *bytes = commit_growth(g, r);
+        *bytes = commit_growth(g, r, overdraft);
         return E_OK;
     }
     if (!g || (r->api == API_JoinGroup && g->type != &classic_type && g->type->is_empty(g)))
@@ -88,15 +113,20 @@ static enum err estimate_growth(const struct groups *gs, const struct group *g, 
     return g->type->membership ? E_OK : g->type->admit(gs, g, r, bytes);
 }
 
-/* Returns false after refusing the request, if the group would grow too much. */
+/* Returns false after refusing the request, if the group would grow too much, or is new and has too long an id. */
 bool limits_admit(struct step *s, struct step_request *r)
 {
     struct slice id = growing_group(r);
     const struct group *g = id.p ? group_find(s->gs, id) : NULL;
-    size_t bytes = 0;
-    enum err err = estimate_growth(s->gs, g, r, &bytes);
+    size_t bytes = 0, overdraft = 0;
+    enum err err;
 
-    if (!err && !group_may_grow(s->gs, g, bytes)) {
+    if (!id.p)
+        return true;
+    s->user = r->user;
+    err = !g && id.len > s->gs->config.new_id_max_bytes ? E_INVALID_GROUP_ID
+                                                        : estimate_growth(s->gs, g, r, &bytes, &overdraft);
+    if (!err && !(group_may_grow(s, g, bytes) && may_overdraw(s, overdraft))) {
         s->fx->no_memory_for = id;
         err = E_COORDINATOR_NOT_AVAILABLE;
     }
@@ -163,9 +193,12 @@ void limits_review(struct step *s, struct step_request *r)
             has_member |= record_type == type->membership->member_record;
         }
     }
+    if (growth.bytes == 0)
+        return;
     if (has_member
-            ? group_may_grow(gs, group_find(gs, id), growth.bytes)
-            : growth_fits(growth, heap_used(gs->heap), gs->config.memory_max + gs->config.memory_max / 2))
+            ? group_may_grow(s, group_find(gs, id), growth.bytes)
+            : may_overdraw(s, growth.bytes) &&
+                  growth_fits(growth, heap_used(gs->heap), gs->config.memory_max + gs->config.memory_max / 2))
         return;
     s->fx->no_memory_for = id;
     groups_appended(gs, s->fx, E_COORDINATOR_NOT_AVAILABLE, s->now);

@@ -186,7 +186,7 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
     }
     converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     for (int32_t i = first; i < fx->records.n; i++)
-        ASSERT(!groups_replay(converted, fx->records.v[i].key, fx->records.v[i].value));
+        ASSERT(!groups_replay(converted, fx->records.v[i].key, fx->records.v[i].value, SLICE_NULL));
     cg = group_find(converted, g->id)->consumer;
     if (has_shared_partition(cg)) {
         group_refuse(r, E_GROUP_ID_NOT_FOUND);
@@ -248,6 +248,7 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
         return false;
     converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     to = group_new(converted, g->id, s->now.wall_ms);
+    group_set_owner(converted, to, group_next_owner(s, g->id));
     to->classic.state = GROUP_STABLE;
     to->classic.generation = group_next_epoch(cg->epoch);
     to->classic.protocol_type = heap_copy(to->heap, SLICE("consumer"));

@@ -215,7 +215,7 @@ static bool has_capacity(const struct step *s, struct slice group, const struct 
     const struct names *had = p ? &p->topics : &(const struct names){0};
     size_t lists = count_subscriber_lists(cg, regex);
 
-    if (group_may_grow(s->gs, group_find(s->gs, group),
+    if (group_may_grow(s, group_find(s->gs, group),
                        lists * growth_between(topic_names_size(had), topic_names_size(found))) &&
         limits_allow_topics(cg, lists * growth_between(topic_names_weight(had), topic_names_weight(found)),
                             subscribers_count(cg, regex) * growth_between((size_t)had->n, (size_t)found->n)))

@@ -93,7 +93,7 @@ static void call_coordinator(struct share_partition *sp, enum share_state_call_t
     if (type == SHARE_STATE_WRITE) {
         sp->write = in_flight_begin_write(&sp->in_flight);
         if (sp->phase == SHARE_TRUNCATING)
-            *vector_add(sp->all->heap, &sp->write) = share_batch_truncation(sp->in_flight.end);
+            *vector_add(sp->heap, &sp->write) = share_batch_truncation(sp->in_flight.end);
         sp->stored_start = sp->in_flight.start;
         c->only_to_weir = sp->phase == SHARE_TRUNCATING;
         c->start_offset = sp->stored_start;
@@ -144,8 +144,10 @@ static enum err load_state(struct share_partition *sp, const struct share_state_
     }
     sp->phase = stored_end > log_end(partition_log(p)) ? SHARE_TRUNCATING : SHARE_ACTIVE;
     in_flight_load(&sp->in_flight, c->start_offset, c->batches, c->batches_n, log_end(partition_log(p)));
-    return sp->in_flight.ranges.n <= FEW_RANGES || shares_may_grow(sp->all, sp->key.group->id) ? E_OK
-                                                                                               : E_NOMEM;
+    return sp->in_flight.ranges.n <= FEW_RANGES ||
+                   shares_may_grow(sp->all, sp->user, false, sp->key.group->id)
+               ? E_OK
+               : E_NOMEM;
 }
 
 static enum err apply_response(struct share_partition *sp, const struct share_state_call *c)
@@ -157,7 +159,7 @@ static enum err apply_response(struct share_partition *sp, const struct share_st
         return c->state_epoch == sp->state_epoch && c->start_offset == sp->stored_start
                    ? E_OK
                    : E_FENCED_STATE_EPOCH;
-    vector_drop(sp->all->heap, &sp->write);
+    vector_drop(sp->heap, &sp->write);
     in_flight_end_write(&sp->in_flight);
     if (c->type == SHARE_STATE_INITIALIZE)
         in_flight_write_again(&sp->in_flight);
@@ -221,8 +223,10 @@ static int64_t readable_end(const struct share_partition *sp, const struct parti
     if (sp->phase != SHARE_ACTIVE || partition_awaits_first_flush(p) ||
         (f->start < log_start(partition_log(p)) && partition_withholds_start(p)))
         return 0;
-    return f->end < end && f->ranges.n > FEW_RANGES && !shares_may_grow(sp->all, sp->key.group->id) ? f->end
-                                                                                                    : end;
+    return f->end < end && f->ranges.n > FEW_RANGES &&
+                   !shares_may_grow(sp->all, sp->user, false, sp->key.group->id)
+               ? f->end
+               : end;
 }
 
 static bool has_records(const struct share_partition *sp, const struct partition *p)
@@ -387,13 +391,17 @@ void share_partitions_release(struct shares *all, struct slice group_id, uint64_
 
 /* ---- beginning and end ---- */
 
-static struct share_partition *share_partition_new(struct shares *all, const struct share_partition_key *key)
+static struct share_partition *share_partition_new(struct shares *all, const struct share_partition_key *key,
+                                                   struct account *user)
 {
-    struct share_partition *sp = heap_alloc(all->heap, sizeof(*sp));
+    struct heap *heap = shares_heap_new(all, user);
+    struct share_partition *sp = heap_alloc(heap, sizeof(*sp));
 
     *sp = (struct share_partition){
         .key = *key,
         .all = all,
+        .user = user,
+        .heap = heap,
         .refs = 1,
         .leader_epoch = -1,
         .must_compare = true,
@@ -405,7 +413,7 @@ static struct share_partition *share_partition_new(struct shares *all, const str
                     .attempted = on_letters_attempted},
         .search = {.owner = all->owner, .deadline = INT64_MAX, .resume = on_search_resumed}};
     key->group->refs++;
-    in_flight_init(&sp->in_flight, all->heap, &key->group->settings.rules);
+    in_flight_init(&sp->in_flight, heap, &key->group->settings.rules);
     list_init(&sp->timer.link);
     list_init(&sp->queue);
     list_init(&sp->passed);
@@ -419,7 +427,7 @@ static struct share_partition *share_partition_new(struct shares *all, const str
 }
 
 struct share_partition *share_partition_open(struct shares *all, struct group_settings *g,
-                                             const struct partition_id *id)
+                                             const struct partition_id *id, struct account *user)
 {
     const struct share_partition_key key = {g, *id};
     struct share_partition *sp = map_get(&all->partitions, key_bytes(&key));
@@ -429,10 +437,10 @@ struct share_partition *share_partition_open(struct shares *all, struct group_se
         share_partition_unload(sp, E_NOT_LEADER_OR_FOLLOWER);
         sp = NULL;
     }
-    if (!sp && !shares_may_grow(all, g->id))
+    if (!sp && !shares_may_grow(all, user, false, g->id))
         return NULL;
     if (!sp)
-        sp = share_partition_new(all, &key);
+        sp = share_partition_new(all, &key, user);
     sp->refs++;
     sp->used_ms = shares_now_ms(all);
     sp->must_compare |= sp->used_ms - sp->round_ended_ms >= COMPARE_MS;
@@ -463,12 +471,15 @@ void share_partition_unload(struct share_partition *sp, enum err why)
 void share_partition_unref(struct share_partition *sp)
 {
     struct shares *all = sp->all;
+    struct account *user = sp->user;
+    struct heap *heap = sp->heap;
 
     if (--sp->refs > 0)
         return;
-    vector_drop(all->heap, &sp->write);
+    vector_drop(heap, &sp->write);
     in_flight_drop(&sp->in_flight);
     group_settings_close(all, sp->key.group);
-    heap_free(all->heap, sp);
+    heap_free(heap, sp);
+    shares_heap_drop(heap, user);
     shares_release(all);
 }

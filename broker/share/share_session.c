@@ -9,6 +9,8 @@ enum { FEW_SESSIONS = 32 };
 struct share_session {
     struct shares *home;
     struct slice key; /* see make_key() */
+    struct account *user;
+    struct heap *heap; /* charged to the user */
     atomic_int *user_sessions;
     size_t group_id_len;
     uint64_t holder;
@@ -40,7 +42,8 @@ static void release_records(struct msg *msg)
 {
     struct share_session *s = container_of(msg, struct share_session, release);
     const struct serving_loops *loops = s->home->owner->node->serving;
-    struct heap *heap = s->home->heap;
+    struct heap *heap = s->heap;
+    struct account *user = s->user;
     struct msg *ended = s->ended;
 
     if (s->partitions.n > 0)
@@ -53,6 +56,7 @@ static void release_records(struct msg *msg)
     vector_drop(heap, &s->partitions);
     heap_free(heap, s->key.p);
     heap_free(heap, s);
+    shares_heap_drop(heap, user);
     loop_return(ended);
 }
 
@@ -137,15 +141,15 @@ static const struct conn_binding *bind_connection(struct request *r)
 
 /* ---- using ---- */
 
-/* The last quarter of the sessions, and of their memory, is for users who have few. So one user can't lock the others out. */
+/* A user with few sessions may take any free one. One with many leaves a third of its number free, so it can't lock the others out. */
 static bool has_room(const struct share_session_call *c, int other_sessions)
 {
-    struct shares *all = c->home;
-    int64_t max = config_int(all->owner->config, C_group_share_max_share_sessions);
+    int64_t max = config_int(c->home->owner->config, C_group_share_max_share_sessions);
+    int own = atomic_load(c->user_sessions);
+    bool has_many = own >= FEW_SESSIONS;
 
-    if (atomic_load(c->user_sessions) < FEW_SESSIONS)
-        return other_sessions < max && shares_may_grow(all, c->group_id);
-    return other_sessions < max - max / 4 && shares_have_free(all, all->memory_max / 4, c->group_id);
+    return other_sessions + (has_many ? own / 3 : 0) < max &&
+           shares_may_grow(c->home, c->user, has_many, c->group_id);
 }
 
 static bool ids_contain(const struct partition_ids *ids, const struct partition_id *id)
@@ -186,7 +190,7 @@ static bool update_partitions(struct share_session *s, struct share_session_call
         return false;
     s->partitions.n = 0;
     for (int i = 0; i < c->partitions.n; i++)
-        *vector_add(c->home->heap, &s->partitions) = c->partitions.v[i].id;
+        *vector_add(s->heap, &s->partitions) = c->partitions.v[i].id;
     return true;
 }
 
@@ -195,16 +199,20 @@ static struct share_session *session_new(const struct share_session_call *c)
 {
     struct shares *all = c->home;
     struct share_session *s;
+    struct heap *heap;
 
     if (!has_room(c, atomic_fetch_add(&node_sessions(all)->total, 1))) {
         atomic_fetch_sub(&node_sessions(all)->total, 1);
         return NULL;
     }
-    s = heap_alloc(all->heap, sizeof(*s));
+    heap = shares_heap_new(all, c->user);
+    s = heap_alloc(heap, sizeof(*s));
+    s->heap = heap;
+    s->user = c->user;
     s->home = all;
     s->user_sessions = c->user_sessions;
     atomic_fetch_add(s->user_sessions, 1);
-    s->key = heap_copy(all->heap, c->key);
+    s->key = heap_copy(heap, c->key);
     s->group_id_len = c->group_id.len;
     /* No other session of this process has the same number. */
     s->holder = ++all->sessions_opened * (uint64_t)all->owner->node->serving->n + (uint64_t)all->owner->index;
@@ -263,6 +271,7 @@ void share_session_use(struct request *r, struct share_session_call *c, msg_fn d
 {
     const struct serving_loops *loops = r->net->node->serving;
 
+    c->user = request_account(r);
     c->key = make_key(r, c);
     c->home = loops->v[map_hash(0, c->key) % (uint64_t)loops->n]->shares;
     c->user_sessions = &node_sessions(c->home)->by_user[request_user_hash(r) % SESSION_USERS];

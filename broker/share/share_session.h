@@ -29,6 +29,7 @@ struct share_session_call {
 
     /* Results. E_SHARE_SESSION_NOT_FOUND, E_INVALID_SHARE_SESSION_EPOCH, E_SHARE_SESSION_LIMIT_REACHED */
     enum err err;
+    struct account *user; /* of the request */
     uint64_t holder;
     VECTOR(struct session_partition) partitions; /* sorted */
     struct arena arena;                          /* has them; the caller takes it over */

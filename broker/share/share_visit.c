@@ -11,7 +11,7 @@ void share_visit_begin(struct share_visit *v, struct serving_loop *owner, struct
 
 void share_ticket_take(struct share_visit *v, struct share_ticket *t, const struct partition_id *id)
 {
-    struct share_partition *sp = share_partition_open(v->all, v->group, id);
+    struct share_partition *sp = share_partition_open(v->all, v->group, id, v->user);
 
     if (!sp) { /* the fetch goes on waiting, so that its member doesn't ask again at once */
         t->fetch_err = t->fetches ? E_NOT_LEADER_OR_FOLLOWER : E_OK;

@@ -36,6 +36,7 @@ struct share_ticket {
 struct share_visit {
     /* Set by the caller, who zeroes the rest. */
     struct acquisition terms;        /* the same for all its tickets */
+    struct account *user;            /* of the member */
     const atomic_bool *is_abandoned; /* no response will reach the member */
 
     /* private */

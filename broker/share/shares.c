@@ -36,20 +36,31 @@ void group_settings_close(struct shares *all, struct group_settings *g)
 
 /* ---- memory and numbers ---- */
 
-bool shares_have_free(struct shares *all, size_t bytes, struct slice group_id)
+struct heap *shares_heap_new(struct shares *all, struct account *user)
+{
+    struct heap *heap = heap_part(all->owner->node->heap);
+
+    account_charge_heap(account_ref(user), ACCOUNT_SHARE_FETCHES, heap);
+    return heap;
+}
+
+void shares_heap_drop(struct heap *heap, struct account *user)
+{
+    heap_drop(heap);
+    account_unref(user);
+}
+
+bool shares_may_grow(struct shares *all, const struct account *user, bool is_new, struct slice group_id)
 {
     struct node *node = all->owner->node;
+    struct growth growth = {
+        .bytes = 1, .is_new = is_new, .user = account_growth_user(user, ACCOUNT_SHARE_FETCHES)};
 
-    if (heap_used(all->heap) + bytes < all->memory_max)
+    if (growth_fits(growth, accounts_used(node->accounts, ACCOUNT_SHARE_FETCHES), all->memory_max))
         return true;
     state_memory_report_refusal(&node->state_memory, node->io, all->owner->loop, STATE_SHARE_FETCHES,
                                 group_id);
     return false;
-}
-
-bool shares_may_grow(struct shares *all, struct slice group_id)
-{
-    return shares_have_free(all, 0, group_id);
 }
 
 bool shares_next_numbers(const struct shares *all, uint32_t *at, struct share_numbers *out)
@@ -81,8 +92,9 @@ struct shares *shares_new(struct serving_loop *owner)
 
     io_random(node->io, &seed, sizeof(seed));
     all->owner = owner;
-    all->heap = heap_part(node->heap);
-    all->memory_max = state_memory_max(node->io, STATE_SHARE_FETCHES) / (size_t)node->serving->n;
+    all->common = account_open(node->accounts, SLICE_NULL);
+    all->heap = shares_heap_new(all, all->common);
+    all->memory_max = state_memory_max(node->io, STATE_SHARE_FETCHES);
     all->n_holds = 1;
     all->dead_letters = dead_letters_new(owner);
     map_init(&all->groups, all->heap, seed);
@@ -117,6 +129,7 @@ void shares_drop(struct shares *all)
     map_drop(&all->groups);
     map_drop(&all->partitions);
     map_drop(&all->sessions);
-    heap_drop(all->heap);
+    shares_heap_drop(all->heap, all->common);
+    account_unref(all->common);
     heap_free(all->owner->node->heap, all);
 }

@@ -1,5 +1,6 @@
 /* Declarations shared by the files of share/. */
 #pragma once
+#include "base/account.h"
 #include "base/call.h"
 #include "base/check.h"
 #include "broker/coordinator/share_state_calls.h"
@@ -19,8 +20,9 @@ struct session_counts {
 
 struct shares {
     struct serving_loop *owner;
-    struct heap *heap; /* counts against STATE_SHARE_FETCHES */
-    size_t memory_max;
+    struct heap *heap; /* for what no user pays for */
+    struct account *common;
+    size_t memory_max;     /* of all loops together */
     struct map groups;     /* group id → struct group_settings */
     struct map partitions; /* struct share_partition.key */
     struct map sessions;   /* share_session.c */
@@ -54,7 +56,9 @@ struct share_partition {
         struct partition_id id;
     } key;
     struct shares *all;
-    int refs; /* the map, each ticket, the watch and the job */
+    struct account *user; /* whose fetch has loaded it */
+    struct heap *heap;    /* charged to that user */
+    int refs;             /* the map, each ticket, the watch and the job */
     enum share_phase phase;
     enum err err;         /* why it was unloaded */
     int32_t leader_epoch; /* -1: not known yet */
@@ -93,8 +97,11 @@ static inline int64_t shares_now_ms(const struct shares *all)
 /* shares.c */
 void shares_hold(struct shares *all);
 void shares_release(struct shares *all);
-bool shares_have_free(struct shares *all, size_t bytes, struct slice group_id); /* reports a refusal */
-bool shares_may_grow(struct shares *all, struct slice group_id); /* the same, for any free memory */
+/* A heap whose blocks are charged to `user`. It holds a reference to the account. */
+struct heap *shares_heap_new(struct shares *all, struct account *user);
+void shares_heap_drop(struct heap *heap, struct account *user);
+/* Reports a refusal. is_new: as in base/growth.h. */
+bool shares_may_grow(struct shares *all, const struct account *user, bool is_new, struct slice group_id);
 struct group_settings *group_settings_open(struct shares *all, struct slice group_id);
 void group_settings_refresh(struct shares *all, struct group_settings *g);
 void group_settings_close(struct shares *all, struct group_settings *g);
@@ -102,7 +109,7 @@ void group_settings_close(struct shares *all, struct group_settings *g);
 /* share_partition.c */
 /* Returns a reference, or NULL if there is no memory for another share partition. */
 struct share_partition *share_partition_open(struct shares *all, struct group_settings *g,
-                                             const struct partition_id *id);
+                                             const struct partition_id *id, struct account *user);
 void share_partition_unref(struct share_partition *sp);
 void share_partition_unload(struct share_partition *sp, enum err why); /* drops the map's reference */
 /* Starts whatever is due after an event. It may unload the share partition. */

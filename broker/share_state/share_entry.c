@@ -19,6 +19,7 @@ static const struct entry_field {
     size_t offset;
 } entry_fields[] = {
     {"groupId", offsetof(struct share_entry, group_id)},
+    {"owner", offsetof(struct share_entry, owner)},
     {"topicId", offsetof(struct share_entry, topic_id)},
     {"partition", offsetof(struct share_entry, partition)},
     {"stateEpoch", offsetof(struct share_entry, state_epoch)},

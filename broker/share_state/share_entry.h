@@ -10,6 +10,7 @@
 
 struct share_entry {
     struct slice group_id;
+    struct slice owner; /* of the group (step/owner.h); null: unknown */
     struct uuid topic_id;
     int32_t partition;
     int32_t state_epoch; /* the group coordinator raises it when it resets the state */

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/growth.h"
 #include "base/map.h"
+#include "broker/step/owner.h"
 #include "proto_gen.h"
 
 enum share_record_type { SHARE_SNAPSHOT, SHARE_UPDATE };
@@ -16,9 +17,10 @@ static const int64_t NEVER = INT64_MAX;
 
 struct stored_state {
     struct share_entry entry;
-    int64_t updates;    /* since its last snapshot */
-    int64_t checkpoint; /* share_states.checkpoint_begin at its last snapshot */
-    uint8_t key[];      /* the group id, the topic id and the partition */
+    struct account *owner; /* has the bytes of entry.owner */
+    int64_t updates;       /* since its last snapshot */
+    int64_t checkpoint;    /* share_states.checkpoint_begin at its last snapshot */
+    uint8_t key[];         /* the group id, the topic id and the partition */
 };
 
 struct share_states {
@@ -53,8 +55,16 @@ static size_t state_bytes(const struct share_entry *e)
            (size_t)e->batches.n * sizeof(*e->batches.v);
 }
 
+static void release_owner(struct stored_state *s)
+{
+    if (s->owner)
+        account_charge(s->owner, ACCOUNT_GROUPS, -(int64_t)state_bytes(&s->entry));
+    account_unref(s->owner);
+}
+
 static void state_free(struct share_states *ss, struct stored_state *s)
 {
+    release_owner(s);
     heap_free(ss->heap, s->entry.batches.v);
     heap_free(ss->heap, s);
 }
@@ -132,16 +142,19 @@ static void add_snapshot(struct step_effects *fx, struct share_entry e, struct s
     e.snapshot_epoch = e.snapshot_epoch < INT32_MAX ? e.snapshot_epoch + 1 : 0;
     e.write_timestamp = now.wall_ms;
     add_record(fx, SHARE_SNAPSHOT, &e, &e, now);
+    step_name_owner(fx, e.owner);
 }
 
 /* Corrects values that this coordinator never writes, because a stored record may contain anything. */
 static void apply_value(struct share_states *ss, struct stored_state *s, const struct proto_record *row,
-                        const union record_value *value)
+                        const union record_value *value, struct slice owner)
 {
     const struct share_entry old = s->entry;
     struct share_entry *e = &s->entry;
     struct share_batches merged = {0};
+    struct account *next_owner = owner_after_record(ss->config.accounts, s->owner, owner);
 
+    release_owner(s);
     share_entry_read(e, row->value, value);
     if (e->leader_epoch < old.leader_epoch)
         e->leader_epoch = old.leader_epoch;
@@ -160,10 +173,13 @@ static void apply_value(struct share_states *ss, struct stored_state *s, const s
         e->batches.v =
             (void *)heap_copy(ss->heap, slice_of(merged.v, (size_t)e->batches.n * sizeof(*merged.v))).p;
     heap_free(ss->heap, old.batches.v);
+    s->owner = next_owner;
+    e->owner = account_user(s->owner);
+    account_charge(s->owner, ACCOUNT_GROUPS, (int64_t)state_bytes(e));
 }
 
 static void apply_record(struct share_states *ss, const struct proto_record *row, const union record_key *k,
-                         const union record_value *value)
+                         const union record_value *value, struct slice owner)
 {
     struct share_entry e = {.leader_epoch = NO_LEADER};
     struct stored_state *s;
@@ -181,12 +197,12 @@ static void apply_record(struct share_states *ss, const struct proto_record *row
     if (!s)
         return; /* its snapshot was pruned, so a later record replaces this one */
     if (value)
-        apply_value(ss, s, row, value);
+        apply_value(ss, s, row, value, owner);
     else
         state_free(ss, map_remove(&ss->by_key, key));
 }
 
-enum err share_states_replay(void *core, struct slice key, struct slice value)
+enum err share_states_replay(void *core, struct slice key, struct slice value, struct slice owner)
 {
     struct share_states *ss = core;
     const struct proto_record *row;
@@ -200,7 +216,7 @@ enum err share_states_replay(void *core, struct slice key, struct slice value)
     if (!err && value.p)
         err = proto_record_value_read(row, value, &ss->scratch, &v);
     if (!err)
-        apply_record(ss, row, &k, value.p ? &v : NULL);
+        apply_record(ss, row, &k, value.p ? &v : NULL, owner);
     arena_drop(&ss->scratch);
     return err;
 }
@@ -222,7 +238,8 @@ void share_states_appended(void *core, struct step_effects *fx, enum err err, st
     if (err)
         step_fail(fx, share_states_refuse, err);
     for (int i = 0; i < fx->records.n; i++)
-        ASSERT(!share_states_replay(ss, fx->records.v[i].key, fx->records.v[i].value));
+        ASSERT(!share_states_replay(ss, fx->records.v[i].key, fx->records.v[i].value,
+                                    owner_of_step_record(&fx->records.v[i])));
 }
 
 /* ---- requests ---- */
@@ -238,11 +255,15 @@ struct decision {
 
 static bool memory_allows(const struct decision *d, const struct share_entry *next)
 {
+    struct account *owner =
+        owner_after_record(d->ss->config.accounts, d->stored ? d->stored->owner : NULL, next->owner);
     struct growth g = {.bytes =
                            growth_between(d->stored ? state_bytes(&d->stored->entry) : 0, state_bytes(next)),
                        .item_bytes = state_bytes(next),
-                       .is_new = !d->stored};
+                       .is_new = !d->stored,
+                       .user = account_growth_user(owner, ACCOUNT_GROUPS)};
 
+    account_unref(owner);
     if (next->batches.n <= SHARE_BATCHES_MAX &&
         growth_fits(g, heap_used(d->ss->heap), d->ss->config.memory_max))
         return true;
@@ -278,13 +299,27 @@ static bool may_be_reset_by_kafka(const struct decision *d)
     return false;
 }
 
+/* A group that has members regularly initializes its states with epoch 0, in case one was lost. So they learn of a new owner. */
+static void follow_group_owner(const struct decision *d, struct slice owner)
+{
+    struct share_entry next = d->stored->entry;
+
+    next.owner = owner;
+    if (!slice_eq(owner, d->stored->entry.owner))
+        add_snapshot(d->fx, next, d->now);
+}
+
 static enum err initialize_state(const struct decision *d)
 {
     const struct share_entry *old = d->stored ? &d->stored->entry : NULL;
     struct share_entry next = *d->in;
 
-    if (old && next.state_epoch < old->state_epoch)
+    if (old && !next.owner.p)
+        next.owner = old->owner;
+    if (old && next.state_epoch < old->state_epoch) {
+        follow_group_owner(d, next.owner);
         return E_FENCED_STATE_EPOCH;
+    }
     if (old && next.state_epoch == old->state_epoch && !may_be_reset_by_kafka(d))
         return store_change(d, *old); /* a retry, which must not undo what a leader has written since */
     if (!memory_allows(d, &next))

@@ -28,6 +28,7 @@ enum { SHARE_PRUNE_INTERVAL_MS = 60000 };
 struct share_states_config {
     int32_t updates_per_snapshot; /* share.coordinator.snapshot.update.records.per.snapshot */
     size_t memory_max;            /* for the heap of share_states_new(), as base/growth.h says; 0: no limit */
+    struct accounts *accounts;    /* of the owners (step/owner.h) */
 };
 
 enum share_states_task {
@@ -41,7 +42,7 @@ void share_states_close(void *core, enum err err, struct step_effects *fx);
 /* Must be called before the first step. The image is lent until the next one. The state of deleted topics is removed in later ticks. */
 void share_states_adopt_image(struct share_states *ss, const struct image *image, bool topics_deleted);
 
-enum err share_states_replay(void *core, struct slice key, struct slice value);
+enum err share_states_replay(void *core, struct slice key, struct slice value, struct slice owner);
 void share_states_loaded(void *core, struct step_time now, struct step_effects *fx);
 void share_states_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
 void share_states_refuse(struct step_request *r, enum err err);

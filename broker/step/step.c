@@ -2,8 +2,7 @@
 #include "base/check.h"
 #include "proto/stored_record.h"
 
-/* A step copies, compresses, writes and applies each record, so a record is charged at several times its size. */
-enum { RECORD_COST = 8 };
+enum { LISTED_PER_STEP = 128, LIST_GROWTH = 16 };
 
 void step_effects_init(struct step_effects *fx, struct heap *heap)
 {
@@ -42,7 +41,7 @@ void step_add_record(struct step_effects *fx, const struct proto_record *row, co
 
     *r = stored_record(row, key, value_version, value, &fx->arena, &fx->scratch);
     r->timestamp = wall_ms;
-    allowance_count(fx->allowance, RECORD_COST * (r->key.len + r->value.len));
+    allowance_count(fx->allowance, STEP_RECORD_COST * (r->key.len + r->value.len));
 }
 
 void step_fail(struct step_effects *fx, void (*refuse)(struct step_request *r, enum err err), enum err err)
@@ -51,4 +50,37 @@ void step_fail(struct step_effects *fx, void (*refuse)(struct step_request *r, e
         refuse(container_of(it, struct step_request, link), err);
     list_take(&fx->responses, &fx->responses_committed);
     fx->records.n = 0;
+}
+
+void *step_list_next(struct step_request *r, const struct map *items)
+{
+    struct step_listing *l = &r->listing;
+
+    if (l->visited == 0)
+        l->seed = items->seed;
+    l->is_stale = l->seed != items->seed;
+    if (l->is_stale || allowance_exceeded(r->arena->allowance))
+        return NULL;
+    l->continues = ++l->visited % LISTED_PER_STEP == 0;
+    return l->continues ? NULL : map_next(items, &l->at);
+}
+
+/* An arena keeps what an array outgrows. So the array grows in few steps, and not far beyond the number of items. */
+void *step_list_reserve(struct step_request *r, const struct map *items, void *v, int32_t n, size_t size)
+{
+    size_t had = (size_t)n, most = items->count > had ? items->count : had;
+
+    if (had < r->listing.capacity)
+        return v;
+    r->listing.capacity = (had * LIST_GROWTH < most ? had * LIST_GROWTH : most + had / 8) + LIST_GROWTH;
+    void *grown = arena_alloc(r->arena, r->listing.capacity * size);
+    return had > 0 ? memcpy(grown, v, had * size) : grown;
+}
+
+void step_list_respond(struct step_effects *fx, struct step_request *r,
+                       void (*refuse)(struct step_request *r, enum err err))
+{
+    if (r->listing.is_stale)
+        refuse(r, E_COORDINATOR_LOAD_IN_PROGRESS);
+    list_add(r->listing.continues ? &fx->responses : &fx->responses_committed, &r->link);
 }

@@ -14,9 +14,17 @@
 #pragma once
 #include "base/err.h"
 #include "base/list.h"
+#include "base/map.h"
 #include "base/vector.h"
 #include "proto/batch.h"
 #include "proto/uuid.h"
+
+struct account;
+struct accounts;
+struct step_request;
+
+/* A step copies, compresses, writes and applies each record, so a record is charged at several times its size. */
+enum { STEP_RECORD_COST = 8 };
 
 /* Deadlines use `ms`, which is monotonic. Timestamps in records, and ages, use `wall_ms`. */
 struct step_time {
@@ -30,6 +38,17 @@ struct step_producer {
     int16_t epoch;
 };
 
+/* A request that lists groups or transactional ids takes several steps, and copies only what its client may see. */
+struct step_listing {
+    bool (*may_see)(const struct step_request *r, struct slice id); /* NULL: all */
+    bool continues; /* set instead of a response: clear it, and pass the request to the core again */
+    /* private */
+    bool is_stale; /* the partition was loaded again meanwhile */
+    uint64_t seed; /* of the map that `at` belongs to */
+    uint32_t at, visited;
+    size_t capacity; /* of the response's array */
+};
+
 /* A request, or the part of one that concerns one partition. The core's header says what `in` and `out` are for each API. */
 struct step_request {
     struct list link; /* used by the core while the request waits; then in a list of the effects */
@@ -39,8 +58,10 @@ struct step_request {
     void *out;           /* with defaults; the core fills it in */
     struct arena *arena; /* for what `out` points to */
     int64_t deadline_ms; /* used by the core while the request waits */
+    struct step_listing listing;
 
     /* Inputs that a pure core can't obtain itself. A handler sets the fields that its API needs. */
+    struct account *user;                 /* of the client (owner.h) */
     struct slice client_id;               /* null is "" */
     struct slice client_host;             /* as Kafka writes it: "/127.0.0.1" */
     int64_t connected_ns;                 /* when its connection arrived, on the clock of step_time.ms */
@@ -78,3 +99,10 @@ void step_add_record(struct step_effects *fx, const struct proto_record *row, co
                      int value_version, const void *value, int64_t wall_ms);
 /* For a step whose append failed: drops its records, and refuses the requests that depend on them. */
 void step_fail(struct step_effects *fx, void (*refuse)(struct step_request *r, enum err err), enum err err);
+
+/* One step of a listing: take items until there is none, and then respond. */
+void *step_list_next(struct step_request *r, const struct map *items);
+/* Returns the response's array `v` of n elements, or a copy of it, with room for one more. */
+void *step_list_reserve(struct step_request *r, const struct map *items, void *v, int32_t n, size_t size);
+void step_list_respond(struct step_effects *fx, struct step_request *r,
+                       void (*refuse)(struct step_request *r, enum err err));

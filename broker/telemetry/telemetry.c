@@ -1,4 +1,5 @@
 #include "broker/telemetry/telemetry.h"
+#include "base/account.h"
 #include "base/deadlines.h"
 #include "base/text.h"
 #include "broker/metrics/prometheus.h"
@@ -59,9 +60,7 @@ struct telemetry {
 
 static struct user *find_or_add_user(struct telemetry *t, const struct client_identity *id)
 {
-    const uint64_t hash = slice_is(id->user, "ANONYMOUS")
-                              ? map_hash(~t->seed, slice_of(id->source.ip, sizeof(id->source.ip)))
-                              : map_hash(t->seed, id->user);
+    const uint64_t hash = map_hash(t->seed, user_or_address(id->user, id->source.ip));
     struct user *u = map_get(&t->users, slice_of(&hash, sizeof(hash)));
 
     if (u)

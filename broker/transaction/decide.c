@@ -238,7 +238,9 @@ static void add_partitions(struct step *s, struct step_request *r, const struct 
 
     if (transaction_add(&s->fx->arena, &v, in->topics.v, in->topics.n) || is_new) {
         size_t size = transaction_partitions_size(&v);
-        struct growth growth = {.bytes = size - transaction_partitions_size(&t->state), .item_bytes = size};
+        struct growth growth = {.bytes = size - transaction_partitions_size(&t->state),
+                                .item_bytes = size,
+                                .user = account_growth_user(t->owner, ACCOUNT_TRANSACTIONS)};
 
         if (!admit_growth(s, r, in->transactional_id, growth))
             return;
@@ -380,9 +382,13 @@ void transaction_init_producer(struct step *s, struct step_request *r)
 
     if (err) {
         transaction_respond_now(s, r, err);
+    } else if (!t && in->transactional_id.len > s->ts->config.new_id_max_bytes) {
+        transaction_respond_now(s, r, E_INVALID_REQUEST);
     } else if (!t) {
         if (!admit_growth(s, r, in->transactional_id,
-                          (struct growth){.bytes = sizeof(*t) + in->transactional_id.len, .is_new = true}))
+                          (struct growth){.bytes = sizeof(*t) + in->transactional_id.len,
+                                          .is_new = true,
+                                          .user = account_growth_user(r->user, ACCOUNT_TRANSACTIONS)}))
             return;
         proto_defaults(&TransactionLogValue_type, &v);
         v.producer_id = take_producer_id(s, r);

@@ -96,20 +96,21 @@ void transactions_list(struct step *s, struct step_request *r)
     const struct ListTransactionsRequest *in = r->in;
     struct ListTransactionsResponse *out = r->out;
     uint32_t states = requested_states(in);
-    struct slice *ids = arena_alloc(&s->fx->arena, s->ts->by_id.count * sizeof(ids[0]));
-    int32_t n = 0;
 
-    map_each (struct transaction, t, &s->ts->by_id)
-        if (matches_filters(in, &t->state, states, s->now.wall_ms))
-            ids[n++] = t->id;
-    PROTO_ARRAY_NEW(r->arena, ListTransactionsResponse_TransactionState, out->transaction_states, n);
-    for (int32_t i = 0; i < n; i++) {
-        const struct transaction *t = transaction_find(s->ts, ids[i]);
-        out->transaction_states.v[i].transactional_id = arena_copy(r->arena, t->id);
-        out->transaction_states.v[i].producer_id = t->state.producer_id;
-        out->transaction_states.v[i].transaction_state = SLICE(names[t->state.transaction_status]);
+    for (const struct transaction *t; (t = step_list_next(r, &s->ts->by_id));) {
+        if (!matches_filters(in, &t->state, states, s->now.wall_ms) ||
+            (r->listing.may_see && !r->listing.may_see(r, t->id)))
+            continue;
+        out->transaction_states.v =
+            step_list_reserve(r, &s->ts->by_id, out->transaction_states.v, out->transaction_states.n,
+                              sizeof(*out->transaction_states.v));
+        out->transaction_states.v[out->transaction_states.n++] =
+            (struct ListTransactionsResponse_TransactionState){
+                .transactional_id = arena_copy(r->arena, t->id),
+                .producer_id = t->state.producer_id,
+                .transaction_state = SLICE(names[t->state.transaction_status])};
     }
-    transaction_respond(s, r, E_OK);
+    step_list_respond(s->fx, r, transaction_refuse);
 }
 
 /* ---- DescribeTransactions ---- */

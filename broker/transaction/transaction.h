@@ -25,12 +25,14 @@ struct ListTransactionsResponse;
 struct transactions;
 
 struct transaction_config {
-    int32_t max_timeout_ms; /* transaction.max.timeout.ms */
-    int64_t expiration_ms;  /* transactional.id.expiration.ms */
-    int32_t wait_ms;        /* add.partitions.to.txn.retry.backoff.max.ms */
-    int16_t version;        /* transaction.version, as finalized */
-    bool two_phase_commit;  /* transaction.two.phase.commit.enable */
-    size_t memory_max;      /* for the heap of transactions_new(), as base/growth.h says; 0: no limit */
+    int32_t max_timeout_ms;    /* transaction.max.timeout.ms */
+    int64_t expiration_ms;     /* transactional.id.expiration.ms */
+    int32_t wait_ms;           /* add.partitions.to.txn.retry.backoff.max.ms */
+    int16_t version;           /* transaction.version, as finalized */
+    bool two_phase_commit;     /* transaction.two.phase.commit.enable */
+    size_t new_id_max_bytes;   /* max.new.id.bytes */
+    struct accounts *accounts; /* of the owners (step/owner.h) */
+    size_t memory_max;         /* for the heap of transactions_new(), as base/growth.h says; 0: no limit */
 };
 
 /* `in` and `out` of a struct step_request are the generated structs of its `api`:
@@ -65,6 +67,7 @@ struct transaction_topic {
 };
 struct transaction_end {
     struct slice transactional_id;
+    struct slice owner; /* the user who pays for the id; null: unknown */
     int64_t producer_id;
     int16_t epoch;   /* of the markers */
     int16_t version; /* of WriteTxnMarkers' field TransactionVersion */
@@ -84,7 +87,7 @@ void transactions_close(void *core, enum err err, struct step_effects *fx);
 /* To load the partition, replay each record in order, then call transactions_loaded(). It puts the transactions that the previous
  * coordinator had prepared into fx->tasks. A null value is a tombstone. A record that can't be read returns an error and changes
  * nothing; loading may continue. */
-enum err transactions_replay(void *core, struct slice key, struct slice value);
+enum err transactions_replay(void *core, struct slice key, struct slice value, struct slice owner);
 void transactions_loaded(void *core, struct step_time now, struct step_effects *fx);
 
 void transactions_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);

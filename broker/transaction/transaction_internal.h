@@ -6,6 +6,7 @@
 #pragma once
 #include "base/deadlines.h"
 #include "base/map.h"
+#include "broker/step/owner.h"
 #include "broker/transaction/transaction.h"
 #include "proto_gen.h"
 
@@ -48,6 +49,7 @@ enum {
  *   transaction_partitions  topics are sorted, and so are their partitions */
 struct transaction {
     struct slice id;
+    struct account *owner; /* pays for it: step/owner.h */
     struct TransactionLogValue state;
     /* Requests that wait for the transaction to end, in the order of their deadlines (struct step_request.link). */
     struct list waiting;
@@ -69,11 +71,14 @@ struct step {
     struct transactions *ts;
     struct step_time now;
     struct step_effects *fx;
+    /* Of an InitProducerId or EndTxn; else NULL. Partitions are mostly added by brokers, so that changes no owner. */
+    struct account *user;
 };
 
 /* ---- transactions.c ---- */
 
 struct transaction *transaction_find(const struct transactions *ts, struct slice id);
+size_t transaction_size(const struct transaction *t); /* what its owner is charged */
 /* Adds a record with the id's new state to the step. v == NULL: deletes the id. */
 void transaction_add_record(struct step *s, struct slice id, const struct TransactionLogValue *v);
 /* Responds when all in-sync replicas have everything that the response depends on. E_OK: `out` is

@@ -42,8 +42,10 @@ void transaction_respond_now(struct step *s, struct step_request *r, enum err er
 void transaction_add_record(struct step *s, struct slice id, const struct TransactionLogValue *v)
 {
     const struct TransactionLogKey key = {.transactional_id = id};
+    const struct transaction *t = transaction_find(s->ts, id);
 
     step_add_record(s->fx, state_record_type(), &key, 1, v, s->now.wall_ms);
+    step_name_owner(s->fx, owner_name(owner_after_write(t ? t->owner : NULL, s->user)));
 }
 
 static void add_marker_task(struct step_effects *fx, const struct transaction *t)
@@ -61,6 +63,7 @@ static void add_marker_task(struct step_effects *fx, const struct transaction *t
         topics[i].n = from->partition_ids.n;
     }
     *end = (struct transaction_end){.transactional_id = arena_copy(&fx->arena, t->id),
+                                    .owner = arena_copy(&fx->arena, owner_name(t->owner)),
                                     .producer_id = state.producer_id,
                                     .epoch = state.producer_epoch,
                                     .version = state.client_transaction_version,
@@ -95,11 +98,24 @@ struct transaction *transaction_find(const struct transactions *ts, struct slice
     return map_get(&ts->by_id, id);
 }
 
+size_t transaction_size(const struct transaction *t)
+{
+    return sizeof(*t) + 2 * sizeof(struct map_row) + t->id.len + transaction_partitions_size(&t->state);
+}
+
+static void release_owner(struct transaction *t)
+{
+    if (t->owner)
+        account_charge(t->owner, ACCOUNT_TRANSACTIONS, -(int64_t)transaction_size(t));
+    account_unref(t->owner);
+}
+
 static void transaction_free(struct transactions *ts, struct transaction *t)
 {
     ASSERT(list_empty(&t->waiting));
     deadline_set(&ts->deadlines, &t->due, NEVER);
     map_remove(&ts->by_id, t->id);
+    release_owner(t);
     heap_free(ts->heap, t->state.transaction_partitions.v);
     heap_free(ts->heap, t);
 }
@@ -222,13 +238,14 @@ static void normalize_stored_state(struct TransactionLogValue *v)
 /* Applies a record. No other function changes stored state. *out is the record's transactional id, or NULL if
  * the record deletes it. */
 static enum err apply_record(struct transactions *ts, struct slice key, struct slice value,
-                             struct transaction **out, struct TransactionLogValue *was)
+                             struct slice owner, struct transaction **out, struct TransactionLogValue *was)
 {
     const struct proto_record *row;
     enum err err = proto_record_type(SLICE("__transaction_state"), key, &row);
     struct TransactionLogKey k;
     struct TransactionLogValue v;
     struct transaction *t;
+    struct account *next_owner;
 
     arena_reset(&ts->scratch);
     *out = NULL;
@@ -254,23 +271,27 @@ static enum err apply_record(struct transactions *ts, struct slice key, struct s
         list_init(&t->waiting);
         (void)map_put(&ts->by_id, t->id, t);
     }
+    next_owner = owner_after_record(ts->config.accounts, t->owner, owner);
+    release_owner(t);
     *was = t->state;
     heap_free(ts->heap, t->state.transaction_partitions.v);
     t->state = v;
     normalize_stored_state(&t->state);
     (void)transaction_copy_partitions(ts->heap, &t->state);
+    t->owner = next_owner;
+    account_charge(t->owner, ACCOUNT_TRANSACTIONS, (int64_t)transaction_size(t));
     t->marked = false;
     *out = t;
     return E_OK;
 }
 
-enum err transactions_replay(void *core, struct slice key, struct slice value)
+enum err transactions_replay(void *core, struct slice key, struct slice value, struct slice owner)
 {
     struct transactions *ts = core;
     struct TransactionLogValue was;
     struct transaction *t;
 
-    return apply_record(ts, key, value, &t, &was);
+    return apply_record(ts, key, value, owner, &t, &was);
 }
 
 void transactions_loaded(void *core, struct step_time now, struct step_effects *fx)
@@ -328,7 +349,8 @@ void transactions_appended(void *core, struct step_effects *fx, enum err err, st
     for (int32_t i = 0; i < fx->records.n; i++) {
         struct TransactionLogValue was;
         struct transaction *t;
-        ASSERT(!apply_record(ts, fx->records.v[i].key, fx->records.v[i].value, &t, &was));
+        ASSERT(!apply_record(ts, fx->records.v[i].key, fx->records.v[i].value,
+                             owner_of_step_record(&fx->records.v[i]), &t, &was));
         if (!t)
             continue;
         if (is_ending(t->state.transaction_status))
@@ -349,12 +371,14 @@ void transactions_request(void *core, struct step_request *r, struct step_time n
 
     switch (r->api) {
     case API_InitProducerId:
+        s.user = r->user;
         transaction_init_producer(&s, r);
         break;
     case API_AddPartitionsToTxn:
         transaction_add_partitions(&s, r);
         break;
     case API_EndTxn:
+        s.user = r->user;
         transaction_end(&s, r);
         break;
     case API_ListTransactions:

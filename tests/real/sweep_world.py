@@ -46,6 +46,7 @@ transaction.state.log.min.isr=1
 share.coordinator.state.topic.replication.factor={n}
 share.coordinator.state.topic.min.isr=1
 transaction.max.timeout.ms={hour}
+max.new.id.bytes=32767
 group.initial.rebalance.delay.ms=0
 group.max.session.timeout.ms={hour}
 group.consumer.max.session.timeout.ms={hour}

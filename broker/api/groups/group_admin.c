@@ -174,7 +174,6 @@ static void respond_list_groups(struct request *r)
 {
     struct ListGroupsResponse *out = r->out;
     const struct coordinator_calls *calls = r->state;
-    bool all = may(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME);
     int32_t n = 0;
 
     coordinator_calls_each(call, calls) n += ((const struct ListGroupsResponse *)call->request.out)->groups.n;
@@ -185,12 +184,17 @@ static void respond_list_groups(struct request *r)
         const struct ListGroupsResponse *part = call->request.out;
         if (part->error_code && part->error_code != err_wire(E_NOT_COORDINATOR))
             out->error_code = part->error_code;
-        for (int32_t i = 0; i < part->groups.n; i++)
-            if (all || may(r, OP_DESCRIBE, RES_GROUP, part->groups.v[i].group_id))
-                out->groups.v[n++] = part->groups.v[i];
+        for (int32_t i = 0; !part->error_code && i < part->groups.n; i++)
+            out->groups.v[n++] = part->groups.v[i];
     }
     out->groups.n = out->error_code ? 0 : n;
     request_respond(r);
+}
+
+static bool may_see_group(const struct step_request *r, struct slice id)
+{
+    return coordinator_call_may(container_of(r, struct coordinator_call, request), OP_DESCRIBE, RES_GROUP,
+                                id);
 }
 
 /* Lists the groups that this broker coordinates. If some of them are still being loaded, the response is only that error. */
@@ -199,6 +203,8 @@ void list_groups(struct request *r)
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_list_groups);
 
     r->state = calls;
+    if (!may(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME))
+        calls->common.listing.may_see = may_see_group;
     coordinator_calls_add_all(calls, groups_list_prepare(r->in, &r->arena));
     coordinator_calls_send(calls);
 }

@@ -23,6 +23,7 @@ static struct share_visit *begin_visit_once(struct shard *shard)
 {
     struct visited_loop *l = shard->state;
 
+    l->visit.user = l->q->session.user;
     if (!l->has_begun)
         share_visit_begin(&l->visit, shard->owner, l->q->session.group_id);
     l->has_begun = true;

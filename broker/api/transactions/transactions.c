@@ -288,7 +288,7 @@ void describe_transactions(struct request *r)
 
 enum { IDS_PER_STEP = 1000 };
 
-/* Removes the ids from the response that the client may not describe or that don't match the request's pattern. */
+/* Removes the ids from the response that don't match the request's pattern. */
 struct list_filter {
     struct msg step;
     struct request *request;
@@ -311,8 +311,7 @@ static void filter_next_ids(struct msg *msg)
             loop_post(r->net->loop, &f->step, filter_next_ids);
             return;
         }
-        if (may(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, id) &&
-            (!f->regex || regex_matches(f->matcher, f->regex, id)))
+        if (!f->regex || regex_matches(f->matcher, f->regex, id))
             out->transaction_states.v[f->kept++] = out->transaction_states.v[f->next];
     }
     if (regex_gave_up(f->matcher))
@@ -360,6 +359,12 @@ static void merge_listed_transactions(struct request *r)
     list_filter_start(r);
 }
 
+static bool may_see_id(const struct step_request *r, struct slice id)
+{
+    return coordinator_call_may(container_of(r, struct coordinator_call, request), OP_DESCRIBE,
+                                RES_TRANSACTIONAL_ID, id);
+}
+
 void list_transactions(struct request *r)
 {
     struct coordinator_calls *calls =
@@ -367,6 +372,7 @@ void list_transactions(struct request *r)
 
     r->in = transactions_list_prepare(r->in, r->out, &r->arena);
     r->state = calls;
+    calls->common.listing.may_see = may_see_id;
     coordinator_calls_add_all(calls, r->in);
     coordinator_calls_send(calls);
 }

@@ -84,6 +84,7 @@ static struct share_task *task_new(struct step *s, struct slice group, struct as
 
     arena_init(a, s->gs->heap, SIZE_MAX);
     task->group_id = arena_copy(a, group);
+    task->owner = arena_copy(a, group_next_owner(s, group));
     task->request = r;
     task->partitions = assignment_alloc(a, partitions.n);
     task->start_offsets = arena_alloc(a, (size_t)partitions.n * sizeof(task->start_offsets[0]));
@@ -164,7 +165,7 @@ bool share_may_initialize(struct step *s, struct slice group, struct assignment 
     if (g)
         partitions = without(&s->fx->arena, partitions, g->consumer->share->progress.initialized, false);
     /* The share coordinator keeps the group's id with each partition. */
-    if (group_may_grow(s->gs, g, (size_t)partitions.n * (ENTRY_BYTES + group.len)))
+    if (group_may_grow(s, g, (size_t)partitions.n * (ENTRY_BYTES + group.len)))
         return true;
     s->fx->no_memory_for = group;
     return false;

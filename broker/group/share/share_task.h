@@ -11,7 +11,8 @@ struct groups;
 
 struct share_task {
     struct slice group_id;
-    bool deletes;  /* the state of the partitions; false: it initializes them */
+    struct slice owner; /* of the group; null: unknown */
+    bool deletes;       /* the state of the partitions; false: it initializes them */
     bool restores; /* it initializes only states that are missing; Kafka's share coordinator can't do that */
     int32_t state_epoch;
     struct assignment partitions;

@@ -506,12 +506,12 @@ static void put_tasks_and_endpoints(const struct topology *t, struct streams_bea
 /* ---- What isn't stored ---- */
 
 /* The offsets are only hints for the assignor, so the old ones stay if there is no memory. */
-static void keep_offsets(const struct groups *gs, struct group *g, struct task_offsets *to,
+static void keep_offsets(const struct step *s, struct group *g, struct task_offsets *to,
                          struct task_offsets from)
 {
     size_t size = (size_t)from.n * sizeof(from.v[0]);
 
-    if (!group_may_grow(gs, g, growth_between((size_t)to->n * sizeof(to->v[0]), size)))
+    if (!group_may_grow(s, g, growth_between((size_t)to->n * sizeof(to->v[0]), size)))
         return;
     heap_free(g->heap, to->v);
     to->v = size > 0 ? memcpy(heap_alloc(g->heap, size), from.v, size) : NULL;
@@ -531,9 +531,9 @@ static void remember_heartbeat(struct step *s, const struct streams_beat *b)
     if (b->in->shutdown_application && !sg->shutdown_by.p && !membership_is_empty(g))
         membership_set_text(g->consumer, &sg->shutdown_by, b->in->member_id);
     if (m && b->in->task_offsets.n >= 0)
-        keep_offsets(s->gs, g, &m->streams->offsets, b->extra.offsets);
+        keep_offsets(s, g, &m->streams->offsets, b->extra.offsets);
     if (m && b->in->task_end_offsets.n >= 0)
-        keep_offsets(s->gs, g, &m->streams->end_offsets, b->extra.end_offsets);
+        keep_offsets(s, g, &m->streams->end_offsets, b->extra.end_offsets);
 }
 
 void streams_appended(struct step *s, enum err err)

@@ -401,7 +401,7 @@ static bool is_closed_by(struct node_world *w, int i, int version, const void *i
  * nothing. */
 TEST(coordinator, a_commit_that_needs_too_much_memory_changes_nothing)
 {
-    enum { PARTITIONS = 100, GROUP_BYTES = 30000 };
+    enum { PARTITIONS = 500, GROUP_BYTES = 1000 };
     struct sim_options o = sim_plain(7);
     struct node_world *w =
         single_node(&o, "queued.max.request.bytes=3000000", "socket.request.max.bytes=1000000");

@@ -1,6 +1,13 @@
 #include "group_world.h"
 #include "proto/bigend.h"
 
+void group_world_log_in(struct group_world *w, const char *user)
+{
+    account_unref(w->user);
+    w->user = account_open(w->config.accounts, SLICE(user));
+    account_set_super(w->user, strcmp(user, "admin") == 0);
+}
+
 void group_world_init(struct group_world *w)
 {
     *w = (struct group_world){
@@ -19,6 +26,9 @@ void group_world_init(struct group_world *w)
         .now = {.ms = 1000, .wall_ms = 1700000000000},
     };
     w->state = heap_part(w->heap);
+    w->config.new_id_max_bytes = INT16_MAX;
+    w->config.accounts = accounts_new(w->heap, NULL, 1);
+    group_world_log_in(w, ANONYMOUS_USER);
     arena_init(&w->arena, w->heap, SIZE_MAX);
     step_effects_init(&w->fx, w->heap);
     list_init(&w->requests);
@@ -68,6 +78,8 @@ void group_world_drop(struct group_world *w)
     list_each_safe (it, &w->requests)
         arena_drop(&request_of(it)->arena);
     step_effects_drop(&w->fx);
+    account_unref(w->user);
+    accounts_free(w->config.accounts);
     image_unref(w->image, &w->free_list);
     while (free_list_free_some(&w->free_list, 1000))
         ;
@@ -92,9 +104,11 @@ static void finish_step(struct group_world *w)
     struct step_effects *fx = &w->fx;
 
     for (int i = 0; !w->append && i < fx->records.n; i++)
-        log_add(w, (struct group_log_entry){.key = arena_copy(&w->arena, fx->records.v[i].key),
-                                            .value = arena_copy(&w->arena, fx->records.v[i].value),
-                                            .producer_id = fx->producer.id});
+        log_add(w, (struct group_log_entry){
+                       .key = arena_copy(&w->arena, fx->records.v[i].key),
+                       .value = arena_copy(&w->arena, fx->records.v[i].value),
+                       .owner = arena_copy(&w->arena, owner_of_step_record(&fx->records.v[i])),
+                       .producer_id = fx->producer.id});
     w->appends += fx->records.n > 0;
     if (fx->records.n > 0)
         groups_appended(w->groups, fx, w->append, w->now);
@@ -158,9 +172,9 @@ void group_world_failover(struct group_world *w)
         if (l->what != LOGGED_RECORD)
             groups_transaction_ended(w->groups, l->producer_id, l->what == LOGGED_COMMIT);
         else if (l->producer_id != -1)
-            CHECK_OK(groups_replay_pending(w->groups, l->producer_id, l->key, l->value));
+            CHECK_OK(groups_replay_pending(w->groups, l->producer_id, l->key, l->value, l->owner));
         else
-            CHECK_OK(groups_replay(w->groups, l->key, l->value));
+            CHECK_OK(groups_replay(w->groups, l->key, l->value, l->owner));
     }
     groups_loaded(w->groups, w->now, &w->fx);
 }
@@ -207,6 +221,7 @@ struct group_request *group_world_send(struct group_world *w, int16_t api, int16
     arena_init(&a->arena, w->heap, SIZE_MAX);
     a->arena.allowance = w->allowance;
     a->r = (struct step_request){.api = api,
+                                 .user = w->user,
                                  .version = version,
                                  .client_id = SLICE("client"),
                                  .client_host = SLICE("/127.0.0.1"),

@@ -3,6 +3,7 @@
 #pragma once
 #include "broker/group/group.h"
 #include "broker/group/share/share_task.h"
+#include "broker/step/owner.h"
 #include "metadata/image.h"
 #include "proto_gen.h"
 #include "tests/check.h"
@@ -16,7 +17,7 @@ struct group_request {
 
 /* An entry of the log: a record or a transaction marker. */
 struct group_log_entry {
-    struct slice key, value;
+    struct slice key, value, owner;
     int64_t producer_id; /* -1: in no transaction */
     enum { LOGGED_RECORD, LOGGED_COMMIT, LOGGED_ABORT } what;
 };
@@ -26,6 +27,7 @@ struct group_world {
     struct heap *state; /* the child heap that the groups allocate from */
     struct groups *groups;
     struct group_config config;
+    struct account *user; /* of the next requests */
     struct step_effects fx;
     struct step_time now;
     struct free_list free_list;
@@ -50,6 +52,7 @@ void group_world_drop(
     struct group_world *w); /* checks that every request got a response and nothing leaked */
 /* Creates a topic or adds partitions to it. Its id begins with the first letter of its name. */
 void group_world_topic(struct group_world *w, const char *name, int32_t partitions);
+void group_world_log_in(struct group_world *w, const char *user); /* "admin" is a super user */
 /* Advances the clock and runs each tick that becomes due. */
 void group_world_run(struct group_world *w, int64_t ms);
 /* Ends the running task. Its first partition gets `err`, and the others succeed. */

@@ -467,7 +467,7 @@ TEST(group, small_group_uses_little_memory)
     }
     loaded = groups_new(heap, 1, &config);
     for (int i = 0; i < w.log_n; i++)
-        CHECK_OK(groups_replay(loaded, w.log[i].key, w.log[i].value));
+        CHECK_OK(groups_replay(loaded, w.log[i].key, w.log[i].value, SLICE_NULL));
     CHECK(heap_used(heap) / N < 4096);
     step_effects_reset(&w.fx);
     groups_close(loaded, E_NOT_COORDINATOR, &w.fx);

@@ -419,7 +419,7 @@ TEST(consumer_group, small_group_uses_little_memory)
     }
     loaded = groups_new(heap, 1, &w.config);
     for (int i = 0; i < w.log_n; i++)
-        CHECK_OK(groups_replay(loaded, w.log[i].key, w.log[i].value));
+        CHECK_OK(groups_replay(loaded, w.log[i].key, w.log[i].value, SLICE_NULL));
     groups_adopt_image(loaded, w.image);
     groups_loaded(loaded, w.now, &w.fx);
     CHECK(heap_used(heap) / N < 4096);

@@ -79,7 +79,8 @@ TEST(kafka_records, offsets_of_all_versions_are_loaded)
         uint8_t key[] = {0, forms[i].key_type, 0, 1, 'g', 0, 1, 't', 0, 0, 0, i};
         uint8_t value[28] = {[1] = forms[i].version, [9] = 42};
 
-        CHECK_OK(groups_replay(w.groups, slice_of(key, sizeof(key)), slice_of(value, forms[i].value_len)));
+        CHECK_OK(groups_replay(w.groups, slice_of(key, sizeof(key)), slice_of(value, forms[i].value_len),
+                               SLICE_NULL));
         CHECK_EQ(group_world_committed(&w, "g", "t", i), 42);
     }
     group_world_drop(&w);
@@ -92,7 +93,7 @@ TEST(kafka_records, stored_ids_are_repaired)
     struct group_world w;
 
     group_world_init(&w);
-    CHECK_OK(groups_replay(w.groups, slice_of(key, sizeof(key)), slice_of(value, sizeof(value))));
+    CHECK_OK(groups_replay(w.groups, slice_of(key, sizeof(key)), slice_of(value, sizeof(value)), SLICE_NULL));
     CHECK_EQ(group_world_committed(&w, "\xef\xbf\xbd", "t", 0), 42);
     group_world_drop(&w);
 }

@@ -52,6 +52,7 @@ TEST(group_topics, a_stored_group_may_have_more_subscriptions)
     struct step s = {.fx = &w.fx};
 
     group_world_init(&w);
+    s.gs = w.groups;
     step_effects_reset(&w.fx);
     for (int i = 0; i < MEMBERS; i++) {
         struct consumer m = {.id = name_of(&w.arena, "m", i),
@@ -62,7 +63,7 @@ TEST(group_topics, a_stored_group_may_have_more_subscriptions)
         for (int j = 0; j < N; j++)
             m.own.v[j] = name_of(&w.arena, "t", i * N + j);
         consumer_record_member(&s, SLICE("g"), &m);
-        CHECK_OK(groups_replay(w.groups, w.fx.records.v[i].key, w.fx.records.v[i].value));
+        CHECK_OK(groups_replay(w.groups, w.fx.records.v[i].key, w.fx.records.v[i].value, SLICE_NULL));
     }
     CHECK_EQ(subscribe(&w, MEMBERS, 0, N), 0);
     CHECK_EQ(subscribe(&w, 1, 1, N - 1), 0);

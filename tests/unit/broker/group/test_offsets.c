@@ -390,7 +390,7 @@ TEST(group, topic_deleted_during_loading_loses_its_offsets)
     w.groups = groups_new(w.state, 1, &w.config);
     groups_adopt_image(w.groups, w.image);
     groups_topic_deleted(w.groups, SLICE("t"), (struct uuid){0});
-    CHECK_OK(groups_replay(w.groups, w.log[0].key, w.log[0].value));
+    CHECK_OK(groups_replay(w.groups, w.log[0].key, w.log[0].value, SLICE_NULL));
     groups_loaded(w.groups, w.now, &w.fx);
     CHECK_EQ(group_world_committed(&w, "a", "t", 0), 4); /* the first tick follows this request */
     CHECK_EQ(group_world_committed(&w, "a", "t", 0), -1);

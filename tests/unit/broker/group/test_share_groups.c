@@ -374,7 +374,8 @@ TEST(share_group, damaged_records_do_no_harm)
             struct slice value = w.log[i].value;
 
             value.p[test_random_next(&random) % value.len] = (uint8_t)test_random_next(&random);
-            (void)groups_replay(w.groups, w.log[i].key, test_random_next(&random) % 8 ? value : SLICE_NULL);
+            (void)groups_replay(w.groups, w.log[i].key, test_random_next(&random) % 8 ? value : SLICE_NULL,
+                                SLICE_NULL);
         }
         a.epoch = 0;
         for (int i = 0; i < 4; i++) {

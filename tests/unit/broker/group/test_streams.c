@@ -482,7 +482,7 @@ TEST(streams_group, forged_records_are_harmless)
 
             if (value.len > 0)
                 value.p[test_random_below(&random, value.len)] = (uint8_t)test_random_next(&random);
-            (void)groups_replay(app.w.groups, record->key, value);
+            (void)groups_replay(app.w.groups, record->key, value, SLICE_NULL);
             (void)group_state(&app);
             (void)send_heartbeat(&app, heartbeat_of(&app, &app.threads[i % 3]));
         }
@@ -566,7 +566,7 @@ TEST(streams_group, id_may_change_its_type)
         for (int i = 0; i < 50; i++) {
             struct group_log_entry record = app.w.log[test_random_below(&random, (uint64_t)app.w.log_n)];
 
-            (void)groups_replay(app.w.groups, record.key, record.value);
+            (void)groups_replay(app.w.groups, record.key, record.value, SLICE_NULL);
             use_id_at_random(&app, &random);
         }
         group_world_drop(&app.w);

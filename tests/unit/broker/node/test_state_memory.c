@@ -260,13 +260,14 @@ static const struct {
  * refusal. */
 TEST_EACH(state_memory, node_refuses_what_does_not_fit, kinds)
 {
-    const char *sets[] = {"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2"};
+    const char *sets[] = {"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
+                          "max.new.id.bytes=30000"};
     struct sim_options o = sim_plain(1);
     struct node_world *w;
     int n = 0;
 
     o.memory_max = 32 << 20;
-    w = node_world_with(&o, 1, sets, 2);
+    w = node_world_with(&o, 1, sets, 3);
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     for (int8_t type = 0; type < 2; type++) {
         struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);

@@ -1,5 +1,6 @@
 /* Tests the share coordinator's core. The node is only there for its image, which has the topic "t". */
 #include "broker/share_state/share_states.h"
+#include "broker/step/owner.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 
@@ -9,6 +10,7 @@ struct world {
     struct arena arena;
     struct share_states *core;
     struct step_effects fx;
+    struct accounts *accounts;
     struct step_time now;
     struct uuid topic_id;
     enum err append_result;
@@ -29,13 +31,15 @@ static void world_init(struct world *w, size_t memory_max)
     w->topic_id = image_topic_by_name(image, SLICE("t"))->id;
     arena_init(&w->arena, w->heap, SIZE_MAX);
     step_effects_init(&w->fx, w->heap);
-    w->core = share_states_new(w->state_heap, 1, &(struct share_states_config){500, memory_max});
+    w->accounts = accounts_new(w->heap, NULL, 1);
+    w->core = share_states_new(w->state_heap, 1, &(struct share_states_config){500, memory_max, w->accounts});
     share_states_adopt_image(w->core, image, false);
 }
 
 static void world_drop(struct world *w)
 {
     share_states_close(w->core, E_NOT_COORDINATOR, &w->fx);
+    accounts_free(w->accounts);
     heap_drop(w->state_heap);
     heap_drop(w->heap);
     node_world_drop(w->node);
@@ -121,7 +125,7 @@ TEST(share_states, forged_records_leave_a_valid_state)
         struct slice value = arena_copy(&w.arena, records[i % 2].value);
 
         value.p[sim_below(w.node->sim, value.len)] = sim_below(w.node->sim, 2) ? 0x7f : 0xff;
-        (void)share_states_replay(w.core, records[i % 2].key, value);
+        (void)share_states_replay(w.core, records[i % 2].key, value, SLICE_NULL);
         CHECK_OK(REQUEST(&w, Read, .leader_epoch = INT32_MAX));
         CHECK(w.out.start_offset >= -1);
         for (const struct share_batch *b = w.out.batches.v; b < w.out.batches.v + w.out.batches.n; b++)
@@ -241,5 +245,22 @@ TEST(share_states, kafka_sets_offsets_within_a_state_epoch)
     CHECK_OK(REQUEST(&w, Initialize, .state_epoch = 3, .start_offset = -1));
     CHECK_OK(REQUEST(&w, Read));
     CHECK_EQ(w.out.start_offset, 4);
+    world_drop(&w);
+}
+
+/* An initialization with an old epoch gives a state its group's owner, and changes nothing else. */
+TEST(share_states, a_state_follows_the_owner_of_its_group)
+{
+    struct world w;
+    struct account *largest;
+
+    world_init(&w, 0);
+    CHECK_OK(REQUEST(&w, Initialize, .state_epoch = 3, .start_offset = 8));
+    CHECK_EQ(REQUEST(&w, Initialize, .owner = SLICE("ann"), .start_offset = -1), E_FENCED_STATE_EPOCH);
+    CHECK_OK(REQUEST(&w, Read));
+    CHECK(w.out.start_offset == 8 && w.out.state_epoch == 3);
+    largest = accounts_largest(w.accounts, ACCOUNT_GROUPS);
+    CHECK(slice_eq(account_user(largest), SLICE("ann")));
+    account_unref(largest);
     world_drop(&w);
 }

@@ -142,10 +142,10 @@ TEST(transaction, unreadable_record_changes_nothing)
 
     transaction_world_init(&w, 2);
     key = from_hex(&w, "0000000161");
-    CHECK(transactions_replay(w.ts, key, from_hex(&w, "00010000")) != E_OK);
-    CHECK(transactions_replay(w.ts, from_hex(&w, "00"), key) != E_OK);
+    CHECK(transactions_replay(w.ts, key, from_hex(&w, "00010000"), SLICE_NULL) != E_OK);
+    CHECK(transactions_replay(w.ts, from_hex(&w, "00"), key, SLICE_NULL) != E_OK);
     CHECK_STR(transaction_state(&w, "a"), "");
-    CHECK_OK(transactions_replay(w.ts, key, from_hex(&w, stored[1].value)));
+    CHECK_OK(transactions_replay(w.ts, key, from_hex(&w, stored[1].value), SLICE_NULL));
     CHECK_STR(transaction_state(&w, "a"), "PrepareCommit");
     transaction_world_drop(&w);
 }

@@ -1,6 +1,13 @@
 #include "transaction_world.h"
 #include "base/map.h"
 
+void transaction_world_log_in(struct transaction_world *w, const char *user)
+{
+    account_unref(w->user);
+    w->user = account_open(w->config.accounts, SLICE(user));
+    account_set_super(w->user, strcmp(user, "admin") == 0);
+}
+
 void transaction_world_init(struct transaction_world *w, int16_t version)
 {
     *w = (struct transaction_world){
@@ -12,6 +19,9 @@ void transaction_world_init(struct transaction_world *w, int16_t version)
         .now = {.ms = 1000, .wall_ms = 1700000000000},
         .producer_ids = 1000,
     };
+    w->config.new_id_max_bytes = INT16_MAX;
+    w->config.accounts = accounts_new(w->heap, NULL, 1);
+    transaction_world_log_in(w, ANONYMOUS_USER);
     arena_init(&w->arena, w->heap, SIZE_MAX);
     step_effects_init(&w->fx, w->heap);
     list_init(&w->requests);
@@ -45,6 +55,8 @@ void transaction_world_drop(struct transaction_world *w)
     list_each_safe (it, &w->requests)
         arena_drop(&request_of(it)->arena);
     step_effects_drop(&w->fx);
+    account_unref(w->user);
+    accounts_free(w->config.accounts);
     heap_free(w->heap, w->log);
     arena_drop(&w->arena);
     heap_drop(w->heap); /* checks for leaks */
@@ -52,12 +64,17 @@ void transaction_world_drop(struct transaction_world *w)
 
 static void log_add(struct transaction_world *w, const struct batch_record *r)
 {
+    struct batch_header *owner = arena_alloc(&w->arena, sizeof(*owner));
+
+    owner->value = arena_copy(&w->arena, owner_of_step_record(r));
     if (w->log_n == w->log_capacity) {
         w->log_capacity = w->log_capacity ? 2 * w->log_capacity : 64;
         w->log = heap_resize(w->heap, w->log, (size_t)w->log_capacity * sizeof(w->log[0]));
     }
-    w->log[w->log_n++] =
-        (struct batch_record){.key = arena_copy(&w->arena, r->key), .value = arena_copy(&w->arena, r->value)};
+    w->log[w->log_n++] = (struct batch_record){.key = arena_copy(&w->arena, r->key),
+                                               .value = arena_copy(&w->arena, r->value),
+                                               .headers = owner,
+                                               .headers_n = r->headers_n};
 }
 
 static void take_ends(struct transaction_world *w, bool loading)
@@ -180,7 +197,8 @@ void transaction_world_failover(struct transaction_world *w)
     compact(w);
     w->ts = transactions_new(w->heap, 8, &w->config);
     for (int i = 0; i < w->log_n; i++)
-        CHECK_OK(transactions_replay(w->ts, w->log[i].key, w->log[i].value));
+        CHECK_OK(
+            transactions_replay(w->ts, w->log[i].key, w->log[i].value, owner_of_step_record(&w->log[i])));
     step_effects_reset(&w->fx);
     transactions_loaded(w->ts, w->now, &w->fx);
     take_ends(w, true);
@@ -197,6 +215,7 @@ struct transaction_request *transaction_world_send(struct transaction_world *w, 
 
     arena_init(&a->arena, w->heap, SIZE_MAX);
     a->r = (struct step_request){.api = api,
+                                 .user = w->user,
                                  .version = version,
                                  .new_producer_id = -1,
                                  .in = in,

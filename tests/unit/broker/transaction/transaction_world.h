@@ -1,6 +1,7 @@
 /* Test fixture: a transaction coordinator without a broker. Each step is decided, appended to an in-memory log and applied. Responses
  * are sent at once. Markers are written at once unless hold_markers is set. */
 #pragma once
+#include "broker/step/owner.h"
 #include "broker/transaction/transaction.h"
 #include "proto_gen.h"
 #include "tests/check.h"
@@ -26,6 +27,7 @@ struct transaction_world {
     struct heap *heap;
     struct transactions *ts;
     struct transaction_config config;
+    struct account *user; /* of the next requests */
     struct step_effects fx;
     struct step_time now;
     struct arena arena; /* for requests and the log */
@@ -49,6 +51,7 @@ struct transaction_world {
 void transaction_world_init(struct transaction_world *w, int16_t version);
 /* Checks that every request got a response and nothing leaked. */
 void transaction_world_drop(struct transaction_world *w);
+void transaction_world_log_in(struct transaction_world *w, const char *user); /* "admin" is a super user */
 /* Advances the clock and runs each tick that becomes due. */
 void transaction_world_run(struct transaction_world *w, int64_t ms);
 /* Another broker loads the log, which has been compacted. */

@@ -3,7 +3,7 @@
 #include "base/map.h"
 #include <stdatomic.h>
 
-enum { METERS = 8192, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000 };
+enum { METERS = 8192, SPARE_METERS = 1024, PROBES = 16, WINDOWS_MAX = 1000, NS_A_PERCENT = 10000000 };
 
 /* A sample has the number of its window and the amount used in it in one word, so that both change atomically. */
 #define AMOUNT_BITS 40
@@ -21,7 +21,7 @@ struct quotas {
     int windows;
     uint64_t seed;
     size_t stride;
-    uint8_t *meters; /* METERS of them, and one more that clients share when no other is free */
+    uint8_t *meters; /* METERS of them, and then the spare ones */
 };
 
 struct quotas *quotas_new(struct heap *h, const struct config *c, uint64_t seed)
@@ -33,7 +33,8 @@ struct quotas *quotas_new(struct heap *h, const struct config *c, uint64_t seed)
     q->windows = windows < WINDOWS_MAX ? (int)windows : WINDOWS_MAX;
     q->seed = seed;
     q->stride = sizeof(struct meter) + (size_t)q->windows * sizeof(_Atomic uint64_t);
-    q->meters = heap_alloc(h, (METERS + 1) * q->stride); /* pages that are never used take no RAM */
+    q->meters =
+        heap_alloc(h, (METERS + SPARE_METERS) * q->stride); /* pages that are never used take no RAM */
     return q;
 }
 
@@ -79,7 +80,8 @@ static void add_to_window(const struct quotas *q, struct meter *a, int64_t windo
 
 /* If two loops open the same meter at once, one of them succeeds and the other finds it. If a meter is given to
  * a new client while a loop still adds to it, that amount counts for the new client. It is too small to matter. */
-static struct meter *find_or_claim_meter(const struct quotas *q, uint64_t key, int64_t window)
+static struct meter *find_or_claim_meter(const struct quotas *q, uint64_t key, struct slice user,
+                                         int64_t window)
 {
     for (int round = 0; round < 4; round++) {
         struct meter *free = NULL;
@@ -101,7 +103,7 @@ static struct meter *find_or_claim_meter(const struct quotas *q, uint64_t key, i
         if (!free)
             break;
     }
-    return meter_at(q, METERS);
+    return meter_at(q, METERS + map_hash(q->seed, user) % SPARE_METERS);
 }
 
 static uint64_t meter_key(const struct quotas *q, const char *name, struct slice user, struct slice client_id)
@@ -112,12 +114,12 @@ static uint64_t meter_key(const struct quotas *q, const char *name, struct slice
     return map_hash(q->seed, slice_of(parts, sizeof(parts))) | 1;
 }
 
-static int32_t charge_and_get_delay_ms(struct quotas *q, uint64_t key, double per_second, double amount,
-                                       enum quota_use how, int64_t now_ns)
+static int32_t charge_and_get_delay_ms(struct quotas *q, uint64_t key, struct slice user, double per_second,
+                                       double amount, enum quota_use how, int64_t now_ns)
 {
     int64_t now_ms = now_ns / NS_PER_MS, window = now_ms / q->window_ms;
     int64_t elapsed_ms = (q->windows - 1) * q->window_ms + now_ms % q->window_ms;
-    struct meter *a = find_or_claim_meter(q, key, window);
+    struct meter *a = find_or_claim_meter(q, key, user, window);
     double before = (double)amount_in_recent_windows(q, a, window);
     int32_t delay = quota_delay_ms(before + amount, per_second, elapsed_ms);
 
@@ -141,8 +143,8 @@ int32_t quotas_use(struct quotas *q, const struct image *i, const struct quota_c
         return 0;
     key = meter_key(q, name, limit.of_user ? c->user : SLICE_NULL,
                     limit.of_client_id ? c->client_id : SLICE_NULL);
-    delay =
-        charge_and_get_delay_ms(q, key, limit.per_second * (is_time ? NS_A_PERCENT : 1), amount, how, now_ns);
+    delay = charge_and_get_delay_ms(q, key, c->user, limit.per_second * (is_time ? NS_A_PERCENT : 1), amount,
+                                    how, now_ns);
     return is_time && delay > q->window_ms ? (int32_t)q->window_ms : delay; /* as in Kafka */
 }
 
@@ -157,8 +159,8 @@ int32_t quotas_charge_connection(struct quotas *q, const struct image *i, const 
     ip_text(ip, text);
     if (!quota_of_ip(i, SLICE(text), QUOTA_CONNECTS, &limit))
         return 0;
-    return charge_and_get_delay_ms(q, meter_key(q, QUOTA_CONNECTS, SLICE(text), SLICE_NULL), limit.per_second,
-                                   1, QUOTA_IF_FITS, now_ns);
+    return charge_and_get_delay_ms(q, meter_key(q, QUOTA_CONNECTS, SLICE(text), SLICE_NULL), SLICE_NULL,
+                                   limit.per_second, 1, QUOTA_IF_FITS, now_ns);
 }
 
 int64_t quotas_max_amount(const struct quotas *q, const struct image *i, const struct quota_client *c,

@@ -5,7 +5,7 @@
  *   used nothing for quota.window.num windows.
  *
  * Loop:   any; all loops share the meters by atomics.
- * Memory: constant. If all METERS are in use, further clients share one.
+ * Memory: constant. If all METERS are in use, the further clients of a user share a spare one, which a hash of the user selects.
  * Always: a client may use up the quota of quota.window.num - 1 windows at once. After that, it gets its quota on average. */
 #pragma once
 #include "broker/config/config.h"

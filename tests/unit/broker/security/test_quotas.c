@@ -1,4 +1,5 @@
 /* Client quotas in a whole node: each client keeps to its rate, and the others aren't slowed down. */
+#include "broker/security/quotas.h"
 #include "metadata/quota.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdlib.h>
@@ -16,7 +17,7 @@ static void quota_set_for(struct node_world *w, const char *type, const char *en
     PROTO_ARRAY_NEW(a, AlterClientQuotasRequest_EntryData, in->entries, 1);
     PROTO_ARRAY_NEW(a, AlterClientQuotasRequest_EntityData, in->entries.v[0].entity, 1);
     in->entries.v[0].entity.v[0].entity_type = SLICE(type);
-    in->entries.v[0].entity.v[0].entity_name = SLICE(entity);
+    in->entries.v[0].entity.v[0].entity_name = entity ? SLICE(entity) : SLICE_NULL;
     PROTO_ARRAY_NEW(a, AlterClientQuotasRequest_OpData, in->entries.v[0].ops, 1);
     in->entries.v[0].ops.v[0].key = SLICE(name);
     in->entries.v[0].ops.v[0].value = value;
@@ -249,5 +250,24 @@ TEST(quotas, connection_rate_of_an_address_holds)
     n = connections_make(w, MEASURED_S);
     if (n < 5 * MEASURED_S * 95 / 100 || n > 5 * MEASURED_S * 105 / 100)
         test_fail(__FILE__, __LINE__, "%d connections in %d s, the quota is 5 a second", n, MEASURED_S);
+    node_world_drop(w);
+}
+
+/* A user who takes all meters with its client ids doesn't make another user wait. */
+TEST(quotas, many_client_ids_slow_only_their_user)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+    const struct node *n = w->whole->node;
+    struct quota_client c = {.user = SLICE("eve")};
+    int32_t delay_ms = 0;
+
+    quota_set(w, NULL, QUOTA_MUTATIONS, 1);
+    for (int i = 0; i < 20000; i++) {
+        c.client_id = slice_of(&i, sizeof(i));
+        delay_ms = quotas_use(n->quotas, n->serving->v[0]->image, &c, QUOTA_MUTATIONS, 1, QUOTA_COUNT, 0);
+    }
+    CHECK(delay_ms > 0);
+    c = (struct quota_client){SLICE("bob"), SLICE("app")};
+    CHECK_EQ(quotas_use(n->quotas, n->serving->v[0]->image, &c, QUOTA_MUTATIONS, 1, QUOTA_COUNT, 0), 0);
     node_world_drop(w);
 }

@@ -132,6 +132,15 @@ void pool_cancel(struct pool_job *job)
     atomic_store(&job->canceled, true);
 }
 
+void pool_queue_resize(struct pool_queue *q, int jobs_at_once)
+{
+    ASSERT(jobs_at_once > 0);
+    io_lock(q->pool->io);
+    q->free_turns += jobs_at_once - q->turns; /* may become negative */
+    q->turns = jobs_at_once;
+    start_jobs_and_unlock(q);
+}
+
 void pool_queue_pause(struct pool_queue *q)
 {
     io_lock(q->pool->io);

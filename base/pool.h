@@ -45,6 +45,8 @@ void pool_drop(struct pool *p); /* after it has stopped */
 void pool_queue_init(struct pool_queue *q, struct pool *p, int jobs_at_once);
 /* A job that has its turn in `q` then waits for a turn in `outer`. So the queues within `outer` take turns, however long they are. */
 void pool_queue_init_within(struct pool_queue *q, struct pool_queue *outer, int jobs_at_once);
+/* Jobs that run go on, even if they are more than the new limit. Any loop. */
+void pool_queue_resize(struct pool_queue *q, int jobs_at_once);
 /* No job of `q` begins while there have been more pauses than resumes. Any loop. */
 void pool_queue_pause(struct pool_queue *q);
 void pool_queue_resume(struct pool_queue *q);

@@ -41,6 +41,11 @@ void log_env_drop(struct log_env *env)
     heap_free(env->heap, env);
 }
 
+void log_env_set_producer_expiration(struct log_env *env, int64_t ms)
+{
+    env->config.producer_expiration_ms = ms;
+}
+
 struct log_dir *log_env_dir(struct log_env *env, const char *path)
 {
     struct log_dir *dir;

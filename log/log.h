@@ -58,6 +58,7 @@ struct log_counters {
 };
 struct log_env *log_env_new(const struct log_env_config *config);
 void log_env_drop(struct log_env *env); /* close all its logs first */
+void log_env_set_producer_expiration(struct log_env *env, int64_t ms);
 struct log_dir *log_env_dir(struct log_env *env,
                             const char *path); /* returns the same object for the same path */
 /* Takes the directory offline, and logs the error `why` and the failed operation `what`. If `why` is E_KAFKA_STORAGE_ERROR, another loop

@@ -36,6 +36,7 @@ struct cleaner {
     struct store *store;
     struct map rows; /* name → struct cleaned: compacted partitions and those of the checkpoint */
     struct timer timer;
+    int64_t backoff_began;
     enum { IDLE, BACKING_OFF, WORKING } state;
     struct msg *stopped; /* NULL: it isn't stopping */
     uint32_t at;         /* of the search for missing timestamps */
@@ -82,15 +83,22 @@ static struct cleaned *find_or_add_row(struct cleaner *c, struct slice name)
     return row;
 }
 
-static void schedule_cleaning(struct cleaner *c)
+void cleaner_configure(struct cleaner *c)
 {
     int64_t backoff = config_int(c->store->owner->config, C_log_cleaner_backoff_ms);
 
+    backoff = backoff < 1 ? 1 : backoff < INT32_MAX ? backoff : INT32_MAX;
+    if (c->state == BACKING_OFF && !c->stopped)
+        timer_set(c->store->owner->loop, &c->timer, c->backoff_began + backoff * NS_PER_MS);
+}
+
+static void schedule_cleaning(struct cleaner *c)
+{
     if (c->state != IDLE || c->stopped || !config_bool(c->store->owner->config, C_log_cleaner_enable))
         return;
     c->state = BACKING_OFF;
-    backoff = backoff < 1 ? 1 : backoff < INT32_MAX ? backoff : INT32_MAX;
-    timer_set(c->store->owner->loop, &c->timer, loop_now(c->store->owner->loop) + backoff * NS_PER_MS);
+    c->backoff_began = loop_now(c->store->owner->loop);
+    cleaner_configure(c);
 }
 
 void cleaner_start(struct cleaner *c)

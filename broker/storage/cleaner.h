@@ -13,6 +13,7 @@ struct stored_partition;
 struct cleaner *cleaner_new(struct store *st);
 void cleaner_set_cleaned(struct cleaner *c, struct slice name, int64_t offset); /* from the checkpoint */
 void cleaner_start(struct cleaner *c);
+void cleaner_configure(struct cleaner *c); /* applies log.cleaner.backoff.ms to the current back-off */
 /* Checks whether the log needs compaction, after it was opened, reconfigured or truncated. */
 void cleaner_track_log(struct cleaner *c, const struct open_log *o);
 /* Cancels a running compaction of the partition, before its log is deleted. */

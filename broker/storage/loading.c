@@ -34,7 +34,14 @@ static const struct log_config *settings_read(struct store *st, struct open_log 
 
 void store_configure_defaults(struct store *st)
 {
-    topic_log_config(st->owner->config, st->owner->image, SLICE(""), &st->defaults);
+    const struct config *c = st->owner->config;
+
+    topic_log_config(c, st->owner->image, SLICE(""), &st->defaults);
+    log_env_set_producer_expiration(st->env, config_int(c, C_producer_id_expiration_ms));
+    for (int i = 0; i < st->n_dirs; i++)
+        pool_queue_resize(&st->dirs[i].queues[DIR_BACKLOG],
+                          (int)config_int(c, C_num_recovery_threads_per_data_dir));
+    cleaner_configure(st->cleaner);
     scrubber_configure(st->scrubber);
 }
 

@@ -20,11 +20,8 @@ struct log_storage {
 static struct pool_queue *queues_new(const struct node *node, int n_dirs)
 {
     const int jobs_at_once[DIR_WORK_KINDS] = {
-        [DIR_SYNC] = 8,
-        [DIR_READ] = 8,
-        [DIR_OPEN] = 4,
-        [DIR_CREATE] = 2,
-        [DIR_BACKLOG] = (int)config_int(node->config, C_num_recovery_threads_per_data_dir),
+        [DIR_SYNC] = 8,      [DIR_READ] = 8,    [DIR_OPEN] = 4,
+        [DIR_CREATE] = 2,    [DIR_BACKLOG] = 1, /* until store_configure_defaults() */
         [DIR_BACKGROUND] = 4};
     struct pool_queue *queues = heap_alloc(node->heap, (size_t)n_dirs * DIR_WORK_KINDS * sizeof(*queues));
 

@@ -484,7 +484,6 @@ const struct log_env *store_env(const struct store *st)
 
 static struct log_env *env_new(struct store *st)
 {
-    const struct config *config = st->owner->node->config;
     int64_t loops = st->owner->node->serving->n;
     int64_t files = io_files_max(st->io) / FILES_SHARE / loops;
     int64_t pages = io_memory_max(st->io) / MEMORY_PER_INDEX_PAGE / loops;
@@ -496,7 +495,7 @@ static struct log_env *env_new(struct store *st)
                                  .codecs = st->codecs,
                                  .files_max = (int)files,
                                  .index_pages_max = (int)pages,
-                                 .producer_expiration_ms = config_int(config, C_producer_id_expiration_ms),
+                                 .producer_expiration_ms = INT32_MAX, /* until store_configure_defaults() */
                                  .producers_bytes_max = io_memory_max(st->io) / PRODUCERS_SHARE / loops,
                                  .segments_max = io_memory_max(st->io) / MEMORY_PER_SEGMENT / loops,
                                  .never_wait = true,

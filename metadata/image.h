@@ -39,7 +39,8 @@ enum config_resource {
     CONFIG_GROUP = 32,
 };
 
-#define SETTING_MIN_ISR "min.insync.replicas"
+#define SETTING_MIN_ISR  "min.insync.replicas"
+#define SETTING_CORDONED "cordoned.log.dirs"
 enum { PARTITION_EPOCH_MAX = INT32_MAX / 2 };
 enum { REFUSAL_TEXT_MAX = 512 }; /* of the reason why a batch of records is refused */
 

@@ -1,5 +1,6 @@
 #include "metadata/list_value.h"
 #include "base/map.h"
+#include "base/text.h"
 
 struct slice list_value_next(struct slice *rest)
 {
@@ -56,4 +57,21 @@ struct slice list_value_change(struct arena *a, uint64_t seed, struct slice list
     }
     map_drop(&known);
     return out;
+}
+
+bool list_value_includes(struct arena *a, uint64_t seed, struct slice list, struct slice items)
+{
+    struct map elements;
+    bool has_all = true;
+
+    map_init(&elements, a->heap, seed);
+    while (list.p)
+        (void)map_put(&elements, slice_trim(list_value_next(&list)), &elements);
+    while (items.p && has_all) {
+        const struct slice item = slice_trim(list_value_next(&items));
+
+        has_all = item.len == 0 || map_get(&elements, item);
+    }
+    map_drop(&elements);
+    return has_all;
 }

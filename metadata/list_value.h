@@ -12,3 +12,5 @@ struct slice list_value_next(struct slice *rest);
  * so that nobody can choose elements with equal hashes. */
 struct slice list_value_change(struct arena *a, uint64_t seed, struct slice list, struct slice items,
                                bool add);
+/* True if `list` has all of `items`. Blanks around elements don't count, and both may be null. */
+bool list_value_includes(struct arena *a, uint64_t seed, struct slice list, struct slice items);

@@ -56,7 +56,7 @@ static struct api_error check_exists(const struct image *tip, struct ctl_out *o,
         return api_error(o, E_UNKNOWN_TOPIC_OR_PARTITION, "The topic '%.*s' does not exist.",
                          SLICE_ARG(t->name));
     if (t->type == CONFIG_BROKER && slice_int(t->name, INT32_MIN, INT32_MAX, &id) &&
-        !image_broker(tip, (int32_t)id))
+        !image_broker(tip, (int32_t)id) && !image_controller(tip, (int32_t)id))
         return api_error(o, E_BROKER_ID_NOT_REGISTERED, "No node with id %d found.", (int)id);
     return API_OK;
 }
@@ -245,10 +245,24 @@ static struct api_error check_min_isr(const struct image *tip, struct ctl_out *o
     return API_OK;
 }
 
+/* Older metadata can't say that a directory is cordoned, so the broker would still get new replicas. */
+static struct api_error check_cordoned(const struct image *tip, struct ctl_out *o, const struct target *t)
+{
+    if (t->type != CONFIG_BROKER || image_feature(tip, FEATURE_METADATA) >= METADATA_VERSION_CORDONED)
+        return API_OK;
+    for (int i = 0; i < t->n; i++)
+        if (t->v[i].value.p && slice_is(t->v[i].name, SETTING_CORDONED))
+            return api_error(o, E_INVALID_CONFIG,
+                             "cordoned.log.dirs needs metadata.version 4.3-IV0 or later.");
+    return API_OK;
+}
+
 static struct api_error check_resource(const struct image *tip, struct ctl_out *o, const struct target *t)
 {
     struct api_error e = check_min_isr(tip, o, t);
 
+    if (!e.err)
+        e = check_cordoned(tip, o, t);
     if (!e.err)
         e = check_resource_name(o, t);
     if (!e.err)

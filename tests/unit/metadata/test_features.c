@@ -396,6 +396,26 @@ TEST_EACH(features, records_fit_the_metadata_version, LEVELS)
     cluster_stop(&c);
 }
 
+/* cordoned.log.dirs is refused while the metadata can't say which directories are cordoned. */
+TEST(features, cordoning_needs_its_metadata_version)
+{
+    struct IncrementalAlterConfigsRequest_AlterableConfig all = {.name = SLICE(SETTING_CORDONED),
+                                                                 .value = SLICE("*")};
+    struct IncrementalAlterConfigsRequest_AlterConfigsResource broker = {
+        .resource_type = CONFIG_BROKER, .resource_name = SLICE("1"), .configs = {&all, 1}};
+    struct IncrementalAlterConfigsResponse out = {0};
+    struct cluster c;
+
+    cluster_start_at(&c, METADATA_VERSION_CORDONED - 1);
+    cluster_join(&c, 1, NULL);
+    cluster_call(&c, decide_incremental_alter_configs,
+                 &(struct IncrementalAlterConfigsRequest){.resources = {&broker, 1}}, &out, 1);
+    CHECK_EQ(out.responses.v[0].error_code, err_wire(E_INVALID_CONFIG));
+    CHECK_EQ(cluster_feature(&c, FEATURE_METADATA, METADATA_VERSION_CORDONED, UPGRADE), 0);
+    cluster_set(&c, CONFIG_BROKER, "1", SETTING_CORDONED, "*");
+    cluster_stop(&c);
+}
+
 /* A broker may have several log directories only if metadata.version supports them. */
 TEST(features, several_log_directories_need_their_metadata_version)
 {

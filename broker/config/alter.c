@@ -81,13 +81,17 @@ static bool is_accepted(struct config_verdict verdict)
 }
 
 /* Checks a change of listener.name.<listener>.<setting>. */
-static enum err check_listener_setting(const struct config *c, struct slice name, struct slice value,
-                                       struct arena *a, char *why, size_t why_size)
+static enum err check_listener_setting(const struct config *c, struct slice resource, struct slice name,
+                                       struct slice value, struct arena *a, char *why, size_t why_size)
 {
     struct slice listener;
     struct config_verdict verdict = config_judge_override(name, value, a);
 
-    (void)config_classify_override(name, &listener);
+    if (config_classify_override(name, &listener) == OWN_SECURITY && resource.len == 0)
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                                "%.*s can be changed for single brokers only", (int)name.len, name.p);
+    if (config_limits_controller_listener(c, name))
+        verdict = (struct config_verdict){SETTING_REFUSED, CONTROLLER_LIMIT_REASON};
     if (!is_accepted(verdict))
         return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: %s", (int)name.len, name.p,
                                 verdict.why);
@@ -95,6 +99,14 @@ static enum err check_listener_setting(const struct config *c, struct slice name
         return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener",
                                 (int)name.len, name.p);
     return E_OK;
+}
+
+/* True for the settings of key stores and trust stores. */
+static bool is_store_setting(enum config_id id)
+{
+    const char *name = config_row(id)->name;
+
+    return id == C_ssl_key_password || strstr(name, "ssl.keystore.") || strstr(name, "ssl.truststore.");
 }
 
 static enum err check_broker_setting(const struct config *c, struct slice resource, struct slice name,
@@ -114,13 +126,17 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
             "can't read the broker's files or environment",
             (int)name.len, name.p);
     if (config_classify_override(name, &listener) != OWN_NONE)
-        return check_listener_setting(c, name, value, a, why, why_size);
+        return check_listener_setting(c, resource, name, value, a, why, why_size);
     if (id == CONFIG_COUNT)
         return E_OK; /* unknown settings are kept, as in Kafka */
     row = config_row(id);
-    if (row->update == CONFIG_READ_ONLY || config_at_start_only(id))
+    if (!config_is_dynamic(id))
         return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can't be changed while the broker runs",
                                 row->name);
+    if (is_store_setting(id))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                                "%s can be changed for single listeners only: use listener.name.LISTENER.%s",
+                                row->name, row->name);
     if (row->update == CONFIG_PER_BROKER && resource.len == 0 && !config_is_throttle_rate(id))
         return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
                                 row->name);
@@ -270,24 +286,13 @@ static enum err check_topic(const struct config *c, const struct config_entry *n
 
 /* Checks the rules between all of the broker's settings after the change. */
 static enum err check_broker_settings_together(const struct config *c, struct slice resource,
-                                               const struct config_entry *now, int n, char *why,
-                                               size_t why_size)
+                                               const struct slice *names, const struct slice *values, int n,
+                                               char *why, size_t why_size)
 {
-    enum config_layer kept = resource.len ? LAYER_CLUSTER : LAYER_BROKER;
-    struct config_entry *other = heap_alloc(c->heap, CONFIG_COUNT * sizeof(*other));
-    struct config *trial;
-    int n_other = 0;
-    bool ok;
+    struct config *trial = config_with_change(c, resource, names, values, n);
+    const bool ok = config_check_consistency(trial, why, why_size);
 
-    for (int id = 0; id < CONFIG_COUNT; id++)
-        if (c->text[kept][id])
-            other[n_other++] = (struct config_entry){.name = SLICE(config_row((enum config_id)id)->name),
-                                                     .value = SLICE(c->text[kept][id])};
-    trial = resource.len ? config_with_dynamic(c, other, n_other, now, n)
-                         : config_with_dynamic(c, now, n, other, n_other);
-    ok = config_check_consistency(trial, why, why_size);
     config_drop(trial);
-    heap_free(c->heap, other);
     return ok ? E_OK : E_INVALID_REQUEST;
 }
 
@@ -310,7 +315,7 @@ enum err config_check_all(const struct config *c, enum config_resource type, str
     else if (type == CONFIG_GROUP)
         err = check_group(c, now, n, &a, why, why_size);
     else if (type == CONFIG_BROKER)
-        err = check_broker_settings_together(c, resource, now, n, why, why_size);
+        err = check_broker_settings_together(c, resource, names, values, n, why, why_size);
     arena_drop(&a);
     return err;
 }

@@ -1,10 +1,6 @@
 /* Resolves the value in force of each setting (the dynamic one, else the file's, else the default), and has the accessors. */
 #include "base/check.h"
 #include "broker/config/rows.h"
-#include "log/log.h"
-#include "metadata/list_value.h"
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -29,6 +25,11 @@ void config_drop(struct config *c)
 bool config_at_start_only(enum config_id id)
 {
     return id == C_listeners || id == C_listener_security_protocol_map;
+}
+
+bool config_is_dynamic(enum config_id id)
+{
+    return config_row(id)->update != CONFIG_READ_ONLY && !config_at_start_only(id);
 }
 
 void config_put(struct config *c, enum config_layer layer, struct slice name, struct slice value)
@@ -83,10 +84,9 @@ static void unknown_deduplicate(struct config *c)
 static void resolve_broker_setting(struct config *c, enum config_id id)
 {
     const struct config_row *row = config_row(id);
-    bool fixed = row->update == CONFIG_READ_ONLY || config_at_start_only(id);
     char why[256];
 
-    for (int layer = fixed ? LAYER_FILE : 0; layer < LAYER_COUNT; layer++)
+    for (int layer = config_is_dynamic(id) ? 0 : LAYER_FILE; layer < LAYER_COUNT; layer++)
         if (c->text[layer][id] &&
             config_parse(row, SLICE(c->text[layer][id]), &c->arena, &c->value[id], why, sizeof(why)))
             return;
@@ -131,41 +131,84 @@ void config_resolve(struct config *c)
             resolve_non_broker_default(c, (enum config_id)id);
     for (int id = 0; id < CONFIG_COUNT; id++)
         c->shown[id] = config_print(config_row((enum config_id)id), &c->value[id], &c->arena);
+    config_resolve_directories(c);
 }
 
 /* Metadata that Kafka wrote may have a ${…}. It is skipped, because as plain text it would be a password that anybody can guess. */
 static void put_dynamic(struct config *c, enum config_layer layer, const struct config_entry *v, int n)
 {
     for (int i = 0; i < n; i++)
-        if (!config_has_reference(v[i].value))
+        if (v[i].value.p && !config_has_reference(v[i].value))
             config_put(c, layer, v[i].name, v[i].value);
+}
+
+static void copy_layer(struct config *to, const struct config *from, enum config_layer layer)
+{
+    for (int id = 0; id < CONFIG_COUNT; id++)
+        if (from->text[layer][id])
+            to->text[layer][id] = arena_str(&to->arena, SLICE(from->text[layer][id]));
+    for (int i = 0; i < from->unknown.n; i++)
+        if (from->unknown.v[i].layer == layer)
+            config_put(to, layer, SLICE(from->unknown.v[i].name), SLICE(from->unknown.v[i].value));
+}
+
+/* Begins a new config with all of `c` that isn't dynamic. */
+static struct config *begin_copy(const struct config *c)
+{
+    struct config *w = config_new(c->heap);
+
+    copy_layer(w, c, LAYER_FILE);
+    w->java_options = c->java_options ? arena_str(&w->arena, SLICE(c->java_options)) : NULL;
+    w->working_dir = c->working_dir ? arena_str(&w->arena, SLICE(c->working_dir)) : NULL;
+    memcpy(w->machine_name, c->machine_name, sizeof(w->machine_name));
+    return w;
+}
+
+static struct config *end_copy(struct config *w)
+{
+    char why[256];
+
+    config_resolve(w);
+    if (!config_listeners_resolve(w, why, sizeof(why)))
+        w->n_listeners = 0; /* only if the original had none either: listeners come from the file alone */
+    return w;
 }
 
 struct config *config_with_dynamic(const struct config *c, const struct config_entry *cluster, int n_cluster,
                                    const struct config_entry *broker, int n_broker)
 {
-    struct config *w = config_new(c->heap);
-    char why[256];
+    struct config *w = begin_copy(c);
 
-    for (int id = 0; id < CONFIG_COUNT; id++)
-        if (c->text[LAYER_FILE][id])
-            w->text[LAYER_FILE][id] = arena_str(&w->arena, SLICE(c->text[LAYER_FILE][id]));
-    for (int i = 0; i < c->unknown.n; i++)
-        if (c->unknown.v[i].layer == LAYER_FILE)
-            config_put(w, LAYER_FILE, SLICE(c->unknown.v[i].name), SLICE(c->unknown.v[i].value));
     put_dynamic(w, LAYER_CLUSTER, cluster, n_cluster);
     put_dynamic(w, LAYER_BROKER, broker, n_broker);
-    w->java_options = c->java_options ? arena_str(&w->arena, SLICE(c->java_options)) : NULL;
-    memcpy(w->machine_name, c->machine_name, sizeof(w->machine_name));
-    config_resolve(w);
-    if (!config_listeners_resolve(w, why, sizeof(why)))
-        w->n_listeners = 0; /* only if c had none either: listeners come from the file alone */
-    return w;
+    return end_copy(w);
+}
+
+struct config *config_with_change(const struct config *c, struct slice resource, const struct slice *names,
+                                  const struct slice *values, int n)
+{
+    struct config *w = begin_copy(c);
+
+    copy_layer(w, c, resource.len ? LAYER_CLUSTER : LAYER_BROKER);
+    for (int i = 0; i < n; i++)
+        put_dynamic(w, resource.len ? LAYER_BROKER : LAYER_CLUSTER,
+                    &(struct config_entry){names[i], values[i]}, 1);
+    return end_copy(w);
+}
+
+const struct config *config_read_only_view(const struct config *c, struct arena *a)
+{
+    struct config *view = arena_alloc(a, sizeof(*view));
+
+    *view = *c;
+    view->is_read_only_view = true;
+    return view;
 }
 
 static const struct config_value *value_of(const struct config *c, enum config_id id)
 {
     ASSERT(id < CONFIG_COUNT);
+    ASSERT(!(c->is_read_only_view && config_is_dynamic(id)));
     return &c->value[id];
 }
 
@@ -255,6 +298,7 @@ const char *config_listener_value(const struct config *c, const char *listener, 
     const char *own = config_listener_override(c, listener, setting);
     enum config_id id = config_find(CONFIG_BROKER, SLICE(setting));
 
+    ASSERT(!c->is_read_only_view); /* each security setting can be changed for one listener */
     return own || id == CONFIG_COUNT ? own : c->shown[id];
 }
 
@@ -299,52 +343,6 @@ const char *config_voters_text(const struct config *c, struct arena *a)
     return text;
 }
 
-struct config_list config_log_dirs(const struct config *c)
-{
-    return config_list(c, config_is_null(c, C_log_dirs) ? C_log_dir : C_log_dirs);
-}
-
-static bool list_has(struct config_list list, const char *s)
-{
-    for (int i = 0; i < list.n; i++)
-        if (strcmp(list.v[i], s) == 0)
-            return true;
-    return false;
-}
-
-bool config_is_cordoned(const struct config *c, int dir)
-{
-    struct config_list cordoned = config_list(c, C_cordoned_log_dirs);
-
-    return list_has(cordoned, "*") || list_has(cordoned, config_log_dirs(c).v[dir]);
-}
-
-bool config_check_cordoned_dirs(const struct config *c, struct slice value, char *why, size_t why_size)
-{
-    struct config_list dirs = config_log_dirs(c);
-
-    for (struct slice rest = value; rest.p && value.len > 0;) {
-        struct slice one = slice_trim(list_value_next(&rest));
-        bool found = slice_eq(value, SLICE("*"));
-
-        for (int i = 0; i < dirs.n && !found; i++)
-            found = slice_eq(one, SLICE(dirs.v[i]));
-        if (!found) {
-            snprintf(why, why_size, "cordoned.log.dirs: %.*s isn't in log.dirs; use * alone for all of them",
-                     (int)one.len, (const char *)one.p);
-            return false;
-        }
-    }
-    return true;
-}
-
-const char *config_metadata_dir(const struct config *c)
-{
-    const char *own = config_str(c, C_metadata_log_dir);
-
-    return own ? own : config_log_dirs(c).v[0];
-}
-
 /* Returns a topic's or group's setting: its own value from `own` if that is valid, else the broker's default. */
 struct config_value config_resource_value(const struct config *c, const struct config_entry *own, int n,
                                           enum config_id id, struct arena *a)
@@ -358,79 +356,6 @@ struct config_value config_resource_value(const struct config *c, const struct c
             config_parse(row, own[i].value, a, &v, why, sizeof(why)))
             return v;
     return *value_of(c, id);
-}
-
-static void fill_compression_settings(const struct config *c, const struct config_entry *own, int n,
-                                      struct arena *a, struct log_config *out)
-{
-    const char *type = config_resource_value(c, own, n, T_compression_type, a).s;
-    int64_t level = INT_MIN;
-
-    out->recompress = strcmp(type, "producer") != 0;
-    out->codec = CODEC_NONE;
-    if (out->recompress && strcmp(type, "uncompressed") != 0)
-        ASSERT(codec_find(SLICE(type), &out->codec));
-    if (out->codec == CODEC_GZIP && config_resource_value(c, own, n, T_compression_gzip_level, a).i != -1)
-        level = config_resource_value(c, own, n, T_compression_gzip_level, a).i;
-    else if (out->codec == CODEC_LZ4)
-        level = config_resource_value(c, own, n, T_compression_lz4_level, a).i;
-    else if (out->codec == CODEC_ZSTD)
-        level = config_resource_value(c, own, n, T_compression_zstd_level, a).i;
-    out->codec_level = (int)level;
-}
-
-static int64_t clamp(int64_t v, int64_t min, int64_t max)
-{
-    return v < min ? min : v > max ? max : v;
-}
-
-/* Kafka accepts durations up to INT64_MAX, and some below 0. These limits keep sums with a time from overflowing. */
-#define CENTURY_MS (INT64_C(36525) * 86400000)
-
-void config_fill_log_config(const struct config *c, const struct config_entry *own, int n,
-                            struct log_config *out)
-{
-    struct arena a;
-    struct config_value v;
-    struct config_list policy;
-
-    arena_init(&a, c->heap, SIZE_MAX);
-#define TOPIC_INT(id) config_resource_value(c, own, n, T_##id, &a).i
-    *out = (struct log_config){
-        .segment_bytes = (int32_t)TOPIC_INT(segment_bytes),
-        .segment_index_bytes = (int32_t)TOPIC_INT(segment_index_bytes),
-        .index_interval_bytes = (int32_t)TOPIC_INT(index_interval_bytes),
-        .max_message_bytes = (int32_t)TOPIC_INT(max_message_bytes),
-        .max_decompressed_message_bytes = (int32_t)TOPIC_INT(max_decompressed_message_bytes),
-        .segment_ms = TOPIC_INT(segment_ms),
-        .segment_jitter_ms = clamp(TOPIC_INT(segment_jitter_ms), 0, INT32_MAX),
-        .retention_ms = TOPIC_INT(retention_ms),
-        .retention_bytes = TOPIC_INT(retention_bytes),
-        .file_delete_delay_ms = clamp(TOPIC_INT(file_delete_delay_ms), 0, CENTURY_MS),
-        .flush_messages = TOPIC_INT(flush_messages),
-        .flush_ms = clamp(TOPIC_INT(flush_ms), 0, INT64_MAX),
-        .delete_retention_ms = clamp(TOPIC_INT(delete_retention_ms), 0, CENTURY_MS),
-        .min_compaction_lag_ms = TOPIC_INT(min_compaction_lag_ms),
-        .max_compaction_lag_ms = TOPIC_INT(max_compaction_lag_ms),
-        .timestamp_before_max_ms = TOPIC_INT(message_timestamp_before_max_ms),
-        .timestamp_after_max_ms = TOPIC_INT(message_timestamp_after_max_ms),
-        .min_cleanable_dirty_ratio = config_resource_value(c, own, n, T_min_cleanable_dirty_ratio, &a).d,
-        .append_time =
-            strcmp(config_resource_value(c, own, n, T_message_timestamp_type, &a).s, "LogAppendTime") == 0,
-        .preallocate = TOPIC_INT(preallocate) != 0,
-        .durable = TOPIC_INT(log_durable) != 0,
-    };
-#undef TOPIC_INT
-    v = config_resource_value(c, own, n, T_internal_segment_bytes, &a);
-    if (!v.null)
-        out->segment_bytes = (int32_t)clamp(v.i, 0, INT32_MAX);
-    policy = config_resource_value(c, own, n, T_cleanup_policy, &a).list;
-    for (int i = 0; i < policy.n; i++) {
-        out->cleanup_delete |= strcmp(policy.v[i], "delete") == 0;
-        out->cleanup_compact |= strcmp(policy.v[i], "compact") == 0;
-    }
-    fill_compression_settings(c, own, n, &a, out);
-    arena_drop(&a);
 }
 
 struct slice config_token_key(const struct config *c)

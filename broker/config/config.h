@@ -7,7 +7,8 @@
  *         through the functions that config_load() is given.
  * Memory: a config owns all strings that its accessors return, until config_drop().
  * Always: values have passed their row's check. An invalid dynamic entry (an old record, an unknown name) is
- *         ignored, and the next layer counts. */
+ *         ignored, and the next layer counts.
+ *         The config that the parts of a node are created with gives out no dynamic setting (config_read_only_view()). */
 #pragma once
 #include "base/io.h"
 #include "metadata/image.h"
@@ -106,13 +107,16 @@ const char *config_advertised_host(const struct config *c, const struct config_l
  * its default. For one SASL mechanism, `setting` is "<mechanism>.<setting>". NULL if the value is null.
  * The value has been parsed: it has no blanks around it or its elements, and a boolean is "true" or "false". */
 const char *config_listener_value(const struct config *c, const char *listener, const char *setting);
+/* Calls `each` for all security settings that are given for that listener or for all, even those that others override. */
+void config_each_security_setting(const struct config *c, const char *listener,
+                                  void (*each)(void *arg, const char *name, const char *value), void *arg);
 /* KAFKA_OPTS, which may name a JAAS file. NULL: it isn't set, or secure=true has chosen the logins. */
 const char *config_java_options(const struct config *c);
 /* How this node connects to brokers or to controllers. */
 struct config_peers {
-    const char *listener;  /* their listener, whose security settings apply here, too; NULL: the first one */
-    const char *protocol;  /* PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL */
-    const char *mechanism; /* the SASL mechanism */
+    const char *listener; /* their listener, whose security settings apply here, too; NULL: the first one */
+    const char *protocol; /* PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL */
+    enum config_id mechanism; /* the setting that names the SASL mechanism */
 };
 const struct config_peers *config_brokers(const struct config *c);
 const struct config_peers *config_controllers(const struct config *c);
@@ -120,7 +124,9 @@ bool config_is_broker(const struct config *c);                            /* pro
 bool config_is_controller(const struct config *c);                        /* process.roles has controller */
 const struct config_voter *config_voters(const struct config *c, int *n); /* in the order given */
 const char *config_voters_text(const struct config *c, struct arena *a); /* the same list as text; "": none */
-struct config_list config_log_dirs(const struct config *c);              /* log.dirs, else log.dir */
+/* log.dirs, else log.dir. These paths and config_metadata_dir() are absolute, and have no "." and no needless slashes. */
+struct config_list config_log_dirs(const struct config *c);
+int config_find_log_dir(const struct config *c, struct slice path); /* in any spelling; -1: it isn't one */
 /* Checks a value of cordoned.log.dirs: it may name only directories
  * of log.dirs. If it returns false, `why` says the reason. */
 bool config_check_cordoned_dirs(const struct config *c, struct slice value, char *why, size_t why_size);
@@ -142,6 +148,7 @@ struct config_world {
     enum err (*read)(void *arg, const char *path, struct bytes *to); /* config_read_file() on a DISK loop */
     void (*warn)(void *arg, const char *line);
     void (*machine_name)(void *arg, char *to, size_t capacity); /* host_full_name(); NULL: localhost */
+    const char *working_dir;                                    /* NULL: relative paths stay relative */
     void *arg;
 };
 struct config_load {
@@ -161,6 +168,12 @@ void config_drop(struct config *c);
  * can't read the broker's files or environment. */
 struct config *config_with_dynamic(const struct config *c, const struct config_entry *cluster, int n_cluster,
                                    const struct config_entry *broker, int n_broker);
+
+/* Returns a new config: `c`, but these are all dynamic settings of `resource`, which is this broker or the cluster (""). */
+struct config *config_with_change(const struct config *c, struct slice resource, const struct slice *names,
+                                  const struct slice *values, int n);
+/* Returns a view of `c`, which must outlive it. To read a dynamic setting from the view fails an assertion. */
+const struct config *config_read_only_view(const struct config *c, struct arena *a);
 
 /* The setting in force for a topic, group or subscription: its own entry, else the broker's. Lists are from
  * the arena. */
@@ -187,7 +200,7 @@ const char *config_why_ignored(enum config_resource type, struct slice name, str
 bool config_is_list(enum config_resource resource, struct slice name); /* APPEND and SUBTRACT need it */
 /* NULL: the default is null, or there is no such setting */
 const char *config_default(enum config_resource resource, struct slice name);
-/* unknown settings of brokers are sensitive, too */
+/* True for passwords, also those of single listeners, and for unknown settings of brokers. */
 bool config_is_sensitive(enum config_resource resource, struct slice name);
 /* The value for logs, reports and dumps: "(hidden)" if the setting is sensitive, or if its name suggests a secret. */
 struct slice config_value_for_log(enum config_resource resource, struct slice name, struct slice value);

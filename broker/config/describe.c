@@ -5,6 +5,9 @@
 
 enum { SYNONYMS_MAX = 3 * (LAYER_COUNT + 1) + 1 };
 
+static const enum config_source LAYER_SOURCES[] = {CONFIG_FROM_DYNAMIC_BROKER, CONFIG_FROM_DYNAMIC_DEFAULT,
+                                                   CONFIG_FROM_FILE};
+
 const char *config_doc(const struct config_row *row, struct arena *a)
 {
     const char *doc = row->doc ? row->doc : "", *blank = *doc ? " " : "";
@@ -34,15 +37,13 @@ static void add_synonym(struct config_described *d, const char *name, const char
 static void add_broker_synonyms(const struct config *c, enum config_id id, struct config_described *d,
                                 bool cluster_only)
 {
-    static const enum config_source sources[] = {CONFIG_FROM_DYNAMIC_BROKER, CONFIG_FROM_DYNAMIC_DEFAULT,
-                                                 CONFIG_FROM_FILE};
     enum config_id family[3];
     int n = config_family(id, family), from = d->n_synonyms, first = from;
 
     for (int layer = 0; layer < LAYER_COUNT; layer++)
         for (int i = 0; i < n; i++)
             if (!cluster_only || layer == LAYER_CLUSTER)
-                add_synonym(d, config_row(family[i])->name, c->text[layer][family[i]], sources[layer]);
+                add_synonym(d, config_row(family[i])->name, c->text[layer][family[i]], LAYER_SOURCES[layer]);
     for (int i = 0; i < n && !cluster_only && !config_is_throttle_rate(id); i++)
         add_synonym(d, config_row(family[i])->name, config_row(family[i])->preset, CONFIG_FROM_DEFAULT);
     while (first < d->n_synonyms && strcmp(d->synonyms[first].name, config_row(id)->name) != 0)
@@ -75,6 +76,53 @@ static bool is_shown(const struct config *c, enum config_id id)
            c->text[LAYER_FILE][id];
 }
 
+static int by_name_and_layer(const void *a, const void *b)
+{
+    const struct config_unknown *x = a, *y = b;
+    const int order = strcmp(x->name, y->name);
+
+    return order ? order : (int)x->layer - (int)y->layer;
+}
+
+/* v: the entries of one name, the one in force first. A listener's setting is described like the setting that it overrides, but Kafka
+ * calls it read-only. Any other name may be that of a secret. */
+static struct config_described describe_other_name(const struct config *c, bool cluster,
+                                                   const struct config_unknown *v, int n, struct arena *a)
+{
+    const struct config_row *row = config_override_row(SLICE(v->name));
+    struct config_described d = {.source = LAYER_SOURCES[v->layer], .sensitive = true, .doc = ""};
+
+    if (row) {
+        begin_description(&d, row, a);
+        for (int i = 0; i < n; i++)
+            add_synonym(&d, v[i].name, v[i].value, LAYER_SOURCES[v[i].layer]);
+        add_broker_synonyms(c, config_find(CONFIG_BROKER, SLICE(row->name)), &d, cluster);
+        finish_description(&d, v->value);
+    }
+    d.name = v->name;
+    d.read_only = true;
+    return d;
+}
+
+/* Describes each name that has no row once, even if several layers have it. */
+static int describe_other_names(const struct config *c, bool cluster, struct arena *a,
+                                struct config_described *out)
+{
+    struct config_unknown *v = arena_alloc(a, (size_t)(c->unknown.n + 1) * sizeof(*v));
+    int n_entries = 0, n = 0;
+
+    for (int i = 0; i < c->unknown.n; i++)
+        if (!cluster || c->unknown.v[i].layer == LAYER_CLUSTER)
+            v[n_entries++] = c->unknown.v[i];
+    qsort(v, (size_t)n_entries, sizeof(*v), by_name_and_layer);
+    for (int first = 0, end = 0; first < n_entries; first = end) {
+        while (end < n_entries && strcmp(v[end].name, v[first].name) == 0)
+            end++;
+        out[n++] = describe_other_name(c, cluster, &v[first], end - first, a);
+    }
+    return n;
+}
+
 static int describe_broker(const struct config *c, bool cluster, struct arena *a,
                            struct config_described *out)
 {
@@ -87,22 +135,12 @@ static int describe_broker(const struct config *c, bool cluster, struct arena *a
         if (row->resource != CONFIG_BROKER || (cluster && !c->text[LAYER_CLUSTER][id]) || !is_shown(c, id))
             continue;
         begin_description(d, row, a);
-        d->read_only = row->update == CONFIG_READ_ONLY || config_at_start_only(id);
+        d->read_only = !config_is_dynamic(id);
         add_broker_synonyms(c, id, d, cluster);
         finish_description(d, cluster ? c->text[LAYER_CLUSTER][id] : c->shown[id]);
         n++;
     }
-    for (int i = 0; i < c->unknown.n; i++)
-        if (!cluster || c->unknown.v[i].layer == LAYER_CLUSTER)
-            out[n++] = (struct config_described){
-                .name = c->unknown.v[i].name,
-                .source = c->unknown.v[i].layer == LAYER_CLUSTER  ? CONFIG_FROM_DYNAMIC_DEFAULT
-                          : c->unknown.v[i].layer == LAYER_BROKER ? CONFIG_FROM_DYNAMIC_BROKER
-                                                                  : CONFIG_FROM_FILE,
-                .read_only = true,
-                .sensitive = true,
-                .doc = ""};
-    return n;
+    return n + describe_other_names(c, cluster, a, &out[n]);
 }
 
 static const struct config_entry *find_entry(const struct config_entry *own, int n, struct slice name)

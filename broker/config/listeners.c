@@ -252,6 +252,23 @@ static bool names_listener(struct slice who, const char *name)
            (who.len > len && who.p[len] == '.' && slice_is_caseless(slice_of(who.p, len), name));
 }
 
+void config_each_security_setting(const struct config *c, const char *listener,
+                                  void (*each)(void *arg, const char *name, const char *value), void *arg)
+{
+    struct slice who;
+
+    for (enum config_id id = 0; id < CONFIG_COUNT; id++)
+        if (config_is_given(c, id) && c->shown[id] && config_is_security(SLICE(config_row(id)->name)))
+            each(arg, config_row(id)->name, c->shown[id]);
+    for (int i = 0; i < c->unknown.n; i++) {
+        const struct config_unknown *u = &c->unknown.v[i];
+
+        if (u->shown && config_classify_override(SLICE(u->name), &who) == OWN_SECURITY &&
+            names_listener(who, listener))
+            each(arg, u->name, u->shown);
+    }
+}
+
 bool config_uses_listener(const struct config *c, struct slice who)
 {
     struct config_list names = config_list(c, C_controller_listener_names);
@@ -260,6 +277,18 @@ bool config_uses_listener(const struct config *c, struct slice who)
         if (names_listener(who, c->listeners[i].name))
             return true;
     for (int i = 0; i < names.n; i++)
+        if (names_listener(who, names.v[i]))
+            return true;
+    return false;
+}
+
+bool config_limits_controller_listener(const struct config *c, struct slice name)
+{
+    const struct config_list names = config_list(c, C_controller_listener_names);
+    struct slice who;
+    const enum config_own what = config_classify_override(name, &who);
+
+    for (int i = 0; i < names.n && (what == OWN_CONNECTIONS || what == OWN_RATE); i++)
         if (names_listener(who, names.v[i]))
             return true;
     return false;
@@ -360,9 +389,9 @@ static bool choose_peer_listeners(struct config *c, char *why, size_t why_size)
 
     c->brokers = (struct config_peers){.listener = name ? to_upper_case(&c->arena, SLICE(name)) : NULL,
                                        .protocol = protocol,
-                                       .mechanism = config_str(c, C_sasl_mechanism_inter_broker_protocol)};
-    c->controllers = (struct config_peers){.protocol = "PLAINTEXT",
-                                           .mechanism = config_str(c, C_sasl_mechanism_controller_protocol)};
+                                       .mechanism = C_sasl_mechanism_inter_broker_protocol};
+    c->controllers =
+        (struct config_peers){.protocol = "PLAINTEXT", .mechanism = C_sasl_mechanism_controller_protocol};
     if (name && by_protocol)
         return fail_with_reason(
             why, why_size,
@@ -387,13 +416,13 @@ static bool choose_peer_listeners(struct config *c, char *why, size_t why_size)
     }
     /* SCRAM credentials are in the metadata, but controllers must connect to each other before they have any metadata. */
     if (c->n_voters > 1 && config_is_controller(c) && strncmp(c->controllers.protocol, "SASL", 4) == 0 &&
-        strncmp(c->controllers.mechanism, "SCRAM", 5) == 0)
+        strncmp(config_str(c, c->controllers.mechanism), "SCRAM", 5) == 0)
         return fail_with_reason(
             why, why_size,
             "sasl.mechanism.controller.protocol=%s: the passwords are in the metadata, which "
             "controllers can't "
             "read before they have logged in to each other; use PLAIN between them",
-            c->controllers.mechanism);
+            config_str(c, c->controllers.mechanism));
     return true;
 }
 

@@ -281,6 +281,9 @@ static void add_settings(struct loading *l)
         if (used[i]) {
             check_listener_exists(l, &l->given.v[i]);
             warn_of_client_auth(l, &l->given.v[i]);
+            if (config_limits_controller_listener(l->c, SLICE(l->given.v[i].name)))
+                report_verdict(l, &l->given.v[i],
+                               (struct config_verdict){SETTING_IGNORED, CONTROLLER_LIMIT_REASON});
         }
 }
 
@@ -291,6 +294,8 @@ enum err config_load(struct heap *h, const struct config_load *from, struct byte
     enum err err;
 
     l.c->java_options = java_options ? arena_str(&l.c->arena, SLICE(java_options)) : NULL;
+    if (from->world->working_dir)
+        l.c->working_dir = arena_str(&l.c->arena, SLICE(from->world->working_dir));
     read_set_arguments(&l, from->presets, from->n_presets);
     err = from->path ? read_file(&l) : E_OK;
     if (!err) {

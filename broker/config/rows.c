@@ -187,7 +187,9 @@ const char *config_default(enum config_resource resource, struct slice name)
 bool config_is_sensitive(enum config_resource resource, struct slice name)
 {
     enum config_id id = find_or_none(resource, name);
-    return id == CONFIG_COUNT ? resource == CONFIG_BROKER : rows[id].type == CONFIG_PASSWORD;
+    const struct config_row *row = id == CONFIG_COUNT ? config_override_row(name) : &rows[id];
+
+    return row ? row->type == CONFIG_PASSWORD : resource == CONFIG_BROKER;
 }
 
 struct slice config_value_for_log(enum config_resource resource, struct slice name, struct slice value)

@@ -52,6 +52,10 @@ struct config {
     struct config_peers brokers, controllers;
     struct config_voter *voters;
     int n_voters;
+    const char *working_dir; /* NULL: unknown */
+    struct config_list log_dirs;
+    const char *metadata_dir;
+    bool is_read_only_view;
     const char *java_options; /* KAFKA_OPTS; NULL: not set */
     char machine_name[256];   /* "": no listener needs it */
 };
@@ -102,6 +106,8 @@ struct config_verdict config_judge_change(const struct config_row *row, struct s
 /* True for settings that Kafka can change while a broker runs. Here only the file can change them, for the
  * next start. */
 bool config_at_start_only(enum config_id id);
+/* True if the value may change while the node runs. */
+bool config_is_dynamic(enum config_id id);
 
 /* True for the rates of replication throttles. As in Kafka, they are shown only where they have been set. */
 bool config_is_throttle_rate(enum config_id id);
@@ -119,6 +125,9 @@ const char *config_listener_override(const struct config *c, const char *listene
 struct config_verdict config_judge_override(struct slice name, struct slice value, struct arena *a);
 /* `who` is the `listener` of config_classify_override(). True if this node has that listener, or connects to it on controllers. */
 bool config_uses_listener(const struct config *c, struct slice who);
+/* True for a connection limit of a controller listener. weir applies none. */
+bool config_limits_controller_listener(const struct config *c, struct slice name);
+#define CONTROLLER_LIMIT_REASON "a limit on the controller listener could lock other nodes out"
 /* A listener for clients or brokers that uses the protocol `who`. NULL: there is none. */
 const struct config_listener *config_listener_with_protocol(const struct config *c, struct slice who);
 bool config_maps_listener(const struct config *c,
@@ -128,6 +137,7 @@ bool config_maps_listener(const struct config *c,
  * values. */
 struct config *config_new(struct heap *h);
 void config_resolve(struct config *c);
+void config_resolve_directories(struct config *c); /* a part of config_resolve() */
 void config_put(struct config *c, enum config_layer layer, struct slice name, struct slice value);
 
 /* Checks that need more than one row: listeners and rules between settings. Fills c->listeners. False: `why`

@@ -1,6 +1,8 @@
 #include "broker/config/topic_config.h"
+#include "base/check.h"
 #include "broker/config/rows.h"
 #include "metadata/list_value.h"
+#include <limits.h>
 #include <stdio.h>
 
 enum { ENTRIES_MAX = 64 }; /* more than there are topic settings */
@@ -21,6 +23,79 @@ static int collect_dynamic_settings(const struct image *image, enum config_resou
     while (n < ENTRIES_MAX && (c = image_configs_next(&walk)))
         own[n++] = (struct config_entry){.name = c->name, .value = c->value};
     return n;
+}
+
+static void fill_compression_settings(const struct config *c, const struct config_entry *own, int n,
+                                      struct arena *a, struct log_config *out)
+{
+    const char *type = config_resource_value(c, own, n, T_compression_type, a).s;
+    int64_t level = INT_MIN;
+
+    out->recompress = strcmp(type, "producer") != 0;
+    out->codec = CODEC_NONE;
+    if (out->recompress && strcmp(type, "uncompressed") != 0)
+        ASSERT(codec_find(SLICE(type), &out->codec));
+    if (out->codec == CODEC_GZIP && config_resource_value(c, own, n, T_compression_gzip_level, a).i != -1)
+        level = config_resource_value(c, own, n, T_compression_gzip_level, a).i;
+    else if (out->codec == CODEC_LZ4)
+        level = config_resource_value(c, own, n, T_compression_lz4_level, a).i;
+    else if (out->codec == CODEC_ZSTD)
+        level = config_resource_value(c, own, n, T_compression_zstd_level, a).i;
+    out->codec_level = (int)level;
+}
+
+static int64_t clamp(int64_t v, int64_t min, int64_t max)
+{
+    return v < min ? min : v > max ? max : v;
+}
+
+/* Kafka accepts durations up to INT64_MAX, and some below 0. These limits keep sums with a time from overflowing. */
+#define CENTURY_MS (INT64_C(36525) * 86400000)
+
+void config_fill_log_config(const struct config *c, const struct config_entry *own, int n,
+                            struct log_config *out)
+{
+    struct arena a;
+    struct config_value v;
+    struct config_list policy;
+
+    arena_init(&a, c->heap, SIZE_MAX);
+#define TOPIC_INT(id) config_resource_value(c, own, n, T_##id, &a).i
+    *out = (struct log_config){
+        .segment_bytes = (int32_t)TOPIC_INT(segment_bytes),
+        .segment_index_bytes = (int32_t)TOPIC_INT(segment_index_bytes),
+        .index_interval_bytes = (int32_t)TOPIC_INT(index_interval_bytes),
+        .max_message_bytes = (int32_t)TOPIC_INT(max_message_bytes),
+        .max_decompressed_message_bytes = (int32_t)TOPIC_INT(max_decompressed_message_bytes),
+        .segment_ms = TOPIC_INT(segment_ms),
+        .segment_jitter_ms = clamp(TOPIC_INT(segment_jitter_ms), 0, INT32_MAX),
+        .retention_ms = TOPIC_INT(retention_ms),
+        .retention_bytes = TOPIC_INT(retention_bytes),
+        .file_delete_delay_ms = clamp(TOPIC_INT(file_delete_delay_ms), 0, CENTURY_MS),
+        .flush_messages = TOPIC_INT(flush_messages),
+        .flush_ms = clamp(TOPIC_INT(flush_ms), 0, INT64_MAX),
+        .delete_retention_ms = clamp(TOPIC_INT(delete_retention_ms), 0, CENTURY_MS),
+        .min_compaction_lag_ms = TOPIC_INT(min_compaction_lag_ms),
+        .max_compaction_lag_ms = TOPIC_INT(max_compaction_lag_ms),
+        .timestamp_before_max_ms = TOPIC_INT(message_timestamp_before_max_ms),
+        .timestamp_after_max_ms = TOPIC_INT(message_timestamp_after_max_ms),
+        .min_cleanable_dirty_ratio = config_resource_value(c, own, n, T_min_cleanable_dirty_ratio, &a).d,
+        .append_time =
+            strcmp(config_resource_value(c, own, n, T_message_timestamp_type, &a).s, "LogAppendTime") == 0,
+        .preallocate = TOPIC_INT(preallocate) != 0,
+        .durable = TOPIC_INT(log_durable) != 0,
+    };
+#undef TOPIC_INT
+    v = config_resource_value(c, own, n, T_internal_segment_bytes, &a);
+    if (!v.null)
+        out->segment_bytes = (int32_t)clamp(v.i, 0, INT32_MAX);
+    policy = config_resource_value(c, own, n, T_cleanup_policy, &a).list;
+    for (int i = 0; i < policy.n; i++) {
+        out->cleanup_delete |= strcmp(policy.v[i], "delete") == 0;
+        out->cleanup_compact |= strcmp(policy.v[i], "compact") == 0;
+    }
+    fill_compression_settings(c, own, n, &a, out);
+    arena_drop(&a);
 }
 
 void topic_log_config(const struct config *config, const struct image *image, struct slice topic,

@@ -140,49 +140,36 @@ void listener_security_unref(struct listener_security *s)
     heap_free(s->heap, s);
 }
 
-void listener_security_digest(struct io *io, const struct config *c, const char *listener, const char *more,
+struct digest_input {
+    struct io *io;
+    struct bytes all;
+};
+
+static void add_setting_and_file(void *arg, const char *name, const char *value)
+{
+    struct digest_input *in = arg;
+    const char *path = strstr(name, ".location") ? value : file_url_path(value);
+
+    bytes_printf(&in->all, "%s=%s\n", name, value);
+    if (path && *path)
+        (void)!config_read_key_file(in->io, path, &in->all); /* if it can't be read, that is a change too */
+}
+
+void listener_security_digest(struct io *io, const struct config *c, const char *listener,
                               uint8_t to[DIGEST_MAX])
 {
-    const char *const names[] = {"ssl.keystore.location",
-                                 "ssl.keystore.password",
-                                 "ssl.keystore.key",
-                                 "ssl.key.password",
-                                 "ssl.truststore.location",
-                                 "ssl.keystore.certificate.chain",
-                                 "ssl.truststore.password",
-                                 "ssl.client.auth",
-                                 "ssl.truststore.certificates",
-                                 "ssl.cipher.suites",
-                                 "ssl.enabled.protocols",
-                                 "sasl.enabled.mechanisms",
-                                 "sasl.jaas.config",
-                                 "PLAIN.sasl.jaas.config",
-                                 "GSSAPI.sasl.jaas.config",
-                                 "sasl.kerberos.service.name",
-                                 "sasl.kerberos.principal.to.local.rules",
-                                 "sasl.oauthbearer.jwks.endpoint.url",
-                                 "OAUTHBEARER.sasl.oauthbearer.jwks.endpoint.url",
-                                 more};
-    struct bytes all;
+    struct digest_input in = {.io = io};
     struct arena a;
     const char *jaas;
 
-    bytes_init(&all, io_heap(io));
+    bytes_init(&in.all, io_heap(io));
     arena_init(&a, io_heap(io), SIZE_MAX);
     jaas = jaas_file_path(config_java_options(c), &a);
     if (jaas)
-        (void)!config_read_key_file(io, jaas, &all);
+        (void)!config_read_key_file(io, jaas, &in.all);
     arena_drop(&a);
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && names[i]; i++) {
-        const char *value = config_listener_value(c, listener, names[i]);
-
-        bytes_printf(&all, "%s=%s\n", names[i], value ? value : "");
-        if (value && *value && strstr(names[i], ".location"))
-            (void)!config_read_key_file(io, value, &all); /* if it can't be read, that is a change too */
-        if (file_url_path(value))
-            (void)!config_read_key_file(io, file_url_path(value), &all);
-    }
+    config_each_security_setting(c, listener, add_setting_and_file, &in);
     memset(to, 0, DIGEST_MAX);
-    digest_make(DIGEST_SHA512, bytes_slice(&all), to);
-    bytes_drop(&all);
+    digest_make(DIGEST_SHA512, bytes_slice(&in.all), to);
+    bytes_drop(&in.all);
 }

@@ -25,9 +25,8 @@ struct listener_security {
 /* From the listener's settings. *out is NULL for plain text without SASL. E_INVALID_CONFIG, or the error of a file. */
 enum err listener_security_new(struct io *io, const struct config *c, const struct config_listener *l,
                                char *why, size_t why_size, struct listener_security **out);
-/* Makes a digest of the listener's security settings and of the files that they name, to detect changes. In the pool. more: one more
- * setting that counts; NULL: none. */
-void listener_security_digest(struct io *io, const struct config *c, const char *listener, const char *more,
+/* Makes a digest of the listener's security settings and of the files that they name, to detect changes. In the pool. */
+void listener_security_digest(struct io *io, const struct config *c, const char *listener,
                               uint8_t to[DIGEST_MAX]);
 struct listener_security *listener_security_ref(struct listener_security *s); /* NULL is fine */
 void listener_security_unref(struct listener_security *s);                    /* NULL is fine */

@@ -159,7 +159,7 @@ struct report_inbox {
 struct node {
     struct io *io;
     struct heap *heap;
-    const struct config *config; /* as at the start; each loop's own copy has the dynamic settings too */
+    const struct config *config; /* only the read-only settings; the dynamic ones come with each image */
     int32_t id;
     struct uuid incarnation; /* identifies this process in its registration as a broker */
     char cluster_id[64];

@@ -18,8 +18,7 @@ struct credentials {
 struct client_security {
     struct heap *heap;
     _Atomic int refs;
-    bool encrypts;
-    const char *mechanism; /* NULL: it doesn't log in */
+    bool encrypts, logs_in;
     /* A ring of the last KEPT credentials. Replaced ones are kept because another loop may still use them. */
     _Atomic uint32_t n; /* how many have been loaded so far */
     struct credentials *v[KEPT];
@@ -60,7 +59,7 @@ static enum err login_read(struct io *io, const struct security_settings *settin
     return err;
 }
 
-enum err client_security_renew(struct io *io, const struct security_settings *settings,
+enum err client_security_renew(struct io *io, const struct security_settings *settings, const char *mechanism,
                                struct client_security *s, char *why, size_t why_size)
 {
     struct credentials *c = heap_alloc(s->heap, sizeof(*c));
@@ -70,8 +69,8 @@ enum err client_security_renew(struct io *io, const struct security_settings *se
     arena_init(&c->arena, s->heap, SIZE_MAX);
     if (s->encrypts)
         err = tls_context_new(io, settings, false, why, why_size, &c->tls);
-    if (!err && s->mechanism)
-        err = login_read(io, settings, s->mechanism, c, why, why_size);
+    if (!err && s->logs_in)
+        err = login_read(io, settings, mechanism, c, why, why_size);
     if (err) {
         credentials_drop(c);
         return err;
@@ -102,8 +101,8 @@ enum err client_security_new(struct io *io, const struct security_settings *sett
     s->heap = io_heap(io);
     s->refs = 1;
     s->encrypts = strstr(protocol, "SSL") != NULL;
-    s->mechanism = strstr(protocol, "SASL") ? heap_str(s->heap, SLICE(mechanism)) : NULL;
-    err = client_security_renew(io, settings, s, why, why_size);
+    s->logs_in = strstr(protocol, "SASL") != NULL;
+    err = client_security_renew(io, settings, mechanism, s, why, why_size);
     if (err)
         client_security_unref(s);
     else
@@ -124,7 +123,6 @@ void client_security_unref(struct client_security *s)
         return;
     for (int i = 0; i < KEPT; i++)
         credentials_drop(s->v[i]);
-    heap_free(s->heap, (void *)s->mechanism);
     heap_free(s->heap, s);
 }
 
@@ -140,5 +138,5 @@ struct tls_context *client_security_tls(const struct client_security *s)
 
 const struct sasl_login *client_security_login(const struct client_security *s)
 {
-    return s && s->mechanism ? &newest_credentials(s)->login : NULL;
+    return s && s->logs_in ? &newest_credentials(s)->login : NULL;
 }

@@ -14,9 +14,9 @@ enum err client_security_new(struct io *io, const struct security_settings *sett
 struct client_security *client_security_ref(struct client_security *s); /* NULL is fine */
 void client_security_unref(struct client_security *s);                  /* NULL is fine */
 
-/* Reads the settings and files again. New connections use the new certificates, and new logins the new password or token. After an
- * error, the old ones stay in use. */
-enum err client_security_renew(struct io *io, const struct security_settings *settings,
+/* Reads the settings and files again. New connections use the new certificates, and new logins the new mechanism, password or
+ * token. After an error, the old ones stay in use. */
+enum err client_security_renew(struct io *io, const struct security_settings *settings, const char *mechanism,
                                struct client_security *s, char *why, size_t why_size);
 struct tls_context *client_security_tls(const struct client_security *s);        /* NULL: plain text */
 const struct sasl_login *client_security_login(const struct client_security *s); /* NULL: none */

@@ -5,20 +5,19 @@
 #include "broker/peer/client_security.h"
 #include <stdio.h>
 
-static enum err security_read(struct node *node, const struct config_peers *to, char *why, size_t why_size,
-                              struct client_security **out)
+enum err dial_read_credentials(const struct node *node, const struct config *c, enum dial_to to, char *why,
+                               size_t why_size, struct client_security **out)
 {
-    const struct listener_settings own = {.config = node->config,
-                                          .listener = to->listener ? to->listener : ""};
+    const struct config_peers *peers = dial_peer_settings(node, to);
+    const struct listener_settings own = {.config = c, .listener = peers->listener ? peers->listener : ""};
     const struct security_settings settings = listener_settings(&own);
-    const char *kind = to == config_brokers(node->config) ? "inter.broker" : "controller";
+    const char *mechanism = config_str(c, peers->mechanism);
     char reason[400], choice[100] = "";
     enum err err =
-        client_security_new(node->io, &settings, to->protocol, to->mechanism, reason, sizeof(reason), out);
+        client_security_new(node->io, &settings, peers->protocol, mechanism, reason, sizeof(reason), out);
 
-    if (strncmp(to->protocol, "SASL", 4) ==
-        0) /* name the mechanism: its default, GSSAPI, surprises many operators */
-        (void)snprintf(choice, sizeof(choice), " (sasl.mechanism.%s.protocol=%s)", kind, to->mechanism);
+    if (strstr(peers->protocol, "SASL")) /* the default mechanism, GSSAPI, surprises many operators */
+        (void)snprintf(choice, sizeof(choice), " (%s=%s)", config_row(peers->mechanism)->name, mechanism);
     if (err)
         (void)snprintf(why, why_size, "connections to listener %s of other nodes%s: %s", own.listener, choice,
                        reason);
@@ -30,14 +29,11 @@ const struct config_peers *dial_peer_settings(const struct node *node, enum dial
     return to == DIAL_BROKERS ? config_brokers(node->config) : config_controllers(node->config);
 }
 
-enum err dial_load_credentials(struct node *node, char *why, size_t why_size)
+enum err dial_load_credentials(struct node *node, const struct config *c, char *why, size_t why_size)
 {
-    enum err err =
-        security_read(node, dial_peer_settings(node, DIAL_CONTROLLERS), why, why_size, &node->to_controllers);
+    enum err err = dial_read_credentials(node, c, DIAL_CONTROLLERS, why, why_size, &node->to_controllers);
 
-    return err ? err
-               : security_read(node, dial_peer_settings(node, DIAL_BROKERS), why, why_size,
-                               &node->to_brokers);
+    return err ? err : dial_read_credentials(node, c, DIAL_BROKERS, why, why_size, &node->to_brokers);
 }
 
 void dial_renew_credentials(struct node *node, const struct config *c, enum dial_to to)
@@ -48,7 +44,8 @@ void dial_renew_credentials(struct node *node, const struct config *c, enum dial
     struct client_security *s = to == DIAL_BROKERS ? node->to_brokers : node->to_controllers;
     char why[400];
 
-    if (s && client_security_renew(node->io, &settings, s, why, sizeof(why)) != E_OK)
+    if (s && client_security_renew(node->io, &settings, config_str(c, peers->mechanism), s, why,
+                                   sizeof(why)) != E_OK)
         TRACE(node->io, net_certificates_bad, own.listener, why);
 }
 

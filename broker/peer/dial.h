@@ -8,9 +8,11 @@ enum { DIAL_HOST_MAX = 255, DIAL_TEXT_MAX = DIAL_HOST_MAX + 16 };
 
 enum dial_to { DIAL_BROKERS, DIAL_CONTROLLERS };
 
-/* Reads this node's certificates and logins for connections to
- * other nodes. On the control loop, before the first connection. */
-enum err dial_load_credentials(struct node *node, char *why, size_t why_size);
+/* Reads this node's certificates and login for connections to other nodes. It may block. *out is NULL for plain text. */
+enum err dial_read_credentials(const struct node *node, const struct config *c, enum dial_to to, char *why,
+                               size_t why_size, struct client_security **out);
+/* Reads both kinds, for the node to use. On the control loop, before the first connection. */
+enum err dial_load_credentials(struct node *node, const struct config *c, char *why, size_t why_size);
 /* Returns the listener name and security settings for connections to other brokers or controllers. */
 const struct config_peers *dial_peer_settings(const struct node *node, enum dial_to to);
 /* Reloads what dial_load_credentials() has read, after its files or settings have changed. c: the newest settings. */

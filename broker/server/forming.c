@@ -367,7 +367,7 @@ static void begin_forming(struct msg *msg)
     char why[800];
     int n;
     const struct config_listener *l = config_listeners(c, &n);
-    enum err err = dial_load_credentials(&f->node, why, sizeof(why));
+    enum err err = dial_load_credentials(&f->node, c, why, sizeof(why));
 
     machines_add(f);
     net_limits_from_config(f->node.io, f->node.heap, c, &f->limits);

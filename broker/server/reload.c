@@ -16,7 +16,7 @@ struct reloader {
     struct pool_queue queue;
     struct timer tick;
     bool settings_changed; /* since the last check began */
-    struct msg *stopped;   /* the call of reloader_stop() */
+    struct msg *awaited;   /* the call of reloader_await() */
 
     /* The check in progress. */
     struct published *held; /* its settings; NULL: there is none */
@@ -33,14 +33,17 @@ struct reloader {
 
 /* ---- in the pool ---- */
 
-/* Updates the digest of a listener's settings and files. Returns true if they have changed since the last check. */
-static bool update_digest(struct reloader *r, const char *listener, const char *more, uint8_t *last)
+/* Updates the digest of a listener's settings and files. Returns true if they have changed since the last check, or for the first check,
+ * if they differ from those that the node has started with. */
+static bool update_digest(struct reloader *r, const char *listener, uint8_t *last)
 {
-    uint8_t digest[DIGEST_MAX] = {0};
+    uint8_t digest[DIGEST_MAX];
     bool changed;
 
-    listener_security_digest(r->server->node.io, r->held->config, listener, more, digest);
-    changed = r->has_digests && memcmp(digest, last, DIGEST_MAX) != 0;
+    if (!r->has_digests)
+        listener_security_digest(r->server->node.io, r->server->options.config, listener, last);
+    listener_security_digest(r->server->node.io, r->held->config, listener, digest);
+    changed = memcmp(digest, last, DIGEST_MAX) != 0;
     memcpy(last, digest, DIGEST_MAX);
     return changed;
 }
@@ -53,7 +56,7 @@ static struct listener_security *read_listener_if_changed(struct reloader *r, in
     struct listener_security *renewed;
     char why[400];
 
-    if (strcmp(l->protocol, "PLAINTEXT") == 0 || !update_digest(r, l->name, NULL, r->listeners[i]))
+    if (strcmp(l->protocol, "PLAINTEXT") == 0 || !update_digest(r, l->name, r->listeners[i]))
         return NULL;
     if (listener_security_new(io, r->held->config, l, why, sizeof(why), &renewed)) {
         TRACE(io, net_certificates_bad, l->name, why);
@@ -70,8 +73,7 @@ static void renew_peer_credentials_if_changed(struct reloader *r, enum dial_to t
     const struct config_peers *peers = dial_peer_settings(node, to);
 
     if (strcmp(peers->protocol, "PLAINTEXT") != 0 &&
-        update_digest(r, peers->listener ? peers->listener : "", "sasl.oauthbearer.token.endpoint.url",
-                      r->peers[to]))
+        update_digest(r, peers->listener ? peers->listener : "", r->peers[to]))
         dial_renew_credentials(node, r->held->config, to);
 }
 
@@ -98,8 +100,14 @@ static void apply_changes(struct msg *call)
     struct server *s = r->server;
 
     for (int i = 0; i < s->n_listeners; i++) {
-        if (r->renewed[i])
-            listener_security_set(s->node.net_shared, s->listeners[i].config, r->renewed[i]);
+        struct listener_open *l = &s->listeners[i];
+
+        if (r->renewed[i] && l->security) { /* the listener isn't open yet */
+            listener_security_unref(l->security);
+            l->security = r->renewed[i];
+        } else if (r->renewed[i]) {
+            listener_security_set(s->node.net_shared, l->config, r->renewed[i]);
+        }
         r->renewed[i] = NULL;
     }
     if (r->has_limits) {
@@ -127,12 +135,12 @@ static void end_check(struct msg *call)
         heap_free(s->node.heap, (void *)r->limits.per_ip);
     slot_release(&r->slot, r->held);
     r->held = NULL;
-    if (r->stopped)
-        loop_return(r->stopped);
-    else if (r->settings_changed)
+    if (r->settings_changed)
         start_check(r);
-    else
+    else if (s->phase != STOPPING)
         timer_set(s->control_loop, &r->tick, loop_now(s->control_loop) + CHECK_NS);
+    if (r->awaited)
+        reloader_await(r, r->awaited);
 }
 
 static void on_changes_read(struct msg *call)
@@ -164,7 +172,7 @@ static void on_new_image(struct image_slot *slot, const struct published *old, c
 {
     struct reloader *r = container_of(slot, struct reloader, slot);
 
-    r->settings_changed |= now->config != (old ? old->config : r->server->node.config);
+    r->settings_changed |= now->config != (old ? old->config : r->server->options.config);
     if (r->settings_changed || !old)
         start_check(r);
 }
@@ -180,10 +188,15 @@ struct reloader *reloader_start(struct server *s)
     return r;
 }
 
+void reloader_await(struct reloader *r, struct msg *call)
+{
+    r->awaited = r->held ? call : NULL;
+    if (!r->held)
+        loop_return(call);
+}
+
 void reloader_stop(struct reloader *r, struct msg *call)
 {
     timer_stop(&r->tick);
-    r->stopped = call;
-    if (!r->held)
-        loop_return(call);
+    reloader_await(r, call);
 }

@@ -124,6 +124,8 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
 void loops_free(struct server *s);
 /* reload.c */
 struct reloader *reloader_start(struct server *s);
+void reloader_await(struct reloader *r,
+                    struct msg *call); /* returns `call` when the newest settings are applied */
 void reloader_stop(struct reloader *r, struct msg *call); /* heap_free() frees it, after control_stop() */
 /* After a clean stop the controller believes that a broker's logs are complete, and may elect one without comparing it with a second
  * (metadata/election/election.h). True if that would be wrong: this process began after a crash or from an older disk, and some of its replicas

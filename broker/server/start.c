@@ -158,7 +158,7 @@ static void warn_if_unprotected(const struct server *s)
 static enum err listeners_resolve(struct server *s)
 {
     int n;
-    const struct config_listener *v = config_listeners(s->node.config, &n);
+    const struct config_listener *v = config_listeners(s->options.config, &n);
 
     if (n > LISTENERS_MAX) {
         snprintf(s->log_dirs.why, sizeof(s->log_dirs.why), "listeners: a node can have at most %d",
@@ -166,7 +166,7 @@ static enum err listeners_resolve(struct server *s)
         return E_INVALID_CONFIG;
     }
     for (int i = 0; i < n; i++) {
-        enum err err = listener_prepare(s->node.io, s->node.config, &v[i], s->log_dirs.why,
+        enum err err = listener_prepare(s->node.io, s->options.config, &v[i], s->log_dirs.why,
                                         sizeof(s->log_dirs.why), &s->listeners[s->n_listeners]);
 
         if (err)
@@ -273,12 +273,14 @@ static enum err initial_state_load(struct server *s)
                               dirs->why, sizeof(dirs->why));
 }
 
-/* Reads the certificates, passwords and keytabs of the listeners and of this node's connections to others. */
+/* Reads the certificates, passwords and keytabs of the listeners and of this node's connections to others. They are needed to
+ * get the metadata, so they come from the file, like the first connection limits. reload.c then applies the dynamic settings. */
 static enum err credentials_read(struct server *s)
 {
     enum err err = listeners_resolve(s);
 
-    return err ? err : dial_load_credentials(&s->node, s->log_dirs.why, sizeof(s->log_dirs.why));
+    return err ? err
+               : dial_load_credentials(&s->node, s->options.config, s->log_dirs.why, sizeof(s->log_dirs.why));
 }
 
 /* Returns true if the start may go on. Whatever can stop it here, server_check() must find as well. */
@@ -309,7 +311,7 @@ const char *server_check(struct io *io, const struct config *config, bool format
 
     s->node.io = io;
     s->node.heap = io_heap(io);
-    s->node.config = config;
+    s->node.config = s->options.config = config;
     arena_init(&s->arena, s->node.heap, SIZE_MAX);
     err = check_file_limit(s) ? log_dirs_check(&s->log_dirs, io, config, formats) : E_FILES;
     if (!err && s->log_dirs.metadata.path)
@@ -330,7 +332,7 @@ static void read_directories_and_certificates(struct server *s, struct msg *call
 {
     service_notify_starting(s);
     if (prepare_start(s)) {
-        net_limits_from_config(s->node.io, s->node.heap, s->node.config, &s->limits);
+        net_limits_from_config(s->node.io, s->node.heap, s->options.config, &s->limits);
         log_dirs_update_reserves(&s->node, &s->log_dirs);
         snprintf(s->node.cluster_id, sizeof(s->node.cluster_id), "%s", s->log_dirs.metadata.meta.cluster_id);
         io_random(s->node.io, s->node.incarnation.b, sizeof(s->node.incarnation.b));
@@ -357,7 +359,7 @@ static void start_quorum(struct server *s, struct msg *call)
                                     .restart = on_restart,
                                     .arg = s};
     const struct control_settings settings = {.loop = s->control_loop,
-                                              .config = s->node.config,
+                                              .config = s->options.config,
                                               .metadata_dir_id = s->log_dirs.metadata.meta.directory_id,
                                               .features = s->initial.features,
                                               .users = s->initial.users,
@@ -444,6 +446,12 @@ static void accept_clients(struct server *s, struct msg *call)
     loop_return(call);
 }
 
+/* No client may log in with a password or a certificate that a dynamic setting has replaced. */
+static void await_dynamic_settings(struct server *s, struct msg *call)
+{
+    reloader_await(s->reloader, call);
+}
+
 static void prefetch_ids_on_loop(struct msg *call)
 {
     producer_ids_prefetch(call_arg(call));
@@ -486,6 +494,7 @@ static const struct stage START_STAGES[] = {
     /* Join the cluster. The registration names the ports, so they are opened first. */
     {.acceptor = open_client_listeners},
     {.control = server_register},
+    {.control = await_dynamic_settings},
     {.control = prefetch_producer_ids, .acceptor = accept_clients},
     {.control = announce_ready},
     {0},
@@ -509,7 +518,8 @@ struct node *server_start(struct io *io, const struct server_options *options)
 
     n->io = io;
     n->heap = io_heap(io);
-    n->config = options->config;
+    arena_init(&s->arena, n->heap, SIZE_MAX);
+    n->config = config_read_only_view(options->config, &s->arena);
     n->id = (int32_t)config_int(n->config, C_node_id);
     s->serves = config_is_broker(n->config);
     io_random(io, &seed, sizeof(seed));
@@ -518,7 +528,6 @@ struct node *server_start(struct io *io, const struct server_options *options)
     if (authorizer_init(&s->authorizer, n->config))
         n->authorizer = &s->authorizer;
     s->options = *options;
-    arena_init(&s->arena, n->heap, SIZE_MAX);
     s->control_loop = loop_start(io, LOOP_DISK, "control");
     n->pool = pool_start(io);
     s->directory_reports = directory_reports_new(

@@ -5,7 +5,9 @@
 #include "quorum/quorum.h"
 #include "tools/cli/commands.h"
 #include "tools/node/storage.h"
+#include <limits.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 /* ---- Settings ---- */
 
@@ -37,6 +39,7 @@ struct config_world storage_config_world(struct tool *t)
                                  .read = read_file_for_config,
                                  .warn = print_config_warning,
                                  .machine_name = name_machine_for_config,
+                                 .working_dir = getcwd(arena_alloc(&t->arena, PATH_MAX), PATH_MAX),
                                  .arg = t};
 }
 

@@ -44,12 +44,9 @@ static void respond_with_results(struct scatter *s)
 
 static int find_log_dir_index(const struct request *r, struct slice path)
 {
-    struct config_list dirs = config_log_dirs(r->net->node->config);
+    const int dir = config_find_log_dir(r->net->config, path);
 
-    for (int i = 0; i < dirs.n; i++)
-        if (slice_eq(path, SLICE(dirs.v[i])))
-            return i;
-    return DIR_UNKNOWN;
+    return dir < 0 ? DIR_UNKNOWN : dir;
 }
 
 /* The checks that don't need the partition's loop. */

@@ -2,13 +2,14 @@
  *
  *   each resource ─► rejected here: named twice, null value, another broker's, an invalid broker setting
  *                 ├► done here: log levels of this broker
- *                 └► sent to the controller: all others, in one request
+ *                 └► sent to the controller: all others, in one request. New TLS and SASL settings are first tried in the pool
  *
  * The response has the results in the order of the client's request. AlterConfigs replaces all settings of a
  * resource: the controller deletes those that the request doesn't name. */
 #include "base/trace.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
+#include "broker/peer/security_trial.h"
 #include "metadata/list_value.h"
 #include <proto_gen.h>
 #include <stdio.h>
@@ -34,6 +35,15 @@ struct alter {
     int forwarded; /* index in the controller's request; -1: decided here */
 };
 
+/* A change of this node's TLS or SASL settings. */
+struct security_change {
+    struct alter *resource; /* NULL: the request has none */
+    struct published *before;
+    struct config *after;
+    struct pool_job job;
+    char why[600];
+};
+
 struct altering {
     struct request *r;
     bool incremental;
@@ -42,6 +52,7 @@ struct altering {
     struct alter **sorted; /* by compare_resources() */
     int n;
     int n_forwarded;
+    struct security_change security;
     struct control_call call;
 };
 
@@ -152,17 +163,23 @@ static bool check_well_formed(struct altering *x, struct alter *a)
     return !a->err;
 }
 
+static bool names_this_node(const struct altering *x, const struct alter *a)
+{
+    char mine[16];
+
+    snprintf(mine, sizeof(mine), "%d", x->r->net->node->id);
+    return slice_eq(a->name, SLICE(mine));
+}
+
 /* Returns false after refusing the resource, if it names another broker. */
 static bool require_this_broker(struct altering *x, struct alter *a)
 {
-    char mine[16];
-    int len = snprintf(mine, sizeof(mine), "%d", x->r->net->node->id);
-
-    if (slice_eq(a->name, slice_of(mine, (size_t)len)))
+    if (names_this_node(x, a))
         return true;
     refuse(a, E_INVALID_REQUEST,
            arena_printf(&x->r->arena,
-                        "This is broker %s; send the request to the broker that you want to change", mine));
+                        "This is broker %d; send the request to the broker that you want to change",
+                        x->r->net->node->id));
     return false;
 }
 
@@ -290,6 +307,22 @@ static void apply_setting_change(struct altering *x, struct alter *a, const stru
     settings_put(o, c->name, value);
 }
 
+/* Only the broker knows its directories. So a controller cordons none, but it lets a client uncordon those of a broker that is down. */
+static void check_cordoned_dirs(struct altering *x, struct alter *a, struct slice value)
+{
+    const struct slice before = image_config(x->r->net->image, CONFIG_BROKER, a->name, SETTING_CORDONED);
+    struct arena *mem = &x->r->arena;
+    char why[512];
+
+    if (!x->r->listener->controller &&
+        !config_check_cordoned_dirs(x->r->net->config, value, why, sizeof(why)))
+        refuse(a, E_INVALID_REQUEST, arena_str(mem, SLICE(why)));
+    else if (x->r->listener->controller && !list_value_includes(mem, random_hash_seed(x), before, value))
+        refuse(a, E_INVALID_CONFIG,
+               "A controller can only remove entries of cordoned.log.dirs; send the request to the broker to "
+               "add one");
+}
+
 /* Checks all settings of the broker together. Only the broker knows its static settings, so it checks before
  * it forwards the request. A client may also send a change of any broker to a controller; the controller's own
  * static settings are used then. */
@@ -309,25 +342,28 @@ static void check_broker(struct altering *x, struct alter *a)
         return;
     a->err =
         config_check_all(x->r->net->config, CONFIG_BROKER, a->name, o.names, o.values, o.n, why, sizeof(why));
-    for (int i = 0; i < o.n && !a->err && a->name.len > 0 && !x->r->listener->controller; i++)
-        if (slice_eq(o.names[i], SLICE("cordoned.log.dirs")) &&
-            !config_check_cordoned_dirs(x->r->net->config, o.values[i], why, sizeof(why)))
-            a->err = E_INVALID_REQUEST;
     a->why = a->err ? arena_str(&x->r->arena, SLICE(why)) : NULL;
+    for (int i = 0; i < o.n && !a->err && a->name.len > 0; i++)
+        if (slice_eq(o.names[i], SLICE(SETTING_CORDONED)))
+            check_cordoned_dirs(x, a, o.values[i]);
+    if (!a->err && names_this_node(x, a) && changes_security(x, a))
+        x->security = (struct security_change){
+            .resource = a,
+            .before = slot_hold(&x->r->net->slot),
+            .after = config_with_change(x->r->net->config, a->name, o.names, o.values, o.n)};
 }
 
 /* ---- All resources ---- */
 
-static void decide_or_mark_forwarded(struct altering *x, struct alter *a)
+static void check_or_decide(struct altering *x, struct alter *a)
 {
-    a->forwarded = -1;
     if (a->err || !check_well_formed(x, a) || !authorize_resource(x->r, a) ||
         !authorize_security_change(x, a))
         return;
     switch (a->type) {
     case CONFIG_BROKER_LOGGER:
         alter_loggers(x, a);
-        return;
+        break;
     case CONFIG_TOPIC:
         if (a->name.len == 0)
             refuse(a, E_INVALID_REQUEST, "The topic's name is missing");
@@ -341,8 +377,6 @@ static void decide_or_mark_forwarded(struct altering *x, struct alter *a)
     default:
         refuse(a, E_INVALID_REQUEST, arena_printf(&x->r->arena, "Unknown resource type %d", a->type));
     }
-    if (!a->err)
-        a->forwarded = x->n_forwarded++;
 }
 
 static void respond_with_results(struct altering *x)
@@ -456,6 +490,54 @@ static void forward_to_controller(struct altering *x, const struct proto_type *i
     control_start_call(&x->call);
 }
 
+static void forward_or_respond(struct altering *x)
+{
+    for (struct alter *a = x->v; a < x->v + x->n; a++)
+        a->forwarded = a->err || a->type == CONFIG_BROKER_LOGGER ? -1 : x->n_forwarded++;
+    if (x->n_forwarded == 0)
+        respond_with_results(x);
+    else if (x->incremental)
+        forward_to_controller(x, &IncrementalAlterConfigsRequest_type, &IncrementalAlterConfigsResponse_type,
+                              decide_incremental_alter_configs);
+    else
+        forward_to_controller(x, &AlterConfigsRequest_type, &AlterConfigsResponse_type, decide_alter_configs);
+}
+
+/* In the pool. */
+static void try_security_change(struct pool_job *job)
+{
+    struct altering *x = container_of(job, struct altering, security.job);
+    struct security_change *c = &x->security;
+
+    if (!security_trial_passes(x->r->net->node, c->before->config, c->after, c->why, sizeof(c->why)))
+        refuse(c->resource, E_INVALID_REQUEST, c->why);
+}
+
+static void on_security_change_tried(struct msg *call)
+{
+    struct altering *x = container_of(call, struct altering, security.job.call);
+
+    slot_release(&x->r->net->slot, x->security.before);
+    config_drop(x->security.after);
+    request_resume_connection(x->r, 0);
+    forward_or_respond(x);
+}
+
+static void alter_resources(struct altering *x)
+{
+    struct net_loop *net = x->r->net;
+
+    refuse_duplicates(x);
+    for (int i = 0; i < x->n; i++)
+        check_or_decide(x, &x->v[i]);
+    if (!x->security.resource) {
+        forward_or_respond(x);
+        return;
+    }
+    request_pause_connection(x->r);
+    pool_call(net->loop, &net->dialing, &x->security.job, try_security_change, on_security_change_tried);
+}
+
 static struct altering *altering_new(struct request *r, int n, bool validate_only, bool incremental)
 {
     struct altering *x = arena_alloc(&r->arena, sizeof(*x));
@@ -479,13 +561,7 @@ void alter_configs(struct request *r)
         x->v[i] = (struct alter){
             .type = from->resource_type, .name = from->resource_name, .changes = v, .n = from->configs.n};
     }
-    refuse_duplicates(x);
-    for (int i = 0; i < x->n; i++)
-        decide_or_mark_forwarded(x, &x->v[i]);
-    if (x->n_forwarded)
-        forward_to_controller(x, &AlterConfigsRequest_type, &AlterConfigsResponse_type, decide_alter_configs);
-    else
-        respond_with_results(x);
+    alter_resources(x);
 }
 
 void incremental_alter_configs(struct request *r)
@@ -503,12 +579,5 @@ void incremental_alter_configs(struct request *r)
         x->v[i] = (struct alter){
             .type = from->resource_type, .name = from->resource_name, .changes = v, .n = from->configs.n};
     }
-    refuse_duplicates(x);
-    for (int i = 0; i < x->n; i++)
-        decide_or_mark_forwarded(x, &x->v[i]);
-    if (x->n_forwarded)
-        forward_to_controller(x, &IncrementalAlterConfigsRequest_type, &IncrementalAlterConfigsResponse_type,
-                              decide_incremental_alter_configs);
-    else
-        respond_with_results(x);
+    alter_resources(x);
 }

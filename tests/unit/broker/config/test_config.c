@@ -169,7 +169,10 @@ static const struct {
     {CONFIG_BROKER, "x", "log.retention.ms", "5", 42},
     {CONFIG_BROKER, "", "log.retention.hours", "5", 42},
     {CONFIG_BROKER, "", "principal.builder.class", "x", 42},
-    {CONFIG_BROKER, "1", "ssl.keystore.location", "x", 0},
+    {CONFIG_BROKER, "1", "ssl.keystore.location", "x", 42},
+    {CONFIG_BROKER, "1", "ssl.client.auth", "none", 0},
+    {CONFIG_BROKER, "", "listener.name.plaintext.ssl.keystore.location", "x", 42},
+    {CONFIG_BROKER, "1", "listener.name.controller.max.connections", "5", 42},
     {CONFIG_BROKER, "1", "ssl.engine.factory.class", "x", 42},
     {CONFIG_BROKER, "1", "listener.name.plaintext.ssl.keystore.location", "x", 0},
     {CONFIG_BROKER, "1", "listener.name.plaintext.ssl.nope", "x", 42},
@@ -375,5 +378,43 @@ TEST_EACH(config, a_change_is_refused_only_if_ignoring_it_is_dangerous, changes_
 
     CHECK_EQ(config_check(c, CONFIG_BROKER, SLICE("1"), SLICE(row->name), SLICE("x"), why, sizeof(why)),
              row->err);
+    heap_drop(w.heap);
+}
+
+/* A listener's setting is described once, with the value in force and with its synonyms. Only a password is hidden. */
+TEST(config, describes_the_settings_of_a_listener)
+{
+    const struct config_entry own[] = {entry("listener.name.plaintext.max.connections", "500"),
+                                       entry("listener.name.plaintext.plain.sasl.jaas.config", "secret")};
+    struct small_world w;
+    struct config *c =
+        config_with_dynamic(small_config(&w, "listener.name.plaintext.max.connections=7\n"), NULL, 0, own, 2);
+    int n;
+    const struct config_described *v = config_describe(c, CONFIG_BROKER, false, NULL, 0, &c->arena, &n);
+    const struct config_described *limit = &v[n - 2], *login = &v[n - 1];
+
+    CHECK(strcmp(v[n - 3].name, limit->name) != 0);
+    CHECK_STR(limit->value, "500");
+    CHECK(limit->source == CONFIG_FROM_DYNAMIC_BROKER && limit->type == CONFIG_INT && limit->n_synonyms == 3);
+    CHECK_STR(limit->synonyms[1].value, "7");
+    CHECK(login->sensitive && !login->value && !login->synonyms[0].value);
+    heap_drop(w.heap);
+}
+
+/* A directory has one absolute path, however the settings spell it. */
+TEST(config, directories_have_one_spelling)
+{
+    struct small_world w;
+    struct config *c;
+
+    (void)small_config(&w, "");
+    w.calls.working_dir = "/base";
+    c = small_load(&w, "log.dirs=./a,/b//c/\nmetadata.log.dir=a/\ncordoned.log.dirs=/b/c\n");
+    c = config_with_dynamic(c, NULL, 0, NULL, 0);
+    CHECK_STR(config_log_dirs(c).v[0], "/base/a");
+    CHECK_STR(config_log_dirs(c).v[1], "/b/c");
+    CHECK_STR(config_metadata_dir(c), "/base/a");
+    CHECK(!config_is_cordoned(c, 0) && config_is_cordoned(c, 1));
+    CHECK_EQ(config_find_log_dir(c, SLICE("/b")), -1);
     heap_drop(w.heap);
 }

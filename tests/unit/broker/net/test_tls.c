@@ -222,7 +222,7 @@ static void load_certificates(struct loop *loop, void *arg)
 
     (void)loop;
     if (s->security)
-        CHECK_OK(client_security_renew(s->io, &own, s->security, s->why, sizeof(s->why)));
+        CHECK_OK(client_security_renew(s->io, &own, NULL, s->security, s->why, sizeof(s->why)));
     else
         CHECK_OK(client_security_new(s->io, &own, "SSL", NULL, s->why, sizeof(s->why), &s->security));
 }

@@ -1,0 +1,142 @@
+#include "broker/peer/security_trial.h"
+#include "broker/net/listener_security.h"
+#include "broker/peer/client_security.h"
+#include "broker/peer/dial.h"
+#include <stdio.h>
+
+enum { HANDSHAKE_FLIGHTS_MAX = 8, REASON_MAX = 400 };
+
+struct trial {
+    const struct node *node;
+    const struct config *before, *after;
+    char reason[REASON_MAX];
+};
+
+/* Both ends of a connection between nodes, under one config. */
+struct ends {
+    struct client_security *client;
+    struct listener_security *server;
+};
+
+/* It checks no host name: other nodes may know this one by any name. */
+static bool handshake_succeeds(struct trial *t, struct tls_context *client, struct tls_context *server)
+{
+    struct tls *ends[2] = {tls_new(client, t->node->io, NULL), tls_new(server, t->node->io, NULL)};
+    bool failed = false;
+
+    for (int i = 0; i < HANDSHAKE_FLIGHTS_MAX && !failed; i++) {
+        struct tls *end = ends[i % 2];
+        struct bytes *in = tls_output_buffer(ends[1 - i % 2]);
+
+        tls_receive(end, bytes_slice(in));
+        failed = tls_handshake(end) == TLS_FAILED;
+        tls_receive_end(end);
+        in->len = 0;
+        if (failed)
+            snprintf(t->reason, sizeof(t->reason),
+                     "nodes could no longer connect to each other: %s. Trust stores must have both the old "
+                     "and the new authority while key stores change",
+                     tls_error_text(end));
+    }
+    tls_free(ends[0]);
+    tls_free(ends[1]);
+    return !failed;
+}
+
+static bool can_connect(struct trial *t, const struct ends *from, const struct ends *to)
+{
+    const struct sasl_login *login = client_security_login(from->client);
+
+    if (login && !sasl_is_enabled(to->server->sasl, login->mechanism)) {
+        snprintf(t->reason, sizeof(t->reason),
+                 "nodes log in to each other with %s, so sasl.enabled.mechanisms must have it before and "
+                 "after the change",
+                 sasl_name(login->mechanism));
+        return false;
+    }
+    return !to->server->tls || handshake_succeeds(t, client_security_tls(from->client), to->server->tls);
+}
+
+/* l: the listener on which other nodes connect to this one; NULL: it has none. */
+static bool read_ends(struct trial *t, const struct config *c, enum dial_to to,
+                      const struct config_listener *l, struct ends *out)
+{
+    return !dial_read_credentials(t->node, c, to, t->reason, sizeof(t->reason), &out->client) &&
+           (!l || !listener_security_new(t->node->io, c, l, t->reason, sizeof(t->reason), &out->server));
+}
+
+static void ends_drop(struct ends *e)
+{
+    client_security_unref(e->client);
+    listener_security_unref(e->server);
+}
+
+static bool try_connections(struct trial *t, enum dial_to to)
+{
+    const char *name = dial_peer_settings(t->node, to)->listener;
+    int n;
+    const struct config_listener *all = config_listeners(t->after, &n), *l = NULL;
+    struct ends old = {0}, new = {0};
+    bool worked, passes;
+
+    for (int i = 0; name && i < n; i++)
+        if (strcmp(all[i].name, name) == 0)
+            l = &all[i];
+    worked = read_ends(t, t->before, to, l, &old) && old.server && can_connect(t, &old, &old);
+    passes =
+        read_ends(t, t->after, to, l, &new) &&
+        (!worked || (can_connect(t, &new, &new) && can_connect(t, &old, &new) && can_connect(t, &new, &old)));
+    ends_drop(&old);
+    ends_drop(&new);
+    return passes;
+}
+
+static struct slice listener_text(const struct config *c, const struct config_listener *l, const char *name)
+{
+    const char *value = config_listener_value(c, l->name, name);
+
+    return SLICE(value ? value : "");
+}
+
+/* A store in the settings counts before one in a file, so a new file would have no effect. */
+static bool is_new_file_hidden(struct trial *t, const struct config_listener *l, const char *file,
+                               const char *text)
+{
+    const struct slice path = listener_text(t->after, l, file);
+
+    if (path.len == 0 || slice_eq(path, listener_text(t->before, l, file)) ||
+        listener_text(t->after, l, text).len == 0)
+        return false;
+    snprintf(t->reason, sizeof(t->reason), "%s has no effect while %s is set", file, text);
+    return true;
+}
+
+static bool try_listener(struct trial *t, const struct config_listener *l)
+{
+    struct listener_security *s;
+
+    if (is_new_file_hidden(t, l, "ssl.keystore.location", "ssl.keystore.key") ||
+        is_new_file_hidden(t, l, "ssl.truststore.location", "ssl.truststore.certificates") ||
+        listener_security_new(t->node->io, t->after, l, t->reason, sizeof(t->reason), &s))
+        return false;
+    listener_security_unref(s);
+    return true;
+}
+
+bool security_trial_passes(const struct node *node, const struct config *before, const struct config *after,
+                           char *why, size_t why_size)
+{
+    struct trial t = {.node = node, .before = before, .after = after};
+    int n;
+    const struct config_listener *all = config_listeners(after, &n);
+
+    for (int i = 0; i < n; i++)
+        if (!try_listener(&t, &all[i])) {
+            snprintf(why, why_size, "Listener %s can't use these settings: %s", all[i].name, t.reason);
+            return false;
+        }
+    if (try_connections(&t, DIAL_BROKERS) && try_connections(&t, DIAL_CONTROLLERS))
+        return true;
+    snprintf(why, why_size, "These settings can't be used: %s", t.reason);
+    return false;
+}

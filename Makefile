@@ -107,7 +107,9 @@ $(B)/weir-console $(B)/relocatable/weir-console: $(call obj,$(CONSOLE_SRC) $(UV_
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(CONSOLE_LIBS) $(LIBS)
 $(B)/unit: $(call obj,$(UNIT_SRC) $(SIM_SRC) tests/check.c) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
-$(B)/unit: LIBS += $(SQL_LIBS)
+# tests/unit/broker/config/setting_reads.c sees the calls of these functions.
+WRAPPED := config_int config_bool config_double config_str config_list config_listener_value config_resource_value image_config
+$(B)/unit: LIBS += $(SQL_LIBS) $(WRAPPED:%=-Wl,--wrap=%)
 $(B)/unit_uv: $(call obj,$(UNIT_UV_SRC) $(UV_SRC) tests/check.c) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 $(B)/sim: $(call obj,tests/sim/main.c $(SIM_SRC)) $(LIB)

@@ -154,14 +154,19 @@ static void note_match(void *arg, const char *path, bool is_dir, int64_t size)
         (void)snprintf(s->path, sizeof(s->path), "%s", path);
 }
 
-void three_nodes_remove_files(struct three_nodes *w, int i, const char *part)
+void weir_node_remove_files(struct weir_node *node, const char *part)
 {
     for (;;) {
         struct search s = {.part = part};
 
-        sim_files(w->sim, i + 1, "/data/0", note_match, &s);
+        sim_files(node->s, node->id, "/data/0", note_match, &s);
         if (!s.path[0])
             return;
-        CHECK_OK(sim_file_remove(w->sim, i + 1, s.path));
+        CHECK_OK(sim_file_remove(node->s, node->id, s.path));
     }
+}
+
+void three_nodes_remove_files(struct three_nodes *w, int i, const char *part)
+{
+    weir_node_remove_files(w->v[i], part);
 }

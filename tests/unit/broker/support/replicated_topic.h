@@ -20,3 +20,4 @@ int64_t three_nodes_replica_size(const struct three_nodes *w, int i, int32_t par
 void three_nodes_wait_reassigned(struct three_nodes *w, int32_t partition);
 /* Removes the files of node i whose paths contain `part`. */
 void three_nodes_remove_files(struct three_nodes *w, int i, const char *part);
+void weir_node_remove_files(struct weir_node *node, const char *part);

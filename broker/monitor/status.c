@@ -102,7 +102,7 @@ static void brokers_write(struct json *j, const struct image *image, const struc
         }
         json_text(j, "rack", b->reg.rack);
         json_bool(j, "down", is_broker_down(v, view_broker(v, b->reg.id)));
-        json_bool(j, "leaving", b->reg.in_controlled_shutdown);
+        json_bool(j, "leaving", b->reg.in_controlled_shutdown && !b->reg.fenced);
         json_close(j, '}');
     }
     json_close(j, ']');

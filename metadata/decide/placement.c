@@ -8,7 +8,9 @@
  *     the fewest replicas. Only replicas that were assigned in this request count.
  *  4. After as many partitions as there are active brokers, racks and brokers are shuffled. So a broker
  *     doesn't share all its partitions with the same other brokers.
- *  5. A broker whose log directories are all full or hang counts as fenced, unless no other broker is better. */
+ *  5. A broker whose log directories are all full or hang counts as fenced, unless no other broker is better.
+ *  6. A broker that is fenced or shuts down gets followers, after the active ones of its rack. So a rolling
+ *     restart never makes a creation fail. */
 #include "base/check.h"
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
@@ -121,9 +123,9 @@ static bool all_cordoned(const struct image_broker *b)
     return n > 0 && n >= b->reg.dirs.n;
 }
 
-static bool takes_new_replicas(const struct image_broker *b)
+static bool is_active(const struct image_broker *b)
 {
-    return !b->reg.in_controlled_shutdown && !all_cordoned(b);
+    return !b->reg.fenced && !b->reg.in_controlled_shutdown;
 }
 
 static bool has_writable_broker(const struct image *tip, const struct ailments *a)
@@ -132,7 +134,7 @@ static bool has_writable_broker(const struct image *tip, const struct ailments *
     const struct image_broker *b;
 
     while ((b = image_brokers_next(&w)))
-        if (takes_new_replicas(b) && !b->reg.fenced && ailments_has_writable_dir(a, b->reg.id))
+        if (!all_cordoned(b) && is_active(b) && ailments_has_writable_dir(a, b->reg.id))
             return true;
     return false;
 }
@@ -149,11 +151,11 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
     p->replicas = replicas;
     p->racks = arena_alloc(o->work, (tip->brokers.count + 1) * sizeof(*p->racks));
     while ((b = image_brokers_next(&w))) {
-        bool is_up = !b->reg.fenced && ailments_has_writable_dir(ailments, b->reg.id);
+        bool is_up = is_active(b) && ailments_has_writable_dir(ailments, b->reg.id);
         struct rack *r;
         struct ring *ring;
 
-        if (!takes_new_replicas(b))
+        if (all_cordoned(b))
             continue;
         r = find_or_add_rack(p, b->reg.rack, tip->brokers.count);
         ring = is_up ? &r->up : &r->down;
@@ -234,7 +236,7 @@ bool broker_is_active(const struct image *tip, int32_t id)
 {
     const struct image_broker *b = image_broker(tip, id);
 
-    return b && !b->reg.fenced && !b->reg.in_controlled_shutdown;
+    return b && is_active(b);
 }
 
 /* The healthiest replicas on active brokers. If min.insync.replicas needs others too, they join with their first fetch. */

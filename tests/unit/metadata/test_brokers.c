@@ -133,6 +133,27 @@ TEST(brokers, controlled_shutdown_waits_for_the_others)
     cluster_stop(&c);
 }
 
+/* A topic that needs all brokers can be created in each phase of one broker's shutdown. That broker is in no new ISR. */
+TEST(brokers, a_broker_that_shuts_down_gets_new_followers)
+{
+    static const char *const topics[] = {"while-it-shuts-down", "after-it-has-stopped"};
+    struct broker_heartbeat known = {.lowest_offset = 5};
+    struct cluster c;
+
+    start_with_topics(&c);
+    for (int is_stopped = 0; is_stopped < 2; is_stopped++) {
+        const int brokers = (int)ctl_image(c.w.c)->brokers.count;
+
+        CHECK_EQ(send_heartbeat(&c, 1, false, true, &known).is_fenced, is_stopped);
+        CHECK_EQ(cluster_create(&c, topics[is_stopped], brokers, brokers), 0);
+        for (int i = 0; i < brokers; i++)
+            CHECK(!ids_has(cluster_part(&c, topics[is_stopped], i)->isr, 1));
+        known.leaving = true;
+        known.lowest_offset = known.leaves_at = ctl_image(c.w.c)->offset;
+    }
+    cluster_stop(&c);
+}
+
 /* A broker may shut down at once if it leads no partition or is fenced. A broker that requests fencing is fenced. */
 TEST(brokers, broker_that_leads_nothing_may_stop_at_once)
 {

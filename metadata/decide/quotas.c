@@ -45,6 +45,15 @@ static struct api_error check_value(struct ctl_out *o, int key, struct slice nam
     return API_OK;
 }
 
+static bool only_removes_stored_quotas(const struct image *tip, const entry *e,
+                                       const struct quota_part of[QUOTA_ENTITIES])
+{
+    for (int i = 0; i < e->ops.n; i++)
+        if (!e->ops.v[i].remove || !image_quota(tip, of, e->ops.v[i].key))
+            return false;
+    return e->ops.n > 0;
+}
+
 static struct api_error read_entity(const struct image *tip, struct ctl_out *o, const entry *e,
                                     struct quota_part of[QUOTA_ENTITIES])
 {
@@ -66,15 +75,19 @@ static struct api_error read_entity(const struct image *tip, struct ctl_out *o, 
         of[type].how = name.p ? QUOTA_NAMED : QUOTA_DEFAULT;
         of[type].name = name;
     }
+    /* What is stored can be removed, even under an invalid name: Kafka stores host names, and weir 0.1.0 stored empty names. */
+    if (only_removes_stored_quotas(tip, e, of))
+        return API_OK;
+    for (enum quota_entity type = 0; type < QUOTA_ENTITIES; type++)
+        if (of[type].how == QUOTA_NAMED && of[type].name.len == 0)
+            return api_error(o, E_INVALID_REQUEST, "The name of a quota's %s can't be empty.",
+                             quota_entity_name(type));
     if (of[QUOTA_IP].how == QUOTA_ANY)
         return API_OK;
     if (of[QUOTA_USER].how != QUOTA_ANY || of[QUOTA_CLIENT].how != QUOTA_ANY)
         return api_error(o, E_INVALID_REQUEST,
                          "Invalid quota entity combination, IP entity should not be combined with User or "
                          "ClientId");
-    /* Kafka stores the text as it was typed, even a host name. Such a quota can be removed under that name. */
-    if (e->ops.n == 1 && e->ops.v[0].remove && image_quota(tip, of, e->ops.v[0].key))
-        return API_OK;
     if (of[QUOTA_IP].how == QUOTA_NAMED && !ip_parse(of[QUOTA_IP].name, ip))
         return api_error(o, E_INVALID_REQUEST, "%.*s is not a valid IP address.",
                          SLICE_ARG(of[QUOTA_IP].name));

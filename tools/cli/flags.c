@@ -160,7 +160,8 @@ static bool value_consume(const struct flag *row, struct flag_value *v, const ch
 static bool argument_parse(struct flags *f, int argc, char **argv, int *at, int rest_max, struct arena *a,
                            struct bytes *why)
 {
-    const char *word = argv[*at], *joined = NULL;
+    const char *word = argv[*at], *equals = strchr(word, '=');
+    const size_t len = strcspn(word, "=");
     const struct flag *row;
 
     if (!is_flag(word)) {
@@ -170,21 +171,17 @@ static bool argument_parse(struct flags *f, int argc, char **argv, int *at, int 
             f->rest[f->n_rest++] = word;
         return why->len == 0;
     }
-    if (word[1] == '-') {
-        size_t len = strcspn(word + 2, "=");
-
-        row = find_flag_by_name(f->rows, word + 2, len);
-        joined = word[2 + len] ? word + 3 + len : NULL;
-    } else {
-        row = word[2] ? NULL : find_flag_by_letter(f->rows, word[1]);
-    }
+    if (word[1] == '-')
+        row = find_flag_by_name(f->rows, word + 2, len - 2);
+    else
+        row = len == 2 ? find_flag_by_letter(f->rows, word[1]) : NULL;
     if (!row)
         return reject_unknown_flag(f->rows, word, a, why);
     if (row->advice) {
         bytes_printf(why, "--%s isn't supported. %s.", row->name, row->advice);
         return false;
     }
-    return value_consume(row, &f->values[row - f->rows], joined, argc, argv, at, why);
+    return value_consume(row, &f->values[row - f->rows], equals ? equals + 1 : NULL, argc, argv, at, why);
 }
 
 bool flags_parse(struct flags *f, const struct flag *rows, int argc, char **argv, int rest_max,

@@ -49,6 +49,9 @@ TEST(flags, value_follows_a_space_or_equals_sign)
     CHECK_STR(flag_text(&w.f, "topic"), "a");
     CHECK_EQ(flag_number(&w.f, "partitions"), 7);
     CHECK(flag_given(&w.f, "sync"));
+    CHECK(PARSE(&w, 0, "-t=-a=b"));
+    CHECK_STR(flag_text(&w.f, "topic"), "-a=b");
+    CHECK(!PARSE(&w, 0, "-topic=a"));
     CHECK(PARSE(&w, 0, "-t", "b"));
     CHECK_STR(flag_text(&w.f, "topic"), "b");
     CHECK_EQ(flag_number(&w.f, "partitions"), 3);

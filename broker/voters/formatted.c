@@ -106,17 +106,19 @@ static enum err parse_voter(const struct VotersRecord_Voter *r, struct formatted
     return E_OK;
 }
 
+/* With --no-initial-controllers, Kafka 4.4 writes kraft.version alone. */
 static enum err parse_voters(const struct batch_content *c, struct arena *a, struct formatted *out)
 {
     struct KRaftVersionRecord version;
-    struct VotersRecord r;
+    struct VotersRecord r = {0};
+    const bool has_voters = c->n > 1;
     enum err err;
 
-    if (c->n != 2 || c->control[0].type != CONTROL_KRAFT_VERSION ||
-        c->control[1].type != CONTROL_KRAFT_VOTERS)
+    if (c->n > 2 || c->control[0].type != CONTROL_KRAFT_VERSION ||
+        (has_voters && c->control[1].type != CONTROL_KRAFT_VOTERS))
         return E_MALFORMED;
     err = proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &version);
-    if (!err)
+    if (!err && has_voters)
         err = proto_decode(&VotersRecord_type, 0, c->control[1].value, a, &r);
     if (err)
         return err;
@@ -125,7 +127,7 @@ static enum err parse_voters(const struct batch_content *c, struct arena *a, str
         return E_UNSUPPORTED_VERSION;
     for (int i = 0; i < r.voters.n && !err; i++)
         err = parse_voter(&r.voters.v[i], out);
-    return err ? err : out->n > 0 ? E_OK : E_MALFORMED;
+    return !err && has_voters && out->n == 0 ? E_MALFORMED : err;
 }
 
 /* Parses the file, which may have any number of batches. kraft.version and the voters must be in the same batch. Kafka 4.4 also puts

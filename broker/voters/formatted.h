@@ -23,7 +23,7 @@ struct formatted_voter {
 };
 struct formatted {
     struct formatted_voter v[VOTERS_MAX];
-    int n; /* 0: there is no file; the voters come from the settings, or this node observes until it is added */
+    int n; /* 0: no file names voters; they come from the settings, or this node observes until it is added */
 };
 
 /* True if this node, with this directory, is one of the initial voters. */

@@ -3,7 +3,8 @@ import re
 
 import pytest
 
-from harness.node import CLUSTER_ID, machine_name
+from harness.cluster import Cluster
+from harness.node import CLUSTER_ID, CONTROLLER, machine_name
 from interop.command_lines import CLASSES, KafkaTools, WeirScripts, without_stack_frames
 
 pytestmark = pytest.mark.java
@@ -61,3 +62,14 @@ def test_first_voters(program, recording, kafka_tools, tmp_path):
                 text = text.replace(f'"host":"{machine_name()}"', '"host":"MACHINE"')
             cases[f"{kind}: format {line}".strip()] = text.replace(str(data), "DATA")
     recording.check(cases)
+
+
+def test_controllers_start_on_what_kafka_has_formatted(kafka_tools, tmp_path):
+    """One controller begins a quorum and another follows it, both on directories from Kafka's formatter."""
+    cluster = Cluster(tmp_path, [CONTROLLER] * 2)
+    for node, flag in zip(cluster.nodes, ["--standalone", "--no-initial-controllers"]):
+        node.settings += ["controller.quorum.voters", f"controller.quorum.bootstrap.servers={cluster.node(1).controller_address}"]
+        node.write_config()
+        kafka_tools(CLASSES["storage"], "format", "-t", CLUSTER_ID, "-c", node.config, flag).check_returncode()
+        node.formatted = True
+    cluster.start().stop()

@@ -138,8 +138,9 @@ def test_two_of_three_voters_take_over_once_kafka_has_stopped_and_the_third_join
     cluster.stop()
 
 
-def test_a_silent_voter_holds_up_the_takeover_until_it_is_named_and_an_observer_can_replace_it(tmp_path):
-    cluster = controllers_and_broker(tmp_path, kafka.KafkaProgram("4.3.1"), "dynamic", observers=1)
+@pytest.mark.parametrize("version", ["4.3.1", kafka.VERSION])
+def test_a_silent_voter_holds_up_the_takeover_until_it_is_named_and_an_observer_can_replace_it(tmp_path, version):
+    cluster = controllers_and_broker(tmp_path, kafka.KafkaProgram(version), "dynamic", observers=1)
     first, second, silent, observer, broker = cluster.nodes
     for node in cluster.controllers:
         node.wait_for_output("Kafka Server started")

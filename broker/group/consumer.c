@@ -3,7 +3,7 @@
 
 /* The new protocol (KIP-848): members send their subscriptions, and the coordinator assigns partitions. Each
  * heartbeat has three steps:
- *  1. If a subscription or a subscribed topic has changed, the group gets a new epoch.
+ *  1. If a subscription, a subscribed topic or the assignor has changed, the group gets a new epoch.
  *  2. If the group's epoch has no target assignment yet, one is computed.
  *  3. The member moves towards its target. It gets a partition only after its previous owner has revoked it
  *     (reconcile.c).
@@ -12,16 +12,32 @@
 
 /* ---- Target ---- */
 
-/* Returns the assignor that most members request, or else the first of group.consumer.assignors. */
-static struct slice choose_assignor(const struct groups *gs, struct consumer *const *members, int32_t n)
+/* Returns 1 if the member requests the second of group.consumer.assignors, -1 if the first, and 0 if neither. */
+static int assignor_vote(const struct groups *gs, const struct consumer *m)
 {
     const struct slice *have = gs->config.consumer_assignors;
-    int32_t votes[2] = {0};
 
-    for (int32_t i = 0; i < n; i++)
-        for (int j = 0; j < 2; j++)
-            votes[j] += members[i]->assignor.p && slice_eq(members[i]->assignor, have[j]);
-    return have[votes[1] > votes[0]];
+    return m && m->assignor.p ? slice_eq(m->assignor, have[1]) - slice_eq(m->assignor, have[0]) : 0;
+}
+
+/* Returns the assignor that most members request once `m` has replaced `old`, or else the first of group.consumer.assignors. The
+ * group and both members may be NULL. */
+static struct slice choose_assignor(const struct groups *gs, const struct consumer_group *cg,
+                                    const struct consumer *old, const struct consumer *m)
+{
+    int32_t votes = assignor_vote(gs, m) - assignor_vote(gs, old);
+
+    if (cg)
+        map_each (struct consumer, it, &cg->members)
+            votes += assignor_vote(gs, it);
+    return gs->config.consumer_assignors[votes > 0];
+}
+
+static bool changes_assignor(const struct groups *gs, const struct consumer_group *cg,
+                             const struct consumer *old, const struct consumer *m)
+{
+    return assignor_vote(gs, old) != assignor_vote(gs, m) &&
+           !slice_eq(choose_assignor(gs, cg, NULL, NULL), choose_assignor(gs, cg, old, m));
 }
 
 /* Returns a copy of the member `it` that also subscribes to the topics in `matched`, as the member will once this step's records are
@@ -59,7 +75,7 @@ static struct assignment compute_target_assignment(struct step *s, struct slice 
         }
     members[n++] = m;
     task = membership_assignor_task(s, members, n);
-    if (slice_eq(choose_assignor(s->gs, members, task.members_n), SLICE("range")))
+    if (slice_eq(choose_assignor(s->gs, cg, old, m), SLICE("range")))
         assign_range(&task);
     else
         assign_uniform(&task);
@@ -198,7 +214,7 @@ void consumer_update_and_reconcile(struct step *s, struct slice group, struct co
     }
     if (old && !slice_eq(before.regex, m->regex))
         patterns_record_unused(s, group, cg, &old, 1, m);
-    if (membership_needs_epoch(s, cg, old, m, changed, &hash)) {
+    if (membership_needs_epoch(s, cg, old, m, changed || changes_assignor(s->gs, cg, old, m), &hash)) {
         epoch = group_next_epoch(epoch);
         consumer_record_group(s, group, epoch, hash);
     }
@@ -357,7 +373,6 @@ void consumer_describe(struct step *s, struct step_request *r)
     for (int32_t i = 0; i < in->group_ids.n; i++) {
         const struct group *g = group_find(s->gs, in->group_ids.v[i]);
         struct ConsumerGroupDescribeResponse_DescribedGroup *to = &out->groups.v[i];
-        struct consumer **members;
         int32_t n = 0;
         to->group_id = in->group_ids.v[i];
         if (!consumer_group_of(g)) {
@@ -365,17 +380,14 @@ void consumer_describe(struct step *s, struct step_request *r)
             to->error_message = membership_not_found(s, r->arena, &consumer_type, to->group_id);
             continue;
         }
-        members = arena_alloc(r->arena, g->consumer->members.count * sizeof(members[0]));
         to->group_state = SLICE(membership_state(g));
         to->group_epoch = g->consumer->epoch;
         to->assignment_epoch = g->consumer->assignment_epoch;
         PROTO_ARRAY_NEW(r->arena, ConsumerGroupDescribeResponse_Member, to->members,
                         (int32_t)g->consumer->members.count);
-        map_each (struct consumer, m, &g->consumer->members) {
-            describe_member(s, r->arena, m, &to->members.v[n]);
-            members[n++] = m;
-        }
-        to->assignor_name = arena_copy(r->arena, choose_assignor(s->gs, members, n));
+        map_each (struct consumer, m, &g->consumer->members)
+            describe_member(s, r->arena, m, &to->members.v[n++]);
+        to->assignor_name = arena_copy(r->arena, choose_assignor(s->gs, g->consumer, NULL, NULL));
     }
     group_respond_committed(s, r);
 }

@@ -424,11 +424,12 @@ void mixed_join(struct step *s, struct group *g, struct step_request *r)
         err = find_static_member(cg, id, in->group_instance_id, &old);
     if (!err && !old && cg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
         err = E_GROUP_MAX_SIZE_REACHED;
-    if (!err && ((!s->gs->config.upgrade && !s->gs->config.downgrade) || !protocols_compatible(cg, in, old) ||
-                 !read_subscription(&s->fx->arena, in->protocols.v[0].metadata, &sub)))
+    if (!err && ((!s->gs->config.upgrade && !s->gs->config.downgrade) || !protocols_compatible(cg, in, old)))
         err = E_INCONSISTENT_GROUP_PROTOCOL;
     if (!err && unknown && !in->group_instance_id.p && r->version >= 4)
         err = E_MEMBER_ID_REQUIRED;
+    if (!err && !read_subscription(&s->fx->arena, in->protocols.v[0].metadata, &sub))
+        err = E_INCONSISTENT_GROUP_PROTOCOL;
     if (err)
         classic_join_refuse(s, r, err == E_MEMBER_ID_REQUIRED ? id : SLICE(""), err);
     else

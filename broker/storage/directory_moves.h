@@ -20,7 +20,8 @@
 #include "broker/storage/store.h"
 
 struct move_request {
-    struct partition_id id;
+    struct partition_id id; /* without a topic id if the topic doesn't exist */
+    struct slice topic;
     int dir;      /* index in log.dirs */
     enum err err; /* the result */
     /* ---- storage's own ---- */

@@ -33,15 +33,15 @@ static enum err check_request(struct store *st, const struct move_request *r, co
     const struct stored_partition *s;
     bool is_replica;
 
-    if (!ip)
-        return E_UNKNOWN_TOPIC_OR_PARTITION;
     if (store_dir_is_offline(st, r->dir))
         return E_KAFKA_STORAGE_ERROR;
-    is_replica = ids_has(partition_replicas(ip), st->owner->node->id);
+    is_replica = ip && ids_has(partition_replicas(ip), st->owner->node->id);
     s = is_replica ? store_place(st, topic, r->id.index) : NULL;
     /* A move out of a cordoned directory can be cancelled: the replica stays there. */
     if (config_is_cordoned(st->owner->config, r->dir) && !(s && s->dir == r->dir && s->open && s->open->move))
         return E_INVALID_REPLICA_ASSIGNMENT;
+    if (!ip)
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
     return is_replica ? E_OK : E_REPLICA_NOT_AVAILABLE;
 }
 
@@ -53,8 +53,8 @@ void directory_move_request(struct store *st, struct move_request *r, struct msg
     r->store = st;
     r->call = call;
     r->err = err;
-    if (err == E_REPLICA_NOT_AVAILABLE)
-        store_place_in(st, topic, r->id.index, r->dir);
+    if (err == E_REPLICA_NOT_AVAILABLE || err == E_UNKNOWN_TOPIC_OR_PARTITION)
+        store_place_in(st, r->topic, r->id.index, r->dir);
     if (err) {
         loop_return(call);
         return;

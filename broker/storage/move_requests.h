@@ -4,8 +4,8 @@
 #include "broker/storage/directory_moves.h"
 
 /* Checks the request, and calls directory_move_start(). The partition was prepared (partitions.h). Returns `call` with the result in r->err.
- * E_REPLICA_NOT_AVAILABLE: this broker doesn't have the replica; if it gets it, it will create it in that directory.
- * E_INVALID_REPLICA_ASSIGNMENT (the directory is cordoned), E_UNKNOWN_TOPIC_OR_PARTITION, E_KAFKA_STORAGE_ERROR */
+ * E_REPLICA_NOT_AVAILABLE, E_UNKNOWN_TOPIC_OR_PARTITION: if this broker gets the replica later, it will create it in that directory.
+ * E_INVALID_REPLICA_ASSIGNMENT (the directory is cordoned), E_KAFKA_STORAGE_ERROR */
 void directory_move_request(struct store *st, struct move_request *r, struct msg *call);
 
 /* ---- for storage/ ---- */

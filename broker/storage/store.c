@@ -212,22 +212,61 @@ static bool is_led_elsewhere(const struct store *st, const struct image_partitio
     return ip && ip->leader >= 0 && ip->leader != st->owner->node->id;
 }
 
-/* is_new: the partition has just been created, so no directory can have its records. */
+enum { REQUESTED_DIRS_MAX = 10000 };
+
+struct requested_dir {
+    int dir;
+    char name[];
+};
+
+static void requested_dirs_clear(struct store *st)
+{
+    map_each (struct requested_dir, r, &st->requested_dirs)
+        heap_free(st->heap, r);
+    map_drop(&st->requested_dirs);
+}
+
+/* Returns the directory that was requested for the partition, or -1, and forgets the request. */
+static int requested_dir_take(struct store *st, struct slice topic, int32_t index)
+{
+    char name[PARTITION_NAME_SIZE];
+    struct requested_dir *r = map_remove(&st->requested_dirs, partition_dir_name(topic, index, name));
+    const int dir = r ? r->dir : -1;
+
+    heap_free(st->heap, r);
+    return dir;
+}
+
+void store_place_in(struct store *st, struct slice topic, int32_t index, int dir)
+{
+    char buffer[PARTITION_NAME_SIZE];
+    const struct slice name = partition_dir_name(topic, index, buffer);
+    struct requested_dir *r = heap_alloc(st->heap, sizeof(*r) + name.len);
+
+    (void)requested_dir_take(st, topic, index);
+    if (st->requested_dirs.count == REQUESTED_DIRS_MAX)
+        requested_dirs_clear(st);
+    r->dir = dir;
+    map_put(&st->requested_dirs, slice_of(memcpy(r->name, name.p, name.len), name.len), r);
+}
+
+/* is_new: the partition has just been created, so no directory can have its records. Nor can one if a directory was requested. */
 static struct stored_partition *find_or_assign_dir(struct store *st, const struct image_topic *topic,
                                                    int32_t index, bool is_new)
 {
     struct stored_partition *s = store_find(st, topic->name, index);
     const struct image_partition *ip = image_partition(topic, index);
-    int dir;
+    int dir, requested;
 
     if (s)
         return s;
+    requested = requested_dir_take(st, topic->name, index);
     dir = ip ? store_dir_in_metadata(st, ip) : DIR_NOT_NAMED;
     if (dir >= 0)
         return stored_add_fresh(st, dir, topic->name, index);
-    if (!is_new && (st->unlisted || (dir == DIR_MISSING && !is_led_elsewhere(st, ip))))
+    if (!is_new && requested < 0 && (st->unlisted || (dir == DIR_MISSING && !is_led_elsewhere(st, ip))))
         return NULL;
-    dir = dir_choose(st);
+    dir = requested >= 0 && !store_dir_is_offline(st, requested) ? requested : dir_choose(st);
     if (dir < 0)
         return NULL;
     report_directory_chosen(st->owner->node, partition_id_of(topic, index), st->dirs[dir].id);
@@ -243,18 +282,6 @@ void store_place_new(struct store *st, const struct image_topic *topic, int32_t 
 {
     if (st->n_dirs > 1)
         find_or_assign_dir(st, topic, index, true);
-}
-
-void store_place_in(struct store *st, const struct image_topic *topic, int32_t index, int dir)
-{
-    struct stored_partition *s = store_find(st, topic->name, index);
-
-    if (s && (!s->fresh || s->opening))
-        return;
-    if (s)
-        store_forget(st, s);
-    heap_free(st->heap, s);
-    stored_add_fresh(st, dir, topic->name, index);
 }
 
 void store_report_dir(struct store *st, const struct image_topic *topic, const struct image_partition *ip)
@@ -520,6 +547,7 @@ struct store *store_new(struct log_storage *storage, struct serving_loop *owner,
     io_random(st->io, &seed, sizeof(seed));
     map_init(&st->partitions, st->heap, seed);
     map_init(&st->unclaimed, st->heap, seed);
+    map_init(&st->requested_dirs, st->heap, seed);
     map_init(&st->removals, st->heap, seed);
     st->codecs = codec_cache_new(st->heap);
     st->env = env_new(st);
@@ -566,6 +594,7 @@ void store_drop(struct store *st)
     map_drop(&st->partitions);
     map_drop(&st->unclaimed);
     map_drop(&st->removals);
+    requested_dirs_clear(st);
     flusher_drop(st->flusher);
     maintenance_drop(st->maintenance);
     cleaner_drop(st->cleaner);

@@ -106,6 +106,7 @@ struct store {
     struct map partitions;      /* name → struct stored_partition */
     struct map unclaimed;       /* names of directories that are on a disk, but not in `partitions` */
     struct map removals;        /* name → the last removal of that name that hasn't ended */
+    struct map requested_dirs;  /* name → what store_place_in() has chosen */
     _Atomic int n_loading;      /* loads in the backlogs and under way; other loops may read it */
     VECTOR(struct msg *) await_loads;
     int n_unloading;
@@ -145,8 +146,9 @@ struct stored_partition *store_find(const struct store *st, struct slice topic, 
 /* Finds a partition, or gives it a directory: the one in the metadata, or else one that this broker chooses and reports. Returns NULL
  * if no directory works, or if its directory is missing and no other broker leads the partition. */
 struct stored_partition *store_place(struct store *st, const struct image_topic *topic, int32_t index);
-/* Chooses the directory for a replica that this broker doesn't have yet. The choice is forgotten at a restart. */
-void store_place_in(struct store *st, const struct image_topic *topic, int32_t index, int dir);
+/* Chooses the directory for a replica that this broker doesn't have yet, even if its topic doesn't exist. The choice is forgotten at
+ * a restart, and when thousands of choices are unused. */
+void store_place_in(struct store *st, struct slice topic, int32_t index, int dir);
 void store_forget(struct store *st, struct stored_partition *s);        /* the caller frees it */
 struct open_log *store_next_open(const struct store *st, uint32_t *at); /* as map_next(); skips lent logs */
 /* From now on the partition uses `copy`, which lies in `dir`. The caller deletes the old log. */

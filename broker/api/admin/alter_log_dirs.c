@@ -1,11 +1,17 @@
 /* AlterReplicaLogDirs: moves replicas of this broker to other log directories (storage/directory_moves.h). If the broker
- * doesn't have the replica yet, it responds with REPLICA_NOT_AVAILABLE and will create the replica in that directory. */
+ * doesn't have the replica yet, it responds with an error, but will create the replica in that directory. As in Kafka, the
+ * response has each topic and partition once, and the last directory that is named for a partition counts. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/storage/move_requests.h"
 #include "proto_gen.h"
 
 enum { NAME_MAX_BYTES = 255, SUFFIX_BYTES = 40, DIR_UNKNOWN = -1 };
+
+struct moved_topic {
+    struct slice name;
+    struct map parts; /* index → struct moved_part */
+};
 
 struct moved_part {
     struct scatter_item item;
@@ -60,31 +66,48 @@ static enum err part_check(const struct request *r, struct slice name, bool allo
         return E_INVALID_TOPIC_EXCEPTION;
     if (part->move.dir == DIR_UNKNOWN)
         return E_LOG_DIR_NOT_FOUND;
-    if (!topic || !image_partition(topic, part->item.id.index))
-        return E_UNKNOWN_TOPIC_OR_PARTITION;
-    scatter_set_destination(r, &part->item, topic);
+    if (topic)
+        part->item.id.topic_id = topic->id;
+    part->item.owner = partition_loop(r->net->node, name, part->item.id.index);
     return E_OK;
 }
 
-static void add_topic_partitions(struct scatter *s,
-                                 const struct AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic *in, int dir,
-                                 bool allowed,
+/* topics: name → struct moved_topic */
+static void collect_partitions(struct request *r, struct map *topics,
+                               const struct AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic *in, int dir)
+{
+    struct moved_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
+    struct moved_topic *topic = map_get(topics, in->name);
+
+    if (!topic && in->partitions.n > 0) {
+        topic = arena_alloc(&r->arena, sizeof(*topic));
+        topic->name = in->name;
+        map_init(&topic->parts, topics->heap, topics->seed);
+        (void)map_put(topics, topic->name, topic);
+    }
+    for (int32_t i = 0; i < in->partitions.n; i++) {
+        const int32_t *index = &in->partitions.v[i];
+
+        parts[i].item.id.index = *index;
+        parts[i].move = (struct move_request){.topic = in->name, .dir = dir};
+        (void)map_put(&topic->parts, slice_of(index, sizeof(*index)), &parts[i]);
+    }
+}
+
+static void add_topic_partitions(struct scatter *s, const struct moved_topic *topic, bool allowed,
                                  struct AlterReplicaLogDirsResponse_AlterReplicaLogDirTopicResult *out)
 {
     struct request *r = s->request;
-    struct moved_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
+    int32_t at = 0;
 
-    out->topic_name = in->name;
+    out->topic_name = topic->name;
     PROTO_ARRAY_NEW(&r->arena, AlterReplicaLogDirsResponse_AlterReplicaLogDirPartitionResult, out->partitions,
-                    in->partitions.n);
-    for (int32_t i = 0; i < in->partitions.n; i++) {
-        struct moved_part *part = &parts[i];
-        enum err err;
+                    (int32_t)topic->parts.count);
+    map_each (struct moved_part, part, &topic->parts) {
+        enum err err = part_check(r, topic->name, allowed, part);
 
-        part->move.dir = dir;
-        part->out = &out->partitions.v[i];
-        part->item.id.index = part->out->partition_index = in->partitions.v[i];
-        err = part_check(r, in->name, allowed, part);
+        part->out = &out->partitions.v[at++];
+        part->out->partition_index = part->item.id.index;
         part->out->error_code = err_wire(err);
         if (!err)
             scatter_add(s, &part->item);
@@ -97,16 +120,22 @@ void alter_replica_log_dirs(struct request *r)
     struct AlterReplicaLogDirsResponse *out = r->out;
     struct scatter *s = scatter_new(r, request_replica_move, shard_release, respond_with_results);
     bool allowed = authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
-    int32_t n = 0, at = 0;
+    struct map topics;
+    int32_t at = 0;
 
-    for (int32_t i = 0; i < in->dirs.n; i++)
-        n += in->dirs.v[i].topics.n;
-    PROTO_ARRAY_NEW(&r->arena, AlterReplicaLogDirsResponse_AlterReplicaLogDirTopicResult, out->results, n);
+    request_map_init(r, &topics);
     for (int32_t i = 0; i < in->dirs.n; i++) {
         int dir = find_log_dir_index(r, in->dirs.v[i].path);
 
         for (int32_t j = 0; j < in->dirs.v[i].topics.n; j++)
-            add_topic_partitions(s, &in->dirs.v[i].topics.v[j], dir, allowed, &out->results.v[at++]);
+            collect_partitions(r, &topics, &in->dirs.v[i].topics.v[j], dir);
     }
+    PROTO_ARRAY_NEW(&r->arena, AlterReplicaLogDirsResponse_AlterReplicaLogDirTopicResult, out->results,
+                    (int32_t)topics.count);
+    map_each (struct moved_topic, topic, &topics) {
+        add_topic_partitions(s, topic, allowed, &out->results.v[at++]);
+        map_drop(&topic->parts);
+    }
+    map_drop(&topics);
     scatter_send(s);
 }

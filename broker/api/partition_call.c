@@ -21,6 +21,13 @@ enum err partition_resolve(const struct request *r, struct named_topic t, struct
     return partition_check_leader(p, r->net->node->id);
 }
 
+enum err partition_resolve_replica(const struct request *r, struct named_topic t, struct scatter_item *item)
+{
+    enum err err = partition_resolve(r, t, item);
+
+    return err == E_NOT_LEADER_OR_FOLLOWER ? E_OK : err;
+}
+
 void request_map_init(const struct request *r, struct map *m)
 {
     uint64_t seed;

@@ -17,5 +17,7 @@ struct named_topic topic_resolve(const struct request *r, struct slice name, enu
 /* Finds partition item->id.index of the topic, and sets the item's topic id and serving loop.
  * E_TOPIC_AUTHORIZATION_FAILED, E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER */
 enum err partition_resolve(const struct request *r, struct named_topic t, struct scatter_item *item);
+/* The same for a request that a follower may serve too. If this broker has no replica, the partition's loop refuses it. */
+enum err partition_resolve_replica(const struct request *r, struct named_topic t, struct scatter_item *item);
 /* Initializes a map with a random seed, for keys that the client has chosen. */
 void request_map_init(const struct request *r, struct map *m);

@@ -71,10 +71,7 @@ void describe_producers(struct request *r)
             enum err err;
             p->out = &out->topics.v[i].partitions.v[j];
             p->item.id.index = p->out->partition_index = t->partition_indexes.v[j];
-            err = valid ? partition_resolve(r, topic, &p->item) : E_INVALID_TOPIC_EXCEPTION;
-            /* A follower answers too. The partition's loop refuses if this broker has no replica. */
-            if (err == E_NOT_LEADER_OR_FOLLOWER)
-                err = E_OK;
+            err = valid ? partition_resolve_replica(r, topic, &p->item) : E_INVALID_TOPIC_EXCEPTION;
             p->out->error_code = err_wire(err);
             if (err)
                 p->out->error_message = SLICE(err_text(err));

@@ -8,7 +8,22 @@
 #include "broker/replica/repair/repair.h"
 #include "proto_gen.h"
 
+/* Every replica compares the epochs first, so the client learns whose metadata is out of date. */
+static enum err find_in_epoch(struct shard *shard, const struct scatter_item *it, int32_t epoch,
+                              bool needs_leader, struct partition **p)
+{
+    enum err found = partition_find(shard->owner->partitions, &it->id, p), err;
+
+    if (!*p || found == E_KAFKA_STORAGE_ERROR)
+        return found;
+    err = partition_epoch_check(*p, epoch);
+    return !err && needs_leader ? found : err;
+}
+
 /* ---- ListOffsets ---- */
+
+/* Replica ids that are no broker's. With the second, a tool asks any replica about its own log. */
+enum { REPLICA_ID_CONSUMER = -1, REPLICA_ID_DEBUGGING = -2 };
 
 /* Special values of a timestamp. */
 enum special {
@@ -35,7 +50,8 @@ struct list_shard {
     struct scatter_item *next;      /* the first unfinished item */
     struct timestamp_search search; /* for `next` */
     struct msg step;
-    bool is_for_follower; /* Kafka's ask for the log's end after OFFSET_OUT_OF_RANGE, and truncate there */
+    bool
+        is_for_replica; /* it gets the log's end: Kafka's followers truncate there after OFFSET_OUT_OF_RANGE */
 };
 
 static bool is_timestamp_supported(int64_t timestamp, int16_t version)
@@ -64,9 +80,9 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
     enum err err = E_OK, not_known = E_OK;
 
     if (part->timestamp != LATEST &&
-        (l->is_for_follower ? partition_doubts_start(p) : partition_withholds_start(p)))
+        (l->is_for_replica ? partition_doubts_start(p) : partition_withholds_start(p)))
         return retry;
-    if (l->is_for_follower)
+    if (l->is_for_replica)
         end = log_end(partition_log(p));
     else if (!replication_hw_known(partition_replication(p)))
         not_known = retry;
@@ -116,10 +132,9 @@ static void find_shard_offsets(struct msg *msg)
         struct scatter_item *it = l->next;
         struct list_part *part = container_of(it, struct list_part, item);
         struct partition *p;
-        enum err err = partition_find(shard->owner->partitions, &it->id, &p);
+        enum err err =
+            find_in_epoch(shard, it, part->current_leader_epoch, in->replica_id != REPLICA_ID_DEBUGGING, &p);
 
-        if (!err)
-            err = partition_epoch_check(p, part->current_leader_epoch);
         if (!err)
             err = find_partition_offset(l, p, part, r->version, in->isolation_level == 1);
         if (err == E_BUSY)
@@ -199,7 +214,7 @@ static void add_list_offsets_topic(struct request *r, struct scatter *s, struct 
     PROTO_ARRAY_NEW(&r->arena, ListOffsetsResponse_ListOffsetsPartitionResponse, out->partitions, n);
     for (int32_t i = 0; i < n; i++) {
         struct list_part *p = &parts[i];
-        enum err err = partition_resolve(r, topic, &p->item);
+        enum err err = partition_resolve_replica(r, topic, &p->item);
 
         p->out = &out->partitions.v[i];
         p->out->partition_index = p->item.id.index;
@@ -234,7 +249,7 @@ void list_offsets(struct request *r)
         struct list_shard *l = shard->state;
 
         l->shard = shard;
-        l->is_for_follower = in->replica_id >= 0;
+        l->is_for_replica = in->replica_id != REPLICA_ID_CONSUMER;
         l->search = (struct timestamp_search){.owner = shard->owner,
                                               .user = user,
                                               .deadline = r->received_at + SEARCH_MS * NS_PER_MS,
@@ -258,9 +273,7 @@ static void find_epoch_end_offset(struct shard *shard, struct scatter_item *it)
     struct partition *p;
     struct epoch_end end;
 
-    it->err = partition_find(shard->owner->partitions, &it->id, &p);
-    if (!it->err)
-        it->err = partition_epoch_check(p, part->current_leader_epoch);
+    it->err = find_in_epoch(shard, it, part->current_leader_epoch, true, &p);
     if (it->err)
         return;
     end = partition_epoch_end(p, part->leader_epoch);
@@ -292,7 +305,7 @@ static void add_epoch_topic(struct request *r, struct scatter *s,
         p->current_leader_epoch = in->partitions.v[i].current_leader_epoch;
         p->leader_epoch = in->partitions.v[i].leader_epoch;
         p->item.id.index = p->out->partition = in->partitions.v[i].partition;
-        err = partition_resolve(r, topic, &p->item);
+        err = partition_resolve_replica(r, topic, &p->item);
         p->out->error_code = err_wire(err);
         if (!err)
             scatter_add(s, &p->item);

@@ -5,6 +5,7 @@
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
 #include "broker/node/node.h"
+#include "metadata/features.h"
 #include "proto_gen.h"
 
 /* Kafka's special values of DirectoryId, besides a directory's id. */
@@ -294,6 +295,15 @@ static void set_describe_error(struct request *r, enum err err)
         SLICE("Controllers describe the cluster only with the permission ALTER on the cluster.");
 }
 
+/* Kafka's clients find controllers by their registrations. weir's commands do without, because a takeover needs them at every level. */
+static bool lacks_controller_registrations(const struct request *r)
+{
+    const int16_t level = image_feature(r->net->image, FEATURE_METADATA);
+    const struct client_software client = request_software(r);
+
+    return level > 0 && level < METADATA_VERSION_CONTROLLERS && strcmp(client.name, "weir") != 0;
+}
+
 static void describe_brokers(struct request *r)
 {
     const struct DescribeClusterRequest *in = r->in;
@@ -315,6 +325,7 @@ static void describe_brokers(struct request *r)
 void describe_cluster(struct request *r)
 {
     const struct DescribeClusterRequest *in = r->in;
+    struct DescribeClusterResponse *out = r->out;
     enum endpoint_type here = r->listener && r->listener->controller ? ENDPOINT_CONTROLLER : ENDPOINT_BROKER;
 
     if (here == ENDPOINT_CONTROLLER && !cluster_authorize_or_respond(r, OP_ALTER, set_describe_error))
@@ -322,10 +333,14 @@ void describe_cluster(struct request *r)
     if (in->endpoint_type != (int8_t)here) {
         set_endpoint_type_error(r, here, in->endpoint_type);
         request_respond(r);
-    } else if (here == ENDPOINT_CONTROLLER) {
-        control_query_quorum(r, describe_controllers);
-    } else {
+    } else if (here == ENDPOINT_BROKER) {
         describe_brokers(r);
+    } else if (lacks_controller_registrations(r)) {
+        out->error_code = err_wire(E_UNSUPPORTED_VERSION);
+        out->error_message = SLICE("bootstrap.controllers needs metadata.version 3.7 or later.");
+        request_respond(r);
+    } else {
+        control_query_quorum(r, describe_controllers);
     }
 }
 

@@ -65,6 +65,24 @@ static bool respond_too_many_elements(struct request *r)
     return true;
 }
 
+/* Ends the connection of a client that should have logged in first. As in Kafka, ApiVersions after SaslHandshake is told why. Returns
+ * what dispatch() returns. */
+static bool refuse_before_login(struct net_request *q)
+{
+    struct request *r = &q->r;
+    const struct handler *h = r->handler;
+    struct ApiVersionsResponse *out;
+
+    if (h->key != API_ApiVersions || r->conn->authentication.state != AUTH_TOKENS ||
+        r->version < h->version_min || r->version > h->version_max)
+        return log_and_drop_request(q, E_ILLEGAL_SASL_STATE, h->key, r->version);
+    r->out = out = proto_new(h->out, &r->arena, 1);
+    out->error_code = err_wire(E_ILLEGAL_SASL_STATE);
+    r->conn->state = CONN_DRAINING;
+    request_respond(r);
+    return true;
+}
+
 /* Counts the processor time of the connection's previous requests, because that of `r` isn't known yet. */
 static void charge_request_time_quota(struct request *r)
 {
@@ -91,11 +109,11 @@ bool dispatch(struct net_request *q)
                                     : starting ? E_NOT_CONTROLLER
                                                : E_INVALID_REQUEST,
                                     head.key, head.version);
-    if (!request_is_allowed(r->conn, head.key))
-        return log_and_drop_request(q, E_ILLEGAL_SASL_STATE, head.key, head.version);
     r->version = head.version;
     r->correlation = head.correlation_id;
     r->client_id = head.client_id;
+    if (!request_is_allowed(r->conn, head.key))
+        return refuse_before_login(q);
     admission_note_client_id(r->conn, head.client_id);
     if (err || head.version < r->handler->version_min || head.version > r->handler->version_max) {
         if (head.key != API_ApiVersions)

@@ -31,10 +31,11 @@ class Client:
         at_end(self._java.wait)
         at_end(self._java.kill)
 
-    def exchange(self, api, version, body, mode="ask", connection="", source="127.0.0.1", client_id="test"):
-        """Returns the response. Requests.java explains the modes."""
-        request = {"api": api, "version": version, "body": self._encode(body), "mode": mode, "port": self.node.port, "from": source,
-                   "connection": f"{self.node.pid} {source} {connection}", "clientId": client_id, "timeoutMs": self.timeout * 1000}
+    def exchange(self, api, version, body, mode="ask", connection="", source="127.0.0.1", client_id="test", port=None):
+        """Returns the response. Requests.java explains the modes. port: of another listener or node."""
+        port = port or self.node.port
+        request = {"api": api, "version": version, "body": self._encode(body), "mode": mode, "port": port, "from": source,
+                   "connection": f"{self.node.pid} {port} {source} {connection}", "clientId": client_id, "timeoutMs": self.timeout * 1000}
         return json.loads(self._exchange(json.dumps(request)))
 
     def _exchange(self, line):

@@ -15,7 +15,7 @@ UNORDERED = {
     "Produce": "responses", "ListOffsets": "topics", "OffsetForLeaderEpoch": "topics", "DescribeProducers": "activeProducers",
     "Metadata": "topics partitions", "DescribeTopicPartitions": "topics", "CreateTopics": "topics configs", "CreatePartitions": "results",
     "DeleteTopics": "responses", "DescribeConfigs": "results configs", "ListConfigResources": "configResources",
-    "ApiVersions": "apiKeys supportedFeatures finalizedFeatures",
+    "ApiVersions": "apiKeys supportedFeatures finalizedFeatures", "AlterReplicaLogDirs": "results partitions",
     "StreamsGroupHeartbeat": "activeTasks standbyTasks partitionsByUserEndpoint activePartitions standbyPartitions",
     "StreamsGroupDescribe": "groups members subtopologies sourceTopics repartitionSinkTopics repartitionSourceTopics",
     "OffsetCommit": "topics", "OffsetFetch": "topics", "JoinGroup": "members", "DescribeGroups": "groups members",

@@ -773,3 +773,24 @@ TEST(directory_moves, unknown_directory_or_topic_is_refused)
     CHECK_EQ(move_to(w, "/data/1", "x"), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
     node_world_drop(w);
 }
+
+/* A directory that is named before its topic exists gets the replica, however many such requests were never used. */
+TEST(directory_moves, a_directory_can_be_named_before_the_topic)
+{
+    enum { UNUSED = 45000 };
+
+    for (int dir = 0; dir < 2; dir++) {
+        struct node_world *w = world(6, "log.durable=false");
+        const struct AlterReplicaLogDirsRequest *in = move_in(w, "/data/0", "never");
+        struct AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic *never = in->dirs.v[0].topics.v;
+
+        never->partitions.v = arena_alloc(&w->requests[0].arena, UNUSED * sizeof(int32_t));
+        for (never->partitions.n = 0; never->partitions.n < UNUSED; never->partitions.n++)
+            never->partitions.v[never->partitions.n] = never->partitions.n;
+        CHECK(node_request(w, 0, -1, in));
+        CHECK_EQ(move_to(w, other_dir(!dir), "t"), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+        CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+        CHECK_EQ(dir_in_metadata(w), dir);
+        node_world_drop(w);
+    }
+}

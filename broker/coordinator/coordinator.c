@@ -504,10 +504,7 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
     struct marker m;
     enum err err;
 
-    if (v->attributes & BATCH_CONTROL) {
-        if (pending && marker_read(v, &m))
-            set->kind->transaction_ended(c->core, m.producer_id, m.commit);
-    } else {
+    if (!(v->attributes & BATCH_CONTROL)) {
         record_iter_open(&it, set->owner->node->heap, set->codecs, v, RECORD_MAX);
         while (!(err = record_next(&it, &r))) {
             struct slice owner = owner_of_log_record(&r);
@@ -518,6 +515,8 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
         record_iter_close(&it);
         if (err != E_EOF)
             return err;
+    } else if (pending && marker_read(v, &m)) {
+        set->kind->transaction_ended(c->core, m.producer_id, m.commit);
     }
     c->end = v->last_offset + 1;
     return E_OK;
@@ -681,16 +680,12 @@ static void coordinator_begin(struct coordinator_set *set, const struct image_to
 
 static void coordinator_end(struct coordinator *c)
 {
-    struct coordinator_set *set = c->set;
-
-    if (c == set->loading) {
-        buffer_drop(set);
-        set->loading = NULL;
-    }
+    if (c == c->set->loading)
+        pause_loading(c, 0);
     list_remove(&c->link);
     if (c->core)
         close_core(c);
-    heap_free(set->owner->node->heap, c);
+    heap_free(c->owner->node->heap, c);
 }
 
 /* Returns the partition if this loop is to coordinate it, else NULL. Until this process has registered, the image shows the leaderships

@@ -92,11 +92,6 @@ struct directory_moves {
 static void give_turn(struct target *t);
 static void end_step(struct directory_move *m, enum err err);
 
-static const char *dir_path(const struct store *st, int dir)
-{
-    return st->dirs[dir].log_dir->path;
-}
-
 static void count_down(struct directory_moves *all)
 {
     if (--all->n_moves == 0 && all->stopped)
@@ -248,7 +243,7 @@ static void remove_placeholder(struct directory_move *m)
     struct store *st = m->store;
 
     if (!m->placeholder || path_remove(st->io, m->placeholder) ||
-        dir_sync(st->io, dir_path(st, m->target->dir)))
+        dir_sync(st->io, store_dir_path(st, m->target->dir)))
         return;
     heap_free(st->heap, m->placeholder);
     m->placeholder = NULL;
@@ -486,7 +481,7 @@ static enum err switch_logs(struct directory_move *m)
     store_replace_log(st, o, m->log, m->target->dir);
     m->log = old;
     m->phase = SWITCHED;
-    TRACE(st->io, replica_moved, m->name, dir_path(st, m->target->dir));
+    TRACE(st->io, replica_moved, m->name, store_dir_path(st, m->target->dir));
     st->ops->log_synced(st->owner, o->user);
     return E_OK;
 }
@@ -523,7 +518,7 @@ static bool start_realigning(struct directory_move *m)
 
     if (!m->starts_over && !log_may_continue_copy(m->log, log)) {
         COVER(copy_of_a_move_lacks_records);
-        TRACE(m->store->io, replica_move_starts_over, m->name, dir_path(m->store, m->target->dir));
+        TRACE(m->store->io, replica_move_starts_over, m->name, store_dir_path(m->store, m->target->dir));
         m->starts_over = true;
     }
     if (step.action == FOLLOW_NOTHING && !m->starts_over) {
@@ -574,9 +569,9 @@ static bool awaits_repair(struct directory_move *m)
                waits = is_damaged || (log && !log_is_verified(log));
 
     if (is_damaged && !m->waits)
-        TRACE(m->store->io, replica_move_awaits_repair, m->name, dir_path(m->store, m->target->dir));
+        TRACE(m->store->io, replica_move_awaits_repair, m->name, store_dir_path(m->store, m->target->dir));
     else if (waits && !m->waits)
-        TRACE(m->store->io, replica_move_awaits_check, m->name, dir_path(m->store, m->target->dir));
+        TRACE(m->store->io, replica_move_awaits_check, m->name, store_dir_path(m->store, m->target->dir));
     m->starts_over |= is_damaged;
     m->waits = waits;
     return waits;
@@ -673,7 +668,7 @@ static void end_step(struct directory_move *m, enum err err)
     m->busy = false;
     answer_requests(m, err);
     if (err && !retry && !m->canceled) {
-        TRACE(st->io, replica_not_moved, m->name, dir_path(st, t->dir), err_text(err));
+        TRACE(st->io, replica_not_moved, m->name, store_dir_path(st, t->dir), err_text(err));
         m->canceled = true;
     }
     if (m->phase != SWITCHED && (err || m->reserved_pieces > RESERVED_PIECES_MAX))

@@ -74,11 +74,6 @@ void found_copies_add(struct found_copies *all, int dir, const char *name)
     list_add(&all->copies, &f->link);
 }
 
-static const char *dir_path(const struct store *st, int dir)
-{
-    return st->dirs[dir].log_dir->path;
-}
-
 static struct slice replica_name_of_copy(const struct found_copy *f)
 {
     return slice_of(f->name, (size_t)(strrchr(f->name, '.') - f->name));
@@ -108,8 +103,8 @@ bool found_copies_take_back(struct found_copies *all, int dir, const char *name)
 
         if (!is_copy_of(f, dir, name))
             continue;
-        from = path_join(st->heap, dir_path(st, dir), name);
-        to = path_join(st->heap, dir_path(st, dir), f->name);
+        from = path_join(st->heap, store_dir_path(st, dir), name);
+        to = path_join(st->heap, store_dir_path(st, dir), f->name);
         err = path_move(st->io, from, to); /* replaces only an empty directory: the placeholder */
         heap_free(st->heap, from);
         heap_free(st->heap, to);
@@ -135,7 +130,7 @@ static void remove_found_copy(struct pool_job *job)
 {
     const struct found_copy *f = container_of(job, struct found_copy, job);
     const struct store *st = f->all->store;
-    const char *dir = dir_path(st, f->dir);
+    const char *dir = store_dir_path(st, f->dir);
     char *path = path_join(st->heap, dir, f->name);
     enum err err = path_remove(st->io, path);
 
@@ -174,7 +169,7 @@ static void resume_found_move(struct msg *call)
         f->request.call = call_begin(st->owner->loop, call, is_kept ? found_copy_free : discard_found_copy);
         directory_move_start(&f->request, o);
     } else if (is_kept && !(s && s->dir == f->dir)) {
-        TRACE(st->io, copy_not_resumed, dir_path(st, f->dir), f->name, err_text(E_KAFKA_STORAGE_ERROR));
+        TRACE(st->io, copy_not_resumed, store_dir_path(st, f->dir), f->name, err_text(E_KAFKA_STORAGE_ERROR));
         found_copy_free(call);
     } else {
         discard_found_copy(call);

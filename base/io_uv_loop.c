@@ -177,8 +177,13 @@ void timer_set(struct loop *loop, struct timer *timer, int64_t due)
     struct list *head = &loop->timers[list], *at = head;
 
     ASSERT(loop == current);
+    /* Finding its place again could take a walk past thousands of timers that were set since. */
+    if (due > loop->now && timer->link.next && !list_empty(&timer->link) && timer->due == due)
+        return;
     timer_unlink(timer);
     timer->due = due;
+    if (!list_empty(head) && container_of(head->next, struct timer, link)->due > due)
+        at = head->next;
     while (at->prev != head && container_of(at->prev, struct timer, link)->due > due)
         at = at->prev;
     list_add(at, &timer->link);

@@ -1,5 +1,6 @@
 #include "metadata/controller.h"
 #include "base/check.h"
+#include "base/turns.h"
 #include "metadata/batches.h"
 #include "metadata/image_check.h"
 #include "proto/wire.h"
@@ -37,7 +38,8 @@ struct controller {
     int32_t epoch;
     int64_t next_offset;
     int64_t committed;
-    struct list waiting;
+    struct list waiting_nodes; /* their requests are decided first */
+    struct turns waiting_clients;
     struct list held;
     struct ctl_batch flight[CTL_FLIGHT_MAX];
     int first;
@@ -64,7 +66,8 @@ struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const 
     c->arg = arg;
     c->committed = -1;
     free_list_init(&c->free_list, h);
-    list_init(&c->waiting);
+    list_init(&c->waiting_nodes);
+    turns_init(&c->waiting_clients, h);
     list_init(&c->held);
     arena_init(&c->work, h, SIZE_MAX);
     for (int i = 0; i < CTL_FLIGHT_MAX; i++) {
@@ -87,6 +90,7 @@ void ctl_drop(struct controller *c)
     for (int i = 0; i < CTL_FLIGHT_MAX; i++)
         bytes_drop(&c->flight[i].bytes);
     bytes_drop(&c->open_batch.values);
+    turns_drop(&c->waiting_clients);
     arena_drop(&c->work);
     heap_free(c->heap, c);
 }
@@ -111,9 +115,23 @@ const struct image *ctl_tip(const struct controller *c)
     return c->tip;
 }
 
+static bool has_waiting(const struct controller *c)
+{
+    return !list_empty(&c->waiting_nodes) || !turns_empty(&c->waiting_clients);
+}
+
+static struct ctl_request *take_waiting(struct controller *c)
+{
+    struct list *link =
+        list_empty(&c->waiting_nodes) ? turns_take(&c->waiting_clients) : c->waiting_nodes.next;
+
+    list_remove(link);
+    return container_of(link, struct ctl_request, link);
+}
+
 bool ctl_is_idle(const struct controller *c)
 {
-    return list_empty(&c->waiting) && list_empty(&c->held) && !c->current && c->n_flight == 0;
+    return !has_waiting(c) && list_empty(&c->held) && !c->current && c->n_flight == 0;
 }
 
 static bool invariant_holds(const struct controller *c)
@@ -198,7 +216,8 @@ void ctl_on_leadership_lost(struct controller *c)
     list_take(&failed, &c->held);
     if (c->current)
         list_add(&failed, &c->current->link);
-    list_take(&failed, &c->waiting);
+    while (has_waiting(c))
+        list_add(&failed, &take_waiting(c)->link);
     c->leads = c->begun = false;
     c->current = NULL;
     if (c->open_batch.draft)
@@ -238,16 +257,12 @@ enum err ctl_replay_batch(struct controller *c, struct slice batch, char why[REF
 
 void ctl_submit(struct controller *c, struct ctl_request *r)
 {
-    struct list *before = r->of_client ? &c->waiting : c->waiting.next;
-
-    if (!c->leads) {
+    if (!c->leads)
         r->done(r, E_NOT_CONTROLLER);
-        return;
-    }
-    while (!r->of_client && before != &c->waiting &&
-           !container_of(before, struct ctl_request, link)->of_client)
-        before = before->next;
-    list_add(before, &r->link);
+    else if (r->of_client)
+        turns_add(&c->waiting_clients, r->client ? map_hash(0, r->client->user) : 0, &r->link);
+    else
+        list_add(&c->waiting_nodes, &r->link);
 }
 
 /* Returns false if the request is being decided and can't be cancelled any more. */
@@ -336,9 +351,8 @@ static struct quota_spending *client_mutation_quota(struct controller *c, const 
 
 static void begin_next_decision(struct controller *c, int64_t now_ms)
 {
-    struct ctl_request *r = list_first(&c->waiting, struct ctl_request, link);
+    struct ctl_request *r = take_waiting(c);
 
-    list_remove(&r->link);
     c->current = r;
     c->out = (struct ctl_out){.rules = c->rules,
                               .arena = r->arena,
@@ -513,7 +527,7 @@ static bool decide_and_fill_batch(struct controller *c, int64_t now_ms)
         if (is_batch_full(c))
             return true;
         if (!c->current) {
-            if (list_empty(&c->waiting))
+            if (!has_waiting(c))
                 return false;
             begin_next_decision(c, now_ms);
             work += c->current->cost;
@@ -558,7 +572,7 @@ bool ctl_decide_waiting(struct controller *c, int64_t now_ms)
         propose_batch(c, now_ms);
     release_responses(c);
     ASSERT(invariant_holds(c));
-    return c->n_flight < CTL_FLIGHT_MAX && (c->current || !list_empty(&c->waiting));
+    return c->n_flight < CTL_FLIGHT_MAX && (c->current || has_waiting(c));
 }
 
 /* The log has committed up to `offset`: sends the responses that waited for it. Returns true if the image has changed. */

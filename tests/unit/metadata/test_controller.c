@@ -170,6 +170,31 @@ TEST(controller, node_requests_go_before_client_requests)
     ctl_world_stop(&w);
 }
 
+/* A user's request waits for only one of the many that another user has sent before. */
+TEST(controller, users_take_turns)
+{
+    enum { FLOOD = 20 };
+    const struct quota_client eve = {.user = SLICE("eve")}, bob = {.user = SLICE("bob")};
+    struct ctl_request requests[FLOOD + 1];
+    struct ctl_world w;
+    int places[FLOOD + 1], n = 0;
+
+    ctl_world_start(&w);
+    for (int i = 0; i <= FLOOD; i++) {
+        requests[i] = (struct ctl_request){.decide = record_order,
+                                           .in = &n,
+                                           .out = &places[i],
+                                           .of_client = true,
+                                           .client = i < FLOOD ? &eve : &bob,
+                                           .arena = &w.arena,
+                                           .done = check_done};
+        ctl_submit(w.c, &requests[i]);
+    }
+    ctl_world_turns(&w);
+    CHECK_EQ(places[FLOOD], 1);
+    ctl_world_stop(&w);
+}
+
 /* When the controller loses its leadership, it discards uncommitted changes, and every waiting request fails with NOT_CONTROLLER. */
 TEST(controller, lost_leadership_undoes_and_fails_all)
 {

@@ -62,7 +62,7 @@ enum { STEP_BYTES = 1 << 20, STEP_MS = 60000, CROWDED_STEPS = 60 };
 enum { DEFAULT_SEGMENT_BYTES = 1 << 30, DEFAULT_SEGMENT_MS = 7 * 24 * 3600 * 1000 };
 
 /* Returns a segment's minimum size and age, in STEP_BYTES and STEP_MS. 0: the topic's settings apply unchanged. */
-static int64_t min_segment_steps(const struct log *log)
+static int64_t min_segment_steps(const struct log *log, const struct batch_view *next)
 {
     const struct log_env *env = log->env;
     bool crowded = env->config.segments_max > 0 && env->segments_n >= env->config.segments_max;
@@ -71,18 +71,20 @@ static int64_t min_segment_steps(const struct log *log)
 
     if (steps > 0)
         return steps;
+    if (next->attributes & BATCH_CONTROL) /* one small request causes thousands of markers */
+        return 1;
     return log->producers.n >= SNAPSHOT_PRODUCERS_MANY; /* each roll writes them all to a file */
 }
 
 /* Called when the settings require a roll before the active segment grows to `bytes`. Returns false if the roll must be delayed. */
-static bool may_roll(const struct log *log, int64_t bytes, int64_t now_ms)
+static bool may_roll(const struct log *log, const struct batch_view *next, int64_t bytes, int64_t now_ms)
 {
-    int64_t steps = min_segment_steps(log), age_ms = now_ms - log->active_ms;
+    int64_t steps = min_segment_steps(log, next), age_ms = now_ms - log->active_ms;
 
     if (steps == 0 || bytes > steps * STEP_BYTES || bytes > DEFAULT_SEGMENT_BYTES ||
         age_ms >= steps * STEP_MS || age_ms >= DEFAULT_SEGMENT_MS)
         return true;
-    if (claim_warning_slot(log->env, &log->env->rolls_warned_ms))
+    if (!(next->attributes & BATCH_CONTROL) && claim_warning_slot(log->env, &log->env->rolls_warned_ms))
         TRACE(log->env->io, log_roll_delayed, log->name, log->segments_n, log->producers.n);
     return false;
 }
@@ -117,12 +119,13 @@ static bool are_indexes_full(const struct log *log, const struct segment *s)
            (s->index_n >= bytes / INDEX_ROW || s->time_n + 1 >= bytes / TIME_ROW) && s->size > 0;
 }
 
-/* True if `len` more bytes would exceed segment.bytes and a roll is allowed. */
-static bool is_roll_due_by_size(const struct log *log, size_t len, int64_t now_ms)
+/* True if `next`, after `len` more bytes, would exceed segment.bytes and a roll is allowed. */
+static bool is_roll_due_by_size(const struct log *log, size_t len, const struct batch_view *next,
+                                int64_t now_ms)
 {
-    int64_t bytes = log_active(log)->size + (int64_t)len;
+    int64_t bytes = log_active(log)->size + (int64_t)(len + next->len);
 
-    return bytes > log->config->segment_bytes && may_roll(log, bytes, now_ms);
+    return bytes > log->config->segment_bytes && may_roll(log, next, bytes, now_ms);
 }
 
 /* Compaction keeps the aborted transactions of a whole segment in memory. */
@@ -182,10 +185,10 @@ static enum err roll_if_due(struct log *log, const struct log_append *a, const s
     err = segment_load_timestamps(s);
     if (err)
         return log_handle_error(log, err, "reading timestamps");
-    if ((s->size > 0 && is_roll_due_by_size(log, v->len, now_ms)) || too_far || is_txn_index_full(s) ||
+    if ((s->size > 0 && is_roll_due_by_size(log, 0, v, now_ms)) || too_far || is_txn_index_full(s) ||
         needs_row(log, a) ||
         ((are_indexes_full(log, s) || is_roll_due_by_time(log, s, v->max_timestamp, now_ms)) &&
-         may_roll(log, s->size + (int64_t)v->len, now_ms))) {
+         may_roll(log, v, s->size + (int64_t)v->len, now_ms))) {
         err = log_prepare_roll(log);
         return err ? err : log_roll(log, log->end, now_ms);
     }
@@ -336,7 +339,7 @@ static enum err fill_batch_group(struct log *log, const struct log_append *a, st
         if (err)
             break;
         aborts = is_abort_marker(&v);
-        if (g->n > 0 && (aborts || is_roll_due_by_size(log, g->len + v.len, a->now_ms) ||
+        if (g->n > 0 && (aborts || is_roll_due_by_size(log, g->len, &v, a->now_ms) ||
                          v.last_offset - s->base > INT32_MAX || v.leader_epoch != g->views[0].leader_epoch))
             break;
         if (g->n == 0) {
@@ -499,8 +502,6 @@ static enum err validate_append(struct log *log, const struct log_append *a, str
         return err;
     if (a->origin == LOG_FROM_LEADER)
         return E_OK;
-    if (a->bytes.len > (size_t)log->config->segment_bytes)
-        return E_RECORD_LIST_TOO_LARGE;
     for (int n = 0; !err && rest.len > 0; n++) {
         struct producer_batch b;
 
@@ -508,6 +509,9 @@ static enum err validate_append(struct log *log, const struct log_append *a, str
             return E_RECORD_LIST_TOO_LARGE;
         if (batch_next(&rest, &v))
             return E_CORRUPT_MESSAGE;
+        /* No setting refuses a marker, or its transaction would never end. */
+        if (a->bytes.len > (size_t)log->config->segment_bytes && !(v.attributes & BATCH_CONTROL))
+            return E_RECORD_LIST_TOO_LARGE;
         if (v.producer_id < 0)
             continue;
         producer_batch_from_view(&v, &b);

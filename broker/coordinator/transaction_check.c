@@ -1,6 +1,7 @@
 #include "broker/coordinator/transaction_check.h"
 #include "base/call.h"
 #include "base/time.h"
+#include "base/turns.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/node/node.h"
 #include "proto_gen.h"
@@ -8,6 +9,7 @@
 
 enum {
     VERSION_MIN = 4,       /* the first version for brokers; it has verify_only */
+    REQUESTS_MAX = 32,     /* in flight to one broker that runs weir */
     CHECKS_MAX = 100,      /* of one request */
     PARTITIONS_MAX = 5000, /* a request takes no more checks once it has this many */
 };
@@ -16,20 +18,27 @@ enum {
 struct transaction_checks {
     struct net_loop *net;
     struct channel *channel; /* NULL once stopped */
-    struct list to_kafka;    /* struct check_request.link: at most one for each broker */
+    struct list targets;     /* struct check_target.link */
     struct list retrying;    /* checks, in the order of their retry_ns */
     struct timer retry;
 };
 
-struct check_request {
+struct check_target {
     struct list link;
     struct transaction_checks *all;
-    struct list sent, queued; /* checks: those of this request, and those that wait for its end */
+    int32_t broker;
+    struct turns unsent; /* checks */
+    int requests;        /* in flight */
+};
+
+struct check_request {
+    struct check_target *target;
+    struct list sent; /* checks */
     struct arena arena;
     struct node_call call;
 };
 
-static void send_request(struct transaction_checks *cs, int32_t broker, struct list *checks);
+static void send_unsent(struct check_target *t);
 
 /* ---- the response ---- */
 
@@ -162,22 +171,22 @@ static bool retry_if_concurrent(struct transaction_checks *cs, struct transactio
 static void on_coordinator_response(struct node_call *call)
 {
     struct check_request *r = container_of(call, struct check_request, call);
-    struct transaction_checks *cs = r->all;
-    bool is_kafka = !list_empty(&r->link);
+    struct check_target *t = r->target;
+    struct transaction_checks *cs = t->all;
 
-    list_remove(&r->link);
+    t->requests--;
     if (call->err || !cs->channel) {
-        list_take(&r->sent, &r->queued);
+        for (struct list *turn; (turn = turns_take(&t->unsent));)
+            list_add(&r->sent, turn);
         fail_checks(&r->sent,
                     call->err == E_BROKER_NOT_AVAILABLE ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
     }
     for (struct transaction_check *c; (c = take_check(&r->sent));) {
         transaction_check_read(c, call->out, &r->arena);
-        if (!is_kafka || !retry_if_concurrent(cs, c))
+        if (!coordinator_is_kafka(cs->net->image, t->broker) || !retry_if_concurrent(cs, c))
             return_checks(c);
     }
-    if (!list_empty(&r->queued))
-        send_request(cs, call->to.node, &r->queued);
+    send_unsent(t);
     arena_drop(&r->arena);
     heap_free(cs->net->node->heap, r);
 }
@@ -230,40 +239,65 @@ static bool has_transactional_id(const struct list *checks, struct slice id)
     return false;
 }
 
-/* Takes all checks. Those that don't fit into one request wait for its end. A request may name a transactional id only once. */
-static void send_request(struct transaction_checks *cs, int32_t broker, struct list *checks)
+/* A request may name a transactional id only once. */
+static void send_request(struct check_target *t)
 {
+    struct transaction_checks *cs = t->all;
     struct check_request *r = heap_alloc(cs->net->node->heap, sizeof(*r));
     VECTOR(struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction) transactions = {0};
     struct AddPartitionsToTxnRequest *in;
-    struct transaction_check *c;
+    struct list repeated, *turn;
     int32_t n_partitions = 0;
 
-    r->all = cs;
+    r->target = t;
+    t->requests++;
     arena_init(&r->arena, cs->net->node->heap, SIZE_MAX);
-    list_init(&r->link);
     list_init(&r->sent);
-    list_init(&r->queued);
-    for (int i = 0; i < CHECKS_MAX && n_partitions < PARTITIONS_MAX && (c = take_check(checks)); i++) {
+    list_init(&repeated);
+    for (int i = 0; i < CHECKS_MAX && n_partitions < PARTITIONS_MAX && (turn = turns_take(&t->unsent)); i++) {
+        struct transaction_check *c = container_of(turn, struct transaction_check, link);
         bool waits = has_transactional_id(&r->sent, c->transactional_id);
 
-        list_add(waits ? &r->queued : &r->sent, &c->link);
+        list_add(waits ? &repeated : &r->sent, &c->link);
         if (!waits)
             n_partitions += fill_transaction(&r->arena, vector_add(&r->arena, &transactions), c);
     }
-    list_take(&r->queued, checks);
-    if (coordinator_is_kafka(cs->net->image, broker))
-        list_add(&cs->to_kafka, &r->link);
+    for (struct transaction_check *c; (c = take_check(&repeated));)
+        turns_add(&t->unsent, c->user, &c->link);
     in = proto_new(&AddPartitionsToTxnRequest_type, &r->arena, 1);
     in->transactions.v = transactions.v;
     in->transactions.n = transactions.n;
-    r->call = (struct node_call){.to = to_node(broker),
+    r->call = (struct node_call){.to = to_node(t->broker),
                                  .api_key = API_AddPartitionsToTxn,
                                  .version_min = VERSION_MIN,
                                  .in = in,
                                  .arena = &r->arena,
                                  .done = on_coordinator_response};
     channel_send(cs->channel, &r->call);
+}
+
+static void send_unsent(struct check_target *t)
+{
+    while (!turns_empty(&t->unsent) &&
+           t->requests < (coordinator_is_kafka(t->all->net->image, t->broker) ? 1 : REQUESTS_MAX))
+        send_request(t);
+}
+
+static struct check_target *find_or_add_target(struct transaction_checks *cs, int32_t broker)
+{
+    struct check_target *t;
+
+    list_each (it, &cs->targets) {
+        t = container_of(it, struct check_target, link);
+        if (t->broker == broker)
+            return t;
+    }
+    t = heap_alloc(cs->net->node->heap, sizeof(*t));
+    t->all = cs;
+    t->broker = broker;
+    turns_init(&t->unsent, cs->net->node->heap);
+    list_add(&cs->targets, &t->link);
+    return t;
 }
 
 /* Returns the broker that coordinates the transactional id, or NULL if its partition has no live leader. */
@@ -282,7 +316,7 @@ static void send_check(struct msg *msg)
     struct transaction_check *c = container_of(msg, struct transaction_check, msg);
     struct transaction_checks *cs = c->owner->net->transaction_checks;
     const struct image_broker *b = find_coordinator_broker(c->owner->image, c->transactional_id);
-    struct list one;
+    struct check_target *t;
 
     if (!cs->channel || !b) {
         set_all_errors(c, cs->channel ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
@@ -293,17 +327,9 @@ static void send_check(struct msg *msg)
         c->retry_until_ns =
             loop_now(cs->net->loop) +
             config_int(cs->net->config, C_add_partitions_to_txn_retry_backoff_max_ms) * NS_PER_MS;
-    list_each (it, &cs->to_kafka) {
-        struct check_request *r = container_of(it, struct check_request, link);
-
-        if (r->call.to.node == b->reg.id) {
-            list_add(&r->queued, &c->link);
-            return;
-        }
-    }
-    list_init(&one);
-    list_add(&one, &c->link);
-    send_request(cs, b->reg.id, &one);
+    t = find_or_add_target(cs, b->reg.id);
+    turns_add(&t->unsent, c->user, &c->link);
+    send_unsent(t);
 }
 
 static void send_retries(struct timer *timer)
@@ -334,7 +360,7 @@ struct transaction_checks *transaction_checks_new(struct net_loop *net)
     struct transaction_checks *cs = heap_alloc(net->node->heap, sizeof(*cs));
 
     cs->net = net;
-    list_init(&cs->to_kafka);
+    list_init(&cs->targets);
     list_init(&cs->retrying);
     list_init(&cs->retry.link);
     cs->retry.fire = send_retries;
@@ -352,5 +378,11 @@ void transaction_checks_stop(struct transaction_checks *cs, struct msg *call)
 
 void transaction_checks_drop(struct transaction_checks *cs)
 {
+    list_each_safe (it, &cs->targets) {
+        struct check_target *t = container_of(it, struct check_target, link);
+
+        turns_drop(&t->unsent);
+        heap_free(cs->net->node->heap, t);
+    }
     heap_free(cs->net->node->heap, cs);
 }

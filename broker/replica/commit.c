@@ -48,7 +48,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     if (err)
         return err;
     if (!a->duplicate) {
-        verifications_appended(ps, p, a->bytes);
+        verifications_appended(ps, p, a);
         p->commit.received.bytes += a->bytes.len;
         p->commit.received.records += (uint64_t)(a->last_offset - a->base_offset + 1);
     }

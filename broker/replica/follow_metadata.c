@@ -119,6 +119,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     repair_retry(ps, p);
     if (p->rep.hw != hw)
         partition_hw_rose(ps, p);
+    waits_isr_changed(p);
     if (p->rep.role == ROLE_LEADER && p->rep.n > 0) {
         watchers_wake_followers(p); /* a follower that has left the ISR may join with its next fetch */
         isr_start_lag_timer(ps);

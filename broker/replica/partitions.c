@@ -425,10 +425,11 @@ struct partitions *partitions_new(struct serving_loop *owner)
     io_random(ps->io, &seed, sizeof(seed));
     list_init(&ps->loaded);
     map_init(&ps->topics, ps->heap, seed);
+    turns_init(&ps->scatter.steps, ps->heap);
     waits_init(ps);
     isr_init(ps);
     leaderless_init(ps, seed);
-    verifications_init(ps);
+    verifications_init(ps, seed);
     ps->fetchers = fetchers_new(ps);
     ps->repairer = repairer_new(ps);
     return ps;
@@ -468,6 +469,7 @@ void partitions_drop(struct partitions *ps)
 {
     ASSERT(ps->n_loaded == 0);
     map_drop(&ps->topics);
+    turns_drop(&ps->scatter.steps);
     leaderless_drop(ps);
     fetchers_drop(ps->fetchers);
     repairer_drop(ps->repairer);

@@ -107,7 +107,8 @@ uint64_t partitions_replicated_bytes(const struct partitions *ps); /* copied fro
 struct hw_wait {
     struct list link, all;
     int64_t last_offset;
-    int64_t deadline; /* loop time */
+    int64_t deadline;        /* loop time */
+    bool ends_below_min_isr; /* it doesn't wait for replicas to return to the ISR */
     void (*done)(struct hw_wait *w, enum err err);
 };
 /* Waits until the high watermark has passed w->last_offset, and the offsets of earlier waits. */

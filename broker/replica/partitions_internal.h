@@ -4,6 +4,7 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
+#include "base/turns.h"
 #include "broker/replica/fetcher.h"
 #include "broker/replica/follower.h"
 #include "broker/replica/partitions.h"
@@ -71,6 +72,7 @@ struct partition_verification {
 };
 struct loop_verification {
     /* ---- verification.c's own ---- */
+    uint64_t seed;           /* for the hashes of transactional ids */
     uint64_t last_verify_id; /* counts the requests to transaction coordinators */
     struct list settled;     /* verifications that wait for no coordinator, oldest first */
     int count;               /* verifications in all partitions of the loop */
@@ -131,6 +133,11 @@ struct partition {
     struct damaged_replica *damaged; /* repair.c; NULL as a rule */
 };
 
+struct loop_scatter {
+    struct turns steps;   /* struct shard.turn */
+    struct msg next_step; /* posted while there are any */
+};
+
 struct partitions {
     /* Set by partitions.c. */
     struct serving_loop *owner;
@@ -144,6 +151,7 @@ struct partitions {
     bool stopping;                   /* since partitions_stop_replication() */
 
     struct loop_follow_metadata follow_metadata;
+    struct loop_scatter scatter;
     struct loop_waits waits;
     struct loop_read_checks read_checks;
     struct loop_isr isr;
@@ -197,6 +205,7 @@ void partition_hw_rose(struct partitions *ps,
 /* waits.c */
 void waits_init(struct partitions *ps);
 void waits_init_partition(struct partition *p);
+void waits_isr_changed(struct partition *p); /* or min.insync.replicas */
 void waits_hw_rose(struct partition *p);
 void waits_follower_fetched(struct partition *p);
 void waits_end(struct partition *p, enum err err); /* also ends waits for a verification */
@@ -228,9 +237,9 @@ void leaderless_stop(struct partitions *ps);
 void leaderless_drop(struct partitions *ps);
 
 /* verification.c */
-void verifications_init(struct partitions *ps);
+void verifications_init(struct partitions *ps, uint64_t seed);
 void verifications_init_partition(struct partition *p);
-void verifications_appended(struct partitions *ps, struct partition *p, struct slice batch);
+void verifications_appended(struct partitions *ps, struct partition *p, const struct log_append *a);
 void verifications_end(struct partition *p,
                        enum err err); /* on a new leader epoch, or when the partition is unloaded */
 int verifications_count(const struct partitions *ps);

@@ -1,10 +1,11 @@
 #include "broker/replica/scatter.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "broker/replica/partitions.h"
+#include "broker/replica/partitions_internal.h"
 
 enum {
     STEP_NS = 2 * NS_PER_MS,
+    MANY_ITEMS = 256,     /* such a shard does not overtake those that wait for a step */
     ITEMS_PER_CLOCK = 64, /* items that are found ready between two looks at the clock */
     WAITS_MAX = 64        /* partitions that the pool prepares for one shard at a time */
 };
@@ -71,6 +72,7 @@ void shard_add(struct shard *shard, struct scatter_item *item)
     else
         shard->first = item;
     shard->last = item;
+    shard->n_items++;
 }
 
 void scatter_add(struct scatter *s, struct scatter_item *item)
@@ -137,6 +139,29 @@ static bool await_again(struct shard *shard, const struct scatter_item *item)
     return true;
 }
 
+static void process_shard_items(struct msg *call);
+
+static void run_next_step(struct msg *msg)
+{
+    struct loop_scatter *all = container_of(msg, struct loop_scatter, next_step);
+    struct shard *shard = container_of(turns_take(&all->steps), struct shard, turn);
+
+    if (!turns_empty(&all->steps))
+        loop_post(shard->owner->loop, msg, run_next_step);
+    process_shard_items(&shard->call);
+}
+
+/* The loop's other work waits for one step, however many long shards there are. */
+static void await_next_step(struct shard *shard)
+{
+    struct loop_scatter *all = &shard->owner->partitions->scatter;
+
+    join_long_shards(shard);
+    if (turns_empty(&all->steps))
+        loop_post(shard->owner->loop, &all->next_step, run_next_step);
+    turns_add(&all->steps, request_user_hash(shard->scatter->request), &shard->turn);
+}
+
 static void process_shard_items(struct msg *call)
 {
     struct shard *shard = container_of(call, struct shard, call), *behind;
@@ -154,8 +179,7 @@ static void process_shard_items(struct msg *call)
         else
             s->each(shard, item);
         if (shard->current && loop_spent(shard->owner->loop) > until) {
-            join_long_shards(shard);
-            loop_post(shard->owner->loop, call, process_shard_items);
+            await_next_step(shard);
             return;
         }
     }
@@ -188,6 +212,8 @@ static void prepare_shard_items(struct shard *shard)
     first = find_long_shard(shard->owner, shard->scatter->sender);
     if (shard->n_waits > 0 || (first && first != shard))
         join_long_shards(shard);
+    else if (shard->n_items >= MANY_ITEMS && !turns_empty(&ps->scatter.steps))
+        await_next_step(shard);
     else
         process_shard_items(&shard->call);
 }

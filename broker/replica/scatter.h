@@ -39,6 +39,8 @@ struct shard {
     const struct scatter_item *awaited_again;
     int n_waits;      /* before each() may begin */
     struct list link; /* in serving_loop.long_shards */
+    int n_items;
+    struct list turn; /* while it waits for its next step, at which users take turns */
 };
 
 struct scatter {

@@ -2,19 +2,21 @@
  * that the partition belongs to the transaction. Without that, the coordinator might never write a marker
  * here, and consumers with read_committed could not read past these batches.
  *
- *     partition_verify() ─┬► the transaction is open here, or confirmed: `done` at once
+ *     partition_verify() ─┬► the transaction is open here: `done` at once
  *                         ├► no request is pending: returns true, and the caller sends one to the coordinator
  *                         │      ─► partition_verified() ─► `done` of all batches that wait for this response
  *                         └► a request is pending: `done` with the same response
  *
  * Loop:   the partition's serving loop.
  * Memory: a struct verification_wait is lent until `done`. A producer whose first batch failed is remembered
- *         for ten seconds. Clients can invent producers, so a loop forgets the oldest beyond VERIFICATIONS_MAX.
- * Always: 1. A confirmation counts until the transaction ends. Its marker, a newer epoch of the producer and
- *            a newer leader epoch end the wait of all batches with an error. A response that comes later is
- *            ignored.
+ *         for ten seconds. Clients can invent producers, so beyond VERIFICATIONS_MAX on a loop, a partition that has
+ *         more than a few forgets its oldest.
+ * Always: 1. A confirmation counts only for the batches that wait for it. The transaction's marker and a newer
+ *            leader epoch end their wait with an error. A response that comes later is ignored.
  *         2. A producer's batches are appended in the order in which they came. If the first one fails, the
- *            others are refused with an error that clients retry, until the first one has come again. */
+ *            others are refused with an error that clients retry, until the first one has come again.
+ *         3. A client is authorized for its transactional id, but only claims its producer id and epoch. So batches
+ *            affect each other here only if all three are equal. */
 #pragma once
 #include "broker/replica/partitions.h"
 
@@ -22,9 +24,10 @@ enum { VERIFICATIONS_MAX = 10000 };
 
 struct verification_wait {
     struct list link;
+    struct slice transactional_id;
     int64_t producer_id;
     int16_t producer_epoch;
-    int32_t sequence;   /* the batch's first; -1: it has none */
+    int32_t sequence;   /* the batch's first; -1: it has none, as in a commit of offsets */
     bool add;           /* the coordinator is asked to add the partition, not only whether it was added */
     uint64_t verify_id; /* identifies the request to the coordinator */
     /* E_OK: append it now. Or the coordinator's error; E_INVALID_TXN_STATE (the transaction has ended), E_INVALID_PRODUCER_EPOCH,

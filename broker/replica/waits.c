@@ -65,6 +65,18 @@ void waits_hw_rose(struct partition *p)
         wait_end(w, replication_enough(&p->rep) ? E_OK : E_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
 }
 
+void waits_isr_changed(struct partition *p)
+{
+    if (replication_enough(&p->rep))
+        return;
+    list_each_safe (it, &p->waits.for_hw) {
+        struct hw_wait *w = container_of(it, struct hw_wait, link);
+
+        if (w->ends_below_min_isr)
+            wait_end(w, E_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
+    }
+}
+
 /* ---- for a deletion of records ---- */
 
 void partition_wait_deleted(struct partitions *ps, struct partition *p, struct hw_wait *w)

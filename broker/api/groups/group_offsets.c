@@ -239,9 +239,13 @@ static void make_commit_transactional(struct coordinator_calls *calls)
     if (!add && !config_bool(r->net->config, C_transaction_partition_verification_enable))
         return;
     calls->run = verify_transaction;
-    t->verify = (struct verification_wait){
-        .producer_id = in->producer_id, .producer_epoch = in->producer_epoch, .sequence = -1, .add = add};
-    t->check = (struct transaction_check){.transactional_id = in->transactional_id,
+    t->verify = (struct verification_wait){.transactional_id = in->transactional_id,
+                                           .producer_id = in->producer_id,
+                                           .producer_epoch = in->producer_epoch,
+                                           .sequence = -1,
+                                           .add = add};
+    t->check = (struct transaction_check){.user = request_user_hash(r),
+                                          .transactional_id = in->transactional_id,
                                           .producer_id = in->producer_id,
                                           .producer_epoch = in->producer_epoch,
                                           .add = add,

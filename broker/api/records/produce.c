@@ -138,6 +138,7 @@ static enum err transactions_check(const struct request *r, const struct Produce
 static struct produce_transaction *transaction_new(struct request *r, struct produce_part *p,
                                                    const struct batch_view *b, struct slice topic)
 {
+    const struct ProduceRequest *in = r->in;
     struct produce_transaction *t;
 
     if (!broker_adds_partitions(r) &&
@@ -146,7 +147,8 @@ static struct produce_transaction *transaction_new(struct request *r, struct pro
     t = arena_alloc(&r->arena, sizeof(*t));
     t->part = p;
     t->topic = arena_copy(&r->arena, topic);
-    t->verify = (struct verification_wait){.producer_id = b->producer_id,
+    t->verify = (struct verification_wait){.transactional_id = in->transactional_id,
+                                           .producer_id = b->producer_id,
                                            .producer_epoch = b->producer_epoch,
                                            .sequence = b->base_sequence,
                                            .add = broker_adds_partitions(r)};
@@ -527,6 +529,7 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
         state->verification = arena_alloc(&r->arena, sizeof(*state->verification));
         state->verification->shard = shard;
         state->verification->check = (struct transaction_check){
+            .user = request_user_hash(r),
             .transactional_id = in->transactional_id,
             .producer_id = t->verify.producer_id,
             .producer_epoch = t->verify.producer_epoch,

@@ -101,6 +101,7 @@ static void write_partition_marker(struct shard *shard, struct scatter_item *it)
     }
     err = marker_append(ps, part, &p);
     part->replicated.deadline = deadline;
+    part->replicated.ends_below_min_isr = true; /* the markers of other users wait for the same response */
     part->replicated.done = on_marker_replicated;
     if (err || part->replicated.last_offset < partition_hw(p))
         part_end(part, err);

@@ -1,5 +1,6 @@
 /* Tests WriteTxnMarkers: a marker must reach all in-sync replicas of a partition before it is acknowledged. */
 #include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/broker/support/replicated_topic.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 
 /* A request with n markers of producer 1, epoch 5 and coordinator epoch 3, each for partitions 0 to partitions - 1 of `topic`. */
@@ -102,6 +103,45 @@ TEST(txn_markers, with_old_epochs_are_refused)
     in->markers.v[0].producer_epoch = 4;
     CHECK_EQ(error_of(node_request(w, 0, 1, in), 0, 0), err_wire(E_INVALID_PRODUCER_EPOCH));
     node_world_drop(w);
+}
+
+/* No setting of a topic refuses a marker, or makes a segment of each. */
+TEST(txn_markers, ignore_the_limits_of_their_topic)
+{
+    static const struct node_setting strict[] = {{"internal.segment.bytes", "1"},
+                                                 {"segment.ms", "1"},
+                                                 {"segment.index.bytes", "4"},
+                                                 {"max.message.bytes", "0"},
+                                                 {"max.decompressed.message.bytes", "1"},
+                                                 {"cleanup.policy", "compact"},
+                                                 {"min.insync.replicas", "9"},
+                                                 {"message.timestamp.before.max.ms", "0"},
+                                                 {"message.timestamp.after.max.ms", "0"},
+                                                 {"flush.messages", "1"}};
+    struct node_world *w = node_world_new(3, 1, NULL, 0);
+
+    CHECK_EQ(node_topic(w, "t", 1, strict, sizeof(strict) / sizeof(strict[0])), 0);
+    for (int i = 0; i < 5; i++)
+        CHECK_EQ(error_of(node_request(w, 0, 1, markers_in(&w->requests[0], "t", 1, 1)), 0, 0), 0);
+    CHECK(sim_file_size(w->sim, 1, "/data/0/t-0/00000000000000000000.log") > 5 * BATCH_HEAD);
+    node_world_drop(w);
+}
+
+/* Once the ISR is too small, a marker holds up its response no longer, and isn't confirmed. */
+TEST(txn_markers, do_not_wait_below_min_insync_replicas)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 1);
+    (void)three_nodes_topic(&w, 1, N, "min.insync.replicas", "3");
+    three_nodes_run(&w, 500);
+    sim_pause(w.sim, N, true);
+    three_nodes_send(&w, 0, markers_in(&w.requests[0], "t", 1, 1));
+    CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[0], 20 * NS_PER_S));
+    CHECK_EQ(error_of(w.requests[0].out, 0, 0), err_wire(E_NOT_ENOUGH_REPLICAS_AFTER_APPEND));
+    sim_pause(w.sim, N, false);
+    three_nodes_run(&w, 5000);
+    three_nodes_drop(&w);
 }
 
 /* Creates the topic "r" with one partition and a replica on each node. */

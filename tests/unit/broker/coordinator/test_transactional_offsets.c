@@ -53,14 +53,14 @@ static void group_add(struct node_world *w, struct txn_producer p)
 }
 
 /* Sends TxnOffsetCommit for partition 0 of `topic`. */
-static int16_t commit(struct node_world *w, int version, struct txn_producer p, const char *topic,
-                      int64_t offset)
+static int16_t commit_as(struct node_world *w, const char *transactional_id, int version,
+                         struct txn_producer p, const char *topic, int64_t offset)
 {
     struct TxnOffsetCommitRequest *in = node_in(w, 0, API_TxnOffsetCommit);
     struct arena *a = &w->requests[0].arena;
     const struct TxnOffsetCommitResponse *out;
 
-    in->transactional_id = SLICE("x");
+    in->transactional_id = SLICE(transactional_id);
     in->group_id = SLICE("g");
     in->producer_id = p.id;
     in->producer_epoch = p.epoch;
@@ -71,6 +71,12 @@ static int16_t commit(struct node_world *w, int version, struct txn_producer p, 
     out = node_request(w, 0, version, in);
     CHECK_EQ(out->topics.n, 1);
     return out->topics.v[0].partitions.v[0].error_code;
+}
+
+static int16_t commit(struct node_world *w, int version, struct txn_producer p, const char *topic,
+                      int64_t offset)
+{
+    return commit_as(w, "x", version, p, topic, offset);
 }
 
 static void end(struct node_world *w, struct txn_producer p, bool commits)
@@ -160,6 +166,19 @@ TEST(txn_offsets, are_refused_outside_the_transaction)
     CHECK_EQ(commit(w, 4, p, "t", 5), err_wire(E_TRANSACTION_ABORTABLE));
     CHECK_EQ(commit(w, 3, p, "nowhere", 5), err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
     CHECK_EQ(fetch_when_stable(w), -1);
+    node_world_drop(w);
+}
+
+/* A client can't put offsets into another's open transaction by naming its producer id and epoch. */
+TEST(txn_offsets, need_their_own_transactional_id)
+{
+    struct node_world *w = world_new(2);
+    struct txn_producer p = init(w);
+
+    CHECK_EQ(commit(w, 5, p, "t", 5), 0);
+    CHECK_EQ(commit_as(w, "other", 5, p, "t", 6), err_wire(E_INVALID_PRODUCER_ID_MAPPING));
+    end(w, p, true);
+    CHECK_EQ(fetch_when_stable(w), 5);
     node_world_drop(w);
 }
 

@@ -250,7 +250,7 @@ static void verdict(struct at_partition *a, enum err err)
     run_on_serving_loop(a);
 }
 
-static void write_marker(struct node_world *w, int16_t epoch)
+static void write_marker(struct node_world *w, int16_t epoch, int8_t transaction_version)
 {
     struct WriteTxnMarkersRequest *in = node_in(w, 1, API_WriteTxnMarkers);
     struct arena *a = &w->requests[1].arena;
@@ -261,11 +261,12 @@ static void write_marker(struct node_world *w, int16_t epoch)
     m = in->markers.v;
     m->producer_id = 1;
     m->producer_epoch = epoch;
+    m->transaction_version = transaction_version;
     PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarkerTopic, m->topics, 1);
     m->topics.v[0].name = SLICE("t");
     m->topics.v[0].partition_indexes.v = arena_alloc(a, sizeof(*m->topics.v[0].partition_indexes.v));
     m->topics.v[0].partition_indexes.n = 1;
-    out = node_request(w, 1, 1, in);
+    out = node_request(w, 1, 2, in);
     CHECK_EQ(out->markers.v[0].topics.v[0].partitions.v[0].error_code, 0);
 }
 
@@ -278,7 +279,7 @@ TEST(verification, a_confirmation_after_the_marker_is_ignored)
 
     verify(&first, w, 5, 0);
     CHECK(first.must_ask && !first.ended);
-    write_marker(w, 5);
+    write_marker(w, 5, 0);
     CHECK(first.ended == 1 && first.err == E_INVALID_TXN_STATE);
     verify(&next, w, 5, 0); /* of the producer's next transaction */
     CHECK(next.must_ask);
@@ -298,10 +299,64 @@ TEST(verification, a_late_marker_does_not_fail_the_next_transaction)
         .w = w, .wait = {.producer_id = 1, .producer_epoch = 6, .add = true, .done = wait_ended}};
 
     run_on_serving_loop(&a);
-    write_marker(w, 6);
+    write_marker(w, 6, 2);
     CHECK(a.must_ask && !a.ended);
-    write_marker(w, 7);
+    write_marker(w, 7, 2);
     CHECK(a.ended == 1 && a.err == E_INVALID_TXN_STATE);
+    node_world_drop(w);
+}
+
+/* A client may begin a transaction by version 2, and end it without a new epoch. A confirmation that its marker overtakes is ignored. */
+TEST(verification, a_marker_without_a_new_epoch_ends_the_wait)
+{
+    struct node_world *w = single_node(5, NULL);
+
+    for (int is_last = 0; is_last < 2; is_last++) {
+        const int16_t epoch = is_last ? INT16_MAX : 6;
+        struct at_partition a = {
+            .w = w, .wait = {.producer_id = 1, .producer_epoch = epoch, .add = true, .done = wait_ended}};
+
+        run_on_serving_loop(&a);
+        write_marker(w, epoch, is_last ? 2 : 0);
+        verdict(&a, E_OK);
+        CHECK(a.ended == 1 && a.err == E_NOT_ENOUGH_REPLICAS);
+    }
+    node_world_drop(w);
+}
+
+/* If a confirmed batch isn't appended, the next one needs a confirmation of its own. */
+TEST(verification, a_confirmation_is_not_kept)
+{
+    struct node_world *w = single_node(5, NULL);
+    struct at_partition a;
+
+    for (int i = 0; i < 2; i++) {
+        verify(&a, w, 5, 0);
+        CHECK(a.must_ask);
+        verdict(&a, E_OK);
+    }
+    node_world_drop(w);
+}
+
+/* A client that claims another's producer id, with the same epoch or a later one, neither fences that producer nor shares its verdict. */
+TEST(verification, a_false_claim_harms_no_producer)
+{
+    struct node_world *w = single_node(5, NULL);
+
+    for (int16_t epoch = 5; epoch <= 6; epoch++) {
+        struct at_partition honest, liar = {.w = w,
+                                            .wait = {.transactional_id = SLICE("other"),
+                                                     .producer_id = 1,
+                                                     .producer_epoch = epoch,
+                                                     .done = wait_ended}};
+
+        run_on_serving_loop(&liar);
+        verify(&honest, w, 5, 0);
+        verdict(&liar, E_INVALID_PRODUCER_ID_MAPPING);
+        CHECK(honest.must_ask && !honest.ended);
+        verdict(&honest, E_OK);
+        CHECK(honest.ended == 1 && honest.err == E_OK);
+    }
     node_world_drop(w);
 }
 

@@ -1,113 +1,85 @@
 #include "broker/coordinator/marker_sender.h"
 #include "base/check.h"
+#include "base/turns.h"
 #include "broker/peer/backoff.h"
 #include "broker/peer/channel.h"
 #include "proto_gen.h"
 
 enum {
-    REQUESTS_MAX = 4,   /* in flight to one leader */
-    MARKERS_MAX = 4000, /* of one request */
+    REQUESTS_MAX = 4,  /* in flight to one leader */
+    MARKERS_MAX = 500, /* of one request; another user's marker may wait behind all that are in flight */
+    /* Powers of two, like the shorter back-offs: many timers with similar but unequal delays are slow to set. */
+    RETRY_MAX_MS = 512,
+    MIN_ISR_RETRY_MAX_MS = 4096, /* long, because a change of the ISR ends the back-off */
+    PARTITION_GONE = -2          /* in place of a leader */
 };
 
 /* One partition of a transaction. */
 struct ending_partition {
-    struct list link; /* in a queue of the sender, or of a leader */
+    struct list link; /* in a list of its queue */
     struct ending *ending;
     struct slice topic;
     int32_t partition;
-    int32_t leader_epoch; /* of the partition, when it was last looked up */
-    int8_t failures;
-    int64_t retry_ns;               /* when it is tried again; INT64_MAX: when there is a leader */
+    struct marker_queue *queue;     /* NULL: it is written, or its ending has not begun */
     struct ending_partition **slot; /* its slot in a request that is in flight */
 };
 
 _Static_assert(sizeof(struct ending_partition) <= TRANSACTION_MARKER_BYTES,
                "a transaction reserves this memory");
 
+/* The markers of one user for one partition. It exists while there are any. */
+struct marker_queue {
+    struct list link; /* in the turns of its leader, while it may send */
+    struct marker_sender *sender;
+    struct slice key, topic; /* the topic is the end of the key */
+    uint64_t user;
+    int32_t partition;
+    int32_t leader, leader_epoch, partition_epoch; /* in the newest image */
+    struct list unsent, sent;                      /* struct ending_partition.link */
+    struct backoff backoff;
+};
+
 struct marker_target {
     struct list link;
     struct marker_sender *sender;
     int32_t broker;
-    struct list queue; /* struct ending_partition.link */
-    int requests;      /* in flight */
+    struct turns turns; /* struct marker_queue.link */
+    int requests;       /* in flight */
 };
 
 struct marker_request {
-    struct list link;
     struct marker_target *target;
     struct arena arena;
     struct WriteTxnMarkersRequest *in;
     struct node_call call;
     int32_t n;
     /* The request's markers. An entry is NULL if its marker no longer waits for this response. */
-    struct ending_partition **markers;
+    struct ending_partition *markers[MARKERS_MAX];
 };
 
 struct marker_sender {
     struct serving_loop *owner;
     struct channel *channel; /* NULL: nothing was sent yet */
     void (*written)(struct ending *e);
-    struct list unsent; /* markers to be sent */
-    struct msg send;    /* posted to this loop, so that the markers of one turn share a request */
+    struct map queues;
+    struct bytes key; /* for lookups */
+    struct list gone; /* queues whose partitions no longer exist */
+    struct msg send;  /* posted to this loop, so that the markers of one turn share a request */
     bool posted;
-    struct list waiting; /* markers that have no leader or failed */
-    struct timer retry;
     struct list targets;
-    struct list requests;
-    bool stopping;
 };
 
-/* ---- sending ---- */
+/* ---- queues ---- */
 
 static void send_unsent(struct msg *msg);
 static void on_markers_response(struct node_call *call);
 
 static void send_soon(struct marker_sender *s)
 {
-    if (s->posted || s->stopping || list_empty(&s->unsent))
+    if (s->posted)
         return;
     s->posted = true;
     loop_post(s->owner->loop, &s->send, send_unsent);
-}
-
-/* Removes a marker from the queue or the request that has it. */
-static void unlink_marker(struct ending_partition *m)
-{
-    list_remove(&m->link);
-    if (m->slot)
-        *m->slot = NULL;
-    m->slot = NULL;
-}
-
-static void marker_resend(struct marker_sender *s, struct ending_partition *m)
-{
-    unlink_marker(m);
-    list_add(&s->unsent, &m->link);
-}
-
-static void finish_marker(struct marker_sender *s, struct ending_partition *m)
-{
-    unlink_marker(m);
-    if (--m->ending->left == 0)
-        s->written(m->ending); /* may drop it */
-}
-
-static void postpone_marker(struct marker_sender *s, struct ending_partition *m, int64_t retry_ns)
-{
-    unlink_marker(m);
-    list_add(&s->waiting, &m->link);
-    m->retry_ns = retry_ns;
-    if (retry_ns != INT64_MAX && (list_empty(&s->retry.link) || retry_ns < s->retry.due))
-        timer_set(s->owner->loop, &s->retry, retry_ns);
-}
-
-static void retry_marker_later(struct marker_sender *s, struct ending_partition *m)
-{
-    int64_t delay_ms = backoff_ms(m->failures, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
-
-    if (m->failures < INT8_MAX)
-        m->failures++;
-    postpone_marker(s, m, loop_now(s->owner->loop) + delay_ms * NS_PER_MS);
 }
 
 static struct marker_target *find_or_add_target(struct marker_sender *s, int32_t broker)
@@ -122,35 +94,126 @@ static struct marker_target *find_or_add_target(struct marker_sender *s, int32_t
     t = heap_alloc(s->owner->node->heap, sizeof(*t));
     t->sender = s;
     t->broker = broker;
-    list_init(&t->queue);
+    turns_init(&t->turns, s->owner->node->heap);
     list_add(&s->targets, &t->link);
     return t;
 }
 
-static const struct image_partition *find_partition(const struct marker_sender *s,
-                                                    const struct ending_partition *m)
+/* Follows each change of a queue: lets it wait for a turn if it may send, and frees it if it is empty. */
+static void queue_advance(struct marker_queue *q)
 {
-    const struct image_topic *topic = image_topic_by_name(s->owner->image, m->topic);
+    struct marker_sender *s = q->sender;
+    const bool awaits_retry =
+        backoff_is_waiting(&q->backoff) || (q->backoff.failures > 0 && !list_empty(&q->sent));
 
-    return topic ? image_partition(topic, m->partition) : NULL;
+    if (list_empty(&q->unsent) || awaits_retry || q->leader == -1) {
+        list_remove(&q->link);
+    } else if (list_empty(&q->link)) {
+        if (q->leader == PARTITION_GONE)
+            list_add(&s->gone, &q->link);
+        else
+            turns_add(&find_or_add_target(s, q->leader)->turns, q->user, &q->link);
+        send_soon(s);
+    }
+    if (list_empty(&q->unsent) && list_empty(&q->sent)) {
+        backoff_reset(&q->backoff);
+        map_remove(&s->queues, q->key);
+        heap_free(s->owner->node->heap, q->key.p);
+        heap_free(s->owner->node->heap, q);
+    }
 }
 
-static void marker_route(struct marker_sender *s, struct ending_partition *m)
+static void on_backoff_ended(struct timer *timer)
 {
-    const struct image_partition *ip = find_partition(s, m);
+    queue_advance(container_of(timer, struct marker_queue, backoff.timer));
+}
 
-    if (!ip) {
-        finish_marker(s, m);
-        return;
-    }
-    m->leader_epoch = ip->leader_epoch;
-    if (ip->leader < 0) {
-        postpone_marker(s, m, INT64_MAX);
-        return;
-    }
+/* Removes a marker from its list, and from the request that has it. */
+static void unlink_marker(struct ending_partition *m)
+{
+    list_remove(&m->link);
+    if (m->slot)
+        *m->slot = NULL;
+    m->slot = NULL;
+}
+
+static void marker_resend(struct ending_partition *m)
+{
     unlink_marker(m);
-    list_add(&find_or_add_target(s, ip->leader)->queue, &m->link);
+    list_add(&m->queue->unsent, &m->link);
 }
+
+static void queue_follow_image(struct marker_queue *q)
+{
+    const struct image_topic *topic = image_topic_by_name(q->sender->owner->image, q->topic);
+    const struct image_partition *ip = topic ? image_partition(topic, q->partition) : NULL;
+    const bool has_moved = !ip || ip->leader != q->leader || ip->leader_epoch != q->leader_epoch;
+
+    if (has_moved || ip->partition_epoch != q->partition_epoch)
+        backoff_reset(&q->backoff);
+    if (has_moved) {
+        list_remove(&q->link);
+        list_each_safe (it, &q->sent)
+            marker_resend(container_of(it, struct ending_partition, link));
+    }
+    q->leader = ip ? ip->leader : PARTITION_GONE;
+    q->leader_epoch = ip ? ip->leader_epoch : -1;
+    q->partition_epoch = ip ? ip->partition_epoch : -1;
+}
+
+static struct marker_queue *find_or_add_queue(struct marker_sender *s, const struct ending_partition *m)
+{
+    const uint64_t head[] = {m->ending->user, (uint64_t)m->partition};
+    struct marker_queue *q;
+
+    s->key.len = 0;
+    bytes_add(&s->key, head, sizeof(head));
+    bytes_add(&s->key, m->topic.p, m->topic.len);
+    q = map_get(&s->queues, bytes_slice(&s->key));
+    if (q)
+        return q;
+    q = heap_alloc(s->owner->node->heap, sizeof(*q));
+    q->sender = s;
+    q->key = heap_copy(s->owner->node->heap, bytes_slice(&s->key));
+    q->topic = slice_of(q->key.p + sizeof(head), m->topic.len);
+    q->user = m->ending->user;
+    q->partition = m->partition;
+    list_init(&q->link);
+    list_init(&q->unsent);
+    list_init(&q->sent);
+    backoff_init(&q->backoff, on_backoff_ended);
+    queue_follow_image(q);
+    map_put(&s->queues, q->key, q);
+    return q;
+}
+
+static void leave_queue(struct ending_partition *m)
+{
+    unlink_marker(m);
+    queue_advance(m->queue);
+    m->queue = NULL;
+}
+
+static void finish_marker(struct marker_sender *s, struct ending_partition *m)
+{
+    backoff_reset(&m->queue->backoff);
+    leave_queue(m);
+    if (--m->ending->left == 0)
+        s->written(m->ending); /* may drop it */
+}
+
+static void retry_marker_later(struct ending_partition *m, enum err err)
+{
+    struct marker_queue *q = m->queue;
+
+    marker_resend(m);
+    q->backoff.max_ms = err == E_NOT_ENOUGH_REPLICAS ? MIN_ISR_RETRY_MAX_MS : RETRY_MAX_MS;
+    if (!backoff_is_waiting(&q->backoff))
+        backoff_wait(&q->backoff, q->sender->owner->loop);
+    queue_advance(q);
+}
+
+/* ---- sending ---- */
 
 /* Groups the partitions by transaction and by topic, as the request needs them. */
 static void request_fill(struct marker_request *r)
@@ -188,28 +251,24 @@ static void request_fill(struct marker_request *r)
 static void send_queued_markers(struct marker_target *t)
 {
     struct marker_sender *s = t->sender;
-    struct marker_request *r;
-    int32_t n = 0;
+    struct marker_request *r = heap_alloc(s->owner->node->heap, sizeof(*r));
+    struct list *turn;
 
-    if (t->requests >= REQUESTS_MAX || list_empty(&t->queue) || s->stopping)
-        return;
-    list_each (it, &t->queue)
-        if (++n == MARKERS_MAX)
-            break;
-    r = heap_alloc(s->owner->node->heap, sizeof(*r));
     r->target = t;
     arena_init(&r->arena, s->owner->node->heap, SIZE_MAX);
     r->in = proto_new(&WriteTxnMarkersRequest_type, &r->arena, 1);
-    r->markers = arena_alloc(&r->arena, (size_t)n * sizeof(*r->markers));
-    while (r->n < n) {
-        struct ending_partition *m = list_first(&t->queue, struct ending_partition, link);
-        unlink_marker(m);
+    while (r->n < MARKERS_MAX && (turn = turns_take(&t->turns))) {
+        struct marker_queue *q = container_of(turn, struct marker_queue, link);
+        struct ending_partition *m = list_first(&q->unsent, struct ending_partition, link);
+
+        list_remove(&m->link);
+        list_add(&q->sent, &m->link);
         m->slot = &r->markers[r->n++];
         *m->slot = m;
+        queue_advance(q);
     }
     request_fill(r);
     t->requests++;
-    list_add(&s->requests, &r->link);
     r->call = (struct node_call){.to = to_node(t->broker),
                                  .api_key = API_WriteTxnMarkers,
                                  .in = r->in,
@@ -223,29 +282,17 @@ static void send_queued_markers(struct marker_target *t)
 static void send_unsent(struct msg *msg)
 {
     struct marker_sender *s = container_of(msg, struct marker_sender, send);
+    struct marker_queue *q;
 
-    s->posted = false;
-    while (!s->stopping && !list_empty(&s->unsent))
-        marker_route(s, list_first(&s->unsent, struct ending_partition, link));
-    list_each (it, &s->targets)
-        send_queued_markers(container_of(it, struct marker_target, link));
-}
+    while ((q = list_first(&s->gone, struct marker_queue, link)))
+        finish_marker(s, list_first(&q->unsent, struct ending_partition, link));
+    list_each (it, &s->targets) {
+        struct marker_target *t = container_of(it, struct marker_target, link);
 
-static void retry_waiting(struct timer *timer)
-{
-    struct marker_sender *s = container_of(timer, struct marker_sender, retry);
-    int64_t now = loop_now(s->owner->loop), next = INT64_MAX;
-
-    list_each_safe (it, &s->waiting) {
-        struct ending_partition *m = container_of(it, struct ending_partition, link);
-        if (m->retry_ns <= now)
-            marker_resend(s, m);
-        else
-            next = m->retry_ns < next ? m->retry_ns : next;
+        while (t->requests < REQUESTS_MAX && !turns_empty(&t->turns))
+            send_queued_markers(t);
     }
-    if (next != INT64_MAX)
-        timer_set(s->owner->loop, &s->retry, next);
-    send_soon(s);
+    s->posted = false;
 }
 
 /* ---- responses ---- */
@@ -277,7 +324,6 @@ static void on_markers_response(struct node_call *call)
     struct marker_sender *s = r->target->sender;
     int32_t at = 0;
 
-    list_remove(&r->link);
     r->target->requests--;
     for (int32_t i = 0; i < r->n; i++) {
         struct ending_partition *m = r->markers[i];
@@ -290,39 +336,20 @@ static void on_markers_response(struct node_call *call)
         if (!err || err == E_INVALID_PRODUCER_EPOCH)
             finish_marker(s, m);
         else
-            retry_marker_later(s, m);
+            retry_marker_later(m, err);
     }
-    send_queued_markers(r->target);
+    if (!turns_empty(&r->target->turns))
+        send_soon(s);
     arena_drop(&r->arena);
     heap_free(s->owner->node->heap, r);
 }
 
-static void resend_if_leader_changed(struct marker_sender *s, struct ending_partition *m)
-{
-    const struct image_partition *ip = find_partition(s, m);
-
-    if (!ip || ip->leader_epoch != m->leader_epoch)
-        marker_resend(s, m);
-}
-
 void marker_sender_on_new_image(struct marker_sender *s)
 {
-    list_each_safe (it, &s->waiting)
-        resend_if_leader_changed(s, container_of(it, struct ending_partition, link));
-    list_each (it, &s->requests) {
-        struct marker_request *r = container_of(it, struct marker_request, link);
-
-        for (int32_t i = 0; i < r->n; i++)
-            if (r->markers[i])
-                resend_if_leader_changed(s, r->markers[i]);
+    map_each (struct marker_queue, q, &s->queues) {
+        queue_follow_image(q);
+        queue_advance(q);
     }
-    list_each (it, &s->targets) {
-        struct marker_target *t = container_of(it, struct marker_target, link);
-
-        list_each_safe (in, &t->queue)
-            resend_if_leader_changed(s, container_of(in, struct ending_partition, link));
-    }
-    send_soon(s);
 }
 
 /* ---- ending transactions ---- */
@@ -332,7 +359,8 @@ void ending_init(struct ending *e, struct heap *heap, const struct transaction_e
 {
     struct ending_partition *m;
 
-    *e = (struct ending){.producer_id = end->producer_id,
+    *e = (struct ending){.user = map_hash(0, end->owner),
+                         .producer_id = end->producer_id,
                          .epoch = end->epoch,
                          .version = end->version,
                          .commit = end->commit,
@@ -343,13 +371,12 @@ void ending_init(struct ending *e, struct heap *heap, const struct transaction_e
         e->n += end->topics[i].n;
     e->left = e->n = e->n > 0 ? e->n : 1; /* without partitions: a dummy, which counts as written */
     e->partitions = m = arena_alloc(&e->arena, (size_t)e->n * sizeof(*e->partitions));
-    list_init(&m->link);
     m->ending = e;
+    m->topic = SLICE("");
     for (int32_t i = 0; i < end->topics_n; i++) {
         struct slice topic = arena_copy(&e->arena, end->topics[i].name);
 
         for (int32_t j = 0; j < end->topics[i].n; j++, m++) {
-            list_init(&m->link);
             m->ending = e;
             m->topic = topic;
             m->partition = end->topics[i].partitions[j];
@@ -359,15 +386,20 @@ void ending_init(struct ending *e, struct heap *heap, const struct transaction_e
 
 void ending_begin(struct marker_sender *s, struct ending *e)
 {
-    for (int32_t i = 0; i < e->n; i++)
-        list_add(&s->unsent, &e->partitions[i].link);
-    send_soon(s);
+    for (int32_t i = 0; i < e->n; i++) {
+        struct ending_partition *m = &e->partitions[i];
+
+        m->queue = find_or_add_queue(s, m);
+        list_add(&m->queue->unsent, &m->link);
+        queue_advance(m->queue);
+    }
 }
 
 void ending_drop(struct ending *e)
 {
     for (int32_t i = 0; i < e->n; i++)
-        unlink_marker(&e->partitions[i]);
+        if (e->partitions[i].queue)
+            leave_queue(&e->partitions[i]);
     arena_drop(&e->arena);
 }
 
@@ -376,29 +408,34 @@ void ending_drop(struct ending *e)
 struct marker_sender *marker_sender_new(struct serving_loop *owner, void (*written)(struct ending *e))
 {
     struct marker_sender *s = heap_alloc(owner->node->heap, sizeof(*s));
+    uint64_t seed;
 
+    io_random(owner->node->io, &seed, sizeof(seed));
     s->owner = owner;
     s->written = written;
-    list_init(&s->unsent);
-    list_init(&s->waiting);
+    map_init(&s->queues, owner->node->heap, seed);
+    bytes_init(&s->key, owner->node->heap);
+    list_init(&s->gone);
     list_init(&s->targets);
-    list_init(&s->requests);
-    list_init(&s->retry.link);
-    s->retry.fire = retry_waiting;
     return s;
 }
 
 void marker_sender_stop(struct marker_sender *s, struct msg *call)
 {
-    s->stopping = true;
-    timer_stop(&s->retry);
+    ASSERT(s->queues.count == 0);
     channel_stop(s->channel, call);
 }
 
 void marker_sender_drop(struct marker_sender *s)
 {
-    ASSERT(list_empty(&s->requests));
-    list_each_safe (it, &s->targets)
-        heap_free(s->owner->node->heap, container_of(it, struct marker_target, link));
+    list_each_safe (it, &s->targets) {
+        struct marker_target *t = container_of(it, struct marker_target, link);
+
+        ASSERT(t->requests == 0);
+        turns_drop(&t->turns);
+        heap_free(s->owner->node->heap, t);
+    }
+    map_drop(&s->queues);
+    bytes_drop(&s->key);
     heap_free(s->owner->node->heap, s);
 }

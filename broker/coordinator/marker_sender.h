@@ -1,19 +1,19 @@
 /* Writes the markers that end a transaction: it sends WriteTxnMarkers to the leader of each partition of the
  * transaction.
  *
- *     ending_begin() ─► a queue for each leader ─► WriteTxnMarkers ─► leader
- *     written(), when all partitions have their marker ◄─ response ◄─────┘
+ *     ending_begin() ─► a queue for each user and partition ─► turns at its leader ─► WriteTxnMarkers
+ *     written(), when all partitions have their marker ◄─────────── response ◄───────────────┘
  *
  * Transactions that end in the same turn of the loop share one request to each leader. A partition without a
- * leader waits until it has one. If a marker can't be written, it is tried again later, or as soon as another
- * broker leads the partition. A partition that doesn't exist any more counts as written.
+ * leader waits until it has one. If a marker can't be written, its whole queue waits for a back-off, or until the
+ * partition's leader or ISR changes. A partition that doesn't exist any more counts as written.
  *
  * Loop:   the serving loop of the transactions, which also has the connections. Partitions that this broker
  *         leads get their markers by the same request, but without a socket.
  * Memory: some bytes for each partition of an ending transaction. For each leader, at most REQUESTS_MAX
  *         requests with MARKERS_MAX partitions each.
- * Always: a partition that still needs its marker is in one queue, in one request, or waits to be tried
- *         again. */
+ * Always: 1. a marker that isn't written is in its queue, either unsent or in one request
+ *         2. after a failure, a queue sends one marker at a time. So markers that wait cost no more than one of them */
 #pragma once
 #include "broker/node/node.h"
 #include "broker/transaction/transaction.h"
@@ -25,6 +25,7 @@ struct ending_partition;
 struct ending {
     struct arena arena;
     struct slice transactional_id;
+    uint64_t user; /* whose turns its markers take */
     int64_t producer_id;
     int16_t epoch;
     int16_t version;
@@ -45,6 +46,6 @@ void ending_drop(struct ending *e);
 
 /* Call this after a new image. Markers for a former leader are sent to the new one. */
 void marker_sender_on_new_image(struct marker_sender *s);
-/* Stops sending. Returns `call` when the connections have closed. */
+/* All endings must be dropped. Returns `call` when the connections have closed. */
 void marker_sender_stop(struct marker_sender *s, struct msg *call);
 void marker_sender_drop(struct marker_sender *s);

@@ -42,13 +42,15 @@ enum { FETCH_RECORDS_MAX = 10000 };
         (response)->partition_index = (id).index;                                                            \
     } while (0)
 
-/* As in Kafka, it is all zero unless the partition has another leader. */
+/* Without an error it is all zero, as in Kafka. With one, some clients would take that for broker 0, and stall. */
 static struct new_leader leader_hint(struct new_leaders *leaders, const struct share_part *part)
 {
-    if (part->ticket.fetch_err != E_NOT_LEADER_OR_FOLLOWER &&
-        part->ticket.ack_err != E_NOT_LEADER_OR_FOLLOWER)
-        return (struct new_leader){0};
-    return new_leaders_look_up(leaders, &part->item.id.topic_id, part->item.id.index);
+    const struct share_ticket *t = &part->ticket;
+
+    if (t->fetch_err == E_NOT_LEADER_OR_FOLLOWER || t->ack_err == E_NOT_LEADER_OR_FOLLOWER)
+        return new_leaders_look_up(leaders, &part->item.id.topic_id, part->item.id.index);
+    return t->fetch_err || t->ack_err || part->item.err ? (struct new_leader){-1, -1}
+                                                        : (struct new_leader){0};
 }
 
 static struct slice ack_message(const struct share_ticket *t)

@@ -6,6 +6,7 @@
  *
  * The response has the results in the order of the client's request. AlterConfigs replaces all settings of a
  * resource: the controller deletes those that the request doesn't name. */
+#include "base/text.h"
 #include "base/trace.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
@@ -87,6 +88,20 @@ static bool authorize_security_change(struct altering *x, struct alter *a)
     refuse(a, E_CLUSTER_AUTHORIZATION_FAILED,
            "Changing or deleting settings of TLS or SASL also needs ALTER on the cluster");
     return false;
+}
+
+/* Brokers write dead letters with their own permissions, so the user who names the topic needs WRITE on it. */
+static bool authorize_dead_letter_topic(struct request *r, struct alter *a)
+{
+    for (int i = 0; a->type == CONFIG_GROUP && i < a->n; i++) {
+        const struct change *c = &a->changes[i];
+        struct slice topic = slice_trim(c->value);
+
+        if (c->op != DELETE_ && topic.len > 0 && slice_is(c->name, "errors.deadletterqueue.topic.name") &&
+            !authorize(r, OP_WRITE, RES_TOPIC, topic))
+            refuse(a, E_TOPIC_AUTHORIZATION_FAILED, "Naming a dead-letter topic needs WRITE on that topic");
+    }
+    return !a->err;
 }
 
 /* Returns false after refusing the resource, if the client may not alter it. */
@@ -358,7 +373,7 @@ static void check_broker(struct altering *x, struct alter *a)
 static void check_or_decide(struct altering *x, struct alter *a)
 {
     if (a->err || !check_well_formed(x, a) || !authorize_resource(x->r, a) ||
-        !authorize_security_change(x, a))
+        !authorize_security_change(x, a) || !authorize_dead_letter_topic(x->r, a))
         return;
     switch (a->type) {
     case CONFIG_BROKER_LOGGER:

@@ -757,3 +757,26 @@ TEST(authorize, skipping_records_needs_delete_on_the_topic)
     w->whole->node->authorizer = NULL;
     node_world_drop(w);
 }
+
+/* A user who may change a group's settings can name only a dead-letter topic to which it may write. */
+TEST(authorize, naming_a_dead_letter_topic_needs_write)
+{
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+    struct AlterConfigsRequest_AlterableConfig setting = {SLICE("errors.deadletterqueue.topic.name"),
+                                                          SLICE(" dlq.t")};
+    struct AlterConfigsRequest_AlterConfigsResource resource = {CONFIG_GROUP, SLICE("g"), {&setting, 1}};
+
+    grant(w, OP_ALTER_CONFIGS, RES_GROUP, "g");
+    for (int may_write = 0; may_write < 2; may_write++) {
+        REQUEST(AlterConfigs);
+        const struct AlterConfigsResponse *out;
+
+        *in = (struct AlterConfigsRequest){.resources = {&resource, 1}};
+        w->whole->node->authorizer = &refuses;
+        out = node_request(w, 0, -1, in);
+        CHECK_EQ(out->responses.v[0].error_code, may_write ? 0 : err_wire(E_TOPIC_AUTHORIZATION_FAILED));
+        grant(w, OP_WRITE, RES_TOPIC, "dlq.t");
+    }
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}

@@ -1,6 +1,27 @@
 #include "broker/coordinator/calls.h"
+#include "broker/security/quotas.h"
 
 /* ---- on the coordinator's loop ---- */
+
+void coordinator_call_use_quota(const struct coordinator_call *call, int64_t before_ns)
+{
+    const struct serving_loop *owner = call->shard->owner;
+    const struct quota_client client = {call->calls->from->principal->name, call->request.client_id};
+
+    (void)quotas_use(owner->node->quotas, owner->image, &client, QUOTA_REQUESTS,
+                     (double)(loop_spent(owner->loop) - before_ns), QUOTA_COUNT, loop_now(owner->loop));
+}
+
+/* Only in a group can a small request take long, by an assignment. */
+static void run_core(struct coordinator *c, struct coordinator_call *call, struct step_time now)
+{
+    const bool is_timed = c->kind == &group_coordinator && c->owner->image->quotas.count > 0;
+    const int64_t before_ns = is_timed ? loop_spent(c->owner->loop) : 0;
+
+    c->kind->request(c->core, &call->request, now, c->fx);
+    if (is_timed)
+        coordinator_call_use_quota(call, before_ns);
+}
 
 void coordinator_call_decide(struct coordinator_call *call)
 {
@@ -16,7 +37,7 @@ void coordinator_call_decide(struct coordinator_call *call)
         return;
     now = coordinator_now(c);
     call->request.commits_alone = coordinator_commits_alone(c);
-    c->kind->request(c->core, &call->request, now, c->fx);
+    run_core(c, call, now);
     coordinator_finish_step(c, now);
 }
 

@@ -70,3 +70,5 @@ bool coordinator_call_may(const struct coordinator_call *call, enum acl_operatio
                           struct slice name);
 /* Returns the call to its request's loop, which may free it at once. An error replaces the response. */
 void coordinator_call_return(struct coordinator_call *call, enum err err);
+/* On the coordinator's loop: counts the time since loop_spent() was `before_ns` against the client's quota. */
+void coordinator_call_use_quota(const struct coordinator_call *call, int64_t before_ns);

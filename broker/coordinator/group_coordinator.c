@@ -1,6 +1,7 @@
 /* The group coordinator's entry in the table of coordinator kinds. It wraps the pure core in broker/group/: it gives the core its
  * settings and the metadata image, and resolves regular expressions, which may take too long for one step. */
 #include "base/call.h"
+#include "base/turns.h"
 #include "broker/config/topic_config.h"
 #include "broker/coordinator/calls.h"
 #include "broker/coordinator/share_tasks.h"
@@ -17,7 +18,7 @@ enum {
 struct group_shared {
     struct serving_loop *owner;
     struct share_tasks share_tasks;
-    struct list searches; /* struct searching_call.link; served round-robin */
+    struct turns searches; /* struct searching_call.link; a turn is one step */
     struct timer search_turn;
     const struct topic_search
         *finished; /* the search of the heartbeat that is being decided; NULL: it has none */
@@ -54,19 +55,26 @@ static void search_end(struct group_shared *shared, struct searching_call *s, en
 
 static struct searching_call *take_first_search(struct group_shared *shared)
 {
-    struct searching_call *s = list_first(&shared->searches, struct searching_call, link);
+    return container_of(turns_take(&shared->searches), struct searching_call, link);
+}
 
-    list_remove(&s->link);
-    return s;
+static void queue_search(struct group_shared *shared, struct searching_call *s)
+{
+    turns_add(&shared->searches, request_user_hash(s->call->calls->from), &s->link);
 }
 
 static void advance_search(struct group_shared *shared, struct searching_call *s)
 {
-    if (topic_search_step(&s->search, shared->owner->image, may_describe, s->call))
+    const struct serving_loop *owner = shared->owner;
+    const int64_t before_ns = loop_spent(owner->loop);
+    const bool has_ended = topic_search_step(&s->search, owner->image, may_describe, s->call);
+
+    coordinator_call_use_quota(s->call, before_ns);
+    if (has_ended)
         search_end(shared, s, s->search.err == E_NOMEM ? E_COORDINATOR_NOT_AVAILABLE : E_OK);
     else
-        list_add(&shared->searches, &s->link);
-    if (!list_empty(&shared->searches))
+        queue_search(shared, s);
+    if (!turns_empty(&shared->searches))
         timer_set(shared->owner->loop, &shared->search_turn, loop_now(shared->owner->loop));
 }
 
@@ -92,7 +100,10 @@ static bool search_if_due(struct coordinator *c, struct coordinator_call *call)
     s = heap_alloc(heap, sizeof(*s));
     s->call = call;
     topic_search_init(&s->search, heap, call->request.arena->allowance, regex, c->owner->image);
-    advance_search(shared, s);
+    if (turns_empty(&shared->searches))
+        advance_search(shared, s);
+    else
+        queue_search(shared, s);
     return true;
 }
 
@@ -269,7 +280,7 @@ static void *shared_new(struct serving_loop *owner)
 
     shared->owner = owner;
     list_init(&shared->share_tasks.running);
-    list_init(&shared->searches);
+    turns_init(&shared->searches, owner->node->heap);
     list_init(&shared->search_turn.link);
     shared->search_turn.fire = advance_next_search;
     return shared;
@@ -290,7 +301,7 @@ static void stop_searches(void *arg, struct msg *call)
     struct group_shared *shared = arg;
 
     timer_stop(&shared->search_turn);
-    while (!list_empty(&shared->searches))
+    while (!turns_empty(&shared->searches))
         search_end(shared, take_first_search(shared), E_NOT_COORDINATOR);
     loop_return(call);
 }
@@ -299,6 +310,7 @@ static void shared_drop(void *arg)
 {
     struct group_shared *shared = arg;
 
+    turns_drop(&shared->searches);
     heap_free(shared->owner->node->heap, shared);
 }
 

@@ -8,6 +8,7 @@
 #include "broker/coordinator/share_state_calls.h"
 #include "base/call.h"
 #include "base/deadlines.h"
+#include "base/turns.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/peer/backoff.h"
 #include "broker/peer/channel.h"
@@ -34,7 +35,7 @@ enum { LANE_LEADERS, LANE_OTHERS, LANES };
 struct lane {
     struct share_state_calls *all;
     struct channel *channel; /* NULL: nothing was sent yet */
-    struct list unsent;
+    struct turns unsent;
     struct list to_kafka; /* struct state_request.link: the last request to each such broker */
     struct msg send;      /* posted to this loop, so that the calls of one turn share requests */
     bool posted;
@@ -90,17 +91,15 @@ static void set_timer(struct share_state_calls *all)
         timer_set(all->owner->loop, &all->timer, due_ms * NS_PER_MS);
 }
 
-static void move_call(struct pending_state_call *p, struct list *to, int64_t due_ms)
+static void set_due(struct pending_state_call *p, int64_t due_ms)
 {
-    list_remove(&p->link);
-    list_add(to, &p->link);
     deadline_set(&p->lane->all->deadlines, &p->due, due_ms < p->timeout_at_ms ? due_ms : p->timeout_at_ms);
     set_timer(p->lane->all);
 }
 
 static void send_soon(struct lane *lane)
 {
-    if (lane->posted || list_empty(&lane->unsent))
+    if (lane->posted || turns_empty(&lane->unsent))
         return;
     lane->posted = true;
     loop_post(lane->all->owner->loop, &lane->send, send_unsent);
@@ -108,7 +107,9 @@ static void send_soon(struct lane *lane)
 
 static void queue_call(struct pending_state_call *p)
 {
-    move_call(p, &p->lane->unsent, INT64_MAX);
+    list_remove(&p->link);
+    turns_add(&p->lane->unsent, p->call->user, &p->link);
+    set_due(p, INT64_MAX);
     send_soon(p->lane);
 }
 
@@ -116,10 +117,13 @@ static void retry_later(struct pending_state_call *p)
 {
     struct share_state_calls *all = p->lane->all;
 
-    if (all->stopped)
+    if (all->stopped) {
         queue_call(p); /* it fails there */
-    else
-        move_call(p, &all->waiting, now_ms(all) + backoff_ms(p->failures++, BACKOFF_FIRST_MS, RETRY_MAX_MS));
+        return;
+    }
+    list_remove(&p->link);
+    list_add(&all->waiting, &p->link);
+    set_due(p, now_ms(all) + backoff_ms(p->failures++, BACKOFF_FIRST_MS, RETRY_MAX_MS));
 }
 
 static void finish_call(struct pending_state_call *p, enum err err)
@@ -235,7 +239,8 @@ static void request_free(struct state_request *r)
 {
     r->lane->weight -= r->weight;
     list_remove(&r->link);
-    list_take(&r->lane->unsent, &r->held);
+    list_each_safe (it, &r->held)
+        queue_call(container_of(it, struct pending_state_call, link));
     send_soon(r->lane);
     arena_drop(&r->arena);
     heap_free(r->lane->all->owner->node->heap, r);
@@ -418,7 +423,8 @@ static void fail_unsent(struct lane *lane)
     struct list failed; /* a call that `done` starts again waits for the next turn */
 
     list_init(&failed);
-    list_take(&failed, &lane->unsent);
+    for (struct list *turn; (turn = turns_take(&lane->unsent));)
+        list_add(&failed, turn);
     while (!list_empty(&failed))
         finish_call(container_of(failed.next, struct pending_state_call, link), E_COORDINATOR_NOT_AVAILABLE);
 }
@@ -429,15 +435,16 @@ static void send_unsent(struct msg *msg)
     struct heap *heap = lane->all->owner->node->heap;
     VECTOR(struct pending_state_call *) calls = {0};
     int64_t room = LANE_WEIGHT - lane->weight;
-    struct pending_state_call *p;
+    struct list *turn;
 
     lane->posted = false;
     if (lane->all->stopped) {
         fail_unsent(lane);
         return;
     }
-    while (room > 0 && (p = list_first(&lane->unsent, struct pending_state_call, link))) {
-        list_remove(&p->link);
+    while (room > 0 && (turn = turns_take(&lane->unsent))) {
+        struct pending_state_call *p = container_of(turn, struct pending_state_call, link);
+
         room -= call_weight(p->call); /* even without a coordinator, to keep this callback short */
         p->broker = find_broker(lane, p->call);
         if (p->broker < 0) {
@@ -468,7 +475,7 @@ struct share_state_calls *share_state_calls_new(struct serving_loop *owner)
     all->owner = owner;
     for (int i = 0; i < LANES; i++) {
         all->lanes[i].all = all;
-        list_init(&all->lanes[i].unsent);
+        turns_init(&all->lanes[i].unsent, owner->node->heap);
         list_init(&all->lanes[i].to_kafka);
     }
     list_init(&all->waiting);
@@ -496,6 +503,8 @@ void share_state_calls_drop(struct share_state_calls *all)
 {
     while (deadlines_first(&all->deadlines))
         share_state_call_cancel(first_due_call(all)->call);
+    for (int i = 0; i < LANES; i++)
+        turns_drop(&all->lanes[i].unsent);
     deadlines_drop(&all->deadlines);
     bytes_drop(&all->key);
     heap_free(all->owner->node->heap, all);

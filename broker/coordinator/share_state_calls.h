@@ -5,7 +5,7 @@
  *
  * The coordinator is the leader of the key's partition of __share_group_state. That topic is created if it is missing. Calls of one group
  * and type that start in the same turn of the loop share a request. A call is retried until its timeout if the coordinator can't be
- * reached, is loading or has moved, or doesn't know the topic yet.
+ * reached, is loading or has moved, or doesn't know the topic yet. A limited number of calls are in flight, and users take turns.
  *
  * Loop:   any serving loop. `done` runs there.
  * Memory: the call, its group id, its owner and its batches are lent until `done` or share_state_call_cancel().
@@ -38,6 +38,7 @@ enum share_state_call_type {
 
 struct share_state_call {
     enum share_state_call_type type;
+    uint64_t user; /* whose turn it takes (base/turns.h) */
     struct slice group_id;
     struct slice owner; /* of an INITIALIZE: the user who pays for the state; null: unknown */
     struct uuid topic_id;

@@ -13,6 +13,7 @@ static void on_call_done(struct share_state_call *call);
 static void start_next_call(struct share_state_series *s, struct series_slot *slot)
 {
     *slot = (struct series_slot){.call = s->prepare(s, s->started), .series = s, .index = s->started};
+    slot->call.user = s->user;
     slot->call.timeout_ms = TIMEOUT_MS;
     slot->call.done = on_call_done;
     s->started++;

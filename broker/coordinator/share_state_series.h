@@ -8,6 +8,7 @@
 
 struct share_state_series {
     struct serving_loop *owner;
+    uint64_t user; /* of all its calls */
     int32_t n;
     /* Returns the arguments of call i, without `done`. */
     struct share_state_call (*prepare)(struct share_state_series *s, int32_t i);

@@ -95,14 +95,16 @@ void share_task_start(struct share_tasks *all, struct coordinator *c, const stru
 {
     struct running_task *t = heap_alloc(c->owner->node->heap, sizeof(*t));
 
-    *t = (struct running_task){
-        .all = all,
-        .coordinator = c,
-        .task = task,
-        .wait.done = on_intent_committed,
-        .waits = true,
-        .series = {
-            .owner = c->owner, .prepare = prepare_call, .result = store_result, .done = on_calls_done}};
+    *t = (struct running_task){.all = all,
+                               .coordinator = c,
+                               .task = task,
+                               .wait.done = on_intent_committed,
+                               .waits = true,
+                               .series = {.owner = c->owner,
+                                          .user = map_hash(0, task->owner),
+                                          .prepare = prepare_call,
+                                          .result = store_result,
+                                          .done = on_calls_done}};
     list_add(&all->running, &t->link);
     coordinator_wait(c, &t->wait);
 }

@@ -11,6 +11,10 @@
 #include "broker/config/config.h"
 #include "metadata/quota.h"
 
+/* What a marker, or a call to a share coordinator, counts against QUOTA_REQUESTS for each partition. That work is done later and on other
+ * brokers, so the request that causes it pays a fixed price. */
+#define QUOTA_CALL_NS INT64_C(10000)
+
 struct quotas;
 
 struct quotas *quotas_new(struct heap *h, const struct config *c, uint64_t seed);

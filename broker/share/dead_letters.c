@@ -2,11 +2,13 @@
 #include "base/call.h"
 #include "base/text.h"
 #include "base/trace.h"
+#include "base/turns.h"
 #include "base/unpacker.h"
 #include "broker/config/rows.h"
 #include "broker/config/topic_config.h"
 #include "broker/peer/channel.h"
 #include "broker/replica/partitions.h"
+#include "broker/security/quotas.h"
 #include "broker/share/dead_letter_batch.h"
 #include "broker/storage/store.h"
 #include "metadata/features.h"
@@ -18,6 +20,7 @@ enum {
     READ_BYTES = 1 << 20,
     MEMORY_PART = 128, /* a letter may take 1/128 of the node's memory */
     TIMEOUT_MS = 5000,
+    THROTTLE_MS = 1000, /* until a source that is over its quota looks again */
     REPORT_AFTER_S = 3, /* the election of a leader or the creation of a topic takes less */
     QUIET_S = 60,       /* between the log lines of one source */
     GROUP_SHOWN_MAX = 200,
@@ -26,7 +29,7 @@ enum {
 struct dead_letters {
     struct serving_loop *owner;
     struct channel *channel; /* NULL: nothing was sent yet */
-    struct list queue;       /* sources that wait for their turn */
+    struct turns queue;      /* sources that wait for their turn */
     struct timer turn;
     int writes;
     int64_t quiet_until_ns;
@@ -61,7 +64,7 @@ struct slice dead_letter_topic(const struct image *image, struct slice group_id)
 
 static void schedule_turn(struct dead_letters *all)
 {
-    if (all->writes < WRITES_MAX && !list_empty(&all->queue))
+    if (all->writes < WRITES_MAX && !turns_empty(&all->queue))
         timer_set(all->owner->loop, &all->turn, loop_now(all->owner->loop));
 }
 
@@ -135,7 +138,7 @@ static void finish_write(struct letter_write *w, bool written)
         in_flight_end_archiving(s->in_flight, b->ranges[i].first_offset, b->ranges[i].last_offset + 1,
                                 written);
     if (b->ranges_n > 0) {
-        list_add(&w->all->queue, &s->link); /* there may be more */
+        turns_add(&w->all->queue, s->client->user, &s->link); /* there may be more */
         s->attempted(s);
     }
     write_free(w);
@@ -186,6 +189,17 @@ static void on_produced(struct node_call *call)
         finish_write(w, true);
 }
 
+/* Returns how long the source must wait, in ms. */
+static int32_t use_produce_quota(const struct dead_letter_source *s, size_t bytes)
+{
+    const struct serving_loop *owner = s->all->owner;
+
+    if (!s->client->quota.user.p)
+        return 0;
+    return quotas_use(owner->node->quotas, owner->image, &s->client->quota, QUOTA_PRODUCE, (double)bytes,
+                      QUOTA_COUNT, loop_now(owner->loop));
+}
+
 static void produce_letters(struct letter_write *w)
 {
     struct ProduceRequest *in = proto_new(&ProduceRequest_type, &w->arena, 1);
@@ -199,6 +213,7 @@ static void produce_letters(struct letter_write *w)
     PROTO_ARRAY_NEW(&w->arena, ProduceRequest_PartitionProduceData, topic->partition_data, 1);
     topic->partition_data.v[0].index = w->to.index;
     topic->partition_data.v[0].records = bytes_slice(&w->batch.bytes);
+    (void)use_produce_quota(w->source, w->batch.bytes.len);
     send_request(w, w->leader, API_Produce, in, on_produced);
 }
 
@@ -413,6 +428,7 @@ static void begin_write(struct dead_letter_source *s)
     s->all->writes++;
     w->all = s->all;
     w->source = s;
+    w->unpack.user = s->client->user;
     arena_init(&w->arena, owner->node->heap, SIZE_MAX);
     bytes_init(&w->batch.bytes, owner->node->heap);
     w->topic = arena_copy(&w->arena, dead_letter_topic(owner->image, s->group_id));
@@ -433,12 +449,16 @@ static void begin_write(struct dead_letter_source *s)
 static void on_turn(struct timer *timer)
 {
     struct dead_letters *all = container_of(timer, struct dead_letters, turn);
-    struct dead_letter_source *s = list_first(&all->queue, struct dead_letter_source, link);
+    struct list *turn = turns_take(&all->queue);
+    struct dead_letter_source *s;
 
-    if (!s)
+    if (!turn)
         return;
-    list_remove(&s->link);
-    begin_write(s);
+    s = container_of(turn, struct dead_letter_source, link);
+    if (use_produce_quota(s, 0) > 0)
+        timer_set(all->owner->loop, &s->backoff.timer, loop_now(all->owner->loop) + THROTTLE_MS * NS_PER_MS);
+    else
+        begin_write(s);
     schedule_turn(all);
 }
 
@@ -448,7 +468,7 @@ void dead_letters_wake(struct dead_letter_source *s)
 {
     if (s->write || backoff_is_waiting(&s->backoff) || !list_empty(&s->link))
         return;
-    list_add(&s->all->queue, &s->link);
+    turns_add(&s->all->queue, s->client->user, &s->link);
     schedule_turn(s->all);
 }
 
@@ -483,7 +503,7 @@ struct dead_letters *dead_letters_new(struct serving_loop *owner)
     all->owner = owner;
     all->turn.fire = on_turn;
     list_init(&all->turn.link);
-    list_init(&all->queue);
+    turns_init(&all->queue, owner->node->heap);
     return all;
 }
 
@@ -500,5 +520,6 @@ void dead_letters_stop(struct dead_letters *all, struct msg *call)
 
 void dead_letters_drop(struct dead_letters *all)
 {
+    turns_drop(&all->queue);
     heap_free(all->owner->node->heap, all);
 }

@@ -6,17 +6,20 @@
  *
  * Loop:   the serving loop of the share partitions. The pool reads and decompresses the records.
  * Memory: a few writes run at a time, each with one batch. A source is lent from dead_letters_attach() until dead_letters_detach().
- * Order:  sources take turns, and each has at most one write. attempted() never runs inside a function of this header.
+ * Order:  users take turns, and so do the sources of each. A source has at most one write, and none begins while its client is over
+ *         producer_byte_rate. attempted() never runs inside a function of this header.
  * Always: a record becomes ARCHIVED only if all in-sync replicas have its letter, its group no longer has a dead-letter topic, or it is in
  *         that topic itself. A failed write is repeated for as long as it takes, so a letter may be written twice. */
 #pragma once
 #include "broker/node/partition_id.h"
 #include "broker/peer/backoff.h"
 #include "broker/share/in_flight.h"
+#include "broker/share/share_client.h"
 
 /* A share partition, as the writer sees it. */
 struct dead_letter_source {
     struct slice group_id;
+    const struct share_client *client;
     struct partition_id id;
     struct in_flight *in_flight;
     /* Runs after each write, failed or not. It may detach the source. */

@@ -83,6 +83,7 @@ static void call_coordinator(struct share_partition *sp, enum share_state_call_t
     struct share_state_call *c = &sp->call;
 
     *c = (struct share_state_call){.type = type,
+                                   .user = sp->key.group->client.user,
                                    .group_id = sp->key.group->id,
                                    .topic_id = sp->key.id.topic_id,
                                    .partition = sp->key.id.index,
@@ -397,21 +398,24 @@ static struct share_partition *share_partition_new(struct shares *all, const str
     struct heap *heap = shares_heap_new(all, user);
     struct share_partition *sp = heap_alloc(heap, sizeof(*sp));
 
-    *sp = (struct share_partition){
-        .key = *key,
-        .all = all,
-        .user = user,
-        .heap = heap,
-        .refs = 1,
-        .leader_epoch = -1,
-        .must_compare = true,
-        .round_ended_ms = shares_now_ms(all),
-        .timer.fire = on_timer,
-        .letters = {.group_id = key->group->id,
-                    .id = key->id,
-                    .in_flight = &sp->in_flight,
-                    .attempted = on_letters_attempted},
-        .search = {.owner = all->owner, .deadline = INT64_MAX, .resume = on_search_resumed}};
+    *sp = (struct share_partition){.key = *key,
+                                   .all = all,
+                                   .user = user,
+                                   .heap = heap,
+                                   .refs = 1,
+                                   .leader_epoch = -1,
+                                   .must_compare = true,
+                                   .round_ended_ms = shares_now_ms(all),
+                                   .timer.fire = on_timer,
+                                   .letters = {.group_id = key->group->id,
+                                               .client = &key->group->client,
+                                               .id = key->id,
+                                               .in_flight = &sp->in_flight,
+                                               .attempted = on_letters_attempted},
+                                   .search = {.owner = all->owner,
+                                              .user = key->group->client.user,
+                                              .deadline = INT64_MAX,
+                                              .resume = on_search_resumed}};
     key->group->refs++;
     in_flight_init(&sp->in_flight, heap, &key->group->settings.rules);
     list_init(&sp->timer.link);

@@ -7,6 +7,7 @@ void share_visit_begin(struct share_visit *v, struct serving_loop *owner, struct
     v->all = owner->shares;
     v->group = group_settings_open(v->all, group_id);
     list_init(&v->tickets);
+    group_settings_set_client(v->all, v->group, &v->client);
 }
 
 void share_ticket_take(struct share_visit *v, struct share_ticket *t, const struct partition_id *id)

@@ -11,6 +11,7 @@
  *         a record whose acknowledgement the successor had confirmed. */
 #pragma once
 #include "broker/node/partition_id.h"
+#include "broker/share/share_client.h"
 #include "broker/share/share_read.h"
 
 struct share_ticket {
@@ -38,6 +39,7 @@ struct share_visit {
     struct acquisition terms;        /* the same for all its tickets */
     struct account *user;            /* of the member */
     const atomic_bool *is_abandoned; /* no response will reach the member */
+    struct share_client client;
 
     /* private */
     struct shares *all;

@@ -1,4 +1,7 @@
+#include "base/text.h"
 #include "broker/share/shares_internal.h"
+
+enum { CLIENT_ID_MAX = 255 }; /* of the copy, for which no user pays */
 
 /* ---- groups ---- */
 
@@ -25,10 +28,29 @@ struct group_settings *group_settings_open(struct shares *all, struct slice grou
     return g;
 }
 
+static void forget_client(struct shares *all, struct group_settings *g)
+{
+    heap_free(all->heap, g->client.quota.user.p);
+    heap_free(all->heap, g->client.quota.client_id.p);
+    g->client = (struct share_client){0};
+}
+
+/* Only dead letters need the names. */
+void group_settings_set_client(struct shares *all, struct group_settings *g, const struct share_client *c)
+{
+    forget_client(all, g);
+    g->client.user = c->user;
+    if (g->settings.rules.has_dead_letters)
+        g->client.quota =
+            (struct quota_client){heap_copy(all->heap, c->quota.user),
+                                  heap_copy(all->heap, slice_head(c->quota.client_id, CLIENT_ID_MAX))};
+}
+
 void group_settings_close(struct shares *all, struct group_settings *g)
 {
     if (--g->refs > 0)
         return;
+    forget_client(all, g);
     map_remove(&all->groups, g->id);
     heap_free(all->heap, g->id.p);
     heap_free(all->heap, g);

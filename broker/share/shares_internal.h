@@ -39,6 +39,7 @@ struct group_settings {
     int refs;
     int64_t image_offset; /* at which the settings were read */
     struct share_settings settings;
+    struct share_client client; /* of the latest visit */
 };
 
 enum share_phase {
@@ -104,6 +105,7 @@ void shares_heap_drop(struct heap *heap, struct account *user);
 bool shares_may_grow(struct shares *all, const struct account *user, bool is_new, struct slice group_id);
 struct group_settings *group_settings_open(struct shares *all, struct slice group_id);
 void group_settings_refresh(struct shares *all, struct group_settings *g);
+void group_settings_set_client(struct shares *all, struct group_settings *g, const struct share_client *c);
 void group_settings_close(struct shares *all, struct group_settings *g);
 
 /* share_partition.c */

@@ -9,6 +9,7 @@
 #include "broker/coordinator/calls.h"
 #include "broker/coordinator/share_state_series.h"
 #include "broker/peer/end_offsets.h"
+#include "broker/security/quotas.h"
 #include "proto_gen.h"
 
 typedef struct DescribeShareGroupOffsetsRequest_DescribeShareGroupOffsetsRequestTopic requested_topic;
@@ -144,9 +145,11 @@ static void request_summaries(struct request *r)
     }
     l->summaries = (struct share_state_series){.owner = r->net->serving,
                                                .n = l->partitions.n,
+                                               .user = request_user_hash(r),
                                                .prepare = prepare_summary,
                                                .result = store_summary,
                                                .done = request_end_offsets};
+    request_use_quota(r, QUOTA_REQUESTS, l->partitions.n * QUOTA_CALL_NS);
     share_state_series_start(&l->summaries);
 }
 

@@ -2,6 +2,7 @@
 #include "base/call.h"
 #include "broker/api/groups/group_members.h"
 #include "broker/api/partition_call.h"
+#include "broker/security/quotas.h"
 #include <stdlib.h>
 
 enum { MEMBER_ID_MAX = 36 }; /* the longest form of a UUID */
@@ -271,6 +272,8 @@ static void send_part_to_its_loop(struct share_request *q, struct share_part *pa
         .q = q, .shard = shard, .visit = {.terms = q->terms, .is_abandoned = &q->is_abandoned}};
     l->visit.terms.arena = &shard->arena;
     l->visit.terms.holder = q->session.holder;
+    l->visit.client =
+        (struct share_client){request_user_hash(q->r), {q->r->principal->name, q->r->client_id}};
     call_begin(q->r->net->loop, &l->wake, on_wake);
     *vector_add(&q->r->arena, &q->loops) = l;
 }
@@ -281,7 +284,7 @@ static int place_parts(struct share_request *q)
     struct request *r = q->r;
     struct named_topic topic = {0};
     uint32_t first;
-    int n_fetching = 0;
+    int n_fetching = 0, n_calls = 0;
 
     /* Acknowledgements use up epochs too, so the epoch itself might never select some partitions. */
     first = (uint32_t)map_hash(q->session.holder, slice_of(&q->session.epoch, sizeof(q->session.epoch)));
@@ -302,9 +305,11 @@ static int place_parts(struct share_request *q)
             q->may_wait &= err != E_NOT_LEADER_OR_FOLLOWER;
         } else if (part->ticket.fetches || part->ticket.acks.n > 0) {
             n_fetching += part->ticket.fetches;
+            n_calls += part->ticket.is_new || part->ticket.acks.n > 0;
             send_part_to_its_loop(q, part);
         }
     }
+    request_use_quota(r, QUOTA_REQUESTS, n_calls * QUOTA_CALL_NS);
     return n_fetching;
 }
 

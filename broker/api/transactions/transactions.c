@@ -10,6 +10,7 @@
 #include "broker/api/partition_call.h"
 #include "broker/api/transactions/init_producer_id.h"
 #include "broker/coordinator/calls.h"
+#include "broker/security/quotas.h"
 #include "broker/step/java_hash.h"
 #include "broker/transaction/transaction.h"
 #include "proto_gen.h"
@@ -129,6 +130,17 @@ static void respond_add_partitions(struct request *r)
     request_respond(r);
 }
 
+/* In advance, because no quota may hold back a marker. */
+static void pay_for_markers(struct request *r,
+                            const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in)
+{
+    int64_t n = 0;
+
+    for (int32_t i = 0; i < in->topics.n; i++)
+        n += in->topics.v[i].partitions.n;
+    request_use_quota(r, QUOTA_REQUESTS, n * QUOTA_CALL_NS);
+}
+
 /* Versions below 4 come from clients, for one transaction. Later versions come from brokers, for several. */
 void add_partitions_to_txn(struct request *r)
 {
@@ -145,6 +157,7 @@ void add_partitions_to_txn(struct request *r)
             request_respond(r);
             return;
         }
+        request_exempt_from_quota(r);
         PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnResult,
                         out->results_by_transaction, in->transactions.n);
         for (int32_t i = 0; i < in->transactions.n; i++) {
@@ -162,6 +175,7 @@ void add_partitions_to_txn(struct request *r)
     one->producer_epoch = in->v3_and_below_producer_epoch;
     one->topics.v = in->v3_and_below_topics.v;
     one->topics.n = in->v3_and_below_topics.n;
+    pay_for_markers(r, one);
     r->state = result = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
     if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, one->transactional_id))
         coordinator_calls_refuse(calls, one, result, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);

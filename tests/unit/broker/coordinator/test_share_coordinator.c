@@ -280,3 +280,20 @@ TEST(share_coordinator, calls_end_with_their_broker)
     restart(&w, from);
     three_nodes_drop(&w.nodes);
 }
+
+/* A user's call overtakes the backlog of another user. */
+TEST(share_coordinator, users_take_turns)
+{
+    enum { FLOOD = 8000 };
+    static struct test_call flood[FLOOD];
+    struct world w;
+
+    world_init(&w, 1);
+    for (int i = 0; i < FLOOD; i++)
+        start(&w, 0, &flood[i], (struct share_state_call){.type = SHARE_STATE_READ, .user = 1});
+    CHECK_OK(CALL(&w, 0, READ, .user = 2));
+    CHECK(!flood[FLOOD / 2].done);
+    for (int i = 0; i < FLOOD; i++)
+        CHECK_OK(await(&w, &flood[i]));
+    three_nodes_drop(&w.nodes);
+}

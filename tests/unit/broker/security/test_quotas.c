@@ -1,6 +1,7 @@
 /* Client quotas in a whole node: each client keeps to its rate, and the others aren't slowed down. */
 #include "broker/security/quotas.h"
 #include "metadata/quota.h"
+#include "tests/unit/broker/share/share_world.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdlib.h>
 
@@ -270,4 +271,36 @@ TEST(quotas, many_client_ids_slow_only_their_user)
     c = (struct quota_client){SLICE("bob"), SLICE("app")};
     CHECK_EQ(quotas_use(n->quotas, n->serving->v[0]->image, &c, QUOTA_MUTATIONS, 1, QUOTA_COUNT, 0), 0);
     node_world_drop(w);
+}
+
+/* Dead letters keep to the produce quota of the member that has rejected their records, and none is lost. */
+TEST(quotas, dead_letters_count_as_produced)
+{
+    enum { RECORDS = 1500 };
+    struct share_world w = share_world_new(1, "errors.deadletterqueue.auto.create.topics.enable=true", 0);
+
+    share_set(&w, "errors.deadletterqueue.topic.name", "dlq.t");
+    quota_set(w.node, "greedy", QUOTA_PRODUCE, 7000);
+    w.node->wires[1].client_id = "greedy";
+    share_produce(&w, 0, RECORDS);
+    (void)share_fetch_next(&w, 1);
+    CHECK_EQ(share_ack(&w, 1, 0, RECORDS - 1, ACK_REJECT), 0);
+    node_run(w.node, 5000);
+    CHECK(node_offset(w.node, "dlq.t", 0, -1) < RECORDS);
+    node_run(w.node, 30000);
+    CHECK_EQ(node_offset(w.node, "dlq.t", 0, -1), RECORDS);
+    node_world_drop(w.node);
+}
+
+/* A ShareFetch pays for the calls to the share coordinator that it causes. */
+TEST(quotas, share_state_calls_count_as_request_time)
+{
+    struct share_world w = share_world_new(200, NULL, 0);
+    const struct ShareFetchResponse *out;
+
+    quota_set(w.node, "greedy", QUOTA_REQUESTS, 0.01);
+    w.node->wires[1].client_id = "greedy";
+    out = node_request(w.node, 1, -1, share_fetch_in(&w, 1));
+    CHECK(out->throttle_time_ms > 0);
+    node_world_drop(w.node);
 }

@@ -16,6 +16,7 @@
     X(FILES,                                   56, "too many open files")                              \
     X(READ_ONLY,                               56, "the file system is read-only")                     \
     X(IO,                                      56, "input or output error")                            \
+    X(UNSUITABLE,                              56, "unsuitable name, size or type of file")            \
     X(BUSY,                                    -1, "in use elsewhere")                                 \
     X(COLD,                                    -1, "not in memory")                                    \
     X(EOF,                                     -1, "ended")                                            \
@@ -185,6 +186,12 @@ enum err err_of_wire(int16_t wire);      /* E_UNKNOWN_SERVER_ERROR for an unknow
 const char *err_name(enum err err);      /* "NOT_CONTROLLER" */
 const char *err_wire_name(int16_t wire); /* "NONE" for 0 */
 const char *err_text(enum err err);      /* a clause, without a full stop */
+
+/* Returns true if the error of a file operation concerns the whole device, and not only that file. A full disk still works. */
+static inline bool err_of_device(enum err err)
+{
+    return err == E_IO || err == E_READ_ONLY;
+}
 
 /* Returns true if data could be read but is invalid. Only that data is lost then. E_IO means that the disk fails. */
 static inline bool err_damaged(enum err err)

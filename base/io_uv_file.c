@@ -55,9 +55,27 @@ enum err err_of_errno(int error)
     case ENOSPC:
     case EDQUOT:
         return E_FULL;
-    default:
+    case ENAMETOOLONG:
+    case EILSEQ:
+    case EINVAL:
+    case EFBIG:
+    case EOVERFLOW:
+    case EMLINK:
+    case ELOOP:
+    case EISDIR:
+    case EXDEV:
+    case EBUSY:
+    case ETXTBSY:
+        return E_UNSUITABLE;
+    default: /* devices and file systems have many codes for their failures */
         return E_IO;
     }
+}
+
+/* Whatever reason a failed sync gives, the device hasn't kept what it had accepted. */
+static enum err err_of_sync(enum err err)
+{
+    return !err || err == E_FULL || err_of_device(err) ? err : E_IO;
 }
 
 /* A NET loop never waits for a disk. */
@@ -395,7 +413,7 @@ static void begin_sync_turn(struct file *f)
 
 static enum err end_sync_turn(struct file *f, enum err err)
 {
-    err = f->sync_failed ? E_IO : err;
+    err = f->sync_failed ? E_IO : err_of_sync(err);
     f->sync_failed = err != E_OK;
     sem_post(&f->sync_turn);
     return err;
@@ -526,7 +544,7 @@ enum err dir_sync(struct io *io, const char *path)
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_of_errno(errno);
-    enum err err = err_of_syscall(fsync(fd));
+    enum err err = err_of_sync(err_of_syscall(fsync(fd)));
     close(fd);
     return err;
 }

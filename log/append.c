@@ -493,7 +493,7 @@ static enum err validate_append(struct log *log, const struct log_append *a, str
     struct batch_view v;
     enum err err = E_OK;
 
-    if (log->dir->offline)
+    if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     if (log_is_still_full(log, a->now_ms))
         return E_FULL;

@@ -73,12 +73,41 @@ void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const 
         env->config.failed(env->config.arg, dir);
 }
 
+void log_mark_failed(struct log *log)
+{
+    const struct log_env_config *config = &log->env->config;
+
+    log->has_failed = true;
+    if (config->log_failed)
+        config->log_failed(config->arg, log);
+}
+
+/* A directory that has vanished counts as a failed device. The metadata log has its log_dir to itself. */
+static bool concerns_directory(const struct log *log, enum err err)
+{
+    int64_t bytes_free, bytes;
+
+    return err_of_device(err) || log->promised ||
+           (err == E_NOENT && path_space(log->env->io, log->dir->path, &bytes_free, &bytes));
+}
+
+void log_fail(struct log *log, enum err why, const char *doing)
+{
+    if (concerns_directory(log, why))
+        log_dir_fail(log->env, log->dir, why, doing);
+    if (log_refuses_io(log))
+        return;
+    if (why != E_KAFKA_STORAGE_ERROR)
+        TRACE(log->env->io, log_failed, log->dir->path, log->name, err_text(why), doing);
+    log_mark_failed(log);
+}
+
 enum err log_handle_error(struct log *log, enum err err, const char *doing)
 {
     const struct log_env_config *config = &log->env->config;
     struct log_dir *dir = log->dir;
 
-    if (err == E_KAFKA_STORAGE_ERROR || dir->offline)
+    if (err == E_KAFKA_STORAGE_ERROR || dir->offline || (log->has_failed && !err_of_device(err)))
         return E_KAFKA_STORAGE_ERROR;
     if (err_damaged(err))
         return E_CORRUPT_MESSAGE;
@@ -97,7 +126,7 @@ enum err log_handle_error(struct log *log, enum err err, const char *doing)
             log->env->config.no_space(log->env->config.arg, dir->path);
         return E_FULL;
     }
-    log_dir_fail(log->env, dir, err, doing);
+    log_fail(log, err, doing);
     return E_KAFKA_STORAGE_ERROR;
 }
 

@@ -107,7 +107,7 @@ void files_close_idle(struct log_env *env)
     release_idle_segments(env);
 }
 
-/* log_handle_error() names only the log directory. */
+/* log_handle_error() names no file. */
 static void name_failed_file(const struct log_env *env, const char *path, enum err err)
 {
     if (err && err != E_NOENT && err != E_FULL && err != E_FILES)

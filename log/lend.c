@@ -19,6 +19,7 @@ struct log_env *log_env_fork(struct log_env *home)
     config.never_wait = false;
     config.silent = true;
     config.failed = NULL;
+    config.log_failed = NULL;
     config.damaged = NULL;
     fork = log_env_with_seed(&config, home->seed);
     fork->home = home;
@@ -116,6 +117,7 @@ static void take_back(struct borrowed *b)
 {
     struct log *log = b->stand_in;
     struct heap *heap = log->env->heap;
+    const bool had_failed = log->has_failed;
 
     heap_free(heap, log->name);
     epochs_drop(&log->epochs);
@@ -125,6 +127,8 @@ static void take_back(struct borrowed *b)
     move_state(log, &b->log);
     list_remove(&b->log.link);
     heap_free(heap, b);
+    if (log->has_failed && !had_failed)
+        log_mark_failed(log);
 }
 
 static void merge_dir(struct log_env *fork, struct log_dir *copy)

@@ -1,7 +1,7 @@
 /* One partition's log: opens and closes it, and has the accessors for its offsets and settings. append.c,
  * sync.c, read.c, truncate.c and recover.c do the rest.
  *
- * What holds after every call, unless the log's directory has failed (log_assert_valid):
+ * What holds after every call, unless the log is offline (log_assert_valid):
  *  1. start <= end.
  *  2. recovered <= synced <= end.
  *  3. Each segment has a higher base offset than the one before. The first segment begins at or before
@@ -45,7 +45,7 @@ void log_assert_valid(const struct log *log)
 {
     const struct segment *s = log_active(log);
 
-    if (log->dir->offline) /* an operation may have failed halfway, and the log only returns errors now */
+    if (log_refuses_io(log)) /* an operation may have failed halfway, and the log only returns errors now */
         return;
     ASSERT(log->start <= log->end);
     ASSERT(log->recovered <= log->synced && log->synced <= log->end);
@@ -232,7 +232,7 @@ enum err log_load(struct log *log, const struct log_start *from)
     enum err err;
 
     ASSERT(!log->loaded);
-    if (log->dir->offline)
+    if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     log->promised = from->promised;
     log->shared_with_kafka = from->past.kafka_has_ever_run;
@@ -280,7 +280,7 @@ enum err log_prepare_appends(struct log *log)
     enum err err = E_OK;
 
     ASSERT(log->loaded);
-    if (log->dir->offline)
+    if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     log->env->now_ms = now_ms;
     if (log->segments_n == 0) {
@@ -321,7 +321,9 @@ enum err log_finish(struct log *const *v, int n)
     int snapshots_n = 0;
 
     ASSERT(n <= FINISH_MAX);
-    for (int i = 0; i < n && !v[i]->dir->offline; i++) {
+    for (int i = 0; i < n; i++) {
+        if (log_refuses_io(v[i]))
+            continue;
         err = write_final_state(v[i], &snapshots[snapshots_n]);
         snapshots_n += snapshots[snapshots_n] != NULL;
         first = first ? first : err;
@@ -337,7 +339,7 @@ enum err log_finish(struct log *const *v, int n)
 
 enum err log_close(struct log *log)
 {
-    enum err err = !log->dir->offline && log_active(log) ? log_finish(&log, 1) : E_OK;
+    enum err err = !log_refuses_io(log) && log_active(log) ? log_finish(&log, 1) : E_OK;
 
     log_abandon(log);
     return err;
@@ -348,7 +350,7 @@ enum err log_release_files(struct log *log)
     for (uint32_t i = 0; i < log->segments_n; i++)
         if (!(log->config->durable && (log->segments[i]->unsynced | log->segments[i]->syncing)))
             segment_release_files(log->segments[i]);
-    return log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
+    return log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : E_OK;
 }
 
 void log_configure(struct log *log, const struct log_config *config)
@@ -418,6 +420,16 @@ char *log_active_file(const struct log *log)
 struct log_dir *log_directory(const struct log *log)
 {
     return log_is_lent(log) ? log->lent.dir : log->dir;
+}
+
+bool log_has_failed(const struct log *log)
+{
+    return log->has_failed;
+}
+
+bool log_is_offline(const struct log *log)
+{
+    return log->has_failed || log_directory(log)->offline;
 }
 
 const struct log_config *log_settings(const struct log *log)

@@ -42,6 +42,8 @@ struct log_env_config {
     const atomic_uint *reserve_releases;
     /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
+    /* Called once when log_has_failed() becomes true; for a log that is lent, when it comes back. May be NULL. */
+    void (*log_failed)(void *arg, struct log *log);
     /* A write to that log directory has found no space. May be NULL. For a log that is lent, it runs on the borrower's thread. */
     void (*no_space)(void *arg, const char *dir);
     /* That log directory has a new file of set_aside.h. May be NULL. It runs on the same thread as `no_space`. */
@@ -125,7 +127,7 @@ struct log_start {
  * E_OFFSET_OUT_OF_RANGE  promised, and the log ends before `synced`; nothing is truncated
  * E_MALFORMED            there is no manifest, and partition.metadata names another topic, or none although `needs_id` is set
  * E_FULL                 no space for what recovery has to write
- * E_KAFKA_STORAGE_ERROR  the directory is offline now */
+ * E_KAFKA_STORAGE_ERROR  the log is offline now */
 enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
                   const struct log_config *config, const struct log_start *from, struct log **out);
 /* The two halves of log_open(). log_new() makes no file call; its log is empty, and may be read. Nothing is written to it before log_load()
@@ -141,7 +143,7 @@ bool log_is_prepared(const struct log *log);
  * directory. Returns the first error. */
 enum { FINISH_MAX = 64 };
 enum err log_finish(struct log *const *v, int n);
-enum err log_close(struct log *log); /* log_finish(), unless the directory is offline; frees the log */
+enum err log_close(struct log *log); /* log_finish(), unless the log is offline; frees the log */
 void log_abandon(struct log *log);   /* frees the log without syncing */
 /* Call it after a failed sync. Truncates the records appended since the last successful sync, because the next process would read them from
  * the page cache without knowing that they aren't on disk. */
@@ -191,6 +193,10 @@ const char *log_name(const struct log *log);
 /* The path of the active segment; NULL: there is none yet. The caller frees it. */
 char *log_active_file(const struct log *log);
 struct log_dir *log_directory(const struct log *log);
+/* An error of the device fails a log directory. Any other error that a log can't undo fails only that log, which can then only be deleted
+ * or closed. Both last until the next start, which recovers the files as after a crash. */
+bool log_has_failed(const struct log *log);
+bool log_is_offline(const struct log *log); /* it has failed, or its directory has */
 const struct log_config *log_settings(const struct log *log);
 const struct epochs *log_epochs(const struct log *log);
 const struct producers *log_producers(const struct log *log);
@@ -237,7 +243,7 @@ struct log_append {
  * E_CORRUPT_MESSAGE     FROM_LEADER: an incomplete batch or a wrong CRC; earlier batches stay appended
  * E_OFFSET_OUT_OF_RANGE FROM_LEADER: begins before the log's end
  * E_FULL                nothing was appended; try again
- * E_KAFKA_STORAGE_ERROR the directory is offline */
+ * E_KAFKA_STORAGE_ERROR the log is offline */
 enum err log_append(struct log *log, struct log_append *a);
 
 /* ---- flush ---- */

@@ -107,17 +107,18 @@ struct log {
     int32_t jitter_ms;
     uint32_t truncations; /* counts truncations and restarts; a change cancels a running compaction */
     const struct log_start *opening; /* set only while the log is being opened */
-    bool loaded;                     /* log_load() has succeeded */
-    bool is_view;                    /* a task's copy of another log (task.h); it rebuilds no index */
-    bool shared_with_kafka;          /* Kafka has used its log directory at some time (dir.h) */
-    bool producers_missed;           /* log_producers_incomplete() */
-    bool dir_exists;                 /* the partition directory exists */
-    bool promised;                   /* as in struct log_start */
-    bool names_dirty;                /* the partition directory needs a sync */
-    bool parent_dirty;               /* its parent directory needs a sync */
-    bool id_dirty;                   /* partition.metadata needs a sync */
-    bool epochs_dirty;               /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
-    bool first_name_unsynced;        /* a power cut may lose the first segment: see log_roll() */
+    bool loaded : 1;                 /* log_load() has succeeded */
+    bool has_failed : 1;
+    bool is_view;             /* a task's copy of another log (task.h); it rebuilds no index */
+    bool shared_with_kafka;   /* Kafka has used its log directory at some time (dir.h) */
+    bool producers_missed;    /* log_producers_incomplete() */
+    bool dir_exists;          /* the partition directory exists */
+    bool promised;            /* as in struct log_start */
+    bool names_dirty;         /* the partition directory needs a sync */
+    bool parent_dirty;        /* its parent directory needs a sync */
+    bool id_dirty;            /* partition.metadata needs a sync */
+    bool epochs_dirty;        /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
+    bool first_name_unsynced; /* a power cut may lose the first segment: see log_roll() */
     /* The syncs that are running (sync.c). */
     bool saving_epochs;
     uint8_t syncing; /* which of the flags above they have taken over */
@@ -140,6 +141,11 @@ static inline struct segment *log_active(const struct log *log)
 static inline bool segment_has_row(const struct segment *s)
 {
     return !s->unscanned && !s->log->promised;
+}
+/* True if the log is offline or lent. */
+static inline bool log_refuses_io(const struct log *log)
+{
+    return log->has_failed || log->dir->offline;
 }
 static inline bool log_unsynced(const struct log *log)
 {
@@ -183,10 +189,12 @@ bool log_is_still_full(const struct log *log, int64_t now_ms);
 /* Returns E_FULL if appending `bytes` would leave less than keep_free on the disk. */
 enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms);
 /* Handles the error of a file operation, and returns the error for the caller of log.h. A full disk marks the directory as full. Damaged
- * data gives E_CORRUPT_MESSAGE. Any other error takes the directory offline. */
+ * data gives E_CORRUPT_MESSAGE. Any other error goes to log_fail(). */
 enum err log_handle_error(struct log *log, enum err err, const char *doing);
-void log_assert_valid(const struct log *log); /* the invariants of log.c */
-enum { BASE_DIGITS = 20 };                    /* of the offset in a file's name */
+void log_fail(struct log *log, enum err why, const char *doing); /* takes it offline: log_has_failed() */
+void log_mark_failed(struct log *log);                           /* for a failure that has been logged */
+void log_assert_valid(const struct log *log);                    /* the invariants of log.c */
+enum { BASE_DIGITS = 20 };                                       /* of the offset in a file's name */
 #define METADATA_FILE "partition.metadata"
 void log_segment_push(struct log *log, struct segment *s);
 enum err log_create_dir(struct log *log); /* creates the partition directory, and writes partition.metadata */

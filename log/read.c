@@ -205,7 +205,7 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     *out = (struct log_range){.base_offset = -1};
     if (limits->digests)
         limits->digests->len = 0;
-    if (log_directory(log)->offline || (log_is_lent(log) && offset != log->end))
+    if (log_is_offline(log) || (log_is_lent(log) && offset != log->end))
         return E_KAFKA_STORAGE_ERROR;
     if (offset < log->start || offset > log->end)
         return E_OFFSET_OUT_OF_RANGE;
@@ -293,7 +293,7 @@ int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes)
 {
     struct log_range cold = {0};
 
-    if (log->dir->offline || offset < log->start || offset >= log->end ||
+    if (log_refuses_io(log) || offset < log->start || offset >= log->end ||
         ranges_contain(log_damage(log), offset))
         return 0;
     cold_begin(log);
@@ -477,7 +477,7 @@ enum err log_search(struct log *log, struct log_search *s)
     enum err err;
 
     ASSERT(!s->batch.file && !s->cold.file);
-    if (log->dir->offline)
+    if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     if (s->batch_failed)
         log_note_bad_batch(log, &s->batch);

@@ -70,7 +70,7 @@ bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
     const struct log_retention r = {.now_ms = now_ms, .up_to = up_to};
     const char *why;
 
-    return !log->dir->offline && (find_deletion_reason(&r, log, 0, log_size(log), &why) == E_COLD || why);
+    return !log_refuses_io(log) && (find_deletion_reason(&r, log, 0, log_size(log), &why) == E_COLD || why);
 }
 
 /* ---- work ---- */

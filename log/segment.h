@@ -81,7 +81,7 @@ enum err segment_remove_files(struct segment *s); /* those without a suffix; no 
 void segment_files_close(struct segment *s);
 
 /* Appends n slices that make up whole batches, which `batches` describes. On an error nothing is appended: the file is truncated again, or
- * the directory goes offline. */
+ * the log goes offline. */
 enum err segment_append(struct segment *s, const struct slice *bytes, int n, const struct batch_view *batches,
                         int batches_n);
 /* index.interval.bytes, but at most 1 MiB, because each read scans the batch headers from the nearest index entry on. */

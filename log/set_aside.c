@@ -149,7 +149,7 @@ enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t com
     uint32_t first;
     enum err err;
 
-    if (log->dir->offline)
+    if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     if (from >= log->end || max_bytes == SET_ASIDE_NOTHING)
         return E_OK;

@@ -7,7 +7,8 @@
  * 2. A sync includes both kinds of marks. So it never relies on another sync that is still running.
  * 3. The last of a log's running syncs clears `syncing`. A sync that fails moves those marks back.
  * 4. An open file is synced through the descriptor that wrote it, because a new one may not report a failed write.
- * 5. A manifest gets its name only when all that it describes is on disk, names included. */
+ * 5. A manifest gets its name only when all that it describes is on disk, names included.
+ * 6. An error that concerns only one log's files ends the sync for that log alone. */
 #include "base/check.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
@@ -24,6 +25,7 @@ enum { SYNCING_NAMES = 1, SYNCING_PARENT = 2, SYNCING_ID = 4 }; /* log.syncing *
 struct sync_file {
     struct file *file; /* NULL: it is closed, and has a path */
     char *path;
+    int part;
 };
 
 /* What a sync covers of one log. */
@@ -39,6 +41,7 @@ struct sync_part {
     struct bytes epochs;     /* the new leader-epoch-checkpoint; empty: it is unchanged */
     struct bytes manifest;   /* the same */
     struct manifest_tip tip; /* of a LOG_SYNC_ALL */
+    enum err err;            /* of this log alone */
 };
 
 struct log_sync {
@@ -90,6 +93,15 @@ struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how)
     return sync;
 }
 
+/* Adds a file to the newest part. */
+static struct sync_file *add_file(struct log_sync *sync)
+{
+    struct sync_file *f = vector_add(sync->heap, &sync->files);
+
+    f->part = sync->parts.n - 1;
+    return f;
+}
+
 static void add_segment_files(struct log_sync *sync, struct segment *s, enum log_sync_how how)
 {
     uint8_t kinds = (s->unsynced | s->syncing) & file_kinds_to_sync(how);
@@ -99,7 +111,7 @@ static void add_segment_files(struct log_sync *sync, struct segment *s, enum log
     for (int kind = 0; kind < SEGMENT_FILES; kind++) {
         if (!(kinds & 1 << kind))
             continue;
-        struct sync_file *f = vector_add(sync->heap, &sync->files);
+        struct sync_file *f = add_file(sync);
         if (s->files[kind])
             f->file = file_ref(s->files[kind]->file);
         else
@@ -149,12 +161,11 @@ static void add_names(struct log_sync *sync, struct sync_part *part)
     sync->log_dir = log->dir->path;
     sync->syncs_log_dir |= (log->syncing & SYNCING_PARENT) != 0;
     if (log->syncing & SYNCING_ID)
-        vector_add(sync->heap, &sync->files)->path = path_join(sync->heap, part->dir, METADATA_FILE);
+        add_file(sync)->path = path_join(sync->heap, part->dir, METADATA_FILE);
     if (part->epochs.len > 0)
-        vector_add(sync->heap, &sync->files)->path = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
+        add_file(sync)->path = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
     if (part->manifest.len > 0)
-        vector_add(sync->heap, &sync->files)->path =
-            manifest_temporary_path(sync->heap, part->dir, part->tip.generation);
+        add_file(sync)->path = manifest_temporary_path(sync->heap, part->dir, part->tip.generation);
 }
 
 static enum err write_index_rows(struct log *log)
@@ -169,7 +180,7 @@ static enum err write_index_rows(struct log *log)
 void log_sync_add(struct log_sync *sync, struct log *log)
 {
     const enum log_sync_how how = log_manifest_is_required(log) ? LOG_SYNC_ALL : sync->how;
-    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
+    enum err err = log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : E_OK;
 
     ASSERT(sync->parts.n == 0 || sync->parts.v[0].log->dir == log->dir);
     if (!err && how == LOG_SYNC_ALL)
@@ -198,6 +209,15 @@ void log_sync_add(struct log_sync *sync, struct log *log)
 }
 
 /* ---- the wait for the disk, on any thread that may block ---- */
+
+/* Keeps an error that concerns only this log. Returns one that concerns all. */
+static enum err confine_error(struct sync_part *part, enum err err)
+{
+    if (!err || err_of_device(err) || err == E_FULL || err == E_FILES)
+        return err;
+    part->err = err;
+    return E_OK;
+}
 
 /* A partition's directory that has vanished is made again: the log is damaged then, but the disk works. Nothing would repair the
  * metadata log, so its sync fails. Frees `path`. */
@@ -283,7 +303,7 @@ static enum err sync_next_files(const struct log_sync *sync, int *next)
             files[n++] = file_ref(f->file);
         else if (!(err = file_open(sync->io, f->path, FILE_WRITE, &files[n])))
             n++, opened++;
-        if (err && err != E_NOENT)
+        if (err != E_NOENT && confine_error(&sync->parts.v[f->part], err))
             break;
         err = E_OK;
         ++*next;
@@ -303,8 +323,8 @@ static enum err in_each_directory(const struct log_sync *sync,
     enum err err = E_OK;
 
     for (int i = 0; i < sync->parts.n && !err; i++)
-        if (sync->parts.v[i].dir)
-            err = step(sync, &sync->parts.v[i]);
+        if (sync->parts.v[i].dir && !sync->parts.v[i].err)
+            err = confine_error(&sync->parts.v[i], step(sync, &sync->parts.v[i]));
     return err;
 }
 
@@ -380,8 +400,10 @@ static bool is_newer_tip(const struct manifest_tip *a, const struct manifest_tip
 static enum err end_part(const struct log_sync *sync, const struct sync_part *part)
 {
     struct log *log = part->log;
-    enum err err = sync->err || log->dir->offline ? log_handle_error(log, sync->err, "syncing") : E_OK;
+    enum err err = sync->err || log_refuses_io(log) ? log_handle_error(log, sync->err, "syncing") : E_OK;
 
+    if (part->err)
+        err = log_handle_error(log, part->err, "syncing");
     end_syncing_marks(part, err != E_OK);
     if (part->epochs.len > 0) {
         log->saving_epochs = false;

@@ -34,6 +34,8 @@ void log_task_drop_view(struct log_task *task)
     }
     for (int i = 0; i < log_damage(view)->n && !log_task_is_stale(task); i++)
         log_note_damage(task->log, log_damage(view)->v[i]);
+    if (view->has_failed && !log_is_offline(task->log))
+        log_mark_failed(task->log);
     env = view->env;
     log_abandon(view);
     log_env_join(env);
@@ -51,6 +53,7 @@ void log_task_view(struct log_task *task, uint32_t first, uint32_t n)
     task->config = *log->config;
     task->view = view = log_new(fork, log_fork_dir(fork, log->dir), log->name, &log->topic_id, &task->config);
     view->is_view = true;
+    view->has_failed = log->has_failed;
     view->shared_with_kafka = log->shared_with_kafka;
     view->manifest = log->manifest;
     view->start = log->start;
@@ -90,7 +93,7 @@ enum err log_task_advance(struct log_task *task, int64_t now_ms)
     if (task->sync)
         task->err = log_sync_end(task->sync);
     task->sync = NULL;
-    if (log->dir->offline || (task->view && task->view->dir->offline))
+    if (log_refuses_io(log) || (task->view && log_refuses_io(task->view)))
         task->err = E_KAFKA_STORAGE_ERROR;
     task->canceled |= log_task_is_stale(task);
     err = task->advance(task, task->err);

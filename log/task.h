@@ -35,7 +35,7 @@ struct log_task { /* only log/ uses the fields */
 };
 
 /* E_BUSY: call log_task_work(), and then this again. With any other result the task has ended:
- * E_OK, E_CANCELED, E_FULL (try again later), E_CORRUPT_MESSAGE, or E_KAFKA_STORAGE_ERROR (the directory is offline). */
+ * E_OK, E_CANCELED, E_FULL (try again later), E_CORRUPT_MESSAGE, or E_KAFKA_STORAGE_ERROR (the log is offline). */
 enum err log_task_advance(struct log_task *task, int64_t now_ms);
 void log_task_work(struct log_task *task);
 /* On the log's loop. The task takes only the steps that leave the files in order, and ends. */

@@ -42,10 +42,10 @@ static enum err segments_drop(struct log *log, uint32_t first, int64_t now_ms)
     return err;
 }
 
-/* Once records are gone the log can't go back, so even a lack of space takes the directory offline. */
+/* Once records are gone the log can't go back, so even a lack of space takes it offline. */
 static enum err fail_halfway(struct log *log, enum err err)
 {
-    log_dir_fail(log->env, log->dir, err, "truncating");
+    log_fail(log, err, "truncating");
     return E_KAFKA_STORAGE_ERROR;
 }
 
@@ -188,7 +188,7 @@ enum err log_truncate(struct log *log, int64_t offset)
     struct manifest_segment cut;
     enum err err;
 
-    if (log->dir->offline)
+    if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     ASSERT(offset >= log->start);
     if (offset >= log->end)
@@ -227,7 +227,7 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
 {
     enum err err;
 
-    if (log->dir->offline)
+    if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     if (offset > OFFSET_MAX)
         return E_OFFSET_OUT_OF_RANGE;
@@ -262,7 +262,7 @@ enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
 {
     enum err err;
 
-    if (log->dir->offline)
+    if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     ASSERT(offset >= log->end);
     log->env->now_ms = now_ms;
@@ -285,7 +285,7 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
 {
     if (offset > up_to || offset > log->end)
         return E_OFFSET_OUT_OF_RANGE;
-    if (log->dir->offline)
+    if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     if (offset <= log->start)
         return E_OK;
@@ -368,7 +368,7 @@ enum err log_rename(struct log *log, const char *name)
 {
     struct log_env *env = log->env;
     char *from = log_path(log), *to = path_join(env->heap, log->dir->path, name);
-    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
+    enum err err = log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : E_OK;
 
     for (uint32_t i = 0; i < log->segments_n; i++)
         segment_files_close(log->segments[i]);
@@ -385,7 +385,7 @@ enum err log_rename(struct log *log, const char *name)
 
 enum err log_sync_name(struct log *log)
 {
-    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : dir_sync(log->env->io, log->dir->path);
+    enum err err = log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : dir_sync(log->env->io, log->dir->path);
 
     return err ? log_handle_error(log, err, "renaming a log") : E_OK;
 }

@@ -14,7 +14,7 @@ struct set {
 struct listed_replica {
     struct uuid topic;
     int32_t index;
-    int32_t blocks_follower;
+    enum replica_health health;
 };
 
 struct broker_report {
@@ -58,7 +58,7 @@ static int compare_dirs(const void *a, const void *b)
 
 static int compare_replicas(const void *a, const void *b)
 {
-    return memcmp(a, b, offsetof(struct listed_replica, blocks_follower));
+    return memcmp(a, b, offsetof(struct listed_replica, health));
 }
 
 static const struct set_kind BROKERS = {sizeof(struct broker_report), compare_ids},
@@ -196,7 +196,10 @@ static struct set damaged_replicas(struct heap *h, const struct BrokerHeartbeatR
     for (int i = 0; i < s.n; i++) {
         const struct BrokerHeartbeatRequest_DamagedReplica *r = &beat->damaged_replicas.v[i];
 
-        v[i] = (struct listed_replica){r->topic_id, r->partition_index, r->blocks_follower};
+        v[i] = (struct listed_replica){r->topic_id, r->partition_index,
+                                       r->offline           ? HEALTH_UNWRITABLE
+                                       : r->blocks_follower ? HEALTH_BLOCKING
+                                                            : HEALTH_DAMAGED};
     }
     return s;
 }
@@ -338,14 +341,12 @@ enum replica_health ailments_health(const struct ailments *a, const struct recor
 
     if (!b)
         return HEALTH_GOOD;
-    if (is_unwritable(a, b, dir))
+    damage = find_replica(b->damaged, p);
+    if (is_unwritable(a, b, dir) || (damage && damage->health == HEALTH_UNWRITABLE))
         return HEALTH_UNWRITABLE;
     if (is_cut_off(a, b, p->replicas))
         return HEALTH_CUT_OFF;
-    damage = find_replica(b->damaged, p);
-    if (damage && damage->blocks_follower)
-        return HEALTH_BLOCKING;
-    return damage ? HEALTH_DAMAGED : HEALTH_GOOD;
+    return damage ? damage->health : HEALTH_GOOD;
 }
 
 /* ---- start and end ---- */

@@ -19,10 +19,10 @@ enum { DAMAGED_REPLICAS_MAX = 1000, UNVERIFIED_REPLICAS_MAX = 1000 }; /* in one 
 /* From best to worst. */
 enum replica_health {
     HEALTH_GOOD,
-    HEALTH_DAMAGED,   /* it takes appends, but can't serve some of its records */
-    HEALTH_BLOCKING,  /* damaged, and a follower can't catch up because it needs these records */
-    HEALTH_CUT_OFF,   /* its broker is blamed for a cut that another replica reports */
-    HEALTH_UNWRITABLE /* its log directory is full or hangs, or its broker's first report is overdue */
+    HEALTH_DAMAGED,  /* it takes appends, but can't serve some of its records */
+    HEALTH_BLOCKING, /* damaged, and a follower can't catch up because it needs these records */
+    HEALTH_CUT_OFF,  /* its broker is blamed for a cut that another replica reports */
+    HEALTH_UNWRITABLE /* it is offline, its log directory is full or hangs, or its broker's first report is overdue */
 };
 
 struct BrokerHeartbeatRequest;

@@ -25,3 +25,13 @@ bool topic_is_internal(struct slice name)
     return slice_eq(name, SLICE("__consumer_offsets")) || slice_eq(name, SLICE("__transaction_state")) ||
            slice_eq(name, SLICE("__share_group_state"));
 }
+
+int32_t topic_partitions_max(struct slice name)
+{
+    enum { FILE_NAME_MAX = 255 };
+    int64_t max = 1;
+
+    for (size_t len = name.len + strlen("-"); len < FILE_NAME_MAX && max < INT32_MAX; len++)
+        max *= 10;
+    return max < INT32_MAX ? (int32_t)max : INT32_MAX;
+}

@@ -18,6 +18,8 @@ static inline bool topic_name_ok(struct slice name)
 {
     return topic_name_fault(name) == TOPIC_NAME_FINE;
 }
+/* With more partitions, "<topic>-<partition>" would exceed the 255 bytes of a file name. At least 100,000 for a valid name. */
+int32_t topic_partitions_max(struct slice name);
 bool topic_is_internal(struct slice name); /* it stores a coordinator's state */
 /* The metadata log as a topic. */
 #define METADATA_TOPIC "__cluster_metadata"

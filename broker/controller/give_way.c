@@ -33,7 +33,8 @@ static const char *const REASONS[] = {
     [HEALTH_DAMAGED] = "has a damaged replica",
     [HEALTH_BLOCKING] = "has a damaged replica that a follower can't copy",
     [HEALTH_CUT_OFF] = "is cut off from other brokers",
-    [HEALTH_UNWRITABLE] = "has a log directory that is full or hangs, or doesn't report its state"};
+    [HEALTH_UNWRITABLE] =
+        "has a log directory that is full or hangs, has an offline replica, or doesn't report its state"};
 
 static void decide_within(struct give_way *g, int64_t ms)
 {

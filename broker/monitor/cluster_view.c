@@ -139,6 +139,7 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->metadata_damaged = status->metadata_damaged;
     b->committed_set_aside =
         (struct view_names){status->committed_set_aside.v, status->committed_set_aside.n};
+    b->offline_replicas = (struct view_names){status->offline_replicas.v, status->offline_replicas.n};
     b->unconfirmed_set_aside = status->unconfirmed_set_aside;
     b->replicas_differ = status->replicas_differ;
     b->unverified_replicas = status->unverified_replicas;

@@ -44,8 +44,8 @@ struct view_broker {
     int32_t limits_reached; /* bits of enum node_limit */
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
-    bool omits_logs;                       /* its status has no room for all logs without a leader */
-    struct view_names committed_set_aside; /* partitions */
+    bool omits_logs; /* its status has no room for all logs without a leader */
+    struct view_names committed_set_aside, offline_replicas; /* partitions */
     bool metadata_damaged, unconfirmed_set_aside, replicas_differ;
     int unverified_replicas;
     int replicas_in_repair;   /* those that aren't marked in their partitions */

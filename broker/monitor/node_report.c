@@ -67,6 +67,9 @@ static void add_ailments(struct node_report *r, const struct node *node, int64_t
     out->limits_reached = limits_reached(node, now);
     out->metadata_damaged = trace_count(io_trace(node->io), TR_metadata_log_damaged) > 0;
     add_set_aside(r, s->set_aside);
+    out->offline_replicas.v = arena_alloc(&r->arena, (size_t)s->n_offline_replicas * sizeof(struct slice));
+    for (int i = 0; i < s->n_offline_replicas; i++)
+        out->offline_replicas.v[out->offline_replicas.n++] = arena_copy(&r->arena, s->offline_replicas[i]);
     out->unconfirmed_set_aside = node->set_aside_bytes > node->set_aside_committed_bytes;
     out->replicas_differ = node->contradicted_replicas > 0;
     out->full_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));

@@ -73,6 +73,12 @@ void report_replica_damage(struct node *node, struct partition_id partition, enu
     report_ailment(node, (struct ailment_report){.about = ABOUT_REPLICA, .replica = {partition, damage}});
 }
 
+void report_offline_replica(struct node *node, struct partition_id partition, struct slice name)
+{
+    report_ailment(node, (struct ailment_report){.about = ABOUT_OFFLINE,
+                                                 .offline = {partition, heap_copy(node->heap, name)}});
+}
+
 void report_set_aside(struct node *node, const char *dir, struct slice partitions)
 {
     report_ailment(node, (struct ailment_report){.about = ABOUT_SET_ASIDE,

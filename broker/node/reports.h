@@ -98,6 +98,13 @@ struct damage_report {
     enum replica_damage damage;
 };
 
+/* A replica whose log has failed in a directory that works. A null name: this broker no longer has it. */
+struct offline_report {
+    struct partition_id partition;
+    struct slice name; /* the receiver frees it */
+};
+void report_offline_replica(struct node *node, struct partition_id partition, struct slice name);
+
 /* The partitions of which a log directory has set aside committed records. */
 struct set_aside_report {
     const char *dir;  /* lives as long as the node */
@@ -105,14 +112,15 @@ struct set_aside_report {
 };
 void report_set_aside(struct node *node, const char *dir, struct slice partitions);
 
-/* The message of these four functions. The receiver frees it. */
+/* The message of these functions. The receiver frees it. */
 struct ailment_report {
     struct report report;
-    enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_SET_ASIDE } about;
+    enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_OFFLINE, ABOUT_SET_ASIDE } about;
     union {
         struct directory_health directory;
         struct leader_health leader;
         struct damage_report replica;
+        struct offline_report offline;
         struct set_aside_report set_aside;
     };
 };

@@ -18,6 +18,7 @@ struct ailment_reports {
     VECTOR(struct set_aside_report) set_aside;
     struct map damaged;    /* partition id → struct damage_report, oldest first */
     struct map unverified; /* likewise */
+    struct map offline;    /* partition_id → struct offline_report */
     void (*changed)(void *arg);
     void *arg;
 };
@@ -88,6 +89,25 @@ static bool set_replica(struct ailment_reports *a, const struct damage_report *n
     return now->damage != REPLICA_WHOLE || a->damaged.count != n_damaged || a->unverified.count == 0;
 }
 
+static void free_offline(struct ailment_reports *a, struct offline_report *r)
+{
+    if (r)
+        heap_free(a->heap, r->name.p);
+    heap_free(a->heap, r);
+}
+
+static void set_offline(struct ailment_reports *a, const struct offline_report *now)
+{
+    struct offline_report *kept;
+
+    free_offline(a, map_remove(&a->offline, partition_id_key(&now->partition)));
+    if (!now->name.p)
+        return;
+    kept = heap_alloc(a->heap, sizeof(*kept));
+    *kept = *now;
+    map_put(&a->offline, partition_id_key(&kept->partition), kept);
+}
+
 static void report_receive(struct msg *msg)
 {
     struct ailment_report *r = container_of(msg, struct ailment_report, report.call);
@@ -104,6 +124,9 @@ static void report_receive(struct msg *msg)
     case ABOUT_REPLICA:
         is_urgent = set_replica(a, &r->replica);
         break;
+    case ABOUT_OFFLINE:
+        set_offline(a, &r->offline);
+        break;
     case ABOUT_SET_ASIDE:
         note_set_aside(a, &r->set_aside);
         is_urgent = false;
@@ -118,7 +141,8 @@ static void report_receive(struct msg *msg)
 
 bool ailment_reports_any(const struct ailment_reports *a)
 {
-    return a->directories.n > 0 || a->leaders.n > 0 || a->damaged.count > 0 || a->unverified.count > 0;
+    return a->directories.n > 0 || a->leaders.n > 0 || a->damaged.count > 0 || a->unverified.count > 0 ||
+           a->offline.count > 0;
 }
 
 static void fill_directories(const struct ailment_reports *a, struct arena *arena,
@@ -148,17 +172,20 @@ static int32_t *copy_leader_ids(const struct ailment_reports *a, struct arena *a
 static void fill_replicas(const struct ailment_reports *a, struct arena *arena,
                           struct BrokerHeartbeatRequest *out)
 {
-    int n = a->damaged.count < DAMAGED_REPLICAS_MAX ? (int)a->damaged.count : DAMAGED_REPLICAS_MAX;
-    uint32_t at = 0;
+    VECTOR(struct BrokerHeartbeatRequest_DamagedReplica) all = {0};
 
-    PROTO_ARRAY_NEW(arena, BrokerHeartbeatRequest_DamagedReplica, out->damaged_replicas, n);
-    for (int i = 0; i < n; i++) {
-        const struct damage_report *r = map_next(&a->damaged, &at);
-
-        out->damaged_replicas.v[i].topic_id = r->partition.topic_id;
-        out->damaged_replicas.v[i].partition_index = r->partition.index;
-        out->damaged_replicas.v[i].blocks_follower = r->damage == REPLICA_BLOCKS_FOLLOWER;
-    }
+    map_each (struct offline_report, r, &a->offline)
+        if (all.n < DAMAGED_REPLICAS_MAX)
+            *vector_add(arena, &all) = (struct BrokerHeartbeatRequest_DamagedReplica){
+                .topic_id = r->partition.topic_id, .partition_index = r->partition.index, .offline = true};
+    map_each (struct damage_report, r, &a->damaged)
+        if (all.n < DAMAGED_REPLICAS_MAX && !map_get(&a->offline, partition_id_key(&r->partition)))
+            *vector_add(arena, &all) = (struct BrokerHeartbeatRequest_DamagedReplica){
+                .topic_id = r->partition.topic_id,
+                .partition_index = r->partition.index,
+                .blocks_follower = r->damage == REPLICA_BLOCKS_FOLLOWER};
+    out->damaged_replicas.v = all.v;
+    out->damaged_replicas.n = all.n;
 }
 
 static void fill_unverified(const struct ailment_reports *a, struct arena *arena,
@@ -193,13 +220,19 @@ struct ailment_summary ailment_reports_summary(const struct ailment_reports *a, 
 {
     struct directory_health *dirs = arena_alloc(arena, (size_t)a->directories.n * sizeof(*dirs));
     const char *set_aside = "";
+    VECTOR(struct slice) offline = {0};
 
+    map_each (struct offline_report, r, &a->offline)
+        if (offline.n < DAMAGED_REPLICAS_MAX)
+            *vector_add(arena, &offline) = arena_copy(arena, r->name);
     for (int i = 0; i < a->set_aside.n; i++)
         set_aside = arena_printf(arena, "%s%s", set_aside, a->set_aside.v[i].partitions);
     for (int i = 0; i < a->directories.n; i++)
         dirs[i] = a->directories.v[i];
     return (struct ailment_summary){.dirs = dirs,
                                     .n_dirs = a->directories.n,
+                                    .offline_replicas = offline.v,
+                                    .n_offline_replicas = offline.n,
                                     .set_aside = SLICE(set_aside),
                                     .unreachable_leaders = {copy_leader_ids(a, arena), a->leaders.n}};
 }
@@ -215,6 +248,7 @@ struct ailment_reports *ailment_reports_new(struct node *node, struct loop *cont
     *a = (struct ailment_reports){
         .io = node->io, .heap = node->heap, .loop = control, .changed = changed, .arg = arg};
     io_random(node->io, &seed, sizeof(seed));
+    map_init(&a->offline, a->heap, seed);
     map_init(&a->damaged, a->heap, seed);
     map_init(&a->unverified, a->heap, seed);
     return a;
@@ -234,6 +268,9 @@ void ailment_reports_drop(struct ailment_reports *a)
     for (int i = 0; i < a->set_aside.n; i++)
         heap_free(a->heap, a->set_aside.v[i].partitions);
     vector_drop(a->heap, &a->set_aside);
+    map_each (struct offline_report, r, &a->offline)
+        free_offline(a, r);
+    map_drop(&a->offline);
     map_drop(&a->damaged);
     map_drop(&a->unverified);
     vector_drop(a->heap, &a->directories);

@@ -1,4 +1,4 @@
-/* Keeps what ails this broker, for its heartbeats and for the monitor: directories that are full or hang, damaged and unverified
+/* Keeps what ails this broker, for its heartbeats and for the monitor: directories that are full or hang, offline, damaged and unverified
  * replicas, and leaders that it can't fetch from.
  * Loop:   the control loop. The changes arrive in node.ailment_inbox (node/reports.h).
  * Memory: one entry for each ailment that is present. */
@@ -22,6 +22,8 @@ void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
 struct ailment_summary {
     const struct directory_health *dirs;
     int n_dirs;
+    const struct slice *offline_replicas;
+    int n_offline_replicas;
     struct slice set_aside; /* set_aside_report.partitions of all directories */
     struct ids unreachable_leaders;
 };

@@ -725,7 +725,7 @@ static void stop_following(struct partition *p)
 void fetchers_update(struct fetchers *f, struct partition *p)
 {
     stop_following(p);
-    if (p->rep.role != ROLE_FOLLOWER || f->stopping || log_directory(p->log)->offline)
+    if (p->rep.role != ROLE_FOLLOWER || f->stopping || log_is_offline(p->log))
         return;
     p->following.leader = find_or_add_leader(f, p->rep.leader);
     p->following.failures = 0;

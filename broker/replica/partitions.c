@@ -160,7 +160,7 @@ enum err partition_find(struct partitions *ps, const struct partition_id *id, st
 
     if (!*out)
         return err;
-    if (log_directory((*out)->log)->offline)
+    if (log_is_offline((*out)->log))
         return E_KAFKA_STORAGE_ERROR;
     return (*out)->rep.role == ROLE_LEADER ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
 }
@@ -185,7 +185,7 @@ bool partition_is_ready(struct partitions *ps, const struct partition_id *id, en
             return false;
         p = partition_find_loaded(ps, id);
     }
-    if (!p || log_directory(p->log)->offline)
+    if (!p || log_is_offline(p->log))
         return true;
     return p->n_truncations == 0 && !log_is_lent(p->log) &&
            (use == FOR_READING ? !open_log_is_reindexing(p->open) : log_is_prepared(p->log));
@@ -206,7 +206,7 @@ enum err partition_check_prepared(struct partitions *ps, struct partition *p)
 {
     if (log_is_prepared(p->log))
         return E_OK;
-    if (log_directory(p->log)->offline || log_is_lent(p->log))
+    if (log_is_offline(p->log) || log_is_lent(p->log))
         return E_KAFKA_STORAGE_ERROR;
     partition_prepare(ps, &p->id, FOR_APPENDING, NULL);
     return E_FULL;
@@ -389,16 +389,20 @@ static void on_log_damaged(struct serving_loop *owner, struct partition *p)
     repair_check(owner->partitions, p, true);
 }
 
+static void on_log_failed(struct partition *p)
+{
+    waits_end(p, E_KAFKA_STORAGE_ERROR);
+    fetchers_forget(p);
+    watchers_wake_all(p);
+}
+
 static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
 {
     list_each_safe (it, &owner->partitions->loaded) {
         struct partition *p = container_of(it, struct partition, link);
 
-        if (log_directory(p->log) == dir) {
-            waits_end(p, E_KAFKA_STORAGE_ERROR);
-            fetchers_forget(p);
-            watchers_wake_all(p);
-        }
+        if (log_directory(p->log) == dir)
+            on_log_failed(p);
     }
 }
 
@@ -408,6 +412,7 @@ static const struct store_ops STORE_OPS = {.loaded = on_loaded,
                                            .log_replaced = on_log_replaced,
                                            .log_synced = on_log_synced,
                                            .log_damaged = on_log_damaged,
+                                           .log_failed = on_log_failed,
                                            .dir_failed = on_dir_failed};
 
 /* ---- start and stop ---- */

@@ -198,8 +198,8 @@ static enum err find_range(struct cleaner *c, const struct open_log *o, struct c
     int64_t stable;
 
     range->due = false;
-    if (!row || row->broken || loop_now(c->store->owner->loop) < row->held_until ||
-        log_directory(o->log)->offline || !store_task_may_start(o))
+    if (!row || row->broken || loop_now(c->store->owner->loop) < row->held_until || log_is_offline(o->log) ||
+        !store_task_may_start(o))
         return E_OK;
     limit_wait_for_comparison(c, row, o->log);
     stable = log_last_stable(o->log, c->store->ops->high_watermark(o->user));

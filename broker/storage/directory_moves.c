@@ -472,7 +472,7 @@ static enum err switch_logs(struct directory_move *m)
     if (!err)
         err = log_inherit_claim(m->log, old);
     if (!err)
-        err = log_rename(old, name);
+        err = log_is_offline(m->log) ? E_KAFKA_STORAGE_ERROR : log_rename(old, name);
     heap_free(st->heap, name);
     if (err)
         return err;
@@ -587,7 +587,7 @@ static void begin_step(struct directory_move *m)
         return;
     }
     m->config = *log_settings(log);
-    if (log_directory(log)->offline || log_directory(m->log)->offline)
+    if (log_is_offline(log) || log_is_offline(m->log))
         end_step(m, E_KAFKA_STORAGE_ERROR);
     else if (log_is_lent(log) || awaits_repair(m))
         end_step(m, E_BUSY);

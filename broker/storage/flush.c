@@ -46,7 +46,7 @@ void sync_job_end(struct store *st, struct sync_job *j, void (*each)(struct open
         TRACE(st->io, sync_failed, j->logs.n);
     for (int i = 0; i < j->logs.n; i++) {
         if (each)
-            each(j->logs.v[i], err);
+            each(j->logs.v[i], open_log_own_error(j->logs.v[i], err));
         store_job_end(j->logs.v[i]);
     }
     vector_drop(st->heap, &j->logs);

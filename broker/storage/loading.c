@@ -86,7 +86,7 @@ static void hand_to_replica(struct store *st, struct open_log *o)
 /* Returns false if the pool has to load the partition. */
 static bool load_at_once(struct store *st, struct stored_partition *s, const struct image_topic *topic)
 {
-    if (s->open || st->stopping || store_dir_is_offline(st, s->dir))
+    if (s->open || st->stopping || store_is_offline(st, s))
         return true;
     if (!s->fresh || s->opening || store_may_have_directory(st, s->name))
         return false;
@@ -105,7 +105,7 @@ bool store_has_failed(struct store *st, const struct image_topic *topic, int32_t
 {
     const struct stored_partition *s = store_place(st, topic, index);
 
-    return !s || store_dir_is_offline(st, s->dir) || (s->opening && s->opening->load_failed);
+    return !s || store_is_offline(st, s) || (s->opening && s->opening->load_failed);
 }
 
 /* ---- reading a log's files, before the first job's own work ---- */
@@ -199,7 +199,7 @@ static bool end_opening(struct store *st, struct open_log *o, enum err err)
 {
     const struct stored_partition *s = o->stored;
 
-    if (!err && store_dir_is_offline(st, s->dir))
+    if (!err && store_is_offline(st, s))
         err = E_KAFKA_STORAGE_ERROR;
     o->load_failed = err != E_OK;
     if (err) {

@@ -38,7 +38,7 @@ static void check_partition(struct store *st, struct stored_partition *s)
     struct open_log *o = s->open;
 
     s->retention_due = store_load_files_later(st, s);
-    if (!o || log_is_lent(o->log) || store_dir_is_offline(st, s->dir))
+    if (!o || log_is_lent(o->log) || store_is_offline(st, s))
         return;
     retention_check(st->retention, o);
     log_producers_expire(o->log, io_wall_ms(st->io));

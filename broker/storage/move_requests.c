@@ -21,7 +21,7 @@ struct found_copies {
 /* Returns NULL unless the partition is open in a directory that works. */
 static struct open_log *usable_log(const struct store *st, const struct stored_partition *s)
 {
-    return s && !store_dir_is_offline(st, s->dir) ? s->open : NULL;
+    return s && !store_is_offline(st, s) ? s->open : NULL;
 }
 
 /* ---- AlterReplicaLogDirs ---- */

@@ -14,7 +14,8 @@ static void on_read_failed(struct msg *msg)
     struct read_failure *f = container_of(msg, struct read_failure, msg);
     struct store *st = f->dir->store;
 
-    log_dir_fail(st->env, f->dir->log_dir, f->err, "reading");
+    if (err_of_device(f->err))
+        log_dir_fail(st->env, f->dir->log_dir, f->err, "reading");
     heap_free(st->heap, f);
 }
 
@@ -58,7 +59,7 @@ static enum err reindex_log(struct log_job *job, struct log *log)
     return log_reindex(log);
 }
 
-/* The log has dealt with any error: its directory is offline, or readers do without the index. */
+/* The log has dealt with any error: it is offline, or readers do without the index. */
 static void on_log_reindexed(struct log_job *job, enum err err)
 {
     job->open->reindexing = false;

@@ -365,7 +365,7 @@ static struct throttle_rate max_rate(const struct scrubber *sc)
 /* The log may still be unscanned, after a truncation or on a full disk. */
 static void end_urgent_scrub(struct scrubber *sc, struct stored_partition *s, bool failed)
 {
-    if (!s->open || !s->open->user || store_dir_is_offline(sc->store, s->dir))
+    if (!s->open || !s->open->user || store_is_offline(sc->store, s))
         return;
     if (failed)
         sc->rest_until_ns = loop_now(sc->loop) + LOG_BUSY_NS;

@@ -40,6 +40,31 @@ static void on_dir_failed(void *arg, struct log_dir *failed)
     st->ops->dir_failed(st->owner, failed);
 }
 
+static struct open_log *log_of(const struct stored_partition *s)
+{
+    return s->open ? s->open : s->opening;
+}
+
+/* The copy of a move, and a log that is being deleted, are no replicas. */
+static void on_log_failed(void *store, struct log *log)
+{
+    struct store *st = store;
+    const struct stored_partition *s = map_get(&st->partitions, SLICE(log_name(log)));
+    const struct open_log *o = s ? log_of(s) : NULL;
+
+    st->dirty = true; /* the next checkpoint shows whether the directory itself works */
+    if (!o || o->log != log)
+        return;
+    if (!st->stopping) {
+        const struct partition_id id = {o->topic_id, s->index};
+
+        report_offline_replica(st->owner->node, id, s->name);
+        report_resignation(st->owner->node, id, store_dir_id(st, o));
+    }
+    if (o->user)
+        st->ops->log_failed(o->user);
+}
+
 static void on_log_damaged(void *store, struct log *log)
 {
     struct store *st = store;
@@ -145,6 +170,11 @@ struct stored_partition *store_find(const struct store *st, struct slice topic, 
     return map_get(&st->partitions, partition_dir_name(topic, index, name));
 }
 
+bool store_is_offline(const struct store *st, const struct stored_partition *s)
+{
+    return log_of(s) ? log_is_offline(log_of(s)->log) : store_dir_is_offline(st, s->dir);
+}
+
 static struct stored_partition *stored_add(struct store *st, int dir, struct slice name, size_t topic_len,
                                            int32_t index)
 {
@@ -176,6 +206,10 @@ static struct stored_partition *stored_add_fresh(struct store *st, int dir, stru
 
 void store_forget(struct store *st, struct stored_partition *s)
 {
+    const struct open_log *o = log_of(s);
+
+    if (o && log_has_failed(o->log) && !st->stopping)
+        report_offline_replica(st->owner->node, (struct partition_id){o->topic_id, s->index}, SLICE_NULL);
     st->dirty |= !s->fresh;
     stale_rows_add_above(st, s, 0, 0);
     store_leave_backlog(st, s);
@@ -464,7 +498,7 @@ struct open_log *store_next_open(const struct store *st, uint32_t *at)
     const struct stored_partition *s;
 
     while ((s = map_next(&st->partitions, at)))
-        if (s->open && !log_is_lent(s->open->log))
+        if (s->open && !log_is_lent(s->open->log) && !log_has_failed(s->open->log))
             return s->open;
     return NULL;
 }
@@ -492,7 +526,7 @@ bool store_locate(struct store *st, const struct image_topic *topic, int32_t ind
 {
     const struct stored_partition *s = store_place(st, topic, index);
 
-    if (!s || store_dir_is_offline(st, s->dir) || (!s->fresh && !s->open))
+    if (!s || store_is_offline(st, s) || (!s->fresh && !s->open))
         return false;
     *out = (struct replica_location){.dir = s->dir, .future_dir = -1};
     if (s->open) {
@@ -529,6 +563,7 @@ static struct log_env *env_new(struct store *st)
                                  .keep_free = LOG_KEEP_FREE_BYTES,
                                  .reserve_releases = &st->owner->node->reserve_releases,
                                  .failed = on_dir_failed,
+                                 .log_failed = on_log_failed,
                                  .no_space = on_no_space,
                                  .set_aside = on_set_aside,
                                  .needs_reindex = store_reindex,

@@ -27,6 +27,7 @@ struct store_ops {
     void (*log_replaced)(struct partition *p); /* by its copy in another directory */
     void (*log_synced)(struct serving_loop *owner, struct partition *p);  /* or changed by store_run() */
     void (*log_damaged)(struct serving_loop *owner, struct partition *p); /* as log_env_config.damaged */
+    void (*log_failed)(struct partition *p);                              /* as log_env_config.log_failed */
     void (*dir_failed)(struct serving_loop *owner, const struct log_dir *dir);
 };
 void store_set_ops(struct store *st, const struct store_ops *ops);
@@ -36,7 +37,7 @@ void store_set_ops(struct store *st, const struct store_ops *ops);
 /* The pool reads a partition's files, and scans them if the last process didn't close the log. Then ops.loaded runs. For a partition that
  * has no files it runs at once, inside these calls. */
 
-/* Loads the partition if that takes no job. Returns false if it does; true also if its directory is offline. */
+/* Loads the partition if that takes no job. Returns false if it does; true also if it is offline. */
 bool store_try_load(struct store *st, const struct image_topic *topic, int32_t index);
 /* Loads it for a request, and creates its files FOR_APPENDING. Returns `call`, which may be NULL, whether that has worked or not. */
 void store_prepare(struct store *st, const struct image_topic *topic, int32_t index, enum partition_use use,
@@ -45,7 +46,7 @@ void store_prepare(struct store *st, const struct image_topic *topic, int32_t in
 bool store_load_later(struct store *st, const struct image_topic *topic, int32_t index);
 void store_await_loads(struct store *st,
                        struct msg *call); /* returns `call` when no partition is being loaded */
-/* True if the partition's directory has failed or is missing, or its last load has failed. */
+/* True if the partition's directory has failed or is missing, or its log or its last load has failed. */
 bool store_has_failed(struct store *st, const struct image_topic *topic, int32_t index);
 
 /* ---- open logs ---- */
@@ -153,8 +154,7 @@ struct store_dir *store_dir_of(const struct store *st, const struct open_log *o)
 struct warm_job {
     struct pool_job pool;
     const atomic_bool *canceled; /* if this is set before the job's turn, nothing is read. May be NULL */
-    enum err
-        err; /* the result: E_OK, E_CANCELED, or E_KAFKA_STORAGE_ERROR, which takes the directory offline */
+    enum err err;                /* the result: E_OK, E_CANCELED, or E_KAFKA_STORAGE_ERROR */
     enum err (*read)(
         struct warm_job *job); /* reads `range` in the pool, if the caller needs the bytes. May be NULL */
     struct log_range range;

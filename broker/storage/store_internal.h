@@ -87,6 +87,12 @@ struct open_log {
     struct directory_move *move; /* directory_moves.c changes it; NULL: there is none */
 };
 
+/* What the first error of a call for several logs means for this one. */
+static inline enum err open_log_own_error(const struct open_log *o, enum err first)
+{
+    return first == E_KAFKA_STORAGE_ERROR && !log_is_offline(o->log) ? E_OK : first;
+}
+
 struct store {
     struct log_storage *storage;
     struct dir_watch *watch;           /* of the node; log_storage.c sets it */
@@ -148,6 +154,7 @@ bool store_dir_is_clean(const struct store *st, int dir);
 /* Adds a partition that the start has found. rows: from the checkpoint files; -1: none. Returns false if it is known already. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS]);
 struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index); /* or NULL */
+bool store_is_offline(const struct store *st, const struct stored_partition *s); /* as log_is_offline() */
 /* Finds a partition, or gives it a directory: the one in the metadata, or else one that this broker chooses and reports. Returns NULL
  * if no directory works, or if its directory is missing and no other broker leads the partition. */
 struct stored_partition *store_place(struct store *st, const struct image_topic *topic, int32_t index);
@@ -155,7 +162,7 @@ struct stored_partition *store_place(struct store *st, const struct image_topic 
  * a restart, and when thousands of choices are unused. */
 void store_place_in(struct store *st, struct slice topic, int32_t index, int dir);
 void store_forget(struct store *st, struct stored_partition *s);        /* the caller frees it */
-struct open_log *store_next_open(const struct store *st, uint32_t *at); /* as map_next(); skips lent logs */
+struct open_log *store_next_open(const struct store *st, uint32_t *at); /* skips lent and failed logs */
 /* From now on the partition uses `copy`, which lies in `dir`. The caller deletes the old log. */
 void store_replace_log(struct store *st, struct open_log *o, struct log *copy, int dir);
 

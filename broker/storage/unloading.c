@@ -133,10 +133,9 @@ static void record_closed(struct store *st, const struct unload *u)
         s->may_have_gaps = log_has_gap_between_segments(u->open->log);
         s->closed = true;
     }
-    if (u->err) {
-        st->dirs[s->dir].close_failed = true;
+    st->dirs[s->dir].close_failed |= u->err || log_has_failed(u->open->log);
+    if (open_log_own_error(u->open, u->err))
         TRACE(st->io, partition_not_closed, (int)s->name.len, stored_name(s), err_text(u->err));
-    }
 }
 
 static void record_removed(struct store *st, const struct unload *u)

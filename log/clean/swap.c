@@ -46,7 +46,7 @@ void clean_swap_discard(struct segment *fresh)
     segment_files_close(fresh);
     err = remove_temporary_files(fresh);
     if (err && fresh->finished) /* the next startup would swap it in; it only deletes .cleaned files */
-        log_dir_fail(log->env, log->dir, err, "undoing a compaction");
+        log_fail(log, err, "undoing a compaction");
     segment_free(fresh);
 }
 
@@ -108,7 +108,7 @@ static enum err discard_segments(struct log_task *task)
     return task->swap->err;
 }
 
-/* The log can't go back to the old segments. So an error takes the directory offline, and the next start follows the manifest. */
+/* The log can't go back to the old segments. So an error takes it offline, and the next start follows the manifest. */
 static enum err install_segments(struct log_task *task)
 {
     const struct log_swap *swap = task->swap;
@@ -124,7 +124,7 @@ static enum err install_segments(struct log_task *task)
     if (!err)
         err = log_names_sync(view);
     if (err)
-        log_dir_fail(view->env, view->dir, err, "replacing segments");
+        log_fail(view, err, "replacing segments");
     return err;
 }
 

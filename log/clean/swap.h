@@ -36,7 +36,7 @@ enum err log_task_swap(struct log_task *task, struct log_swap *swap);
 
 /* Creates the empty segment for step 1, and deletes any files that an earlier attempt left under its names. */
 enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh);
-/* Deletes the files of a segment that isn't installed, and frees it. If a .swap file may remain, the directory goes offline. */
+/* Deletes the files of a segment that isn't installed, and frees it. If a .swap file may remain, the log goes offline. */
 void clean_swap_discard(struct segment *fresh);
 /* Call at startup, before listing the segments in `path`. Deletes .cleaned files and completes interrupted swaps. It is idempotent.
  * `m` is NULL if the log has no manifest. */

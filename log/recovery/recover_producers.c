@@ -261,7 +261,7 @@ static bool trusts_only_batches(const struct log *log)
            (log->config->cleanup_compact || !log_has_gap_between_segments(log));
 }
 
-/* A rebuild that fails halfway has lost rows, and consumers would read aborted records. So any error fails the directory. */
+/* A rebuild that fails halfway has lost rows, and consumers would read aborted records. So any error takes the log offline. */
 enum err log_rebuild_aborted(struct segment *s)
 {
     struct log *log = s->log;
@@ -278,7 +278,7 @@ enum err log_rebuild_aborted(struct segment *s)
     if (!err)
         err = log_sync_rewritten_txn_indexes(log);
     if (err)
-        log_dir_fail(log->env, log->dir, err, "rebuilding the index of aborted transactions");
+        log_fail(log, err, "rebuilding the index of aborted transactions");
     return err;
 }
 
@@ -310,7 +310,7 @@ enum err log_reindex_repaired(struct log *log)
     if (!err && from < log->end)
         err = log_sync_rewritten_txn_indexes(log);
     if (err)
-        log_dir_fail(log->env, log->dir, err, "rebuilding the index of aborted transactions");
+        log_fail(log, err, "rebuilding the index of aborted transactions");
     if (!err)
         err = log_sync(&log, 1, LOG_SYNC_ALL);
     if (!err && from < INT64_MAX)

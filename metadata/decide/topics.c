@@ -523,6 +523,10 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
         return api_error(o, E_INVALID_PARTITIONS,
                          "The topic %.*s currently has %d partition(s); %d would not be an increase.",
                          SLICE_ARG(g->name), count, g->count);
+    if (g->count > topic_partitions_max(g->name))
+        return api_error(o, E_INVALID_PARTITIONS,
+                         "A topic with such a long name can have at most %d partitions.",
+                         topic_partitions_max(g->name));
     if (g->count - count > PARTITIONS_PER_REQUEST_MAX - all->grown)
         return api_error(o, E_POLICY_VIOLATION, "Unable to perform excessively large batch operation.");
     if (g->assignments.n >= 0 && g->assignments.n != g->count - count)

@@ -19,6 +19,7 @@ request
         TopicId            uuid     0+
         PartitionIndex     int32    0+
         BlocksFollower     bool     0+
+        Offline            bool     0+  tag=0
     # Brokers that lead partitions which this one follows, and that don't answer its fetches.
     UnreachableLeaders     []int32  0+  tag=0x7004 entity=brokerId
     # A list of UNVERIFIED_REPLICAS_MAX stands for all replicas of the broker.

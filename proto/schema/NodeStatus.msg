@@ -64,3 +64,5 @@ response
     UnverifiedReplicas  int32           0+  tag=16
     UnconfirmedSetAside bool            0+  tag=17
     ReplicasDiffer      bool            0+  tag=18
+    # Partitions whose log has failed in a directory that works.
+    OfflineReplicas     []string        0+  tag=19

@@ -105,6 +105,8 @@ void sim_disk_limit(struct sim *s, int node,
 void sim_disk_errors(struct sim *s, uint32_t ppm); /* sets the option disk_error_ppm */
 /* Makes every file call below that path fail with E_IO. NULL ends this. The string isn't copied. */
 void sim_disk_break(struct sim *s, int node, const char *below);
+/* Likewise, but only opening a file fails, with E_ACCESS. */
+void sim_disk_forbid(struct sim *s, int node, const char *below);
 int64_t sim_disk_used(const struct sim *s, int node);
 /* Replaces the disk of a node that is down with an empty one. */
 void sim_disk_new(struct sim *s, int node);

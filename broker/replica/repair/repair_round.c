@@ -29,7 +29,7 @@ struct partition *round_partition(const struct repair_round *r)
 {
     struct partition *p = r->partition;
 
-    if (!p || log_is_lent(p->log) || log_directory(p->log)->offline)
+    if (!p || log_is_lent(p->log) || log_is_offline(p->log))
         return NULL;
     return p->rep.leader_epoch == r->leader_epoch && log_truncations(p->log) == r->truncations ? p : NULL;
 }

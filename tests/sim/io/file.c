@@ -168,6 +168,8 @@ void file_unref(struct file *f)
 
 static enum err open_ino(struct io *io, const char *path, int how, struct inode **out)
 {
+    if (is_below(path, host_of(io)->forbidden))
+        return E_ACCESS;
     *out = disk_find(disk_of(io), path);
     if (*out && (how & FILE_NEW))
         return E_EXISTS;

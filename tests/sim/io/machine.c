@@ -224,6 +224,11 @@ void sim_disk_errors(struct sim *s, uint32_t ppm)
     s->opt.disk_error_ppm = ppm;
 }
 
+void sim_disk_forbid(struct sim *s, int node, const char *below)
+{
+    host_of(s, node)->forbidden = below;
+}
+
 void sim_disk_break(struct sim *s, int node, const char *below)
 {
     host_of(s, node)->broken = below;

@@ -25,6 +25,7 @@ struct host {
     enum sim_crash crashed; /* the kind of the last crash */
     uint8_t boot_id[16];
     int64_t file_calls;
+    const char *forbidden; /* sim_disk_forbid() */
     bool log_is_behind;
     bool no_threads;
     int64_t sizes_until_failure; /* 0: never */

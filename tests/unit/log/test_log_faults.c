@@ -132,17 +132,17 @@ static void fault_act(struct sweep *s)
     s->err = act_one(r, s->io);
 }
 
-/* Checks a log that survived the fault. An offline directory rejects appends, and a full one can still be searched. */
+/* Checks a log that survived the fault. An offline log rejects appends, and a full one can still be searched. */
 static void check_before_restart(struct sweep *s, struct fault_run *r)
 {
     struct log_world *w = &r->w;
 
     if (r->op == OP_STOP || !w->log)
         return;
-    if (w->dir->offline) {
+    if (log_is_offline(w->log)) {
         struct log_append a = {.now_ms = 1};
 
-        CHECK_EQ(w->offline, 1);
+        CHECK_EQ(w->offline, !log_has_failed(w->log));
         CHECK_EQ(log_append(w->log, &a), E_KAFKA_STORAGE_ERROR);
     } else if (s->err == E_FULL) {
         (void)world_search(w->log, world_time(0), log_end(w->log));

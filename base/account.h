@@ -20,8 +20,9 @@ enum account_kind {
     ACCOUNT_TRANSACTIONS,
     ACCOUNT_SHARE_FETCHES,
     ACCOUNT_METADATA,
-    ACCOUNT_DESCRIPTORS,
-    ACCOUNT_LOG_LINES,
+    ACCOUNT_CONNECTIONS,
+    ACCOUNT_FILES,     /* that its fetches keep open */
+    ACCOUNT_LOG_LINES, /* of the audit log that aren't written yet */
     ACCOUNT_KINDS
 };
 

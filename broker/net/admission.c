@@ -69,6 +69,26 @@ void admission_note_client_id(struct conn *c, struct slice client_id)
                               client_id.p[prefix.len] >= '0' && client_id.p[prefix.len] <= '9';
 }
 
+/* ---- The connections of a user ---- */
+
+/* Nodes and super users are bound only by the listeners' limits. */
+bool admission_admit_user(struct conn *c)
+{
+    struct growth g = {.bytes = 1};
+    size_t used = accounts_used(c->net->shared->node->accounts, ACCOUNT_CONNECTIONS);
+
+    if (c->is_counted || c->beyond_limits || c->net_listener->early)
+        return true;
+    g.user = account_growth_user(conn_account(c), ACCOUNT_CONNECTIONS);
+    if (!growth_fits(g, used, (size_t)c->connections_max) && !has_cluster_action(c)) {
+        TRACE_CLIENT(c->net, &c->peer, net_refused, "its user has reached its part of max.connections");
+        return false;
+    }
+    c->is_counted = true;
+    account_charge(c->account, ACCOUNT_CONNECTIONS, 1);
+    return true;
+}
+
 /* ---- The memory of a request ---- */
 
 static struct share *request_memory_share(const struct net_request *q)

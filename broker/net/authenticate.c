@@ -291,7 +291,7 @@ static enum err process_sasl_token(struct conn *c, struct slice token, struct au
     else if (a->state == AUTH_READY)
         login_wait_end(c);
     login_memory_count(c);
-    return err;
+    return !err && a->state == AUTH_READY && !admission_admit_user(c) ? E_BUSY : err;
 }
 
 static void on_refused_conn_closed(struct request *r)

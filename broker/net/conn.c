@@ -396,7 +396,8 @@ static void on_conn_open(struct sock *s)
     struct conn *c = container_of(s, struct conn, stream.sock);
 
     mark_conn_active(c);
-    if (!identity_set_from_certificate(c))
+    if (!identity_set_from_certificate(c) ||
+        (!(c->security && c->security->sasl) && !admission_admit_user(c)))
         conn_close(c);
 }
 
@@ -461,6 +462,8 @@ static void on_conn_closed(struct sock *s, enum err why)
     }
     stash_drop(c);
     login_wait_end(c);
+    if (c->is_counted)
+        account_charge(c->account, ACCOUNT_CONNECTIONS, -1);
     account_unref(c->account);
     authentication_drop(&c->authentication, net->heap);
     listener_security_unref(c->security);

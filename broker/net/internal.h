@@ -6,6 +6,7 @@
 #include "broker/metrics/net_counts.h"
 #include "broker/net/budget.h"
 #include "broker/net/client_log.h"
+#include "broker/net/held_files.h"
 #include "broker/net/listener_security.h"
 #include "broker/net/long_response.h"
 #include "broker/net/net.h"
@@ -44,6 +45,8 @@ struct net_request;
 
 /* ---- Admission: when a request starts, and how its memory is counted (admission.c) ---- */
 
+/* The connection's user is known. False: that user has too many connections, so close this one. */
+bool admission_admit_user(struct conn *c);
 /* A frame's length has arrived. False: the connection waits for memory, or closes. */
 bool admission_admit_frame(struct conn *c);
 void admission_retry(struct timer *timer);                             /* net.retry */
@@ -149,6 +152,7 @@ struct net_request {
     struct allowance allowance; /* of those arenas */
     int64_t conn_charged;       /* its part of conn.held */
     struct account *account;    /* NULL until request_account() */
+    struct held_files files;
     struct principal principal; /* copied from its connection, like `peer` */
     struct addr peer;
     struct request *outer_request; /* the Envelope that contained it; then it has no connection */
@@ -177,8 +181,10 @@ struct conn {
     int64_t arrived_at; /* loop_now() on the acceptor's loop */
     struct msg msg;     /* from the acceptor to the connection's loop, and back when it has closed */
     int ticket;
-    bool beyond_limits; /* its listener was full, so it doesn't count there */
-    bool on_trial;      /* it is beyond the limits, and not yet known to be a node's */
+    bool beyond_limits;      /* its listener was full, so it doesn't count there */
+    bool on_trial;           /* it is beyond the limits, and not yet known to be a node's */
+    int32_t connections_max; /* the node's, when it was accepted */
+    bool is_counted;         /* in its user's account */
     struct pending_conn trial;
     struct client_software software; /* empty: not known */
     struct conn_move *move;          /* set while it waits to leave its loop; it isn't read meanwhile */

@@ -12,7 +12,8 @@
  * loop, and may take a sixteenth of the file descriptors.
  *
  * Other nodes connect to the controller listener and, if there are several brokers, to the inter-broker listener. When one of these
- * is full, a new connection doesn't wait. It is accepted on trial (nodes.c), and never counts for the connection limits. */
+ * is full, a new connection doesn't wait. It is accepted on trial (nodes.c), and never counts for the connection limits.
+ * The same goes for a listener on which super users can log in. */
 #include "broker/net/internal.h"
 #include "broker/security/quotas.h"
 
@@ -139,8 +140,10 @@ static bool admits_on_trial(const struct net_listener *d)
     const struct net_shared *s = d->shared;
     const struct image *image = s->acceptor->owner->image;
     bool has_nodes = d->early || (d->between_brokers && image && image->brokers.count > 1);
+    bool has_super_users = d->security && s->node->authorizer;
 
-    return has_nodes && atomic_load(&d->n_on_trial) < 2 * TRIAL_SLOTS * (d->early ? 1 : s->n_targets);
+    return (has_nodes || has_super_users) &&
+           atomic_load(&d->n_on_trial) < 2 * TRIAL_SLOTS * (d->early ? 1 : s->n_targets);
 }
 
 /* INT64_MAX: it must wait until another connection has closed. */
@@ -194,6 +197,7 @@ static void admit_connection(struct conn *c)
         count_against_rate(&s->rate, now);
     }
     c->beyond_limits = c->on_trial = is_at_connection_limit(c->net_listener);
+    c->connections_max = s->limits.connections_max;
     adjust_conn_counts(c, 1);
     c->net = choose_net_loop(c);
     c->net->n_admitted++;

@@ -8,7 +8,8 @@
  *    If both brokers have the same number of loops, that loop owns all its partitions, and replication crosses no thread.
  * 3. A connection moves once at most. Earlier requests get their responses first. The new loop reads the request again.
  * 4. If a listener that nodes use is full, listener.c lets a few more connections in, on trial. Such a connection may log
- *    in. It stays if its next request is a node's, and is closed otherwise. pending_conns.h shares these slots between addresses. */
+ *    in. It stays if its next request is a node's, and is closed otherwise. pending_conns.h shares these slots between addresses.
+ *    A super user's other requests are served too, but its connection stays on trial. */
 #include "base/call.h"
 #include "broker/net/internal.h"
 #include "broker/node/partition_id.h"
@@ -54,7 +55,7 @@ void trial_begin(struct conn *c)
         pending_conn_add(&c->net->trials, &c->trial, c, 1);
 }
 
-/* False: the request shows that the connection is a client's. */
+/* False: the request shows that the connection is an ordinary client's. */
 static bool check_trial_request(const struct request *r)
 {
     struct conn *c = r->conn;
@@ -64,8 +65,10 @@ static bool check_trial_request(const struct request *r)
         return true;
     if (!c->net_listener->early && !is_node_request(r) && key != API_OffsetForLeaderEpoch &&
         key != API_WriteTxnMarkers && !(key == API_AddPartitionsToTxn && r->version >= 4) &&
-        !(key >= API_InitializeShareGroupState && key <= API_ReadShareGroupStateSummary))
-        return false;
+        !(key >= API_InitializeShareGroupState && key <= API_ReadShareGroupStateSummary)) {
+        pending_conn_set_begun(&c->trial);
+        return account_rank(request_account(r)) == USER_SUPER;
+    }
     if (!has_cluster_action(r))
         return false;
     pending_conn_remove(&c->trial);

@@ -155,6 +155,7 @@ void request_free(struct net_request *q)
     for (int i = 0; i < q->r.ranges.n; i++)
         if (q->r.ranges.v[i].file)
             file_unref(q->r.ranges.v[i].file);
+    held_files_add(&q->files, -q->files.n);
     if (q->response)
         long_response_unref(q->response);
     if (q->local)

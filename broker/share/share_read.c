@@ -23,7 +23,8 @@ struct walk {
 
 bool share_budget_is_left(const struct share_budget *b)
 {
-    return b->records > 0 && b->work > 0 && (b->bytes > 0 || !b->is_used);
+    return b->records > 0 && b->work > 0 && (b->bytes > 0 || !b->is_used) &&
+           held_files_may_add(b->files, !b->is_used);
 }
 
 void share_records_drop(struct share_records *records)
@@ -60,6 +61,7 @@ static void add_batch_to_pieces(struct walk *w, int64_t at, size_t len)
         len += (size_t)w->marker_bytes;
         last->len += len;
     } else {
+        held_files_add(w->read->budget->files, !last || last->file != w->range.file);
         *vector_add(out->acquisition.arena, &out->pieces) =
             (struct log_range){.file = file_ref(w->range.file), .at = at, .len = len, .warm = w->range.warm};
     }

@@ -4,12 +4,14 @@
  * read_committed the records of aborted transactions.
  * Loop: the log's. It never waits for the disk. */
 #pragma once
+#include "broker/net/held_files.h"
 #include "broker/share/in_flight.h"
 #include "log/log.h"
 
 /* What a fetch may still take from all its partitions. */
 struct share_budget {
     int64_t records, bytes;
+    struct held_files *files;
     int64_t min_bytes; /* take nothing from a partition that has fewer */
     int work;          /* limits the time of one callback: set it to SHARE_WORK_MAX in each */
     bool is_used;      /* until then, a batch is taken even if it exceeds `bytes` */

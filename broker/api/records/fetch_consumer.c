@@ -36,6 +36,7 @@ static void consumer_begin(struct request *r, struct fetch_reader *reader)
     reader->max_bytes = fetch_consumer_max_bytes(r, in->max_bytes);
     reader->reads_committed = in->isolation_level == 1;
     reader->may_read_followers = r->version >= FOLLOWERS_FROM;
+    reader->files = request_held_files(r);
     reader->rack = in->rack_id;
 }
 
@@ -95,6 +96,18 @@ static enum err refuse_beyond_end(const struct fetch_read *read)
     return E_OK;
 }
 
+/* While descriptors are scarce, a fetch takes only one partition of each loop, and doesn't wait for min.bytes with its files open. */
+static bool may_hold_file(const struct fetch_read *read)
+{
+    bool takes_first;
+
+    if (held_files_may_add(read->reader->files, false))
+        return true;
+    takes_first = read->found->ranges == 0 && held_files_may_add(read->reader->files, true);
+    read->found->is_urgent |= takes_first || read->found->ranges > 0;
+    return takes_first;
+}
+
 static enum err consumer_read(const struct fetch_read *read)
 {
     struct fetch_part *part = read->part;
@@ -125,7 +138,8 @@ static enum err consumer_read(const struct fetch_read *read)
         return E_OK;
     if (in_log && partition_awaits_first_flush(p))
         return E_OK;
-    if (read->found->ranges >= RANGES_MAX || read->found->aborted_rows >= ABORTED_MAX) {
+    if (read->found->ranges >= RANGES_MAX || read->found->aborted_rows >= ABORTED_MAX ||
+        !may_hold_file(read)) {
         part->is_idle = false;
         return E_OK;
     }

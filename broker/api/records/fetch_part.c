@@ -45,6 +45,7 @@ bool fetch_parts_share_topic(const struct fetch_part *a, const struct fetch_part
 /* sign: 1 adds the records to `found`, -1 takes them out. */
 static void count_records(struct fetch_found *found, const struct fetch_records *records, int sign)
 {
+    held_files_add(records->held_in, sign);
     found->ranges += sign;
     found->searches += records->is_search ? sign : 0;
     found->bytes += records->is_search ? 0 : sign * (int64_t)records->range.len;
@@ -95,6 +96,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     }
     part->records = heap_alloc(heap, sizeof(*part->records));
     *part->records = (struct fetch_records){.range = range,
+                                            .held_in = read->reader->files,
                                             .dir = partition_dir(read->owner->partitions, read->partition),
                                             .aborted = aborted,
                                             .digests = digests,

@@ -1,6 +1,7 @@
 /* One partition of a fetch, and the two kinds of readers: consumers (fetch_consumer.c) and followers (fetch_follower.c).
  * Loop: fetch_set.h says when a part belongs to the request's loop, and when to its partition's. */
 #pragma once
+#include "broker/net/held_files.h"
 #include "broker/net/request.h"
 #include "broker/replica/watchers.h"
 #include "proto_gen.h"
@@ -8,6 +9,7 @@
 /* The records that a read has found. */
 struct fetch_records {
     struct log_range range;
+    struct held_files *held_in;
     struct store_dir *dir;       /* for reading the range from disk */
     struct aborted_list aborted; /* for read_committed */
     struct bytes digests;        /* for a follower that wants them */
@@ -62,8 +64,9 @@ struct fetch_reader {
     bool is_broker;     /* a follower that has CLUSTER_ACTION */
     bool wants_digests; /* log/digests.h */
     bool reads_committed;
-    bool may_read_followers; /* KIP-392 */
-    bool is_malformed;       /* max.bytes is negative, or the isolation level unknown */
+    bool may_read_followers;  /* KIP-392 */
+    bool is_malformed;        /* max.bytes is negative, or the isolation level unknown */
+    struct held_files *files; /* NULL: a follower */
     struct slice rack;
     int64_t min_bytes, max_bytes;
     int64_t deadline; /* loop time at which max.wait is over */

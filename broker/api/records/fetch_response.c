@@ -209,6 +209,7 @@ void fetch_build_response(struct request *r, struct fetch_session *session, cons
             fill_records(&x, part, next);
         next++;
     }
+    held_files_add(reader->files, r->ranges.n);
     out->session_id = session->id;
     out->responses.v = x.topics.v;
     out->responses.n = x.topics.n;

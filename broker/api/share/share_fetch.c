@@ -154,7 +154,7 @@ void share_fetch(struct request *r)
                     .epoch = in->share_session_epoch,
                     .fetches = in->share_session_epoch != SHARE_SESSION_CLOSE},
         .renews = in->is_renew_ack,
-        .budget = {.bytes = fetch_consumer_max_bytes(r, in->max_bytes)},
+        .budget = {.bytes = fetch_consumer_max_bytes(r, in->max_bytes), .files = request_held_files(r)},
         .terms = {.batch_size = in->batch_size, .is_exact = in->share_acquire_mode == ACQUIRE_RECORD_LIMIT},
         .max_wait_ms = in->max_wait_ms,
         .fill_response = fill_fetch_response};

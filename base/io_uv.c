@@ -19,7 +19,7 @@
 enum {
     CPU_PERIOD_US = 100000, /* the kernel's default */
     LOG_DROPPABLE_MAX = 64 * 1024,
-    LOG_BEHIND_BYTES = 8 << 20,
+    PRIORITY_ERROR = 3,
     LOG_RETRY_MS = 100,
     /* The writer pauses after each write, so that a burst of lines wakes it only once. */
     LOG_PAUSE_MS = 1
@@ -383,6 +383,7 @@ static void *log_writer_thread_main(void *arg)
         if (log->waiting.len == 0)
             break;
         struct bytes taken = log->waiting;
+        const uint64_t added = log->progress.added;
         log->waiting = text;
         if (log->dropped)
             bytes_printf(&taken, "(%llu lines were dropped here)\n", (unsigned long long)log->dropped);
@@ -395,6 +396,7 @@ static void *log_writer_thread_main(void *arg)
         text.len = 0;
         (void)poll(NULL, 0, LOG_PAUSE_MS);
         pthread_mutex_lock(&log->lock);
+        log->progress.written = added;
     }
     pthread_mutex_unlock(&log->lock);
     bytes_drop(&text);
@@ -433,18 +435,21 @@ void log_writer_end(struct io *io)
 static void log_writer_add(struct io *io, int priority, struct slice line, bool droppable)
 {
     struct log_writer *log = &io->log;
+    /* Errors have more room, so that the lines which clients cause can't push them out. */
+    const size_t room = priority <= PRIORITY_ERROR ? 2 * LOG_DROPPABLE_MAX : LOG_DROPPABLE_MAX;
 
     pthread_mutex_lock(&log->lock); /* never held during a write */
     if (!log->started)              /* if pthread_create() fails, the next line tries again */
         log->started = pthread_create(&log->thread, NULL, log_writer_thread_main, io) == 0;
     bytes_add_line(&log->newest, line, RECENT_LOG_BYTES);
-    if (droppable && log->droppable + line.len + 1 > LOG_DROPPABLE_MAX) {
+    if (droppable && log->droppable + line.len + 1 > room) {
         log->dropped++;
     } else {
         if (log->journal)
             bytes_printf(&log->waiting, "<%d>", priority);
         bytes_add(&log->waiting, line.p, line.len);
         bytes_add(&log->waiting, "\n", 1);
+        log->progress.added += !droppable;
         log->droppable += droppable ? line.len + 1 : 0;
         pthread_cond_signal(&log->has_lines);
     }
@@ -461,12 +466,12 @@ void io_log_always(struct io *io, int priority, struct slice line)
     log_writer_add(io, priority, line, false);
 }
 
-bool io_log_is_behind(struct io *io)
+struct log_progress io_log_progress(struct io *io)
 {
     pthread_mutex_lock(&io->log.lock);
-    bool behind = io->log.waiting.len >= LOG_BEHIND_BYTES;
+    struct log_progress progress = io->log.progress;
     pthread_mutex_unlock(&io->log.lock);
-    return behind;
+    return progress;
 }
 
 struct slice io_recent_log(struct io *io, struct arena *a)

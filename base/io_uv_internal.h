@@ -16,9 +16,10 @@ struct log_writer {
     pthread_t thread;
     bool started, ending;
     struct bytes waiting;
-    size_t droppable;    /* bytes in `waiting` that came from io_log(): at most LOG_DROPPABLE_MAX */
+    size_t droppable;    /* bytes in `waiting` that came from io_log() */
     struct bytes newest; /* for io_recent_log() */
     uint64_t dropped;
+    struct log_progress progress;
     bool journal; /* stderr is the journal: a line begins with its priority */
 };
 

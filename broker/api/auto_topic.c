@@ -113,6 +113,8 @@ static void add_topic(struct auto_topics *a, struct slice name)
 enum err auto_topics_add(struct auto_topics *a, struct slice name)
 {
     ASSERT(a->create.topics.n < a->max);
+    if (!request_may_change(a->r))
+        return E_UNKNOWN_TOPIC_OR_PARTITION; /* the client asks again */
     if (!authorize_topic_or_cluster(a->r, OP_CREATE, name))
         return E_TOPIC_AUTHORIZATION_FAILED;
     if (!topic_name_ok(name))

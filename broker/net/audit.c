@@ -4,8 +4,8 @@
  *   request: User:ann from 192.0.2.8: AlterConfigs resources=[{resourceType=TOPIC resourceName=orders configs=[{name=… value=…}]}]
  *   allowed: User:ann from 192.0.2.8: ALTER_CONFIGS TOPIC orders (AlterConfigs)
  *
- * 1. Each allowed change gets a line, whatever the log level, and no rate limit applies. While the log is too far behind, changes are
- *    refused. So the memory for lines is bounded, and no loop waits for the log. Without an authorizer there is no audit log.
+ * 1. Each allowed change gets a line, whatever the log level, and none is dropped. audit_backlog.h slows the user instead.
+ *    Without an authorizer there is no audit log.
  * 2. The request's fields are logged before its first allowed change. They are taken from the schema, so a new API needs nothing here.
  *    Fields of bytes and the values of secret settings are never written.
  * 3. Lines about refusals are rate-limited for each address (client_log.h).
@@ -37,7 +37,6 @@ static const char *principal_and_ip_text(const struct request *r)
 struct details {
     struct io *io;
     const struct request *r;
-    bool behind;                   /* the log is behind, so the rest isn't written */
     enum config_resource resource; /* whose settings follow */
     struct slice name;             /* the last field "name": the setting that a "value" belongs to */
     size_t len;
@@ -46,10 +45,9 @@ struct details {
 
 static void details_flush(struct details *d)
 {
-    d->behind |= io_log_is_behind(d->io);
-    if (!d->behind)
-        TRACE_ALWAYS(d->io, audit_details, principal_and_ip_text(d->r), proto_api(d->r->handler->key)->name,
-                     (int)d->len, d->line);
+    TRACE_ALWAYS(d->io, audit_details, principal_and_ip_text(d->r), proto_api(d->r->handler->key)->name,
+                 (int)d->len, d->line);
+    audit_backlog_add_line(d->r);
     d->len = 0;
 }
 
@@ -189,21 +187,19 @@ static void append_fields(struct details *d, const struct proto_type *type, cons
             append_detail(d, f->name, "null");
         } else if (array->n > 0) {
             append_detail(d, f->name, "[");
-            for (int32_t i = 0; i < array->n && !d->behind; i++)
+            for (int32_t i = 0; i < array->n; i++)
                 append_value(d, f, NULL, (const char *)array->v + (size_t)i * proto_item_size(f));
             append_detail(d, NULL, "]");
         }
     }
 }
 
-/* False: the log is behind. */
-static bool log_request_details(const struct request *r)
+static void log_request_details(const struct request *r)
 {
     struct details d = {.io = r->net->node->io, .r = r, .resource = CONFIG_TOPIC};
 
     append_fields(&d, r->handler->in, r->in);
     details_flush(&d);
-    return !d.behind;
 }
 
 /* ---- Decisions ---- */
@@ -225,9 +221,9 @@ static bool has_details(const struct request *r, enum acl_operation op, enum acl
            (op != OP_CREATE || key == API_CreateTopics);
 }
 
-/* False: the log is behind. */
-static bool log_change(const struct request *r, enum acl_operation op, enum acl_resource type,
-                       struct slice name)
+/* The user of `payer` pays for the line. */
+static void log_change(const struct request *r, const struct request *payer, enum acl_operation op,
+                       enum acl_resource type, struct slice name)
 {
     struct net_request *q = container_of(r, struct net_request, r);
     struct io *io = r->net->node->io;
@@ -235,21 +231,18 @@ static bool log_change(const struct request *r, enum acl_operation op, enum acl_
     char text[CLIENT_NAME_MAX];
 
     if (hash == q->last_logged) /* handlers authorize the topic once per partition */
-        return true;
-    if (io_log_is_behind(io))
-        return false;
-    if (q->outer_request && !log_change(q->outer_request, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
-        return false;
+        return;
+    if (q->outer_request)
+        log_change(q->outer_request, r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
     if (!q->details_logged && has_details(r, op, type)) {
-        if (!log_request_details(r))
-            return false;
+        log_request_details(r);
         q->details_logged = true;
     }
     TRACE_ALWAYS(io, audit_allowed, principal_and_ip_text(r), acl_operation_name((int)op),
                  acl_resource_name((int)type), client_name_text(text, name),
                  proto_api(r->handler->key)->name);
     q->last_logged = hash;
-    return true;
+    audit_backlog_add_line(payer);
 }
 
 bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
@@ -259,11 +252,11 @@ bool audit(const struct request *r, bool allowed, enum acl_operation op, enum ac
 
     if (!r->net->node->authorizer || (allowed && !is_change(r, op)))
         return allowed;
-    if (allowed && log_change(r, op, type, name))
+    if (allowed && request_may_change(r)) {
+        log_change(r, r, op, type, name);
         return true;
-    if (allowed) {
-        TRACE_CLIENT(r->net->net, r->peer, audit_behind);
-    } else if (client_log_admits(r->net->net, r->peer, TR_audit_denied)) {
+    }
+    if (!allowed && client_log_admits(r->net->net, r->peer, TR_audit_denied)) {
         TRACE(r->net->node->io, audit_denied, principal_and_ip_text(r), acl_operation_name((int)op),
               acl_resource_name((int)type), client_name_text(text, name), proto_api(r->handler->key)->name);
     }

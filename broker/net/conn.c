@@ -588,6 +588,7 @@ void net_finish_stop_if_idle(struct net *net)
     timer_stop(&net->slow);
     timer_stop(&net->retry);
     timer_stop(&net->response_queue.retry);
+    audit_backlog_stop(&net->audit);
     client_log_flush(&net->log);
     loop_return(net->stopped);
     net->stopped = NULL;
@@ -710,6 +711,7 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     net->tls_buffers.heap = s->heap;
     pool_queue_init(&net->tls_file_reads, s->node->pool, TLS_FILE_READS);
     logins_init(net);
+    audit_backlog_init(&net->audit);
     pending_conns_init(&net->trials, s->io, TRIAL_SLOTS, 0);
     list_init(&net->waiting);
     list_init(&net->retry.link);

@@ -135,6 +135,9 @@ bool dispatch(struct net_request *q)
         return route == ROUTE_MOVES;
     }
     charge_request_time_quota(r);
-    r->handler->run(r); /* may end the request */
+    if (r->handler->traits & AUDITED && !request_may_change(r))
+        audit_backlog_wait(r);
+    else
+        r->handler->run(r); /* may end the request */
     return true;
 }

@@ -60,6 +60,8 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
     q->r.received_at = outer->received_at;
     request_start_charging_embedded(q, outer_request);
     err = request_decode_body(q, &head);
+    if (!err && handler->traits & AUDITED && !request_may_change(&q->r))
+        err = E_THROTTLING_QUOTA_EXCEEDED;
     if (err) {
         request_free(q);
         return err;

@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "base/trace.h"
 #include "broker/metrics/net_counts.h"
+#include "broker/net/audit_backlog.h"
 #include "broker/net/budget.h"
 #include "broker/net/client_log.h"
 #include "broker/net/held_files.h"
@@ -106,6 +107,7 @@ struct net {
     struct timer grace;
     struct timer slow; /* runs while there are transfers */
     struct client_log log;
+    struct audit_backlog audit;
     struct response_queue response_queue;
     struct list pool; /* requests for reuse, the last one freed first */
     int n_pool;
@@ -139,7 +141,7 @@ struct net_request {
     size_t response_bytes;                                    /* including records and pages */
     void (*begin)(struct request *r, struct long_plan *plan); /* starts a long response */
     struct long_plan plan;
-    struct list turn;    /* in net.transfers, or in the loop's response_queue */
+    struct list turn;    /* in net.transfers, or in the loop's response_queue or audit_backlog */
     int64_t transferred; /* progress of its frame or its response, in bytes, at transferred_at */
     int64_t transferred_at;
     struct long_response *response; /* the pages of its long response */
@@ -159,6 +161,7 @@ struct net_request {
     request_embedded_done inside_done;
     struct local_request *local; /* it comes from this node itself, without a connection */
     char *who;                   /* "User:ann from 192.0.2.8" for the audit log; NULL until its first line */
+    bool may_change;             /* request_may_change() has admitted it */
     bool details_logged;         /* the audit log has the request's fields */
     uint64_t last_logged;        /* a hash of the last change that was written to the audit log */
     int64_t pooled_at;           /* while it is in net.pool */

@@ -73,11 +73,13 @@ enum served_on {
     /* on the controller listener also before this node has an image: r->net->image may be NULL */
     ON_EARLY = 4
 };
-/* How the controller treats a request. */
+/* How a request is treated. */
 enum handler_trait {
     FORWARDED = 1, /* any broker forwards a client's request to the active controller, in an Envelope */
     /* handled even while the metadata disk is full, because it frees space or keeps a broker alive */
-    ON_FULL_DISK = 2
+    ON_FULL_DISK = 2,
+    AUDITED =
+        4 /* its purpose is a change, so it waits while its user has too many lines in the audit log's backlog */
 };
 enum { OWN_API_FIRST = 0x7000 }; /* from here on: APIs that Kafka lacks */
 struct handler {
@@ -117,7 +119,7 @@ void request_abort(struct request *r); /* closes the connection, as Kafka does a
 
 /* Runs a request from an Envelope. It has no connection. `done` gets its whole response, header and body, which is valid only during
  * that call. `outer` and the fields of `origin` must stay valid until then. `done` doesn't run after an error: E_INVALID_REQUEST (the
- * API isn't served there), E_UNSUPPORTED_VERSION, or a decoding error. */
+ * API isn't served there), E_UNSUPPORTED_VERSION, E_THROTTLING_QUOTA_EXCEEDED (audit_backlog.h), or a decoding error. */
 struct request_origin {
     int32_t time_left_ms;
     const struct principal *principal;
@@ -173,7 +175,9 @@ struct slice request_attach_range(struct request *r, const struct part *part);
 bool authorize(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name);
 /* The same for creating or deleting a topic: permission for the topic or for the whole cluster is enough. */
 bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, struct slice topic);
-/* The same without the audit log, for cases in which a refusal only leaves something out or another permission is enough. */
+/* False: authorize() would refuse any change, because its user has too many audit lines waiting. Always true if the API is AUDITED. */
+bool request_may_change(const struct request *r);
+/* authorize() without the audit log, for cases in which a refusal only leaves something out or another permission is enough. */
 bool may(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name);
 /* Counts `amount` against the client's quota. If the quota is exceeded, it sets r->throttle_ms, and the client must wait. */
 void request_use_quota(struct request *r, const char *name, int64_t amount);

@@ -125,7 +125,7 @@ void sim_disk_hang(struct sim *s, int node, const char *below, bool all_calls);
 void sim_cache_drop(struct sim *s, int node, const char *below);
 /* Sets how long the node's syncs and uncached reads take; NULL: as in the options. */
 void sim_disk_speed(struct sim *s, int node, const struct sim_range *disk);
-void sim_log_behind(struct sim *s, int node, bool is); /* sets the result of io_log_is_behind() */
+void sim_log_behind(struct sim *s, int node, bool is); /* io_log_progress() shows no more lines as written */
 void sim_no_threads(struct sim *s, int node, bool is); /* loop_try_start() fails */
 int sim_files_open(const struct sim *s, int node);
 

@@ -271,7 +271,7 @@ TEST(loop, log_drops_rather_than_waits)
     CHECK_EQ(WEXITSTATUS(status), 0);
 }
 
-/* io_log_always() drops no log line while nobody reads stderr. io_log_is_behind() signals the backlog before it takes much memory. */
+/* io_log_always() drops no log line while nobody reads stderr. io_log_progress() shows the backlog. */
 TEST(loop, log_always_keeps_every_line)
 {
     int fds[2], logged = 0, status;
@@ -281,8 +281,9 @@ TEST(loop, log_always_keeps_every_line)
     CHECK(pipe2(fds, O_NONBLOCK) == 0 && dup2(fds[1], STDERR_FILENO) == STDERR_FILENO);
     close(fds[1]);
     io = io_uv_new();
-    for (; !io_log_is_behind(io) && logged < 20000; logged++)
+    for (; logged < 10000; logged++)
         io_log_always(io, 6, slice_of(line, sizeof(line)));
+    CHECK(io_log_progress(io).added == 10000 && io_log_progress(io).written < 2000);
     pid_t reader = fork();
     if (reader == 0) {
         int n = 0;
@@ -290,8 +291,10 @@ TEST(loop, log_always_keeps_every_line)
         (void)fcntl(fds[0], F_SETFL, 0);
         for (FILE *f = fdopen(fds[0], "r"); fgets(text, sizeof(text), f);)
             n++;
-        _exit(n == logged && logged < 20000 ? 0 : 1);
+        _exit(n == logged ? 0 : 1);
     }
+    while (io_log_progress(io).written < 10000)
+        usleep(1000);
     io_uv_drop(io);
     close(STDERR_FILENO);
     CHECK(waitpid(reader, &status, 0) == reader && WIFEXITED(status));

@@ -399,12 +399,17 @@ void io_log(struct io *io, int priority, struct slice line)
 
 void io_log_always(struct io *io, int priority, struct slice line)
 {
+    host_of(io->s, io->node)->log_progress.added++;
     io_log(io, priority, line);
 }
 
-bool io_log_is_behind(struct io *io)
+struct log_progress io_log_progress(struct io *io)
 {
-    return host_of(io->s, io->node)->log_is_behind;
+    struct host *h = host_of(io->s, io->node);
+
+    if (!h->log_is_behind)
+        h->log_progress.written = h->log_progress.added;
+    return h->log_progress;
 }
 
 void sim_log_behind(struct sim *s, int node, bool is)

@@ -27,6 +27,7 @@ struct host {
     int64_t file_calls;
     const char *forbidden; /* sim_disk_forbid() */
     bool log_is_behind;
+    struct log_progress log_progress;
     bool no_threads;
     int64_t sizes_until_failure; /* 0: never */
     int64_t fail_at;             /* the number of the file call; 0: never */

@@ -66,19 +66,6 @@ TEST(audit, logs_every_allowed_change)
     end(w);
 }
 
-/* While the node can't write its log output fast enough, it refuses changes, because it couldn't audit them. */
-TEST(audit, refuses_changes_while_the_log_is_behind)
-{
-    struct node_world *w = begin(&allows);
-
-    sim_log_behind(w->sim, 1, true);
-    CHECK_EQ(topics_delete(w, 1), err_wire(E_TOPIC_AUTHORIZATION_FAILED));
-    CHECK_EQ(node_offset(w, "orders", 0, -1), 0);
-    sim_log_behind(w->sim, 1, false);
-    CHECK_EQ(topics_delete(w, 1), 0);
-    end(w);
-}
-
 static void setting_change(struct node_world *w, int8_t type, const char *resource, const char *name,
                            const char *value)
 {

@@ -112,6 +112,17 @@ static void mark_or_withhold_doubted(const struct fetch_read *read, struct repli
         fetch_part_drop_records(read->part, read->owner->node->heap, read->found);
 }
 
+/* Each range keeps a file open, and one user's topic may have more partitions than the process has descriptors. The remaining partitions
+ * are treated as if max.bytes were used up. */
+static bool holds_enough_files(const struct fetch_read *read)
+{
+    enum { RANGES_MIN = 64, FILES_PART = 64 };
+    const struct node *node = read->owner->node;
+
+    return read->found->ranges >= RANGES_MIN &&
+           read->found->ranges >= io_files_max(node->io) / FILES_PART / node->serving->n;
+}
+
 /* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost those records. */
 static enum err follower_read(const struct fetch_read *read)
 {
@@ -141,7 +152,8 @@ static enum err follower_read(const struct fetch_read *read)
     /* A follower outside the ISR joins it by its fetches, so each of them has to count. */
     part->is_idle = follower->in_isr && follower->end == end && part->offset == end && !is_urgent;
     is_throttled = partition_leader_throttled(p) && !follower->in_isr;
-    if (part->offset == end || (is_throttled && is_throttle_exceeded(read->owner)))
+    if (part->offset == end || holds_enough_files(read) ||
+        (is_throttled && is_throttle_exceeded(read->owner)))
         return E_OK;
     err = fetch_part_find_records(read, end, part->max_bytes);
     if (err == E_CORRUPT_MESSAGE)

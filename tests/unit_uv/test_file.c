@@ -488,3 +488,16 @@ TEST(file, size_may_fail)
     file_unref(f);
     io_uv_drop(io);
 }
+
+/* A name that is too long, or a directory in place of a file, says nothing about the device. */
+TEST(file, a_wrong_name_is_no_error_of_the_device)
+{
+    char name[257] = {0};
+    struct file *f;
+
+    io = io_uv_new();
+    memset(name, 'x', sizeof(name) - 1);
+    CHECK_EQ(dir_make(io, name), E_UNSUITABLE);
+    CHECK_EQ(file_open(io, ".", FILE_WRITE, &f), E_UNSUITABLE);
+    io_uv_drop(io);
+}

@@ -355,6 +355,7 @@ static void begin_next_decision(struct controller *c, int64_t now_ms)
 
     c->current = r;
     c->out = (struct ctl_out){.rules = c->rules,
+                              .user = r->user,
                               .arena = r->arena,
                               .work = &c->work,
                               .now_ms = now_ms,

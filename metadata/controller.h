@@ -23,6 +23,7 @@
  *         ctl_submit(), nothing else of this file.
  * Memory: requests are embedded in their owners and lent, with in, out and arena, until `done`. */
 #pragma once
+#include "base/growth.h"
 #include "base/list.h"
 #include "base/vector.h"
 #include "metadata/ailments.h"
@@ -80,9 +81,16 @@ struct ctl_record {
     bool glued; /* must be in the same batch as the record before */
 };
 
+/* The user who owns what a decision adds (kinds/owners.c). */
+struct ctl_user {
+    struct slice name; /* null: the common account */
+    enum user_rank rank;
+};
+
 /* The inputs of a decision beside the tip and the request, and its records. */
 struct ctl_out {
     const struct ctl_rules *rules;
+    struct ctl_user user;
     struct arena *arena; /* for the response; the request's own */
     struct arena *work;  /* for records and temporary data; emptied before each step */
     int64_t now_ms;      /* wall clock */
@@ -122,6 +130,7 @@ struct ctl_request {
     const void *in;
     void *out;
     int16_t version;
+    struct ctl_user user;
     const struct quota_client *client; /* its controller_mutation_rate applies; NULL: no quota applies */
     bool of_client;                    /* it waits behind the requests of nodes */
     int cost;                          /* the work of reading it, in units of one record */

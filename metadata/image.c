@@ -80,12 +80,3 @@ void image_seal(struct image *draft)
 {
     draft->sealed = true;
 }
-
-size_t image_bytes(const struct image *i)
-{
-    size_t bytes = 0;
-
-    for (int m = 0; m < IMAGE_MAPS; m++)
-        bytes += i->maps[m].bytes;
-    return bytes;
-}

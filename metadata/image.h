@@ -50,6 +50,11 @@ enum image_map {
     IMAGE_MAPS
 };
 
+/* An amount of metadata. `bytes` has all but the fixed costs of topics and partitions, which depend on the cluster. */
+struct metadata_amount {
+    size_t topics, partitions, bytes;
+};
+
 struct image {
     uint32_t refs;
     bool sealed;
@@ -59,7 +64,8 @@ struct image {
     struct image *before; /* the state before the open transaction; NULL: none is open */
     int64_t abort_end;    /* the offset after the last abort of a transaction; 0: none was replayed */
     int64_t next_producer_id;
-    uint32_t n_partitions; /* of all topics */
+    uint32_t n_partitions;        /* of all topics */
+    struct metadata_amount owned; /* the sum of `owners` */
     union {
         struct pmap maps[IMAGE_MAPS];
         struct { /* the same by name: features, brokers, topics … */
@@ -80,10 +86,11 @@ struct image_topic {
     struct pval ref;
     struct uuid id;
     struct slice name;
+    struct slice owner;     /* see image_owner */
     struct pmap partitions; /* image_partition by partition number */
 };
 
-/* ids has replicas, isr, removing, adding, elr, last_elr, in this order; then the directories of the replicas. */
+/* ids has replicas, isr, removing, adding, elr, last_elr, in this order; then the directories of the replicas, and the owner. */
 struct image_partition {
     struct pval ref;
     uint8_t key[4];
@@ -92,6 +99,7 @@ struct image_partition {
     int32_t partition_epoch;
     int32_t unclean_epoch; /* as in struct record_partition */
     uint16_t n_replicas, n_isr, n_removing, n_adding, n_elr, n_last_elr;
+    uint16_t owner_len;
     bool recovering;
     int32_t ids[];
 };
@@ -114,7 +122,15 @@ struct image_config {
     struct slice resource;
     struct slice name;
     struct slice value;
+    struct slice owner;
     struct slice key;
+};
+
+/* The sum of what one user has added. kinds/owners.c has the rules. */
+struct image_owner {
+    struct pval ref;
+    struct slice user; /* empty: the common account */
+    struct metadata_amount amount;
 };
 
 struct image_feature {
@@ -181,7 +197,12 @@ struct slice image_name_collision(const struct image *i, struct slice name);
  * must close within its batch, transaction or snapshot. */
 const char *image_find_partition_gap(const struct image *i, struct arena *a);
 
-size_t image_bytes(const struct image *i); /* the memory of the kinds that count theirs (pmap_kind.size) */
+/* Estimates of the memory on one node: of an amount, of all metadata, and of one user's (null: the common account). */
+size_t image_memory_for(const struct image *i, struct metadata_amount amount);
+size_t image_memory(const struct image *i);
+size_t image_memory_of(const struct image *i, struct slice user);
+struct metadata_amount topics_amount(size_t topics, size_t partitions, struct slice owner);
+struct metadata_amount config_amount(const struct image_config *c);
 
 /* Iterators, used as `for (it = …; (x = …_next(&it));)`. */
 struct image_topics {
@@ -214,6 +235,7 @@ IMAGE_WALK(controller, controllers)
 IMAGE_WALK(scram, scrams) /* those of one user follow each other */
 IMAGE_WALK(token, tokens)
 IMAGE_WALK(acl, acls)
+IMAGE_WALK(owner, owners)
 IMAGE_WALK(quota, quotas) /* those of the same entities follow each other */
 bool image_quota_same_entity(const struct image_quota *a,
                              const struct image_quota *b); /* of the same entities? */
@@ -228,6 +250,7 @@ struct image_configs image_configs_of(const struct image *i, enum config_resourc
 struct image_configs image_configs_all(const struct image *i);
 /* Begins at the first config of that type, and goes on with those of the later types. */
 struct image_configs image_configs_from(const struct image *i, enum config_resource type);
+struct image_configs image_configs_from_key(const struct image *i, struct slice key); /* to the end of all */
 const struct image_config *image_configs_next(struct image_configs *w);
 
 static inline int32_t partition_index(const struct image_partition *p)
@@ -252,6 +275,7 @@ static inline struct ids partition_last_elr(const struct image_partition *p)
     return (struct ids){partition_elr(p).v + p->n_elr, p->n_last_elr};
 }
 struct uuids partition_dirs(const struct image_partition *p);
+struct slice partition_owner(const struct image_partition *p);
 struct uuid partition_dir_of(const struct image_partition *p, int32_t broker); /* zero: it has no replica */
 /* Returns true for the first hundred ids, which Kafka reserves. They name no directory. */
 bool directory_is_reserved(const struct uuid *u);
@@ -302,7 +326,7 @@ struct image_diff {
 };
 void image_diff(const struct image *before, const struct image *after,
                 const struct image_diff *ops); /* before may be NULL */
-/* Ignores offset, epoch and time of the last record. */
+/* Ignores owners, and the offset, epoch and time of the last record. */
 bool image_equal(const struct image *a, const struct image *b, struct heap *h);
 uint64_t image_hash(const struct image *i, struct heap *h); /* equal images, equal hashes, in every process */
 /* Computes the hash of `after` from the hash of `before`. The cost is proportional to their difference. */

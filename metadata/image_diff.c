@@ -142,7 +142,7 @@ static const void *sorted_copy(struct arena *a, const void *v, int n, size_t siz
 }
 #define SORT(a, v, n, compare) ((v) = sorted_copy(a, v, n, sizeof(*(v)), compare))
 
-/* Kafka's snapshots have the lists of a registration in another order than its log. */
+/* Kafka's snapshots have the lists of a registration in another order than its log, and no owners. */
 static void encode_for_comparison(struct meta_record *r, struct bytes *out)
 {
     struct record_register_broker *b = &r->register_broker;
@@ -158,6 +158,12 @@ static void encode_for_comparison(struct meta_record *r, struct bytes *out)
     } else if (r->type == RECORD_REGISTER_CONTROLLER) {
         SORT(&a, c->endpoints, c->n_endpoints, compare_names);
         SORT(&a, c->features, c->n_features, compare_names);
+    } else if (r->type == RECORD_TOPIC) {
+        r->topic.owner = SLICE_NULL;
+    } else if (r->type == RECORD_PARTITION) {
+        r->partition.owner = SLICE_NULL;
+    } else if (r->type == RECORD_CONFIG) {
+        r->config.owner = SLICE_NULL;
     }
     record_encode(r, out);
     arena_drop(&a);

@@ -168,6 +168,7 @@ static int16_t write_partition(const struct record_partition *r, struct Partitio
     m->partition_epoch = r->partition_epoch;
     m->leader_recovery_state = r->recovering;
     m->unclean_epoch = r->unclean_epoch;
+    m->owner = r->owner;
     LIST_WRITE(m->replicas, r->replicas);
     LIST_WRITE(m->isr, r->isr);
     LIST_WRITE(m->removing_replicas, r->removing);
@@ -187,6 +188,7 @@ static bool read_partition(const struct PartitionRecord *m, struct record_partit
                                    .leader_epoch = m->leader_epoch,
                                    .partition_epoch = m->partition_epoch,
                                    .unclean_epoch = m->unclean_epoch,
+                                   .owner = m->owner,
                                    .recovering = m->leader_recovery_state != 0,
                                    .replicas = IDS(m->replicas),
                                    .isr = IDS(m->isr),

@@ -152,7 +152,7 @@ static enum err make_token(const struct image *tip, const struct token_request *
             principal_join(req->renewers.v[i].principal_type, req->renewers.v[i].principal_name, o->work);
     if (!has_room_for_token(tip, ask->requester, o))
         return E_POLICY_VIOLATION;
-    /* Any user may create tokens. Together they count as one owner, so they leave most of the memory to topics. */
+    /* Any user may create tokens. Together they count as one item, so they leave most of the memory to topics. */
     return reserve_memory(tip, o,
                           (struct growth){
                               .bytes = image_token_bytes(t), .item_bytes = tip->tokens.bytes, .is_new = true})

@@ -53,6 +53,7 @@ struct control_call {
     struct addr peer; /* the client's address; its connection may end meanwhile */
     struct principal principal;
     struct quota_client quota_client;
+    struct ctl_user user;
     struct timer timer;
     int64_t deadline;
     struct quorum_confirm confirm;

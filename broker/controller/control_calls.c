@@ -1,5 +1,7 @@
+#include "base/utf8.h"
 #include "broker/controller/control_internal.h"
 #include "broker/net/net.h"
+#include "proto/field.h"
 
 /* Requests to the active controller, from clients and from this node itself. If this node is the active
  * controller, they are decided here. If not, they are forwarded to it. */
@@ -175,6 +177,7 @@ static void call_submit(struct control_call *call)
                                      .in = call->in,
                                      .out = call->out,
                                      .version = call->version,
+                                     .user = call->user,
                                      .arena = call->arena,
                                      .of_client = is_client_call(call),
                                      .done = on_call_decided};
@@ -203,8 +206,23 @@ static void call_start(struct msg *msg)
     call_submit(call);
 }
 
+/* Without logins no owners are stored, so the records are exactly Kafka's. A name that no string can hold shares the common account. */
+static struct ctl_user user_of_call(const struct control_call *c)
+{
+    struct account *account =
+        c->request ? account_ref(request_account(c->request)) : account_open(c->node->accounts, SLICE_NULL);
+    struct ctl_user user = {.rank = account_rank(account)};
+    struct slice name = account_user(account);
+
+    if (user.rank != USER_SOLE && name.len > 0 && name.len <= PROTO_STRING_MAX && utf8_ok(name))
+        user.name = name;
+    account_unref(account); /* the request keeps the name alive */
+    return user;
+}
+
 void control_start_call(struct control_call *c)
 {
+    c->user = user_of_call(c);
     c->handler = net_handler(c->node->net_shared, c->api_key);
     if (c->request) {
         c->peer = *c->request->peer;

@@ -131,14 +131,14 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
     return o->rules->check_all ? check_resulting_settings(tip, o, type, resource, v, n) : API_OK;
 }
 
-size_t configs_growth(const struct image *tip, enum config_resource type, struct slice resource,
-                      const struct config_change *v, int n)
+size_t configs_growth(const struct image *tip, struct slice owner, enum config_resource type,
+                      struct slice resource, const struct config_change *v, int n)
 {
     size_t before = 0, after = 0;
 
     for (int i = 0; i < n; i++) {
         struct slice now = image_config_slice(tip, type, resource, v[i].name);
-        size_t entry = sizeof(struct image_config) + resource.len + v[i].name.len;
+        size_t entry = sizeof(struct image_config) + resource.len + v[i].name.len + owner.len;
 
         before += now.p ? entry + now.len : 0;
         after += v[i].value.p ? entry + v[i].value.len : 0;
@@ -221,8 +221,11 @@ static bool emit_config(const struct image *tip, struct ctl_out *o, const struct
     if (slice_eq(c->name, SLICE(SETTING_MIN_ISR)) && image_feature(tip, FEATURE_ELR) > 0 &&
         !empty_elrs(tip, o, t, elrs))
         return false;
-    ctl_emit(o, RECORD_CONFIG, false)->config = (struct ConfigRecord){
-        .resource_type = (int8_t)t->type, .resource_name = t->name, .name = c->name, .value = c->value};
+    ctl_emit(o, RECORD_CONFIG, false)->config = (struct ConfigRecord){.resource_type = (int8_t)t->type,
+                                                                      .resource_name = t->name,
+                                                                      .name = c->name,
+                                                                      .value = c->value,
+                                                                      .owner = o->user.name};
     return true;
 }
 
@@ -272,9 +275,10 @@ static struct api_error check_resource(const struct image *tip, struct ctl_out *
     if (e.err)
         return e;
     /* A group needn't exist to have settings, so they always count as new state. */
-    return reserve_memory(tip, o,
-                          (struct growth){.bytes = configs_growth(tip, t->type, t->name, t->v, t->n),
-                                          .is_new = t->type == CONFIG_GROUP});
+    return reserve_memory(
+        tip, o,
+        (struct growth){.bytes = configs_growth(tip, o->user.name, t->type, t->name, t->v, t->n),
+                        .is_new = t->type == CONFIG_GROUP});
 }
 
 /* ---- shared by AlterConfigs and IncrementalAlterConfigs ---- */

@@ -67,22 +67,11 @@ bool record_fits(struct ctl_out *o, const struct meta_record *r)
     return fits;
 }
 
-/* Estimates the memory on one node. Every node holds the image, and a broker also holds the logs of its replicas. The estimate assumes
- * three replicas for each partition, spread over at least three brokers. */
-size_t partitions_memory(const struct image *tip, size_t topics, size_t partitions)
-{
-    enum { TOPIC_BYTES = 1024, PARTITION_BYTES = 256, REPLICA_BYTES = 2816, REPLICAS = 3 };
-    size_t brokers = tip->brokers.count > REPLICAS ? tip->brokers.count : REPLICAS;
-
-    return topics * TOPIC_BYTES + partitions * (PARTITION_BYTES + REPLICA_BYTES * REPLICAS / brokers);
-}
-
 struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, struct growth growth)
 {
-    size_t used =
-        partitions_memory(tip, tip->topics.count, tip->n_partitions) + image_bytes(tip) + o->reserved;
-
-    if (!growth_fits(growth, used, o->rules->memory_max)) {
+    growth.user =
+        (struct growth_user){.rank = o->user.rank, .bytes = image_memory_of(tip, o->user.name) + o->reserved};
+    if (!growth_fits(growth, image_memory(tip) + o->reserved, o->rules->memory_max)) {
         o->no_memory = true;
         return (struct api_error){.err = E_POLICY_VIOLATION, .text = SLICE(NO_MEMORY_TEXT)};
     }

@@ -42,15 +42,14 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
 struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t partitions);
 int32_t mutations_delay_ms(const struct ctl_out *o); /* for the response's ThrottleTimeMs */
 
-/* Call this before records that add to the metadata. E_POLICY_VIOLATION: the metadata would exceed rules->memory_max
+/* Call this before records that add to the metadata. E_POLICY_VIOLATION: rules->memory_max leaves o->user no room
  * (base/growth.h). Call it only for requests of clients: broker registrations and leader changes must always succeed. */
 struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, struct growth growth);
-size_t partitions_memory(const struct image *tip, size_t topics, size_t partitions);
 /* Returns how many bytes these changes add to the settings of a resource. */
-size_t configs_growth(const struct image *tip, enum config_resource type, struct slice resource,
-                      const struct config_change *v, int n);
+size_t configs_growth(const struct image *tip, struct slice owner, enum config_resource type,
+                      struct slice resource, const struct config_change *v, int n);
 #define NO_MEMORY_TEXT                                                                                       \
-    "The metadata has reached its memory limit. Delete what isn't needed, or give the nodes more memory."
+    "This user can't add to the metadata, which is near its memory limit. Delete what isn't needed."
 
 /* Writes the records that ELR needs before it is enabled: one min.insync.replicas for all brokers. */
 void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o);
@@ -66,7 +65,7 @@ struct placer *placer_copy(const struct placer *p, struct arena *a); /* a copy t
 bool broker_is_active(const struct image *tip, int32_t id); /* registered, unfenced, not shutting down */
 /* Writes the record of a new partition. Its ISR has the healthiest replicas on active brokers. false: there are none. */
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,
-                    struct ids replicas, bool glued);
+                    struct ids replicas, struct slice owner, bool glued);
 /* Checks a manual assignment of replicas to a partition. `current` has its replicas so far, which may stay on cordoned brokers.
  * `factor` is the required number of replicas; -1: any. */
 struct api_error check_manual_assignment(const struct image *tip, struct ctl_out *o, struct ids replicas,

@@ -261,11 +261,11 @@ static struct ids initial_isr(const struct image *tip, struct ctl_out *o, const 
 
 /* Writes the record of a new partition. Returns false if none of its replicas is on an active broker. */
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,
-                    struct ids replicas, bool glued)
+                    struct ids replicas, struct slice owner, bool glued)
 {
     struct uuid *dirs = arena_alloc(o->work, (size_t)replicas.n * sizeof(*dirs));
     struct record_partition p = {
-        .topic = topic, .index = index, .replicas = replicas, .dirs = {dirs, replicas.n}};
+        .topic = topic, .index = index, .replicas = replicas, .dirs = {dirs, replicas.n}, .owner = owner};
 
     for (int i = 0; i < replicas.n; i++)
         dirs[i] = directory_for_new_replica(tip, replicas.v[i]);

@@ -44,6 +44,7 @@ struct api_error check_topic_name(struct ctl_out *o, struct slice name)
 /* The new partitions of one topic that must still be written: next … end - 1. */
 struct new_partitions {
     struct uuid topic;
+    struct slice owner;
     int next;
     int end;
     int factor;
@@ -73,7 +74,7 @@ static bool write_partitions(const struct image *tip, struct new_partitions *s, 
             placer_next(s->placer, v);
             replicas = (struct ids){v, s->factor};
         }
-        ASSERT(partition_emit(tip, o, s->topic, s->next, replicas, s->next == 0));
+        ASSERT(partition_emit(tip, o, s->topic, s->next, replicas, s->owner, s->next == 0));
         s->next++;
     }
     return true;
@@ -296,13 +297,12 @@ static int requested_partitions(const new_topic *t, const struct ctl_out *o)
                                      : 0;
 }
 
-/* Internal topics are created at their first use, so they may use the memory that is reserved for existing state. */
-static struct growth topic_growth(const struct image *tip, struct slice name, int partitions,
+static struct growth topic_growth(const struct image *tip, struct slice name, const struct new_partitions *s,
                                   const struct config_change *configs, int n)
 {
-    return (struct growth){.bytes = partitions_memory(tip, 1, (size_t)partitions) +
-                                    configs_growth(tip, CONFIG_TOPIC, name, configs, n),
-                           .is_new = !topic_is_internal(name)};
+    return (struct growth){.bytes = image_memory_for(tip, topics_amount(1, (size_t)s->end, s->owner)) +
+                                    configs_growth(tip, s->owner, CONFIG_TOPIC, name, configs, n),
+                           .is_new = true};
 }
 
 /* Writes the topic and its settings. `to` gets its partitions, the first of which must be written next. */
@@ -319,19 +319,23 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
         e = check_new_configs(tip, t, o, configs, n);
     if (!e.err)
         e = plan_new_partitions(tip, t, o, h, &s);
-    if (!e.err)
-        e = reserve_memory(tip, o, topic_growth(tip, t->name, s.end, configs, n));
+    if (!e.err && !topic_is_internal(t->name)) { /* the nodes need these, whoever uses them first */
+        s.owner = o->user.name;
+        e = reserve_memory(tip, o, topic_growth(tip, t->name, &s, configs, n));
+    }
     if (!e.err)
         e = spend_mutations(o, CREATE_STRICT_SINCE, requested_partitions(t, o));
     if (e.err)
         return e;
     s.topic = ctl_random_uuid(o);
-    ctl_emit(o, RECORD_TOPIC, false)->topic = (struct TopicRecord){.name = t->name, .topic_id = s.topic};
+    ctl_emit(o, RECORD_TOPIC, false)->topic =
+        (struct TopicRecord){.name = t->name, .topic_id = s.topic, .owner = s.owner};
     for (int i = 0; i < n; i++)
         ctl_emit(o, RECORD_CONFIG, true)->config = (struct ConfigRecord){.resource_type = CONFIG_TOPIC,
                                                                          .resource_name = t->name,
                                                                          .name = configs[i].name,
-                                                                         .value = configs[i].value};
+                                                                         .value = configs[i].value,
+                                                                         .owner = s.owner};
     fill_result(tip, o, configs, n, &s, result);
     *to = s;
     return API_OK;
@@ -351,11 +355,12 @@ static bool too_many_partitions(const struct CreateTopicsRequest *req, const str
 static size_t estimate_record_bytes(const new_topic *t, const struct ctl_out *o)
 {
     enum { RECORD = 64, REPLICA = 40 };
-    size_t sum = (size_t)requested_partitions(t, o) * RECORD;
+    const size_t record = RECORD + o->user.name.len;
+    size_t sum = (size_t)requested_partitions(t, o) * record;
     int factor = t->replication_factor > 0 ? t->replication_factor : o->rules->default_replication_factor;
 
     for (int i = 0; i < t->configs.n; i++)
-        sum += RECORD + t->name.len + t->configs.v[i].name.len + t->configs.v[i].value.len;
+        sum += record + t->name.len + t->configs.v[i].name.len + t->configs.v[i].value.len;
     for (int i = 0; i < t->assignments.n; i++)
         sum += (size_t)t->assignments.v[i].broker_ids.n * REPLICA;
     if (t->assignments.n <= 0)
@@ -535,6 +540,7 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
             "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
             g->count - count, g->assignments.n);
     s = (struct new_partitions){.topic = t->id,
+                                .owner = o->user.name,
                                 .first = count,
                                 .next = count,
                                 .end = g->count,
@@ -542,9 +548,10 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
                                 .manual = all->manual.v};
     e = g->assignments.n >= 0 ? all->manual.e : placer_new(tip, o, s.factor, &s.placer);
     if (!e.err)
-        e = reserve_memory(
-            tip, o,
-            (struct growth){.bytes = partitions_memory(tip, 0, (size_t)(g->count - count)), .is_new = true});
+        e = reserve_memory(tip, o,
+                           (struct growth){.bytes = image_memory_for(
+                                               tip, topics_amount(0, (size_t)(g->count - count), s.owner)),
+                                           .is_new = true});
     if (!e.err)
         e = spend_mutations(o, GROW_STRICT_SINCE, g->count - count);
     if (e.err)

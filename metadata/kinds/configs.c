@@ -24,7 +24,7 @@ static struct slice config_key_write(uint8_t *to, size_t capacity, enum config_r
 static struct image_config *config_make(struct free_list *fl, const struct ConfigRecord *r)
 {
     size_t key = CONFIG_KEY_HEAD + r->resource_name.len + r->name.len;
-    struct image_config *c = heap_alloc(fl->heap, sizeof(*c) + key + r->value.len);
+    struct image_config *c = heap_alloc(fl->heap, sizeof(*c) + key + r->value.len + r->owner.len);
     uint8_t *at = (uint8_t *)(c + 1);
 
     c->ref.refs = 1;
@@ -36,6 +36,7 @@ static struct image_config *config_make(struct free_list *fl, const struct Confi
     c->value = slice_of(at + key, r->value.len);
     if (r->value.len)
         memcpy(at + key, r->value.p, r->value.len);
+    c->owner = pack_slice(&(struct packer){.to = at, .len = key + r->value.len}, r->owner);
     return c;
 }
 
@@ -44,25 +45,24 @@ static struct slice config_key(const struct pval *v)
     return ((const struct image_config *)v)->key;
 }
 
-static size_t config_size(const struct pval *v)
+struct metadata_amount config_amount(const struct image_config *c)
 {
-    const struct image_config *c = (const struct image_config *)v;
-
-    return sizeof(*c) + c->key.len + c->value.len;
+    return (struct metadata_amount){.bytes = sizeof(*c) + c->key.len + c->value.len + c->owner.len};
 }
 
 static struct meta_record config_record(const struct pval *v)
 {
     const struct image_config *c = (const struct image_config *)v;
 
-    return (struct meta_record){
-        .type = RECORD_CONFIG,
-        .config = {
-            .resource_type = c->type, .resource_name = c->resource, .name = c->name, .value = c->value}};
+    return (struct meta_record){.type = RECORD_CONFIG,
+                                .config = {.resource_type = c->type,
+                                           .resource_name = c->resource,
+                                           .name = c->name,
+                                           .value = c->value,
+                                           .owner = c->owner}};
 }
 
-const struct image_kind config_kind = {.map = {.key = config_key, .size = config_size},
-                                       .record = config_record};
+const struct image_kind config_kind = {.map = {.key = config_key}, .record = config_record};
 
 /* ---- reading ---- */
 
@@ -93,12 +93,11 @@ struct slice image_config(const struct image *i, enum config_resource type, stru
 
 struct image_configs image_configs_of(const struct image *i, enum config_resource type, struct slice resource)
 {
-    uint8_t head[CONFIG_KEY_HEAD] = {(uint8_t)type, (uint8_t)(resource.len >> 8), (uint8_t)resource.len};
-    uint8_t buffer[1024];
+    uint8_t buffer[CONFIG_KEY_HEAD + INT16_MAX];
     struct slice key = config_key_write(buffer, sizeof(buffer), type, resource, SLICE_NULL);
 
-    if (!key.p) /* too long for the buffer: begin at the first name of that length */
-        key = slice_of(head, sizeof(head));
+    if (!key.p) /* no record holds so long a name */
+        return (struct image_configs){0};
     return (struct image_configs){
         .it = pmap_from(&i->configs, key), .type = (int8_t)type, .resource = resource};
 }
@@ -111,6 +110,11 @@ struct image_configs image_configs_all(const struct image *i)
 struct image_configs image_configs_from(const struct image *i, enum config_resource type)
 {
     return (struct image_configs){.it = image_configs_of(i, type, SLICE("")).it};
+}
+
+struct image_configs image_configs_from_key(const struct image *i, struct slice key)
+{
+    return (struct image_configs){.it = pmap_from(&i->configs, key)};
 }
 
 const struct image_config *image_configs_next(struct image_configs *w)
@@ -141,15 +145,23 @@ const char *refuse_config(const struct image *i, const struct meta_record *r, st
     return len > UINT16_MAX ? arena_printf(a, "a resource's name has %zu bytes", len) : NULL;
 }
 
+void image_remove_config(struct image *i, struct free_list *fl, const struct image_config *c)
+{
+    owner_subtract(i, fl, c->owner, config_amount(c));
+    ASSERT(pmap_remove(&i->configs, fl, c->key));
+}
+
 void replay_config(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
-    const struct ConfigRecord *c = &r->config;
-    struct image_config *made = config_make(fl, c);
+    struct image_config *made = config_make(fl, &r->config);
+    const struct image_config *old = (const struct image_config *)pmap_get(&i->configs, made->key);
 
-    if (c->value.p) {
+    if (old)
+        image_remove_config(i, fl, old);
+    if (r->config.value.p) {
+        owner_add(i, fl, made->owner, config_amount(made));
         pmap_put(&i->configs, fl, &made->ref);
-        return;
+    } else {
+        pval_unref(&config_kind.map, fl, &made->ref);
     }
-    (void)pmap_remove(&i->configs, fl, made->key);
-    pval_unref(&config_kind.map, fl, &made->ref);
 }

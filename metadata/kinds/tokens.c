@@ -42,6 +42,11 @@ static size_t token_size(const struct pval *v)
     return image_token_bytes(&((const struct image_token *)v)->token);
 }
 
+static struct metadata_amount token_amount(const struct image_token *t)
+{
+    return (struct metadata_amount){.bytes = token_size(&t->ref)};
+}
+
 static struct meta_record token_record(const struct pval *v)
 {
     return (struct meta_record){.type = RECORD_TOKEN, .token = ((const struct image_token *)v)->token};
@@ -61,12 +66,23 @@ const char *refuse_token(const struct image *i, const struct meta_record *r, str
     return r->token.token_id.len > 0 ? NULL : "a delegation token has no id";
 }
 
+static void remove_token(struct image *i, struct free_list *fl, struct slice id)
+{
+    const struct image_token *t = image_token(i, id);
+
+    if (t)
+        owner_subtract(i, fl, principal_split(t->token.requester).name, token_amount(t));
+    (void)pmap_remove(&i->tokens, fl, id);
+}
+
 void replay_token(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
     struct image_token *t = heap_alloc(fl->heap, image_token_bytes(&r->token));
 
     t->ref.refs = 1;
     t->token = token_pack(&(struct packer){.to = (uint8_t *)t, .len = sizeof(*t)}, &r->token);
+    remove_token(i, fl, t->token.token_id);
+    owner_add(i, fl, principal_split(t->token.requester).name, token_amount(t));
     pmap_put(&i->tokens, fl, &t->ref);
 }
 
@@ -77,5 +93,5 @@ const char *refuse_remove_token(const struct image *i, const struct meta_record 
 
 void replay_remove_token(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
-    (void)pmap_remove(&i->tokens, fl, r->remove_token.token_id);
+    remove_token(i, fl, r->remove_token.token_id);
 }

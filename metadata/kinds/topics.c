@@ -29,8 +29,8 @@ static struct image_partition *partition_make(struct free_list *fl, const struct
     struct image_partition *p;
     int32_t *at;
 
-    ASSERT(r->dirs.n == r->replicas.n);
-    p = heap_alloc(fl->heap, sizeof(*p) + n * sizeof(int32_t) + dirs);
+    ASSERT(r->dirs.n == r->replicas.n && r->owner.len <= UINT16_MAX);
+    p = heap_alloc(fl->heap, sizeof(*p) + n * sizeof(int32_t) + dirs + r->owner.len);
     p->ref.refs = 1;
     put_be32(p->key, (uint32_t)r->index);
     p->leader = ids_has(r->replicas, r->leader) ? r->leader : LEADER_NONE;
@@ -47,6 +47,9 @@ static struct image_partition *partition_make(struct free_list *fl, const struct
     p->n_last_elr = put_ids(&at, r->last_elr);
     if (dirs)
         memcpy(at, r->dirs.v, dirs);
+    p->owner_len = (uint16_t)r->owner.len;
+    if (r->owner.len)
+        memcpy((uint8_t *)at + dirs, r->owner.p, r->owner.len);
     return p;
 }
 
@@ -81,12 +84,13 @@ const struct image_kind early_partition_kind = {
 
 static struct image_topic *topic_make(struct free_list *fl, const struct TopicRecord *r)
 {
-    struct image_topic *t = heap_alloc(fl->heap, sizeof(*t) + r->name.len);
+    struct image_topic *t = heap_alloc(fl->heap, sizeof(*t) + r->name.len + r->owner.len);
     struct packer p = {.to = (uint8_t *)t, .len = sizeof(*t)};
 
     t->ref.refs = 1;
     t->id = r->topic_id;
     t->name = pack_slice(&p, r->name);
+    t->owner = pack_slice(&p, r->owner);
     t->partitions.kind = &partition_values;
     return t;
 }
@@ -105,7 +109,8 @@ static void topic_drop(struct free_list *fl, struct pval *v)
 static struct pval *topic_copy(struct free_list *fl, const struct pval *v)
 {
     const struct image_topic *old = (const struct image_topic *)v;
-    struct image_topic *t = topic_make(fl, &(struct TopicRecord){.name = old->name, .topic_id = old->id});
+    struct image_topic *t =
+        topic_make(fl, &(struct TopicRecord){.name = old->name, .topic_id = old->id, .owner = old->owner});
 
     t->partitions = pmap_ref(&old->partitions);
     return &t->ref;
@@ -115,7 +120,8 @@ static struct meta_record topic_record(const struct pval *v)
 {
     const struct image_topic *t = (const struct image_topic *)v;
 
-    return (struct meta_record){.type = RECORD_TOPIC, .topic = {.name = t->name, .topic_id = t->id}};
+    return (struct meta_record){.type = RECORD_TOPIC,
+                                .topic = {.name = t->name, .topic_id = t->id, .owner = t->owner}};
 }
 
 const struct image_kind topic_kind = {.map = {.key = topic_key, .drop = topic_drop, .copy = topic_copy},
@@ -228,6 +234,16 @@ struct uuids partition_dirs(const struct image_partition *p)
     return (struct uuids){.v = (const struct uuid *)(const void *)(p->ids + n), .n = p->n_replicas};
 }
 
+struct slice partition_owner(const struct image_partition *p)
+{
+    return p->owner_len ? slice_of(partition_dirs(p).v + p->n_replicas, p->owner_len) : SLICE_NULL;
+}
+
+struct metadata_amount topics_amount(size_t topics, size_t partitions, struct slice owner)
+{
+    return (struct metadata_amount){topics, partitions, .bytes = (topics + partitions) * owner.len};
+}
+
 struct uuid partition_dir_of(const struct image_partition *p, int32_t broker)
 {
     struct uuids dirs = partition_dirs(p);
@@ -277,6 +293,7 @@ void partition_record(const struct image_topic *t, const struct image_partition 
     r->elr = next_ids(&at, p->n_elr);
     r->last_elr = next_ids(&at, p->n_last_elr);
     r->dirs = partition_dirs(p);
+    r->owner = partition_owner(p);
 }
 
 struct ids ids_except(struct arena *a, struct ids from, struct ids gone)
@@ -369,6 +386,7 @@ void replay_topic(struct image *i, struct free_list *fl, const struct meta_recor
 
     ASSERT(t->name.len < NAME_KEY_MAX / 2 && !image_topic_by_id(i, t->topic_id) &&
            !pmap_get(&i->names, t->name));
+    owner_add(i, fl, t->owner, topics_amount(1, 0, t->owner));
     pmap_put(&i->topics, fl, &topic_make(fl, t)->ref);
     pmap_put(&i->names, fl, &name_make(fl, t->name, t->name, t->topic_id)->ref);
     if (image_collision_prefix(t->name, buffer, &prefix)) {
@@ -397,14 +415,20 @@ static void remove_configs(struct image *i, struct free_list *fl, enum config_re
 
         if (!c)
             return;
-        ASSERT(pmap_remove(&i->configs, fl, c->key));
+        image_remove_config(i, fl, c);
     }
+}
+
+static void uncount_partition(struct image *i, struct free_list *fl, const struct image_partition *p)
+{
+    owner_subtract(i, fl, partition_owner(p), topics_amount(0, 1, partition_owner(p)));
 }
 
 void replay_remove_topic(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
     const struct image_topic *t = image_topic_by_id(i, r->remove_topic.topic_id);
     uint8_t buffer[NAME_KEY_MAX];
+    const struct image_partition *p;
     struct slice prefix;
 
     ASSERT(t != NULL);
@@ -414,6 +438,9 @@ void replay_remove_topic(struct image *i, struct free_list *fl, const struct met
         prefix.len += t->name.len;
         ASSERT(pmap_remove(&i->collisions, fl, prefix));
     }
+    for (struct image_partitions w = image_partitions_from(t, 0); (p = image_partitions_next(&w));)
+        uncount_partition(i, fl, p);
+    owner_subtract(i, fl, t->owner, topics_amount(1, 0, t->owner));
     i->n_partitions -= t->partitions.count;
     ASSERT(pmap_remove(&i->names, fl, t->name));
     ASSERT(pmap_remove(&i->topics, fl, slice_of(r->remove_topic.topic_id.b, sizeof(struct uuid))));
@@ -455,6 +482,9 @@ static void put_partition(struct image *i, struct free_list *fl, const struct re
     pmap_put(&t->partitions, fl, &partition_make(fl, r)->ref);
     while ((next = (const struct early_partition *)pmap_get(
                 &i->early_partitions, partition_key_write(key, t->id, (int32_t)t->partitions.count)))) {
+        struct slice owner = partition_owner(next->partition);
+
+        owner_add(i, fl, owner, topics_amount(0, 1, owner));
         next->partition->ref.refs++;
         pmap_put(&t->partitions, fl, &next->partition->ref);
         ASSERT(pmap_remove(&i->early_partitions, fl, slice_of(key, sizeof(key))));
@@ -478,9 +508,13 @@ const char *refuse_partition(const struct image *i, const struct meta_record *r,
 void replay_partition(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
     const struct record_partition *p = &r->partition;
+    const struct image_topic *t = image_topic_by_id(i, p->topic);
     struct early_partition *early;
 
-    if ((uint32_t)p->index <= image_topic_by_id(i, p->topic)->partitions.count) {
+    if ((uint32_t)p->index < t->partitions.count)
+        uncount_partition(i, fl, image_partition(t, p->index));
+    if ((uint32_t)p->index <= t->partitions.count) {
+        owner_add(i, fl, p->owner, topics_amount(0, 1, p->owner));
         put_partition(i, fl, p);
         return;
     }

@@ -53,11 +53,13 @@ static void record_make(int i, struct meta_record *r)
         break;
     case 2:
         r->type = RECORD_CONFIG;
-        r->config = (struct ConfigRecord){CONFIG_GROUP, SLICE("g"), SLICE("name"), SLICE("value")};
+        r->config = (struct ConfigRecord){CONFIG_GROUP, SLICE("g"), SLICE("name"), SLICE("value"),
+                                          .owner = SLICE_NULL};
         break;
     default:
         r->type = RECORD_CONFIG;
-        r->config = (struct ConfigRecord){CONFIG_GROUP, SLICE("g"), SLICE("name"), SLICE_NULL};
+        r->config =
+            (struct ConfigRecord){CONFIG_GROUP, SLICE("g"), SLICE("name"), SLICE_NULL, .owner = SLICE_NULL};
     }
 }
 

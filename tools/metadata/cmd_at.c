@@ -25,6 +25,7 @@ static void print_topic_json(struct tool *t, struct json *j, const struct image 
     json_open(j, NULL, '{');
     json_text(j, "name", topic->name);
     json_str(j, "id", id);
+    meta_json_owner(j, topic->owner);
     json_open(j, "partitions", '[');
     for (; (p = image_partitions_next(&w)); meta_flush_if_full(t))
         meta_json_partition(j, NULL, i, p);
@@ -101,6 +102,16 @@ static void print_features_and_nodes(struct tool *t, const struct image *i)
                      meta_endpoints_text(r->reg.endpoints, r->reg.n_endpoints, &t->arena));
 }
 
+/* Ends a line. It names the owner, unless that is `implied`. */
+static void print_owner(struct tool *t, struct slice owner, struct slice implied)
+{
+    struct slice name = owner.len ? owner : SLICE("unknown");
+
+    if (!slice_eq(owner, implied))
+        bytes_printf(&t->out, "  owner %.*s", TEXT(name));
+    bytes_printf(&t->out, "\n");
+}
+
 static void print_topic_text(struct tool *t, const struct image *i, const struct image_topic *topic)
 {
     struct image_partitions w = image_partitions_from(topic, 0);
@@ -110,14 +121,16 @@ static void print_topic_text(struct tool *t, const struct image *i, const struct
     char id[UUID_TEXT_LEN + 1];
 
     uuid_text(topic->id, id);
-    bytes_printf(&t->out, "topic %.*s: id %s, %u partitions\n", TEXT(topic->name), id,
-                 topic->partitions.count);
-    while ((c = image_configs_next(&configs)))
-        bytes_printf(&t->out, "  %.*s=%.*s\n", TEXT(c->name), TEXT(meta_config_value(c)));
+    bytes_printf(&t->out, "topic %.*s: id %s, %u partitions", TEXT(topic->name), id, topic->partitions.count);
+    print_owner(t, topic->owner, SLICE_NULL);
+    while ((c = image_configs_next(&configs))) {
+        bytes_printf(&t->out, "  %.*s=%.*s", TEXT(c->name), TEXT(meta_config_value(c)));
+        print_owner(t, c->owner, topic->owner);
+    }
     for (; (p = image_partitions_next(&w)); meta_flush_if_full(t)) {
         bytes_printf(&t->out, "  %d: ", partition_index(p));
         meta_text_partition(i, p, &t->out);
-        bytes_printf(&t->out, "\n");
+        print_owner(t, partition_owner(p), topic->owner);
     }
 }
 
@@ -148,10 +161,12 @@ static void print_image_text(struct tool *t, const struct image *i, const char *
         if (!topic || slice_eq(each->name, SLICE(topic)))
             print_topic_text(t, i, each);
     for (; !topic && (c = image_configs_next(&configs)); meta_flush_if_full(t))
-        if (c->type != CONFIG_TOPIC)
-            bytes_printf(&t->out, "config of %s: %.*s=%.*s\n",
+        if (c->type != CONFIG_TOPIC) {
+            bytes_printf(&t->out, "config of %s: %.*s=%.*s",
                          meta_resource_text(c->type, c->resource, &t->arena), TEXT(c->name),
                          TEXT(meta_config_value(c)));
+            print_owner(t, c->owner, SLICE_NULL);
+        }
     if (!topic)
         print_acls_and_quotas(t, i);
 }

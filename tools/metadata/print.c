@@ -99,6 +99,12 @@ void meta_json_broker(struct json *j, const char *name, const struct image_broke
     json_close(j, '}');
 }
 
+void meta_json_owner(struct json *j, struct slice owner)
+{
+    if (owner.len)
+        json_text(j, "owner", owner);
+}
+
 void meta_json_partition(struct json *j, const char *name, const struct image *i,
                          const struct image_partition *p)
 {
@@ -131,6 +137,7 @@ void meta_json_partition(struct json *j, const char *name, const struct image *i
     json_ids(j, "removingReplicas", r->removing);
     json_ids(j, "eligibleLeaderReplicas", r->elr);
     json_ids(j, "lastKnownElr", r->last_elr);
+    meta_json_owner(j, r->owner);
     json_close(j, '}');
 }
 
@@ -141,6 +148,7 @@ void meta_json_config(struct json *j, const char *name, const struct image_confi
     json_text(j, "resource", c->resource);
     json_text(j, "name", c->name);
     json_text(j, "value", meta_config_value(c));
+    meta_json_owner(j, c->owner);
     json_close(j, '}');
 }
 

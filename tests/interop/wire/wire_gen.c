@@ -57,8 +57,14 @@ static void without_ours(const struct proto_type *t, void *msg)
                 r->responses.v[i].partitions.v[k].digests = SLICE_NULL;
             }
     }
-    if (t == &PartitionRecord_type)
+    if (t == &TopicRecord_type)
+        ((struct TopicRecord *)msg)->owner = SLICE_NULL;
+    if (t == &ConfigRecord_type)
+        ((struct ConfigRecord *)msg)->owner = SLICE_NULL;
+    if (t == &PartitionRecord_type) {
         ((struct PartitionRecord *)msg)->unclean_epoch = 0;
+        ((struct PartitionRecord *)msg)->owner = SLICE_NULL;
+    }
     if (t == &PartitionChangeRecord_type)
         ((struct PartitionChangeRecord *)msg)->unclean_epoch = 0;
     if (t == &KRaftVersionRecord_type) {

@@ -79,6 +79,7 @@ static void random_partition(struct test_random *r, const struct image_topic *t,
                                   .leader_epoch = (int32_t)test_random_below(r, 1000),
                                   .partition_epoch = 3,
                                   .unclean_epoch = isr.n,
+                                  .owner = isr.n ? slice_of("ann", (size_t)isr.n) : SLICE_NULL,
                                   .recovering = isr.n <= 1 && test_random_below(r, 2),
                                   .replicas = replicas,
                                   .isr = isr,
@@ -265,7 +266,8 @@ void random_record(struct test_random *r, const struct image *draft, struct aren
         if (image_topic_by_name(draft, name))
             return;
         out->type = RECORD_TOPIC;
-        out->topic = (struct TopicRecord){.name = name, .topic_id = random_uuid(r)};
+        out->topic =
+            (struct TopicRecord){.name = name, .topic_id = random_uuid(r), .owner = slice_of(name.p, 2)};
     } else if (dice < 4 && t) {
         out->type = RECORD_REMOVE_TOPIC;
         out->remove_topic.topic_id = t->id;
@@ -275,11 +277,11 @@ void random_record(struct test_random *r, const struct image *draft, struct aren
         random_change(r, t, a, out);
     } else if (dice < 17) {
         out->type = RECORD_CONFIG;
-        out->config =
-            (struct ConfigRecord){.resource_type = t && dice < 15 ? CONFIG_TOPIC : CONFIG_GROUP,
-                                  .resource_name = t && dice < 15 ? t->name : random_name(r, a),
-                                  .name = random_name(r, a),
-                                  .value = test_random_below(r, 3) ? random_name(r, a) : SLICE_NULL};
+        out->config = (struct ConfigRecord){.resource_type = t && dice < 15 ? CONFIG_TOPIC : CONFIG_GROUP,
+                                            .resource_name = t && dice < 15 ? t->name : random_name(r, a),
+                                            .name = random_name(r, a),
+                                            .value = test_random_below(r, 3) ? random_name(r, a) : SLICE_NULL,
+                                            .owner = slice_of("bob", 1 + (size_t)dice % 2)};
     } else if (dice < 18) {
         random_broker(r, a, out);
     } else if (test_random_below(r, 6) > 0) {
@@ -421,6 +423,7 @@ void ctl_world_submit(struct ctl_world *w, struct ctl_call *call, ctl_decide_fn 
                                     .in = in,
                                     .out = out,
                                     .version = version,
+                                    .user = w->user,
                                     .arena = &w->arena,
                                     .done = call_done}};
     ctl_submit(w->c, &call->r);

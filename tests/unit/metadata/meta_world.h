@@ -12,6 +12,7 @@ struct ctl_world {
     struct heap *heap;
     struct controller *c;
     struct ctl_rules rules;
+    struct ctl_user user; /* of the next requests */
     struct arena arena;
     struct ctl_batch *proposed[CTL_FLIGHT_MAX];
     int n_proposed;

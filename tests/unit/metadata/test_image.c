@@ -93,6 +93,7 @@ TEST_EACH(image, records_replayed_give_the_image, SEEDS)
 {
     struct history h;
     struct image *last, *again;
+    const struct image_owner *owner;
     struct image_records w;
     struct meta_record r;
 
@@ -104,6 +105,9 @@ TEST_EACH(image, records_replayed_give_the_image, SEEDS)
         image_replay(again, &h.g, &r);
     CHECK(image_equal(last, again, h.heap));
     CHECK(again->n_partitions == last->n_partitions);
+    CHECK(again->owners.count == last->owners.count && last->owners.count > 3);
+    for (struct image_owners all = image_owners_all(last); (owner = image_owners_next(&all));)
+        CHECK_EQ(image_memory_of(again, owner->user), image_memory_of(last, owner->user));
     image_unref(again, &h.g);
     history_end(&h);
 }
@@ -117,9 +121,10 @@ static void report_topic(void *arg, const struct image_topic *before, const stru
  * delete the old topic's directories. */
 TEST(image, a_reused_id_is_a_deletion_and_a_creation)
 {
-    const struct meta_record v[] = {{.type = RECORD_TOPIC, .topic = {SLICE("a"), {{1}}}},
-                                    {.type = RECORD_REMOVE_TOPIC, .remove_topic = {{{1}}}},
-                                    {.type = RECORD_TOPIC, .topic = {SLICE("b"), {{1}}}}};
+    const struct meta_record v[] = {
+        {.type = RECORD_TOPIC, .topic = {SLICE("a"), {{1}}, .owner = SLICE_NULL}},
+        {.type = RECORD_REMOVE_TOPIC, .remove_topic = {{{1}}}},
+        {.type = RECORD_TOPIC, .topic = {SLICE("b"), {{1}}, .owner = SLICE_NULL}}};
     struct history h;
     struct bytes reported;
 
@@ -420,7 +425,9 @@ TEST(image, invalid_snapshot_is_refused)
     struct bytes batch;
 
     history_start(&h, 1);
-    batch_of(&h, (struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("../x"), {{1}}}}, &batch);
+    batch_of(&h,
+             (struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("../x"), {{1}}, .owner = SLICE_NULL}},
+             &batch);
     CHECK_EQ(read_with_batch(&h, bytes_slice(&batch), why), E_MALFORMED);
     CHECK_STR(why, "the TOPIC record at offset 1 is invalid: a topic can't be named ../x");
     bytes_drop(&batch);
@@ -441,7 +448,9 @@ TEST(image, snapshot_with_a_gap_between_partitions_is_refused)
     struct bytes batches, next;
 
     history_start(&h, 1);
-    batch_of(&h, (struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("t"), {{1}}}}, &batches);
+    batch_of(&h,
+             (struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("t"), {{1}}, .owner = SLICE_NULL}},
+             &batches);
     batch_of(&h, second, &next);
     bytes_add(&batches, next.p, next.len);
     CHECK_EQ(read_with_batch(&h, bytes_slice(&batches), why), E_MALFORMED);

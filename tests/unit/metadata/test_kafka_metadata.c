@@ -277,7 +277,7 @@ static void decide_settings(const struct image *tip, const void *in, void *out, 
     o->together = "test";
     for (int i = 0; i < *(const int *)in; i++)
         ctl_emit(o, RECORD_CONFIG, false)->config =
-            (struct ConfigRecord){CONFIG_GROUP, SLICE("g"), SLICE("x"), value};
+            (struct ConfigRecord){CONFIG_GROUP, SLICE("g"), SLICE("x"), value, .owner = SLICE_NULL};
 }
 
 /* A transaction doesn't begin in the middle of a batch. */

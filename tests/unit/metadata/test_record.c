@@ -25,6 +25,22 @@ static const struct golden GOLDEN[] = {
      "0000020266000100020000"},
     {{.type = RECORD_TOPIC, .topic = {.name = {(uint8_t *)"abc", 3}, .topic_id = {{9}}}},
      "010200046162630900000000000000000000000000000000"},
+    {{.type = RECORD_TOPIC,
+      .topic = {.name = {(uint8_t *)"abc", 3}, .topic_id = {{9}}, .owner = {(uint8_t *)"u", 1}}},
+     "010200046162630900000000000000000000000000000001"
+     "80e001020275"},
+    {{.type = RECORD_CONFIG,
+      .config = {.resource_type = 2,
+                 .resource_name = {(uint8_t *)"t", 1},
+                 .name = {(uint8_t *)"n", 1},
+                 .value = {(uint8_t *)"v", 1},
+                 .owner = {(uint8_t *)"u", 1}}},
+     "010400020274026e02760180e001020275"},
+    {{.type = RECORD_PARTITION,
+      .partition = {.topic = {{9}}, .replicas = {THREE, 1}, .leader = 1, .owner = {(uint8_t *)"u", 1}}},
+     "0103000000000009000000000000000000000000000000"
+     "0200000001010101000000010000000000000000"
+     "0181e001020275"},
     {{.type = RECORD_REMOVE_TOPIC, .remove_topic = {.topic_id = {{9}}}},
      "0109000900000000000000000000000000000000"},
     {{.type = RECORD_SCRAM,

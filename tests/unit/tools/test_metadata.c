@@ -71,8 +71,10 @@ static void pair_start(struct pair *p)
         {.type = RECORD_PARTITION,
          .partition =
              {.topic = {{1}}, .leader = 1, .replicas = {ONE_TWO, 2}, .isr = {ONE_TWO, 2}, .dirs = {DIRS, 2}}},
-        {.type = RECORD_CONFIG, .config = {CONFIG_TOPIC, SLICE("a"), SLICE("retention.ms"), SLICE("9")}},
-        {.type = RECORD_CONFIG, .config = {CONFIG_GROUP, SLICE("g/1"), SLICE("x"), SLICE("y")}},
+        {.type = RECORD_CONFIG,
+         .config = {CONFIG_TOPIC, SLICE("a"), SLICE("retention.ms"), SLICE("9"), .owner = SLICE_NULL}},
+        {.type = RECORD_CONFIG,
+         .config = {CONFIG_GROUP, SLICE("g/1"), SLICE("x"), SLICE("y"), .owner = SLICE_NULL}},
     };
 
     *p = (struct pair){.heap = heap_new(false)};
@@ -117,8 +119,10 @@ TEST(metadata, diff_describes_each_change)
         {.type = RECORD_BROKER_CHANGE,
          .broker_change = {.id = 1, .epoch = 5, .fenced = 1, .dirs = UUIDS_SAME, .cordoned = UUIDS_SAME}},
         change,
-        {.type = RECORD_CONFIG, .config = {CONFIG_TOPIC, SLICE("a"), SLICE("retention.ms"), SLICE_NULL}},
-        {.type = RECORD_CONFIG, .config = {CONFIG_BROKER, SLICE(""), SLICE("x"), SLICE("1")}},
+        {.type = RECORD_CONFIG,
+         .config = {CONFIG_TOPIC, SLICE("a"), SLICE("retention.ms"), SLICE_NULL, .owner = SLICE_NULL}},
+        {.type = RECORD_CONFIG,
+         .config = {CONFIG_BROKER, SLICE(""), SLICE("x"), SLICE("1"), .owner = SLICE_NULL}},
         {.type = RECORD_TOPIC, .topic = {.name = SLICE("b"), .topic_id = {{2}}}},
         {.type = RECORD_FEATURE, .feature = {.name = SLICE("weir.version"), .feature_level = 2}},
     };
@@ -168,8 +172,9 @@ TEST(metadata, blame_matches_records_by_name)
     struct meta_record change = {.type = RECORD_PARTITION_CHANGE,
                                  .partition_change = {.topic = {{1}}, .index = 0}};
     struct meta_record fence = {.type = RECORD_BROKER_CHANGE, .broker_change = {.id = 1}};
-    struct meta_record config = {.type = RECORD_CONFIG,
-                                 .config = {CONFIG_TOPIC, SLICE("a"), SLICE("retention.ms"), SLICE("1")}};
+    struct meta_record config = {
+        .type = RECORD_CONFIG,
+        .config = {CONFIG_TOPIC, SLICE("a"), SLICE("retention.ms"), SLICE("1"), .owner = SLICE_NULL}};
     struct meta_record removal = {.type = RECORD_REMOVE_TOPIC, .remove_topic = {{{1}}}};
     struct pair p;
 

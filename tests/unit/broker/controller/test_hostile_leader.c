@@ -97,9 +97,9 @@ TEST(hostile_leader, an_invalid_record_stops_a_follower)
     follower = (leader + 1) % N;
     offset = three_nodes_offset(&w, leader) + 1;
     for (int i = 0; i < 3; i++)
-        later[i] = (struct meta_record){
-            .type = RECORD_CONFIG,
-            .config = {CONFIG_GROUP, SLICE("g"), SLICE("x"), slice_of(value, sizeof(value))}};
+        later[i] = (struct meta_record){.type = RECORD_CONFIG,
+                                        .config = {CONFIG_GROUP, SLICE("g"), SLICE("x"),
+                                                   slice_of(value, sizeof(value)), .owner = SLICE_NULL}};
     forge(&w, leader, offset, &bad, 1);
     forge(&w, leader, offset + 1, later, 3);
     snprintf(text, sizeof(text), "the PARTITION record at offset %lld is invalid: t-0 breaks rule 1",
@@ -162,7 +162,8 @@ static int forge_and_crash(struct three_nodes *w, const struct meta_record *v, i
 /* If __consumer_offsets has no partitions, FindCoordinator and CreatePartitions return errors instead of crashing the node. */
 TEST(hostile_leader, a_topic_without_partitions_is_served)
 {
-    const struct meta_record empty = {.type = RECORD_TOPIC, .topic = {SLICE("__consumer_offsets"), {{7}}}};
+    const struct meta_record empty = {.type = RECORD_TOPIC,
+                                      .topic = {SLICE("__consumer_offsets"), {{7}}, .owner = SLICE_NULL}};
     struct CreatePartitionsRequest_CreatePartitionsTopic grow = {empty.topic.name, 2, .assignments.n = -1};
     struct slice group = SLICE("g");
     struct FindCoordinatorRequest *find;
@@ -195,7 +196,8 @@ TEST(hostile_leader, a_topic_that_shrinks_loses_its_replicas)
     struct meta_record v[] = {
         {.type = RECORD_REMOVE_TOPIC},
         {.type = RECORD_TOPIC, .topic.name = SLICE("t")},
-        {.type = RECORD_CONFIG, .config = {CONFIG_BROKER, SLICE(""), SLICE("log.retention.ms"), SLICE("9")}}};
+        {.type = RECORD_CONFIG,
+         .config = {CONFIG_BROKER, SLICE(""), SLICE("log.retention.ms"), SLICE("9"), .owner = SLICE_NULL}}};
     struct three_nodes w;
     int i;
 
@@ -215,7 +217,7 @@ TEST(hostile_leader, maximum_epochs_dont_break_the_next_controller)
 {
     static const int32_t brokers[] = {1, 2, 3};
     static const struct uuid dirs[3];
-    struct meta_record v[] = {{.type = RECORD_TOPIC, .topic = {SLICE("t"), {{7}}}},
+    struct meta_record v[] = {{.type = RECORD_TOPIC, .topic = {SLICE("t"), {{7}}, .owner = SLICE_NULL}},
                               {.type = RECORD_PARTITION,
                                .partition = {.topic = {{7}},
                                              .leader = 1,
@@ -250,9 +252,10 @@ static bool has_snapshot(void *arg)
 /* A node writes a snapshot after an aborted transaction, because Kafka would apply it when it starts on that log. */
 TEST(way_back, a_snapshot_hides_an_aborted_transaction)
 {
-    const struct meta_record v[] = {{.type = RECORD_BEGIN_TRANSACTION},
-                                    {.type = RECORD_TOPIC, .topic = {SLICE("aborted"), {{1}}}},
-                                    {.type = RECORD_ABORT_TRANSACTION}};
+    const struct meta_record v[] = {
+        {.type = RECORD_BEGIN_TRANSACTION},
+        {.type = RECORD_TOPIC, .topic = {SLICE("aborted"), {{1}}, .owner = SLICE_NULL}},
+        {.type = RECORD_ABORT_TRANSACTION}};
     struct three_nodes w;
     struct weir_node *follower;
     int64_t offset;

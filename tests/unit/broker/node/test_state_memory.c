@@ -407,3 +407,62 @@ TEST_EACH(state_memory, metadata_is_limited, changes)
     CHECK_EQ(row->add(&w, n), 0);
     ctl_world_stop(&w);
 }
+
+static int16_t add_topic_named(struct ctl_world *w, const char *name, int partitions)
+{
+    struct CreateTopicsRequest in = create_one(w, name, partitions, 1);
+
+    return created(w, &in)->error_code;
+}
+
+static int16_t add_numbered_topic(struct ctl_world *w, int i)
+{
+    return add_topic_named(w, long_name(&w->arena, i, 10), 1);
+}
+
+static const struct {
+    int16_t (*add)(struct ctl_world *w, int i);
+} tenant_changes[] = {{add_numbered_topic}, {add_partitions}, {add_setting}};
+
+/* A user who adds metadata until it is refused leaves room for another one, even if it has enlarged the other's topic. */
+TEST_EACH(state_memory, the_largest_user_of_the_metadata_leaves_room, tenant_changes)
+{
+    const struct ctl_user bob = {SLICE("bob"), USER_ORDINARY}, eve = {SLICE("eve"), USER_ORDINARY};
+    struct ctl_world w;
+
+    ctl_world_start(&w);
+    ctl_world_broker(&w, 1, NULL);
+    w.rules.memory_max = LIMIT;
+    w.user = bob;
+    CHECK_EQ(add_topic_named(&w, "t", 1), 0);
+    w.user = eve;
+    for (int i = 0; !row->add(&w, i); i++)
+        CHECK(i < 1000);
+    CHECK(image_memory_of(ctl_image(w.c), eve.name) > LIMIT / 2);
+    w.user = bob;
+    CHECK_EQ(add_topic_named(&w, "more", 30), 0);
+    ctl_world_stop(&w);
+}
+
+/* When many small users have filled the metadata, a super user can still lock them out, and the nodes get their internal topics. */
+TEST(state_memory, full_metadata_has_room_for_super_users_and_nodes)
+{
+    struct ctl_world w;
+    int n = 0;
+
+    ctl_world_start(&w);
+    ctl_world_broker(&w, 1, NULL);
+    w.rules.memory_max = LIMIT;
+    do
+        w.user = (struct ctl_user){slice_of(long_name(&w.arena, ++n, 4), 4), USER_ORDINARY};
+    while (n < 1000 && !add_numbered_topic(&w, n));
+    CHECK_EQ(add_acl(&w, 0), err_wire(E_POLICY_VIOLATION));
+    w.user.rank = USER_SUPER;
+    CHECK_EQ(add_acl(&w, 0), 0);
+    CHECK_EQ(add_quota(&w, 0), 0);
+    CHECK_EQ(add_user(&w, 0), 0);
+    w.user.rank = USER_ORDINARY;
+    CHECK_EQ(add_topic_named(&w, "__consumer_offsets", 50), 0);
+    CHECK_EQ(image_memory_of(ctl_image(w.c), w.user.name), 0);
+    ctl_world_stop(&w);
+}

@@ -258,8 +258,9 @@ static void finish(struct kafka *k)
 
 static void append_setting(struct kafka *k, const char *name)
 {
-    append(k, &(struct meta_record){.type = RECORD_CONFIG,
-                                    .config = {CONFIG_BROKER, SLICE(""), SLICE(name), SLICE("1")}});
+    append(k, &(struct meta_record){
+                  .type = RECORD_CONFIG,
+                  .config = {CONFIG_BROKER, SLICE(""), SLICE(name), SLICE("1"), .owner = SLICE_NULL}});
 }
 
 static bool has_setting(const struct kafka *k, const char *name)
@@ -477,7 +478,8 @@ TEST_EACH(kafka_controller, a_leader_on_a_full_disk_resigns, full_disks)
     struct kafka k = {.is_weir = row->is_weir, .failures = 1};
 
     start(&k);
-    append(&k, &(struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("t"), PARTITION.topic_id}});
+    append(&k, &(struct meta_record){.type = RECORD_TOPIC,
+                                     .topic = {SLICE("t"), PARTITION.topic_id, .owner = SLICE_NULL}});
     for (int32_t epoch = 0; epoch < 4; epoch++) {
         append_partition(&k, row->isr_size, epoch);
         sim_disk_limit(k.net->sim, BROKER, 0);
@@ -509,7 +511,8 @@ TEST(kafka_controller, a_start_restores_a_directory_that_was_reported_lost)
     memset(real.b, 0x11, sizeof(real.b)); /* as in weir_node_dir() */
     real.b[0] += BROKER - 1;
     start(&k);
-    append(&k, &(struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("t"), PARTITION.topic_id}});
+    append(&k, &(struct meta_record){.type = RECORD_TOPIC,
+                                     .topic = {SLICE("t"), PARTITION.topic_id, .owner = SLICE_NULL}});
     append_partition(&k, 2, 0);
     append_directory(&k, real);
     net_world_run(k.net, 500);

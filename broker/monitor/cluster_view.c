@@ -131,6 +131,8 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                      const struct NodeStatusResponse *status)
 {
     b->limits_reached = status->limits_reached;
+    b->state = status->state_memory.v;
+    b->n_state = status->state_memory.n;
     b->full_dirs = (struct view_names){status->full_log_dirs.v, status->full_log_dirs.n};
     b->hanging_dirs = (struct view_names){status->hanging_log_dirs.v, status->hanging_log_dirs.n};
     b->late_threads = (struct view_names){status->late_threads.v, status->late_threads.n};

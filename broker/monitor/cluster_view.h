@@ -9,6 +9,7 @@
 #include "metadata/record.h"
 
 struct NodeStatusResponse;
+struct NodeStatusResponse_StateUse;
 
 /* What a node runs. A cluster has both while it moves from Kafka to weir, or back. */
 enum node_program { PROGRAM_UNKNOWN, PROGRAM_KAFKA, PROGRAM_WEIR };
@@ -42,6 +43,8 @@ struct view_broker {
     int n_dirs;
     /* The rest is from view_add_status(). */
     int32_t limits_reached; /* bits of enum node_limit */
+    const struct NodeStatusResponse_StateUse *state;
+    int n_state;
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
     bool omits_logs; /* its status has no room for all logs without a leader */

@@ -522,6 +522,7 @@ static void merge_shares(struct collection *c)
         merge_ailments(n, &control->ailments);
     events_read(node, n);
     n->telemetry = telemetry_numbers(node->telemetry, loop_now(c->of->loop) / NS_PER_MS);
+    state_use_read(node, n->image, &c->arena, n->state);
     n->heap_bytes = heap_used(node->heap);
     n->request_bytes = (size_t)net_budget_used(node->net_shared);
     n->wall_ms = io_wall_ms(node->io);

@@ -1,5 +1,7 @@
 #include "broker/monitor/diagnosis.h"
 #include "base/text.h"
+#include "broker/node/state_users.h"
+#include "proto_gen.h"
 
 enum {
     NAMED_MAX = 5,       /* subjects that a sentence names */
@@ -300,6 +302,29 @@ static void limits_check(struct examination *x)
                 SUBJECT_PRINTF(x, &s, "%d", b->id);
         add_cause(x, limits[k].finding, &s, arena_printf(x->arena, "%d", LIMITS_RECENT_MINUTES));
     }
+}
+
+static void state_memory_check(struct examination *x)
+{
+    struct subjects s = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++)
+        for (int i = 0; i < b->n_state; i++) {
+            const struct NodeStatusResponse_StateUse *use = &b->state[i];
+            const double percent_per_byte = use->max_bytes > 0 ? 100 / (double)use->max_bytes : 0;
+            const double percent = (double)use->used_bytes * percent_per_byte;
+            const char *largest = "";
+
+            if (percent < (double)finding_kinds[FINDING_STATE_MEMORY_LOW].limit)
+                continue;
+            if (use->largest_user.p)
+                largest = arena_printf(x->arena, ", %.0f%% by user %.*s",
+                                       (double)use->largest_bytes * percent_per_byte,
+                                       (int)use->largest_user.len, use->largest_user.p);
+            SUBJECT_PRINTF(x, &s, "%s on node %d (%.0f%% used%s)", stored_kind_name(use->kind), b->id,
+                           percent, largest);
+        }
+    add_cause(x, FINDING_STATE_MEMORY_LOW, &s, NULL);
 }
 
 /* ---- damage ---- */
@@ -678,6 +703,7 @@ static void examine(struct examination *x)
     throttles_check(x);
     groups_check(x);
     share_groups_check(x);
+    state_memory_check(x);
     limits_check(x);
 }
 

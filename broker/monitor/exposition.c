@@ -13,6 +13,7 @@ enum metric_scope {
     LOOP,
     DIR,
     EVENT,
+    STATE,
     VOTER,
     FOLLOWER,
     LEADER,
@@ -53,6 +54,7 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [LOOP] = n->n_loops,
                           [DIR] = n->n_dirs,
                           [EVENT] = n->n_events,
+                          [STATE] = STORED_KINDS,
                           [VOTER] = n->quorum.leader == n->node_id ? n->quorum.n_voters : 0,
                           [FOLLOWER] = n->n_followers,
                           [LEADER] = n->ailments.unreachable_leaders.n,
@@ -141,6 +143,9 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
         break;
     case EVENT:
         prometheus_write_label(to, "event", SLICE(n->events[i].name));
+        break;
+    case STATE:
+        prometheus_write_label(to, "kind", SLICE(stored_kind_name(i)));
         break;
     case VOTER:
         write_number_label(to, "node", n->quorum.voters[i]);

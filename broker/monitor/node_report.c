@@ -112,11 +112,27 @@ struct quorum_view node_report_quorum(const struct node *node)
     return q;
 }
 
+/* The full report goes to the status page, which must not name users. */
+static void add_state_use(struct node_report *r, const struct state_use use[STORED_KINDS])
+{
+    PROTO_ARRAY_NEW(&r->arena, NodeStatusResponse_StateUse, r->out.state_memory, STORED_KINDS);
+    for (int8_t kind = 0; kind < STORED_KINDS; kind++)
+        r->out.state_memory.v[kind] = (struct NodeStatusResponse_StateUse){
+            .kind = kind,
+            .used_bytes = (int64_t)use[kind].used,
+            .max_bytes = (int64_t)use[kind].max,
+            .largest_user = r->in->brief ? arena_copy(&r->arena, use[kind].largest.user) : SLICE_NULL,
+            .largest_bytes = (int64_t)use[kind].largest.bytes};
+}
+
 void node_report_add_ailments(struct node_report *r, const struct node *node)
 {
     const struct ailment_summary ailments = ailment_reports_summary(node->ailments, &r->arena);
     const struct quorum_view quorum = node_report_quorum(node);
+    struct state_use use[STORED_KINDS];
 
+    state_use_read(node, control_image(node->control), &r->arena, use);
+    add_state_use(r, use);
     add_ailments(r, node, loop_now(control_loop(node->control)), &ailments);
     log_reports_describe(node->log_reports, control_image(node->control), &r->arena, &r->out);
     add_quorum(r, &quorum, control_lacks_quorum(node->control, control_loop(node->control)));
@@ -196,6 +212,7 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
     add_ailments(r, net->node, loop_now(net->loop), &n->ailments);
     add_quorum(r, &n->quorum, n->lacks_quorum);
     add_disks_and_threads(r, n);
+    add_state_use(r, n->state);
     if (!offsets || offsets->leader != n->node_id) {
         add_json_and_finish(r, NULL, NULL);
         return;

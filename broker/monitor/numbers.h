@@ -3,6 +3,7 @@
 #pragma once
 #include "broker/metrics/net_counts.h"
 #include "broker/monitor/damage.h"
+#include "broker/node/state_users.h"
 #include "broker/registration/ailment_reports.h"
 #include "broker/share/share_counts.h"
 #include "broker/telemetry/telemetry.h"
@@ -120,6 +121,7 @@ struct numbers {
     int64_t wall_ms;
     struct process_numbers process;
     size_t heap_bytes;
+    struct state_use state[STORED_KINDS];
     size_t request_bytes; /* of requests and long responses in progress */
     int64_t collected_ns; /* how long it took to collect all this */
 

@@ -9,6 +9,7 @@ FINDINGS = os.path.join(HERE, "../../broker/monitor/findings.def")
 STRINGS = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
 LABELS = {"NODE": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
           "VOTER": "node", "FOLLOWER": "broker", "LEADER": "broker", "LOST": "topic, partition, offsets", "TOPIC": "topic",
+          "STATE": "kind",
           "GROUP": "group, topic", "SHARE_GROUP": "group, topic", "DELIVERY": "group, topic", "PARTITION": "topic, partition"}
 HEAD = """# Metrics
 

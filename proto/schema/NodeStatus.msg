@@ -66,3 +66,10 @@ response
     ReplicasDiffer      bool            0+  tag=18
     # Partitions whose log has failed in a directory that works.
     OfflineReplicas     []string        0+  tag=19
+    # As struct state_use in broker/node/state_users.h. Only Brief names the user, because the status page has no password.
+    StateMemory         []StateUse      0+  tag=20
+        Kind            int8            0+
+        UsedBytes       int64           0+
+        MaxBytes        int64           0+
+        LargestUser     bytes?          0+  default=null
+        LargestBytes    int64           0+

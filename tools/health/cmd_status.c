@@ -1,5 +1,7 @@
 /* `weir status`: shows the problems of a cluster on one screen: the worst cause first, with its effects and what to do. */
+#include "base/text.h"
 #include "broker/monitor/diagnosis.h"
+#include "broker/node/state_users.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/health/survey.h"
@@ -133,6 +135,33 @@ static void programs_print(struct tool *t, const struct view *v)
         rows_printf(&t->rows, "only weir's brokers report on share groups:\n");
 }
 
+/* Names the user with the most of one kind of state on one broker. Without logins there is nobody to tell apart. */
+static void largest_user_print(struct tool *t, const struct view *v)
+{
+    const struct NodeStatusResponse_StateUse *most = NULL;
+    struct arena *a = session_arena(t);
+    int32_t broker = -1;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        for (int i = 0; i < b->n_state; i++)
+            if (b->state[i].largest_user.p && (!most || b->state[i].largest_bytes > most->largest_bytes)) {
+                most = &b->state[i];
+                broker = b->id;
+            }
+    if (!most || slice_is(most->largest_user, ANONYMOUS_USER))
+        return;
+    row_begin(&t->rows, "largestUser");
+    row_text(&t->rows, "user", most->largest_user);
+    row_str(&t->rows, "kind", stored_kind_name(most->kind));
+    row_int(&t->rows, "bytes", most->largest_bytes);
+    row_int(&t->rows, "broker", broker);
+    row_end(&t->rows);
+    screen_print_labeled(t, "", 0,
+                         arena_printf(a, "largest user: %s, with %s for %s on broker %d",
+                                      arena_str(a, most->largest_user), text_of_bytes(a, most->largest_bytes),
+                                      stored_kind_name(most->kind), broker));
+}
+
 /* The first line begins with the verdict and says the most important thing, because a monitoring system shows only that line. */
 static void findings_print(struct tool *t, struct view *v, const struct diagnosis *d)
 {
@@ -152,6 +181,7 @@ static void findings_print(struct tool *t, struct view *v, const struct diagnosi
     rows_end(r);
     if (worst == VERDICT_WARNING || worst == VERDICT_CRITICAL)
         screen_print_wrapped(t, summary);
+    largest_user_print(t, v);
     programs_print(t, v);
     share_groups_print(t, v);
     row_end(r);

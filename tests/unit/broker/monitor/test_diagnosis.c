@@ -417,3 +417,20 @@ TEST(diagnosis, a_broker_of_kafka_is_judged_by_its_disks)
     CHECK(d.n == 1 && strcmp(d.v[0].what, "1 directory is offline: /k of broker 2") == 0);
     heap_drop(w->heap);
 }
+
+/* Near a memory limit, the finding names the largest user if the node has told it. */
+TEST(diagnosis, short_memory_names_the_largest_user)
+{
+    struct world *w = world_new();
+    struct NodeStatusResponse_StateUse use = {.used_bytes = 60, .max_bytes = 100, .largest_bytes = 50};
+
+    w->brokers[1].state = &use;
+    w->brokers[1].n_state = 1;
+    CHECK_EQ(diagnose(&w->arena, &w->view, "").n, 0);
+    use.used_bytes = 70;
+    CHECK_STR(diagnose(&w->arena, &w->view, "").v[0].what,
+              "memory is running short for groups on node 2 (70% used)");
+    use.largest_user = SLICE("eve");
+    CHECK(strstr(diagnose(&w->arena, &w->view, "").v[0].what, "(70% used, 50% by user eve)"));
+    heap_drop(w->heap);
+}

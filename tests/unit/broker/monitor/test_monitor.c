@@ -152,6 +152,7 @@ TEST(monitor, metrics_count_what_clients_did)
 #define LOOP        0
 #define DIR         0
 #define EVENT       0
+#define STATE       0
 #define VOTER       0
 #define FOLLOWER    0
 #define LEADER      0

@@ -152,7 +152,13 @@ static void route_call(struct coordinator_call *call, const struct image_partiti
 struct coordinator_call *coordinator_calls_add(struct coordinator_calls *calls, struct slice key,
                                                const void *in, void *out)
 {
-    const struct image_partition *p = coordinator_partition(calls->from->net->image, calls->kind, key);
+    return coordinator_calls_add_at(calls, coordinator_partition(calls->from->net->image, calls->kind, key),
+                                    in, out);
+}
+
+struct coordinator_call *coordinator_calls_add_at(struct coordinator_calls *calls,
+                                                  const struct image_partition *p, const void *in, void *out)
+{
     struct coordinator_call *call = call_new(calls, in, out);
 
     if (is_led_here(calls, p))

@@ -48,6 +48,9 @@ struct coordinator_calls *coordinator_calls_new(struct request *r, const struct 
 /* Adds a call for the coordinator of `key`. The core's header says what `in` and `out` are. */
 struct coordinator_call *coordinator_calls_add(struct coordinator_calls *calls, struct slice key,
                                                const void *in, void *out);
+/* The same for a partition of the kind's topic. NULL: that topic doesn't exist. */
+struct coordinator_call *coordinator_calls_add_at(struct coordinator_calls *calls,
+                                                  const struct image_partition *p, const void *in, void *out);
 /* Adds a call with a response of its own for every partition of the kind's topic that this broker leads. */
 void coordinator_calls_add_all(struct coordinator_calls *calls, const void *in);
 /* Instead of a call: puts an error into `out`, where the coordinator would put it. */

@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "broker/group/group_internal.h"
+#include "broker/step/owned_items.h"
 
 /* Decides ListGroups, and fills in the error responses of all group APIs. */
 
@@ -191,7 +192,7 @@ void group_refuse(struct step_request *r, enum err err)
     const struct proto_api *api = proto_api(r->api);
     int16_t code = err_wire(err);
 
-    if (refuse_entry(r, code))
+    if (refuse_entry(r, code) || owned_refuse(r, code))
         return;
     proto_defaults(api->response, r->out);
     switch (r->api) {

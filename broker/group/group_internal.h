@@ -510,7 +510,9 @@ enum err offsets_check_order(const struct group *g, struct step_request *r, stru
 void offsets_commit(struct step *s, struct step_request *r);
 void offsets_fetch(struct step *s, struct step_request *r);
 void offsets_delete(struct step *s, struct step_request *r);
-void group_record_deletion(struct step *s, const struct group *g); /* of an empty group and its offsets */
+int64_t group_empty_since_ms(const struct groups *gs, const struct group *g); /* wall clock; -1: unknown */
+/* Deletes an empty group and its offsets. false: their tombstones exceed max_bytes, so it has deleted only some offsets. */
+bool group_record_deletion(struct step *s, const struct group *g, size_t max_bytes);
 void groups_delete(struct step *s, struct step_request *r);
 /* Deletes expired offsets, beginning where the last such step ended. true: all groups have been looked at. */
 bool offsets_expire(struct step *s);
@@ -591,3 +593,8 @@ void limits_review(struct step *s, struct step_request *r);
 /* ---- describe.c ---- */
 
 void groups_list(struct step *s, struct step_request *r);
+
+/* ---- owned.c ---- */
+
+void groups_list_owned(struct step *s, struct step_request *r);
+void groups_remove_owned(struct step *s, struct step_request *r);

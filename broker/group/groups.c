@@ -477,6 +477,11 @@ void groups_request(void *core, struct step_request *r, struct step_time now, st
     fx->allowance = r->arena->allowance;
     if (!limits_admit(&s, r))
         return;
-    DECIDE[r->api](&s, r);
+    if (r->api == API_ListOwned) /* weir's own keys are too large for the table */
+        groups_list_owned(&s, r);
+    else if (r->api == API_RemoveOwned)
+        groups_remove_owned(&s, r);
+    else
+        DECIDE[r->api](&s, r);
     limits_review(&s, r);
 }

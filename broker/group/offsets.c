@@ -374,12 +374,28 @@ void offsets_delete(struct step *s, struct step_request *r)
     group_respond_committed(s, r);
 }
 
-void group_record_deletion(struct step *s, const struct group *g)
+int64_t group_empty_since_ms(const struct groups *gs, const struct group *g)
 {
+    struct subscription sub;
+
+    subscription_read(gs, g, &sub);
+    subscription_drop(&sub);
+    return sub.empty_since_ms;
+}
+
+bool group_record_deletion(struct step *s, const struct group *g, size_t max_bytes)
+{
+    size_t bytes = 0;
+
     map_each (struct topic_offsets, t, &g->topics)
-        map_each (struct committed, c, &t->partitions)
+        map_each (struct committed, c, &t->partitions) {
+            if (bytes > max_bytes)
+                return false;
             record_deletion(s, g, t->name, committed_partition(c));
+            bytes += sizeof(struct batch_record) + g->id.len + t->name.len;
+        }
     g->type->record_end(s, g);
+    return true;
 }
 
 void groups_delete(struct step *s, struct step_request *r)
@@ -395,7 +411,7 @@ void groups_delete(struct step *s, struct step_request *r)
     else if (g->type->defer_deletion && g->type->defer_deletion(s, g, r))
         return;
     else
-        group_record_deletion(s, g);
+        (void)group_record_deletion(s, g, SIZE_MAX);
     group_respond_committed(s, r);
 }
 

@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "broker/step/owned_items.h"
 #include "broker/transaction/transaction_internal.h"
 #include <stdlib.h>
 
@@ -200,6 +201,8 @@ void transaction_refuse(struct step_request *r, enum err err)
 {
     int16_t code = err_wire(error_for_client_version(r, err));
 
+    if (owned_refuse(r, code))
+        return;
     switch (r->api) {
     case API_InitProducerId:
         proto_defaults(&InitProducerIdResponse_type, r->out);

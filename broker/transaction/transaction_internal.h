@@ -2,6 +2,7 @@
  *   transactions.c  all transactional ids of a partition: requests, loading, records, deadlines
  *   decide.c        the next state of a transaction after a request, a marker or a timeout
  *   partitions.c    the partitions of a transaction
+ *   owned.c         ListOwned and RemoveOwned
  *   describe.c      ListTransactions, DescribeTransactions, and the place of an error in each API's response */
 #pragma once
 #include "base/deadlines.h"
@@ -111,3 +112,8 @@ void *transaction_copy_partitions(struct heap *heap, struct TransactionLogValue 
 
 void transactions_list(struct step *s, struct step_request *r);
 void transactions_describe(struct step *s, struct step_request *r);
+
+/* ---- owned.c ---- */
+
+void transactions_list_owned(struct step *s, struct step_request *r);
+void transactions_remove_owned(struct step *s, struct step_request *r);

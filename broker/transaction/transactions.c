@@ -384,6 +384,12 @@ void transactions_request(void *core, struct step_request *r, struct step_time n
     case API_ListTransactions:
         transactions_list(&s, r);
         break;
+    case API_ListOwned:
+        transactions_list_owned(&s, r);
+        break;
+    case API_RemoveOwned:
+        transactions_remove_owned(&s, r);
+        break;
     case API_DescribeTransactions:
         transactions_describe(&s, r);
         break;

@@ -281,6 +281,7 @@ class World:
                 "ListConfigResources": dict(ResourceTypes=TOPIC),
                 **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), voter),
                 "Scrub": dict(Action=1, FirstOffset=0),
+                "ListOwned": dict(Kind=2, User=b"admin"),
                 "NodeStatus": dict(NodeId=self.node.id),
                 "ReadReplica": dict(MaxBytes=1 << 20),
             }.get(api, {})}

@@ -192,16 +192,20 @@ bool share_defer_deletion(struct step *s, const struct group *g, struct step_req
 static void finish_deletion(struct step *s, const struct group *g, const struct share_task *task,
                             struct step_request *r)
 {
-    struct DeleteGroupsResponse_DeletableGroupResult *out =
-        ((struct DeleteGroupsResponse *)r->out)->results.v;
+    struct DeleteGroupsResponse_DeletableGroupResult *out;
     enum err err = E_OK;
 
     for (int32_t i = 0; i < task->partitions.n && !err; i++)
         err = task->results[i];
     if (!err) {
-        group_record_deletion(s, g);
+        (void)group_record_deletion(s, g, SIZE_MAX);
         return;
     }
+    if (r->api == API_RemoveOwned) {
+        group_refuse(r, err);
+        return;
+    }
+    out = ((struct DeleteGroupsResponse *)r->out)->results.v;
     out->error_message = SLICE(arena_printf(
         r->arena, "The state of the group's partitions couldn't be deleted: %s.", err_name(err)));
     if (err != E_COORDINATOR_NOT_AVAILABLE && err != E_NOT_COORDINATOR) /* clients retry after these */

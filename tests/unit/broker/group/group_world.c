@@ -48,7 +48,8 @@ static struct group_request *request_of(struct list *link)
 /* In the broker, the handler gives these responses their final layout, so they can't be encoded here. */
 static bool is_unfinished(const struct step_request *r)
 {
-    return (r->api == API_OffsetFetch && r->version < 8) || r->api == API_StreamsGroupDescribe;
+    return (r->api == API_OffsetFetch && r->version < 8) || r->api == API_StreamsGroupDescribe ||
+           r->api == API_ListOwned;
 }
 
 static void take_responses(struct group_world *w, struct list *from)

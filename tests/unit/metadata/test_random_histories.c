@@ -104,7 +104,7 @@ static void do_ail(struct scenario *s)
     PROTO_ARRAY_NEW(&s->c.w.arena, BrokerHeartbeatRequest_DamagedReplica, beat.damaged_replicas, 3);
     for (int i = 0; i < 3; i++)
         beat.damaged_replicas.v[i] = (struct BrokerHeartbeatRequest_DamagedReplica){
-            t->id, (int32_t)test_random_below(&s->r, 5), test_random_below(&s->r, 2)};
+            t->id, (int32_t)test_random_below(&s->r, 5), test_random_below(&s->r, 2), .offline = false};
     (void)cluster_beat(&s->c, b->reg.id, &beat);
     (void)cluster_give_way(&s->c);
     offset = ctl_image(s->c.w.c)->offset;

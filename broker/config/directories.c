@@ -17,7 +17,8 @@ static const char *normalize_path(const struct config *c, struct slice path, str
             continue;
         if (is_absolute || end > normal)
             *end++ = '/';
-        end = mempcpy(end, name.p, name.len);
+        memcpy(end, name.p, name.len);
+        end += name.len;
     }
     *end = '\0';
     return end > normal ? normal : is_absolute ? "/" : ".";

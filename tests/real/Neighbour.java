@@ -52,9 +52,14 @@ class Neighbour {
         return consumer;
     }
 
-    static ShareConsumer<Integer, Integer> worker(Admin admin, String group, String topic) throws Exception {
+    /** The group's setting comes first, so that a broker which knows the topic knows the setting, too. */
+    static String createQueue(Admin admin, String group, String topic) throws Exception {
         var earliest = new AlterConfigOp(new ConfigEntry("share.auto.offset.reset", "earliest"), AlterConfigOp.OpType.SET);
         admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, group), List.of(earliest))).all().get();
+        return createTopic(admin, topic);
+    }
+
+    static ShareConsumer<Integer, Integer> worker(String group, String topic) {
         var worker = new KafkaShareConsumer<>(settings("honest", "group.id", group), new IntegerDeserializer(), new IntegerDeserializer());
         worker.subscribe(List.of(topic));
         return worker;
@@ -130,8 +135,8 @@ class Neighbour {
     }
 
     static Round queue(Admin admin, Producer<Integer, Integer> source) throws Exception {
-        String name = createTopic(admin, "honest.share");
-        var worker = worker(admin, name, name);
+        String name = createQueue(admin, "honest.share", "honest.share");
+        var worker = worker(name, name);
         return n -> {
             write(source, name, n);
             accept(worker, n);
@@ -141,11 +146,11 @@ class Neighbour {
     /** New connections, and a new topic, transactional id, consumer group and share group. */
     static void newApplication(int n) throws Exception {
         String name = "honest.new-" + n;
-        try (var admin = Admin.create(settings("honest")); var producer = producer(createTopic(admin, name))) {
+        try (var admin = Admin.create(settings("honest")); var producer = producer(createQueue(admin, name + ".share", name))) {
             producer.beginTransaction();
             write(producer, name, n);
             producer.commitTransaction();
-            try (var member = member(n % 2 == 0 ? "classic" : "consumer", name, name); var worker = worker(admin, name + ".share", name)) {
+            try (var member = member(n % 2 == 0 ? "classic" : "consumer", name, name); var worker = worker(name + ".share", name)) {
                 read(member::poll, n);
                 member.commitSync();
                 accept(worker, n);

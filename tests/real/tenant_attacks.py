@@ -20,7 +20,7 @@ DESCRIPTORS = 1024  # of a node
 DEAD_LETTERS = "dlq.honest"
 ID_LENGTHS = (32000, 1000)  # about the longest that Kafka allows, and that weir allows
 HELD_S = 2  # a node may refuse by not responding. If it was only slow, the attack is weaker, but the test doesn't fail.
-SAMPLE = 300  # of the sweep's cases, unless the test is thorough
+SAMPLE = 1500  # of the sweep's cases, unless the test is thorough
 SHARE_SESSION_LIMIT_REACHED = 133
 REJECT = 3
 # The neighbour's values that a request takes together, by the name or the entity of their fields.
@@ -273,9 +273,9 @@ def transactional_ids(tenant):
 
 
 def metadata(tenant):
-    """Most of it is one topic with the longest name. The tenant writes to its last partition."""
-    def topics(names):
-        return dict(Topics=[dict(Name=name, NumPartitions=1, ReplicationFactor=1) for name in names], timeoutMs=HOUR_MS)
+    """A topic with the longest name grows as far as it may, and the tenant writes to its last partition."""
+    def topics(names, partitions=1):
+        return dict(Topics=[dict(Name=name, NumPartitions=partitions, ReplicationFactor=1) for name in names], timeoutMs=HOUR_MS)
 
     small, large, count = list(itertools.islice(tenant.names(), 1000)), next(tenant.names(249)), 1
     tenant.admin.call("CreateTopics", 4, **topics([large, *small]))
@@ -283,7 +283,8 @@ def metadata(tenant):
         while not errors(tenant.admin.call("CreatePartitions", 1, TimeoutMs=HOUR_MS,
                                            Topics=[dict(Name=large, Count=count + step, Assignments=None)])):
             count += step
-    until_refused(tenant.admin, "CreateTopics", 4, (topics([name]) for name in tenant.names()), POLICY_VIOLATION)
+    for partitions in (5000, 100, 1):
+        until_refused(tenant.admin, "CreateTopics", 4, (topics([name], partitions) for name in tenant.names()), POLICY_VIOLATION)
     for client in tenant.clients:
         client.call("Produce", 7, Acks=1, TopicData=[dict(Name=large, PartitionData=[dict(Index=count - 1, Records=batch())])])
     small = iter(small)

@@ -65,6 +65,7 @@ class Neighbour(Process):
         command = kafka.java_program("clients-newest", Path(__file__).with_name("Neighbour.java"))
         super().__init__(cluster.dir / "neighbour", [*command, cluster.bootstrap])
         self.nodes, self.events, self.failures, self.slowest = cluster.nodes, Counter(), [], (0, "")
+        self.nodes_recover = False  # from a kill: they must compute, so only STALL_S applies
         self.start()
         ended = threading.Event()
         watcher = threading.Thread(target=self.watch, args=[ended])
@@ -91,7 +92,7 @@ class Neighbour(Process):
                 for name, begun in running.items():
                     waited, *computed = (now - then for now, then in zip(self.clocks(), begun))
                     self.slowest = max(self.slowest, (round(100 * max(computed) / STALL_PROCESSOR_S[name]), name))
-                    if waited > STALL_S or max(computed) > STALL_PROCESSOR_S[name]:
+                    if waited > STALL_S or max(computed) > STALL_PROCESSOR_S[name] and not self.nodes_recover:
                         self.failures.append(f"{name}: stalls for {waited:.1f} s, while a node computes for {max(computed):.1f} s")
 
     def wait_for(self, event, counts):
@@ -161,8 +162,10 @@ def check_neighbour(directory, size, memory, attacks, thorough=False):
         assert max(node.memory("VmHWM") for node in cluster.nodes) < memory
         cluster.kill()
         cluster.start()
+        neighbour.nodes_recover = True
     print("restarted")
     neighbour.check_works()
+    neighbour.nodes_recover = False
     tenant.connect()
     withstand(neighbour, tenant, [attack for attack in attacks if attack in STORED])
     tenant_attacks.end_transactions(tenant)

@@ -65,7 +65,7 @@ class Neighbour(Process):
         command = kafka.java_program("clients-newest", Path(__file__).with_name("Neighbour.java"))
         super().__init__(cluster.dir / "neighbour", [*command, cluster.bootstrap])
         self.nodes, self.events, self.failures, self.slowest = cluster.nodes, Counter(), [], (0, "")
-        self.nodes_recover = False  # from a kill: they must compute, so only STALL_S applies
+        self.nodes_recover = False  # they load state, so only STALL_S applies
         self.start()
         ended = threading.Event()
         watcher = threading.Thread(target=self.watch, args=[ended])
@@ -169,6 +169,14 @@ def check_neighbour(directory, size, memory, attacks, thorough=False):
     tenant.connect()
     withstand(neighbour, tenant, [attack for attack in attacks if attack in STORED])
     tenant_attacks.end_transactions(tenant)
+    if size > 1:
+        with neighbour.resting():
+            stopped, *neighbour.nodes = cluster.nodes
+            stopped.stop()
+            neighbour.nodes_recover = True
+        print("one node has stopped, and the others take over the tenant's state")
+        for _ in range(partitions):  # new names reach different coordinators
+            neighbour.check_works()
     with neighbour.resting():
         neighbour.kill()
     cluster.stop()
@@ -182,7 +190,7 @@ def test_a_tenant_does_not_harm_its_neighbour(tmp_path):
 
 @pytest.mark.soak
 def test_a_tenant_does_not_harm_its_neighbour_in_a_cluster(tmp_path):
-    """The same with three nodes and the whole sweep."""
+    """The same with three nodes and the whole sweep, and in the end without one node."""
     check_neighbour(tmp_path, 3, 512 << 20, ATTACKS, thorough=True)
 
 

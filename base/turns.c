@@ -40,10 +40,17 @@ void turns_add(struct turns *t, uint64_t user, struct list *item)
 
 struct list *turns_take(struct turns *t)
 {
+    return turns_take_if(t, NULL, NULL);
+}
+
+struct list *turns_take_if(struct turns *t, bool (*may_go)(uint64_t user, void *arg), void *arg)
+{
     struct list *item = NULL;
     struct user_queue *q;
 
-    while (!item && (q = map_next(&t->users, &(uint32_t){0}))) {
+    for (uint32_t at = 0; !item && (q = map_next(&t->users, &at));) {
+        if (may_go && !may_go(q->user, arg))
+            continue;
         map_remove(&t->users, user_key(&q->user));
         if (!list_empty(&q->items)) {
             item = q->items.next;

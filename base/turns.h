@@ -17,4 +17,6 @@ void turns_init(struct turns *t, struct heap *heap);
 void turns_drop(struct turns *t);                                  /* it must be empty */
 void turns_add(struct turns *t, uint64_t user, struct list *item); /* `user` is a hash of the name */
 struct list *turns_take(struct turns *t);                          /* NULL: it is empty */
+/* The same, but skips the users for which `may_go` returns false. They keep their places. */
+struct list *turns_take_if(struct turns *t, bool (*may_go)(uint64_t user, void *arg), void *arg);
 bool turns_empty(const struct turns *t);

@@ -12,7 +12,7 @@
  * DiskFull: while the metadata log uses its reserve (log/reserve.h), only these requests are decided:
  *           deletions of topics, changes of settings, registrations and heartbeats of brokers, changes of ISRs, and
  *           the controller's own tasks. The rest waits in order.
- * Order:    requests are decided in order of arrival, on the newest state, committed or not. A request is
+ * Order:    a user's requests are decided in order of arrival, on the newest state, committed or not. A request is
  *           completed when all of the state that it was decided on has committed. The image is in every
  *           loop's mailbox before the response is, so a client that has created a topic can use it.
  * Visible:  once this broker has acknowledged a change, the change is visible on all its connections

@@ -118,6 +118,8 @@ void forward_call(struct control_call *call)
                                  .make = call->request ? envelope_make : NULL,
                                  .read = call->request ? read_envelope_response : read_direct_response,
                                  .arg = call};
+    if (call->handler->traits & FORWARDED) /* the node's other requests keep one order */
+        call->forwarded.user = map_hash(0, call->user.name);
     /* A response to a client, such as that of DeleteAcls, may be far larger than its request. */
     if (call->handler->traits & FORWARDED)
         call->forwarded.response_more = (size_t)net_memory(call->node->net_shared).request_max;

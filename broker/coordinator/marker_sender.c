@@ -2,11 +2,11 @@
 #include "base/check.h"
 #include "base/turns.h"
 #include "broker/peer/backoff.h"
-#include "broker/peer/channel.h"
+#include "broker/peer/user_channels.h"
 #include "proto_gen.h"
 
 enum {
-    REQUESTS_MAX = 4,  /* in flight to one leader */
+    REQUESTS_MAX = 4,  /* in flight to one leader, on one channel */
     MARKERS_MAX = 500, /* of one request; another user's marker may wait behind all that are in flight */
     /* Powers of two, like the shorter back-offs: many timers with similar but unequal delays are slow to set. */
     RETRY_MAX_MS = 512,
@@ -33,6 +33,7 @@ struct marker_queue {
     struct marker_sender *sender;
     struct slice key, topic; /* the topic is the end of the key */
     uint64_t user;
+    int channel; /* that it holds */
     int32_t partition;
     int32_t leader, leader_epoch, partition_epoch; /* in the newest image */
     struct list unsent, sent;                      /* struct ending_partition.link */
@@ -43,6 +44,7 @@ struct marker_target {
     struct list link;
     struct marker_sender *sender;
     int32_t broker;
+    int channel;
     struct turns turns; /* struct marker_queue.link */
     int requests;       /* in flight */
 };
@@ -59,7 +61,7 @@ struct marker_request {
 
 struct marker_sender {
     struct serving_loop *owner;
-    struct channel *channel; /* NULL: nothing was sent yet */
+    struct user_channels channels;
     void (*written)(struct ending *e);
     struct map queues;
     struct bytes key; /* for lookups */
@@ -82,18 +84,19 @@ static void send_soon(struct marker_sender *s)
     loop_post(s->owner->loop, &s->send, send_unsent);
 }
 
-static struct marker_target *find_or_add_target(struct marker_sender *s, int32_t broker)
+static struct marker_target *find_or_add_target(struct marker_sender *s, int32_t broker, int channel)
 {
     struct marker_target *t;
 
     list_each (it, &s->targets) {
         t = container_of(it, struct marker_target, link);
-        if (t->broker == broker)
+        if (t->broker == broker && t->channel == channel)
             return t;
     }
     t = heap_alloc(s->owner->node->heap, sizeof(*t));
     t->sender = s;
     t->broker = broker;
+    t->channel = channel;
     turns_init(&t->turns, s->owner->node->heap);
     list_add(&s->targets, &t->link);
     return t;
@@ -112,11 +115,12 @@ static void queue_advance(struct marker_queue *q)
         if (q->leader == PARTITION_GONE)
             list_add(&s->gone, &q->link);
         else
-            turns_add(&find_or_add_target(s, q->leader)->turns, q->user, &q->link);
+            turns_add(&find_or_add_target(s, q->leader, q->channel)->turns, q->user, &q->link);
         send_soon(s);
     }
     if (list_empty(&q->unsent) && list_empty(&q->sent)) {
         backoff_reset(&q->backoff);
+        user_channels_release(&s->channels, q->user);
         map_remove(&s->queues, q->key);
         heap_free(s->owner->node->heap, q->key.p);
         heap_free(s->owner->node->heap, q);
@@ -177,6 +181,7 @@ static struct marker_queue *find_or_add_queue(struct marker_sender *s, const str
     q->key = heap_copy(s->owner->node->heap, bytes_slice(&s->key));
     q->topic = slice_of(q->key.p + sizeof(head), m->topic.len);
     q->user = m->ending->user;
+    q->channel = user_channels_hold(&s->channels, q->user);
     q->partition = m->partition;
     list_init(&q->link);
     list_init(&q->unsent);
@@ -274,9 +279,7 @@ static void send_queued_markers(struct marker_target *t)
                                  .in = r->in,
                                  .arena = &r->arena,
                                  .done = on_markers_response};
-    if (!s->channel)
-        s->channel = channel_to_brokers(s->owner->net, "transactions");
-    channel_send(s->channel, &r->call);
+    channel_send(user_channel_to_brokers(&s->channels, t->channel, s->owner->net, "transactions"), &r->call);
 }
 
 static void send_unsent(struct msg *msg)
@@ -415,6 +418,7 @@ struct marker_sender *marker_sender_new(struct serving_loop *owner, void (*writt
     s->written = written;
     map_init(&s->queues, owner->node->heap, seed);
     bytes_init(&s->key, owner->node->heap);
+    user_channels_init(&s->channels, owner->node->heap);
     list_init(&s->gone);
     list_init(&s->targets);
     return s;
@@ -423,7 +427,7 @@ struct marker_sender *marker_sender_new(struct serving_loop *owner, void (*writt
 void marker_sender_stop(struct marker_sender *s, struct msg *call)
 {
     ASSERT(s->queues.count == 0);
-    channel_stop(s->channel, call);
+    user_channels_stop(&s->channels, s->owner->loop, call);
 }
 
 void marker_sender_drop(struct marker_sender *s)
@@ -435,6 +439,7 @@ void marker_sender_drop(struct marker_sender *s)
         turns_drop(&t->turns);
         heap_free(s->owner->node->heap, t);
     }
+    user_channels_drop(&s->channels);
     map_drop(&s->queues);
     bytes_drop(&s->key);
     heap_free(s->owner->node->heap, s);

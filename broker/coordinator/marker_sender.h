@@ -4,13 +4,14 @@
  *     ending_begin() ─► a queue for each user and partition ─► turns at its leader ─► WriteTxnMarkers
  *     written(), when all partitions have their marker ◄─────────── response ◄───────────────┘
  *
- * Transactions that end in the same turn of the loop share one request to each leader. A partition without a
- * leader waits until it has one. If a marker can't be written, its whole queue waits for a back-off, or until the
- * partition's leader or ISR changes. A partition that doesn't exist any more counts as written.
+ * Transactions that end in the same turn of the loop share one request to each leader, if their users share a channel
+ * (peer/user_channels.h). A partition without a leader waits until it has one.
+ * If a marker can't be written, its whole queue waits for a back-off, or until the partition's leader or ISR changes.
+ * A partition that doesn't exist any more counts as written.
  *
  * Loop:   the serving loop of the transactions, which also has the connections. Partitions that this broker
  *         leads get their markers by the same request, but without a socket.
- * Memory: some bytes for each partition of an ending transaction. For each leader, at most REQUESTS_MAX
+ * Memory: some bytes for each partition of an ending transaction. For each leader and channel, at most REQUESTS_MAX
  *         requests with MARKERS_MAX partitions each.
  * Always: 1. a marker that isn't written is in its queue, either unsent or in one request
  *         2. after a failure, a queue sends one marker at a time. So markers that wait cost no more than one of them */

@@ -4,12 +4,13 @@
 #include "base/turns.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/node/node.h"
+#include "broker/peer/user_channels.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 
 enum {
     VERSION_MIN = 4,       /* the first version for brokers; it has verify_only */
-    REQUESTS_MAX = 32,     /* in flight to one broker that runs weir */
+    REQUESTS_MAX = 32,     /* in flight to one broker that runs weir, on one channel */
     CHECKS_MAX = 100,      /* of one request */
     PARTITIONS_MAX = 5000, /* a request takes no more checks once it has this many */
 };
@@ -17,9 +18,10 @@ enum {
 /* In each list of checks, a chain is represented by its first check. */
 struct transaction_checks {
     struct net_loop *net;
-    struct channel *channel; /* NULL once stopped */
-    struct list targets;     /* struct check_target.link */
-    struct list retrying;    /* checks, in the order of their retry_ns */
+    struct user_channels channels; /* a check holds one while it is unsent or in a request */
+    bool has_stopped;
+    struct list targets;  /* struct check_target.link */
+    struct list retrying; /* checks, in the order of their retry_ns */
     struct timer retry;
 };
 
@@ -27,6 +29,7 @@ struct check_target {
     struct list link;
     struct transaction_checks *all;
     int32_t broker;
+    int channel;
     struct turns unsent; /* checks */
     int requests;        /* in flight */
 };
@@ -173,14 +176,16 @@ static void on_coordinator_response(struct node_call *call)
     struct check_request *r = container_of(call, struct check_request, call);
     struct check_target *t = r->target;
     struct transaction_checks *cs = t->all;
+    const bool has_failed = call->err || cs->has_stopped;
 
     t->requests--;
-    if (call->err || !cs->channel) {
-        for (struct list *turn; (turn = turns_take(&t->unsent));)
-            list_add(&r->sent, turn);
+    for (struct list *turn; has_failed && (turn = turns_take(&t->unsent));)
+        list_add(&r->sent, turn);
+    list_each (it, &r->sent)
+        user_channels_release(&cs->channels, container_of(it, struct transaction_check, link)->user);
+    if (has_failed)
         fail_checks(&r->sent,
                     call->err == E_BROKER_NOT_AVAILABLE ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
-    }
     for (struct transaction_check *c; (c = take_check(&r->sent));) {
         transaction_check_read(c, call->out, &r->arena);
         if (!coordinator_is_kafka(cs->net->image, t->broker) || !retry_if_concurrent(cs, c))
@@ -273,7 +278,7 @@ static void send_request(struct check_target *t)
                                  .in = in,
                                  .arena = &r->arena,
                                  .done = on_coordinator_response};
-    channel_send(cs->channel, &r->call);
+    channel_send(user_channel_to_brokers(&cs->channels, t->channel, cs->net, "transactions"), &r->call);
 }
 
 static void send_unsent(struct check_target *t)
@@ -283,18 +288,19 @@ static void send_unsent(struct check_target *t)
         send_request(t);
 }
 
-static struct check_target *find_or_add_target(struct transaction_checks *cs, int32_t broker)
+static struct check_target *find_or_add_target(struct transaction_checks *cs, int32_t broker, int channel)
 {
     struct check_target *t;
 
     list_each (it, &cs->targets) {
         t = container_of(it, struct check_target, link);
-        if (t->broker == broker)
+        if (t->broker == broker && t->channel == channel)
             return t;
     }
     t = heap_alloc(cs->net->node->heap, sizeof(*t));
     t->all = cs;
     t->broker = broker;
+    t->channel = channel;
     turns_init(&t->unsent, cs->net->node->heap);
     list_add(&cs->targets, &t->link);
     return t;
@@ -318,8 +324,8 @@ static void send_check(struct msg *msg)
     const struct image_broker *b = find_coordinator_broker(c->owner->image, c->transactional_id);
     struct check_target *t;
 
-    if (!cs->channel || !b) {
-        set_all_errors(c, cs->channel ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
+    if (cs->has_stopped || !b) {
+        set_all_errors(c, cs->has_stopped ? E_NETWORK_EXCEPTION : E_COORDINATOR_NOT_AVAILABLE);
         return_checks(c);
         return;
     }
@@ -327,7 +333,7 @@ static void send_check(struct msg *msg)
         c->retry_until_ns =
             loop_now(cs->net->loop) +
             config_int(cs->net->config, C_add_partitions_to_txn_retry_backoff_max_ms) * NS_PER_MS;
-    t = find_or_add_target(cs, b->reg.id);
+    t = find_or_add_target(cs, b->reg.id, user_channels_hold(&cs->channels, c->user));
     turns_add(&t->unsent, c->user, &c->link);
     send_unsent(t);
 }
@@ -364,14 +370,14 @@ struct transaction_checks *transaction_checks_new(struct net_loop *net)
     list_init(&cs->retrying);
     list_init(&cs->retry.link);
     cs->retry.fire = send_retries;
-    cs->channel = channel_to_brokers(net, "transactions");
+    user_channels_init(&cs->channels, net->node->heap);
     return cs;
 }
 
 void transaction_checks_stop(struct transaction_checks *cs, struct msg *call)
 {
-    channel_stop(cs->channel, call);
-    cs->channel = NULL;
+    user_channels_stop(&cs->channels, cs->net->loop, call);
+    cs->has_stopped = true;
     timer_stop(&cs->retry);
     fail_checks(&cs->retrying, E_NETWORK_EXCEPTION);
 }
@@ -384,5 +390,6 @@ void transaction_checks_drop(struct transaction_checks *cs)
         turns_drop(&t->unsent);
         heap_free(cs->net->node->heap, t);
     }
+    user_channels_drop(&cs->channels);
     heap_free(cs->net->node->heap, cs);
 }

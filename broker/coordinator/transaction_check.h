@@ -8,8 +8,8 @@
  * The coordinator is the leader of the transactional id's partition of __transaction_state. If the producer's
  * last transaction is still ending, the coordinator waits for that. It returns CONCURRENT_TRANSACTIONS if
  * that takes too long. Kafka's coordinator returns that error at once, so the check is retried, for up to
- * add.partitions.to.txn.retry.backoff.max.ms. A Kafka broker gets one request at a time, and any other a limited number.
- * The checks that come meanwhile share the next request, and their users take turns.
+ * add.partitions.to.txn.retry.backoff.max.ms. On each channel (peer/user_channels.h), a Kafka broker gets one request at a time,
+ * and any other a limited number. The checks that come meanwhile share the next request, and their users take turns.
  *
  * Loop:   the serving loop of the partitions. The loop of a chain's first check sends the request, on its own connection.
  * Memory: a check is lent until `done`, with all that it points to.

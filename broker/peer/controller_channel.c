@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "broker/peer/backoff.h"
 #include "broker/peer/leader_apis.h"
+#include "broker/peer/user_channels.h"
 
 struct controller_channel {
     struct node *node;
@@ -13,8 +14,8 @@ struct controller_channel {
     struct list sent;    /* handed to the NET loop */
     struct timer former_leader_timer;
     bool ending;
-    struct net_loop *net;    /* NULL: not open yet */
-    struct channel *channel; /* NULL: not open yet */
+    struct net_loop *net;          /* NULL: not open yet */
+    struct user_channels channels; /* each attempt holds one */
 };
 
 /* ---- on the NET loop ---- */
@@ -130,7 +131,7 @@ static void send_or_wait(struct controller_call *c)
                                         .prepare = attempt_prepare,
                                         .inspect = read_attempt_response,
                                         .done = attempt_done};
-        channel_send(u->channel, &c->attempt);
+        channel_send(u->channels.v[user_channels_hold(&u->channels, c->user)], &c->attempt);
     }
 }
 
@@ -145,6 +146,7 @@ static void attempt_done(struct node_call *attempt)
 {
     struct controller_call *c = container_of(attempt, struct controller_call, attempt);
 
+    user_channels_release(&c->channel->channels, c->user);
     if (!is_retriable(attempt->err)) {
         call_end(c, attempt->err);
         return;
@@ -184,7 +186,8 @@ static void on_former_leader_silent(struct timer *timer)
         const struct controller_call *c = container_of(it, struct controller_call, link);
 
         if ((c->to != u->leader || c->epoch != u->epoch) && c->to != last)
-            channel_cancel(u->channel, c->to);
+            for (int i = 0; i < USER_CHANNELS; i++)
+                channel_cancel(u->channels.v[i], c->to);
         last = c->to;
     }
 }
@@ -224,7 +227,7 @@ void controller_channel_stop(struct controller_channel *u, struct msg *call)
     u->ending = true;
     timer_stop(&u->former_leader_timer);
     retry_waiting_calls(u);
-    channel_stop(u->channel, call);
+    user_channels_stop(&u->channels, u->control, call);
 }
 
 struct controller_channel *controller_channel_new(struct node *node, struct loop *control)
@@ -238,6 +241,7 @@ struct controller_channel *controller_channel_new(struct node *node, struct loop
     list_init(&u->former_leader_timer.link);
     list_init(&u->waiting);
     list_init(&u->sent);
+    user_channels_init(&u->channels, node->heap);
     return u;
 }
 
@@ -252,12 +256,14 @@ void controller_channel_open(struct controller_channel *u, struct net_loop *net)
 
     ASSERT(!u->ending);
     u->net = net;
-    u->channel = channel_new(&o, "broker-%d", u->node->id);
+    for (int i = 0; i < USER_CHANNELS; i++)
+        u->channels.v[i] = channel_new(&o, "broker-%d", u->node->id);
     retry_waiting_calls(u);
 }
 
 void controller_channel_drop(struct controller_channel *u)
 {
     ASSERT(u->ending && list_empty(&u->waiting) && list_empty(&u->sent));
+    user_channels_drop(&u->channels);
     heap_free(u->node->heap, u);
 }

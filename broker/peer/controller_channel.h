@@ -25,6 +25,7 @@ struct controller_channel;
 
 struct controller_call {
     /* filled by the caller */
+    uint64_t user; /* for user_channels.h */
     int16_t api_key;
     const void *in;
     struct arena *arena; /* without a limit */

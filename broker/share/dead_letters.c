@@ -6,7 +6,7 @@
 #include "base/unpacker.h"
 #include "broker/config/rows.h"
 #include "broker/config/topic_config.h"
-#include "broker/peer/channel.h"
+#include "broker/peer/user_channels.h"
 #include "broker/replica/partitions.h"
 #include "broker/security/quotas.h"
 #include "broker/share/dead_letter_batch.h"
@@ -17,6 +17,7 @@
 
 enum {
     WRITES_MAX = 8, /* of one loop at a time */
+    USER_WRITES_MAX = 6,
     READ_BYTES = 1 << 20,
     MEMORY_PART = 128, /* a letter may take 1/128 of the node's memory */
     TIMEOUT_MS = 5000,
@@ -28,8 +29,8 @@ enum {
 
 struct dead_letters {
     struct serving_loop *owner;
-    struct channel *channel; /* NULL: nothing was sent yet */
-    struct turns queue;      /* sources that wait for their turn */
+    struct user_channels channels; /* each write holds one */
+    struct turns queue;            /* sources that wait for their turn */
     struct timer turn;
     int writes;
     int64_t quiet_until_ns;
@@ -39,6 +40,8 @@ struct dead_letters {
 struct letter_write {
     struct dead_letters *all;
     struct dead_letter_source *source; /* NULL: it was detached */
+    uint64_t user;
+    int channel;
     struct arena arena;
     struct dead_letter_batch batch;
     struct slice topic; /* the dead-letter topic */
@@ -74,6 +77,7 @@ static void write_free(struct letter_write *w)
 
     if (w->source)
         w->source->write = NULL;
+    user_channels_release(&all->channels, w->user);
     bytes_drop(&w->batch.bytes);
     arena_drop(&w->arena);
     heap_free(all->owner->node->heap, w);
@@ -149,11 +153,10 @@ static void finish_write(struct letter_write *w, bool written)
 static void send_request(struct letter_write *w, int32_t broker, int16_t api_key, const void *in,
                          void (*done)(struct node_call *call))
 {
-    if (!w->all->channel)
-        w->all->channel = channel_to_brokers(w->all->owner->net, "dead-letters");
     w->call = (struct node_call){
         .to = to_node(broker), .api_key = api_key, .in = in, .arena = &w->arena, .done = done};
-    channel_send(w->all->channel, &w->call);
+    channel_send(user_channel_to_brokers(&w->all->channels, w->channel, w->all->owner->net, "dead-letters"),
+                 &w->call);
 }
 
 static const char *produce_advice(enum err err)
@@ -428,7 +431,8 @@ static void begin_write(struct dead_letter_source *s)
     s->all->writes++;
     w->all = s->all;
     w->source = s;
-    w->unpack.user = s->client->user;
+    w->user = w->unpack.user = s->client->user;
+    w->channel = user_channels_hold(&s->all->channels, w->user);
     arena_init(&w->arena, owner->node->heap, SIZE_MAX);
     bytes_init(&w->batch.bytes, owner->node->heap);
     w->topic = arena_copy(&w->arena, dead_letter_topic(owner->image, s->group_id));
@@ -446,10 +450,15 @@ static void begin_write(struct dead_letter_source *s)
     check_topic_and_write(w);
 }
 
+static bool may_begin_write(uint64_t user, void *channels)
+{
+    return user_channels_count_holds(channels, user) < USER_WRITES_MAX;
+}
+
 static void on_turn(struct timer *timer)
 {
     struct dead_letters *all = container_of(timer, struct dead_letters, turn);
-    struct list *turn = turns_take(&all->queue);
+    struct list *turn = turns_take_if(&all->queue, may_begin_write, &all->channels);
     struct dead_letter_source *s;
 
     if (!turn)
@@ -503,6 +512,7 @@ struct dead_letters *dead_letters_new(struct serving_loop *owner)
     all->owner = owner;
     all->turn.fire = on_turn;
     list_init(&all->turn.link);
+    user_channels_init(&all->channels, owner->node->heap);
     turns_init(&all->queue, owner->node->heap);
     return all;
 }
@@ -514,12 +524,13 @@ void dead_letters_stop(struct dead_letters *all, struct msg *call)
     timer_stop(&all->turn);
     if (all->writes > 0)
         all->stop_call = call_group_add(g, NULL);
-    channel_stop(all->channel, call_group_add(g, NULL));
+    user_channels_stop(&all->channels, all->owner->loop, call_group_add(g, NULL));
     call_group_close(g);
 }
 
 void dead_letters_drop(struct dead_letters *all)
 {
+    user_channels_drop(&all->channels);
     turns_drop(&all->queue);
     heap_free(all->owner->node->heap, all);
 }

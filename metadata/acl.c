@@ -255,6 +255,8 @@ static bool principal_eq(struct principal a, struct principal b)
 
 static bool host_matches(const struct image_acl *a, const uint8_t *ip)
 {
+    if (!ip)
+        return a->any_host || (a->host_known && a->acl.permission_type == ACL_ALLOW);
     return a->any_host || (a->host_known && ip_range_has(&a->hosts, ip));
 }
 

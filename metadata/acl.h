@@ -72,7 +72,7 @@ struct image_acl {
 
 struct acl_question {
     struct principal who;
-    const uint8_t *ip; /* 16 bytes */
+    const uint8_t *ip; /* 16 bytes; NULL: any address will do */
     enum acl_operation operation;
     enum acl_resource type;
     struct slice name;

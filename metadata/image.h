@@ -179,6 +179,9 @@ struct slice image_config(const struct image *i, enum config_resource type, stru
                           const char *name);
 struct slice image_config_slice(const struct image *i, enum config_resource type, struct slice resource,
                                 struct slice name);
+/* The user who has set it; null: unknown. It searches the settings of that resource. */
+struct slice image_config_owner(const struct image *i, enum config_resource type, struct slice resource,
+                                struct slice name);
 int16_t image_feature(const struct image *i, const char *name); /* 0: not finalized */
 int16_t image_feature_slice(const struct image *i, struct slice name);
 /* Returns a feature whose level this build doesn't support, or NULL. Replay accepts any level, because a later record may lower it. */

@@ -189,7 +189,7 @@ struct account *request_account(const struct request *r)
 
     if (q->account)
         return q->account;
-    if (q->local)
+    if (request_is_local(r))
         q->account = account_open(r->net->node->accounts, SLICE_NULL);
     else if (r->conn && !conn_is_unauthenticated(r->conn))
         q->account = account_ref(conn_account(r->conn));

@@ -109,7 +109,7 @@ void request_run_local(struct msg *call)
     q = request_of_frame(net, frame, &head, net_handler(net->shared, head.key));
     ASSERT(q->r.handler);
     q->local = local; /* request_free() returns the call */
-    q->r.principal = &principal_anonymous;
+    q->r.principal = local->user.name.p ? &local->user : &principal_anonymous;
     q->r.peer = &no_address;
     q->r.listener = &no_listener;
     q->r.received_at = loop_now(net->loop);
@@ -125,7 +125,9 @@ void request_run_local(struct msg *call)
 
 bool request_is_local(const struct request *r)
 {
-    return container_of(r, struct net_request, r)->local != NULL;
+    const struct local_request *local = container_of(r, struct net_request, r)->local;
+
+    return local && !local->user.name.p;
 }
 
 void request_respond_local(struct net_request *q)

@@ -137,6 +137,8 @@ bool request_is_embedded(const struct request *r); /* true if another broker for
 struct local_request {
     struct msg call;
     struct net_loop *net;
+    /* With a name, it has the rights, quotas and account of this user instead, but no address, and request_is_local() is false. */
+    struct principal user;
     struct bytes frame, response; /* each with its length */
     /* E_BROKER_NOT_AVAILABLE: this broker doesn't serve requests yet, or no longer. E_RESET: the handler gave no response. Or an error
      * of decoding or encoding. */

@@ -121,6 +121,7 @@ static void call_send(struct msg *msg)
     sent->response_more = call->response_more;
     sent->records_max = call->records_max;
     sent->only_to_weir = call->only_to_weir;
+    sent->as_user = call->as_user;
     sent->buffer = call->buffer;
     sent->done = on_client_call_done;
     ch->n_calls++;

@@ -62,8 +62,9 @@ struct node_call {
     /* filled by the caller */
     struct target to;
     int16_t api_key;
-    int16_t version_min; /* the highest version that both nodes support is used, if it is at least this */
-    bool only_to_weir;   /* Kafka doesn't get the request: E_UNSUPPORTED_VERSION */
+    int16_t version_min;  /* the highest version that both nodes support is used, if it is at least this */
+    bool only_to_weir;    /* Kafka doesn't get the request: E_UNSUPPORTED_VERSION */
+    struct slice as_user; /* of a call to this node itself; null: the broker */
     const void *in;
     struct arena *arena;
     int64_t timeout_ms;                /* 0: the channel's */

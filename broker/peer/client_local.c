@@ -31,6 +31,7 @@ static void on_local_response(struct msg *msg)
         call_end(l->call, l->request.err ? l->request.err : response_decode(l->call, &l->request));
     bytes_drop(&l->request.frame);
     bytes_drop(&l->request.response);
+    heap_free(l->heap, l->request.user.name.p);
     heap_free(l->heap, l);
 }
 
@@ -47,6 +48,7 @@ void local_send(struct client *c, struct client_call *call)
     list_remove(&call->link);
     list_add(&c->local_calls, &call->link);
     r->net = c->o.local;
+    r->user = (struct principal){.type = SLICE("User"), .name = heap_copy(c->heap, call->as_user)};
     bytes_init(&r->frame, c->heap);
     bytes_init(&r->response, c->heap);
     r->err = proto_request_frame(call->api, call->version, 0, SLICE(c->client_id), call->in, &r->frame, NULL);

@@ -8,6 +8,7 @@
 #include "broker/config/topic_config.h"
 #include "broker/peer/user_channels.h"
 #include "broker/replica/partitions.h"
+#include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
 #include "broker/share/dead_letter_batch.h"
 #include "broker/storage/store.h"
@@ -44,7 +45,8 @@ struct letter_write {
     int channel;
     struct arena arena;
     struct dead_letter_batch batch;
-    struct slice topic; /* the dead-letter topic */
+    struct slice topic;    /* the dead-letter topic */
+    struct slice named_by; /* the user who has named it; null: unknown */
     struct partition_id to;
     int32_t leader;
     struct log_range originals;
@@ -153,8 +155,12 @@ static void finish_write(struct letter_write *w, bool written)
 static void send_request(struct letter_write *w, int32_t broker, int16_t api_key, const void *in,
                          void (*done)(struct node_call *call))
 {
-    w->call = (struct node_call){
-        .to = to_node(broker), .api_key = api_key, .in = in, .arena = &w->arena, .done = done};
+    w->call = (struct node_call){.to = to_node(broker),
+                                 .api_key = api_key,
+                                 .as_user = api_key == API_CreateTopics ? w->named_by : SLICE_NULL,
+                                 .in = in,
+                                 .arena = &w->arena,
+                                 .done = done};
     channel_send(user_channel_to_brokers(&w->all->channels, w->channel, w->all->owner->net, "dead-letters"),
                  &w->call);
 }
@@ -387,6 +393,18 @@ static void write_to_topic(struct letter_write *w, const struct image_topic *top
     produce_letters(w);
 }
 
+static bool has_lost_write(const struct letter_write *w)
+{
+    const struct serving_loop *owner = w->all->owner;
+    const struct acl_question q = {.who = {.type = SLICE("User"), .name = w->named_by},
+                                   .operation = OP_WRITE,
+                                   .type = RES_TOPIC,
+                                   .name = w->topic};
+
+    return owner->node->authorizer && w->named_by.p &&
+           !authorizer_allows(owner->node->authorizer, owner->image, &q);
+}
+
 /* The broker writes with its own permissions, so these rules keep a group from writing to any topic that it likes. */
 static void check_topic_and_write(struct letter_write *w)
 {
@@ -402,6 +420,10 @@ static void check_topic_and_write(struct letter_write *w)
                                 "set the group's errors.deadletterqueue.topic.name to a valid name "
                                 "that begins with \"%.*s\"",
                                 (int)prefix.len, prefix.p));
+    else if (has_lost_write(w))
+        fail_write(w, E_TOPIC_AUTHORIZATION_FAILED,
+                   "the user who has named that topic may no longer write to it. Allow that, or set "
+                   "the group's errors.deadletterqueue.topic.name again as another user");
     else if (!topic && config_bool(owner->config, C_errors_deadletterqueue_auto_create_topics_enable))
         create_topic(w);
     else if (!topic)
@@ -443,6 +465,9 @@ static void begin_write(struct dead_letter_source *s)
         finish_write(w, false);
         return;
     }
+    w->named_by = arena_copy(
+        &w->arena, image_config_owner(owner->image, CONFIG_GROUP, s->group_id,
+                                      SLICE(config_row(G_errors_deadletterqueue_topic_name)->name)));
     w->batch.group_id = arena_copy(&w->arena, s->group_id);
     w->batch.topic = arena_copy(&w->arena, from->name);
     w->batch.partition = s->id.index;

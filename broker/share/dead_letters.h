@@ -8,6 +8,7 @@
  * Memory: a few writes run at a time, each with one batch. A source is lent from dead_letters_attach() until dead_letters_detach().
  * Order:  users take turns, and so do the sources of each. A source has at most one write, and none begins while its client is over
  *         producer_byte_rate. attempted() never runs inside a function of this header.
+ * Rights: letters wait while the user who has named the topic lacks WRITE on it. A missing topic is created as that user.
  * Always: a record becomes ARCHIVED only if all in-sync replicas have its letter, its group no longer has a dead-letter topic, or it is in
  *         that topic itself. A failed write is repeated for as long as it takes, so a letter may be written twice. */
 #pragma once

@@ -209,6 +209,14 @@ static bool empty_elrs(const struct image *tip, struct ctl_out *o, const struct 
     return true;
 }
 
+/* Dead letters need the rights of the user who has named their topic. Another user takes over by naming it again. */
+static bool changes_owner(const struct image *tip, const struct ctl_out *o, const struct target *t,
+                          const struct config_change *c)
+{
+    return c->value.p && slice_eq(c->name, SLICE("errors.deadletterqueue.topic.name")) &&
+           !slice_eq(image_config_owner(tip, t->type, t->name, c->name), o->user.name);
+}
+
 /* Writes a record if the value changes. For BROKER it always writes one, so that brokers load their certificates
  * again. false: call it again in the next step. */
 static bool emit_config(const struct image *tip, struct ctl_out *o, const struct target *t,
@@ -216,7 +224,8 @@ static bool emit_config(const struct image *tip, struct ctl_out *o, const struct
 {
     struct slice now = image_config_slice(tip, t->type, t->name, c->name);
 
-    if (t->type != CONFIG_BROKER && !now.p == !c->value.p && slice_eq(now, c->value))
+    if (t->type != CONFIG_BROKER && !now.p == !c->value.p && slice_eq(now, c->value) &&
+        !changes_owner(tip, o, t, c))
         return true;
     if (slice_eq(c->name, SLICE(SETTING_MIN_ISR)) && image_feature(tip, FEATURE_ELR) > 0 &&
         !empty_elrs(tip, o, t, elrs))

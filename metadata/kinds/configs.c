@@ -165,3 +165,14 @@ void replay_config(struct image *i, struct free_list *fl, const struct meta_reco
         pval_unref(&config_kind.map, fl, &made->ref);
     }
 }
+
+struct slice image_config_owner(const struct image *i, enum config_resource type, struct slice resource,
+                                struct slice name)
+{
+    struct image_configs w = image_configs_of(i, type, resource);
+
+    for (const struct image_config *c; (c = image_configs_next(&w));)
+        if (slice_eq(c->name, name) && c->owner.len > 0)
+            return c->owner;
+    return SLICE_NULL;
+}

@@ -50,9 +50,18 @@ void files_move(struct segment *s, struct log_env *to)
     }
 }
 
+/* Indexes can be rebuilt, and they would stay open until the next checkpoint. */
 static bool is_file_closable(const struct log_file *f)
 {
-    return !(f->segment->log->config->durable && (f->segment->unsynced | f->segment->syncing) & 1 << f->kind);
+    return f->kind != SEGMENT_LOG ||
+           !(f->segment->log->config->durable && (f->segment->unsynced | f->segment->syncing) & 1 << f->kind);
+}
+
+int log_files_awaiting_sync(const struct log *log)
+{
+    if (!log->config->durable || !log_unsynced(log) || log_is_lent(log))
+        return 0;
+    return (int)(log->segments_n - log_count_segments_up_to(log, log->synced)) + 1;
 }
 
 static void mark_used(struct log_env *env, struct log_file *f)

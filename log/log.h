@@ -270,6 +270,8 @@ bool log_needs_sync(const struct log *log, enum log_sync_how how);
 bool log_has_much_to_sync(const struct log *log); /* a sync may take long */
 /* True if log.durable, flush.messages or the manifest requires a sync before the last records are acknowledged. */
 bool log_flush_due(const struct log *log);
+int log_files_awaiting_sync(
+    const struct log *log); /* with log.durable these stay open, even beyond files_max */
 /* The wall time at which flush.ms, or the first roll of a new log, requires a sync; INT64_MAX: never. */
 int64_t log_sync_due(const struct log *log);
 

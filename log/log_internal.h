@@ -11,7 +11,7 @@
 /* No leader may move a log beyond this offset, so that later appends can't overflow. */
 #define OFFSET_MAX (INT64_MAX / 2)
 
-/* An open segment file. Beyond files_max, the least recently used one is closed, unless it has unsynced data of a durable topic. */
+/* An open segment file. Beyond files_max, the least recently used one is closed, unless it has unsynced records of a durable topic. */
 struct log_file {
     struct list link;
     struct segment *segment;

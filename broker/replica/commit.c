@@ -39,6 +39,9 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
 
     if (!err && may_lack_sequence(ps, p, a))
         err = E_KAFKA_STORAGE_ERROR;
+    /* Requests wait for descriptors in scatter.c, but a transaction's first batch is appended later. Its producer retries. */
+    if (!err && a->origin == LOG_FROM_CLIENT && store_lacks_files(ps->store, p->open, 0))
+        err = E_NOT_ENOUGH_REPLICAS;
     a->leader_epoch = p->rep.leader_epoch;
     a->has_followers = p->rep.n > 0;
     if (!err)

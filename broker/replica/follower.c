@@ -209,6 +209,8 @@ static enum err apply_records(struct partitions *ps, struct partition *p,
         *work = (struct follower_work){.kind = WORK_PREPARE, .precedes_append = true};
         return E_OK;
     }
+    if (may_append && store_lacks_files(ps->store, p->open, 0))
+        return E_FULL; /* they are fetched again after a back-off */
     if (may_append && (err = append_records(ps, p, in, work)))
         return err;
     p->follower.lags = p->follower.leader_hw > log_end(p->log);

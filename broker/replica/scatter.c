@@ -139,6 +139,21 @@ static bool await_again(struct shard *shard, const struct scatter_item *item)
     return true;
 }
 
+/* A shard leaves as many descriptors as it has taken, so that smaller ones go on while it waits. */
+static bool await_files(struct shard *shard, const struct scatter_item *item)
+{
+    struct partitions *ps = shard->owner->partitions;
+    const struct partition *p = store_is_flushing(ps->store) ? partition_find_loaded(ps, &item->id) : NULL;
+
+    if (!p || !store_lacks_files(ps->store, p->open, shard->n_appended++))
+        return false;
+    shard->n_appended = 0;
+    shard->awaited_again = NULL;
+    join_long_shards(shard);
+    store_await_files(ps->store, p->open, wait_new(shard));
+    return true;
+}
+
 static void process_shard_items(struct msg *call);
 
 static void run_next_step(struct msg *msg)
@@ -172,6 +187,8 @@ static void process_shard_items(struct msg *call)
 
     while (s->each && (item = shard->current)) {
         if (!list_empty(&shard->link) && await_again(shard, item))
+            return;
+        if (s->use == FOR_APPENDING && await_files(shard, item))
             return;
         shard->current = item->next;
         if (allowance_exceeded(shard->arena.allowance))

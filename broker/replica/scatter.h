@@ -40,6 +40,7 @@ struct shard {
     int n_waits;      /* before each() may begin */
     struct list link; /* in serving_loop.long_shards */
     int n_items;
+    int n_appended;   /* since it last waited for descriptors */
     struct list turn; /* while it waits for its next step, at which users take turns */
 };
 

@@ -5,6 +5,7 @@ struct flusher {
     struct loop *loop;
     struct dir_flush *dirs; /* as log.dirs */
     int n_busy;
+    int files_max;     /* of each directory */
     struct list timed; /* log_flush.timed */
     struct timer timer;
     int64_t timer_due_ms; /* wall clock; INT64_MAX: not set */
@@ -17,6 +18,8 @@ struct dir_flush {
     struct list due; /* log_flush.due */
     bool busy;       /* a sync is about to begin, or is running */
     struct sync_job sync;
+    int n_files;                     /* that stay open for this sync and the due ones */
+    VECTOR(struct msg *) file_waits; /* only while it is busy */
 };
 
 struct flush_wait {
@@ -52,6 +55,42 @@ void sync_job_end(struct store *st, struct sync_job *j, void (*each)(struct open
     vector_drop(st->heap, &j->logs);
 }
 
+/* ---- descriptors ---- */
+
+/* Follows each change of `due` and `running`. */
+static void count_files(struct open_log *o)
+{
+    struct log_flush *l = &o->flush;
+
+    l->flusher->dirs[l->files_dir].n_files -= l->n_files;
+    l->n_files = 0;
+    if (!l->running && list_empty(&l->due))
+        return;
+    l->n_files = log_files_awaiting_sync(o->log);
+    l->files_dir = o->stored->dir;
+    l->flusher->dirs[l->files_dir].n_files += l->n_files;
+}
+
+bool store_is_flushing(const struct store *st)
+{
+    return st->flusher->n_busy > 0;
+}
+
+bool store_lacks_files(const struct store *st, const struct open_log *o, int spare)
+{
+    const struct dir_flush *d = &st->flusher->dirs[o->stored->dir];
+
+    return d->busy && d->n_files + spare >= st->flusher->files_max && log_settings(o->log)->durable;
+}
+
+void store_await_files(struct store *st, const struct open_log *o, struct msg *call)
+{
+    struct dir_flush *d = &st->flusher->dirs[o->stored->dir];
+
+    ASSERT(d->busy);
+    *vector_add(st->heap, &d->file_waits) = call;
+}
+
 /* ---- the group commit ---- */
 
 static void begin_sync(struct msg *msg);
@@ -79,6 +118,7 @@ static void add_to_next_sync(struct open_log *o)
     }
     if (list_empty(&o->flush.due))
         list_add(&d->due, &o->flush.due);
+    count_files(o);
     if (d->busy)
         return;
     d->busy = true;
@@ -94,6 +134,7 @@ static void on_log_synced(struct open_log *o, enum err err)
     bool complete = covered == log_end(o->log);
 
     o->flush.running = false;
+    count_files(o);
     if (o->user)
         st->ops->log_synced(st->owner, o->user);
     return_waits_up_to(o, complete || list_empty(&o->flush.due) ? INT64_MAX : covered);
@@ -105,6 +146,9 @@ static void continue_or_rest(struct dir_flush *d)
 {
     struct flusher *f = d->flusher;
 
+    for (int i = 0; i < d->file_waits.n; i++)
+        loop_return(d->file_waits.v[i]);
+    vector_drop(f->store->heap, &d->file_waits);
     if (!list_empty(&d->due)) {
         loop_post(f->loop, &d->sync.job.call, begin_sync);
         return;
@@ -143,6 +187,7 @@ static void begin_sync(struct msg *msg)
             o->flush.running = true;
         else
             o->flush.postponed = true;
+        count_files(o);
     }
     if (d->sync.logs.n > 0)
         pool_call(f->loop, store_queue(f->store, d->sync.logs.v[0], DIR_SYNC), &d->sync.job, run_sync,
@@ -222,6 +267,7 @@ void flush_forget(struct open_log *o)
 {
     list_remove(&o->flush.due);
     list_remove(&o->flush.timed);
+    count_files(o);
     o->flush.postponed = false;
     return_waits_up_to(o, INT64_MAX);
 }
@@ -232,6 +278,7 @@ struct flusher *flusher_new(struct store *st)
 
     f->store = st;
     f->loop = st->owner->loop;
+    f->files_max = store_files_max(st) / st->n_dirs + 1;
     f->dirs = heap_alloc(st->heap, (size_t)st->n_dirs * sizeof(*f->dirs));
     for (int i = 0; i < st->n_dirs; i++) {
         f->dirs[i].flusher = f;

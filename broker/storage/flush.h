@@ -27,11 +27,12 @@ void sync_job_end(struct store *st, struct sync_job *j, void (*each)(struct open
 struct log_flush {
     /* ---- flush.c's own ---- */
     struct flusher *flusher;
-    struct list due;   /* linked while it waits for the next sync of its directory */
-    struct list timed; /* linked while it waits for flush.ms */
-    struct list waits; /* struct flush_wait.link, by offset */
-    bool running;      /* a flush includes it now */
-    bool postponed;    /* it was due while it was reserved */
+    struct list due;        /* linked while it waits for the next sync of its directory */
+    struct list timed;      /* linked while it waits for flush.ms */
+    struct list waits;      /* struct flush_wait.link, by offset */
+    int n_files, files_dir; /* what it has added to dir_flush.n_files, and where */
+    bool running;           /* a flush includes it now */
+    bool postponed;         /* it was due while it was reserved */
 };
 
 struct flusher *flusher_new(struct store *st);

@@ -543,18 +543,23 @@ const struct log_env *store_env(const struct store *st)
 
 /* ---- beginning and end ---- */
 
+int store_files_max(const struct store *st)
+{
+    const int files = io_files_max(st->io) / FILES_SHARE / st->owner->node->serving->n;
+
+    return files > FILES_PER_LOOP_MIN ? files : FILES_PER_LOOP_MIN;
+}
+
 static struct log_env *env_new(struct store *st)
 {
     int64_t loops = st->owner->node->serving->n;
-    int64_t files = io_files_max(st->io) / FILES_SHARE / loops;
     int64_t pages = io_memory_max(st->io) / MEMORY_PER_INDEX_PAGE / loops;
 
-    files = files > FILES_PER_LOOP_MIN ? files : FILES_PER_LOOP_MIN;
     pages = pages > INDEX_PAGES_PER_LOOP_MIN ? pages : INDEX_PAGES_PER_LOOP_MIN;
     return log_env_new(
         &(struct log_env_config){.io = st->io,
                                  .codecs = st->codecs,
-                                 .files_max = (int)files,
+                                 .files_max = store_files_max(st),
                                  .index_pages_max = (int)pages,
                                  .producer_expiration_ms = INT32_MAX, /* until store_configure_defaults() */
                                  .producers_bytes_max = io_memory_max(st->io) / PRODUCERS_SHARE / loops,

@@ -66,6 +66,11 @@ void store_appended(struct store *st, struct open_log *o);
 /* Has the pool sync the records that the log has now (flush.h). Returns `call`, which may be NULL, when they are on disk, or the sync has
  * failed, or the log is gone. */
 void store_flush(struct store *st, struct open_log *o, struct msg *call);
+bool store_is_flushing(const struct store *st);
+/* With log.durable, an append keeps a file open until its flush. Returns true if the log's directory has no more than `spare` descriptors
+ * left for that. Only then may store_await_files() be called, which returns `call` after the next flush there. */
+bool store_lacks_files(const struct store *st, const struct open_log *o, int spare);
+void store_await_files(struct store *st, const struct open_log *o, struct msg *call);
 /* Returns `call` when the checkpoint files have no offset beyond what is left of the log (stale_rows.h). */
 void store_truncated(struct store *st, struct open_log *o, struct msg *call);
 int64_t store_set_aside_room(const struct store *st, const struct open_log *o); /* for log_set_aside() */

@@ -148,6 +148,7 @@ int store_dir_in_metadata(const struct store *st, const struct image_partition *
 void store_mark_dir_unlisted(struct store *st, int dir);
 /* After all logs were closed. False: the next start has to scan the directory. */
 bool store_dir_is_clean(const struct store *st, int dir);
+int store_files_max(const struct store *st); /* the descriptors for this loop's logs */
 
 /* ---- partitions ---- */
 

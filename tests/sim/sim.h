@@ -34,6 +34,7 @@ struct sim_options {
     uint32_t net_stall_ppm;  /* a segment is lost and retransmitted after a stall */
     uint32_t buffer_min;     /* a socket's kernel buffer in bytes, chosen for each connection */
     uint32_t buffer_max;
+    int files_max;      /* what io_files_max() returns, though nothing enforces it; 0: 2^20 */
     int64_t memory_max; /* of each node, in bytes; 0: 2 GiB */
 };
 

@@ -358,8 +358,7 @@ void io_unlock(struct io *io)
 
 int io_files_max(struct io *io)
 {
-    (void)io;
-    return 1 << 20;
+    return io->s->opt.files_max ? io->s->opt.files_max : 1 << 20;
 }
 
 void io_boot_id(struct io *io, uint8_t id[16])

@@ -97,15 +97,22 @@ static enum err refuse_beyond_end(const struct fetch_read *read)
 }
 
 /* While descriptors are scarce, a fetch takes only one partition of each loop, and doesn't wait for min.bytes with its files open. */
-static bool may_hold_file(const struct fetch_read *read)
+static enum err find_records_within_limits(const struct fetch_read *read)
 {
-    bool takes_first;
+    struct fetch_part *part = read->part;
+    struct fetch_found *found = read->found;
+    const bool is_scarce = !held_files_may_add(read->reader->files, false);
+    enum err err = E_OK;
 
-    if (held_files_may_add(read->reader->files, false))
-        return true;
-    takes_first = read->found->ranges == 0 && held_files_may_add(read->reader->files, true);
-    read->found->is_urgent |= takes_first || read->found->ranges > 0;
-    return takes_first;
+    if (found->ranges >= RANGES_MAX || found->aborted_rows >= ABORTED_MAX ||
+        (is_scarce && (found->ranges > 0 || !held_files_may_add(read->reader->files, true))))
+        part->is_idle = false;
+    else if (read->reader->reads_committed)
+        err = find_committed_records(read);
+    else
+        err = fetch_part_find_records(read, part->hw, part->max_bytes);
+    found->is_urgent |= is_scarce && found->ranges > 0;
+    return err;
 }
 
 static enum err consumer_read(const struct fetch_read *read)
@@ -113,7 +120,6 @@ static enum err consumer_read(const struct fetch_read *read)
     struct fetch_part *part = read->part;
     const struct partition *p = read->partition;
     bool in_log = part->offset >= part->log_start && part->offset <= log_end(partition_log(p));
-    enum err err;
 
     if (part->offset < part->log_start && partition_withholds_start(p))
         return E_KAFKA_STORAGE_ERROR; /* clients retry */
@@ -138,14 +144,7 @@ static enum err consumer_read(const struct fetch_read *read)
         return E_OK;
     if (in_log && partition_awaits_first_flush(p))
         return E_OK;
-    if (read->found->ranges >= RANGES_MAX || read->found->aborted_rows >= ABORTED_MAX ||
-        !may_hold_file(read)) {
-        part->is_idle = false;
-        return E_OK;
-    }
-    err = read->reader->reads_committed ? find_committed_records(read)
-                                        : fetch_part_find_records(read, part->hw, part->max_bytes);
-    return partition_error_for_consumer(p, err);
+    return partition_error_for_consumer(p, find_records_within_limits(read));
 }
 
 const struct fetch_kind fetch_by_consumer = {.watches = WATCH_CONSUMER,

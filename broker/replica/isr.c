@@ -76,10 +76,11 @@ static void log_proposal(struct partitions *ps, const struct partition *p)
         TRACE(ps->io, isr_proposed_quietly, log_name(p->log), size, old_size);
 }
 
+/* Nobody can fetch from a leader that is offline. Its followers stay in the ISR, so that one of them can take over. */
 static void propose_if_due(struct partitions *ps, struct partition *p)
 {
     p->rep.cannot_store_epoch = store_is_journal_blocked(ps->store);
-    if (ps->stopping || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
+    if (ps->stopping || log_is_offline(p->log) || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
     log_proposal(ps, p);
     send_isr(ps, p, true);

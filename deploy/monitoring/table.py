@@ -49,6 +49,7 @@ ALERTS = [
     ("WeirUnderReplicated", "UNDER_REPLICATED", "max(weir_cluster_partitions_under_replicated) > 0", "10m",
      {"n": VALUE, "names": "weir_follower_lag_records shows the broker"}),
     ("WeirDiskFailed", "DISK_FAILED", "weir_log_dir_offline == 1", None, {"names": DISK}),
+    ("WeirReplicasOffline", "REPLICAS_OFFLINE", "weir_replicas_offline > 0", None, {"n": VALUE, "names": f"on {NODE}"}),
     ("WeirDiskAlmostFull", "DISK_ALMOST_FULL", DISK_USED, "5m", {"names": f"{DISK}, {VALUE} %"}),
     ("WeirDiskFull", "DISK_FULL", DISK_USED, "5m", {"names": f"{DISK}, {VALUE} %"}),
     ("WeirDirectoryFull", "DIRECTORY_FULL", "weir_log_dir_full == 1", "1m", {"names": DISK}),

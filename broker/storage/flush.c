@@ -5,7 +5,6 @@ struct flusher {
     struct loop *loop;
     struct dir_flush *dirs; /* as log.dirs */
     int n_busy;
-    int files_max;     /* of each directory */
     struct list timed; /* log_flush.timed */
     struct timer timer;
     int64_t timer_due_ms; /* wall clock; INT64_MAX: not set */
@@ -80,7 +79,7 @@ bool store_lacks_files(const struct store *st, const struct open_log *o, int spa
 {
     const struct dir_flush *d = &st->flusher->dirs[o->stored->dir];
 
-    return d->busy && d->n_files + spare >= st->flusher->files_max && log_settings(o->log)->durable;
+    return d->busy && log_settings(o->log)->durable && d->n_files + spare > store_files_max(st) / st->n_dirs;
 }
 
 void store_await_files(struct store *st, const struct open_log *o, struct msg *call)
@@ -278,7 +277,6 @@ struct flusher *flusher_new(struct store *st)
 
     f->store = st;
     f->loop = st->owner->loop;
-    f->files_max = store_files_max(st) / st->n_dirs + 1;
     f->dirs = heap_alloc(st->heap, (size_t)st->n_dirs * sizeof(*f->dirs));
     for (int i = 0; i < st->n_dirs; i++) {
         f->dirs[i].flusher = f;

@@ -67,7 +67,7 @@ void store_appended(struct store *st, struct open_log *o);
  * failed, or the log is gone. */
 void store_flush(struct store *st, struct open_log *o, struct msg *call);
 bool store_is_flushing(const struct store *st);
-/* With log.durable, an append keeps a file open until its flush. Returns true if the log's directory has no more than `spare` descriptors
+/* With log.durable, an append keeps a file open until its flush. Returns true if the log's directory has fewer than `spare` descriptors
  * left for that. Only then may store_await_files() be called, which returns `call` after the next flush there. */
 bool store_lacks_files(const struct store *st, const struct open_log *o, int spare);
 void store_await_files(struct store *st, const struct open_log *o, struct msg *call);

@@ -34,7 +34,6 @@ struct sim_options {
     uint32_t net_stall_ppm;  /* a segment is lost and retransmitted after a stall */
     uint32_t buffer_min;     /* a socket's kernel buffer in bytes, chosen for each connection */
     uint32_t buffer_max;
-    int files_max;      /* what io_files_max() returns, though nothing enforces it; 0: 2^20 */
     int64_t memory_max; /* of each node, in bytes; 0: 2 GiB */
 };
 
@@ -128,6 +127,7 @@ void sim_cache_drop(struct sim *s, int node, const char *below);
 void sim_disk_speed(struct sim *s, int node, const struct sim_range *disk);
 void sim_log_behind(struct sim *s, int node, bool is); /* io_log_progress() shows no more lines as written */
 void sim_no_threads(struct sim *s, int node, bool is); /* loop_try_start() fails */
+void sim_files_max(struct sim *s, int n); /* sets what io_files_max() returns; nothing enforces it */
 int sim_files_open(const struct sim *s, int node);
 
 /* Direct access to a node's disk, for checks and test setup. Anywhere; it takes no virtual time. */

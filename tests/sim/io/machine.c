@@ -356,9 +356,14 @@ void io_unlock(struct io *io)
     io->locked = false;
 }
 
+void sim_files_max(struct sim *s, int n)
+{
+    s->files_max = n;
+}
+
 int io_files_max(struct io *io)
 {
-    return io->s->opt.files_max ? io->s->opt.files_max : 1 << 20;
+    return io->s->files_max ? io->s->files_max : 1 << 20;
 }
 
 void io_boot_id(struct io *io, uint8_t id[16])

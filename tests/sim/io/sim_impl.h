@@ -54,6 +54,7 @@ struct host {
 struct sim {
     int64_t spent_calls; /* calls of loop_spent(); each counts as 50 us */
     struct sim_options opt;
+    int files_max; /* 0: the default */
     int64_t now;
     uint64_t seq;
     struct event *events; /* binary heap */

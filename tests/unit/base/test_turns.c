@@ -23,3 +23,26 @@ TEST(turns, users_alternate)
     turns_drop(&t);
     heap_drop(heap);
 }
+
+static bool is_odd(uint64_t user, void *arg)
+{
+    return user % 2 == 1;
+}
+
+/* A user that may not go on is skipped, and keeps its place. */
+TEST(turns, a_skipped_user_keeps_its_place)
+{
+    struct heap *heap = heap_new(false);
+    struct list items[3];
+    struct turns t;
+
+    turns_init(&t, heap);
+    for (uint64_t user = 0; user < 3; user++)
+        turns_add(&t, user, &items[user]);
+    CHECK(turns_take_if(&t, is_odd, NULL) == &items[1]);
+    CHECK(turns_take_if(&t, is_odd, NULL) == NULL);
+    CHECK(turns_take(&t) == &items[0]);
+    CHECK(turns_take(&t) == &items[2]);
+    turns_drop(&t);
+    heap_drop(heap);
+}

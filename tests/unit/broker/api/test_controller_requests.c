@@ -1,6 +1,8 @@
 /* Tests the requests that brokers and operators send to the controller, over connections to a whole node. The controller's rules are
  * tested in tests/unit/metadata. */
+#include "base/account.h"
 #include "base/trace.h"
+#include "broker/net/audit_backlog.h"
 #include "broker/node/node.h"
 #include "broker/security/authorize.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -280,6 +282,29 @@ TEST(api_quorum, an_envelope_returns_the_inner_response)
     }
     node_run(w, 100); /* the controller responds before the change is visible on other connections */
     CHECK_EQ(produce_error(w, "inside", -1), 0);
+    node_world_drop(w);
+}
+
+/* While too many of its user's audit lines wait, a forwarded change is refused at once, and isn't made. */
+TEST(api_quorum, an_envelope_does_not_wait_for_the_audit_log)
+{
+    static const struct authorizer allows = {.super_users = "User:ANONYMOUS;User:them"};
+    struct node_world *w = quorum_world(7);
+    struct node *node = w->whole->node;
+    struct account *them = account_open(node->accounts, SLICE("them"));
+
+    node->authorizer = &allows;
+    for (int waits = 1; waits >= 0; waits--) {
+        const struct EnvelopeResponse *out;
+
+        account_charge(them, ACCOUNT_LOG_LINES, waits ? AUDIT_USER_LINES_MAX : -AUDIT_USER_LINES_MAX);
+        out = node_request(w, CONTROLLER_WIRE, 0, envelope_topic(w, "inside"));
+        CHECK_EQ(out->error_code, waits ? err_wire(E_THROTTLING_QUOTA_EXCEEDED) : 0);
+        node_run(w, 100);
+        CHECK_EQ(produce_error(w, "inside", -1) != 0, waits);
+    }
+    account_unref(them);
+    node->authorizer = NULL;
     node_world_drop(w);
 }
 

@@ -12,6 +12,7 @@ struct world {
     struct msg msg;
     bool has_stopped;
     int n_written;
+    int32_t last_partition; /* of the last ending; all others have partition 0 */
     struct test_ending {
         struct ending ending;
         struct world *world;
@@ -31,13 +32,14 @@ static void begin_endings(struct msg *msg)
 {
     struct world *w = container_of(msg, struct world, msg);
     const struct transaction_topic topic = {SLICE("t"), &(int32_t){0}, 1};
+    const struct transaction_topic last = {SLICE("t"), &w->last_partition, 1};
 
     w->sender = marker_sender_new(w->owner, on_written);
     for (int i = 0; i <= FLOOD; i++) {
         const struct transaction_end end = {.owner = i < FLOOD ? SLICE("eve") : SLICE("bob"),
                                             .producer_id = i,
                                             .commit = true,
-                                            .topics = &topic,
+                                            .topics = i < FLOOD ? &topic : &last,
                                             .topics_n = 1};
 
         w->endings[i].world = w;
@@ -64,7 +66,7 @@ static void stop_sender(struct msg *msg)
 static void world_init(struct world *w)
 {
     three_nodes_init(&w->nodes, 1);
-    (void)three_nodes_topic(&w->nodes, 1, N, "min.insync.replicas", "3");
+    (void)three_nodes_topic(&w->nodes, 2, N, "min.insync.replicas", "3");
     three_nodes_run(&w->nodes, 500);
     w->owner = w->nodes.v[0]->node->serving->v[0];
 }
@@ -118,6 +120,23 @@ TEST(marker_sender, waiting_markers_are_not_all_retried)
     limit = (struct memory_limit){w.owner->node->heap, heap_used(w.owner->node->heap) + (200 << 10)};
     CHECK(!sim_run(w.nodes.sim, is_exceeded, &limit, 10 * NS_PER_S));
     CHECK_EQ(w.n_written, 0);
+    sim_pause(w.nodes.sim, N, false);
+    finish_and_drop(&w);
+}
+
+/* Markers that wait for a follower don't hold up another user's marker to the same broker. */
+TEST(marker_sender, a_slow_partition_delays_only_its_user)
+{
+    static struct world w = {.last_partition = 1};
+
+    world_init(&w);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 1, (struct ids){&(int32_t){1}, 1}), 0);
+    three_nodes_wait_reassigned(&w.nodes, 1);
+    w.owner = w.nodes.v[1]->node->serving->v[0];
+    sim_pause(w.nodes.sim, N, true);
+    loop_post(w.owner->loop, &w.msg, begin_endings);
+    three_nodes_run(&w.nodes, 300);
+    CHECK_EQ(w.n_written, 1);
     sim_pause(w.nodes.sim, N, false);
     finish_and_drop(&w);
 }

@@ -21,7 +21,7 @@ struct caller {
     struct free_list free_list;
     struct image *image;
     struct small_world settings;
-    struct controller_call call;
+    struct controller_call call, other;
     struct arena arena;
     struct MetadataRequest in;
     struct msg ended_msg;
@@ -315,6 +315,30 @@ TEST(controller_channel, a_request_to_a_silent_controller_is_retried)
     c.w->run = accept_request;
     CHECK(done_within(&c, 1000));
     CHECK(!c.call.err && c.w->n_ran == 2 && c.left_ms <= 57000 && c.left_ms > 56000);
+    caller_drop(&c);
+}
+
+static void send_for_another_user(struct loop *loop, void *arg)
+{
+    struct caller *c = arg;
+
+    c->other = c->call;
+    c->other.user = 1;
+    controller_channel_send(c->channel, &c->other);
+}
+
+/* A request that takes long doesn't hold up the response to another user. */
+TEST(controller_channel, users_do_not_wait_for_each_other)
+{
+    struct caller c;
+
+    caller_init(&c, 8, net_world_hold);
+    set_leader(&c, LEADER);
+    send_call(&c, 60000);
+    CHECK(!done_within(&c, 100));
+    c.w->run = accept_request;
+    CHECK(sim_call(c.w->sim, c.io, LOOP_DISK, send_for_another_user, &c));
+    CHECK(done_within(&c, 100) && c.other.out && !c.call.out);
     caller_drop(&c);
 }
 

@@ -1,4 +1,7 @@
 /* Tests the dead-letter queue in a complete node. The group g reads the topic t, and its dead letters go to dlq.t. */
+#include "base/account.h"
+#include "broker/node/node.h"
+#include "broker/security/authorize.h"
 #include "broker/share/dead_letter_batch.h"
 #include "tests/unit/broker/share/share_world.h"
 
@@ -106,6 +109,76 @@ TEST(dead_letters, only_marked_topics_get_letters)
     node_run(w.node, 3000);
     CHECK_EQ(stored_start_offset(&w), 3);
     CHECK(node_offset(w.node, "dlq.t", 0, -1) == 0 && node_offset(w.node, "other", 0, -1) == 0);
+    node_world_drop(w.node);
+}
+
+static void allow(struct share_world *w, enum acl_operation op, const char *host)
+{
+    struct CreateAclsRequest *in = node_in(w->node, 0, API_CreateAcls);
+    struct CreateAclsRequest_AclCreation acl = {.resource_type = RES_TOPIC,
+                                                .resource_name = SLICE("dlq.t"),
+                                                .resource_pattern_type = ACL_LITERAL,
+                                                .principal = SLICE("User:ANONYMOUS"),
+                                                .host = SLICE(host),
+                                                .operation = (int8_t)op,
+                                                .permission_type = ACL_ALLOW};
+
+    *in = (struct CreateAclsRequest){.creations = {&acl, 1}};
+    (void)node_request(w->node, 0, -1, in);
+    node_run(w->node, 10000);
+}
+
+static const struct authorizer open_without_acls = {.allow_everyone = true};
+
+/* The client names the topic again, and owns that setting because the node has seen a login. It may only describe the topic. */
+static struct share_world world_with_owner(void)
+{
+    struct share_world w = world_new("errors.deadletterqueue.auto.create.topics.enable=true");
+
+    CHECK_STR(share_fetch_next(&w, 1), ""); /* a connection without any request would be closed */
+    account_unref(account_open(w.node->whole->node->accounts, SLICE("bob")));
+    share_set(&w, "errors.deadletterqueue.topic.name", "dlq.t");
+    w.node->whole->node->authorizer = &open_without_acls;
+    allow(&w, OP_DESCRIBE, "*");
+    return w;
+}
+
+/* Letters wait while the user who has named their topic may not write to it from any host. */
+TEST(dead_letters, wait_while_write_is_revoked)
+{
+    struct share_world w = world_with_owner();
+
+    create_queue(&w, "dlq.t", "true");
+    produce_and_reject(&w, 3);
+    node_run(w.node, 3000);
+    CHECK(node_offset(w.node, "dlq.t", 0, -1) == 0 && stored_start_offset(&w) == 0);
+    allow(&w, OP_WRITE, "192.0.2.1");
+    CHECK(node_offset(w.node, "dlq.t", 0, -1) == 3 && stored_start_offset(&w) == 3);
+    node_world_drop(w.node);
+}
+
+/* A broker creates the topic only if the user who has named it may, and in that user's account. */
+TEST(dead_letters, topic_is_created_as_its_user)
+{
+    static const struct authorizer only_acls;
+    struct share_world w = world_with_owner();
+    struct node *node = w.node->whole->node;
+
+    allow(&w, OP_WRITE, "*");
+    share_produce(&w, 0, 3);
+    (void)share_fetch_next(&w, 1);
+    share_set(&w, "errors.deadletterqueue.topic.name", "lacks-the-prefix");
+    CHECK_EQ(share_ack(&w, 1, 0, 2, ACK_REJECT), 0);
+    node_run(w.node, 3000);
+    share_set(&w, "errors.deadletterqueue.topic.name", "dlq.t");
+    node->authorizer = &only_acls;
+    node_run(w.node, 10000);
+    CHECK(!image_topic_by_name(node->serving->v[0]->image, SLICE("dlq.t")));
+    node->authorizer = &open_without_acls;
+    allow(&w, OP_CREATE, "*");
+    CHECK_EQ(node_offset(w.node, "dlq.t", 0, -1), 3);
+    CHECK(slice_eq(image_topic_by_name(node->serving->v[0]->image, SLICE("dlq.t"))->owner,
+                   SLICE(ANONYMOUS_USER)));
     node_world_drop(w.node);
 }
 

@@ -120,6 +120,32 @@ TEST(offline_replicas, another_replica_leads)
     three_nodes_drop(&w);
 }
 
+/* A replica that is reassigned away and back works again, without a restart. */
+TEST(offline_replicas, a_reassignment_replaces_it)
+{
+    static const int32_t brokers[] = {2, 3, 1};
+    struct three_nodes w;
+    struct uuid t;
+
+    three_nodes_init(&w, 1);
+    t = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "2");
+    three_nodes_produce(&w, 0, t, 0, 5);
+    sim_disk_forbid(w.sim, 1, "/data/0/t-0/");
+    three_nodes_run(&w, CHECKPOINT_MS + 2000);
+    three_nodes_dial(&w);
+    CHECK(!ids_has(partition_isr(partition_of(&w, t, 0)), 1));
+    three_nodes_produce(&w, partition_of(&w, t, 0)->leader - 1, t, 0, 5);
+    for (int n = 2; n <= 3; n++) {
+        CHECK_EQ(three_nodes_reassign(&w, 0, (struct ids){brokers, n}), 0);
+        three_nodes_wait_reassigned(&w, 0);
+        three_nodes_run(&w, 1000);
+        sim_disk_forbid(w.sim, 1, NULL);
+    }
+    CHECK_EQ(partition_isr(partition_of(&w, t, 0)).n, 3);
+    CHECK_EQ(three_nodes_replica_size(&w, 0, 0), three_nodes_replica_size(&w, 1, 0));
+    three_nodes_drop(&w);
+}
+
 /* A topic can't get partitions whose directories could not be named. */
 TEST(offline_replicas, long_names_limit_the_partitions)
 {

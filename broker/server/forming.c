@@ -1,5 +1,6 @@
 /* Implements forming.h: sends NodeIdentity requests to the other machines, and responds to theirs on the controller listener. */
 #include "broker/server/forming.h"
+#include "base/account.h"
 #include "base/call.h"
 #include "broker/api/handlers.h"
 #include "broker/peer/channel.h"
@@ -66,6 +67,7 @@ static void free_and_report_result(struct msg *msg)
     listener_security_unref(f->listener.security); /* NULL if the listener was opened and took it over */
     client_security_unref(f->node.to_brokers);
     client_security_unref(f->node.to_controllers);
+    accounts_free(f->node.accounts);
     for (int i = 0; i < f->n; i++)
         arena_drop(&f->v[i].arena);
     heap_free(heap, f->v);
@@ -395,12 +397,15 @@ static void begin_forming(struct msg *msg)
 void forming_start(struct io *io, const struct forming_options *options)
 {
     struct forming *f = heap_alloc(io_heap(io), sizeof(*f));
+    uint64_t seed;
 
     f->options = *options;
     f->node.io = io;
     f->node.heap = io_heap(io);
     f->node.config = options->config;
     f->node.id = (int32_t)config_int(options->config, C_node_id);
+    io_random(io, &seed, sizeof(seed));
+    f->node.accounts = accounts_new(f->node.heap, io, seed);
     arena_init(&f->arena, f->node.heap, SIZE_MAX);
     f->voters = config_voters_text(options->config, &f->arena);
     f->control = loop_start(io, LOOP_DISK, "forming");

@@ -55,6 +55,13 @@ groups:
           summary: "1 directory is offline: {{ $labels.dir }} on {{ $labels.instance }}"
           action: "Repair or replace the disk, then restart the broker: it copies the replicas from other brokers."
 
+      - alert: WeirReplicasOffline
+        expr: weir_replicas_offline > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} replicas are offline because of an error in their files: on {{ $labels.instance }}"
+          action: "The broker's log names the error: correct it and restart the broker, or reassign the partition, or delete its topic; until then, other replicas lead where they can."
+
       - alert: WeirDiskAlmostFull
         expr: ceil(100 - 100 * weir_disk_free_bytes / weir_disk_size_bytes) >= 85
         for: 5m

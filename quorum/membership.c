@@ -20,6 +20,12 @@ static int find_joining_voter(const struct voters *v)
     return -1;
 }
 
+/* True during a change that has several steps, or that a client has requested. */
+static bool is_changing(const struct membership *m)
+{
+    return m->change || m->transfers || find_joining_voter(&m->core->voters.now) >= 0;
+}
+
 /* Counts the voters, including a fixed voter whose disk is being replaced. */
 static int count_all_voters(const struct voters *v)
 {
@@ -180,7 +186,7 @@ static enum err check_remove_voter(const struct membership *m, struct quorum_cha
 static enum err check_change(const struct membership *m, struct quorum_change *c, int at)
 {
     const struct voters *v = &m->core->voters.now;
-    bool busy = m->change || m->transfers || find_joining_voter(v) >= 0 || !is_configuration_settled(m);
+    bool busy = is_changing(m) || !is_configuration_settled(m);
     bool raise = c->kind == QUORUM_UPGRADE;
 
     if (!m->delivery->leads)
@@ -192,13 +198,21 @@ static enum err check_change(const struct membership *m, struct quorum_change *c
     return c->kind == QUORUM_ADD ? check_add_voter(v, c) : raise ? E_OK : check_remove_voter(m, c, at);
 }
 
+/* True if the reason for `err` ends by itself within a round trip, so the change waits. That is common under a new leader: it records the
+ * voters' endpoints and directories, and may be asked to remove its predecessor before any voter has responded. */
+static bool is_too_early(const struct membership *m, const struct quorum_change *c, enum err err)
+{
+    if (err == E_REQUEST_TIMED_OUT)
+        return c->kind != QUORUM_UPGRADE && !is_changing(m);
+    return err == E_INVALID_REQUEST && c->kind == QUORUM_REMOVE && peers_is_first_response_pending(m->peers);
+}
+
 const struct core_event *membership_change(struct membership *m, struct quorum_change *c)
 {
     int at = voters_index_by_directory(&m->core->voters.now, c->node, &c->directory_id);
     enum err err = check_change(m, c, at);
 
-    /* A leader that is to be removed transfers leadership. So the next leader may get the request before any voter has responded. */
-    if (err == E_INVALID_REQUEST && c->kind == QUORUM_REMOVE && peers_is_first_response_pending(m->peers)) {
+    if (is_too_early(m, c, err)) {
         c->why[0] = '\0';
         m->change = c;
         m->postponed = true;
@@ -297,7 +311,7 @@ const struct core_event *membership_record_endpoints(struct membership *m)
 {
     struct voters next = m->core->voters.now;
 
-    if (!is_configuration_settled(m) || m->change || m->transfers || find_joining_voter(&next) >= 0)
+    if (!is_configuration_settled(m) || is_changing(m))
         return NULL;
     return update_endpoints(m, &next) ? propose_voters(m, next) : NULL;
 }

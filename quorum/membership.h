@@ -24,7 +24,7 @@ struct membership {
     const struct peers *peers;
     const struct delivery *delivery;
     bool transfers; /* this leader is transferring leadership; its epoch ends even if the transfer fails */
-    bool postponed; /* `change` is checked again once the voters have responded to this new leader */
+    bool postponed; /* `change` is checked again once the voters have responded to this leader */
 
     /* ---- membership.c's own ---- */
     struct quorum_change *change; /* requested by a client; NULL: none */

@@ -685,3 +685,24 @@ TEST(voters, a_voter_that_is_removed_twice_learns_it)
     vworld_agree(&w);
     vworld_drop(&w);
 }
+
+static bool has_begun_upgrade(struct vworld *w, void *quorum)
+{
+    return quorum_view(quorum).kraft_version == 1;
+}
+
+/* A change that arrives while the leader commits a configuration of its own waits for it. */
+TEST(voters, a_change_waits_for_the_leaders_own_configuration)
+{
+    struct vworld w;
+
+    vworld_init_fixed(&w, 3, 1);
+    for (int i = 1; i <= ADDED; i++)
+        vworld_start(&w, i);
+    vworld_write(&w, 1);
+    vworld_agree(&w);
+    quorum_upgrade_kraft_version(vworld_leader(&w)->quorum);
+    CHECK(vworld_until(&w, has_begun_upgrade, vworld_leader(&w)->quorum));
+    CHECK_OK(vworld_change(&w, QUORUM_ADD, ADDED, 1, NULL));
+    vworld_drop(&w);
+}

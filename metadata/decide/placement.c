@@ -10,7 +10,7 @@
  *     doesn't share all its partitions with the same other brokers.
  *  5. A broker whose log directories are all full or hang counts as fenced, unless no other broker is better.
  *  6. A broker that is fenced or shuts down gets followers, after the active ones of its rack. So a rolling
- *     restart never makes a creation fail. */
+ *     restart never makes a creation fail. A rack without an active broker is left out if there are enough others. */
 #include "base/check.h"
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
@@ -139,6 +139,18 @@ static bool has_writable_broker(const struct image *tip, const struct ailments *
     return false;
 }
 
+/* Rule 6. Otherwise a partition could begin below min.insync.replicas, although it would be in no more racks. */
+static void leave_out_inactive_racks(struct placer *p)
+{
+    int active = 0;
+
+    for (int i = 0; i < p->n_racks; i++)
+        active += p->racks[i].up.n > 0;
+    for (int i = p->n_racks - 1; i >= 0 && active >= p->replicas; i--)
+        if (p->racks[i].up.n == 0)
+            p->racks[i] = p->racks[--p->n_racks];
+}
+
 struct api_error placer_new(const struct image *tip, struct ctl_out *o, int replicas, struct placer **out)
 {
     struct placer *p = *out = arena_alloc(o->work, sizeof(*p));
@@ -175,6 +187,7 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
             "The target replication factor of %d cannot be reached because only %d broker(s) are "
             "registered or some brokers have all their log directories cordoned.",
             replicas, p->n_all);
+    leave_out_inactive_racks(p);
     placer_shuffle(p);
     return API_OK;
 }

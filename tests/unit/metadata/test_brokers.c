@@ -154,6 +154,24 @@ TEST(brokers, a_broker_that_shuts_down_gets_new_followers)
     cluster_stop(&c);
 }
 
+/* If enough racks have active brokers, all replicas of a new partition are in sync. */
+TEST(brokers, a_rack_that_is_down_gets_replicas_only_if_needed)
+{
+    static const char *const racks[] = {"a", "b", "c"};
+    struct broker_heartbeat known = {0};
+    struct cluster c;
+
+    cluster_start(&c);
+    for (int i = 0; i < 3; i++)
+        cluster_join(&c, i + 1, racks[i]);
+    CHECK(send_heartbeat(&c, 1, false, true, &known).is_fenced);
+    CHECK_EQ(cluster_create(&c, "two", 6, 2), 0);
+    for (int i = 0; i < 6; i++)
+        CHECK_EQ(cluster_part(&c, "two", i)->isr.n, 2);
+    CHECK_EQ(cluster_create(&c, "three", 1, 3), 0);
+    cluster_stop(&c);
+}
+
 /* A broker may shut down at once if it leads no partition or is fenced. A broker that requests fencing is fenced. */
 TEST(brokers, broker_that_leads_nothing_may_stop_at_once)
 {

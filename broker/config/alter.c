@@ -90,8 +90,6 @@ static enum err check_listener_setting(const struct config *c, struct slice reso
     if (config_classify_override(name, &listener) == OWN_SECURITY && resource.len == 0)
         return fail_with_reason(E_INVALID_REQUEST, why, why_size,
                                 "%.*s can be changed for single brokers only", (int)name.len, name.p);
-    if (config_limits_controller_listener(c, name))
-        verdict = (struct config_verdict){SETTING_REFUSED, CONTROLLER_LIMIT_REASON};
     if (!is_accepted(verdict))
         return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: %s", (int)name.len, name.p,
                                 verdict.why);

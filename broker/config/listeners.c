@@ -282,18 +282,6 @@ bool config_uses_listener(const struct config *c, struct slice who)
     return false;
 }
 
-bool config_limits_controller_listener(const struct config *c, struct slice name)
-{
-    const struct config_list names = config_list(c, C_controller_listener_names);
-    struct slice who;
-    const enum config_own what = config_classify_override(name, &who);
-
-    for (int i = 0; i < names.n && (what == OWN_CONNECTIONS || what == OWN_RATE); i++)
-        if (names_listener(who, names.v[i]))
-            return true;
-    return false;
-}
-
 const struct config_listener *config_listener_with_protocol(const struct config *c, struct slice who)
 {
     for (int i = 0; i < c->n_listeners; i++) {

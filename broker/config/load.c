@@ -281,9 +281,6 @@ static void add_settings(struct loading *l)
         if (used[i]) {
             check_listener_exists(l, &l->given.v[i]);
             warn_of_client_auth(l, &l->given.v[i]);
-            if (config_limits_controller_listener(l->c, SLICE(l->given.v[i].name)))
-                report_verdict(l, &l->given.v[i],
-                               (struct config_verdict){SETTING_IGNORED, CONTROLLER_LIMIT_REASON});
         }
 }
 

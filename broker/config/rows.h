@@ -125,9 +125,6 @@ const char *config_listener_override(const struct config *c, const char *listene
 struct config_verdict config_judge_override(struct slice name, struct slice value, struct arena *a);
 /* `who` is the `listener` of config_classify_override(). True if this node has that listener, or connects to it on controllers. */
 bool config_uses_listener(const struct config *c, struct slice who);
-/* True for a connection limit of a controller listener. weir applies none. */
-bool config_limits_controller_listener(const struct config *c, struct slice name);
-#define CONTROLLER_LIMIT_REASON "a limit on the controller listener could lock other nodes out"
 /* A listener for clients or brokers that uses the protocol `who`. NULL: there is none. */
 const struct config_listener *config_listener_with_protocol(const struct config *c, struct slice who);
 bool config_maps_listener(const struct config *c,

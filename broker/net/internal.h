@@ -298,7 +298,6 @@ struct net_listener {
     struct net_shared *shared;
     const struct config_listener *config;
     const struct handler *(*serve)(int16_t key);
-    int limits;                         /* index into net_limits.listeners; -1: the controller listener */
     struct listener_security *security; /* for new connections; NULL: plain text without SASL */
     struct key_fetch *keys;             /* NULL: its security needs none */
     bool early; /* the controller listener: accepts connections at once, on the acceptor's loop */

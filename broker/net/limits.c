@@ -4,6 +4,7 @@
 
 enum {
     IP_ADDRS_MAX = 8,
+    CONTROLLER_FILES_PART = 16,
     BUDGET_USUAL = 384 << 20, /* a third of it holds the largest request that Kafka accepts by default */
     CONN_BYTES = 64 << 10     /* what a connection may hold outside the budgets, TLS included */
 };
@@ -38,13 +39,30 @@ static void override_add(struct io *io, struct heap *h, struct slice text, struc
     heap_free(h, one);
 }
 
-static void read_listener_limits(const struct config *c, struct net_limits *out)
+static int32_t lower_of(int32_t a, int32_t b)
+{
+    return a < b ? a : b;
+}
+
+/* As in Kafka, a controller counts its connections apart from the broker's, against the same settings. */
+static struct listener_limit controller_limit(struct io *io, const struct config *c,
+                                              const struct config_listener *l)
+{
+    const int32_t set = lower_of(l->connections_max, (int32_t)config_int(c, C_max_connections));
+
+    return (struct listener_limit){
+        lower_of(set, io_files_max(io) / CONTROLLER_FILES_PART),
+        lower_of(l->creation_rate, (int32_t)config_int(c, C_max_connection_creation_rate))};
+}
+
+static void read_listener_limits(struct io *io, const struct config *c, struct net_limits *out)
 {
     int n, at = 0;
     const struct config_listener *v = config_listeners(c, &n);
 
-    for (int i = 0; i < NET_LISTENERS_MAX; i++)
-        out->listeners[i] = (struct listener_limit){INT32_MAX, INT32_MAX};
+    for (int i = 0; i < n && at < NET_LISTENERS_MAX; i++)
+        if (v[i].controller)
+            out->listeners[at++] = controller_limit(io, c, &v[i]);
     for (int i = 0; i < n && at < NET_LISTENERS_MAX; i++)
         if (!v[i].controller)
             out->listeners[at++] = (struct listener_limit){v[i].connections_max, v[i].creation_rate};
@@ -86,7 +104,7 @@ void net_limits_from_config(struct io *io, struct heap *h, const struct config *
         .per_ip_max = (int32_t)config_int(c, C_max_connections_per_ip),
         .creation_rate = (int32_t)config_int(c, C_max_connection_creation_rate),
     };
-    read_listener_limits(c, out);
+    read_listener_limits(io, c, out);
     for (struct slice rest = SLICE(overrides), one; slice_cut(&rest, ',', &one);)
         if (slice_trim(one).len > 0)
             override_add(io, h, slice_trim(one), out);

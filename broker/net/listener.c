@@ -7,9 +7,9 @@
  *  3. Then it goes to the serving loop with the fewest connections.
  *  4. When it has closed, that loop notifies the acceptor's loop, which accepts the next one.
  *
- * The controller listener has separate limits, so that clients can't use up what the quorum needs. Its connections don't count
- * for max.connections, have no rate limit, and are counted separately for max.connections.per.ip. They begin on the acceptor's
- * loop, and may take a sixteenth of the file descriptors.
+ * The controller listener has separate limits, so that clients can't use up what the quorum needs. Its connections are counted
+ * separately for each limit. They begin on the acceptor's loop, and may take a sixteenth of the file descriptors. While they arrive
+ * too fast, it counts as full.
  *
  * Other nodes connect to the controller listener and, if there are several brokers, to the inter-broker listener. When one of these
  * is full, a new connection doesn't wait. It is accepted on trial (nodes.c), and never counts for the connection limits.
@@ -17,7 +17,7 @@
 #include "broker/net/internal.h"
 #include "broker/security/quotas.h"
 
-enum { CONTROLLER_FILES_PART = 16 };
+enum { TRIAL_POLL_NS = 10 * NS_PER_MS }; /* a node that passes its trial frees a slot, without a message */
 
 /* ---- Rates ---- */
 
@@ -127,11 +127,12 @@ static void refuse_connection(struct conn *c, const char *why)
     sock_close(&c->stream.sock);
 }
 
-static bool is_at_connection_limit(const struct net_listener *d)
+static bool is_full(const struct net_listener *d, int64_t now)
 {
     const struct net_shared *s = d->shared;
 
-    return d->n_conns >= d->connections_max || (!d->early && s->n_conns >= s->limits.connections_max);
+    return d->n_conns >= d->connections_max ||
+           (d->early ? rate_due(&d->rate, now) > now : s->n_conns >= s->limits.connections_max);
 }
 
 /* Accepts more connections on trial (nodes.c) than the loops have slots for, so that the loops can choose which ones to close. */
@@ -152,8 +153,8 @@ static int64_t admission_due(const struct net_listener *d, int64_t now)
     const struct net_shared *s = d->shared;
     int64_t own = rate_due(&d->rate, now), all = rate_due(&s->rate, now);
 
-    if (is_at_connection_limit(d) && !admits_on_trial(d))
-        return INT64_MAX;
+    if (is_full(d, now) && !admits_on_trial(d))
+        return d->early ? now + TRIAL_POLL_NS : INT64_MAX;
     if (d->early)
         return now;
     if (s->n_targets == 0)
@@ -192,11 +193,11 @@ static void admit_connection(struct conn *c)
     struct net_shared *s = c->net_listener->shared;
     int64_t now = loop_now(s->loop);
 
-    if (!c->net_listener->early) {
+    c->beyond_limits = c->on_trial = is_full(c->net_listener, now);
+    if (rate_due(&c->net_listener->rate, now) == now)
         count_against_rate(&c->net_listener->rate, now);
+    if (!c->net_listener->early)
         count_against_rate(&s->rate, now);
-    }
-    c->beyond_limits = c->on_trial = is_at_connection_limit(c->net_listener);
     c->connections_max = s->limits.connections_max;
     adjust_conn_counts(c, 1);
     c->net = choose_net_loop(c);
@@ -292,20 +293,14 @@ void listener_conn_closed(struct msg *msg)
 
 static enum err net_listener_open(struct net_shared *s, struct net_listener *d, struct listener_open *v)
 {
-    struct listener_limit limit = {io_files_max(s->io) / CONTROLLER_FILES_PART, INT32_MAX};
+    const struct listener_limit limit = s->limits.listeners[d - s->net_listeners];
     enum err err;
 
-    *d = (struct net_listener){
-        .shared = s, .config = v->config, .serve = v->serve, .security = v->security, .limits = -1};
+    *d = (struct net_listener){.shared = s, .config = v->config, .serve = v->serve, .security = v->security};
     v->security = NULL;
     d->between_brokers = v->between_brokers;
     d->cluster = v->cluster;
     d->early = v->config && v->config->controller;
-    for (int i = 0; i < s->n_net_listeners && !d->early; i++)
-        d->limits += !s->net_listeners[i].early;
-    d->limits += !d->early;
-    if (!d->early)
-        limit = s->limits.listeners[d->limits];
     d->connections_max = limit.connections_max;
     d->listener.arrived = on_connection_arrived;
     d->listener.send_bytes = v->send_bytes;
@@ -418,13 +413,9 @@ void net_limits_set(struct net_shared *s, const struct net_limits *limits)
         rate_init(&s->rate, limits->creation_rate);
     s->limits.creation_rate = limits->creation_rate;
     for (int i = 0; i < s->n_net_listeners; i++) {
-        int at = s->net_listeners[i].limits;
-
-        if (at < 0)
-            continue;
-        s->net_listeners[i].connections_max = limits->listeners[at].connections_max;
-        if (limits->listeners[at].creation_rate != s->limits.listeners[at].creation_rate)
-            rate_init(&s->net_listeners[i].rate, limits->listeners[at].creation_rate);
+        s->net_listeners[i].connections_max = limits->listeners[i].connections_max;
+        if (limits->listeners[i].creation_rate != s->limits.listeners[i].creation_rate)
+            rate_init(&s->net_listeners[i].rate, limits->listeners[i].creation_rate);
     }
     memcpy(s->limits.listeners, limits->listeners, sizeof(s->limits.listeners));
     admit_waiting(s);

@@ -44,7 +44,7 @@ struct net_limits {
     struct listener_limit {
         int32_t connections_max;
         int32_t creation_rate;
-    } listeners[NET_LISTENERS_MAX]; /* * in the order of opening, without the controller listener */
+    } listeners[NET_LISTENERS_MAX]; /* * in the order of opening: controller listeners come first */
     const struct ip_limit *per_ip;  /* * must stay valid until net_limits_set() replaces it */
     int n_per_ip;
 };

@@ -172,7 +172,7 @@ static const struct {
     {CONFIG_BROKER, "1", "ssl.keystore.location", "x", 42},
     {CONFIG_BROKER, "1", "ssl.client.auth", "none", 0},
     {CONFIG_BROKER, "", "listener.name.plaintext.ssl.keystore.location", "x", 42},
-    {CONFIG_BROKER, "1", "listener.name.controller.max.connections", "5", 42},
+    {CONFIG_BROKER, "1", "listener.name.controller.max.connections", "5", 0},
     {CONFIG_BROKER, "1", "ssl.engine.factory.class", "x", 42},
     {CONFIG_BROKER, "1", "listener.name.plaintext.ssl.keystore.location", "x", 0},
     {CONFIG_BROKER, "1", "listener.name.plaintext.ssl.nope", "x", 42},

@@ -281,3 +281,24 @@ TEST(nodes, followers_get_past_max_connections)
     wire_request_drop(&l.ask);
     three_nodes_drop(&w);
 }
+
+static const char *const LOW_LIMITS[] = {"max.connections=1", "max.connection.creation.rate=1",
+                                         "listener.name.controller.max.connections=0",
+                                         "listener.name.controller.max.connection.creation.rate=1"};
+
+/* Each limit on connections holds on the controller listener, and the nodes form their cluster all the same. */
+TEST_EACH(nodes, limits_hold_on_the_controller_listener, LOW_LIMITS)
+{
+    struct three_nodes w;
+    int counted = 0, open = 0;
+
+    three_nodes_init_with(&w, 5, row, 1);
+    for (int i = 0; i < N; i++) {
+        counted += w.v[i]->node->net_shared->net_listeners[0].n_conns;
+        open += net_connections(w.v[i]->node->net[CLUSTER_LOOP]->net);
+    }
+    CHECK(counted < open); /* the others have passed a trial */
+    three_nodes_create_begin(&w, 0);
+    three_nodes_wait_created(&w, 0, 5000);
+    three_nodes_drop(&w);
+}

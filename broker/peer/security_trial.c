@@ -1,7 +1,6 @@
 #include "broker/peer/security_trial.h"
 #include "broker/net/listener_security.h"
 #include "broker/peer/client_security.h"
-#include "broker/peer/dial.h"
 #include <stdio.h>
 
 enum { HANDSHAKE_FLIGHTS_MAX = 8, REASON_MAX = 400 };
@@ -57,12 +56,37 @@ static bool can_connect(struct trial *t, const struct ends *from, const struct e
     return !to->server->tls || handshake_succeeds(t, client_security_tls(from->client), to->server->tls);
 }
 
-/* l: the listener on which other nodes connect to this one; NULL: it has none. */
-static bool read_ends(struct trial *t, const struct config *c, enum dial_to to,
-                      const struct config_listener *l, struct ends *out)
+/* PLAIN has its passwords in the settings. A user has only one, so a new one needn't work with the old settings. */
+static bool accepts_own_password(struct trial *t, const struct ends *e)
 {
-    return !dial_read_credentials(t->node, c, to, t->reason, sizeof(t->reason), &out->client) &&
-           (!l || !listener_security_new(t->node->io, c, l, t->reason, sizeof(t->reason), &out->server));
+    const struct sasl_login *login = client_security_login(e->client);
+
+    if (!login || login->mechanism != SASL_PLAIN ||
+        sasl_is_plain_password(e->server->sasl, SLICE(login->user), SLICE(login->password)))
+        return true;
+    snprintf(t->reason, sizeof(t->reason),
+             "nodes could no longer log in to each other: sasl.jaas.config must have a user_NAME for its own "
+             "username and password");
+    return false;
+}
+
+static bool ends_match(struct trial *t, const struct ends *e)
+{
+    return e->server && can_connect(t, e, e) && accepts_own_password(t, e);
+}
+
+/* out->server stays NULL if this node doesn't have the listener that it connects to on others. */
+static bool read_ends(struct trial *t, const struct config *c, enum dial_to to, struct ends *out)
+{
+    const char *name = dial_peer_settings(t->node, to)->listener;
+    int n;
+    const struct config_listener *all = config_listeners(c, &n);
+    enum err err = dial_read_credentials(t->node, c, to, t->reason, sizeof(t->reason), &out->client);
+
+    for (int i = 0; name && i < n && !err; i++)
+        if (strcmp(all[i].name, name) == 0)
+            err = listener_security_new(t->node->io, c, &all[i], t->reason, sizeof(t->reason), &out->server);
+    return !err;
 }
 
 static void ends_drop(struct ends *e)
@@ -71,21 +95,26 @@ static void ends_drop(struct ends *e)
     listener_security_unref(e->server);
 }
 
+bool security_connects_to_itself(const struct node *node, const struct config *c, enum dial_to to, char *why,
+                                 size_t why_size)
+{
+    struct trial t = {.node = node};
+    struct ends ends = {0};
+    const bool connects = read_ends(&t, c, to, &ends) && ends_match(&t, &ends);
+
+    snprintf(why, why_size, "%s", t.reason);
+    ends_drop(&ends);
+    return connects;
+}
+
 static bool try_connections(struct trial *t, enum dial_to to)
 {
-    const char *name = dial_peer_settings(t->node, to)->listener;
-    int n;
-    const struct config_listener *all = config_listeners(t->after, &n), *l = NULL;
     struct ends old = {0}, new = {0};
-    bool worked, passes;
+    const bool worked = read_ends(t, t->before, to, &old) && ends_match(t, &old);
+    const bool passes =
+        read_ends(t, t->after, to, &new) &&
+        (!worked || (ends_match(t, &new) && can_connect(t, &old, &new) && can_connect(t, &new, &old)));
 
-    for (int i = 0; name && i < n; i++)
-        if (strcmp(all[i].name, name) == 0)
-            l = &all[i];
-    worked = read_ends(t, t->before, to, l, &old) && old.server && can_connect(t, &old, &old);
-    passes =
-        read_ends(t, t->after, to, l, &new) &&
-        (!worked || (can_connect(t, &new, &new) && can_connect(t, &old, &new) && can_connect(t, &new, &old)));
     ends_drop(&old);
     ends_drop(&new);
     return passes;

@@ -237,6 +237,19 @@ bool sasl_is_enabled(const struct sasl_rules *r, enum sasl_mechanism m)
     return r->enabled[m];
 }
 
+bool sasl_is_plain_password(const struct sasl_rules *r, struct slice user, struct slice password)
+{
+    bool matches = false;
+
+    for (int i = 0; i < r->plain.n && user.len && password.len; i++) {
+        const struct jaas_option *o = &r->plain.v[i];
+
+        if (strncmp(o->name, "user_", 5) == 0 && slice_eq(user, SLICE(o->name + 5))) /* the last one counts */
+            matches = secret_eq(password, SLICE(o->value));
+    }
+    return matches;
+}
+
 const struct kerberos_login *sasl_kerberos(const struct sasl_rules *r)
 {
     return &r->kerberos;
@@ -300,12 +313,8 @@ static enum err verify_plain_login(struct sasl_server *s, struct slice token, st
     as = slice_of(token.p, (size_t)(one - token.p));
     user = slice_of(one + 1, (size_t)(two - one - 1));
     password = slice_of(two + 1, token.len - (size_t)(two + 1 - token.p));
-    for (int i = 0; i < s->rules->plain.n && user.len && password.len; i++) {
-        const struct jaas_option *o = &s->rules->plain.v[i];
-
-        if (strncmp(o->name, "user_", 5) == 0 && slice_eq(user, SLICE(o->name + 5))) /* the last one counts */
-            err = secret_eq(password, SLICE(o->value)) ? E_OK : E_SASL_AUTHENTICATION_FAILED;
-    }
+    if (sasl_is_plain_password(s->rules, user, password))
+        err = E_OK;
     if (!err && as.len && !slice_eq(as, user)) {
         out->why =
             "Authentication failed: Client requested an authorization id that is different from username";

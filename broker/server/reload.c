@@ -4,8 +4,9 @@
  *   control: start_check() ──► pool: read_changes() ──► control ──► acceptor: apply_changes() ──► control: end_check()
  *
  * New connections use the new certificates; existing ones keep the old. If the new certificates can't be used, the old ones stay in use and
- * a warning says why. */
+ * a warning says why. So they do if the node could connect to itself with the old ones, as to another node, and can't with the new ones. */
 #include "broker/net/listener_security.h"
+#include "broker/peer/security_trial.h"
 #include "broker/server/server_internal.h"
 
 #define CHECK_NS (30 * NS_PER_S)
@@ -28,7 +29,11 @@ struct reloader {
     /* Digests of settings and files, as the last check found them. */
     bool has_digests;
     uint8_t listeners[LISTENERS_MAX][DIGEST_MAX];
-    uint8_t peers[2][DIGEST_MAX]; /* for each enum dial_to */
+    struct peer_credentials {
+        uint8_t digest[DIGEST_MAX];
+        bool connected; /* to this node itself, with those in use */
+        bool refused;   /* each check tries them again: a certificate may not be valid yet */
+    } peers[2];         /* for each enum dial_to */
 };
 
 /* ---- in the pool ---- */
@@ -56,6 +61,9 @@ static struct listener_security *read_listener_if_changed(struct reloader *r, in
     struct listener_security *renewed;
     char why[400];
 
+    for (enum dial_to to = DIAL_BROKERS; to <= DIAL_CONTROLLERS; to++)
+        if (r->peers[to].refused && strcmp(l->name, dial_peer_settings(&r->server->node, to)->listener) == 0)
+            return NULL;
     if (strcmp(l->protocol, "PLAINTEXT") == 0 || !update_digest(r, l->name, r->listeners[i]))
         return NULL;
     if (listener_security_new(io, r->held->config, l, why, sizeof(why), &renewed)) {
@@ -71,9 +79,22 @@ static void renew_peer_credentials_if_changed(struct reloader *r, enum dial_to t
 {
     struct node *node = &r->server->node;
     const struct config_peers *peers = dial_peer_settings(node, to);
+    struct peer_credentials *p = &r->peers[to];
+    char why[400];
+    bool connects;
 
-    if (strcmp(peers->protocol, "PLAINTEXT") != 0 &&
-        update_digest(r, peers->listener ? peers->listener : "", r->peers[to]))
+    if (strcmp(peers->protocol, "PLAINTEXT") == 0)
+        return;
+    if (!r->has_digests)
+        p->connected = security_connects_to_itself(node, r->server->options.config, to, why, sizeof(why));
+    if (!update_digest(r, peers->listener ? peers->listener : "", p->digest) && !p->refused)
+        return;
+    connects = security_connects_to_itself(node, r->held->config, to, why, sizeof(why));
+    p->refused = p->connected && !connects;
+    p->connected |= connects;
+    if (p->refused)
+        TRACE(node->io, net_certificates_bad, peers->listener, why);
+    else
         dial_renew_credentials(node, r->held->config, to);
 }
 
@@ -82,10 +103,10 @@ static void read_changes(struct pool_job *job)
     struct reloader *r = container_of(job, struct reloader, job);
     struct server *s = r->server;
 
-    for (int i = 0; i < s->n_listeners; i++)
-        r->renewed[i] = read_listener_if_changed(r, i);
     renew_peer_credentials_if_changed(r, DIAL_BROKERS);
     renew_peer_credentials_if_changed(r, DIAL_CONTROLLERS);
+    for (int i = 0; i < s->n_listeners; i++)
+        r->renewed[i] = read_listener_if_changed(r, i);
     r->has_digests = true;
     if (r->has_limits) /* they may have host names */
         net_limits_from_config(s->node.io, s->node.heap, r->held->config, &r->limits);

@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 enum { INVALID_CONFIG = 40, INVALID_REQUEST = 42, TO_CONTROLLER = 1 /* a connection */ };
+#define PLAIN_LOGIN                                                                                          \
+    "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"u\" password=\"new\" "
 #define SECURE "listener.name.secure."
 
 static int16_t set(struct node_world *w, const char *name, const char *value)
@@ -109,6 +111,62 @@ TEST(changed_settings, security_changes_outlast_a_restart)
     node_world_stop(w);
     node_world_start(w);
     check_only_plain_is_used(w->whole->node);
+    node_world_drop(w);
+}
+
+/* A broker refuses a list of passwords that lacks the one with which brokers log in. */
+TEST(changed_settings, brokers_keep_their_password)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+
+    node_add_secure_listener(w);
+    CHECK_EQ(set(w, "sasl.mechanism.inter.broker.protocol", "PLAIN"), 0);
+    CHECK_EQ(set(w, SECURE "plain.sasl.jaas.config", PLAIN_LOGIN "user_u=\"p\";"), INVALID_REQUEST);
+    CHECK_EQ(set(w, SECURE "plain.sasl.jaas.config", PLAIN_LOGIN "user_u=\"new\";"), 0);
+    node_world_drop(w);
+}
+
+static void overwrite_and_await_reload(struct node_world *w, const char *path, const char *with)
+{
+    char content[8192];
+    size_t len;
+
+    CHECK_OK(sim_file_read(w->sim, 1, with, 0, content, sizeof(content), &len));
+    CHECK_OK(sim_file_put(w->sim, 1, path, content, len));
+    node_run(w, 31000);
+}
+
+/* A broker uses an overwritten key store only once it trusts the certificate itself. */
+TEST(changed_settings, an_overwritten_certificate_must_be_trusted)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+    const struct tls_context *first;
+
+    node_add_secure_listener(w);
+    first = client_security_tls(w->whole->node->to_brokers);
+    overwrite_and_await_reload(w, "/a.pem", "/b.pem");
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_net_certificates_new), 0);
+    CHECK(client_security_tls(w->whole->node->to_brokers) == first);
+    overwrite_and_await_reload(w, "/a.crt", "/both.crt");
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_net_certificates_new), 1);
+    CHECK(client_security_tls(w->whole->node->to_brokers) != first);
+    node_world_drop(w);
+}
+
+/* If a stored setting would cut a broker off, it starts with those of its file, and the setting can be corrected. */
+TEST(changed_settings, a_bad_stored_value_can_be_corrected)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+
+    node_add_secure_listener(w);
+    CHECK_EQ(set(w, SECURE "ssl.truststore.location", "/both.crt"), 0);
+    overwrite_and_await_reload(w, "/both.crt", "/b.crt");
+    node_world_stop(w);
+    node_world_start(w);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_net_certificates_new), 0);
+    CHECK_EQ(set(w, SECURE "ssl.truststore.location", "/a.crt"), 0);
+    node_run(w, 100);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_net_certificates_new), 1);
     node_world_drop(w);
 }
 

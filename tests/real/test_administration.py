@@ -3,6 +3,7 @@
 A task is a generator. It prepares with all nodes up, and yields. It makes its changes while one is down, and yields check(node), which
 asserts their effect as that node shows it."""
 import base64
+import itertools
 import re
 
 import pytest
@@ -48,19 +49,17 @@ class Admin:
         quorum = self.do("DescribeQuorum", 0, Topics=[dict(TopicName=METADATA_LOG, Partitions=[{}])])
         self.victim = self.cluster.node(first_partition(quorum)["LeaderId"])
         self.first, self.second = (node for node in self.cluster.nodes if node is not self.victim)
-        self.wait_for_brokers()
+        self.check_everywhere(self.check_brokers)
 
     def running(self):
         return {node.id for node in self.cluster.nodes if node.alive()}
 
-    def check_everywhere(self, check):
-        for node_id in self.running():
+    def check_everywhere(self, *checks):
+        for check, node_id in itertools.product(checks, self.running()):
             until(f"{check.__qualname__} on node {node_id}", lambda: check(self.cluster.node(node_id)) or True, ignore=AssertionError)
 
-    def wait_for_brokers(self):
-        def check(node):
-            assert {b["BrokerId"] for b in self.do("DescribeCluster", 0, node)["Brokers"]} == self.running()
-        self.check_everywhere(check)
+    def check_brokers(self, node):
+        assert {b["BrokerId"] for b in self.do("DescribeCluster", 0, node)["Brokers"]} == self.running()
 
     def do(self, api, version, node=None, error=None, **values):
         """Sends a request until it gets no error that clients retry. Fails unless it then gets `error`, or none."""
@@ -73,10 +72,13 @@ class Admin:
         assert errors(responses[-1]) == {error} - {None}, f"{api}: {responses[-1]}"
         return responses[-1]
 
-    def create(self, topic, *nodes):
+    def create(self, topic, *nodes, **values):
+        """Creates a topic with ten records."""
         replicas = [node.id for node in nodes or (self.victim, self.first, self.second)]
         new = dict(Name=topic, NumPartitions=-1, ReplicationFactor=-1, Assignments=[dict(BrokerIds=replicas)])
-        return self.do("CreateTopics", 7, Topics=[new])["Topics"][0]["TopicId"]
+        created = self.do("CreateTopics", 7, Topics=[new | values])["Topics"][0]
+        self.produce(topic)
+        return created["TopicId"]
 
     def partitions(self, topic, node=None):
         return self.do("DescribeTopicPartitions", 0, node, Topics=[dict(Name=topic)], Cursor=None)["Topics"][0]["Partitions"]
@@ -143,17 +145,16 @@ class Admin:
 def topics(a):
     for topic in "grown", "deleted", "recreated":
         a.create(topic)
-        a.produce(topic)
     yield
     a.do("DeleteTopics", 5, TopicNames=["deleted", "recreated"], **TIMEOUT)
-    a.do("CreateTopics", 7, Topics=[dict(Name="created", NumPartitions=3, ReplicationFactor=3)])
+    a.do("CreateTopics", 7, Topics=[dict(Name=name, NumPartitions=3, ReplicationFactor=3) for name in ("created", "recreated")])
     a.do("CreatePartitions", 3, Topics=[dict(Name="grown", Count=4, Assignments=None)], **TIMEOUT)
     a.do("Metadata", 9, Topics=[dict(Name="automatic")], AllowAutoTopicCreation=True)
-    a.create("recreated")
+    a.create("alone", a.victim, a.first, Configs=[dict(Name="min.insync.replicas", Value="1")])
     a.produce("created")
 
     def check(node):
-        for topic, partitions, end in ("created", 3, 10), ("grown", 4, 10), ("automatic", 1, 0), ("recreated", 1, 0):
+        for topic, partitions, end in ("created", 3, 10), ("grown", 4, 10), ("automatic", 1, 0), ("recreated", 3, 0):
             a.check_replicated(topic, partitions, node)
             assert a.offset(topic, node) == end
         assert "deleted" not in [t["Name"] for t in a.do("Metadata", 9, node, Topics=None)["Topics"]]
@@ -220,11 +221,9 @@ def users(a):
 
 
 def tokens(a):
-    def create():
-        return a.do("CreateDelegationToken", 2, MaxLifetimeMs=-1)["Hmac"]
-    old = create()
+    old = a.do("CreateDelegationToken", 2, MaxLifetimeMs=-1)["Hmac"]
     yield
-    new = create()
+    new = a.do("CreateDelegationToken", 2, MaxLifetimeMs=-1)["Hmac"]
     expiry = a.do("RenewDelegationToken", 2, Hmac=new, RenewPeriodMs=HOUR_MS)["ExpiryTimestampMs"]
     a.do("ExpireDelegationToken", 2, Hmac=old, ExpiryTimePeriodMs=-1)
 
@@ -268,7 +267,6 @@ def share_groups(a):
 
 def records(a):
     a.create("trimmed")
-    a.produce("trimmed")
     yield
     a.produce("trimmed")
     a.do("DeleteRecords", 2, a.leader("trimmed"), Topics=[dict(Name="trimmed", Partitions=[dict(Offset=15)])], **TIMEOUT)
@@ -297,7 +295,6 @@ def elections(a):
 def reassignments(a):
     for topic, other in ("moved-off", a.victim), ("moved-on", a.second), ("cancelled", a.second):
         a.create(topic, other, a.first)
-        a.produce(topic)
     yield
     a.reassign("moved-off", a.second, a.first)
     a.reassign("moved-on", a.victim, a.first)
@@ -319,7 +316,6 @@ def log_directories(a):
         described = a.do("DescribeLogDirs", 4, Topics=[dict(Topic="relocated", Partitions=[0])])["Results"]
         return [d["LogDir"] for d in described if d["Topics"]]
     a.create("relocated")
-    a.produce("relocated")
     yield
     [other] = {f"{a.first.data}/{name}" for name in "ab"} - set(directories())
     a.do("AlterReplicaLogDirs", 2, Dirs=[dict(Path=other, Topics=[dict(Name="relocated", Partitions=[0])])])
@@ -333,16 +329,12 @@ def transactions(a):
     def open_transactions(node):
         described = first_partition(a.do("DescribeProducers", 0, node, Topics=[dict(Name="open", PartitionIndexes=[0])]))
         return sum(p["CurrentTxnStartOffset"] >= 0 for p in described["ActiveProducers"])
-
-    def begin(name):
+    a.create("open")
+    fenced, aborted = (a.key_on_victim(prefix, TRANSACTION_KEY) for prefix in ("fenced", "aborted"))
+    for name in fenced, aborted:
         producer = a.init_producer(name)
         number, epoch = producer["ProducerId"], producer["ProducerEpoch"]
         a.produce("open", batch(attributes=TRANSACTIONAL, producer=number, producer_epoch=epoch, sequence=0), TransactionalId=name)
-        return producer
-    a.create("open")
-    fenced, aborted = (a.key_on_victim(prefix, TRANSACTION_KEY) for prefix in ("fenced", "aborted"))
-    begin(fenced)
-    producer = begin(aborted)
     yield
     assert open_transactions(a.leader("open")) == 2
     ongoing = a.do("ListTransactions", 0, a.coordinator(fenced, TRANSACTION_KEY), StateFilters=["Ongoing"])["TransactionStates"]
@@ -351,7 +343,7 @@ def transactions(a):
     a.do("WriteTxnMarkers", 1, a.leader("open"), Markers=[dict(producer, Topics=[dict(Name="open", PartitionIndexes=[0])])])
 
     def check(node):
-        assert a.offset("open", node) == 4 and open_transactions(node) == 0
+        assert a.offset("open", node) == 14 and open_transactions(node) == 0
         assert a.transaction_state(fenced) == "Empty"
     yield check
 
@@ -395,13 +387,9 @@ def test_changes_take_effect_while_a_node_is_down(tmp_path, age, how):
     for task in tasks:
         next(task)
     getattr(a.victim, how)()
-    a.wait_for_brokers()
+    a.check_everywhere(a.check_brokers)
     checks = [next(task) for task in tasks]
-    for check in checks:
-        a.check_everywhere(check)
+    a.check_everywhere(*checks)
     a.victim.start()
-    a.wait_for_brokers()
-    a.check_everywhere(a.restore_preferred_leaders)
-    for check in checks:
-        a.check_everywhere(check)
+    a.check_everywhere(a.check_brokers, a.restore_preferred_leaders, *checks)
     a.cluster.stop()

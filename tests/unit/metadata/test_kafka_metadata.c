@@ -167,23 +167,32 @@ TEST(kafka_metadata, a_user_may_have_any_name)
     cluster_stop(&c);
 }
 
-/* A quota for a host name can be removed. */
-TEST(kafka_metadata, a_quota_may_name_a_host)
+static const struct {
+    enum quota_entity type;
+    const char *name, *key;
+} INVALID_QUOTAS[] = {{QUOTA_IP, "localhost", QUOTA_CONNECTS},
+                      {QUOTA_USER, "", QUOTA_PRODUCE},
+                      {QUOTA_CLIENT, "", QUOTA_PRODUCE}};
+
+/* A stored quota for a host name or for the empty name can be removed, but not set again. */
+TEST_EACH(kafka_metadata, a_quota_with_an_invalid_name_can_be_removed, INVALID_QUOTAS)
 {
-    struct AlterClientQuotasRequest_EntityData entity = {.entity_type = SLICE("ip"),
-                                                         .entity_name = SLICE("localhost")};
-    struct AlterClientQuotasRequest_OpData op = {.key = SLICE(QUOTA_CONNECTS), .remove = true};
+    struct AlterClientQuotasRequest_EntityData entity = {.entity_type = SLICE(quota_entity_name(row->type)),
+                                                         .entity_name = SLICE(row->name)};
+    struct AlterClientQuotasRequest_OpData op = {.key = SLICE(row->key), .value = 1, .remove = true};
     struct AlterClientQuotasRequest_EntryData entry = {.entity = {.v = &entity, .n = 1},
                                                        .ops = {.v = &op, .n = 1}};
     struct AlterClientQuotasRequest req = {.entries = {.v = &entry, .n = 1}};
     struct AlterClientQuotasResponse resp = {0};
-    struct meta_record r = {
-        .type = RECORD_QUOTA,
-        .quota = {.of[QUOTA_IP] = {QUOTA_NAMED, entity.entity_name}, .name = op.key, .value = 1}};
+    struct meta_record r = {.type = RECORD_QUOTA, .quota = {.name = op.key, .value = 1}};
     struct cluster c;
 
+    r.quota.of[row->type] = (struct quota_part){QUOTA_NAMED, entity.entity_name};
     start(&c);
     CHECK_STR(inherit(&c, &r, 1), "");
+    cluster_call(&c, decide_alter_client_quotas, &req, &resp, 0);
+    CHECK_EQ(ctl_image(c.w.c)->quotas.count, 0);
+    op.remove = false;
     cluster_call(&c, decide_alter_client_quotas, &req, &resp, 0);
     CHECK_EQ(ctl_image(c.w.c)->quotas.count, 0);
     cluster_stop(&c);

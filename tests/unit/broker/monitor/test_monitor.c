@@ -7,7 +7,7 @@
 #include "broker/monitor/status.h"
 #include "broker/monitor/system.h"
 #include "broker/node/ailment.h"
-#include "tests/unit/broker/support/node_world.h"
+#include "tests/unit/broker/config/settings_world.h"
 #include <proto_gen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -219,6 +219,22 @@ TEST(monitor, shows_a_full_directory)
     sim_disk_limit(w->sim, 1, -1);
     node_run(w, 2 * AILMENT_HOLD_FIRST_MS);
     check_response(w, GET("/metrics"), "HTTP/1.1 200 ", "\nweir_log_dir_full{dir=\"/data/0\"} 0\n");
+    node_world_drop(w);
+}
+
+/* The status shows a broker that has stopped cleanly as down, and no longer as shutting down. */
+TEST(monitor, a_stopped_broker_is_not_leaving)
+{
+    struct node_world *w = node_world_new(1, 1, sets, 3);
+    struct weir_node *other = node_add_broker(w);
+
+    CHECK_EQ(node_topic(w, "a", 2, NULL, 0), 0);
+    weir_node_stop(other);
+    CHECK(sim_run(w->sim, weir_node_over, other, WAIT_MS * NS_PER_MS));
+    node_run(w, 100);
+    CHECK(image_broker(w->whole->node->net[0]->image, 2)->reg.in_controlled_shutdown);
+    check_response(w, GET("/status.json"), "HTTP/1.1 200 ", "\"down\":true,\"leaving\":false");
+    weir_node_drop(other);
     node_world_drop(w);
 }
 

@@ -341,6 +341,7 @@ struct log_search {
     int64_t start;        /* the log's start offset */
     int64_t from;         /* the batches below this offset have been searched */
     int64_t largest_from; /* the largest timestamp so far is at or after this offset */
+    uint32_t truncations; /* the log's, at the last step */
     bool damaged;         /* a batch with a matching timestamp was damaged */
     bool batch_failed;    /* log_search_batch() found that out; the next step notes it */
 };

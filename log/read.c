@@ -479,8 +479,11 @@ enum err log_search(struct log *log, struct log_search *s)
     ASSERT(!s->batch.file && !s->cold.file);
     if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
-    if (s->batch_failed)
+    if (s->truncations != log->truncations)
+        s->phase = SEARCH_NEW;
+    else if (s->batch_failed)
         log_note_bad_batch(log, &s->batch);
+    s->truncations = log->truncations;
     s->batch_failed = false;
     if (s->short_on)
         codec_short_begin(log->env->config.codecs, s->short_on, SEARCH_STEP_BYTES);

@@ -408,3 +408,29 @@ TEST(log_limits, a_segment_has_limited_aborted_transactions)
 {
     in_world(abort_transactions);
 }
+
+static void truncate_during_search(struct loop *loop, void *arg)
+{
+    struct log_world *w = arg;
+    struct log_search s = {.timestamp = 7, .up_to = INT64_MAX, .short_on = loop};
+
+    CHECK_OK(world_start(w, w->io));
+    append(w, -1, 5);
+    append(w, -1, 7);
+    CHECK_OK(log_search(w->log, &s));
+    s.batch = (struct log_range){.base_offset = 1, .first_end = 2};
+    s.batch_failed = true; /* as if log_search_batch() had read it after the truncation */
+    CHECK_OK(log_truncate(w->log, 1));
+    append(w, -1, 6);
+    append(w, -1, 8);
+    CHECK_OK(log_search(w->log, &s));
+    CHECK(!ranges_contain(log_damage(w->log), 1));
+    CHECK_EQ(s.found.offset, 2);
+    CHECK_OK(world_stop(w));
+}
+
+/* A follower may truncate between the steps of a search. It then begins again, and takes no removed batch for damage. */
+TEST(log_limits, a_truncation_restarts_a_timestamp_search)
+{
+    in_world(truncate_during_search);
+}

@@ -12,7 +12,8 @@ static void set_elect_error(struct request *r, enum err err)
     struct ElectLeadersResponse *out = r->out;
     int32_t n = in->topic_partitions.n > 0 ? in->topic_partitions.n : 0;
 
-    out->error_code = err_wire(err);
+    if (r->version >= 1)
+        out->error_code = err_wire(err);
     PROTO_ARRAY_NEW(&r->arena, ElectLeadersResponse_ReplicaElectionResult, out->replica_election_results, n);
     for (int32_t i = 0; i < n; i++) {
         const struct ElectLeadersRequest_TopicPartitions *t = &in->topic_partitions.v[i];

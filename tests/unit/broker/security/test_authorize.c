@@ -516,6 +516,7 @@ TEST(authorize, every_api_checks_authorization)
     }
     CHECK_EQ(n, N_REFUSED);
     check_refused(w, &more_partitions);
+    check_refused(w, &(struct refused){API_ElectLeaders, 0, NULL, "\"replicaElectionResults\":[]"});
     w->whole->node->authorizer = NULL;
     CHECK_EQ(node_offset(w, "t", 0, -1), 0);
     node_world_drop(w);

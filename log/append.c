@@ -61,6 +61,12 @@ static bool claim_warning_slot(const struct log_env *env, int64_t *warned_ms)
 enum { STEP_BYTES = 1 << 20, STEP_MS = 60000, CROWDED_STEPS = 60 };
 enum { DEFAULT_SEGMENT_BYTES = 1 << 30, DEFAULT_SEGMENT_MS = 7 * 24 * 3600 * 1000 };
 
+/* The control batches of the metadata log have no producer. */
+static bool is_marker(const struct batch_view *v)
+{
+    return (v->attributes & BATCH_CONTROL) && v->producer_id >= 0;
+}
+
 /* Returns a segment's minimum size and age, in STEP_BYTES and STEP_MS. 0: the topic's settings apply unchanged. */
 static int64_t min_segment_steps(const struct log *log, const struct batch_view *next)
 {
@@ -71,7 +77,7 @@ static int64_t min_segment_steps(const struct log *log, const struct batch_view 
 
     if (steps > 0)
         return steps;
-    if (next->attributes & BATCH_CONTROL) /* one small request causes thousands of markers */
+    if (is_marker(next)) /* one small request causes thousands of markers */
         return 1;
     return log->producers.n >= SNAPSHOT_PRODUCERS_MANY; /* each roll writes them all to a file */
 }
@@ -84,7 +90,7 @@ static bool may_roll(const struct log *log, const struct batch_view *next, int64
     if (steps == 0 || bytes > steps * STEP_BYTES || bytes > DEFAULT_SEGMENT_BYTES ||
         age_ms >= steps * STEP_MS || age_ms >= DEFAULT_SEGMENT_MS)
         return true;
-    if (!(next->attributes & BATCH_CONTROL) && claim_warning_slot(log->env, &log->env->rolls_warned_ms))
+    if (!is_marker(next) && claim_warning_slot(log->env, &log->env->rolls_warned_ms))
         TRACE(log->env->io, log_roll_delayed, log->name, log->segments_n, log->producers.n);
     return false;
 }
@@ -315,7 +321,7 @@ static bool is_abort_marker(const struct batch_view *v)
 {
     struct marker m;
 
-    return v->attributes & BATCH_CONTROL && v->producer_id >= 0 && marker_read(v, &m) && !m.commit;
+    return is_marker(v) && marker_read(v, &m) && !m.commit;
 }
 
 /* Takes batches from `rest` while they fit into the active segment, which is rolled first if the first batch needs

@@ -27,6 +27,7 @@ struct replica_read {
     struct msg step;
     struct warm_job job;
     struct log_range range;
+    uint32_t truncations; /* of the log, when the range was found */
     bool has_prepared, may_send;
     int64_t end; /* of the range's good batches; if there is none, of the bad one */
 };
@@ -71,15 +72,21 @@ static enum err check_batches(struct warm_job *job)
 
 /* ---- on the partition's loop ---- */
 
+static bool may_have_been_truncated(const struct replica_read *read, const struct partition *p)
+{
+    return !p || log_is_lent(partition_log(p)) || log_truncations(partition_log(p)) != read->truncations;
+}
+
 static void on_batches_checked(struct msg *call)
 {
     struct replica_read *read = container_of(call, struct replica_read, job.pool.call);
     struct partition *p = partition_find_loaded(read->shard->owner->partitions, &read->item.id);
     enum err err = read->job.err;
 
-    if (!err && read->range.len == 0) {
-        if (p)
-            log_note_bad_batch(partition_log(p), &read->range);
+    if (!err && read->range.len == 0 && may_have_been_truncated(read, p)) {
+        err = E_OFFSET_NOT_AVAILABLE;
+    } else if (!err && read->range.len == 0) {
+        log_note_bad_batch(partition_log(p), &read->range);
         log_range_drop(&read->range);
         read->out->is_lacking = read->out->is_damaged = true;
     }
@@ -121,6 +128,7 @@ static enum err find_batches(struct replica_read *read, struct partition *p)
     int64_t damaged;
     enum err err;
 
+    read->truncations = log_truncations(log);
     limits.checks_header = !(in->accepts_uncommitted && read->out->is_damaged && read->out->may_be_compacted);
     read->may_send = in->accepts_uncommitted || (in->offset < committed && partition_agrees_with_leader(p));
     limits.up_to =

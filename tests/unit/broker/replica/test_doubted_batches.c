@@ -538,11 +538,12 @@ TEST(doubted_batches, a_later_epoch_hides_no_fork)
     check_all_have_and_drop(&c, digest_files(&c, 1, FOLDER));
 }
 
-/* Only the leader has its last batches, and its disk changes one. It skips them by itself, so it keeps their bytes. */
-TEST(doubted_batches, skipped_batches_are_set_aside)
+/* Returns true if the leader has skipped the batch. If it finds the damage before its followers fetch, it gives way instead. */
+static bool damage_unreplicated_batch(int pause_ms)
 {
     uint8_t bytes[SEGMENT_BYTES];
     struct cluster c;
+    bool has_skipped;
     size_t len;
 
     cluster_init(&c, N, "delete");
@@ -552,11 +553,22 @@ TEST(doubted_batches, skipped_batches_are_set_aside)
     put_foreign_batches(&c, 3, 5);
     weir_node_start(c.nodes.v[0]);
     weir_node_start(c.nodes.v[1]);
-    three_nodes_run(&c.nodes, 2000); /* the election waits for the third */
+    three_nodes_run(&c.nodes, pause_ms); /* the election waits for the third */
     CHECK_OK(sim_file_read(c.nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &len));
     CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, (int64_t)len - 2, 1));
+    CHECK(sim_call(c.nodes.sim, c.nodes.client, LOOP_NET, three_nodes_client_dial, &c.nodes));
+    three_nodes_run(&c.nodes, 100);
+    scrub(&c, SCRUB_START);
     start_nodes(&c, "2");
-    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped), 1);
+    has_skipped = three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped) > 0;
     CHECK(digest_files(&c, 0, "weir-set-aside.") != 0);
     three_nodes_drop(&c.nodes);
+    return has_skipped;
+}
+
+/* A damaged batch that only the leader has is set aside, also if the leader skips it by itself. */
+TEST(doubted_batches, skipped_batches_are_set_aside)
+{
+    for (int pause_ms = 2000; !damage_unreplicated_batch(pause_ms); pause_ms += 17)
+        CHECK(pause_ms < 3000);
 }

@@ -316,9 +316,10 @@ static const struct contender *running_witness(const struct log_election *e)
 
 /* ---- when ---- */
 
+/* If rule 3 would give up damaged records of this witness, another one may still have them. */
 static bool suffices_alone(const struct contender *c)
 {
-    return c->log->was_in_sync ||
+    return (c->log->was_in_sync && c->reach == c->log->end) ||
            (c->log->stopped_cleanly && c->is_eligible && c->log->verified && !c->log->damaged);
 }
 

@@ -3,7 +3,7 @@
  * When:
  *  1. A whole witness (witnesses.h) whose process has been in the ISR leads at once. It knows its log from memory.
  *  2. Otherwise all replicas are awaited. After the timeout, two witnesses suffice, or the only one, or one that was closed cleanly and
- *     matches its manifest. An unclean election needs none.
+ *     matches its manifest, or one that has kept running and whose whole log counts by rule 3. An unclean election needs none.
  * Who:
  *  3. The longest log leads, of those that have lost at no fork. Damaged offsets that no replica can supply don't count, but their
  *     repair is awaited until the timeout. They do count before good records that may be committed.

@@ -248,3 +248,12 @@ TEST(election, accepts_any_reports)
               ELECTION_WAITS);
     }
 }
+
+/* A witness that has kept running doesn't suffice if its damaged records would be given up while another witness is away. */
+TEST(election, damaged_records_wait_for_a_second_witness)
+{
+    const struct log_election late = {.timed_out = true};
+
+    CHECK_EQ(elect((const char *[]){"", "aaa| WR", "WA"}, late), ELECTION_WAITS);
+    CHECK_EQ(elect((const char *[]){"111", "aaa| WR", "WA"}, late), ELECTION_TIMED_OUT);
+}

@@ -64,19 +64,6 @@ size_t accounts_used(const struct accounts *all, enum account_kind kind)
     return usage_amount(&all->used[kind]);
 }
 
-struct account *accounts_largest(struct accounts *all, enum account_kind kind)
-{
-    struct account *largest = &all->common;
-
-    lock_accounts(all);
-    map_each (struct account, a, &all->by_user)
-        if (account_used(a, kind) > account_used(largest, kind))
-            largest = a;
-    account_ref(largest);
-    unlock_accounts(all);
-    return largest;
-}
-
 void accounts_each(struct accounts *all, void (*visit)(const struct account *a, void *arg), void *arg)
 {
     lock_accounts(all);

@@ -33,8 +33,6 @@ struct io;
 struct accounts *accounts_new(struct heap *heap, struct io *io, uint64_t seed); /* io NULL: for one thread */
 void accounts_free(struct accounts *all); /* all references must be released */
 size_t accounts_used(const struct accounts *all, enum account_kind kind); /* the sum of all accounts */
-/* Returns a reference to the account that has the most; the common one if all have nothing. It looks at every account. */
-struct account *accounts_largest(struct accounts *all, enum account_kind kind);
 /* Calls `visit` for every account, the common one first. It runs under the lock, so it may only read and copy. */
 void accounts_each(struct accounts *all, void (*visit)(const struct account *a, void *arg), void *arg);
 

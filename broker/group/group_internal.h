@@ -575,7 +575,6 @@ enum {
     RECORD_FACTOR = 8, /* a record takes about this many times its size in memory */
 };
 
-size_t group_size(const struct group *g);
 /* True if the step's user, or else the owner, may enlarge the group by `bytes`. g == NULL: the group is new. */
 bool group_may_grow(const struct step *s, const struct group *g, size_t bytes);
 /* What a list of topics costs in a step: 1 for each name, and 1 for each 128 bytes of names. */

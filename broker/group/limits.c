@@ -9,7 +9,7 @@ enum { RECORDS_PER_MEMBER = 3 };
 
 /* Returns the memory that a group is charged for. Each record has the group id in its key, and one step builds the tombstones of all
  * members or offsets. So the id is charged once for each of them. */
-size_t group_size(const struct group *g)
+static size_t group_size(const struct group *g)
 {
     size_t offsets = heap_used(g->offsets_heap);
     size_t members = g->type->membership ? RECORDS_PER_MEMBER * (size_t)g->consumer->members.count : 0;

@@ -252,15 +252,16 @@ TEST(share_states, kafka_sets_offsets_within_a_state_epoch)
 TEST(share_states, a_state_follows_the_owner_of_its_group)
 {
     struct world w;
-    struct account *largest;
+    struct account *ann;
 
     world_init(&w, 0);
     CHECK_OK(REQUEST(&w, Initialize, .state_epoch = 3, .start_offset = 8));
     CHECK_EQ(REQUEST(&w, Initialize, .owner = SLICE("ann"), .start_offset = -1), E_FENCED_STATE_EPOCH);
     CHECK_OK(REQUEST(&w, Read));
     CHECK(w.out.start_offset == 8 && w.out.state_epoch == 3);
-    largest = accounts_largest(w.accounts, ACCOUNT_GROUPS);
-    CHECK(slice_eq(account_user(largest), SLICE("ann")));
-    account_unref(largest);
+    ann = account_open(w.accounts, SLICE("ann"));
+    CHECK(account_used(ann, ACCOUNT_GROUPS) > 0);
+    CHECK_EQ(account_used(ann, ACCOUNT_GROUPS), accounts_used(w.accounts, ACCOUNT_GROUPS));
+    account_unref(ann);
     world_drop(&w);
 }

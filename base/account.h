@@ -20,6 +20,8 @@ enum account_kind {
     ACCOUNT_TRANSACTIONS,
     ACCOUNT_SHARE_FETCHES,
     ACCOUNT_METADATA,
+    ACCOUNT_GROUP_LIST, /* bytes that its groups take in a request that lists them */
+    ACCOUNT_TRANSACTION_LIST,
     ACCOUNT_CONNECTIONS,
     ACCOUNT_FILES,     /* that its fetches keep open */
     ACCOUNT_LOG_LINES, /* of the audit log that aren't written yet */

@@ -7,6 +7,7 @@
 #include "broker/coordinator/share_tasks.h"
 #include "broker/coordinator/topic_search.h"
 #include "broker/group/group.h"
+#include "broker/net/net.h"
 #include <strings.h>
 
 enum {
@@ -215,6 +216,7 @@ static struct group_config read_group_config(struct group_shared *shared)
         .offsets_retention_check_ms = config_int(c, C_offsets_retention_check_interval_ms),
         .accounts = shared->owner->node->accounts,
         .new_id_max_bytes = (size_t)config_int(c, C_max_new_id_bytes),
+        .request_max = (size_t)net_memory(shared->owner->node->net_shared).request_max,
         .memory_max = state_memory_max(shared->owner->node->io, STATE_GROUPS),
         .record_max_bytes = (int32_t)log.max_message_bytes,
         .consumer_max_size = (int32_t)config_int(c, C_group_consumer_max_size),

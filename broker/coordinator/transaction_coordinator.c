@@ -2,6 +2,7 @@
  * settings. When a transaction ends, it sends the markers to the leaders of its partitions (marker_sender.h). */
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/marker_sender.h"
+#include "broker/net/net.h"
 #include "metadata/features.h"
 
 /* State that the transaction coordinators of one serving loop share. */
@@ -100,6 +101,7 @@ static struct transaction_config read_transaction_config(const struct serving_lo
         .version = image_feature(owner->image, FEATURE_TRANSACTION),
         .accounts = owner->node->accounts,
         .new_id_max_bytes = (size_t)config_int(c, C_max_new_id_bytes),
+        .request_max = (size_t)net_memory(owner->node->net_shared).request_max,
         .memory_max = state_memory_max(owner->node->io, STATE_TRANSACTIONS),
         .two_phase_commit = config_bool(c, C_transaction_two_phase_commit_enable)};
 }

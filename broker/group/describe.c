@@ -1,5 +1,6 @@
 #include "base/check.h"
 #include "base/text.h"
+#include "base/utf8.h"
 #include "broker/group/group_internal.h"
 #include "broker/step/owned_items.h"
 
@@ -44,6 +45,23 @@ const struct ListGroupsRequest *groups_list_prepare(const struct ListGroupsReque
     return shorter;
 }
 
+enum { LISTED_PROTOCOL_TYPE_MAX = 64 };
+
+size_t group_listed_bytes(struct slice id)
+{
+    return listed_bytes(id.len + LISTED_PROTOCOL_TYPE_MAX);
+}
+
+/* A member could otherwise make its group take 32 KB of the list. */
+static struct slice listed_protocol_type(const struct group *g)
+{
+    struct slice type = slice_head(g->type->protocol_type(g), LISTED_PROTOCOL_TYPE_MAX);
+
+    while (type.len > 0 && !utf8_ok(type))
+        type.len--;
+    return type.p ? type : SLICE("");
+}
+
 void groups_list(struct step *s, struct step_request *r)
 {
     const struct ListGroupsRequest *in = r->in;
@@ -51,7 +69,6 @@ void groups_list(struct step *s, struct step_request *r)
 
     for (const struct group *g; (g = step_list_next(r, &s->gs->by_id));) {
         const char *state = g->type->state(g);
-        struct slice protocol_type = g->type->protocol_type(g);
 
         if (!filter_matches(in->states_filter.v, in->states_filter.n, state) ||
             !filter_matches(in->types_filter.v, in->types_filter.n, g->type->name) ||
@@ -61,7 +78,7 @@ void groups_list(struct step *s, struct step_request *r)
             step_list_reserve(r, &s->gs->by_id, out->groups.v, out->groups.n, sizeof(*out->groups.v));
         out->groups.v[out->groups.n++] = (struct ListGroupsResponse_ListedGroup){
             .group_id = arena_copy(r->arena, g->id),
-            .protocol_type = protocol_type.p ? arena_copy(r->arena, protocol_type) : SLICE(""),
+            .protocol_type = arena_copy(r->arena, listed_protocol_type(g)),
             .group_state = SLICE(state),
             .group_type = SLICE(g->type->name)};
     }

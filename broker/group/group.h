@@ -44,6 +44,7 @@ struct group_config {
     int64_t offsets_retention_ms;       /* offsets.retention.minutes */
     int64_t offsets_retention_check_ms; /* offsets.retention.check.interval.ms */
     size_t new_id_max_bytes;            /* max.new.id.bytes */
+    size_t request_max;                 /* the memory of one request; 0: no limit */
     struct accounts *accounts;          /* of the owners (step/owner.h) */
     size_t memory_max;                  /* for the heap of groups_new(); 0: no limit */
     int32_t record_max_bytes;           /* max.message.bytes of __consumer_offsets */

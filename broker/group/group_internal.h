@@ -591,6 +591,7 @@ void limits_review(struct step *s, struct step_request *r);
 
 /* ---- describe.c ---- */
 
+size_t group_listed_bytes(struct slice id);
 void groups_list(struct step *s, struct step_request *r);
 
 /* ---- owned.c ---- */

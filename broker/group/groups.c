@@ -180,16 +180,17 @@ struct group *group_find(const struct groups *gs, struct slice id)
     return map_get(&gs->by_id, id);
 }
 
-/* What a group takes outside its two heaps. */
-static int64_t group_entry_bytes(const struct group *g)
+/* Charges what a group takes outside its two heaps. sign -1: takes it back. */
+static void charge_entry(struct account *a, const struct group *g, int sign)
 {
-    return (int64_t)(sizeof(*g) + g->id.len + 2 * ENTRY_BYTES);
+    account_charge(a, ACCOUNT_GROUPS, sign * (int64_t)(sizeof(*g) + g->id.len + 2 * ENTRY_BYTES));
+    account_charge(a, ACCOUNT_GROUP_LIST, sign * (int64_t)group_listed_bytes(g->id));
 }
 
 static void release_owner(struct group *g)
 {
     if (g->owner)
-        account_charge(g->owner, ACCOUNT_GROUPS, -group_entry_bytes(g));
+        charge_entry(g->owner, g, -1);
     account_unref(g->owner);
 }
 
@@ -201,7 +202,7 @@ void group_set_owner(struct groups *gs, struct group *g, struct slice name)
         account_unref(owner);
         return;
     }
-    account_charge(owner, ACCOUNT_GROUPS, group_entry_bytes(g));
+    charge_entry(owner, g, 1);
     account_charge_heap(owner, ACCOUNT_GROUPS, g->heap);
     account_charge_heap(owner, ACCOUNT_GROUPS, g->offsets_heap);
     release_owner(g);

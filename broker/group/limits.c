@@ -113,6 +113,13 @@ static enum err estimate_growth(const struct groups *gs, const struct group *g, 
     return g->type->membership ? E_OK : g->type->admit(gs, g, r, bytes);
 }
 
+static bool fits_into_list(const struct step *s, struct slice id)
+{
+    const struct group_config *c = &s->gs->config;
+
+    return list_has_room(c->accounts, s->user, ACCOUNT_GROUP_LIST, group_listed_bytes(id), c->request_max);
+}
+
 /* Returns false after refusing the request, if the group would grow too much, or is new and has too long an id. */
 bool limits_admit(struct step *s, struct step_request *r)
 {
@@ -126,7 +133,8 @@ bool limits_admit(struct step *s, struct step_request *r)
     s->user = r->user;
     err = !g && id.len > s->gs->config.new_id_max_bytes ? E_INVALID_GROUP_ID
                                                         : estimate_growth(s->gs, g, r, &bytes, &overdraft);
-    if (!err && !(group_may_grow(s, g, bytes) && may_overdraw(s, overdraft))) {
+    if (!err &&
+        !(group_may_grow(s, g, bytes) && may_overdraw(s, overdraft) && (g || fits_into_list(s, id)))) {
         s->fx->no_memory_for = id;
         err = E_COORDINATOR_NOT_AVAILABLE;
     }

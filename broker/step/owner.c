@@ -48,3 +48,12 @@ struct slice owner_of_log_record(const struct record *r)
             return value;
     return SLICE_NULL;
 }
+
+/* A quarter stays free for the items of a broker that fails. */
+bool list_has_room(const struct accounts *all, const struct account *user, enum account_kind list,
+                   size_t bytes, size_t request_max)
+{
+    const struct growth g = {.bytes = bytes, .is_new = true, .user = account_growth_user(user, list)};
+
+    return g.user.rank == USER_SOLE || growth_fits(g, accounts_used(all, list), request_max / 4 * 3);
+}

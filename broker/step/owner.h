@@ -20,3 +20,15 @@ void step_name_owner(struct step_effects *fx, struct slice name); /* in the last
 /* These return null if the record names no owner. */
 struct slice owner_of_step_record(const struct batch_record *r);
 struct slice owner_of_log_record(const struct record *r);
+
+/* The list of all groups or transactional ids is one response, whose size both brokers and clients limit. So room in it is divided among
+ * users as memory is. An item's texts are copied, and then encoded. */
+static inline size_t listed_bytes(size_t texts)
+{
+    enum { ELEMENT_BYTES = 160 };
+
+    return 2 * texts + ELEMENT_BYTES;
+}
+/* True if `user` may add an item to that list. request_max: the memory of one request; 0: no limit. */
+bool list_has_room(const struct accounts *all, const struct account *user, enum account_kind list,
+                   size_t bytes, size_t request_max);

@@ -67,7 +67,11 @@ static void wait_for_end(struct step *s, struct transaction *t, struct step_requ
 /* Checks the memory limit. Returns false after refusing the request if the growth doesn't fit. */
 static bool admit_growth(struct step *s, struct step_request *r, struct slice id, struct growth growth)
 {
-    if (growth_fits(growth, heap_used(s->ts->heap), s->ts->config.memory_max))
+    const struct transaction_config *c = &s->ts->config;
+
+    if (growth_fits(growth, heap_used(s->ts->heap), c->memory_max) &&
+        (!growth.is_new ||
+         list_has_room(c->accounts, r->user, ACCOUNT_TRANSACTION_LIST, listed_bytes(id.len), c->request_max)))
         return true;
     s->fx->no_memory_for = id;
     transaction_respond_now(s, r, E_COORDINATOR_NOT_AVAILABLE);

@@ -31,6 +31,7 @@ struct transaction_config {
     int16_t version;           /* transaction.version, as finalized */
     bool two_phase_commit;     /* transaction.two.phase.commit.enable */
     size_t new_id_max_bytes;   /* max.new.id.bytes */
+    size_t request_max;        /* the memory of one request; 0: no limit */
     struct accounts *accounts; /* of the owners (step/owner.h) */
     size_t memory_max;         /* for the heap of transactions_new(), as base/growth.h says; 0: no limit */
 };

@@ -103,10 +103,17 @@ size_t transaction_size(const struct transaction *t)
     return sizeof(*t) + 2 * sizeof(struct map_row) + t->id.len + transaction_partitions_size(&t->state);
 }
 
+/* sign -1: takes the charge back. */
+static void charge_owner(const struct transaction *t, int sign)
+{
+    account_charge(t->owner, ACCOUNT_TRANSACTIONS, sign * (int64_t)transaction_size(t));
+    account_charge(t->owner, ACCOUNT_TRANSACTION_LIST, sign * (int64_t)listed_bytes(t->id.len));
+}
+
 static void release_owner(struct transaction *t)
 {
     if (t->owner)
-        account_charge(t->owner, ACCOUNT_TRANSACTIONS, -(int64_t)transaction_size(t));
+        charge_owner(t, -1);
     account_unref(t->owner);
 }
 
@@ -279,7 +286,7 @@ static enum err apply_record(struct transactions *ts, struct slice key, struct s
     normalize_stored_state(&t->state);
     (void)transaction_copy_partitions(ts->heap, &t->state);
     t->owner = next_owner;
-    account_charge(t->owner, ACCOUNT_TRANSACTIONS, (int64_t)transaction_size(t));
+    charge_owner(t, 1);
     t->marked = false;
     *out = t;
     return E_OK;

@@ -178,11 +178,15 @@ TEST(accounts, the_largest_user_leaves_room_for_transactions)
 /* Its client is one user among several. */
 static struct node_world *node_with_logins(void)
 {
-    static const char *const sets[] = {
-        "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-        "share.coordinator.state.topic.num.partitions=1",
-        "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"};
-    struct node_world *w = node_world_new(1, 1, sets, 5);
+    static const char *const sets[] = {"offsets.topic.num.partitions=1",
+                                       "transaction.state.log.num.partitions=1",
+                                       "share.coordinator.state.topic.num.partitions=1",
+                                       "share.coordinator.state.topic.replication.factor=1",
+                                       "share.coordinator.state.topic.min.isr=1",
+                                       "queued.max.request.bytes=6000000",
+                                       "socket.request.max.bytes=1000000",
+                                       "group.initial.rebalance.delay.ms=0"};
+    struct node_world *w = node_world_new(1, 1, sets, sizeof(sets) / sizeof(sets[0]));
 
     account_unref(account_open(w->whole->node->accounts, SLICE("other")));
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
@@ -260,5 +264,38 @@ TEST(accounts, long_lists_are_complete)
         CHECK(slice_eq(groups->groups.v[i].group_id, id) &&
               slice_eq(ids->transaction_states.v[i].transactional_id, id));
     }
+    node_world_drop(w);
+}
+
+static int16_t join_with_long_texts(struct node_world *w, int i)
+{
+    struct JoinGroupRequest *in = node_in(w, 0, API_JoinGroup);
+    struct arena *a = &w->requests[0].arena;
+
+    in->group_id = SLICE(arena_printf(a, "%01024d", i));
+    in->protocol_type = SLICE(arena_printf(a, "%04000d", i));
+    in->session_timeout_ms = in->rebalance_timeout_ms = 600000;
+    PROTO_ARRAY_NEW(a, JoinGroupRequest_JoinGroupRequestProtocol, in->protocols, 1);
+    in->protocols.v[0].name = in->protocols.v[0].metadata = SLICE("p");
+    return ((struct JoinGroupResponse *)node_request(w, 0, 3, in))->error_code;
+}
+
+/* All groups and transactional ids that a user can create fit into one response. */
+TEST(accounts, all_ids_can_be_listed)
+{
+    enum { TOO_MANY = 2000 };
+    struct node_world *w = node_with_logins();
+    const struct ListTransactionsResponse *ids;
+    const struct ListGroupsResponse *groups;
+    int n_groups = 0, n_ids = 0;
+
+    while (n_groups < TOO_MANY && join_with_long_texts(w, n_groups) == 0)
+        n_groups++;
+    while (n_ids < TOO_MANY && add_transactional_id(w, n_ids, 1024) == 0)
+        n_ids++;
+    CHECK(n_groups > 400 && n_ids > 400);
+    groups = node_request(w, 0, 5, node_in(w, 0, API_ListGroups));
+    ids = node_request(w, 1, 0, node_in(w, 1, API_ListTransactions));
+    CHECK(groups && groups->groups.n == n_groups && ids && ids->transaction_states.n == n_ids);
     node_world_drop(w);
 }

@@ -53,16 +53,16 @@ bool coordinator_call_may(const struct coordinator_call *call, enum acl_operatio
            authorizer_allows(owner->node->authorizer, owner->image, &q);
 }
 
-static void continue_listing(struct msg *msg)
+static void continue_listing(struct shard_turn *turn)
 {
-    coordinator_call_decide(container_of(msg, struct coordinator_call, next_step));
+    coordinator_call_decide(container_of(turn, struct coordinator_call, next_step));
 }
 
 void coordinator_call_return(struct coordinator_call *call, enum err err)
 {
     if (!err && call->request.listing.continues) {
         call->request.listing.continues = false;
-        loop_post(call->shard->owner->loop, &call->next_step, continue_listing);
+        shard_await_turn(call->shard, &call->next_step, continue_listing);
         return;
     }
     if (err)

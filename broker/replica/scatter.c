@@ -159,22 +159,32 @@ static void process_shard_items(struct msg *call);
 static void run_next_step(struct msg *msg)
 {
     struct loop_scatter *all = container_of(msg, struct loop_scatter, next_step);
-    struct shard *shard = container_of(turns_take(&all->steps), struct shard, turn);
+    struct shard_turn *turn = container_of(turns_take(&all->steps), struct shard_turn, link);
 
     if (!turns_empty(&all->steps))
-        loop_post(shard->owner->loop, msg, run_next_step);
-    process_shard_items(&shard->call);
+        loop_post(turn->shard->owner->loop, msg, run_next_step);
+    turn->run(turn);
 }
 
-/* The loop's other work waits for one step, however many long shards there are. */
-static void await_next_step(struct shard *shard)
+void shard_await_turn(struct shard *shard, struct shard_turn *turn, void (*run)(struct shard_turn *turn))
 {
     struct loop_scatter *all = &shard->owner->partitions->scatter;
 
-    join_long_shards(shard);
+    *turn = (struct shard_turn){.shard = shard, .run = run};
     if (turns_empty(&all->steps))
         loop_post(shard->owner->loop, &all->next_step, run_next_step);
-    turns_add(&all->steps, request_user_hash(shard->scatter->request), &shard->turn);
+    turns_add(&all->steps, request_user_hash(shard->scatter->request), &turn->link);
+}
+
+static void process_next_items(struct shard_turn *turn)
+{
+    process_shard_items(&turn->shard->call);
+}
+
+static void await_next_step(struct shard *shard)
+{
+    join_long_shards(shard);
+    shard_await_turn(shard, &shard->turn, process_next_items);
 }
 
 static void process_shard_items(struct msg *call)

@@ -24,6 +24,13 @@ struct scatter_item {
     struct serving_loop *owner; /* the loop that owns the partition */
 };
 
+/* A step of long work for a shard. */
+struct shard_turn {
+    struct list link;
+    struct shard *shard;
+    void (*run)(struct shard_turn *turn);
+};
+
 struct shard {
     struct msg call;
     struct scatter *scatter;
@@ -40,8 +47,8 @@ struct shard {
     int n_waits;      /* before each() may begin */
     struct list link; /* in serving_loop.long_shards */
     int n_items;
-    int n_appended;   /* since it last waited for descriptors */
-    struct list turn; /* while it waits for its next step, at which users take turns */
+    int n_appended;         /* since it last waited for descriptors */
+    struct shard_turn turn; /* for its next items */
 };
 
 struct scatter {
@@ -79,6 +86,8 @@ void shard_return(struct shard *shard);
 /* For items that wait for an event. A shard begins with one hold, which pass() releases. The last release returns the shard. */
 void shard_hold(struct shard *shard);
 void shard_release(struct shard *shard);
+/* Calls `run` later. Users take turns, and the loop's other work waits for one step, however many are queued. */
+void shard_await_turn(struct shard *shard, struct shard_turn *turn, void (*run)(struct shard_turn *turn));
 
 #define scatter_each_shard(it, s) for (struct shard *it = (s)->shards; it; it = it->next)
 /* Iterates over all items of all shards. */

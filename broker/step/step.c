@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "proto/stored_record.h"
 
-enum { LISTED_PER_STEP = 128, LIST_GROWTH = 16 };
+enum { LISTED_PER_STEP = 256, LIST_GROWTH = 16 };
 
 void step_effects_init(struct step_effects *fx, struct heap *heap)
 {

@@ -246,6 +246,8 @@ static void add_partitions(struct step *s, struct step_request *r, const struct 
                                 .item_bytes = size,
                                 .user = account_growth_user(t->owner, ACCOUNT_TRANSACTIONS)};
 
+        if (growth.user.rank == USER_SUPER && !account_user(t->owner).p)
+            growth.user.rank = USER_ORDINARY; /* any tenant may be behind an id without an owner */
         if (!admit_growth(s, r, in->transactional_id, growth))
             return;
         v.transaction_status = TRANSACTION_ONGOING;

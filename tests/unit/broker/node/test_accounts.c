@@ -173,6 +173,23 @@ TEST(accounts, the_largest_user_leaves_room_for_transactions)
     transaction_world_drop(&w);
 }
 
+/* Transactions of ids from before the accounts don't get the reserve of super users. */
+TEST(accounts, ids_without_an_owner_leave_the_reserve)
+{
+    struct transaction_world w;
+    struct producer old;
+
+    transaction_world_init(&w, 1);
+    old = init_producer(&w, "old", NEW_PRODUCER);
+    for (int i = 0; i < 100; i++)
+        CHECK_EQ(init_producer(&w, arena_printf(&w.arena, "%030000d", i), NEW_PRODUCER).error, 0);
+    transaction_world_log_in(&w, "eve");
+    w.config.memory_max = heap_used(w.heap) + heap_used(w.heap) / 32;
+    transactions_configure(w.ts, &w.config);
+    CHECK_EQ(add_partition(&w, "old", old, 0), err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    transaction_world_drop(&w);
+}
+
 /* ---- a whole node ---- */
 
 /* Its client is one user among several. */

@@ -378,56 +378,6 @@ static enum err write_txn_index_row(struct log *log, const struct group *g, bool
     return err ? log_handle_error(log, err, "noting an aborted transaction") : E_OK;
 }
 
-/* Returns a table size such that halving all larger producer tables evicts at least `excess` producers, if that is possible. */
-static int64_t eviction_threshold(struct log_env *env, int64_t excess)
-{
-    int64_t halves[32] = {0}; /* by the highest bit of a table's size */
-    int bit = 31;
-
-    list_each (it, &env->logs) {
-        uint32_t n = container_of(it, struct log, link)->producers.n;
-
-        halves[31 - __builtin_clz(n | 1)] += n / 2;
-    }
-    while (bit > 1 && (excess -= halves[bit]) > 0)
-        bit--;
-    return ((int64_t)1 << bit) - 1;
-}
-
-/* The limit on producers for all logs of the loop; 0: no limit. */
-static int64_t producers_max(const struct log_env *env)
-{
-    enum { PRODUCER_BYTES = sizeof(struct producer) * 3 / 2 + 16 }; /* includes a table's spare capacity */
-
-    return env->config.producers_bytes_max / PRODUCER_BYTES;
-}
-
-/* Called for each new producer. Periodically counts the producers of all logs, and halves the largest tables if there are too many. */
-static void evict_excess_producers(struct log_env *env)
-{
-    enum { ADDED_MAX = 16384 };
-    int64_t max = producers_max(env), all = 0;
-
-    if (max == 0 || ++env->producers_added <= (max / 16 < ADDED_MAX ? max / 16 : ADDED_MAX))
-        return;
-    env->producers_added = 0;
-    list_each (it, &env->logs)
-        all += container_of(it, struct log, link)->producers.n;
-    if (all <= max)
-        return;
-    int64_t kept = eviction_threshold(env, all - max);
-    list_each (it, &env->logs) {
-        struct log *log = container_of(it, struct log, link);
-
-        if (all <= max || log->producers.n <= kept)
-            continue;
-        all -= log->producers.n;
-        producers_evict_older_half(&log->producers);
-        all += log->producers.n;
-    }
-    TRACE(env->io, log_producers_forgotten, (long long)kept);
-}
-
 static enum err write_batch_group(struct log *log, struct group *g)
 {
     const uint32_t aborted_crc = log_active(log)->row.aborted_crc;
@@ -463,7 +413,7 @@ static enum err write_batch_group(struct log *log, struct group *g)
         producer_batch_from_view(&g->views[i], &b);
         producers_apply(&log->producers, &b);
         if (log->producers.n > had)
-            evict_excess_producers(log->env);
+            log_evict_excess_producers(log->env);
     }
     producers_advance(&log->producers, g->next);
     if (log_active(log)->row.compacted)
@@ -475,17 +425,12 @@ static enum err write_batch_group(struct log *log, struct group *g)
 
 /* ---- checks ---- */
 
-/* Limits the number of open transactions, because their producers can't be evicted. Each log may always have a few, even if the shared
- * limit is reached. */
 static enum err check_open_transaction_limit(struct log *log, const struct producer_batch *b)
 {
     struct log_env *env = log->env;
     const struct producer *r = producers_get(&log->producers, b->producer_id);
-    int64_t max = producers_max(env) / 2;
-    bool crowded = max > 0 && env->transactions_n >= max;
 
-    if (log->producers.open_n < (crowded ? LOG_TRANSACTIONS_FEW : LOG_TRANSACTIONS_MAX) ||
-        (r && r->txn_first >= 0))
+    if ((r && r->txn_first >= 0) || log_may_open_transaction(log))
         return E_OK;
     if (claim_warning_slot(env, &env->transactions_warned_ms))
         TRACE(env->io, log_transactions_full, log->name, log->producers.open_n);

@@ -17,6 +17,7 @@ struct log_env *log_env_with_seed(const struct log_env_config *config, uint64_t 
     list_init(&env->files);
     list_init(&env->pages);
     list_init(&env->logs);
+    map_init(&env->owners, heap, seed);
     return env;
 }
 
@@ -31,7 +32,8 @@ struct log_env *log_env_new(const struct log_env_config *config)
 void log_env_drop(struct log_env *env)
 {
     ASSERT(list_empty(&env->logs) && env->files_n == 0 && env->pages_n == 0);
-    ASSERT(env->segments_n == 0 && env->transactions_n == 0);
+    ASSERT(env->segments_n == 0 && env->owners.count == 0);
+    map_drop(&env->owners);
     for (int i = 0; i < env->dirs.n; i++) {
         log_removals_drop(env->heap, &env->dirs.v[i]->removals);
         heap_free(env->heap, env->dirs.v[i]->path);

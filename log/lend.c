@@ -40,7 +40,7 @@ struct log_dir *log_fork_dir(struct log_env *fork, const struct log_dir *dir)
     return copy;
 }
 
-/* Moves all state of `from` to `to`, which keeps its environment, directory and settings. */
+/* Moves all state of `from` to `to`, which keeps its environment, owner, directory and settings. */
 static void move_state(struct log *to, const struct log *from)
 {
     const struct log kept = *to;
@@ -50,9 +50,8 @@ static void move_state(struct log *to, const struct log *from)
     to->env = kept.env;
     to->dir = kept.dir;
     to->config = kept.config;
-    to->producers.open_sum = &to->env->transactions_n;
-    from->env->transactions_n -= to->producers.open_n;
-    to->env->transactions_n += to->producers.open_n;
+    to->owner = kept.owner;
+    log_count_transactions(to);
     from->env->digests_capacity -= to->digests.capacity;
     to->env->digests_capacity += to->digests.capacity;
     from->env->segments_n -= to->segments_n;
@@ -103,6 +102,7 @@ struct log *log_lend(struct log *log, struct log_env *fork)
     b->config = *log->config;
     b->log = (struct log){.env = fork, .dir = log_fork_dir(fork, log->dir), .config = &b->config};
     list_add(&fork->logs, &b->log.link);
+    log_join_owner(&b->log, SLICE_NULL);
     move_state(&b->log, log);
     make_stand_in(log, &b->log);
     return &b->log;
@@ -125,6 +125,7 @@ static void take_back(struct borrowed *b)
     log_damage_clear(log);
     log->dir = log->lent.dir;
     move_state(log, &b->log);
+    log_leave_owner(&b->log);
     list_remove(&b->log.link);
     heap_free(heap, b);
     if (log->has_failed && !had_failed)

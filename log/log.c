@@ -204,6 +204,7 @@ void log_abandon(struct log *log)
     struct heap *h = log->env->heap;
 
     log_clear(log);
+    log_leave_owner(log);
     list_remove(&log->link);
     heap_free(h, log->segments);
     heap_free(h, log->name);
@@ -223,7 +224,7 @@ struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, 
     list_add(&env->logs, &log->link);
     epochs_init(&log->epochs, env->heap);
     producers_init(&log->producers, env->heap, env->seed);
-    log->producers.open_sum = &env->transactions_n;
+    log_join_owner(log, SLICE_NULL);
     return log;
 }
 

@@ -28,7 +28,7 @@ struct log_env_config {
     int files_max;       /* limit of open descriptors; at least SEGMENT_FILES */
     int index_pages_max; /* cached index pages of 4 KB */
     int64_t producer_expiration_ms;
-    /* Memory limit for the producer state of all logs. Beyond it, the logs with the most producers evict the older half. 0: no limit. */
+    /* Memory limit for the producer state of all logs. owners.c divides it. 0: no limit. */
     int64_t producers_bytes_max;
     /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
     int64_t segments_max;
@@ -134,6 +134,9 @@ enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, co
  * has succeeded. After an error the log is empty again. */
 struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
                     const struct log_config *config);
+/* The user whose room the log's producers take; null: unknown. Set it before log_load(). */
+void log_set_owner(struct log *log, struct slice name);
+struct slice log_owner_name(const struct log *log);
 enum err log_load(struct log *log, const struct log_start *from);
 bool log_is_loaded(const struct log *log);
 /* Does what the next append would wait for the disk for: above all, it creates the directory and the first segment. */

@@ -1,6 +1,7 @@
 /* State and functions that the files of log/ share. No other folder includes it. */
 #pragma once
 #include "base/list.h"
+#include "base/map.h"
 #include "base/trace.h"
 #include "log/cold.h"
 #include "log/digests.h"
@@ -46,10 +47,11 @@ struct log_env {
     struct cold cold;
     int64_t removals_n; /* of all directories */
     struct list logs;
-    int64_t segments_n;       /* of all logs */
-    int64_t transactions_n;   /* open ones, of all logs */
-    int64_t digests_capacity; /* of all logs */
-    int64_t producers_added;  /* new producers since evict_excess_producers() last counted them */
+    int64_t segments_n;        /* of all logs */
+    struct map owners;         /* name → struct log_owner */
+    struct usage transactions; /* open ones, of all logs */
+    int64_t digests_capacity;  /* of all logs */
+    int64_t producers_added;   /* new producers since log_evict_excess_producers() last counted them */
     int64_t rolls_warned_ms;
     int64_t transactions_warned_ms;
     VECTOR(struct log_dir *) dirs;
@@ -92,6 +94,7 @@ struct log_manifest {
 struct log {
     struct list link; /* env->logs */
     struct log_env *env;
+    struct log_owner *owner;
     struct log_dir *dir;
     char *name;
     const struct log_config *config;
@@ -162,7 +165,13 @@ int64_t log_segment_end(const struct log *log, uint32_t i); /* base of the next,
 /* Replaces n segments from `first` on with `fresh`. The caller frees the old ones. */
 void log_segments_splice(struct log *log, uint32_t first, uint32_t n, struct segment *const *fresh,
                          uint32_t fresh_n);
-/* The limits of append.c. */
+/* owners.c. Each log of an environment has joined one owner, and leaves it without open transactions. */
+void log_join_owner(struct log *log, struct slice name);
+void log_leave_owner(struct log *log);
+void log_count_transactions(struct log *log); /* for its owner, after it has got another log's producers */
+bool log_may_open_transaction(const struct log *log);
+void log_evict_excess_producers(struct log_env *env); /* call it for each new producer */
+/* The limits of append.c and owners.c. */
 enum {
     LOG_SEGMENTS_MANY = 1000,
     LOG_SEGMENTS_FEW = 16,

@@ -25,8 +25,7 @@ void producers_init(struct producers *p, struct heap *h, uint64_t seed)
 static void adjust_open_transaction_count(struct producers *p, int64_t more)
 {
     p->open_n = (uint32_t)(p->open_n + more);
-    if (p->open_sum)
-        *p->open_sum += more;
+    usage_add(p->open_sum, more);
 }
 
 void producers_clear(struct producers *p, int64_t end)

@@ -82,8 +82,8 @@ struct producers {
     uint32_t n;
     uint32_t capacity;
     uint32_t index_mask;
-    uint32_t open_n;   /* rows with an open transaction */
-    int64_t *open_sum; /* the owner's sum of open_n over many tables; may be NULL */
+    uint32_t open_n;        /* rows with an open transaction */
+    struct usage *open_sum; /* the owner's sum of open_n over many tables; may be NULL */
     struct unstable *unstable;
     uint32_t unstable_from; /* the entries before this index are replicated */
     uint32_t unstable_n;

@@ -60,6 +60,7 @@ struct open_log *open_log_new(struct store *st, struct stored_partition *s, cons
 
     *o = (struct open_log){.store = st, .stored = s, .topic_id = topic->id};
     o->log = log_new(st->env, st->dirs[s->dir].log_dir, stored_name(s), &topic->id, settings_read(st, o));
+    log_set_owner(o->log, topic->owner);
     list_init(&o->reservations);
     list_init(&o->to_retain);
     flush_init_log(st->flusher, o);

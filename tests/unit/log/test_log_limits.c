@@ -2,6 +2,7 @@
 #include "log/log_internal.h"
 #include "log/marker.h"
 #include "tests/unit/log/log_world.h"
+#include <stdio.h>
 
 static struct log_world world;
 
@@ -364,19 +365,26 @@ TEST(log_limits, a_partition_has_limited_open_transactions)
     in_world(open_transactions);
 }
 
+/* Returns how many the log has accepted. */
+static int open_all_transactions(struct log *log)
+{
+    int n = 0;
+
+    while (transaction_open(log, n, LOG_FROM_CLIENT) == E_OK)
+        n++;
+    return n;
+}
+
 static void open_transactions_everywhere(struct loop *loop, void *arg)
 {
     struct log_world *w = arg;
-    int n = 0;
 
     CHECK_OK(world_start(w, w->io));
     w->env->config.producers_bytes_max = 300 * sizeof(struct producer);
     struct log *other = another_log(w);
-    while (n < 300 && transaction_open(w->log, n, LOG_FROM_CLIENT) == E_OK)
-        n++;
+    int n = open_all_transactions(w->log);
     CHECK(n > 50 && n < 150);
-    for (int id = 0; id < LOG_TRANSACTIONS_FEW; id++)
-        CHECK_OK(transaction_open(other, id, LOG_FROM_CLIENT));
+    CHECK(open_all_transactions(other) > 2 * LOG_TRANSACTIONS_FEW);
     CHECK_EQ(transaction_open(other, n, LOG_FROM_CLIENT), E_NOT_ENOUGH_REPLICAS);
     CHECK_OK(log_truncate(w->log, 10));
     CHECK_OK(transaction_open(other, n, LOG_FROM_CLIENT));
@@ -388,6 +396,42 @@ static void open_transactions_everywhere(struct loop *loop, void *arg)
 TEST(log_limits, logs_of_one_thread_share_an_open_transaction_limit)
 {
     in_world(open_transactions_everywhere);
+}
+
+static void crowd_with_many_logs(struct loop *loop, void *arg)
+{
+    enum { LOGS = 50, LIVE = 150 };
+    struct log_world *w = arg;
+    struct log *logs[LOGS];
+
+    CHECK_OK(world_start(w, w->io));
+    w->env->config.producers_bytes_max = 5000 * sizeof(struct producer);
+    for (int id = 0; id < LIVE; id++)
+        append(w, 10000 + id, 1);
+    for (int i = 0; i < LOGS; i++) {
+        char name[16];
+
+        snprintf(name, sizeof(name), "eve-%d", i);
+        logs[i] = log_new(w->env, w->dir, name, &(struct uuid){{9}}, &w->config);
+        log_set_owner(logs[i], SLICE("eve"));
+        CHECK_OK(log_load(logs[i], &(struct log_start){.start = -1}));
+        for (int id = 0; id < 100; id++)
+            CHECK_OK(append_to(logs[i], (struct one){.producer_id = 10000 + id}));
+    }
+    CHECK(logs[0]->producers.n < 100);
+    CHECK_EQ(w->log->producers.n, LIVE);
+    for (int i = 0; i < LOGS; i++)
+        CHECK(open_all_transactions(logs[i]) >= LOG_TRANSACTIONS_FEW);
+    CHECK(open_all_transactions(w->log) > 50);
+    for (int i = 0; i < LOGS; i++)
+        log_abandon(logs[i]);
+    world_drop(w);
+}
+
+/* A user with many partitions takes neither the producer ids of another user's partition nor its room for transactions. */
+TEST(log_limits, the_largest_owner_is_limited_first)
+{
+    in_world(crowd_with_many_logs);
 }
 
 static void abort_transactions(struct loop *loop, void *arg)

@@ -10,6 +10,7 @@ struct state_memory {
     /* The coordinators of all serving loops allocate their state from these; constant while there are such loops. */
     struct heap *groups;
     struct heap *transactions;
+    _Atomic size_t metadata_max;             /* the active controller's limit, from a heartbeat; 0: unknown */
     _Atomic int64_t refused_at[STATE_KINDS]; /* loop_now() of the last refusal; 0: there was none */
     _Atomic int64_t quiet_until_ns[STATE_KINDS];
 };

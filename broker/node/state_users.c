@@ -53,7 +53,7 @@ void state_use_read(const struct node *node, const struct image *image, struct a
     for (int kind = 0; kind < STORED_KINDS; kind++)
         out[kind] = (struct state_use){.max = state_memory_max(node->io, KINDS[kind].limit)};
     if (!config_is_controller(node->config))
-        out[ACCOUNT_METADATA].max = 0;
+        out[ACCOUNT_METADATA].max = node->state_memory.metadata_max;
     for (int i = 0; i < entries.n; i++) {
         const struct state_entry *e = &entries.v[i];
 

@@ -22,7 +22,7 @@ struct state_entries state_entries(const struct node *node, const struct image *
 
 struct state_use {
     size_t used;
-    size_t max;                 /* 0: it isn't this node that limits the kind */
+    size_t max;                 /* 0: unknown */
     struct state_entry largest; /* never the common account; zero: nobody else has anything */
 };
 void state_use_read(const struct node *node, const struct image *image, struct arena *a,

@@ -103,6 +103,8 @@ static void heartbeat_done(struct control_call *c)
 
     if (call_error(c, r->heartbeat_response.error_code))
         log_reports_repeat(r->node->log_reports);
+    else
+        r->node->state_memory.metadata_max = (size_t)r->heartbeat_response.metadata_max_bytes;
     handle_session_event(
         r, (struct broker_session_event){.type = SESSION_HEARTBEAT_RESPONSE,
                                          .err = call_error(c, r->heartbeat_response.error_code),

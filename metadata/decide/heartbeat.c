@@ -229,6 +229,8 @@ void decide_broker_heartbeat(const struct image *tip, const void *in, void *out,
     resp->is_caught_up = req->current_metadata_offset >= b->reg.epoch;
     resp->is_fenced = s->next == FENCED || s->next == MAY_STOP;
     resp->should_shut_down = s->next == MAY_STOP;
+    if (features_are_weirs(b->reg.features, b->reg.n_features))
+        resp->metadata_max_bytes = (int64_t)o->rules->memory_max;
 }
 
 /* ---- brokers that the controller found dead ---- */

@@ -59,3 +59,5 @@ response
     IsCaughtUp      bool   0+
     IsFenced        bool   0+  default=true
     ShouldShutDown  bool   0+
+    # weir's own, and only for its brokers: how much memory the active controller lets the metadata take.
+    MetadataMaxBytes  int64  0+  tag=0x7000

@@ -3,6 +3,7 @@ import json
 
 import pytest
 
+from harness.cluster import Cluster
 from harness.node import weir
 from harness.wait import until
 from real.messages import Client, errors, frame
@@ -88,3 +89,16 @@ def test_rights_on_the_cluster_neither_show_nor_remove_an_item(tmp_path):
         for brief in True, False:
             assert (b"\x06owner" in client.exchange(frame("NodeStatus", 0, dict(NodeId=1, Brief=brief)))) == brief
     cluster.stop()
+
+
+@pytest.mark.soak
+@pytest.mark.root
+def test_status_warns_of_the_metadata_limit_of_a_dedicated_controller(tmp_path):
+    """The tool reaches only the broker, which has far more memory."""
+    cluster = Cluster(tmp_path, roles=("controller", "broker"))
+    script = """c=/sys/fs/cgroup; mount -t tmpfs none $c && mkdir $c/memory &&
+                echo 32000000 | tee $c/memory.max >$c/memory/memory.limit_in_bytes && exec "$@" """
+    cluster.nodes[0].prefix = ["unshare", "--mount", "bash", "-c", script, "bash"]
+    cluster.start().weir("topics --create --topic t --partitions 1800 --replication-factor 1")
+    assert "memory is running short for metadata" in json.dumps(cluster.json("status", code=None))
+    cluster.kill()

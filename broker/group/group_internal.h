@@ -273,6 +273,7 @@ struct consumer_group {
     int32_t epoch;
     int64_t topics_hash;       /* of the topics that members subscribe to, when the epoch began */
     int32_t assignment_epoch;  /* -1: there is no target assignment yet */
+    int64_t changed_ms;        /* wall clock of its last record, or of the loading */
     int64_t assignment_ms;     /* wall clock; 0: unknown */
     struct map members;        /* id → struct consumer */
     struct map static_members; /* group.instance.id → struct consumer */

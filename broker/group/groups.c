@@ -343,13 +343,21 @@ enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key
     return apply_record(core, producer_id, key, value, owner, false);
 }
 
+static void note_change(struct group *g, struct step_time now)
+{
+    if (g && g->type->membership)
+        g->consumer->changed_ms = now.wall_ms;
+}
+
 void groups_loaded(void *core, struct step_time now, struct step_effects *fx)
 {
     struct groups *gs = core;
     struct step s = group_step_begin(gs, now, fx);
 
-    map_each (struct group, g, &gs->by_id)
+    map_each (struct group, g, &gs->by_id) {
+        note_change(g, now);
         g->type->loaded(&s, g);
+    }
     gs->loaded = true;
     gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
 }
@@ -367,9 +375,13 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
         if (gs->check_due <= now.ms)
             gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
     }
-    for (int32_t i = 0; i < fx->records.n; i++)
-        ASSERT(!apply_record(gs, fx->producer.id, fx->records.v[i].key, fx->records.v[i].value,
-                             owner_of_step_record(&fx->records.v[i]), true));
+    for (int32_t i = 0; i < fx->records.n; i++) {
+        const struct batch_record *r = &fx->records.v[i];
+
+        ASSERT(!apply_record(gs, fx->producer.id, r->key, r->value, owner_of_step_record(r), true));
+        if (get_be16(r->key.p) != OFFSET_COMMIT_RECORD)
+            note_change(group_find(gs, group_id_in_key(r->key)), now);
+    }
     for (const struct group_type *const *type = group_types; *type; type++)
         if ((*type)->appended)
             (*type)->appended(&s, err);

@@ -66,7 +66,8 @@ def test_the_largest_user_is_found_and_loses_only_its_idle_groups_and_ids(tmp_pa
     assert kinds_owned_by(cluster, "owner") == ["group"] * 7 + ["transactional-id"] * 6 + ["topic", "setting"]
     assert [row["user"] for row in cluster.json("accounts", *admin) if row["user"]][:2] == ["owner", "honest"]
     assert cluster.json("status", *admin, code=None)["largestUser"]["user"] == "owner"
-    assert "1 idle group and 0 idle transactional ids" in cluster.weir(removal, "--dry-run", *admin).stdout
+    assert "0 idle groups and 0 idle transactional ids" in cluster.weir(removal, *admin).stdout
+    assert "7 idle groups and 6 idle" in cluster.weir(removal, "--idle-since", "0s", "--dry-run", *admin).stdout
     assert "--yes" in cluster.weir(removal, "--idle-since", "0s", *admin, code=1).stderr
     assert cluster.json(removal, "--idle-since", "0s", "--yes", *admin) == dict(removedGroups=7, removedTransactionalIds=6)
     assert kinds_owned_by(cluster, "owner") == ["topic", "setting"]

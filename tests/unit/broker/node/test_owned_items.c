@@ -47,6 +47,29 @@ TEST(owned_items, only_an_idle_group_of_that_user_is_removed)
     group_world_drop(&w);
 }
 
+/* A queue commits no offsets. It keeps its position while its workers restart, also on the next coordinator. */
+TEST(owned_items, a_share_group_is_used_until_its_last_member_leaves)
+{
+    struct ShareGroupHeartbeatRequest in = {.group_id = SLICE("queue"), .member_id = SLICE("m")};
+    struct slice topic = SLICE("missing");
+    struct group_world w;
+
+    start_as_eve(&w);
+    in.subscribed_topic_names.v = &topic;
+    in.subscribed_topic_names.n = 1;
+    for (; in.member_epoch >= -1; in.member_epoch--) {
+        group_world_run(&w, 1000);
+        CHECK_EQ(
+            GROUP_OUT(group_world_send(&w, API_ShareGroupHeartbeat, 1, &in), ShareGroupHeartbeat)->error_code,
+            0);
+    }
+    CHECK_EQ(remove_group(&w, "eve", "queue", w.now.wall_ms - 1), E_RESOURCE_NOT_FOUND);
+    group_world_failover(&w);
+    CHECK_EQ(remove_group(&w, "eve", "queue", w.now.wall_ms - 1), E_RESOURCE_NOT_FOUND);
+    CHECK_OK(remove_group(&w, "eve", "queue", w.now.wall_ms));
+    group_world_drop(&w);
+}
+
 /* Each tombstone repeats the group's name. So a group with a long one is removed in small steps, also at the memory limit. */
 TEST(owned_items, a_large_group_is_removed_in_steps)
 {

@@ -368,6 +368,21 @@ static void check_broker(struct altering *x, struct alter *a)
             .after = config_with_change(x->r->net->config, a->name, o.names, o.values, o.n)};
 }
 
+/* ---- Groups ---- */
+
+/* Only its coordinator knows whether a group exists. So here a group is new if it has no settings. */
+static void check_group_id(const struct request *r, struct alter *a)
+{
+    struct image_configs settings = image_configs_of(r->net->image, CONFIG_GROUP, a->name);
+
+    if (request_is_embedded(r) || a->name.len <= (size_t)config_int(r->net->config, C_max_new_id_bytes) ||
+        image_configs_next(&settings))
+        return;
+    for (int i = 0; i < a->n; i++)
+        if (a->changes[i].op != DELETE_)
+            refuse(a, E_INVALID_REQUEST, "The group's id is longer than max.new.id.bytes");
+}
+
 /* ---- All resources ---- */
 
 static void check_or_decide(struct altering *x, struct alter *a)
@@ -386,8 +401,10 @@ static void check_or_decide(struct altering *x, struct alter *a)
     case CONFIG_BROKER:
         check_broker(x, a);
         break;
-    case CONFIG_CLIENT_METRICS:
     case CONFIG_GROUP:
+        check_group_id(x->r, a);
+        break;
+    case CONFIG_CLIENT_METRICS:
         break;
     default:
         refuse(a, E_INVALID_REQUEST, arena_printf(&x->r->arena, "Unknown resource type %d", a->type));

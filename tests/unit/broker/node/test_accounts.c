@@ -316,3 +316,27 @@ TEST(accounts, all_ids_can_be_listed)
     CHECK(groups && groups->groups.n == n_groups && ids && ids->transaction_states.n == n_ids);
     node_world_drop(w);
 }
+
+static int16_t configure_group(struct node_world *w, int id_len)
+{
+    struct AlterConfigsRequest *in = node_in(w, 0, API_AlterConfigs);
+    struct arena *a = &w->requests[0].arena;
+
+    PROTO_ARRAY_NEW(a, AlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_GROUP;
+    in->resources.v[0].resource_name = SLICE(arena_printf(a, "%0*d", id_len, 0));
+    PROTO_ARRAY_NEW(a, AlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
+    in->resources.v[0].configs.v[0].name = SLICE("share.auto.offset.reset");
+    in->resources.v[0].configs.v[0].value = SLICE("earliest");
+    return ((struct AlterConfigsResponse *)node_request(w, 0, 2, in))->responses.v[0].error_code;
+}
+
+/* max.new.id.bytes also applies to a group that only a setting names. */
+TEST(accounts, settings_need_short_group_ids)
+{
+    struct node_world *w = node_with_logins();
+
+    CHECK_EQ(configure_group(w, 1024), 0);
+    CHECK_EQ(configure_group(w, 1025), err_wire(E_INVALID_REQUEST));
+    node_world_drop(w);
+}

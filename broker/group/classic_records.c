@@ -43,6 +43,30 @@ void classic_record_end(struct step *s, const struct group *g)
     group_record_add(s, GROUP_METADATA_RECORD, &key, 0, NULL);
 }
 
+static void release_reserve(struct group *g)
+{
+    heap_free(g->heap, g->classic.reserve.p);
+    g->classic.reserve = SLICE_NULL;
+}
+
+void classic_keep_reserve(struct group *g)
+{
+    size_t missing;
+
+    if (!g || g->type != &classic_type)
+        return;
+    release_reserve(g);
+    missing = growth_between(heap_used(g->heap), g->classic.stored_bytes);
+    if (missing > 0)
+        g->classic.reserve = slice_of(heap_resize(g->heap, NULL, missing), missing);
+}
+
+void classic_on_stored(struct group *g)
+{
+    release_reserve(g);
+    g->classic.stored_bytes = heap_used(g->heap);
+}
+
 static enum err replay_group(struct groups *gs, struct slice id, const struct GroupMetadataValue *v)
 {
     struct group *g = group_find(gs, id);

@@ -164,7 +164,8 @@ static bool exceeds_record_limit(const struct groups *gs, const struct group *g,
     size_t record =
         gs->config.record_max_bytes > RECORD_USUAL ? (size_t)gs->config.record_max_bytes : RECORD_USUAL;
 
-    return bytes > 0 && (g ? heap_used(g->heap) : 0) + bytes > RECORD_FACTOR * record;
+    return bytes > 0 &&
+           (g ? heap_used(g->heap) - g->classic.reserve.len : 0) + bytes > RECORD_FACTOR * record;
 }
 
 static enum err estimate_request_growth(const struct groups *gs, const struct group *g,
@@ -214,6 +215,7 @@ static void drop_classic_state(struct groups *gs, struct group *g)
     map_drop(&cg->votes.protocols);
     heap_free(g->heap, cg->protocol_type.p);
     heap_free(g->heap, cg->protocol.p);
+    heap_free(g->heap, cg->reserve.p);
 }
 
 const struct group_type classic_type = {

@@ -94,6 +94,9 @@ struct classic_group {
     int32_t initial_left_ms;
     int64_t join_due;
     int64_t sync_due;
+
+    size_t stored_bytes;  /* the size of its heap at its last record */
+    struct slice reserve; /* classic_keep_reserve() */
 };
 
 struct group {
@@ -243,6 +246,10 @@ void classic_renew_session(struct step *s, struct group *g,
 
 /* Adds the group's metadata record to the step. members == false: the group has no generation yet. */
 void classic_record_group(struct step *s, const struct group *g, bool members);
+/* Members shrink or leave without a record, but the next coordinator loads them as the last record has them. So until the next
+ * record, the group keeps that much memory. Call this after a change of its members; NULL and other types are fine. */
+void classic_keep_reserve(struct group *g);
+void classic_on_stored(struct group *g); /* the log has the group as it is now */
 void classic_record_end(struct step *s, const struct group *g);
 enum err classic_replay(struct groups *gs, const struct proto_record *row, struct slice key,
                         struct slice value);

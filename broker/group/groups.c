@@ -128,6 +128,7 @@ void groups_tick(void *core, struct step_time now, struct step_effects *fx)
         struct group *g = container_of(deadlines_first(&gs->deadlines), struct group, due);
         deadline_set(&gs->deadlines, &g->due, NEVER);
         g->type->tick(&s, g);
+        classic_keep_reserve(g);
     } else if (gs->check_due <= now.ms && offsets_expire(&s)) {
         gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
     }
@@ -343,10 +344,13 @@ enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key
     return apply_record(core, producer_id, key, value, owner, false);
 }
 
+/* After a record of the group itself, and after loading. */
 static void note_change(struct group *g, struct step_time now)
 {
     if (g && g->type->membership)
         g->consumer->changed_ms = now.wall_ms;
+    else if (g)
+        classic_on_stored(g);
 }
 
 void groups_loaded(void *core, struct step_time now, struct step_effects *fx)
@@ -433,6 +437,7 @@ static void handle_join_group(struct step *s, struct step_request *r)
     if (!g->type->membership) /* it grows before it writes a record */
         group_set_owner(s->gs, g, group_next_owner(s, g->id));
     g->type->join(s, g, r);
+    classic_keep_reserve(g);
     if (creates) /* so that the next coordinator knows the group, too */
         classic_record_group(s, g, false);
 }
@@ -442,6 +447,7 @@ static void handle_sync_group(struct step *s, struct step_request *r)
     struct group *g = find_for_classic_member(s, ((const struct SyncGroupRequest *)r->in)->group_id);
 
     type_or_classic(g)->sync(s, g, r);
+    classic_keep_reserve(g);
 }
 
 static void handle_heartbeat(struct step *s, struct step_request *r)
@@ -456,6 +462,7 @@ static void handle_leave_group(struct step *s, struct step_request *r)
     struct group *g = find_for_classic_member(s, ((const struct LeaveGroupRequest *)r->in)->group_id);
 
     type_or_classic(g)->leave(s, g, r);
+    classic_keep_reserve(g);
 }
 
 /* ---- All requests ---- */

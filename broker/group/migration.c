@@ -294,6 +294,7 @@ void migration_finish_downgrade(struct step *s, enum err err)
             group_drop(s->gs, had);
         }
         (void)map_put(&s->gs->by_id, g->id, g);
+        classic_on_stored(g);
         classic_loaded(s, g);
         classic_rebalance(s, g);
     }

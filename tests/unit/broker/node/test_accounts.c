@@ -127,6 +127,26 @@ TEST(accounts, a_group_belongs_to_its_last_writer)
     group_world_drop(&w);
 }
 
+/* A user pays for what the next coordinator would load, even if the group's members have shrunk since. */
+TEST(accounts, a_classic_group_costs_as_much_as_its_record)
+{
+    struct group_request *joined;
+    struct group_world w;
+
+    groups_init(&w);
+    group_world_log_in(&w, "eve");
+    group_world_stable(&w, "g", &joined, 1);
+    const char *id = joined_member_id(joined);
+    joined = JOIN(&w, .group = "g", .id = id);
+    (void)group_world_sync(&w, "g", joined, arena_printf(&w.arena, "%0100000d", 0));
+    (void)JOIN(&w, .group = "g", .id = id, .topic = "a");
+    joined = JOIN(&w, .group = "g", .id = id, .topic = "b"); /* drops the assignment */
+    CHECK(groups_of(&w, "eve") > 100000);
+    (void)group_world_sync(&w, "g", joined, "small");
+    CHECK(groups_of(&w, "eve") < 10000);
+    group_world_drop(&w);
+}
+
 /* A lower max.new.id.bytes refuses new groups, and leaves existing ones alone. */
 TEST(accounts, only_new_groups_need_short_ids)
 {

@@ -132,7 +132,7 @@ struct walk {
     int64_t idle_since_ms;
     enum owned_kind kind;
     struct client_route route; /* to the broker that has the current page */
-    int64_t hidden, idle[OWNED_KINDS], removed[OWNED_KINDS], failed;
+    int64_t listed, hidden, idle[OWNED_KINDS], removed[OWNED_KINDS], failed;
     int16_t last_error; /* of those that have failed */
 };
 
@@ -184,10 +184,11 @@ static void walk_pages(struct walk *w, enum owned_kind last,
 
     bytes_init(&cursor, w->t->heap);
     w->kind = OWNED_GROUPS;
-    w->hidden = 0;
+    w->listed = w->hidden = 0;
     while (w->kind <= last && !w->t->ended &&
            (page = read_page(w, cursor.len ? bytes_slice(&cursor) : SLICE("")))) {
         visit(w, page);
+        w->listed += page->items.n;
         w->hidden += page->hidden;
         cursor.len = 0;
         if (page->next_cursor.len > 0)
@@ -304,7 +305,8 @@ static void remove_idle(struct walk *w)
     walk_pages(w, OWNED_TRANSACTIONAL_IDS, count_page);
     if (t->ended)
         return;
-    if (w->idle[OWNED_GROUPS] + w->idle[OWNED_TRANSACTIONAL_IDS] > 0) {
+    const int64_t idle = w->idle[OWNED_GROUPS] + w->idle[OWNED_TRANSACTIONAL_IDS], active = w->listed - idle;
+    if (idle > 0) {
         if (!screen_confirm(t, CONFIRM_REQUIRED,
                             "This removes %s of %s. The groups lose their offsets, and producers with these "
                             "ids must be restarted.",
@@ -317,6 +319,11 @@ static void remove_idle(struct walk *w)
     row_int(&t->rows, "removedTransactionalIds", w->removed[OWNED_TRANSACTIONAL_IDS]);
     row_end(&t->rows);
     rows_printf(&t->rows, "Removed %s of %s.\n", counts_text(t, w->removed), owner);
+    if (active > 0)
+        rows_printf(&t->rows,
+                    "Still in use: %lld. Members and transactions last until their timeouts; see also "
+                    "--idle-since.\n",
+                    (long long)active);
     if (w->failed > 0)
         tool_fail(t, "%lld more couldn't be removed: %s. It is safe to run the command again",
                   (long long)w->failed, tool_error_text(t, w->last_error, SLICE_NULL));
@@ -343,4 +350,6 @@ void cmd_accounts(struct tool *t)
         walk_pages(&w, OWNED_SETTINGS, print_page);
     if (w.hidden > 0)
         tool_warn(t, "left out %lld more, which you may not describe", (long long)w.hidden);
+    else if (user && w.listed == 0 && !t->ended)
+        tool_warn(t, "found nothing of user %s; `weir accounts` lists the names", user);
 }

@@ -17,6 +17,8 @@ struct accounts {
     struct map by_user; /* under the lock */
     struct account common;
     atomic_bool has_logins;
+    /* The last account that had more than all others together, or NULL. It is no reference, so follow it only under the lock. */
+    _Atomic(struct account *) dominant[ACCOUNT_KINDS];
     struct usage used[ACCOUNT_KINDS];
 };
 
@@ -111,8 +113,10 @@ void account_unref(struct account *a)
     all = a->all;
     lock_accounts(all);
     if (--a->references == 0) {
-        for (int kind = 0; kind < ACCOUNT_KINDS; kind++)
+        for (int kind = 0; kind < ACCOUNT_KINDS; kind++) {
             ASSERT(a->used[kind].amount == 0);
+            atomic_compare_exchange_strong(&all->dominant[kind], &(struct account *){a}, NULL);
+        }
         map_remove(&all->by_user, a->user);
         heap_free(all->heap, a->user.p);
         heap_free(all->heap, a);
@@ -138,6 +142,9 @@ enum user_rank account_rank(const struct account *a)
 void account_charge(struct account *a, enum account_kind kind, int64_t amount)
 {
     usage_add(&a->used[kind], amount);
+    if (kind < ACCOUNT_CONNECTIONS && a->all->dominant[kind] != a &&
+        account_used(a, kind) > accounts_used(a->all, kind) / 2)
+        a->all->dominant[kind] = a;
 }
 
 size_t account_used(const struct account *a, enum account_kind kind)
@@ -148,6 +155,21 @@ size_t account_used(const struct account *a, enum account_kind kind)
 struct growth_user account_growth_user(const struct account *a, enum account_kind kind)
 {
     return (struct growth_user){.rank = account_rank(a), .bytes = account_used(a, kind)};
+}
+
+size_t account_effective_use(const struct account *a, enum account_kind kind, size_t used, size_t max)
+{
+    const size_t reachable = max / 10 * 9; /* by the requests of an ordinary user */
+    const struct account *other;
+    size_t held;
+
+    if (used <= reachable)
+        return used;
+    lock_accounts(a->all);
+    other = a->all->dominant[kind];
+    held = other && other != a && account_rank(other) == USER_ORDINARY ? account_used(other, kind) : 0;
+    unlock_accounts(a->all);
+    return held > reachable ? growth_between(held, used) + max / 4 * 3 : used;
 }
 
 void account_charge_heap(struct account *a, enum account_kind kind, struct heap *part)

@@ -49,6 +49,9 @@ enum user_rank account_rank(const struct account *a);
 void account_charge(struct account *a, enum account_kind kind, int64_t amount); /* negative: takes it back */
 size_t account_used(const struct account *a, enum account_kind kind);
 struct growth_user account_growth_user(const struct account *a, enum account_kind kind);
+/* Returns how much of `used` counts when `a` wants to grow. After a failover, one user may have more than growth.h lets it take.
+ * It then counts with 3/4 of `max` for the others, so that they keep their room. Only for kinds that are counted in bytes. */
+size_t account_effective_use(const struct account *a, enum account_kind kind, size_t used, size_t max);
 /* Charges the blocks of a child heap to `a`, those that it has and later ones, and no longer to an earlier account. No other thread may
  * use the heap during the call. */
 void account_charge_heap(struct account *a, enum account_kind kind, struct heap *part);

@@ -23,6 +23,12 @@ static struct growth_user paying_user(const struct step *s, const struct group *
     return account_growth_user(s->user ? s->user : g->owner, ACCOUNT_GROUPS);
 }
 
+static size_t memory_used(const struct step *s, const struct group *g)
+{
+    return account_effective_use(s->user ? s->user : g->owner, ACCOUNT_GROUPS, heap_used(s->gs->heap),
+                                 s->gs->config.memory_max);
+}
+
 bool group_may_grow(const struct step *s, const struct group *g, size_t bytes)
 {
     struct growth growth = {.bytes = bytes,
@@ -30,7 +36,7 @@ bool group_may_grow(const struct step *s, const struct group *g, size_t bytes)
                             .is_new = !g,
                             .user = paying_user(s, g)};
 
-    return growth_fits(growth, heap_used(s->gs->heap), s->gs->config.memory_max);
+    return growth_fits(growth, memory_used(s, g), s->gs->config.memory_max);
 }
 
 /* Rebalances and the offsets of transactions must go on when a user can't grow any more, but they take memory too. They may use half
@@ -39,7 +45,7 @@ static bool may_overdraw(const struct step *s, size_t bytes)
 {
     struct growth growth = {.bytes = bytes, .user = paying_user(s, NULL)};
     const struct growth least = {.bytes = 1, .user.rank = USER_ORDINARY};
-    size_t used = heap_used(s->gs->heap), max = s->gs->config.memory_max;
+    size_t used = memory_used(s, NULL), max = s->gs->config.memory_max;
 
     growth.user.bytes /= 2;
     return growth.user.rank != USER_ORDINARY || growth_fits(growth, used, max) ||
@@ -205,8 +211,8 @@ void limits_review(struct step *s, struct step_request *r)
         return;
     if (has_member
             ? group_may_grow(s, group_find(gs, id), growth.bytes)
-            : may_overdraw(s, growth.bytes) &&
-                  growth_fits(growth, heap_used(gs->heap), gs->config.memory_max + gs->config.memory_max / 2))
+            : may_overdraw(s, growth.bytes) && growth_fits(growth, memory_used(s, NULL),
+                                                           gs->config.memory_max + gs->config.memory_max / 2))
         return;
     s->fx->no_memory_for = id;
     groups_appended(gs, s->fx, E_COORDINATOR_NOT_AVAILABLE, s->now);

@@ -134,7 +134,7 @@ struct partition {
 };
 
 struct loop_scatter {
-    struct turns steps;   /* struct shard.turn */
+    struct turns steps;   /* struct shard_turn.link */
     struct msg next_step; /* posted while there are any */
 };
 

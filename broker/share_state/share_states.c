@@ -262,10 +262,11 @@ static bool memory_allows(const struct decision *d, const struct share_entry *ne
                        .item_bytes = state_bytes(next),
                        .is_new = !d->stored,
                        .user = account_growth_user(owner, ACCOUNT_GROUPS)};
+    size_t used =
+        account_effective_use(owner, ACCOUNT_GROUPS, heap_used(d->ss->heap), d->ss->config.memory_max);
 
     account_unref(owner);
-    if (next->batches.n <= SHARE_BATCHES_MAX &&
-        growth_fits(g, heap_used(d->ss->heap), d->ss->config.memory_max))
+    if (next->batches.n <= SHARE_BATCHES_MAX && growth_fits(g, used, d->ss->config.memory_max))
         return true;
     d->fx->no_memory_for = d->in->group_id;
     return false;

@@ -53,7 +53,9 @@ struct slice owner_of_log_record(const struct record *r)
 bool list_has_room(const struct accounts *all, const struct account *user, enum account_kind list,
                    size_t bytes, size_t request_max)
 {
+    const size_t max = request_max / 4 * 3;
     const struct growth g = {.bytes = bytes, .is_new = true, .user = account_growth_user(user, list)};
 
-    return g.user.rank == USER_SOLE || growth_fits(g, accounts_used(all, list), request_max / 4 * 3);
+    return g.user.rank == USER_SOLE ||
+           growth_fits(g, account_effective_use(user, list, accounts_used(all, list), max), max);
 }

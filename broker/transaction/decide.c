@@ -65,13 +65,19 @@ static void wait_for_end(struct step *s, struct transaction *t, struct step_requ
 }
 
 /* Checks the memory limit. Returns false after refusing the request if the growth doesn't fit. */
-static bool admit_growth(struct step *s, struct step_request *r, struct slice id, struct growth growth)
+static bool admit_growth(struct step *s, struct step_request *r, struct slice id, const struct account *owner,
+                         struct growth growth)
 {
     const struct transaction_config *c = &s->ts->config;
+    const size_t used =
+        account_effective_use(owner, ACCOUNT_TRANSACTIONS, heap_used(s->ts->heap), c->memory_max);
 
-    if (growth_fits(growth, heap_used(s->ts->heap), c->memory_max) &&
+    growth.user = account_growth_user(owner, ACCOUNT_TRANSACTIONS);
+    if (growth.user.rank == USER_SUPER && !account_user(owner).p)
+        growth.user.rank = USER_ORDINARY; /* any tenant may be behind an id without an owner */
+    if (growth_fits(growth, used, c->memory_max) &&
         (!growth.is_new ||
-         list_has_room(c->accounts, r->user, ACCOUNT_TRANSACTION_LIST, listed_bytes(id.len), c->request_max)))
+         list_has_room(c->accounts, owner, ACCOUNT_TRANSACTION_LIST, listed_bytes(id.len), c->request_max)))
         return true;
     s->fx->no_memory_for = id;
     transaction_respond_now(s, r, E_COORDINATOR_NOT_AVAILABLE);
@@ -242,13 +248,9 @@ static void add_partitions(struct step *s, struct step_request *r, const struct 
 
     if (transaction_add(&s->fx->arena, &v, in->topics.v, in->topics.n) || is_new) {
         size_t size = transaction_partitions_size(&v);
-        struct growth growth = {.bytes = size - transaction_partitions_size(&t->state),
-                                .item_bytes = size,
-                                .user = account_growth_user(t->owner, ACCOUNT_TRANSACTIONS)};
+        struct growth growth = {.bytes = size - transaction_partitions_size(&t->state), .item_bytes = size};
 
-        if (growth.user.rank == USER_SUPER && !account_user(t->owner).p)
-            growth.user.rank = USER_ORDINARY; /* any tenant may be behind an id without an owner */
-        if (!admit_growth(s, r, in->transactional_id, growth))
+        if (!admit_growth(s, r, in->transactional_id, t->owner, growth))
             return;
         v.transaction_status = TRANSACTION_ONGOING;
         if (is_new)
@@ -391,10 +393,8 @@ void transaction_init_producer(struct step *s, struct step_request *r)
     } else if (!t && in->transactional_id.len > s->ts->config.new_id_max_bytes) {
         transaction_respond_now(s, r, E_INVALID_REQUEST);
     } else if (!t) {
-        if (!admit_growth(s, r, in->transactional_id,
-                          (struct growth){.bytes = sizeof(*t) + in->transactional_id.len,
-                                          .is_new = true,
-                                          .user = account_growth_user(r->user, ACCOUNT_TRANSACTIONS)}))
+        if (!admit_growth(s, r, in->transactional_id, r->user,
+                          (struct growth){.bytes = sizeof(*t) + in->transactional_id.len, .is_new = true}))
             return;
         proto_defaults(&TransactionLogValue_type, &v);
         v.producer_id = take_producer_id(s, r);

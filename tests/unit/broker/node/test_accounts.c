@@ -107,6 +107,23 @@ TEST_EACH(accounts, the_largest_user_leaves_room_for_groups, fillings)
     group_world_drop(&w);
 }
 
+/* A coordinator that has loaded more of one user's groups than its limit still serves the others. */
+TEST(accounts, a_failover_leaves_room_for_small_users)
+{
+    struct group_client c = {.id = "one", .group = "bob.new", .topics = 1};
+    struct group_world w;
+
+    groups_init(&w);
+    group_world_log_in(&w, "eve");
+    commit_widely(&w);
+    w.config.memory_max = LIMIT / 2;
+    group_world_failover(&w);
+    CHECK_EQ(group_world_commit(&w, "eve0", "a", 100, 1), err_wire(E_COORDINATOR_NOT_AVAILABLE));
+    group_world_log_in(&w, "bob");
+    CHECK_EQ(group_client_heartbeat(&w, &c), 0);
+    group_world_drop(&w);
+}
+
 /* A group belongs to the last user who has written to it, unless that is a super user. Any one of its records says so. */
 TEST(accounts, a_group_belongs_to_its_last_writer)
 {

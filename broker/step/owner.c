@@ -49,11 +49,11 @@ struct slice owner_of_log_record(const struct record *r)
     return SLICE_NULL;
 }
 
-/* A quarter stays free for the items of a broker that fails. */
+/* One user gets less than half of the request, because this broker may take over all items of one that fails. */
 bool list_has_room(const struct accounts *all, const struct account *user, enum account_kind list,
                    size_t bytes, size_t request_max)
 {
-    const size_t max = request_max / 4 * 3;
+    const size_t max = request_max / 5 * 3;
     const struct growth g = {.bytes = bytes, .is_new = true, .user = account_growth_user(user, list)};
 
     return g.user.rank == USER_SOLE ||

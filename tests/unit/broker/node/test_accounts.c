@@ -347,7 +347,7 @@ TEST(accounts, all_ids_can_be_listed)
         n_groups++;
     while (n_ids < TOO_MANY && add_transactional_id(w, n_ids, 1024) == 0)
         n_ids++;
-    CHECK(n_groups > 400 && n_ids > 400);
+    CHECK(n_groups > 300 && n_ids > 300);
     groups = node_request(w, 0, 5, node_in(w, 0, API_ListGroups));
     ids = node_request(w, 1, 0, node_in(w, 1, API_ListTransactions));
     CHECK(groups && groups->groups.n == n_groups && ids && ids->transaction_states.n == n_ids);

@@ -136,7 +136,9 @@ struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, 
                     const struct log_config *config);
 /* The user whose room the log's producers take; null: unknown. Set it before log_load(). */
 void log_set_owner(struct log *log, struct slice name);
-struct slice log_owner_name(const struct log *log);
+/* log_new() with the environment, topic and owner of `log`. */
+struct log *log_new_like(const struct log *log, struct log_dir *dir, const char *name,
+                         const struct log_config *config);
 enum err log_load(struct log *log, const struct log_start *from);
 bool log_is_loaded(const struct log *log);
 /* Does what the next append would wait for the disk for: above all, it creates the directory and the first segment. */

@@ -63,9 +63,13 @@ void log_set_owner(struct log *log, struct slice name)
     log_join_owner(log, name);
 }
 
-struct slice log_owner_name(const struct log *log)
+struct log *log_new_like(const struct log *log, struct log_dir *dir, const char *name,
+                         const struct log_config *config)
 {
-    return log->owner->name;
+    struct log *made = log_new(log->env, dir, name, &log->topic_id, config);
+
+    log_set_owner(made, log->owner->name);
+    return made;
 }
 
 /* ---- limits ---- */

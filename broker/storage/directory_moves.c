@@ -708,8 +708,7 @@ static void move_begin(struct store *st, struct open_log *o, int dir, const char
                                  .truncations = log_truncations(o->log) - 1,
                                  .config = *log_settings(o->log),
                                  .name = heap_str(st->heap, o->stored->name)};
-    m->log = log_new(st->env, st->dirs[dir].log_dir, name ? name : fresh, &o->topic_id, &m->config);
-    log_set_owner(m->log, log_owner_name(o->log));
+    m->log = log_new_like(o->log, st->dirs[dir].log_dir, name ? name : fresh, &m->config);
     heap_free(st->heap, fresh);
     m->piece = m->digests = (struct bytes){.heap = st->heap};
     list_init(&m->requests);

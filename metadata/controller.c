@@ -520,6 +520,7 @@ static void propose_batch(struct controller *c, int64_t now_ms)
 /* Decides requests and fills the batch, up to the work limit of one turn. Returns true if the batch is full. */
 static bool decide_and_fill_batch(struct controller *c, int64_t now_ms)
 {
+    const bool continues_decision = c->current != NULL;
     int work = 0;
 
     for (int i = 0; i < DECISIONS_MAX && work < CTL_STEP_MAX; i++) {
@@ -556,6 +557,8 @@ static bool decide_and_fill_batch(struct controller *c, int64_t now_ms)
         end_transaction_if_begun(c, now_ms);
         hold_response(c, c->current, c->next_offset + c->open_batch.n - 1);
         c->current = NULL;
+        if (continues_decision) /* another long one would keep the batch open again */
+            break;
     }
     return is_batch_full(c);
 }
@@ -569,7 +572,8 @@ bool ctl_decide_waiting(struct controller *c, int64_t now_ms)
         return false;
     abort_inherited_transaction(c, now_ms);
     full = decide_and_fill_batch(c, now_ms);
-    if (c->open_batch.draft && (full || !c->current))
+    /* Earlier decisions wait for a long one only if it has records in their batch. */
+    if (c->open_batch.draft && (full || !c->current || (c->written == 0 && !c->begun)))
         propose_batch(c, now_ms);
     release_responses(c);
     ASSERT(invariant_holds(c));

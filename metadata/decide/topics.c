@@ -187,19 +187,23 @@ static struct slice effective_config(const struct image *tip, struct ctl_out *o,
     return row->value;
 }
 
-static void describe_configs(const struct image *tip, struct ctl_out *o, const struct config_change *v, int n,
-                             new_topic_result *result)
+/* All settings of topics. A request lists them only once, because that takes far longer than creating a topic. */
+typedef VECTOR(struct ctl_topic_config) config_rows;
+
+static void describe_configs(const struct image *tip, struct ctl_out *o, config_rows *rows,
+                             const struct config_change *v, int n, new_topic_result *result)
 {
     struct ctl_topic_config row;
-    int count = 0;
 
-    while (o->rules->topic_config(o->rules->arg, count, &row))
-        count++;
-    PROTO_ARRAY_NEW(o->arena, CreateTopicsResponse_CreatableTopicConfigs, result->configs, count);
-    o->cost += count / 2;
-    for (int i = 0; o->rules->topic_config(o->rules->arg, i, &row); i++) {
+    if (rows->n == 0)
+        while (o->rules->topic_config(o->rules->arg, rows->n, &row))
+            *vector_add(o->arena, rows) = row;
+    PROTO_ARRAY_NEW(o->arena, CreateTopicsResponse_CreatableTopicConfigs, result->configs, rows->n);
+    o->cost += rows->n / 2;
+    for (int i = 0; i < rows->n; i++) {
         struct CreateTopicsResponse_CreatableTopicConfigs *c = &result->configs.v[i];
 
+        row = rows->v[i];
         c->name = row.name;
         c->value = effective_config(tip, o, v, n, &row, &c->config_source);
         c->is_sensitive = row.sensitive;
@@ -279,14 +283,15 @@ static struct api_error check_new_configs(const struct image *tip, const new_top
     return check_configs(tip, o, CONFIG_TOPIC, t->name, v, n);
 }
 
-static void fill_result(const struct image *tip, struct ctl_out *o, const struct config_change *configs,
-                        int n, const struct new_partitions *s, new_topic_result *result)
+static void fill_result(const struct image *tip, struct ctl_out *o, config_rows *rows,
+                        const struct config_change *configs, int n, const struct new_partitions *s,
+                        new_topic_result *result)
 {
     result->topic_id = s->topic;
     result->num_partitions = s->end;
     result->replication_factor = (int16_t)s->factor;
     if (o->version >= 5)
-        describe_configs(tip, o, configs, n, result);
+        describe_configs(tip, o, rows, configs, n, result);
 }
 
 static int requested_partitions(const new_topic *t, const struct ctl_out *o)
@@ -307,8 +312,8 @@ static struct growth topic_growth(const struct image *tip, struct slice name, co
 
 /* Writes the topic and its settings. `to` gets its partitions, the first of which must be written next. */
 static struct api_error create_topic(const struct image *tip, const new_topic *t, struct ctl_out *o,
-                                     const struct manual_assignment *h, struct new_partitions *to,
-                                     new_topic_result *result)
+                                     config_rows *rows, const struct manual_assignment *h,
+                                     struct new_partitions *to, new_topic_result *result)
 {
     struct config_change *configs = arena_alloc(o->work, ((size_t)t->configs.n + 1) * sizeof(*configs));
     struct api_error e = check_new_name(tip, o, t->name);
@@ -336,7 +341,7 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
                                                                          .name = configs[i].name,
                                                                          .value = configs[i].value,
                                                                          .owner = s.owner};
-    fill_result(tip, o, configs, n, &s, result);
+    fill_result(tip, o, rows, configs, n, &s, result);
     *to = s;
     return API_OK;
 }
@@ -387,6 +392,7 @@ struct by_topic {
     int at;
     bool excessive;
     int grown; /* partitions that are added */
+    config_rows rows;
     struct manual_assignment manual;
     struct new_partitions new_partitions;
 };
@@ -445,7 +451,7 @@ static void create_topic_or_refuse(const struct image *tip, const struct CreateT
     else if (s->excessive)
         e = api_error(o, E_POLICY_VIOLATION, "Excessively large number of partitions per request.");
     else
-        e = create_topic(tip, t, o, &s->manual, &s->new_partitions, result);
+        e = create_topic(tip, t, o, &s->rows, &s->manual, &s->new_partitions, result);
     if (e.err)
         o->cost++;
     api_error_set(e, &result->error_code, &result->error_message);

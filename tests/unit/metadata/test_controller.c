@@ -195,6 +195,38 @@ TEST(controller, users_take_turns)
     ctl_world_stop(&w);
 }
 
+static void validate_at_length(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    int *steps_left = out;
+
+    o->cost = --*steps_left > 0 ? CTL_STEP_MAX : 0;
+    (void)ctl_pause(o);
+}
+
+/* A change is proposed at once, even if a long decision that writes nothing follows it. */
+TEST(controller, a_long_validation_holds_back_no_records)
+{
+    struct CreateTopicsResponse out = {0};
+    struct CreateTopicsRequest in;
+    struct ctl_world w;
+    int steps_left = 10;
+    struct ctl_request change = {
+        .decide = decide_create_topics, .in = &in, .out = &out, .arena = &w.arena, .done = check_done};
+    struct ctl_request validation = {
+        .decide = validate_at_length, .out = &steps_left, .arena = &w.arena, .done = check_done};
+
+    ctl_world_start(&w);
+    ctl_world_broker(&w, 1, NULL);
+    in = create_one(&w, "t", 1, 1);
+    ctl_submit(w.c, &change);
+    ctl_submit(w.c, &validation);
+    CHECK(ctl_decide_waiting(w.c, 0) && steps_left == 9);
+    CHECK(image_topic_by_name(ctl_tip(w.c), SLICE("t")));
+    ctl_world_turns(&w);
+    (void)created(&w, &in); /* commits both */
+    ctl_world_stop(&w);
+}
+
 /* When the controller loses its leadership, it discards uncommitted changes, and every waiting request fails with NOT_CONTROLLER. */
 TEST(controller, lost_leadership_undoes_and_fails_all)
 {

@@ -289,12 +289,13 @@ static void send_unsent(struct msg *msg)
 
     while ((q = list_first(&s->gone, struct marker_queue, link)))
         finish_marker(s, list_first(&q->unsent, struct ending_partition, link));
-    list_each (it, &s->targets) {
-        struct marker_target *t = container_of(it, struct marker_target, link);
+    for (int round = 0; round < REQUESTS_MAX; round++) /* the channels take turns, too */
+        list_each (it, &s->targets) {
+            struct marker_target *t = container_of(it, struct marker_target, link);
 
-        while (t->requests < REQUESTS_MAX && !turns_empty(&t->turns))
-            send_queued_markers(t);
-    }
+            if (t->requests < REQUESTS_MAX && !turns_empty(&t->turns))
+                send_queued_markers(t);
+        }
     s->posted = false;
 }
 

@@ -65,9 +65,12 @@ static void stop_sender(struct msg *msg)
 
 static void world_init(struct world *w)
 {
+    struct uuid t;
+
     three_nodes_init(&w->nodes, 1);
-    (void)three_nodes_topic(&w->nodes, 2, N, "min.insync.replicas", "3");
+    t = three_nodes_topic(&w->nodes, 2, N, "min.insync.replicas", "3");
     three_nodes_run(&w->nodes, 500);
+    three_nodes_produce(&w->nodes, 0, t, 0, 1); /* or the first markers would wait for its files */
     w->owner = w->nodes.v[0]->node->serving->v[0];
 }
 

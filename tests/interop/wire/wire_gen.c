@@ -12,6 +12,34 @@ struct tool {
     struct bytes out, json;
 };
 
+static void clear_own_tags_of_record(const struct proto_type *t, void *msg)
+{
+    if (t == &TransactionLogValue_type)
+        ((struct TransactionLogValue *)msg)->last_producer_epoch = -1;
+    if (t == &TopicRecord_type)
+        ((struct TopicRecord *)msg)->owner = SLICE_NULL;
+    if (t == &ConfigRecord_type)
+        ((struct ConfigRecord *)msg)->owner = SLICE_NULL;
+    if (t == &PartitionRecord_type) {
+        ((struct PartitionRecord *)msg)->unclean_epoch = 0;
+        ((struct PartitionRecord *)msg)->owner = SLICE_NULL;
+    }
+    if (t == &PartitionChangeRecord_type)
+        ((struct PartitionChangeRecord *)msg)->unclean_epoch = 0;
+    if (t == &KRaftVersionRecord_type) {
+        struct KRaftVersionRecord *r = msg;
+
+        r->servers.n = 0;
+        r->awaited_node_id = -1;
+        r->from_kafka = false;
+    }
+    if (t == &SnapshotHeaderRecord_type) {
+        struct SnapshotHeaderRecord *r = msg;
+
+        r->raft_index = r->configuration_index = 0;
+    }
+}
+
 /* Tagged fields of ours, which Kafka's classes keep but can't name, have their defaults. */
 static void without_ours(const struct proto_type *t, void *msg)
 {
@@ -30,8 +58,6 @@ static void without_ours(const struct proto_type *t, void *msg)
         r->full_log_dirs.n = r->hanging_log_dirs.n = r->damaged_replicas.n = r->unreachable_leaders.n = 0;
         r->unverified_replicas.n = r->logs.n = 0;
     }
-    if (t == &TransactionLogValue_type)
-        ((struct TransactionLogValue *)msg)->last_producer_epoch = -1;
     if (t == &DescribeClusterResponse_type) {
         struct DescribeClusterResponse *r = msg;
 
@@ -57,28 +83,11 @@ static void without_ours(const struct proto_type *t, void *msg)
                 r->responses.v[i].partitions.v[k].digests = SLICE_NULL;
             }
     }
-    if (t == &TopicRecord_type)
-        ((struct TopicRecord *)msg)->owner = SLICE_NULL;
-    if (t == &ConfigRecord_type)
-        ((struct ConfigRecord *)msg)->owner = SLICE_NULL;
-    if (t == &PartitionRecord_type) {
-        ((struct PartitionRecord *)msg)->unclean_epoch = 0;
-        ((struct PartitionRecord *)msg)->owner = SLICE_NULL;
-    }
-    if (t == &PartitionChangeRecord_type)
-        ((struct PartitionChangeRecord *)msg)->unclean_epoch = 0;
-    if (t == &KRaftVersionRecord_type) {
-        struct KRaftVersionRecord *r = msg;
-
-        r->servers.n = 0;
-        r->awaited_node_id = -1;
-        r->from_kafka = false;
-    }
-    if (t == &SnapshotHeaderRecord_type) {
-        struct SnapshotHeaderRecord *r = msg;
-
-        r->raft_index = r->configuration_index = 0;
-    }
+    if (t == &BrokerHeartbeatResponse_type)
+        ((struct BrokerHeartbeatResponse *)msg)->metadata_max_bytes = 0;
+    if (t == &InitializeShareGroupStateRequest_type)
+        ((struct InitializeShareGroupStateRequest *)msg)->owner = SLICE_NULL;
+    clear_own_tags_of_record(t, msg);
 }
 
 static void make_line(struct tool *w, const struct proto_type *t, int version, struct test_random *r)

@@ -12,7 +12,7 @@ struct tool {
     struct bytes out, json;
 };
 
-static void clear_own_tags_of_record(const struct proto_type *t, void *msg)
+static void without_ours_in_record(const struct proto_type *t, void *msg)
 {
     if (t == &TransactionLogValue_type)
         ((struct TransactionLogValue *)msg)->last_producer_epoch = -1;
@@ -87,7 +87,7 @@ static void without_ours(const struct proto_type *t, void *msg)
         ((struct BrokerHeartbeatResponse *)msg)->metadata_max_bytes = 0;
     if (t == &InitializeShareGroupStateRequest_type)
         ((struct InitializeShareGroupStateRequest *)msg)->owner = SLICE_NULL;
-    clear_own_tags_of_record(t, msg);
+    without_ours_in_record(t, msg);
 }
 
 static void make_line(struct tool *w, const struct proto_type *t, int version, struct test_random *r)

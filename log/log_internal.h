@@ -112,16 +112,16 @@ struct log {
     const struct log_start *opening; /* set only while the log is being opened */
     bool loaded : 1;                 /* log_load() has succeeded */
     bool has_failed : 1;
-    bool is_view;             /* a task's copy of another log (task.h); it rebuilds no index */
-    bool shared_with_kafka;   /* Kafka has used its log directory at some time (dir.h) */
-    bool producers_missed;    /* log_producers_incomplete() */
-    bool dir_exists;          /* the partition directory exists */
-    bool promised;            /* as in struct log_start */
-    bool names_dirty;         /* the partition directory needs a sync */
-    bool parent_dirty;        /* its parent directory needs a sync */
-    bool id_dirty;            /* partition.metadata needs a sync */
-    bool epochs_dirty;        /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
-    bool first_name_unsynced; /* a power cut may lose the first segment: see log_roll() */
+    bool is_view : 1;             /* a task's copy of another log (task.h); it rebuilds no index */
+    bool shared_with_kafka : 1;   /* Kafka has used its log directory at some time (dir.h) */
+    bool producers_missed : 1;    /* log_producers_incomplete() */
+    bool dir_exists : 1;          /* the partition directory exists */
+    bool promised : 1;            /* as in struct log_start */
+    bool names_dirty : 1;         /* the partition directory needs a sync */
+    bool parent_dirty : 1;        /* its parent directory needs a sync */
+    bool id_dirty : 1;            /* partition.metadata needs a sync */
+    bool epochs_dirty : 1;        /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
+    bool first_name_unsynced : 1; /* a power cut may lose the first segment: see log_roll() */
     /* The syncs that are running (sync.c). */
     bool saving_epochs;
     uint8_t syncing; /* which of the flags above they have taken over */

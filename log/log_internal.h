@@ -74,6 +74,7 @@ struct log_damage {
     int64_t compact_from; /* compaction hasn't seen them yet */
 
     int64_t missed_purges_below; /* clean/purges.h */
+    uint32_t repairs;            /* installed since the start. A move's copy has its original's number */
 };
 
 /* What a log knows of its manifest (manifest.h). */

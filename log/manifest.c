@@ -123,6 +123,7 @@ enum err log_inherit_claim(struct log *copy, const struct log *original)
     if (log_damage(copy)->n > 0 || log_damage(original)->n > 0 || !log_is_verified(copy) ||
         !log_is_verified(original))
         return E_CORRUPT_MESSAGE;
+    log_end_doubt(copy, copy->end);
     log_add_doubt(copy, log_doubted(original));
     copy->manifest.dirty |= !range_is_empty(log_doubted(copy));
     if (log_was_compacted(original))

@@ -12,7 +12,7 @@
  * 3. The replica's log is never lent. A piece is discarded if a truncation may have run while it was read.
  * 4. A move waits while its replica is damaged or unverified. After damage it starts over: the repair may change what was copied.
  * 5. The new disk may be the bad one. So the copy is read back once it has caught up, and a copy that lacks anything starts over.
- *    So does one from an earlier run, unless its manifest covers all of it. */
+ *    So does one from an earlier run, unless its manifest confirms all of it. */
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
@@ -522,7 +522,7 @@ static bool start_realigning(struct directory_move *m)
         m->starts_over = true;
     }
     if (step.action == FOLLOW_NOTHING && !m->starts_over) {
-        log_note_purges(m->log, log_purged_below(log));
+        log_note_original(m->log, log);
         m->truncations = log_truncations(log);
         return false;
     }

@@ -1,4 +1,5 @@
 #include "log/clean/purges.h"
+#include "log/damage/doubt.h"
 #include "log/log_internal.h"
 
 int64_t log_purged_below(const struct log *log)
@@ -25,11 +26,24 @@ void log_note_missed_purges(struct log *log, int64_t below)
     log->manifest.unverified = true;
 }
 
+void log_note_original(struct log *copy, const struct log *original)
+{
+    const uint32_t repairs = log_damage_state(original)->repairs;
+
+    log_note_purges(copy, log_purged_below(original));
+    log_add_doubt(copy, log_doubted(original));
+    if (repairs > 0)
+        log_damage_edit(copy)->repairs = repairs;
+}
+
 bool log_may_continue_copy(const struct log *copy, const struct log *original)
 {
     const int64_t purged = log_purged_below(original);
 
     if (log_damage(copy)->n > 0 || !log_is_verified(copy) || copy->start > original->start)
         return false;
-    return copy->start == copy->end || purged <= copy->end || purged == log_purged_below(copy);
+    if (copy->start == copy->end)
+        return true;
+    return log_damage_state(copy)->repairs == log_damage_state(original)->repairs &&
+           (purged <= copy->end || purged == log_purged_below(copy));
 }

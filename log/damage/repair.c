@@ -414,6 +414,7 @@ static void on_switched(struct log_task *task)
     struct log_damage *state = log_damage_edit(log);
 
     r->outcome = OUTCOME_INSTALLED;
+    state->repairs++;
     /* Doubted batches may have brought the producers of another log, and a missed marker leaves its transaction open. */
     if (r->needs_reindex || log_missed_purges_below(log) > 0 ||
         !range_is_empty(range_intersection(log_doubted(log), r->range)))

@@ -1,5 +1,6 @@
 /* Tests the repair of one log from another. */
 #include "log/clean/clean.h"
+#include "log/clean/purges.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
@@ -743,4 +744,20 @@ static void repair_with_outdated_epochs(struct repair_world *w)
 TEST(repair, outdated_epochs_prevent_no_repair)
 {
     run(repair_with_outdated_epochs, 1, false);
+}
+
+static void repair_between_two_pieces(struct repair_world *w)
+{
+    repair_world_fill(w, 10);
+    log_note_original(w->logs[1], w->logs[0]);
+    CHECK(log_may_continue_copy(w->logs[1], w->logs[0]));
+    (void)repair_world_damage(w, 0, w->base[3]);
+    CHECK_OK(repair_world_repair(w, 0));
+    CHECK(!log_may_continue_copy(w->logs[1], w->logs[0]));
+}
+
+/* A move to another directory starts over after a repair, even if it has never seen the damage. */
+TEST(repair, a_copy_from_before_it_is_not_continued)
+{
+    run(repair_between_two_pieces, 1, false);
 }

@@ -52,6 +52,20 @@ static int64_t end_of_common_epoch(const struct log_summary *a, const struct log
     return higher(a->epochs[0].start, b->epochs[0].start);
 }
 
+/* Epochs that were read from batches last across a gap. If the logs agree again after this row, a comparison of the batches decides. No
+ * follower truncates for an unverified leader until then (log/follow.h). */
+static bool may_span_gap(const struct log_summary *log, int row, const struct log_summary *other)
+{
+    const int64_t end = epoch_end(log, row);
+
+    if (log->verified || !other->verified || is_proven(log, row) || row + 1 == log->n_epochs)
+        return false;
+    for (int i = 0; i < other->n_epochs; i++)
+        if (other->epochs[i].epoch == log->epochs[row + 1].epoch)
+            return other->epochs[i].start <= end && end < epoch_end(other, i);
+    return false;
+}
+
 /* Returns the offset up to which nothing shows that the logs differ. Unproven epochs must be equal at every offset, and say nothing about
  * the offsets before them. */
 static int64_t common_end(const struct log_summary *a, const struct log_summary *b)
@@ -65,7 +79,9 @@ static int64_t common_end(const struct log_summary *a, const struct log_summary 
         for (int j = 0; j < b->n_epochs; j++) {
             const int64_t first = higher(from, higher(a->epochs[i].start, b->epochs[j].start));
 
-            if (a->epochs[i].epoch != b->epochs[j].epoch && first < lower(epoch_end(a, i), epoch_end(b, j)))
+            if (a->epochs[i].epoch == b->epochs[j].epoch || first >= lower(epoch_end(a, i), epoch_end(b, j)))
+                continue;
+            if (!(a->epochs[i].epoch < b->epochs[j].epoch ? may_span_gap(a, i, b) : may_span_gap(b, j, a)))
                 end = lower(end, first);
         }
     if (from > higher(a->start, b->start) && end_of_common_epoch(a, b, true) < from)

@@ -124,6 +124,7 @@ static const struct {
     {{"1a11 W", "1a1 W", "1"}},
     {{"1aa1 W", "11 W", "1a1"}},
     /* wrong epochs, and disks that were put back */
+    {{"?11333 WU", "1233 W", "123 W"}},
     {{"122 W", "1111?2", "12 W"}},
     {{"122 W", "11?22", "12 W"}},
     {{"1111 W", "1?2 W", "1"}},

@@ -606,3 +606,13 @@ enum err repair_finish(const struct repair *r, struct log *log)
             log_note_damage(log, (struct offset_range){d->first, d->last + 1});
     return log_sync(&log, 1, LOG_SYNC_ALL);
 }
+
+struct offset_range repair_pass_offsets(const struct log *log, int64_t offset)
+{
+    struct offset_range r = repair_segment_offsets(log, offset);
+
+    while (!log_is_verified(log) && log->epochs.n > 0 && r.end < lower(log->epochs.v[0].start, log->end) &&
+           ranges_contain(log_damage(log), r.end))
+        r.end = repair_segment_offsets(log, r.end).end;
+    return r;
+}

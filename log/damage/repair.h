@@ -61,6 +61,9 @@ struct repair;
 
 /* The offsets of the segment that has `offset`, from the log's start on. */
 struct offset_range repair_segment_offsets(const struct log *log, int64_t offset);
+/* The offsets to replace in one pass: that segment, and the following damaged ones whose epochs the log doesn't know. Otherwise the last
+ * repaired epoch would seem to last across them. */
+struct offset_range repair_pass_offsets(const struct log *log, int64_t offset);
 /* Rolls the active segment if it is to be replaced. The manifest then covers the damage, so that a crash doesn't end the log there.
  * E_FULL: there is no room for the new segments. */
 enum err repair_prepare(struct log *log, const struct repair_order *order);

@@ -276,7 +276,7 @@ static void find_damaged_segment(struct msg *step)
     first = ranges_next(log_damage(p->log), r->wanted).first;
     first = first > r->wanted ? first : r->wanted;
     if (first < log_end(p->log))
-        begin_repair(r, repair_segment_offsets(p->log, first), first);
+        begin_repair(r, repair_pass_offsets(p->log, first), first);
     else
         end_round(r);
 }

@@ -1,6 +1,7 @@
 /* Tests the repair of one log from another. */
 #include "log/clean/clean.h"
 #include "log/clean/purges.h"
+#include "log/damage/compare.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
@@ -760,4 +761,22 @@ static void repair_between_two_pieces(struct repair_world *w)
 TEST(repair, a_copy_from_before_it_is_not_continued)
 {
     run(repair_between_two_pieces, 1, false);
+}
+
+static void lose_the_first_epochs(struct repair_world *w)
+{
+    for (int key = 1; key <= 3; key++) {
+        repair_world_put(w, &key, 1);
+        repair_world_roll(w);
+    }
+    log_note_difference(w->logs[0], (struct offset_range){0, 2});
+    CHECK_EQ(repair_pass_offsets(w->logs[0], 0).end, 1);
+    (void)epochs_truncate_start(&w->logs[0]->epochs, 2);
+    CHECK_EQ(repair_pass_offsets(w->logs[0], 0).end, 2);
+}
+
+/* Damaged segments before the first known epoch are replaced together, so that no crash between them leaves a wrong epoch. */
+TEST(repair, unknown_epochs_return_in_one_pass)
+{
+    run(lose_the_first_epochs, 1, false);
 }

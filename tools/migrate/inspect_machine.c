@@ -54,9 +54,6 @@ static void inspect_directory(struct tool *t, const char *path, struct obstacles
     if (err)
         obstacle_add(o, OBSTACLE_UNCHECKED, subject, "Run the check as Kafka's user, on the node's machine.",
                      "The message formats can't be read: %s", err_text(err));
-    if (*path != '/')
-        obstacle_add(o, OBSTACLE_WARNING, subject, "Write the whole path into server.properties.",
-                     "A relative path depends on where the node is started");
     /* The directory itself may belong to another user, but Kafka has created its lock. */
     if (stat(arena_printf(o->arena, "%s/.lock", path), &st) == 0 && st.st_uid != geteuid())
         obstacle_add(o, OBSTACLE_UNCHECKED, subject,
@@ -66,6 +63,23 @@ static void inspect_directory(struct tool *t, const char *path, struct obstacles
                                   st.st_uid),
                      "The permissions were checked for user %u, but Kafka runs as user %u", geteuid(),
                      st.st_uid);
+}
+
+static void warn_if_relative(const char *path, struct obstacles *o)
+{
+    if (path && *path != '/')
+        obstacle_add(o, OBSTACLE_WARNING, (struct subject){"path", arena_str(o->arena, SLICE(path))},
+                     "Write the whole path into server.properties.",
+                     "A relative path depends on where the node is started");
+}
+
+static void inspect_written_paths(const struct config *c, struct obstacles *o)
+{
+    const struct config_list dirs = config_list(c, config_is_null(c, C_log_dirs) ? C_log_dir : C_log_dirs);
+
+    for (int i = 0; i < dirs.n; i++)
+        warn_if_relative(dirs.v[i], o);
+    warn_if_relative(config_str(c, C_metadata_log_dir), o);
 }
 
 static void inspect_jvm(struct tool *t, const char *path, struct obstacles *o)
@@ -95,6 +109,7 @@ bool inspect_machine(struct tool *t, const char *path, struct obstacles *o)
     struct config *c = inspect_settings(t, path, o);
     if (!c)
         return true;
+    inspect_written_paths(c, o);
     const int blockers = obstacles_count(o, OBSTACLE_BLOCKER);
     for (int i = 0, n = storage_dirs(t, c, &dirs); i < n; i++)
         inspect_directory(t, dirs[i], o);

@@ -27,10 +27,27 @@ bool initial_voters_agree(struct initial_voters *v)
     return len == 0;
 }
 
-void initial_voters_reported(struct initial_voters *v, int32_t node, bool respond)
+static bool do_all_vote(const struct initial_voters *v)
 {
-    if (respond)
-        messages_send_empty_disk(v->messages, node, false);
+    const struct quorum_settings *s = &v->env->settings;
+
+    for (int i = 0; i < s->n_voters; i++)
+        if (!v->votes[i] && s->voters[i] != s->node_id)
+            return false;
+    return true;
+}
+
+bool initial_voters_take(struct initial_voters *v, int32_t node, const Quorum__Message *m, bool lacks_log)
+{
+    const bool is_report = m->kind_case == QUORUM__MESSAGE__KIND_EMPTY_DISK,
+               is_result = m->kind_case == QUORUM__MESSAGE__KIND_VOTE_RESULT;
+
     for (int i = 0; i < v->env->settings.n_voters; i++)
-        v->empty[i] |= v->env->settings.voters[i] == node;
+        if (v->env->settings.voters[i] == node) {
+            v->empty[i] |= is_report;
+            v->votes[i] |= is_result || m->kind_case == QUORUM__MESSAGE__KIND_VOTE;
+        }
+    if (is_report && m->empty_disk->wants_response && lacks_log)
+        messages_send_empty_disk(v->messages, node, false);
+    return is_report || (is_result && !m->vote_result->pre_vote && lacks_log && !do_all_vote(v));
 }

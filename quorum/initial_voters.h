@@ -10,7 +10,9 @@
  *     removed voter never counts as empty, even if its log was truncated to the first batch: it may have acknowledged
  *     records that it no longer has.
  *  3. A founder still responds that it was empty while its log has only the first batch, so a lost message does no
- *     harm. After that there is, or will be, a leader, which records the directory ids. */
+ *     harm. After that there is, or will be, a leader, which records the directory ids.
+ *  4. The first leader counts no vote until each voter has taken part in an election, and so is a founder. Otherwise a
+ *     voter that stops too early would have no vote, and one lost disk would end the majority. */
 #pragma once
 #include "quorum/messages.h"
 
@@ -21,11 +23,12 @@ struct initial_voters {
     /* ---- initial_voters.c's own ---- */
     bool empty
         [QUORUM_VOTERS_MAX]; /* indexed like settings.voters; true: that voter has reported an empty disk */
-    int64_t warned_ns;       /* when the missing voters were last logged */
+    bool votes[QUORUM_VOTERS_MAX]; /* the same for rule 4 */
+    int64_t warned_ns;             /* when the missing voters were last logged */
 };
 
 /* Call this regularly while this node's disk is empty. Returns true once all voters have reported an empty disk. Until then it asks the
  * missing ones again. */
 bool initial_voters_agree(struct initial_voters *v);
-/* Records that the node's disk is empty. If `respond` is set, responds that this node's disk is empty too. */
-void initial_voters_reported(struct initial_voters *v, int32_t node, bool respond);
+/* Call this for each message. Returns true if nothing else may handle it. lacks_log: this fixed voter has at most the first batch. */
+bool initial_voters_take(struct initial_voters *v, int32_t node, const Quorum__Message *m, bool lacks_log);

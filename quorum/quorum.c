@@ -470,11 +470,9 @@ static void handle_message(struct quorum *q, int32_t node, struct received *in)
     const struct core_event event = {.type = CORE_MESSAGE, .message = &in->raft, .entries = in->entries.v};
     struct storage_changes changes = {0};
 
+    if (initial_voters_take(&q->initial_voters, node, m, is_fixed_voter_without_log(q)))
+        return;
     switch (m->kind_case) {
-    case QUORUM__MESSAGE__KIND_EMPTY_DISK:
-        initial_voters_reported(&q->initial_voters, node,
-                                m->empty_disk->wants_response && is_fixed_voter_without_log(q));
-        break;
     case QUORUM__MESSAGE__KIND_TAKEOVER_STATUS:
         if (!q->stopped && takeover_assist(&q->takeover, node, m->takeover_status, &changes.takeover))
             reopen_storage(q, changes);

@@ -489,3 +489,24 @@ TEST(voter_disk_replace, the_next_leader_promotes_a_voter_without_new_writes)
         vworld_drop(&w);
     }
 }
+
+/* One voter crashes during the first start, and another loses its disk before that one is back. The quorum still forms. */
+TEST(voter_disk_replace, a_lost_disk_during_the_first_start)
+{
+    for (int call = 1; call < 60; call++) {
+        struct vworld w;
+
+        vworld_init_fixed(&w, 3, 22 + (uint64_t)call);
+        start_all(&w, 3);
+        sim_fail_at(w.sim, 1, call, SIM_CRASH_PROCESS);
+        vworld_run(&w, 3 * NS_PER_S);
+        vworld_crash(&w, 1, SIM_PROCESS);
+        vworld_crash(&w, 2, SIM_PROCESS);
+        vworld_new_disk(&w, 2);
+        sim_fail_at(w.sim, 1, 0, SIM_CRASH_PROCESS);
+        start_all(&w, 2);
+        vworld_write(&w, 3);
+        await_all_voters(&w, 3);
+        vworld_drop(&w);
+    }
+}

@@ -2,6 +2,7 @@
 #include "broker/api/records/fetch_part.h"
 #include "broker/replica/repair/repair.h"
 #include "broker/security/quotas.h"
+#include "log/manifest.h"
 
 enum { FOLLOWERS_FROM = 11 }; /* from this version of Fetch on, consumers may read from followers (KIP-392) */
 /* A consumer gets records from at most RANGES_MAX partitions of each serving loop, and from none after ABORTED_MAX aborted transactions
@@ -115,12 +116,23 @@ static enum err find_records_within_limits(const struct fetch_read *read)
     return err;
 }
 
+/* A disk that was put back may show records below the high watermark that this replica had truncated. */
+static bool may_have_diverged(const struct partition *p)
+{
+    const struct replication *rep = partition_replication(p);
+
+    return rep->role != ROLE_LEADER && !rep->in_isr && !log_is_verified(partition_log(p)) &&
+           !partition_agrees_with_leader(p);
+}
+
 static enum err consumer_read(const struct fetch_read *read)
 {
     struct fetch_part *part = read->part;
     const struct partition *p = read->partition;
     bool in_log = part->offset >= part->log_start && part->offset <= log_end(partition_log(p));
 
+    if (may_have_diverged(p))
+        return E_NOT_LEADER_OR_FOLLOWER;
     if (part->offset < part->log_start && partition_withholds_start(p))
         return E_KAFKA_STORAGE_ERROR; /* clients retry */
     if (part->last_fetched_epoch >= 0) {

@@ -715,3 +715,20 @@ TEST(unverified_logs, the_operator_chooses_among_three_versions)
         three_nodes_drop(&w);
     }
 }
+
+/* An unverified follower serves no consumer until its leader has found that their logs don't diverge. */
+TEST(unverified_logs, a_follower_serves_no_consumer_before_it_agrees)
+{
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, N, "retention.ms", "-1");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    stop_node(&w, 0);
+    sim_partition_port(w.sim, 1, N, WEIR_NODE_PORT);
+    start_unverified(&w, 0);
+    settle(&w);
+    CHECK_EQ(fetch_first_offset(&w, topic), err_wire(E_NOT_LEADER_OR_FOLLOWER));
+    three_nodes_drop(&w);
+}

@@ -166,7 +166,7 @@ static void update_follower(const struct replication *r, struct replica *f, cons
 }
 
 /* Keeps the followers' state within a leader epoch. New followers that are in the ISR count as caught up, which gives them
- * replica.lag.time.max.ms to begin fetching. */
+ * replica.lag.time.max.ms to begin fetching. Who was in the ISR is kept beyond the epoch, so rule 6 covers a leader that gave way. */
 static void update_followers(struct replication *r, struct heap *h, const struct replication_state *s,
                              bool new_epoch, int64_t now_ms)
 {
@@ -174,15 +174,18 @@ static void update_followers(struct replication *r, struct heap *h, const struct
 
     for (int i = 0; i < s->n; i++) {
         const struct replica *now = &s->replicas[i];
-        const struct replica *known = new_epoch ? NULL : replication_follower(r, now->id);
+        const struct replica *known = replication_follower(r, now->id);
+        const bool was_in_isr = known && known->in_isr;
 
-        v[i] = known ? *known
-                     : (struct replica){.id = now->id,
-                                        .broker_epoch = -1,
-                                        .end = -1,
-                                        .start = -1,
-                                        .leader_end = INT64_MAX,
-                                        .caught_up_ms = now->in_isr ? now_ms : INT64_MIN / 2};
+        v[i] = known && !new_epoch ? *known
+                                   : (struct replica){.id = now->id,
+                                                      .in_isr = was_in_isr,
+                                                      .proposed = was_in_isr,
+                                                      .broker_epoch = -1,
+                                                      .end = -1,
+                                                      .start = -1,
+                                                      .leader_end = INT64_MAX,
+                                                      .caught_up_ms = now->in_isr ? now_ms : INT64_MIN / 2};
         update_follower(r, &v[i], now, now_ms);
         if (s->partition_epoch > r->partition_epoch) /* min.insync.replicas may need it now */
             v[i].retry_ms = 0;

@@ -467,3 +467,23 @@ TEST(replication, a_released_witness_does_not_stay_listed)
     }
     fixture_drop(&w);
 }
+
+/* A leader with a full disk gives way and leaves the ISR in one change. Its first fetch looks caught up, though it can't append. */
+TEST(replication, a_leader_that_gave_way_does_not_hold_back_the_high_watermark)
+{
+    struct fixture w;
+
+    fixture_init(&w);
+    w.state.leader = 3;
+    w.state.leader_epoch++;
+    apply_image(&w);
+    w.state.leader = SELF;
+    w.state.leader_epoch++;
+    w.replicas[1].in_isr = false;
+    apply_image(&w);
+    follower_fetch(&w, 3, 10);
+    set_log_end(&w, 20);
+    follower_fetch(&w, 2, 20);
+    CHECK_EQ(w.r.hw, 20);
+    fixture_drop(&w);
+}

@@ -25,7 +25,17 @@ from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.network import Network
 from harness.wait import LIMIT, until
-from rows import FAULT_CLIENTS, FAULTS
+
+# name -> what, and the targets for the median and the worst gap in seconds
+FAULTS = {
+    "kill": ("kill -9 of a leader", 0.2, 1.1),
+    "kill_controller": ("kill -9 of a leader that is the active controller", 0.2, 1.1),
+    "leader_full": ("a leader's disk is full", 1.5, 3),
+    "follower_full": ("a follower's disk is full", 1.5, 3),
+    "follower_vanishes": ("a follower's machine vanishes", 2.5, 4),
+    "leader_vanishes": ("a leader's machine vanishes, with the client settings of docs/troubleshooting.md", 4, 6),
+}
+FAULT_CLIENTS = ["java", "librdkafka"]
 
 PARTITIONS, DISK_MB = 3, 512
 WRITTEN, READ = "written", "read"

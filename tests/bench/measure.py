@@ -1,172 +1,141 @@
-"""Measures the cost of a broker: its CPU time (from its cgroup, or else from /proc), that of the kernel's threads, and its memory."""
-import glob
+"""Measures what brokers cost: their processor time, that of the kernel's threads, and their memory."""
+import contextlib
 import os
+import re
 import time
+from pathlib import Path
 
 PF_KTHREAD = 0x00200000
 TICKS = os.sysconf("SC_CLK_TCK")
-CGROUPS = ("/sys/fs/cgroup", "/sys/fs/cgroup/unified")
+MIB = 1 << 20
 
 
-class Meter:
-    """Measures one process from now on."""
-
-    def __init__(self, pid):
-        self.pid = pid
-        self.group = self._group()
-
-    def _group(self):
-        for top in CGROUPS:
-            group = os.path.join(top, f"bench-{os.getpid()}-{self.pid}")
-            if not os.path.exists(os.path.join(top, "cgroup.controllers")):
-                continue
-            try:
-                os.mkdir(group)
-                with open(os.path.join(group, "cgroup.procs"), "w") as f:
-                    f.write(str(self.pid))
-                return group
-            except OSError:
-                continue
-        return None
-
-    def close(self):
-        """Call it after the process has ended."""
-        if self.group:
-            for _ in range(50):
-                try:
-                    os.rmdir(self.group)
-                    return
-                except OSError:
-                    time.sleep(0.1)
-
-    def cpu(self):
-        """User time and system time, in seconds."""
-        if self.group:
-            with open(os.path.join(self.group, "cpu.stat")) as f:
-                at = dict(line.split() for line in f)
-            return int(at["user_usec"]) / 1e6, int(at["system_usec"]) / 1e6
-        fields = stat_fields(f"/proc/{self.pid}/stat")
-        return int(fields[11]) / TICKS, int(fields[12]) / TICKS
-
-    def switches(self):
-        """The context switches of all its threads."""
-        count = 0
-        for path in glob.glob(f"/proc/{self.pid}/task/*/status"):
-            with open(path) as f:
-                count += sum(int(line.split()[1]) for line in f if "ctxt_switches" in line)
-        return count
-
-    def resident_mib(self):
-        with open(f"/proc/{self.pid}/status") as f:
-            for line in f:
-                if line.startswith("VmRSS:"):
-                    return int(line.split()[1]) / 1024
-        return 0.0
-
-    def idle_percent(self, seconds):
-        before, start = sum(self.cpu()), time.monotonic()
-        time.sleep(seconds)
-        return 100 * (sum(self.cpu()) - before) / (time.monotonic() - start)
-
-    def quiet_since(self, calm=0.3, share=0.06, limit=120):
-        """Returns the beginning of the first `calm` seconds in which the process used less than `share` of one CPU."""
-        end = time.monotonic() + limit
-        while time.monotonic() < end:
-            start, before, loud = time.monotonic(), sum(self.cpu()), False
-            while not loud and time.monotonic() - start < calm:
-                time.sleep(0.02)
-                loud = sum(self.cpu()) - before > share * calm
-            if not loud:
-                return start
-        raise RuntimeError("the broker doesn't come to rest")
+def process_seconds(pid):
+    """The processor time of all threads that a process has had. The clock's id is what clock_getcpuclockid(3) returns."""
+    return time.clock_gettime(~pid << 3 | 2)
 
 
-def stat_fields(path):
-    """The fields of a stat file, beginning with the state: [0] is the state, [6] the flags, [11] and [12] the times."""
-    with open(path) as f:
-        return f.read().rpartition(")")[2].split()
+def thread_seconds(thread):
+    return int((thread / "schedstat").read_text().split()[0]) / 1e9
+
+
+def of_each(threads, read):
+    """Maps each thread's directory in /proc to read(directory). Leaves out the threads that end meanwhile."""
+    values = {}
+    for thread in threads:
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            values[thread] = read(thread)
+    return values
 
 
 def kernel_threads():
-    """The CPU time of each kernel thread, in nanoseconds."""
-    out = {}
-    for name in os.listdir("/proc"):
-        if not name.isdigit():
-            continue
-        try:
-            if int(stat_fields(f"/proc/{name}/stat")[6]) & PF_KTHREAD:
-                with open(f"/proc/{name}/schedstat") as f:
-                    out[name] = int(f.read().split()[0])
-        except (OSError, IndexError):
-            continue
-    return out
+    def seconds(thread):
+        flags = int((thread / "stat").read_text().rpartition(")")[2].split()[6])
+        return thread_seconds(thread) if flags & PF_KTHREAD else 0
+    return of_each(Path("/proc").glob("[0-9]*"), seconds)
 
 
 def kernel_seconds(before, after):
-    return sum(ns - before.get(name, 0) for name, ns in after.items()) / 1e9
+    return sum(max(seconds - before.get(thread, 0), 0) for thread, seconds in after.items())
+
+
+class Meter:
+    """Sums over those of the nodes that run."""
+
+    def __init__(self, nodes):
+        self.nodes = nodes
+
+    def _running(self):
+        return [node for node in self.nodes if node.alive()]
+
+    def _sum_of_threads(self, read):
+        return sum(of_each((thread for node in self._running() for thread in Path(f"/proc/{node.pid}/task").iterdir()), read).values())
+
+    def cpu(self):
+        """Seconds of processor time."""
+        return sum(process_seconds(node.pid) for node in self._running())
+
+    def compilers(self):
+        """The part of cpu() that a JVM's compilers have used."""
+        return self._sum_of_threads(lambda thread: thread_seconds(thread) if "CompilerThre" in (thread / "comm").read_text() else 0)
+
+    def switches(self):
+        return self._sum_of_threads(lambda thread: sum(map(int, re.findall(r"ctxt_switches:\s+(\d+)", (thread / "status").read_text()))))
+
+    def mib_per_node(self):
+        return sum(node.memory() for node in self.nodes) / MIB / len(self.nodes)
+
+    def idle_percent(self, seconds):
+        """The use of one core by the average node, during the next seconds."""
+        before, start = self.cpu(), time.monotonic()
+        time.sleep(seconds)
+        return 100 * (self.cpu() - before) / (time.monotonic() - start) / len(self.nodes)
+
+
+class Machine:
+    """How busy the cores that we may use are, from now on. It counts idle time, which Linux measures; busy time is only sampled."""
+
+    def __init__(self):
+        self.cores = {f"cpu{number}" for number in os.sched_getaffinity(0)}
+        self.start, self.idle_before = time.monotonic(), self._idle()
+
+    def _idle(self):
+        lines = map(str.split, Path("/proc/stat").read_text().splitlines())
+        return sum(int(line[4]) + int(line[5]) for line in lines if line[0] in self.cores) / TICKS / len(self.cores)
+
+    def busy(self):
+        return max(1 - (self._idle() - self.idle_before) / (time.monotonic() - self.start), 0)
 
 
 class Span:
-    """with Span(meter) as s: …   then s.user, s.system, s.kernel, s.seconds. Written data is synced inside of it, so that
-    writing it back counts, whoever does it."""
+    """Measures the body of its `with`: `seconds`, `busy`, and the processor time of the brokers (`cpu`) and of the kernel's threads
+    (`kernel`). With `sync`, the last two include writing the data to the disk, whoever does it."""
 
     def __init__(self, meter, sync=True):
         self.meter, self.sync = meter, sync
 
     def __enter__(self):
-        os.sync()
-        self.threads, self.start, self.at = kernel_threads(), time.monotonic(), self.meter.cpu()
+        if self.sync:
+            os.sync()
+        self._threads, self._cpu, self._machine = kernel_threads(), self.meter.cpu(), Machine()
         return self
 
     def __exit__(self, *_):
+        self.seconds, self.busy = time.monotonic() - self._machine.start, self._machine.busy()
         if self.sync:
             os.sync()
-        user, system = self.meter.cpu()
-        self.user, self.system = user - self.at[0], system - self.at[1]
-        self.kernel = kernel_seconds(self.threads, kernel_threads())
-        self.seconds = time.monotonic() - self.start
+        self.cpu, self.kernel = self.meter.cpu() - self._cpu, kernel_seconds(self._threads, kernel_threads())
 
-    @property
-    def cpu(self):
-        return self.user + self.system
+    def per(self, count):
+        """The usual figures of a turn that has done `count` units of work."""
+        return {"us": self.cpu / count * 1e6, "all_us": (self.cpu + self.kernel) / count * 1e6, "per_s": count / self.seconds, "busy": self.busy}
 
 
 class Reserve:
-    """Pre-touched pages for the data that a row will write. In a virtual machine, the first use of a page costs several times as much as
+    """Pre-touched pages for the bytes that a turn will write. In a virtual machine, the first use of a page costs several times as much as
     copying into it, and the host reclaims pages that stay free for seconds. So the pages are held as a file in memory, and freed during the
     measurement."""
 
-    def __init__(self):
-        self.path = f"/dev/shm/bench-{os.getpid()}"
+    MARGIN, STEP_S = 1.2, 0.05
 
-    def fill(self, size):
-        block = bytes(1 << 20)
-        with open(self.path, "wb") as f:
-            for _ in range(int(size) >> 20):
-                f.write(block)
+    def __init__(self, size):
+        self.file, self.size, block = os.memfd_create("reserve"), 0, bytes(MIB)
+        while self.size < size * self.MARGIN:
+            self.size += os.write(self.file, block)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        os.close(self.file)
+
+    def release(self, share=1):
+        """Frees pages until this share of them is free."""
+        os.ftruncate(self.file, int(self.size * max(1 - share, 0)))
 
     def release_evenly(self, seconds):
-        """For a row that writes at a fixed rate, and takes longer than free pages stay with the machine."""
-        size, steps = os.path.getsize(self.path), int(seconds * 4)
-        for left in reversed(range(steps)):
-            os.truncate(self.path, size * left // steps)
-            time.sleep(0.25)
-        self.release()
-
-    def release(self):
-        if os.path.exists(self.path):
-            os.unlink(self.path)
-
-
-def touch_memory(gib):
-    """Pre-touches memory for the clients, like Reserve: writes `gib` GiB and frees them."""
-    pid = os.fork()
-    if pid == 0:
-        try:
-            block = bytearray(1 << 20)
-            keep = [bytes(block) for _ in range(int(gib * 1024))]
-            for page in keep:
-                page.find(b"x")
-        finally:
-            os._exit(0)
-    os.waitpid(pid, 0)
+        """For a turn that writes at a fixed rate. Returns just before its end."""
+        start = time.monotonic()
+        while (ahead := time.monotonic() - start + self.STEP_S) < seconds:
+            self.release(ahead / seconds)
+            time.sleep(self.STEP_S)

@@ -1,8 +1,10 @@
 """weir and Kafka as the benchmarks run them: with their default settings, and in build/bench. Import it before `harness`.
 A benchmark that is interrupted then stops all that it has started."""
+import re
 import shutil
 import signal
 import sys
+from collections import namedtuple
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
@@ -11,6 +13,8 @@ from harness.node import WEIR, Node, WeirProgram
 
 DATA = BUILD / "bench"
 INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+
+Java = namedtuple("Java", "version program")
 
 
 def exit_orderly(number, _frame):
@@ -29,6 +33,13 @@ def new_directory(name):
     shutil.rmtree(DATA / name, ignore_errors=True)
     (DATA / name).mkdir(parents=True)
     return DATA / name
+
+
+def newest_java():
+    """Of the Java on the PATH and those installed beside it."""
+    homes = Path(shutil.which("java")).resolve().parents[2]
+    return max(Java(int(version[1]), release.parent / "bin/java") for release in homes.glob("*/release")
+               if (version := re.search(r'JAVA_VERSION="(\d+)', release.read_text())))
 
 
 class Weir(WeirProgram):
@@ -50,15 +61,20 @@ class Weir(WeirProgram):
 
 
 class Kafka(kafka.KafkaProgram):
-    """With the heap and the collector of Kafka's own start scripts."""
+    """With the heap and the collector of Kafka's own start scripts. It logs only errors. Its compilers' threads never end, so
+    that their processor time can be read."""
+
+    def java(self, *words):
+        """Only formats directories, which isn't worth an archive of classes."""
+        return kafka.java(self.class_path, *words)
 
     def server(self, config):
-        return ["java", "-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
-                "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
-                "-cp", kafka.class_path(kafka.SERVER), "kafka.Kafka", config]
+        return [newest_java().program, "-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+                "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
+                "-XX:-UseDynamicNumberOfCompilerThreads", "-cp", self.class_path, "kafka.Kafka", config]
 
     def topics_tool(self):
-        return ["java", "-Xmx256M", "-server", "-XX:+UseG1GC", "-cp", kafka.class_path(kafka.SERVER), "org.apache.kafka.tools.TopicCommand"]
+        return [newest_java().program, "-Xmx256M", "-server", "-XX:+UseG1GC", "-cp", self.class_path, "org.apache.kafka.tools.TopicCommand"]
 
 
 SYSTEMS = {"kafka": Kafka(), "weir": Weir()}

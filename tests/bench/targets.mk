@@ -10,9 +10,9 @@ $(B)/bench_slow_syncs.so: tests/bench/slow_syncs.c
 	@mkdir -p $(@D)
 	$(CC) $(ALL_CFLAGS) -fPIC -shared $< -o $@
 SCALE ?= 1
-bench: ## weir beside Apache Kafka; writes the README's table (ONLY=groups|all SCALE=gigabytes SYSTEM=kafka,weir; needs Java and Maven)
+bench: ## weir beside Apache Kafka; writes the README's table (ONLY=rows|all SCALE=factor SYSTEM=kafka,weir; needs Java and Maven)
 	@$(BUILD) all $(B)/bench_load $(B)/bench_floor $(B)/bench_slow_syncs.so
-	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(SYSTEM),--system $(SYSTEM)) --out build/bench.json
+	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(SYSTEM),--system $(SYSTEM))
 bench-faults: ## only the gaps that kills, full disks and vanished machines cause (TURNS=n of each, ONLY=faults; needs root)
 	@$(BUILD) all
 	/usr/bin/python3 tests/bench/faults.py $(if $(TURNS),--turns $(TURNS)) $(if $(ONLY),--only $(ONLY))

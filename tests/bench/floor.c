@@ -1,25 +1,22 @@
-/* Measures the minimum cost of a workload: only the system calls that every broker needs, on the same sockets and disk.
- * A child process is the client. Its CPU time isn't measured.
+/* The least that a workload can cost: only the system calls that every broker needs, on the same sockets and the same disk.
  *
- *   floor produce FILE BYTES FRAME     receive frames into memory, CRC32C, append, respond with 64 bytes per frame
- *   floor consume FILE BYTES FRAME     a 64-byte request per frame; the response is 64 bytes and sendfile
- *   floor request FILE COUNT FLIGHT    as produce, with frames of 1 KiB and FLIGHT of them in flight
- *   floor members FILE ROUNDS N        in each round, each of N connections sends a request of 100 bytes and gets a response
- *   floor replicated FILE COUNT RATE   three processes append 300 bytes each; the leader responds when both followers have
- *   floor sync FILE COUNT FILES        1 KiB appended and fdatasynced, each millisecond at the most, to FILES in turn
+ *   floor records DIRECTORY COUNT RATE   three nodes replicate RATE frames of 300 bytes a second, and send them to a consumer
+ *   floor batches DIRECTORY COUNT        they replicate frames of 64 KiB at full speed, without a consumer
+ *   floor sync DIRECTORY COUNT RATE      one process appends RATE frames of 300 bytes a second, and syncs each
  *
- * Prints one line of JSON. */
-#include <errno.h>
+ * Prints one line of JSON. The files stay, so that the caller can count their write-back and leave out their deletion. */
 #include <fcntl.h>
 #include <isa-l/crc.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/sendfile.h>
 #include <sys/socket.h>
@@ -27,9 +24,8 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { RESPONSE_BYTES = 64, NS_PER_S = 1000 * 1000 * 1000, NS_PER_MS = 1000 * 1000 };
-
-static uint32_t crc_of_all; /* keeps the checksum from being optimised away */
+enum { NS_PER_S = 1000 * 1000 * 1000, NS_PER_MS = 1000 * 1000 };
+enum { PARTITIONS = 12, RECORD_FRAME = 300, BATCH_FRAME = 64 * 1024, RESPONSE_BYTES = 64 };
 
 static void check(int ok, const char *what)
 {
@@ -49,109 +45,6 @@ static void write_all(int fd, const char *p, size_t len)
     }
 }
 
-static void client(int fd, long frames, size_t send_bytes, size_t response_bytes, long flight)
-{
-    char *out = calloc(1, send_bytes), *in = malloc(1 << 20);
-    long sent = 0;
-    size_t got = 0;
-
-    while (got < (size_t)frames * response_bytes) {
-        while (sent < frames && sent < (long)(got / response_bytes) + flight) {
-            write_all(fd, out, send_bytes);
-            sent++;
-        }
-        ssize_t n = read(fd, in, 1 << 20);
-        check(n > 0, "read");
-        got += (size_t)n;
-    }
-    _exit(0);
-}
-
-/* Forks a child that connects over loopback and runs client(). Returns the server's socket. */
-static int client_start(long frames, size_t send_bytes, size_t response_bytes, long flight)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof(at);
-    int l = socket(AF_INET, SOCK_STREAM, 0), one = 1;
-
-    check(bind(l, (struct sockaddr *)&at, len) == 0 && listen(l, 1) == 0, "listen");
-    check(getsockname(l, (struct sockaddr *)&at, &len) == 0, "getsockname");
-    if (fork() == 0) {
-        int fd = socket(AF_INET, SOCK_STREAM, 0);
-        check(connect(fd, (struct sockaddr *)&at, len) == 0, "connect");
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-        client(fd, frames, send_bytes, response_bytes, flight);
-    }
-    int fd = accept4(l, NULL, NULL, SOCK_NONBLOCK);
-    check(fd >= 0, "accept");
-    (void)!setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, "reno", 4); /* as weir does within a host */
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-    close(l);
-    return fd;
-}
-
-static int poller;
-
-static void wait_for(int fd, uint32_t events)
-{
-    static uint32_t armed;
-    struct epoll_event e = {.events = events};
-
-    if (armed != events) {
-        check(epoll_ctl(poller, armed ? EPOLL_CTL_MOD : EPOLL_CTL_ADD, fd, &e) == 0, "epoll_ctl");
-        armed = events;
-    }
-    check(epoll_wait(poller, &e, 1, -1) == 1, "epoll_wait");
-}
-
-static void receive(int fd, char *to, size_t len)
-{
-    while (len > 0) {
-        ssize_t n = recv(fd, to, len, 0);
-        if (n < 0 && errno == EAGAIN) {
-            wait_for(fd, EPOLLIN);
-            continue;
-        }
-        check(n > 0, "recv");
-        to += n;
-        len -= (size_t)n;
-    }
-}
-
-static void serve_produce(int fd, int file, long frames, size_t frame)
-{
-    char *buffer = malloc(frame), response[RESPONSE_BYTES] = "";
-    int64_t at = 0;
-
-    for (long i = 0; i < frames; i++) {
-        receive(fd, buffer, frame);
-        crc_of_all ^= crc32_iscsi((unsigned char *)buffer, (int)frame, 0xffffffff);
-        check(pwrite(file, buffer, frame, at) == (ssize_t)frame, "pwrite");
-        at += (int64_t)frame;
-        check(send(fd, response, sizeof(response), MSG_NOSIGNAL) == sizeof(response), "send");
-    }
-}
-
-static void serve_consume(int fd, int file, long frames, size_t frame)
-{
-    char request[RESPONSE_BYTES], response[RESPONSE_BYTES] = "";
-
-    for (long i = 0; i < frames; i++) {
-        off_t at = (off_t)(i * (long)frame), end = at + (off_t)frame;
-        receive(fd, request, sizeof(request));
-        while (send(fd, response, sizeof(response), MSG_NOSIGNAL | MSG_MORE) < 0) {
-            check(errno == EAGAIN, "send");
-            wait_for(fd, EPOLLOUT);
-        }
-        while (at < end) {
-            if (sendfile(fd, file, &at, (size_t)(end - at)) >= 0)
-                continue;
-            check(errno == EAGAIN, "sendfile");
-            wait_for(fd, EPOLLOUT);
-        }
-    }
-}
-
 static int64_t now_ns(void)
 {
     struct timespec ts;
@@ -160,6 +53,23 @@ static int64_t now_ns(void)
     return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
 }
 
+static void sleep_until(int64_t ns)
+{
+    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &(struct timespec){ns / NS_PER_S, ns % NS_PER_S}, NULL);
+}
+
+static void create_files(const char *dir, int files[PARTITIONS])
+{
+    char name[4096];
+
+    for (int i = 0; i < PARTITIONS; i++) {
+        snprintf(name, sizeof(name), "%s/%d-%d", dir, getpid(), i);
+        check((files[i] = open(name, O_RDWR | O_CREAT | O_EXCL, 0600)) >= 0, "open");
+    }
+}
+
+/* ---- syncs ---- */
+
 static int by_value(const void *a, const void *b)
 {
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
@@ -167,116 +77,57 @@ static int by_value(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static int sync_mode(const char *path, long count, int files)
+/* As with a broker, a slow sync also delays the frames that become due meanwhile. The time to wake up doesn't count. */
+static void measure_syncs(const char *dir, long count, long rate)
 {
     int64_t *took = calloc((size_t)count, sizeof(*took));
-    int *fd = calloc((size_t)files, sizeof(*fd));
-    char name[4096], record[1024] = "";
+    char frame[RECORD_FRAME] = "";
+    int files[PARTITIONS];
 
-    for (int i = 0; i < files; i++) {
-        snprintf(name, sizeof(name), "%s.%d", path, i);
-        check((fd[i] = open(name, O_RDWR | O_CREAT | O_APPEND, 0600)) >= 0, "open");
-        check(unlink(name) == 0, "unlink");
-    }
-    for (long i = 0; i < count; i++) {
-        int64_t before = now_ns();
+    create_files(dir, files);
+    for (int64_t i = 0, due = now_ns(); i < count; i++, due += NS_PER_S / rate) {
+        int64_t began = due;
 
-        check(write(fd[i % files], record, sizeof(record)) == sizeof(record), "write");
-        check(fdatasync(fd[i % files]) == 0, "fdatasync");
-        took[i] = now_ns() - before;
-        if (took[i] < NS_PER_MS)
-            usleep((useconds_t)(NS_PER_MS - took[i]) / 1000);
+        if (now_ns() < due) {
+            sleep_until(due);
+            began = now_ns();
+        }
+        write_all(files[i % PARTITIONS], frame, sizeof(frame));
+        check(fdatasync(files[i % PARTITIONS]) == 0, "fdatasync");
+        took[i] = now_ns() - began;
     }
     qsort(took, (size_t)count, sizeof(*took), by_value);
-    printf("{\"p50_ms\": %.3f, \"p99_ms\": %.3f, \"max_ms\": %.3f}\n", (double)took[count / 2] / 1e6,
-           (double)took[count * 99 / 100] / 1e6, (double)took[count - 1] / 1e6);
-    return 0;
+    printf("{\"p50_ms\": %.3f, \"p99_ms\": %.3f, \"max_ms\": %.3f}\n", (double)took[count / 2] / NS_PER_MS,
+           (double)took[count * 99 / 100] / NS_PER_MS, (double)took[count - 1] / NS_PER_MS);
+    free(took);
 }
 
-/* Responds to the requests of all connections, in one thread. */
-static void serve_members(int listener, long rounds, int n)
-{
-    struct epoll_event events[256], e = {.events = EPOLLIN};
-    char request[1024], response[RESPONSE_BYTES] = "";
+/* ---- three nodes ---- */
 
-    for (int i = 0; i < n; i++) {
-        e.data.fd = accept4(listener, NULL, NULL, SOCK_NONBLOCK);
-        check(e.data.fd >= 0 && epoll_ctl(poller, EPOLL_CTL_ADD, e.data.fd, &e) == 0, "accept");
-    }
-    for (long left = rounds * n; left > 0;) {
-        int ready = epoll_wait(poller, events, 256, -1);
+/* Each node leads a third of the partitions, and follows the others. A frame begins with the number of its partition. A follower's
+ * acknowledgement stands for its next fetch. Nothing is parsed or indexed, and there are no timers and no heartbeats. */
+enum { NODES = 3, FOLLOWERS = NODES - 1, IN_FLIGHT = 5 };
+enum { PRODUCER, CONSUMER, FOLLOWER, LEADER = FOLLOWER + FOLLOWERS, PEERS = LEADER + FOLLOWERS };
 
-        for (int i = 0; i < ready; i++, left--) {
-            check(recv(events[i].data.fd, request, sizeof(request), 0) > 0, "recv");
-            check(send(events[i].data.fd, response, sizeof(response), MSG_NOSIGNAL) == sizeof(response),
-                  "send");
-        }
-    }
-}
+struct peer {
+    int fd;
+    size_t received;
+    char buffer[IN_FLIGHT * BATCH_FRAME];
+};
 
-static void run_members(const struct sockaddr_in *at, long rounds, int n)
-{
-    char request[100] = "", response[RESPONSE_BYTES];
-    int *fd = calloc((size_t)n, sizeof(*fd)), one = 1;
+struct node {
+    struct peer peers[PEERS];
+    size_t frame;
+    int files[PARTITIONS];
+    off_t ends[PARTITIONS];
+    size_t committed;
+};
 
-    for (int i = 0; i < n; i++) {
-        check((fd[i] = socket(AF_INET, SOCK_STREAM, 0)) >= 0, "socket");
-        check(connect(fd[i], (const struct sockaddr *)at, sizeof(*at)) == 0, "connect");
-        setsockopt(fd[i], IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
-    }
-    for (long round = 0; round < rounds; round++) {
-        for (int i = 0; i < n; i++)
-            write_all(fd[i], request, sizeof(request));
-        for (int i = 0; i < n; i++)
-            check(recv(fd[i], response, sizeof(response), MSG_WAITALL) == sizeof(response), "recv");
-    }
-    _exit(0);
-}
-
-static double seconds(struct timeval t)
-{
-    return (double)t.tv_sec + (double)t.tv_usec / 1e6;
-}
-
-static void report(const struct rusage *before, long frames, size_t frame)
-{
-    struct rusage after;
-    int state = 0;
-
-    getrusage(RUSAGE_SELF, &after);
-    check(wait(&state) > 0 && state == 0, "client");
-    printf("{\"frames\": %ld, \"bytes\": %ld, \"user\": %.6f, \"system\": %.6f}\n", frames,
-           frames * (long)frame, seconds(after.ru_utime) - seconds(before->ru_utime),
-           seconds(after.ru_stime) - seconds(before->ru_stime));
-}
-
-static int members_mode(long rounds, int n)
-{
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int listener = socket(AF_INET, SOCK_STREAM, 0);
-    socklen_t len = sizeof(at);
-    struct rusage before;
-
-    check((poller = epoll_create1(0)) >= 0, "epoll_create1");
-    check(bind(listener, (struct sockaddr *)&at, len) == 0 && listen(listener, n) == 0, "listen");
-    check(getsockname(listener, (struct sockaddr *)&at, &len) == 0, "getsockname");
-    if (fork() == 0)
-        run_members(&at, rounds, n);
-    getrusage(RUSAGE_SELF, &before);
-    serve_members(listener, rounds, n);
-    report(&before, rounds * n, 100);
-    return 0;
-}
-
-/* ---- a replicated append ---- */
-
-enum { RECORD_FRAME = 300, FOLLOWERS = 2 };
-
-static void connect_pair(int fd[2])
+static void connect_pair(int *client_end, int *server_end)
 {
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t len = sizeof(at);
-    int l = socket(AF_INET, SOCK_STREAM, 0), one = 1;
+    int l = socket(AF_INET, SOCK_STREAM, 0), one = 1, fd[2];
 
     check(bind(l, (struct sockaddr *)&at, len) == 0 && listen(l, 1) == 0, "listen");
     check(getsockname(l, (struct sockaddr *)&at, &len) == 0, "getsockname");
@@ -288,102 +139,164 @@ static void connect_pair(int fd[2])
         setsockopt(fd[i], IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
     }
     close(l);
+    *client_end = fd[0];
+    *server_end = fd[1];
 }
 
-/* fd[0] brings the records. A follower has no other connection. */
-static void serve_replica(const char *path, long count, const int *fd, int followers)
+/* Returns true in the child, which ends with its parent. */
+static bool fork_child(void)
 {
-    char name[4096], frame[RECORD_FRAME];
-    struct epoll_event events[1 + FOLLOWERS];
-    int file, awaited = 0;
+    const pid_t pid = fork();
 
-    snprintf(name, sizeof(name), "%s.%d", path, getpid());
-    check((file = open(name, O_RDWR | O_CREAT, 0600)) >= 0 && unlink(name) == 0, "open");
-    check((poller = epoll_create1(0)) >= 0, "epoll_create1");
-    for (int i = 0; i <= followers; i++)
-        check(epoll_ctl(poller, EPOLL_CTL_ADD, fd[i], &(struct epoll_event){EPOLLIN, {.u32 = (uint32_t)i}}) ==
-                  0,
-              "epoll_ctl");
-    for (long done = 0; done < count;) {
-        int ready = epoll_wait(poller, events, 1 + FOLLOWERS, -1);
+    check(pid > 0 || (pid == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0), "fork");
+    return pid == 0;
+}
 
-        for (int i = 0; i < ready; i++) {
-            uint32_t from = events[i].data.u32;
+static void watch(int poller, int fd, int number)
+{
+    check(epoll_ctl(poller, EPOLL_CTL_ADD, fd, &(struct epoll_event){EPOLLIN, {.fd = number}}) == 0,
+          "epoll_ctl");
+}
 
-            check(recv(fd[from], frame, sizeof(frame), 0) > 0, "recv");
-            awaited = from == 0 ? followers : awaited - 1;
-            if (from == 0)
-                check(pwrite(file, frame, sizeof(frame), done * RECORD_FRAME) == sizeof(frame), "pwrite");
-            for (int k = 1; from == 0 && k <= followers; k++)
-                write_all(fd[k], frame, sizeof(frame));
-            if (awaited == 0) {
-                write_all(fd[0], frame, RESPONSE_BYTES);
-                done++;
-            }
-        }
+static void append_frame(struct node *n, char *frame, bool leads)
+{
+    const int partition = frame[0], file = n->files[partition];
+    const off_t at = n->ends[partition];
+
+    (void)crc32_iscsi((unsigned char *)frame, (int)n->frame, 0xffffffff);
+    check(pwrite(file, frame, n->frame, at) == (ssize_t)n->frame, "pwrite");
+    n->ends[partition] += (off_t)n->frame;
+    for (int i = FOLLOWER; leads && i < LEADER; i++) {
+        if (n->frame == RECORD_FRAME)
+            write_all(n->peers[i].fd, frame, n->frame);
+        else
+            check(sendfile(n->peers[i].fd, file, &(off_t){at}, n->frame) == (ssize_t)n->frame, "sendfile");
     }
+}
+
+static void commit_frames(struct node *n)
+{
+    const size_t a = n->peers[FOLLOWER].received, b = n->peers[FOLLOWER + 1].received;
+    const size_t frames = (a < b ? a : b) / RESPONSE_BYTES - n->committed;
+
+    write_all(n->peers[PRODUCER].fd, n->peers[PRODUCER].buffer, frames * RESPONSE_BYTES);
+    if (n->frame == RECORD_FRAME)
+        write_all(n->peers[CONSUMER].fd, n->peers[PRODUCER].buffer, frames * n->frame);
+    n->committed += frames;
+}
+
+/* Returns false at the end of the work. */
+static bool serve_peer(struct node *n, int number)
+{
+    struct peer *p = &n->peers[number];
+    const size_t kept = p->received % n->frame;
+    const ssize_t got = recv(p->fd, p->buffer + kept, sizeof(p->buffer) - kept, 0);
+
+    check(got >= 0, "recv");
+    p->received += (size_t)got;
+    if (number == PRODUCER || number >= LEADER) {
+        const size_t frames = (kept + (size_t)got) / n->frame;
+
+        for (size_t i = 0; i < frames; i++)
+            append_frame(n, p->buffer + i * n->frame, number == PRODUCER);
+        if (number >= LEADER)
+            write_all(p->fd, p->buffer, frames * RESPONSE_BYTES);
+        if (frames > 0)
+            memmove(p->buffer, p->buffer + frames * n->frame, p->received % n->frame);
+    } else {
+        commit_frames(n);
+    }
+    return got > 0;
+}
+
+static void run_node(struct node *n, const char *dir)
+{
+    struct epoll_event events[PEERS];
+    const int poller = epoll_create1(0);
+
+    create_files(dir, n->files);
+    for (int i = 0; i < PEERS; i++)
+        watch(poller, n->peers[i].fd, i);
+    for (bool goes_on = true; goes_on;)
+        for (int i = epoll_wait(poller, events, PEERS, -1); i-- > 0;)
+            goes_on &= serve_peer(n, events[i].data.fd);
     _exit(0);
 }
 
-static int replicated_mode(const char *path, long count, long rate)
+static void run_consumer(const int *fd)
 {
-    int pairs[1 + FOLLOWERS][2], leader[1 + FOLLOWERS], state;
-    char frame[RECORD_FRAME] = "";
+    char response[IN_FLIGHT * RECORD_FRAME];
+    struct epoll_event e;
+    const int poller = epoll_create1(0);
+
+    for (int i = 0; i < NODES; i++)
+        watch(poller, fd[i], fd[i]);
+    while (epoll_wait(poller, &e, 1, -1) == 1 && recv(e.data.fd, response, sizeof(response), 0) > 0)
+        write_all(e.data.fd, response, RESPONSE_BYTES);
+    _exit(0);
+}
+
+static void run_producer(const int *fd, size_t frame, long count, long rate)
+{
+    static char request[BATCH_FRAME], response[RESPONSE_BYTES];
+    const int64_t start = now_ns();
+
+    for (long sent = 0, acked = 0; acked < count;) {
+        const int64_t due = start + sent * NS_PER_S / rate;
+
+        if (sent == count || sent - acked == NODES * IN_FLIGHT || (acked < sent && now_ns() < due)) {
+            check(recv(fd[acked++ % NODES], response, sizeof(response), MSG_WAITALL) == sizeof(response),
+                  "recv");
+        } else {
+            sleep_until(due);
+            request[0] = (char)(sent % PARTITIONS);
+            write_all(fd[sent++ % NODES], request, frame);
+        }
+    }
+    for (int i = 0; i < NODES; i++)
+        check(shutdown(fd[i], SHUT_WR) == 0, "shutdown");
+}
+
+static double seconds(struct timeval t)
+{
+    return (double)t.tv_sec + (double)t.tv_usec / 1e6;
+}
+
+static void measure_nodes(const char *dir, size_t frame, long count, long rate)
+{
+    static struct node nodes[NODES];
+    int producer[NODES], consumer[NODES], state;
     struct rusage all;
 
-    for (int i = 0; i <= FOLLOWERS; i++) {
-        connect_pair(pairs[i]);
-        leader[i] = pairs[i][1];
-        if (i > 0 && fork() == 0)
-            serve_replica(path, count, &pairs[i][0], 0);
+    for (int i = 0; i < NODES; i++) {
+        nodes[i].frame = frame;
+        connect_pair(&producer[i], &nodes[i].peers[PRODUCER].fd);
+        connect_pair(&consumer[i], &nodes[i].peers[CONSUMER].fd);
+        for (int k = 0; k < FOLLOWERS; k++)
+            connect_pair(&nodes[(i + 1 + k) % NODES].peers[LEADER + k].fd, &nodes[i].peers[FOLLOWER + k].fd);
     }
-    if (fork() == 0)
-        serve_replica(path, count, leader, FOLLOWERS);
-    for (int64_t i = 0, due = now_ns(); i < count; i++, due += NS_PER_S / rate) {
-        clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &(struct timespec){due / NS_PER_S, due % NS_PER_S},
-                        NULL);
-        write_all(pairs[0][0], frame, sizeof(frame));
-        check(recv(pairs[0][0], frame, RESPONSE_BYTES, MSG_WAITALL) == RESPONSE_BYTES, "recv");
-    }
-    while (wait(&state) > 0)
-        check(state == 0, "replica");
-    getrusage(RUSAGE_CHILDREN, &all);
-    printf("{\"us\": %.1f, \"switches\": %.2f}\n",
-           (seconds(all.ru_utime) + seconds(all.ru_stime)) * 1e6 / (double)count,
-           (double)(all.ru_nvcsw + all.ru_nivcsw) / (double)count);
-    return 0;
+    for (int i = 0; i < NODES; i++)
+        if (fork_child())
+            run_node(&nodes[i], dir);
+    if (fork_child())
+        run_consumer(consumer);
+    run_producer(producer, frame, count, rate);
+    for (int i = 0; i < NODES; i++)
+        check(wait(&state) > 0 && state == 0, "node");
+    getrusage(RUSAGE_CHILDREN, &all); /* the consumer still runs, so it doesn't count */
+    printf("{\"cpu\": %.6f, \"switches\": %ld}\n", seconds(all.ru_utime) + seconds(all.ru_stime),
+           all.ru_nvcsw + all.ru_nivcsw);
 }
 
 int main(int argc, char **argv)
 {
-    struct rusage before;
-
-    check(argc == 5, "floor produce|consume|request|members|replicated|sync FILE N N");
-    const char *mode = argv[1];
-    if (strcmp(mode, "members") == 0)
-        return members_mode(atol(argv[3]), atoi(argv[4]));
-    if (strcmp(mode, "replicated") == 0)
-        return replicated_mode(argv[2], atol(argv[3]), atol(argv[4]));
-    if (strcmp(mode, "sync") == 0)
-        return sync_mode(argv[2], atol(argv[3]), atoi(argv[4]));
-    int file = open(argv[2], O_RDWR | O_CREAT, 0600), is_request = strcmp(mode, "request") == 0;
-    int is_consume = strcmp(mode, "consume") == 0;
-    size_t frame = is_request ? 1024 : (size_t)atol(argv[4]);
-    long frames = is_request ? atol(argv[3]) : atol(argv[3]) / (long)frame,
-         flight = is_request ? atol(argv[4]) : 5;
-    int fd;
-
-    check(file >= 0, "open");
-    check((poller = epoll_create1(0)) >= 0, "epoll_create1");
-    if (is_consume)
-        fd = client_start(frames, RESPONSE_BYTES, RESPONSE_BYTES + frame, flight);
+    if (argc == 5 && strcmp(argv[1], "records") == 0)
+        measure_nodes(argv[2], RECORD_FRAME, atol(argv[3]), atol(argv[4]));
+    else if (argc == 4 && strcmp(argv[1], "batches") == 0)
+        measure_nodes(argv[2], BATCH_FRAME, atol(argv[3]), NS_PER_S);
+    else if (argc == 5 && strcmp(argv[1], "sync") == 0)
+        measure_syncs(argv[2], atol(argv[3]), atol(argv[4]));
     else
-        fd = client_start(frames, frame, RESPONSE_BYTES, flight);
-    getrusage(RUSAGE_SELF, &before);
-    if (is_consume)
-        serve_consume(fd, file, frames, frame);
-    else
-        serve_produce(fd, file, frames, frame);
-    report(&before, frames, frame);
+        check(false, "usage: floor records|batches|sync DIRECTORY COUNT [RATE]");
     return 0;
 }

@@ -228,22 +228,17 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--turns", type=int, default=20)
     parser.add_argument("--only", default=",".join(FAULTS), help="default: %(default)s")
-    parser.add_argument("--json", action="store_true", help="print a line for each fault, with its figures by their names in rows.py")
     args = parser.parse_args()
     machines = Machines(FAULT_CLIENTS)
     table = ["| fault | " + " | ".join(f"{library}: median / worst, s" for library in FAULT_CLIENTS) + " | target |", "|---" * 4 + "|"]
     for name in args.only.split(","):
         what, median_target, worst_target = FAULTS[name]
-        cells, figures = [], {}
+        cells = []
         for library, gaps in measure_row(machines, name, args.turns).items():
             median, worst = statistics.median(gaps), max(gaps)
-            figures |= {f"{name}_{library}_median_s": median, f"{name}_{library}_worst_s": worst}
             cells.append(f"{median:.2f} / {worst:.2f}" + (", missed" if median > median_target or worst > worst_target else ""))
         table.append(f"| {what} | {' | '.join(cells)} | {median_target} / {worst_target} |")
-        if args.json:
-            print(json.dumps(figures), flush=True)
-    if not args.json:
-        print("\n".join(table))
+    print("\n".join(table))
 
 
 if __name__ == "__main__":

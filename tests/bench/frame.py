@@ -44,6 +44,7 @@ class Row:
     floor: Callable = None  # floor(seconds) does a turn with bare system calls, and returns figures under the same keys
     systems: tuple = ("weir", "kafka")
     published: bool = True
+    has_java_client: bool = False  # then weir needs a warm-up too
     is_start: bool = False  # it measures the start of a process, which is never warm for its users either
 
 
@@ -54,7 +55,7 @@ def show(site, row, phase, figures):
 
 
 def observed(site, turn, seconds):
-    """Takes a turn, and adds how busy the machine and the compilers were. A turn that also prepares or waits returns its own "busy"."""
+    """Takes a turn, and adds how busy the machine and the compilers were. A turn that also prepares or waits returns its own, from a Span."""
     machine, cpu, compilers = Machine(), site.meter.cpu(), site.meter.compilers()
     figures = turn(seconds)
     cpu, compilers = site.meter.cpu() - cpu, site.meter.compilers() - compilers
@@ -62,12 +63,13 @@ def observed(site, turn, seconds):
 
 
 def warm_up(site, row, turn, scale):
-    """Returns whether the system became warm. Without a compiler that takes one turn, which creates the files."""
+    """Returns whether the system became warm. Without a JVM that takes one turn, which creates the files."""
+    has_jvm = site.system == "kafka" or row.has_java_client
     turns, end = [], time.monotonic() + row.warm_up_limit * scale ** 2  # a short run can't warm Kafka, so it hardly tries
     while not turns or time.monotonic() < end:
         figures = show(site, row, "warm-up", observed(site, turn, min(row.seconds, WARM_UP_TURN_S) * scale))
         turns.append(warmth.Turn(figures[row.cost], figures["compiling"]))
-        if site.system != "kafka" or warmth.is_warm(turns):
+        if not has_jvm or warmth.is_warm(turns):
             return True
     return False
 

@@ -97,7 +97,7 @@ class Span:
     def __enter__(self):
         if self.sync:
             os.sync()
-        self._threads, self._cpu, self._machine = kernel_threads(), self.meter.cpu(), Machine()
+        self._compilers, self._threads, self._cpu, self._machine = self.meter.compilers(), kernel_threads(), self.meter.cpu(), Machine()
         return self
 
     def __exit__(self, *_):
@@ -105,10 +105,12 @@ class Span:
         if self.sync:
             os.sync()
         self.cpu, self.kernel = self.meter.cpu() - self._cpu, kernel_seconds(self._threads, kernel_threads())
+        self.compilers = self.meter.compilers() - self._compilers
 
     def per(self, count):
         """The usual figures of a turn that has done `count` units of work."""
-        return {"us": self.cpu / count * 1e6, "all_us": (self.cpu + self.kernel) / count * 1e6, "per_s": count / self.seconds, "busy": self.busy}
+        return {"us": self.cpu / count * 1e6, "all_us": (self.cpu + self.kernel) / count * 1e6, "per_s": count / self.seconds,
+                "busy": self.busy, "compiling": self.compilers / self.cpu if self.cpu else 0}
 
 
 class Reserve:

@@ -1,6 +1,5 @@
 """Requests so simple that only the broker's time counts: Metadata version 1 and Produce version 3 over a bare socket."""
 import socket
-import ssl
 import struct
 import time
 
@@ -56,32 +55,6 @@ def serves_metadata(port):
     return out is not None and struct.unpack(">i", out[:4])[0] > 0
 
 
-def partitions_led(port, topics):
-    """How many partitions of these topics have a leader, each with one replica."""
-    out = exchange(port, request(3, 1, struct.pack(">i", len(topics)) + b"".join(text(t) for t in topics)))
-    if out is None:
-        return 0
-    brokers, at, led = struct.unpack_from(">i", out)[0], 4, 0
-    for _ in range(brokers):
-        at += 4
-        at += 2 + struct.unpack_from(">h", out, at)[0] + 4
-        rack = struct.unpack_from(">h", out, at)[0]
-        at += 2 + max(rack, 0)
-    at += 4
-    n_topics = struct.unpack_from(">i", out, at)[0]
-    at += 4
-    for _ in range(n_topics):
-        error, length = struct.unpack_from(">hh", out, at)
-        at += 4 + length + 1
-        n = struct.unpack_from(">i", out, at)[0]
-        at += 4
-        if error == 0 and n > 0:
-            rows = struct.iter_unpack(">hiiiiii", out[at:at + 26 * n])
-            led += sum(1 for row in rows if row[0] == 0 and row[2] >= 0)
-        at += 26 * n
-    return led
-
-
 def produced(port, topic, partition=0):
     """True if one record was acknowledged."""
     records = batch(b"probe")
@@ -91,16 +64,6 @@ def produced(port, topic, partition=0):
         return False
     at = 4 + 2 + len(topic) + 4 + 4
     return struct.unpack_from(">h", out, at)[0] == 0
-
-
-def handshakes(port, authority, n):
-    """Connects n times over TLS, with one request and response each time."""
-    context = ssl.create_default_context(cafile=authority)
-    context.set_ecdh_curve("prime256v1") # both systems choose it; else OpenSSL does what the machine is configured for
-    for _ in range(n):
-        with socket.create_connection(("127.0.0.1", port)) as plain, context.wrap_socket(plain, server_hostname="127.0.0.1") as s:
-            s.sendall(METADATA_BROKERS)
-            s.recv(1 << 16)
 
 
 def seconds_until(what, limit=300, step=0.001):

@@ -42,6 +42,11 @@ def newest_java():
                if (version := re.search(r'JAVA_VERSION="(\d+)', release.read_text())))
 
 
+def client_java(class_path, *words):
+    """The command for a JVM like that of Kafka's tools for performance tests."""
+    return [newest_java().program, "-Xms512M", "-Xmx512M", "-XX:+UseG1GC", "-cp", class_path, *words]
+
+
 class Weir(WeirProgram):
     settings = []
 
@@ -56,9 +61,6 @@ class Weir(WeirProgram):
     def server(self, config):
         return [self.binary, "server", "--config", config]
 
-    def topics_tool(self):
-        return [self.binary, "topics"]
-
 
 class Kafka(kafka.KafkaProgram):
     """With the heap and the collector of Kafka's own start scripts. It logs only errors. Its compilers' threads never end, so
@@ -72,9 +74,6 @@ class Kafka(kafka.KafkaProgram):
         return [newest_java().program, "-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
                 "-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true",
                 "-XX:-UseDynamicNumberOfCompilerThreads", "-cp", self.class_path, "kafka.Kafka", config]
-
-    def topics_tool(self):
-        return [newest_java().program, "-Xmx256M", "-server", "-XX:+UseG1GC", "-cp", self.class_path, "org.apache.kafka.tools.TopicCommand"]
 
 
 SYSTEMS = {"kafka": Kafka(), "weir": Weir()}

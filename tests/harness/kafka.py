@@ -39,19 +39,19 @@ def java(path, *words, heap="256m"):
     return ["java", f"-Xmx{heap}", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", path, *words]
 
 
-def java_program(profile, source):
+def java_program(profile, source, jvm=java):
     """Compiles a source file, and returns the command that runs it with the jars of the profile."""
     path = class_path(profile)
     classes = cached(f"java-{profile}-{source.stem}", [source, path], lambda directory: run(
         "javac", "-J-XX:TieredStopAtLevel=1", "-nowarn", "-proc:none", "-Xlint:-options", "-d", directory, "-cp", path, source))
-    return java(f"{classes}:{path}", source.stem)
+    return jvm(f"{classes}:{path}", source.stem)
 
 
 class Tools:
     """Runs Kafka's command-line tools in one Java process, because starting Java takes as long as twenty commands."""
 
-    def __init__(self):
-        self._java = subprocess.Popen(java_program(SERVER, Path(__file__).with_name("Tools.java")), stdin=subprocess.PIPE,
+    def __init__(self, jvm=java):
+        self._java = subprocess.Popen(java_program(SERVER, Path(__file__).with_name("Tools.java"), jvm), stdin=subprocess.PIPE,
                                       stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
                                       env={**os.environ, "LOG4J_LEVEL": "OFF"})  # or else the log would be mixed into standard output
         at_end(self._java.wait)

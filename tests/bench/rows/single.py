@@ -1,0 +1,93 @@
+"""One node: its start, and the work in which the kernel and libraries do most."""
+import time
+
+import probe
+import systems
+from frame import Figure, Row, Target
+from harness.certificates import Authority
+from harness.ports import free_port
+from measure import Reserve, Span
+from rows.replicated import SIZE, full_speed, traffic, traffic_figures
+from sites import SETTINGS, Site, one_node
+
+GB_PER_S = 0.1  # gives a turn its size
+
+
+def start_seconds(node, is_ready):
+    began = time.monotonic()
+    node.start(wait=False)
+    probe.seconds_until(is_ready)
+    return time.monotonic() - began
+
+
+def restart(site):
+    def turn(_seconds):
+        node.stop()
+        return {"s": start_seconds(node, lambda: probe.serves_metadata(node.port))}
+
+    node, = site.nodes
+    yield turn
+
+
+def with_tls(program):
+    """One node with a second listener. `tls` has the settings for its clients."""
+    node, authority = program.node(systems.new_directory("tls"), SETTINGS), Authority(systems.new_directory("authority"))
+    tls, controller = (f"127.0.0.1:{free_port()}" for _ in range(2))
+    ours = f"PLAINTEXT://{node.bootstrap},SSL://{tls}"
+    node.settings += [f"listeners={ours},CONTROLLER://{controller}", f"advertised.listeners={ours}", f"controller.quorum.voters=1@{controller}",
+                      "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+                      "ssl.keystore.type=PEM", f"ssl.keystore.location={authority.issue('broker')}"]
+    site = Site(program, [node.start()])
+    site.tls = {"bootstrap_servers": tls, "security_protocol": "ssl", "ssl_ca_location": authority.file}
+    return site
+
+
+def bulk_row(name, what, size=SIZE, tls=False, **producer):
+    """librdkafka writes batches of up to 1 MB, and reads as many."""
+    def work(site):
+        def turn(seconds):
+            gb = GB_PER_S * seconds
+            both = {"partitions": 6, "records": int(gb * 1e9 / size), **(site.tls if tls else {})}
+            with Reserve(gb * 1e9) as reserve, Span(site.meter) as stored:
+                reserve.release()
+                site.load("produce", name, size=size, **both, **producer)
+            with Span(site.meter) as sent:
+                site.load("consume", name, **both)
+            return {"store_s": (stored.cpu + stored.kernel) / gb, "send_s": (sent.cpu + sent.kernel) / gb}
+
+        site.create(name, 6)
+        yield turn
+
+    figures = [Figure("store_s", "s", "processor time to store 1 GB"), Figure("send_s", "s", "processor time to send 1 GB")]
+    return Row(name, f"one node, {what}", work, figures, site=with_tls if tls else one_node, cost="store_s", published=False)
+
+
+def requests(site):
+    def turn(seconds):
+        records = int(5000 * seconds)
+        with Span(site.meter) as span:
+            site.load("produce", "requests", records=records, linger_ms=0, enable_idempotence="true", batch_num_messages=1)
+        return span.per(records)
+
+    site.create("requests", 1)
+    yield turn
+
+
+ROWS = [
+    Row("restart", "restart of an empty node", restart, [Figure("s", "s", "time to its first response", headline=True)],
+        site=one_node, cost=None, is_start=True),
+    Row("requests", "one node, a request for each record", requests, [Figure("us", "µs", "processor time", Target(20))],
+        site=one_node, published=False),
+    Row("full_speed_1", "one node, Java producer at full speed", full_speed,
+        [Figure("all_us", "µs", "processor time for a record of 1 KB"), Figure("per_s", "/s", "records a second")],
+        site=one_node, has_java_client=True, published=False),
+    bulk_row("bulk", "large batches"),
+    bulk_row("small_records", "records of 100 bytes", size=100),
+    bulk_row("lz4", "lz4", compression_codec="lz4"),
+    bulk_row("zstd", "zstd", compression_codec="zstd"),
+    bulk_row("tls", "TLS", tls=True),
+    # One producer of librdkafka can't keep this rate with 6,000 partitions: it looks at all of them for each request.
+    Row("wider", "one node, 2,000 records a second to 6,000 partitions",
+        traffic("wider", topics=12, producers=12, partitions=500, rate=2000, size=SIZE, linger_ms=5), traffic_figures(),
+        site=one_node, published=False),
+]

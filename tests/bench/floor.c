@@ -77,24 +77,29 @@ static int by_value(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* As with a broker, a slow sync also delays the frames that become due meanwhile. The time to wake up doesn't count. */
+/* As with a broker, a slow sync delays the frames that become due meanwhile. These then share a file and a sync, so that no queue
+ * grows on a slow disk. The time to wake up doesn't count. */
 static void measure_syncs(const char *dir, long count, long rate)
 {
     int64_t *took = calloc((size_t)count, sizeof(*took));
+    const int64_t step = NS_PER_S / rate;
     char frame[RECORD_FRAME] = "";
     int files[PARTITIONS];
 
     create_files(dir, files);
-    for (int64_t i = 0, due = now_ns(); i < count; i++, due += NS_PER_S / rate) {
-        int64_t began = due;
+    for (int64_t synced = 0, due = now_ns(); synced < count;) {
+        const int file = files[synced % PARTITIONS];
+        int64_t written = synced;
 
         if (now_ns() < due) {
             sleep_until(due);
-            began = now_ns();
+            due = now_ns();
         }
-        write_all(files[i % PARTITIONS], frame, sizeof(frame));
-        check(fdatasync(files[i % PARTITIONS]) == 0, "fdatasync");
-        took[i] = now_ns() - began;
+        for (; written < count && due + (written - synced) * step <= now_ns(); written++)
+            write_all(file, frame, sizeof(frame));
+        check(fdatasync(file) == 0, "fdatasync");
+        for (; synced < written; synced++, due += step)
+            took[synced] = now_ns() - due;
     }
     qsort(took, (size_t)count, sizeof(*took), by_value);
     printf("{\"p50_ms\": %.3f, \"p99_ms\": %.3f, \"max_ms\": %.3f}\n", (double)took[count / 2] / NS_PER_MS,

@@ -25,7 +25,8 @@
 #include <unistd.h>
 
 enum { NS_PER_S = 1000 * 1000 * 1000, NS_PER_MS = 1000 * 1000 };
-enum { PARTITIONS = 12, RECORD_FRAME = 300, BATCH_FRAME = 64 * 1024, RESPONSE_BYTES = 64 };
+enum { PARTITIONS = 12, RECORD_FRAME = 300, RESPONSE_BYTES = 64 };
+enum { BATCH_FRAME = 61 + 63 * 1033 }; /* a header, and as many records of 1 KB as fit into 64 KiB */
 
 static void check(int ok, const char *what)
 {

@@ -130,14 +130,9 @@ static void *close_descriptor(void *fd)
 static bool close_in_background(int fd)
 {
     struct stat st;
-    pthread_t thread;
 
-    if (!loop_current() || loop_current()->kind == LOOP_DISK || fstat(fd, &st) != 0 || st.st_nlink > 0 ||
-        st.st_size < SLOW_CLOSE_BYTES ||
-        pthread_create(&thread, NULL, close_descriptor, (void *)(intptr_t)fd) != 0)
-        return false;
-    pthread_detach(thread);
-    return true;
+    return loop_current() && loop_current()->kind != LOOP_DISK && fstat(fd, &st) == 0 && st.st_nlink == 0 &&
+           st.st_size >= SLOW_CLOSE_BYTES && run_in_background(close_descriptor, (void *)(intptr_t)fd);
 }
 
 void file_unref(struct file *f)

@@ -104,6 +104,8 @@ struct loop *loop_current(void); /* of this thread; NULL outside loops */
 
 /* Ends the process with a message, because the system has refused something that it can't start without. */
 _Noreturn void start_failed(const char *what, int error);
+/* Gives a rare and slow system call a thread of its own, for which nobody waits. False: the system has no more threads. */
+bool run_in_background(void *(*fn)(void *), void *arg);
 
 void net_start(struct loop *loop);
 void net_wait(struct loop *loop, int64_t until); /* handles socket events until then; INT64_MAX: no limit */

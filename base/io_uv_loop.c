@@ -349,6 +349,16 @@ struct loop *loop_try_start(struct io *io, const char *name)
     return NULL;
 }
 
+bool run_in_background(void *(*fn)(void *), void *arg)
+{
+    pthread_t thread;
+
+    if (pthread_create(&thread, NULL, fn, arg) != 0)
+        return false;
+    pthread_detach(thread);
+    return true;
+}
+
 static void on_stop_requested(struct msg *msg)
 {
     struct loop *loop = container_of(msg, struct loop, stop);

@@ -11,12 +11,19 @@
 
 enum { CONTEXT_IDLE_MS = 1000 };
 
-static void destroy_context(struct timer *t)
+static void *destroy_context(void *context)
+{
+    (void)syscall(SYS_io_destroy, context);
+    return NULL;
+}
+
+/* The pool may give this loop a job at any moment, so it must not wait. Without a thread it keeps the context until after its next use. */
+static void on_context_idle(struct timer *t)
 {
     struct loop *loop = container_of(t, struct loop, aio_idle);
 
-    (void)syscall(SYS_io_destroy, loop->aio);
-    loop->aio = 0;
+    if (run_in_background(destroy_context, (void *)loop->aio))
+        loop->aio = 0;
 }
 
 /* Returns false if the kernel has no context for us. */
@@ -26,7 +33,7 @@ static bool use_context(struct loop *loop)
         if (syscall(SYS_io_setup, SYNCS_AT_ONCE, &loop->aio) != 0)
             return false;
         list_init(&loop->aio_idle.link);
-        loop->aio_idle.fire = destroy_context;
+        loop->aio_idle.fire = on_context_idle;
     }
     timer_set(loop, &loop->aio_idle, loop_now(loop) + loop_spent(loop) + CONTEXT_IDLE_MS * NS_PER_MS);
     return true;

@@ -71,9 +71,9 @@ def in_own_process(function, *arguments):
 
 
 def measure_all(rows, system_names, scale, directory):
-    """Returns whether all have succeeded."""
+    """Returns whether all have succeeded. The sites with headlines come first, so that a run that is interrupted can be published."""
     has_succeeded = True
-    for site in dict.fromkeys(row.site for row in rows):
+    for site in dict.fromkeys(row.site for row in sorted(rows, key=lambda row: not row.has_headline)):
         for system in system_names:
             if here := [row for row in rows if row.site == site and system in row.systems]:
                 has_succeeded &= in_own_process(measure_site, here, system, scale, directory)
@@ -83,8 +83,7 @@ def measure_all(rows, system_names, scale, directory):
 def report(rows, results, commit):
     lines, published = tables.measured(rows, results), [row for row in ROWS if row.published]
     print(tables.gains("median (range)", lines), tables.targets(lines), tables.conditions(rows, results), sep="\n")
-    headlines = [row for row in published if any(figure.headline for figure in row.figures)]
-    missing = [row.name for row in headlines if set(results.get(row.name, ())) != set(row.systems)]
+    missing = [row.name for row in published if row.has_headline and set(results.get(row.name, ())) != set(row.systems)]
     if not commit:
         print("Not published: that takes the full scale, and a tree whose changes are committed.")
     elif missing:

@@ -1,5 +1,6 @@
 """What a row of the benchmark is, and how it is measured: warm up, then take three turns. README.md has an example."""
 import contextlib
+import os
 import sys
 import time
 from dataclasses import dataclass
@@ -11,6 +12,7 @@ from sites import three_nodes
 
 TURNS = 3
 WARM_UP_TURN_S = 5
+COMPILERS_NICE = -10
 
 
 @dataclass(frozen=True)
@@ -47,6 +49,10 @@ class Row:
     has_java_client: bool = False  # then weir needs a warm-up too
     is_start: bool = False  # it measures the start of a process, which is never warm for its users either
 
+    @property
+    def has_headline(self):
+        return any(figure.headline for figure in self.figures)
+
 
 def show(site, row, phase, figures):
     print(time.strftime("%T"), row.name, site.system, f"{phase}:", *(f"{key}={value:.4g}" for key, value in figures.items()),
@@ -60,6 +66,21 @@ def observed(site, turn, seconds):
     figures = turn(seconds)
     cpu, compilers = site.meter.cpu() - cpu, site.meter.compilers() - compilers
     return {"busy": machine.busy(), "compiling": compilers / cpu if cpu > 0 else 0, **figures}
+
+
+@contextlib.contextmanager
+def compilers_first(site):
+    """On a saturated machine the compilers compete with a hundred threads that run slow code. As root, we let them go first."""
+    def set_nice(value):
+        for thread in site.meter.compiler_threads():
+            with contextlib.suppress(PermissionError):
+                os.setpriority(os.PRIO_PROCESS, int(thread.name), value)
+
+    set_nice(COMPILERS_NICE)
+    try:
+        yield
+    finally:
+        set_nice(os.nice(0))
 
 
 def warm_up(site, row, turn, scale):
@@ -79,7 +100,8 @@ def measure(site, row, scale):
     result = {"turns": [], "floor": []}
     with contextlib.contextmanager(row.work)(site) as turn:
         began = time.monotonic()
-        result["warm"] = warm_up(site, row, turn, scale) if row.cost else row.is_start
+        with compilers_first(site):
+            result["warm"] = warm_up(site, row, turn, scale) if row.cost else row.is_start
         result["warm_up_s"] = time.monotonic() - began
         for _ in range(TURNS):
             result["turns"].append(show(site, row, "turn", observed(site, turn, row.seconds * scale)))

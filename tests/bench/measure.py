@@ -1,9 +1,12 @@
 """Measures what brokers cost: their processor time, that of the kernel's threads, and their memory."""
 import contextlib
+import ctypes
 import os
 import re
 import time
 from pathlib import Path
+
+from harness import BUILD
 
 PF_KTHREAD = 0x00200000
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -39,6 +42,16 @@ def kernel_seconds(before, after):
     return sum(max(seconds - before.get(thread, 0), 0) for thread, seconds in after.items())
 
 
+def sync_data():
+    """Only the file system of the nodes' data, because another one may be slow."""
+    directory = os.open(BUILD, os.O_RDONLY)
+    try:
+        if ctypes.CDLL(None, use_errno=True).syncfs(directory):
+            raise OSError(ctypes.get_errno(), "syncfs")
+    finally:
+        os.close(directory)
+
+
 class Meter:
     """Sums over those of the nodes that run."""
 
@@ -48,8 +61,11 @@ class Meter:
     def _running(self):
         return [node for node in self.nodes if node.alive()]
 
-    def _sum_of_threads(self, read):
-        return sum(of_each((thread for node in self._running() for thread in Path(f"/proc/{node.pid}/task").iterdir()), read).values())
+    def _threads(self):
+        return [thread for node in self._running() for thread in Path(f"/proc/{node.pid}/task").iterdir()]
+
+    def compiler_threads(self):
+        return [thread for thread, name in of_each(self._threads(), lambda t: (t / "comm").read_text()).items() if "CompilerThre" in name]
 
     def cpu(self):
         """Seconds of processor time."""
@@ -57,10 +73,11 @@ class Meter:
 
     def compilers(self):
         """The part of cpu() that a JVM's compilers have used."""
-        return self._sum_of_threads(lambda thread: thread_seconds(thread) if "CompilerThre" in (thread / "comm").read_text() else 0)
+        return sum(map(thread_seconds, self.compiler_threads()))
 
     def switches(self):
-        return self._sum_of_threads(lambda thread: sum(map(int, re.findall(r"ctxt_switches:\s+(\d+)", (thread / "status").read_text()))))
+        statuses = of_each(self._threads(), lambda thread: (thread / "status").read_text()).values()
+        return sum(map(int, re.findall(r"ctxt_switches:\s+(\d+)", "".join(statuses))))
 
     def mib_per_node(self):
         return sum(node.memory() for node in self.nodes) / MIB / len(self.nodes)
@@ -96,14 +113,14 @@ class Span:
 
     def __enter__(self):
         if self.sync:
-            os.sync()
+            sync_data()
         self._compilers, self._threads, self._cpu, self._machine = self.meter.compilers(), kernel_threads(), self.meter.cpu(), Machine()
         return self
 
     def __exit__(self, *_):
         self.seconds, self.busy = time.monotonic() - self._machine.start, self._machine.busy()
         if self.sync:
-            os.sync()
+            sync_data()
         self.cpu, self.kernel = self.meter.cpu() - self._cpu, kernel_seconds(self._threads, kernel_threads())
         self.compilers = self.meter.compilers() - self._compilers
 

@@ -9,14 +9,15 @@ from statistics import median
 Turn = namedtuple("Turn", "cost compiling")
 
 LEAST_WINDOW = 3  # turns; the median of three ignores one that was disturbed
+MOST_WINDOW = 5
 MOST_FALL = 0.05
 MOST_COMPILING = 0.05
 
 
 def is_warm(turns):
-    """True if the last quarter of the turns is hardly cheaper than the quarter before it, and has hardly compiled. The windows grow with
-    the warm-up, because the fall gets slower."""
-    window = max(LEAST_WINDOW, len(turns) // 4)
+    """True if the last turns are hardly cheaper than as many before them, and have hardly compiled. After a long warm-up it compares
+    more turns, because the fall gets slower."""
+    window = min(max(LEAST_WINDOW, len(turns) // 4), MOST_WINDOW)
     if len(turns) < 2 * window:
         return False
     before, last = turns[-2 * window:-window], turns[-window:]

@@ -80,13 +80,18 @@ def classic_group(site):
         return span.per(rounds * len(group))["us"]
 
     def turn(seconds):
-        rounds = 1 + int(5 * seconds)
-        return {"rebalance_s": members.rebalance(group), "heartbeat_us": us_for_each_member(members.heartbeats, rounds),
-                "commit_us": us_for_each_member(members.commits, rounds)}
+        rounds = 1 + int(60 * seconds)
+        return {"heartbeat_us": us_for_each_member(members.heartbeats, rounds), "commit_us": us_for_each_member(members.commits, rounds)}
 
     site.create(members.TOPIC, 1)
-    group = members.settled(site.nodes[0].port, 1000)
+    group = members.settled(site.nodes[0].port, 100)
     yield turn
+
+
+def rebalance(site):
+    site.create(members.TOPIC, 1)
+    group = members.settled(site.nodes[0].port, 1000)
+    yield lambda _seconds: {"s": members.rebalance(group)}
 
 
 def consumer_group(site):
@@ -115,8 +120,8 @@ ROWS = [
         Figure("idle", "%", "its use of a core", Target(1))]),
     row(takeover, "three nodes, 100,000 partitions", three_nodes, [
         Figure("s", "s", "from kill -9 of the active controller to the next new topic", Target(1))]),
-    row(classic_group, "a classic group of 1,000 members", one_node, [
-        Figure("rebalance_s", "s", "a rebalance", Target(2)),
+    row(rebalance, "a classic group of 1,000 members", one_node, [Figure("s", "s", "a rebalance", Target(2))]),
+    row(classic_group, "100 members of a classic group at once", one_node, [
         Figure("heartbeat_us", "µs", "processor time for a heartbeat", Target(10)),
         Figure("commit_us", "µs", "processor time for a commit", Target(25))]),
     row(consumer_group, "1,000 members of the new protocol", one_node, [

@@ -3,6 +3,7 @@ import contextlib
 import re
 from pathlib import Path
 
+import floors
 import systems
 from frame import Figure, Row, Target
 from harness import kafka
@@ -11,6 +12,7 @@ from sites import Client
 
 SIZE = 1024
 RECORDS_PER_S = 60_000  # about full speed; it gives a turn its number of records
+STEADY = {"partitions": 12, "rate": 20000, "size": SIZE, "linger_ms": 5}
 CHECKPOINT_S = 60  # log.flush.offset.checkpoint.interval.ms
 JOIN_S = 11  # two heartbeats, after which each member of a share group has its assignment
 
@@ -98,23 +100,24 @@ def transactions(site):
 
 ROWS = [
     Row("trickle", "500 single records a second", traffic("trickle", partitions=12, rate=500, size=200, linger_ms=0),
-        traffic_figures(cpu_target=Target(1.3, "floor"), headline=True), warm_up_limit=300),
-    Row("steady", "20,000 records of 1 KB a second", traffic("steady", partitions=12, rate=20000, size=SIZE, linger_ms=5),
-        traffic_figures(p99_target=Target(10)), seconds=CHECKPOINT_S, warm_up_limit=150),
+        traffic_figures(cpu_target=Target(1.3, "floor"), headline=True), floor=floors.trickle, warm_up_limit=270),
+    Row("steady", "20,000 records of 1 KB a second", traffic("steady", **STEADY), traffic_figures(), warm_up_limit=120),
+    Row("checkpoints", "20,000 records of 1 KB a second, over three checkpoints", traffic("checkpoints", **STEADY),
+        traffic_figures(p99_target=Target(10))[1:], seconds=CHECKPOINT_S, systems=("weir",)),
     Row("full_speed", "Java producer at full speed", full_speed, [
         Figure("us", "µs", "processor time for a record of 1 KB", headline=True),
         Figure("all_us", "µs", "processor time with the kernel's threads", Target(1.2, "floor"), headline=True),
         Figure("per_s", "/s", "records a second"),
-        Figure("mib", "MiB", "memory of a node", headline=True)], has_java_client=True, warm_up_limit=150),
+        Figure("mib", "MiB", "memory of a node", headline=True)], has_java_client=True, floor=floors.full_speed, seconds=4, warm_up_limit=150),
     Row("consumer", "Java consumer at full speed", consumer, [
         Figure("gb_s", "s", "processor time to send 1 GB"),
         Figure("mb_per_s", "MB/s", "throughput")], has_java_client=True, seconds=3, warm_up_limit=90),
     Row("shares", "share group of ten members", shares, [
         Figure("all_us", "µs", "processor time to deliver a record of 1 KB"),
-        Figure("per_s", "/s", "records a second")], has_java_client=True, warm_up_limit=180),
+        Figure("per_s", "/s", "records a second")], has_java_client=True, seconds=4, warm_up_limit=160),
     Row("transactions", "ten transactional producers", transactions, [
         Figure("all_us", "µs", "processor time for a transaction of ten records"),
-        Figure("per_s", "/s", "transactions a second")], has_java_client=True),
+        Figure("per_s", "/s", "transactions a second")], has_java_client=True, seconds=4),
     Row("wide", "1,000 records a second to 1,000 partitions", traffic("wide", partitions=1000, rate=1000, size=SIZE, linger_ms=5),
         traffic_figures(), published=False),
     Row("crowd", "500 records a second from 50 producers to 10 groups",

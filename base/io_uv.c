@@ -182,6 +182,7 @@ struct io *io_uv_new(void)
     io->trace = trace_new(heap);
     ASSERT(pthread_mutex_init(&io->lock, NULL) == 0 && pthread_mutex_init(&io->pool_lock, NULL) == 0);
     list_init(&io->loops);
+    write_backs_init(io);
     io->notify_fd = connect_notify_socket();
     io->all_stopped_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     io->signal_fd = io->all_stopped_fd < 0 ? -1 : signalfd(-1, &stop, SFD_CLOEXEC);
@@ -252,6 +253,7 @@ void io_uv_drop(struct io *io)
     for (int i = 0; i < io->tickets.n; i++)
         close(io->tickets.v[i].fd);
     vector_drop(heap, &io->tickets);
+    write_backs_drop(io);
     log_writer_end(io);
     trace_drop(io->trace, heap);
     if (io->notify_fd >= 0)

@@ -17,12 +17,12 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { WRITE_BACK_BYTES = 8 * 1024 * 1024, SLOW_CLOSE_BYTES = 8 * 1024 * 1024 };
+enum { SLOW_CLOSE_BYTES = 8 * 1024 * 1024 };
 enum { SYNC_TOGETHER_FROM = 8 }; /* fewer files aren't worth what io_uv_sync.c costs */
 enum { IOV_AT_ONCE = 64, WARM_STEP = 16 * 1024, PAGES_AT_ONCE = 1024, INSPECT_PAGES = 80, FTW_FDS = 16 };
 
 struct file {
-    struct heap *heap;
+    struct io *io;
     int fd;
     atomic_int refs;
     atomic_bool peek_missed; /* since the last file_warm() */
@@ -104,7 +104,7 @@ enum err file_open(struct io *io, const char *path, int how, struct file **out)
     if (fd < 0)
         return err_of_errno(errno);
     struct file *f = heap_alloc(io->heap, sizeof(*f));
-    f->heap = io->heap;
+    f->io = io;
     f->fd = fd;
     f->differs_at = INT64_MAX;
     sem_init(&f->sync_turn, 0, 1);
@@ -145,7 +145,7 @@ void file_unref(struct file *f)
     if (!close_in_background(f->fd))
         close(f->fd);
     sem_destroy(&f->sync_turn);
-    heap_free(f->heap, f);
+    heap_free(f->io->heap, f);
 }
 
 enum err file_size(const struct file *f, int64_t *size)
@@ -369,7 +369,7 @@ enum err file_inspect(struct file *f, enum inspect how, int64_t at, void *to, si
     const size_t page = (size_t)sysconf(_SC_PAGESIZE);
     const size_t most = len / page + 2 < INSPECT_PAGES ? len / page + 2 : INSPECT_PAGES;
     uint8_t *memory =
-        heap_alloc(f->heap, (most + 2) * page); /* a page to align it, and one for comparisons */
+        heap_alloc(f->io->heap, (most + 2) * page); /* a page to align it, and one for comparisons */
     struct pages p = {.page = page, .buf = memory + -(uintptr_t)memory % page};
     enum err err = E_OK;
 
@@ -388,7 +388,7 @@ enum err file_inspect(struct file *f, enum inspect how, int64_t at, void *to, si
             *got += end - skip;
         }
     }
-    heap_free(f->heap, memory);
+    heap_free(f->io->heap, memory);
     return err;
 }
 
@@ -437,7 +437,7 @@ static enum err sync_together(struct file *const *v, int n)
     }
     sync_descriptors(fds, n, errs);
     for (int i = 0; i < n; i++) {
-        enum err err = end_sync_turn(files[i], errs[i]);
+        enum err err = end_sync_turn(files[i], errs[i] ? errs[i] : write_backs_check(files[i]->io, fds[i]));
 
         first = first ? first : err;
     }
@@ -461,21 +461,16 @@ enum err file_sync(struct file *const *v, int n)
     return first;
 }
 
-/* Appends to a file block while the kernel allocates disk blocks for it, for up to two seconds if a large file is written back at once.
- * So this writes it back in pieces. */
-enum err file_write_back(struct file *f)
+/* Starts all writes first, so that the disk can order them. A call that doesn't wait takes no error away. */
+enum err file_write_back(const struct file_range *v, int n)
 {
-    int64_t end = 0;
-    enum err err = file_size(f, &end);
+    enum err err = E_OK;
 
     assert_may_block();
-    for (int64_t at = 0; at < end && !err; at += WRITE_BACK_BYTES) {
-        begin_sync_turn(f);
-        err = err_of_syscall(sync_file_range(f->fd, at, WRITE_BACK_BYTES,
-                                             SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
-                                                 SYNC_FILE_RANGE_WAIT_AFTER));
-        err = end_sync_turn(f, err);
-    }
+    for (int i = 0; i < n && n > 1; i++)
+        (void)!sync_file_range(v[i].file->fd, v[i].at, v[i].len, SYNC_FILE_RANGE_WRITE);
+    for (int i = 0; i < n && !err; i++)
+        err = write_back_range(v[i].file->io, v[i].file->fd, v[i].at, v[i].len);
     return err;
 }
 

@@ -29,6 +29,14 @@ struct ticket {
     const struct listener *from;
 };
 
+/* io_uv_write_back.c */
+struct write_backs {
+    pthread_mutex_t lock;
+    pthread_cond_t ended;
+    struct list list; /* those that are running or have failed, oldest first */
+    uint64_t begun;
+};
+
 struct io {
     struct heap *heap;
     int files_max;
@@ -36,6 +44,7 @@ struct io {
     int cores;
     struct trace *trace;
     struct log_writer log;
+    struct write_backs write_backs;
     pthread_mutex_t pool_lock; /* io_lock() */
     pthread_mutex_t lock;      /* protects the fields below */
     struct list loops;
@@ -130,3 +139,10 @@ void trim_arena_later(struct loop *loop); /* on the loop's thread */
 /* io_uv_sync.c: does fdatasync() for each descriptor, at the same time if the kernel can. */
 enum { SYNCS_AT_ONCE = 256 };
 void sync_descriptors(const int *fds, int n, enum err *errs);
+
+/* io_uv_write_back.c */
+void write_backs_init(struct io *io);
+void write_backs_drop(struct io *io);
+enum err write_back_range(struct io *io, int fd, int64_t at, int64_t len);
+/* Call it after a sync has succeeded. E_IO: a write-back of that file has failed. */
+enum err write_backs_check(struct io *io, int fd);

@@ -254,7 +254,7 @@ enum err segment_sync(struct segment *s)
     if (!err && n > 0)
         err = file_sync(files, n);
     if (!err)
-        s->unsynced = 0;
+        s->unwritten = s->unsynced = 0;
     while (n > 0)
         file_unref(files[--n]);
     return err;

@@ -265,7 +265,7 @@ enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
 struct log_sync;
 struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how);
 void log_sync_add(struct log_sync *sync, struct log *log); /* all logs of a sync lie in one directory */
-/* These two wait for the disk, on any thread that may block; they touch no log. The first is optional: it writes large files a piece at a time, so that
+/* These two wait for the disk, on any thread that may block; they touch no log. The first is optional: it writes the records a piece at a time, so that
  * appends to them hardly wait during the second. */
 void log_sync_write_back(struct log_sync *sync);
 void log_sync_run(struct log_sync *sync);

@@ -5,6 +5,7 @@
 #include "log/damage/damage.h"
 #include "log/damage/scan.h"
 #include "log/log_internal.h"
+#include "log/unwritten.h"
 
 struct segment *segment_new(struct log *log, int64_t base, const char *suffix)
 {
@@ -138,6 +139,8 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n, con
 
     if (!err)
         err = preallocate(s, file);
+    if (!err)
+        err = segment_write_back_if_due(s, file);
     if (err)
         return log_handle_error(s->log, err, "appending");
     err = file_write(file, at, bytes, n);
@@ -157,6 +160,7 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n, con
         segment_extend_row(s, b);
         s->size += (int64_t)b->len;
     }
+    segment_add_unwritten(s, s->size - at);
     return E_OK;
 }
 
@@ -225,6 +229,7 @@ enum err segment_truncate(struct segment *s, const struct manifest_row *row)
     s->row = *row;
     segment_forget_rows_after(s, row->size);
     s->size = row->size;
+    s->unwritten = 0; /* a sync follows */
     s->preallocated = s->finished = false;
     damage_forget(s);
     s->max_timestamp = s->size > 0 ? INT64_MIN : -1;

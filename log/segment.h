@@ -38,6 +38,7 @@ struct segment {
     struct manifest_row row; /* what its files must contain */
     int64_t base;
     int64_t size;          /* that .log should have */
+    int64_t unwritten;     /* so many of its last bytes wait for their write-back (unwritten.h) */
     int64_t max_timestamp; /* -1: none; INT64_MIN: not loaded */
     int64_t max_timestamp_offset;
     int64_t first_timestamp;  /* of its first batch, for rolling; INT64_MIN: not loaded */

@@ -12,12 +12,14 @@
 #include "base/check.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
+#include "log/unwritten.h"
 #include "log/whole_file.h"
 
 enum {
     FILES_AT_ONCE = 1024,
-    OPENED_AT_ONCE = 64, /* descriptors that a sync may have of its own */
-    LARGE_BYTES = 8 * 1024 * 1024
+    OPENED_AT_ONCE = 64,        /* descriptors that a sync may have of its own */
+    WRITE_BACK_FROM = 64 << 10, /* unwritten bytes of a file that are worth a wait of their own */
+    MUCH_BYTES = 1 << 20
 };
 enum { SYNCING_NAMES = 1, SYNCING_PARENT = 2, SYNCING_ID = 4 }; /* log.syncing */
 #define EPOCHS_TMP_FILE EPOCHS_FILE ".tmp"
@@ -26,6 +28,7 @@ struct sync_file {
     struct file *file; /* NULL: it is closed, and has a path */
     char *path;
     int part;
+    struct file_range unwritten;
 };
 
 /* What a sync covers of one log. */
@@ -112,6 +115,8 @@ static void add_segment_files(struct log_sync *sync, struct segment *s, enum log
         if (!(kinds & 1 << kind))
             continue;
         struct sync_file *f = add_file(sync);
+        if (kind == SEGMENT_LOG)
+            f->unwritten = segment_unwritten_range(s);
         if (s->files[kind])
             f->file = file_ref(s->files[kind]->file);
         else
@@ -357,11 +362,15 @@ void log_sync_run(struct log_sync *sync)
 void log_sync_write_back(struct log_sync *sync)
 {
     for (int i = 0; i < sync->files.n; i++) {
-        struct file *file = sync->files.v[i].file;
-        int64_t size;
+        const struct sync_file *f = &sync->files.v[i];
+        const int64_t end = f->unwritten.at + f->unwritten.len;
+        struct file_range piece = {.file = f->file, .at = f->unwritten.at};
 
-        if (file && file_size(file, &size) == E_OK && size >= LARGE_BYTES)
-            (void)!file_write_back(file);
+        for (; f->file && end - piece.at >= WRITE_BACK_FROM; piece.at += piece.len) {
+            piece.len = end - piece.at < PIECE_BYTES_ALONE ? end - piece.at : PIECE_BYTES_ALONE;
+            if (file_write_back(&piece, 1))
+                return;
+        }
     }
 }
 
@@ -473,13 +482,7 @@ enum err log_sync(struct log *const *v, int n, enum log_sync_how how)
 
 bool log_has_much_to_sync(const struct log *log)
 {
-    for (uint32_t i = first_changed_segment(log, log->recovered); i < log->segments_n; i++) {
-        const struct segment *s = log->segments[i];
-
-        if (s->size >= LARGE_BYTES && (s->unsynced | s->syncing) & 1 << SEGMENT_LOG)
-            return true;
-    }
-    return false;
+    return log_unwritten_bytes(log) >= MUCH_BYTES;
 }
 
 bool log_flush_due(const struct log *log)

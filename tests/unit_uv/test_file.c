@@ -484,8 +484,30 @@ TEST(file, size_may_fail)
     close(fd);
     struct file *f = make(at("a"), "x");
     CHECK(close(fd) == 0);
-    CHECK(file_size(f, &size) == E_IO && file_write_back(f) == E_IO);
+    CHECK(file_size(f, &size) == E_IO && file_write_back(&(struct file_range){f, 0, 1}, 1) == E_IO);
     file_unref(f);
+    io_uv_drop(io);
+}
+
+/* After a failed write-back, a sync of that file fails even through a descriptor that the kernel tells nothing. Other files stay usable. */
+TEST(file, a_failed_write_back_fails_the_syncs_of_later_descriptors)
+{
+    io = io_uv_new();
+    int fd = dup(STDERR_FILENO); /* the file gets this descriptor */
+    close(fd);
+    struct file *f = make(at("a"), "x"), *other = make(at("b"), "x");
+    const struct file_range both[] = {{other, 0, 1}, {f, 0, 1}};
+    CHECK(file_write_back(both, 2) == E_OK && file_sync(&f, 1) == E_OK);
+
+    int unusable = open(at("a"), O_PATH);
+    CHECK(dup2(unusable, fd) == fd && close(unusable) == 0);
+    CHECK(file_write_back(both, 2) == E_IO);
+    file_unref(f);
+    CHECK_OK(path_move(io, at("a"), at("renamed")));
+    CHECK_OK(file_open(io, at("renamed"), FILE_WRITE, &f));
+    CHECK(file_sync(&f, 1) == E_IO && file_sync(&other, 1) == E_OK);
+    file_unref(f);
+    file_unref(other);
     io_uv_drop(io);
 }
 

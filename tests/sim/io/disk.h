@@ -54,6 +54,10 @@ uint64_t inode_mark(const struct inode *ino);             /* what a sync that be
 void inode_sync(struct inode *ino, uint64_t mark);        /* makes the changes up to the mark durable */
 void inode_write_back(struct inode *ino, struct rng *c);  /* makes some of the oldest changes durable */
 void inode_sync_failed(struct inode *ino, struct rng *c); /* makes some changes durable and drops the rest */
+/* The same. The kernel tells no later handle of it, so inode_has_lost_pages() is true only until the process ends. */
+void inode_write_back_failed(struct inode *ino, struct rng *c);
+bool inode_has_lost_pages(const struct inode *ino);
+void disk_forget_lost_pages(struct disk *d);
 
 /* File handles. inode_failed() is true from a failed sync until the last handle closes. */
 void inode_open(struct inode *ino);

@@ -261,15 +261,37 @@ void inode_write_back(struct inode *ino, struct rng *c)
         inode_sync(ino, ino->first->seq);
 }
 
-void inode_sync_failed(struct inode *ino, struct rng *c)
+static void drop_some_changes(struct inode *ino, struct rng *c)
 {
-    ino->failed = true;
     while (ino->first) {
         struct change *ch = change_take(ino);
         if (rng_below(c, 2))
             change_apply(ino, ch);
         change_free(ch);
     }
+}
+
+void inode_sync_failed(struct inode *ino, struct rng *c)
+{
+    ino->failed = true;
+    drop_some_changes(ino, c);
+}
+
+void inode_write_back_failed(struct inode *ino, struct rng *c)
+{
+    ino->has_lost_pages = true;
+    drop_some_changes(ino, c);
+}
+
+bool inode_has_lost_pages(const struct inode *ino)
+{
+    return ino->has_lost_pages;
+}
+
+void disk_forget_lost_pages(struct disk *d)
+{
+    for (struct inode *ino = d->inodes; ino; ino = ino->next)
+        ino->has_lost_pages = false;
 }
 
 void inode_open(struct inode *ino)

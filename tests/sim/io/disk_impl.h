@@ -3,7 +3,7 @@
  *
  * Invariants
  * 1. A durable table names what a power crash would find if no pending change were kept.
- * 2. Applying all pending operations of a file in order to its durable bytes gives its live bytes, unless a sync of
+ * 2. Applying all pending operations of a file in order to its durable bytes gives its live bytes, unless a sync or write-back of
  *    it has failed.
  * 3. used = pages of live bytes; nothing else counts against the limit. */
 #pragma once
@@ -40,6 +40,7 @@ struct inode {
     struct inode *next;
     bool is_dir;
     bool failed;
+    bool has_lost_pages;
     bool locked;
     bool seen, seen_live; /* marks for disk_collect() */
     bool moved;           /* a temporary mark while the pending directory changes are scanned */

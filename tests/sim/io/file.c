@@ -147,6 +147,7 @@ void files_kill(struct io *io)
 {
     list_each_safe (it, &io->files)
         handle_close(container_of(it, struct file, link));
+    disk_forget_lost_pages(disk_of(io));
 }
 
 struct file *file_ref(struct file *f)
@@ -354,16 +355,35 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     return call_end(f->io, outcome, outcome.err);
 }
 
-enum err file_write_back(struct file *f)
+/* The writes to a disk with a rate queue behind each other. */
+static void await_transfer(const struct file_range *r)
 {
-    ASSERT(f->refs > 0 && f->writable);
-    struct outcome outcome = blocking_call_on(f->io, f->path, "write back", COST_DISK);
+    struct io *io = r->file->io;
+    struct host *h = host_of(io);
 
-    if (inode_failed(f->ino) && !outcome.err)
-        outcome.err = E_IO;
-    if (!outcome.err)
-        inode_write_back(f->ino, &host_of(f->io)->rng);
-    return call_end(f->io, outcome, outcome.err);
+    if (!is_below(r->file->path, h->rate.below))
+        return;
+    if (h->rate.busy_until < io->s->now)
+        h->rate.busy_until = io->s->now;
+    h->rate.busy_until += r->len * NS_PER_S / h->rate.bytes_per_s;
+    loop_wait(disk_loop(io), h->rate.busy_until);
+}
+
+enum err file_write_back(const struct file_range *v, int n)
+{
+    ASSERT(n > 0);
+    struct io *io = v[0].file->io;
+    struct outcome outcome = blocking_call_on(io, v[0].file->path, "write back", COST_DISK);
+
+    for (int i = 0; i < n; i++) {
+        ASSERT(v[i].file->refs > 0 && v[i].at >= 0 && v[i].len > 0);
+        await_transfer(&v[i]);
+        if (outcome.err && (i == 0 || sim_below(io->s, 2)))
+            inode_write_back_failed(v[i].file->ino, &host_of(io)->rng);
+        else
+            inode_write_back(v[i].file->ino, &host_of(io)->rng);
+    }
+    return call_end(io, outcome, outcome.err ? E_IO : E_OK);
 }
 
 enum { SYNC_MAX = 4096 };
@@ -389,7 +409,7 @@ enum err file_sync(struct file *const *v, int n)
             outcome.err = E_IO;
     int some = outcome.half ? (int)sim_below(io->s, (uint64_t)n + 1) : n;
     for (int i = 0; i < some; i++) {
-        if (inode_failed(v[i]->ino))
+        if (inode_failed(v[i]->ino) || inode_has_lost_pages(v[i]->ino))
             err = E_IO;
         else if (outcome.err && (i == 0 || sim_below(io->s, 2)))
             inode_sync_failed(v[i]->ino, rng);

@@ -264,6 +264,12 @@ void sim_disk_slow(struct sim *s, int node, const char *below, int64_t takes_ns,
     h->slow.until_ns = until_ns;
 }
 
+void sim_disk_rate(struct sim *s, int node, const char *below, int64_t bytes_per_s)
+{
+    host_of(s, node)->rate.below = below;
+    host_of(s, node)->rate.bytes_per_s = bytes_per_s;
+}
+
 void sim_disk_hang(struct sim *s, int node, const char *below, bool all_calls)
 {
     struct host *h = host_of(s, node);

@@ -40,6 +40,10 @@ struct host {
     } slow; /* sim_disk_slow() */
     struct {
         const char *below; /* NULL: none */
+        int64_t bytes_per_s, busy_until;
+    } rate; /* sim_disk_rate() */
+    struct {
+        const char *below; /* NULL: none */
         bool all_calls;
     } hang; /* sim_disk_hang() */
     struct {

@@ -1,4 +1,5 @@
 /* Tests syncs that run while the log is in use, and what a power cut leaves of appends that never wait for a sync. */
+#include "log/unwritten.h"
 #include "tests/unit/log/log_world.h"
 
 enum { NODE = 1, SEEDS = 40 };
@@ -256,4 +257,26 @@ TEST(log_sync, covers_the_records_if_the_epochs_do_not_fit)
         run_act(&r, check_nothing_is_lost);
         sim_drop(r.sim);
     }
+}
+
+static void sync_after_a_failed_write_back(struct run *r)
+{
+    int64_t written;
+
+    append(r, 1);
+    CHECK_OK(world_checkpoint(&r->w));
+    while (log_unwritten_bytes(r->w.log) == 0)
+        append(r, 1);
+    CHECK_OK(log_release_files(r->w.log));
+    const struct log_piece piece = log_take_piece(r->w.log, PIECE_UNIT);
+    sim_fail_at(r->sim, NODE, 2, SIM_EIO); /* the call after the open */
+    CHECK_EQ(log_pieces_write_back(r->io, &piece, 1, &written), E_IO);
+    CHECK_EQ(sim_files_open(r->sim, NODE), 0);
+    CHECK_EQ(log_sync(&r->w.log, 1, LOG_SYNC_ALL), E_KAFKA_STORAGE_ERROR);
+}
+
+/* No sync vouches for records whose write-back has failed, even if their file was closed and nobody has told the log. */
+TEST(log_sync, a_failed_write_back_fails_the_next_sync)
+{
+    act_and_cut_power(sync_after_a_failed_write_back);
 }

@@ -13,6 +13,7 @@
 #include "broker/replica/repair/repair.h"
 #include "broker/storage/scrubber.h"
 #include "broker/storage/store.h"
+#include "broker/storage/write_back.h"
 #include <stdio.h>
 
 enum {
@@ -59,6 +60,7 @@ struct share {
     struct scrub_numbers scrub;
     struct damage_numbers damage;
     bool offline[DIRS_MAX];
+    struct write_back_numbers write_back[DIRS_MAX];
 
     /* The lag of the consumer groups, collected from the serving loops and from other brokers. */
     struct group_lag lag;
@@ -217,8 +219,10 @@ static void collect_on_serving_loop(struct share *s)
     s->replicated_bytes = partitions_replicated_bytes(s->owner->partitions);
     s->scrub = store_scrub_numbers(s->owner->store);
     s->damage.found = partitions_damage_found(s->owner->partitions) + s->scrub.restored;
-    for (int i = 0; i < n_dirs && i < DIRS_MAX; i++)
+    for (int i = 0; i < n_dirs && i < DIRS_MAX; i++) {
         s->offline[i] = store_dir_is_offline(s->owner->store, i);
+        s->write_back[i] = write_back_numbers(s->owner->store, i);
+    }
     loop_post(s->loop, &s->msg, collect_partitions);
 }
 
@@ -516,8 +520,11 @@ static void merge_shares(struct collection *c)
     topics_merge(c, partitions);
     if (c->of->system)
         merge_system_numbers(n, system_numbers(c->of->system));
-    for (int i = 0; owner && i < n->n_dirs; i++)
+    for (int i = 0; owner && i < n->n_dirs; i++) {
         n->dirs[i].offline = owner->offline[i];
+        n->dirs[i].backlog_bytes = owner->write_back[i].backlog_bytes;
+        n->dirs[i].back_pressure_ns = owner->write_back[i].back_pressure_ns;
+    }
     if (control)
         merge_ailments(n, &control->ailments);
     events_read(node, n);

@@ -56,6 +56,7 @@ struct follower_numbers {
 struct dir_numbers {
     const char *path;
     bool offline, full, hanging;
+    int64_t backlog_bytes, back_pressure_ns;
     bool known; /* its space could be read */
     int64_t bytes;
     int64_t free;

@@ -6,6 +6,7 @@
  * The pool does the flush (storage/flush.h). replication.h decides how far the high watermark rises. */
 #include "broker/replica/partitions_internal.h"
 #include "broker/replica/repair/repair.h"
+#include "broker/storage/write_back.h"
 #include "log/digests.h"
 
 /* ---- the append ---- */
@@ -61,6 +62,11 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     partition_advance_hw(ps, p);
     store_appended(ps->store, p->open);
     return E_OK;
+}
+
+int32_t partition_pause_ms(const struct partition *p, size_t appended)
+{
+    return write_back_pause_ms(p->open, appended);
 }
 
 struct received partition_received(const struct partition *p)

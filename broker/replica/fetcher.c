@@ -262,7 +262,7 @@ static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
 
     if (err || !p->following.stream) /* its directory may have failed meanwhile */
         return err;
-    if (work.kind == WORK_NONE || work.kind == WORK_FLUSH) {
+    if (work.kind == WORK_NONE || work.kind == WORK_FLUSH || work.kind == WORK_PAUSE) {
         p->following.ready = true;
         p->following.failures = 0;
     }

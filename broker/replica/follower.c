@@ -2,6 +2,7 @@
 #include "broker/peer/channel.h"
 #include "broker/replica/leader_batches.h"
 #include "broker/replica/partitions_internal.h"
+#include "broker/storage/write_back.h"
 #include "log/clean/purges.h"
 #include "log/damage/doubt.h"
 #include "log/digests.h"
@@ -176,6 +177,8 @@ static enum err append_records(struct partitions *ps, struct partition *p,
         repair_alert_leader(ps, p);
     if (!err && a.flush_due)
         work->kind = WORK_FLUSH;
+    else if (!err && (work->pause_ms = partition_pause_ms(p, a.bytes.len)) > 0)
+        work->kind = WORK_PAUSE;
     return err;
 }
 
@@ -209,7 +212,8 @@ static enum err apply_records(struct partitions *ps, struct partition *p,
         *work = (struct follower_work){.kind = WORK_PREPARE, .precedes_append = true};
         return E_OK;
     }
-    if (may_append && store_lacks_files(ps->store, p->open, 0))
+    if (may_append &&
+        (store_lacks_files(ps->store, p->open, 0) || write_back_holds_log(p->open, in->records.len)))
         return E_FULL; /* they are fetched again after a back-off */
     if (may_append && (err = append_records(ps, p, in, work)))
         return err;
@@ -350,6 +354,8 @@ void follower_work_start(struct partitions *ps, struct partition *p, struct foll
         partition_prepare(ps, &p->id, FOR_APPENDING, call);
     else if (work->kind == WORK_FLUSH)
         partition_flush(ps, p, call);
+    else if (work->kind == WORK_PAUSE)
+        write_back_pause(ps->store, work->pause_ms, call);
     else if (work->kind == WORK_STORE_EPOCH)
         followed_epoch_store(ps, p, call);
     else

@@ -12,10 +12,19 @@ struct partition;
 struct partitions;
 
 struct follower_work {
-    enum { WORK_NONE, WORK_PREPARE, WORK_FLUSH, WORK_STORE_EPOCH, WORK_TRUNCATE, WORK_ASK_START } kind;
+    enum {
+        WORK_NONE,
+        WORK_PREPARE,
+        WORK_FLUSH,
+        WORK_PAUSE,
+        WORK_STORE_EPOCH,
+        WORK_TRUNCATE,
+        WORK_ASK_START
+    } kind;
     struct follow_step step; /* WORK_TRUNCATE: a truncation or a restart */
     int64_t start;           /* the result of WORK_ASK_START */
     enum err err;            /* of these two */
+    int32_t pause_ms;        /* WORK_PAUSE: the disk is behind (storage/back_pressure.h) */
     /* The response's records aren't appended yet. After the work, apply the response again or fetch them again. */
     bool precedes_append;
 };

@@ -85,6 +85,8 @@ bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t o
  * responds without waiting for the high watermark has to wait for that flush.
  * Errors: those of log_append(). E_KAFKA_STORAGE_ERROR also if damage may hide the producer's last batch. */
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a);
+/* How long a producer pauses after such an append, because the disk is behind (storage/back_pressure.h). */
+int32_t partition_pause_ms(const struct partition *p, size_t appended);
 /* Returns `call`, which may be NULL, when the records that the log has now are on disk, or the sync has failed, or the partition is gone.
  * log_synced() tells which. Also for followers. */
 void partition_flush(struct partitions *ps, struct partition *p, struct msg *call);

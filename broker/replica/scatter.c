@@ -2,6 +2,7 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "broker/replica/partitions_internal.h"
+#include "broker/storage/write_back.h"
 
 enum {
     STEP_NS = 2 * NS_PER_MS,
@@ -154,6 +155,21 @@ static bool await_files(struct shard *shard, const struct scatter_item *item)
     return true;
 }
 
+static bool await_write_back(struct shard *shard, const struct scatter_item *item)
+{
+    struct partitions *ps = shard->owner->partitions;
+    const struct partition *p =
+        write_back_holds_any_log(ps->store) ? partition_find_loaded(ps, &item->id) : NULL;
+
+    if (!p || p->rep.role != ROLE_LEADER ||
+        !write_back_holds_log(p->open, shard->scatter->request->frame.len))
+        return false;
+    shard->awaited_again = NULL;
+    join_long_shards(shard);
+    write_back_pause(ps->store, HOLD_MS, wait_new(shard));
+    return true;
+}
+
 static void process_shard_items(struct msg *call);
 
 static void run_next_step(struct msg *msg)
@@ -197,6 +213,8 @@ static void process_shard_items(struct msg *call)
 
     while (s->each && (item = shard->current)) {
         if (!list_empty(&shard->link) && await_again(shard, item))
+            return;
+        if (s->yields_to_disk && await_write_back(shard, item))
             return;
         if (s->use == FOR_APPENDING && await_files(shard, item))
             return;

@@ -4,7 +4,8 @@
 struct log_storage {
     struct node *node;
     struct log_dirs *dirs;
-    struct pool_queue *queues; /* DIR_WORK_KINDS for each directory */
+    struct pool_queue *queues;       /* DIR_WORK_KINDS for each directory */
+    struct shared_backlog *backlogs; /* one for each directory */
     struct checkpointer *checkpointer;
     struct epoch_writer *epoch_writer;
     struct dir_watch *watch;
@@ -20,9 +21,9 @@ struct log_storage {
 static struct pool_queue *queues_new(const struct node *node, int n_dirs)
 {
     const int jobs_at_once[DIR_WORK_KINDS] = {
-        [DIR_SYNC] = 8,      [DIR_READ] = 8,    [DIR_OPEN] = 4,
-        [DIR_CREATE] = 2,    [DIR_BACKLOG] = 1, /* until store_configure_defaults() */
-        [DIR_BACKGROUND] = 4};
+        [DIR_SYNC] = 8,       [DIR_READ] = 8,      [DIR_OPEN] = 4,
+        [DIR_CREATE] = 2,     [DIR_BACKLOG] = 1, /* until store_configure_defaults() */
+        [DIR_WRITE_BACK] = 1, [DIR_BACKGROUND] = 4};
     struct pool_queue *queues = heap_alloc(node->heap, (size_t)n_dirs * DIR_WORK_KINDS * sizeof(*queues));
 
     for (int i = 0; i < n_dirs * DIR_WORK_KINDS; i++)
@@ -48,6 +49,7 @@ enum err log_storage_new(struct node *node, struct loop *control, struct log_dir
     s->dirs = dirs;
     s->epoch_writer = epoch_writer;
     s->queues = queues_new(node, dirs->n);
+    s->backlogs = shared_backlogs_new(node->heap, dirs->n);
     s->watch = dir_watch_new(node, control, dirs, s->queues, epoch_writer);
     s->set_aside = set_aside_files_new(node, dirs, s->queues);
     s->previous_epoch = log_dirs_kept_epoch(dirs, image_broker(image, node->id));
@@ -62,6 +64,7 @@ void log_storage_add_loop(struct log_storage *s, struct serving_loop *owner)
     owner->store->watch = s->watch;
     owner->store->epoch_writer = s->epoch_writer;
     owner->store->set_aside = s->set_aside;
+    owner->store->write_back = write_back_new(owner->store, s->backlogs);
     s->awaited++;
 }
 
@@ -184,6 +187,7 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
         set_aside_files_stop(st->set_aside, call_group_add(g, NULL));
     }
     flusher_stop(st->flusher, call_group_add(g, NULL));
+    write_back_stop(st->write_back, call_group_add(g, NULL));
     maintenance_stop(st->maintenance, call_group_add(g, NULL));
     cleaner_stop(st->cleaner, call_group_add(g, NULL));
     retention_stop(st->retention, call_group_add(g, NULL));
@@ -227,6 +231,7 @@ void log_storage_drop(struct log_storage *s)
     epoch_writer_drop(s->epoch_writer);
     dir_watch_drop(s->watch);
     set_aside_files_drop(s->set_aside);
+    heap_free(s->node->heap, s->backlogs);
     heap_free(s->node->heap, s->queues);
     heap_free(s->node->heap, s);
 }

@@ -365,6 +365,7 @@ void store_appended(struct store *st, struct open_log *o)
 {
     st->dirty = true;
     o->appended = true;
+    write_back_appended(o);
     flush_schedule(o);
 }
 
@@ -636,6 +637,7 @@ void store_drop(struct store *st)
     map_drop(&st->removals);
     requested_dirs_clear(st);
     flusher_drop(st->flusher);
+    write_back_drop(st->write_back);
     maintenance_drop(st->maintenance);
     cleaner_drop(st->cleaner);
     retention_drop(st->retention);

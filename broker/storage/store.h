@@ -112,6 +112,7 @@ enum dir_work {
     DIR_OPEN,       /* loading a log for a request, truncating one, and rebuilding its indexes */
     DIR_CREATE,     /* creating the files of a new log, which takes a sync only where Kafka has run */
     DIR_BACKLOG,    /* loading the logs that no request waits for */
+    DIR_WRITE_BACK, /* write_back.h */
     DIR_BACKGROUND, /* checkpoints, deletions, compaction, moves */
     DIR_WORK_KINDS
 };

@@ -18,6 +18,7 @@
 #include "broker/storage/stale_rows.h"
 #include "broker/storage/store.h"
 #include "broker/storage/tasks.h"
+#include "broker/storage/write_back.h"
 #include "log/checkpoint.h"
 #include "log/manifest_file.h"
 
@@ -76,14 +77,15 @@ struct open_log {
     struct log *log;
     struct log_config *own_config; /* NULL: the topic has no settings, store.defaults apply */
     bool load_failed;
-    bool reindexing;             /* reading.c changes it */
-    bool retention_postponed;    /* by a reservation */
-    bool appended;               /* since the last check of maintenance.c */
-    int n_jobs;                  /* store_job_begin() */
-    struct list reservations;    /* the first one is granted if there are no jobs */
-    struct store_task *task;     /* tasks.c changes it; NULL: there is none */
-    struct list to_retain;       /* retention.c links it while the log waits there */
-    struct log_flush flush;      /* flush.c changes it */
+    bool reindexing;          /* reading.c changes it */
+    bool retention_postponed; /* by a reservation */
+    bool appended;            /* since the last check of maintenance.c */
+    int n_jobs;               /* store_job_begin() */
+    struct list reservations; /* the first one is granted if there are no jobs */
+    struct store_task *task;  /* tasks.c changes it; NULL: there is none */
+    struct list to_retain;    /* retention.c links it while the log waits there */
+    struct log_flush flush;   /* flush.c changes it */
+    struct log_write_back write_back;
     struct directory_move *move; /* directory_moves.c changes it; NULL: there is none */
 };
 
@@ -121,6 +123,7 @@ struct store {
     struct msg scanned; /* log_storage.c's call for the scan after a power cut */
     bool dirty;         /* an offset in the checkpoint files may be out of date */
     struct flusher *flusher;
+    struct write_back *write_back; /* log_storage.c sets it */
     struct maintenance *maintenance;
     struct cleaner *cleaner;
     struct retention *retention;

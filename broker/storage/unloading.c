@@ -169,6 +169,7 @@ static void end_unload(struct unload *u)
         record_removed(st, u);
     retention_forget(o);
     flush_forget(o);
+    write_back_forget(o);
     log_abandon(o->log);
     heap_free(st->heap, o->own_config);
     heap_free(st->heap, o);
@@ -302,6 +303,7 @@ static void remove_partition(struct store *st, const struct image_topic *topic, 
     cleaner_forget(st->cleaner, s);
     retention_forget(o);
     flush_forget(o);
+    write_back_forget(o);
     map_put(&st->removals, s->name, unload(st, o, ending));
     o->user = NULL;
     store_forget(st, s);

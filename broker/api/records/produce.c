@@ -10,7 +10,7 @@
  *  5. With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
  *     is its acknowledgement: partition_on_follower_fetch() in replica/isr.c may raise the high watermark.
  * On the request's loop again:
- *  6. When all shards are back, respond_to_produce() sends the response.
+ *  6. When all shards are back, respond_to_produce() sends the response. If a disk is behind, the connection then pauses as for a quota.
  *
  * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't appended until the
  * transaction's coordinator has confirmed that the partition belongs to the transaction (replica/verification.h). The producer's
@@ -55,6 +55,8 @@ struct produce_shard {
     struct shard *shard;
     int pending; /* events until step 3 ends: the end of the pass, the coordinator's response, each unverified batch */
     bool must_flush;
+    size_t appended;  /* bytes */
+    int32_t pause_ms; /* partition_pause_ms() */
     struct msg flushed;
     struct shard_verification *verification; /* NULL: no batch is to be verified */
 };
@@ -241,6 +243,7 @@ void produce(struct request *r)
 
     sc->must_finish = true; /* respond_to_produce() frees the recompressed batches */
     sc->use = FOR_APPENDING;
+    sc->yields_to_disk = true;
     s->scatter = sc;
     s->batches.request = r;
     s->batches.done = on_batches_checked;
@@ -287,6 +290,14 @@ static void on_batches_checked(struct produce_batches *batches)
 
 /* ---- 3. on each serving loop: append ---- */
 
+static void note_back_pressure(struct produce_shard *state, const struct partition *p, size_t bytes)
+{
+    state->appended += bytes;
+    const int32_t ms = partition_pause_ms(p, state->appended);
+    if (state->pause_ms < ms)
+        state->pause_ms = ms;
+}
+
 static void part_append(struct shard *shard, struct produce_part *part)
 {
     struct partitions *ps = shard->owner->partitions;
@@ -305,6 +316,7 @@ static void part_append(struct shard *shard, struct produce_part *part)
     part->item.err = err;
     if (err)
         return;
+    note_back_pressure(state, p, a.bytes.len);
     part->must_flush = a.flush_due;
     state->must_flush |= part->must_flush;
     part->last_offset = a.last_offset;
@@ -490,6 +502,12 @@ static void respond_to_produce(struct scatter *sc)
             struct produce_part *p = container_of(it, struct produce_part, item);
             part_fail(s, p, p->transaction ? verification_error(r, p) : it->err);
         }
+    scatter_each_shard (shard, sc) {
+        const struct produce_shard *state = shard->state;
+
+        if (r->throttle_ms < state->pause_ms)
+            r->throttle_ms = state->pause_ms;
+    }
     if (s->not_led && r->version >= 10)
         add_new_leaders(r, s);
     if (s->acks != 0)

@@ -39,6 +39,11 @@ int64_t loop_now(const struct loop *loop)
     return loop->now;
 }
 
+int64_t loop_clock(const struct loop *loop)
+{
+    return clock_ns();
+}
+
 static void futex_wake(_Atomic uint32_t *word)
 {
     syscall(SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);

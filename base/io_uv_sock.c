@@ -152,6 +152,32 @@ static enum err close_reason_of_errno(int error)
     }
 }
 
+/* recv(), which also sets sock.arrived_at. While a loop is busy, requests queue in its sockets, and only the kernel knows for how long.
+ * Its timestamps are of the wall clock. */
+static ssize_t receive(struct conn *c, void *to, size_t len)
+{
+    union {
+        struct cmsghdr header;
+        char bytes[CMSG_SPACE(sizeof(struct timespec))];
+    } stamp;
+    struct msghdr m = {.msg_iov = &(struct iovec){to, len},
+                       .msg_iovlen = 1,
+                       .msg_control = &stamp,
+                       .msg_controllen = sizeof(stamp)};
+    struct timespec now, then;
+    ssize_t n;
+
+    clock_gettime(CLOCK_REALTIME, &now);
+    n = recvmsg(c->fd, &m, 0);
+    c->sock->arrived_at = 0;
+    if (n > 0 && m.msg_controllen == sizeof(stamp)) {
+        memcpy(&then, CMSG_DATA(&stamp.header), sizeof(then));
+        c->sock->arrived_at =
+            c->loop->step_from - (now.tv_sec - then.tv_sec) * NS_PER_S - (now.tv_nsec - then.tv_nsec);
+    }
+    return n;
+}
+
 static void on_readable(struct conn *c)
 {
     struct sock *s = c->sock;
@@ -166,7 +192,7 @@ static void on_readable(struct conn *c)
             return;
         }
         size_t want = buffer.len < budget ? buffer.len : budget;
-        ssize_t n = recv(c->fd, buffer.p, want, 0);
+        ssize_t n = receive(c, buffer.p, want);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && errno == EAGAIN)
@@ -460,6 +486,7 @@ static struct conn *conn_new(struct loop *loop, struct sock *s, const struct soc
         return c;
     }
     set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+    set_option(fd, SOL_SOCKET, SO_TIMESTAMPNS, 1);
     set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
     set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEP_IDLE_S);
     set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEP_INTERVAL_S);

@@ -303,6 +303,12 @@ int64_t loop_now(const struct loop *l)
     return l->now;
 }
 
+int64_t loop_clock(const struct loop *l)
+{
+    ASSERT(l->io->s->cur == l);
+    return l->io->s->now;
+}
+
 void timer_set(struct loop *l, struct timer *timer, int64_t due)
 {
     struct list *at = &l->timers;

@@ -411,6 +411,7 @@ static enum err write_batch_group(struct log *log, struct group *g)
             continue;
         uint32_t had = log->producers.n;
         producer_batch_from_view(&g->views[i], &b);
+        b.appended_ms = log->env->now_ms;
         producers_apply(&log->producers, &b);
         if (log->producers.n > had)
             log_evict_excess_producers(log->env);

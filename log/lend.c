@@ -83,7 +83,8 @@ static void make_stand_in(struct log *log, const struct log *lent)
         ranges_add_all(&log_damage_edit(log)->ranges, heap, log_damage(lent));
     producers_init(&log->producers, heap, log->env->seed);
     if (p->unstable_from < p->unstable_n) /* the last stable offset stays where it is */
-        producers_unstable_put(&log->producers, p->unstable[p->unstable_from].first, -1);
+        producers_unstable_put(&log->producers, (struct unstable){p->unstable[p->unstable_from].first, -1,
+                                                                  p->unstable[p->unstable_from].began_ms});
 }
 
 /* The borrower's log. log_abandon() frees all of it. */

@@ -408,6 +408,11 @@ int64_t log_last_stable(struct log *log, int64_t hw)
     return stable > log->start ? stable : log->start;
 }
 
+int64_t log_oldest_transaction_ms(struct log *log, int64_t now_ms)
+{
+    return producers_oldest_open_ms(&log->producers, now_ms);
+}
+
 const char *log_name(const struct log *log)
 {
     return log->name;

@@ -194,6 +194,7 @@ int64_t log_size(const struct log *log);      /* bytes of its .log files */
 /* The last stable offset, for the high watermark `hw`: the first offset of the oldest transaction that is open, or whose marker isn't
  * replicated. `hw` if there is none. Call it whenever the high watermark rises: until then the log remembers each ended transaction. */
 int64_t log_last_stable(struct log *log, int64_t hw);
+int64_t log_oldest_transaction_ms(struct log *log, int64_t now_ms); /* see producers_oldest_open_ms() */
 const char *log_name(const struct log *log);
 /* The path of the active segment; NULL: there is none yet. The caller frees it. */
 char *log_active_file(const struct log *log);

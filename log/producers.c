@@ -260,17 +260,17 @@ static void unstable_grow(struct producers *p)
     p->unstable = heap_resize(p->heap, p->unstable, p->unstable_capacity * sizeof(*p->unstable));
 }
 
-void producers_unstable_put(struct producers *p, int64_t first, int64_t marker)
+void producers_unstable_put(struct producers *p, struct unstable u)
 {
     uint32_t at;
 
-    if (find_unstable_transaction(p, first))
+    if (find_unstable_transaction(p, u.first))
         return;
     if (p->unstable_n == p->unstable_capacity)
         unstable_grow(p);
-    at = first_unstable_from(p, first);
+    at = first_unstable_from(p, u.first);
     memmove(p->unstable + at + 1, p->unstable + at, (p->unstable_n - at) * sizeof(*p->unstable));
-    p->unstable[at] = (struct unstable){.first = first, .marker = marker};
+    p->unstable[at] = u;
     p->unstable_n++;
 }
 
@@ -284,6 +284,20 @@ int64_t producers_last_stable_offset(struct producers *p, int64_t hw)
             return u->first < hw ? u->first : hw;
     p->unstable_from = p->unstable_n = 0;
     return hw;
+}
+
+int64_t producers_oldest_open_ms(struct producers *p, int64_t now_ms)
+{
+    for (uint32_t i = p->unstable_from; i < p->unstable_n; i++) {
+        struct unstable *u = &p->unstable[i];
+
+        if (u->marker >= 0)
+            continue;
+        if (u->began_ms <= 0 || u->began_ms > now_ms)
+            u->began_ms = now_ms;
+        return now_ms - u->began_ms;
+    }
+    return -1;
 }
 
 bool producers_describe_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out)
@@ -335,7 +349,8 @@ static void apply_data(struct producers *p, struct producer *r, const struct pro
     if (b->transactional && r->txn_first == -1) {
         r->txn_first = b->base_offset;
         adjust_open_transaction_count(p, 1);
-        producers_unstable_put(p, r->txn_first, -1);
+        producers_unstable_put(
+            p, (struct unstable){r->txn_first, -1, b->appended_ms ? b->appended_ms : b->max_timestamp});
     }
 }
 
@@ -369,7 +384,7 @@ void producers_put(struct producers *p, const struct producer *row)
     adjust_open_transaction_count(p, (row->txn_first >= 0) - (r->txn_first >= 0));
     *r = *row;
     if (r->txn_first >= 0)
-        producers_unstable_put(p, r->txn_first, -1);
+        producers_unstable_put(p, (struct unstable){r->txn_first, -1, r->last_timestamp});
     assert_producer_valid(r);
 }
 

@@ -34,6 +34,7 @@ struct producer_batch {
     int64_t base_offset;
     int64_t last_offset;
     int64_t max_timestamp;
+    int64_t appended_ms;   /* by this node's clock; 0: the batch is read from the log */
     int32_t base_sequence; /* -1: has none */
     int16_t epoch;
     bool transactional;
@@ -62,8 +63,9 @@ struct producer {
 
 /* A transaction that is open, or whose marker isn't known to be replicated. */
 struct unstable {
-    int64_t first;  /* its first offset */
-    int64_t marker; /* -1: it is open */
+    int64_t first;    /* its first offset */
+    int64_t marker;   /* -1: it is open */
+    int64_t began_ms; /* producers_oldest_open_ms() */
 };
 
 /* A row of .txnindex (aborted.h). */
@@ -139,7 +141,10 @@ int64_t producers_last_stable_offset(struct producers *p, int64_t hw);
  * partition, which *out describes. */
 bool producers_describe_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out);
 /* Records a transaction whose marker may not be replicated. Does nothing if a transaction with the same first offset is known. */
-void producers_unstable_put(struct producers *p, int64_t first, int64_t marker);
+void producers_unstable_put(struct producers *p, struct unstable u);
+/* For how long the first open transaction has been open; -1: there is none. Files don't say when a batch was appended. So after a load
+ * the producer's timestamp counts, but at the latest the time of the first call. */
+int64_t producers_oldest_open_ms(struct producers *p, int64_t now_ms);
 /* Removes the producers whose last batch is at least `expiration_ms` old and that have no open transaction. Returns their number. */
 uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiration_ms);
 /* Evicts about half of the producers, those with the oldest last batches. Producers with an open transaction are kept. */

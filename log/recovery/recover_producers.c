@@ -120,7 +120,7 @@ static enum err find_unreplicated_markers(struct log *log, int64_t hw)
         return E_OK;
     err = log_visit_headers(log, hw > log->start ? hw : log->start, NULL, record_last_marker, &last);
     if (last >= 0)
-        producers_unstable_put(&log->producers, log->start, last);
+        producers_unstable_put(&log->producers, (struct unstable){.first = log->start, .marker = last});
     return err;
 }
 
@@ -130,8 +130,10 @@ static void restore_unreplicated_markers(struct log *log, const struct unstable 
 {
     for (uint32_t i = 0; i < n; i++)
         if (v[i].marker >= 0 && v[i].first < log->end)
-            producers_unstable_put(&log->producers, v[i].first,
-                                   v[i].marker < log->end ? v[i].marker : log->end - 1);
+            producers_unstable_put(
+                &log->producers,
+                (struct unstable){.first = v[i].first,
+                                  .marker = v[i].marker < log->end ? v[i].marker : log->end - 1});
 }
 
 /* Lowers *rewrite_from to the base of its segment if the rows before it are damaged. */

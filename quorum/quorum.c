@@ -698,6 +698,7 @@ struct quorum_view quorum_view(const struct quorum *q)
     view.end = entries_end(&q->core.log);
     view.log_start = q->storage.log_start;
     view.snapshot = q->storage.newest.id.offset;
+    view.syncs = q->storage.syncs;
     view.observes = q->core.observes || q->phase == TAKING_OVER;
     view.follows_kafka = q->observer.follows_kafka;
     view.removed = q->storage.state.removed_index > 0;

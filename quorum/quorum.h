@@ -17,6 +17,7 @@
  *         disk is an error. */
 #pragma once
 #include "base/call.h"
+#include "base/histogram.h"
 #include "log/log.h"
 #include "metadata/snapshot.h"
 
@@ -246,6 +247,7 @@ struct quorum_view {
         int64_t heard_ms;          /* when it last responded to an append */
         int64_t caught_up_ms;      /* when it was last caught up with this node */
     } progress[QUORUM_VOTERS_MAX]; /* indexed like `voters` */
+    struct histogram syncs;        /* of this node's log */
     int kraft_version;
     bool from_kafka;    /* the cluster was taken over from Kafka */
     bool observes;      /* this node is an observer, or its takeover has not ended */

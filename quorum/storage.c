@@ -96,6 +96,8 @@ static void on_write_done(struct msg *msg)
     struct storage *s = w->storage;
 
     s->writes--;
+    if (w->sync_ns > 0)
+        histogram_add(&s->syncs, w->sync_ns);
     note_disk_response(s, w->space);
     if (!w->err)
         note_stored_epoch(s, w->epoch);
@@ -145,6 +147,15 @@ static void sync_end_if_due(struct storage *s)
     s->end_sync_due_ns = loop_now(s->loop) + NS_PER_S;
 }
 
+static enum err sync_writes(struct storage *s)
+{
+    const int64_t began = loop_clock(s->loop);
+    const enum err err = quorum_files_sync(&s->files);
+
+    container_of(s->queue.next, struct storage_write, link)->sync_ns = loop_clock(s->loop) - began;
+    return err;
+}
+
 static void write_and_sync_queue(struct storage *s)
 {
     struct list *unwritten = s->queue.next;
@@ -152,7 +163,7 @@ static void write_and_sync_queue(struct storage *s)
     while (unwritten != &s->queue &&
            !truncate_and_append(s, container_of(unwritten, struct storage_write, link)))
         unwritten = unwritten->next;
-    if (unwritten != s->queue.next && !quorum_files_sync(&s->files))
+    if (unwritten != s->queue.next && !sync_writes(s))
         return_writes(s, unwritten, E_OK);
     if (unwritten != &s->queue && s->ending)
         (void)!quorum_files_record_error(&s->files, E_FULL, "waiting for disk space for the metadata log");

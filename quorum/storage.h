@@ -25,6 +25,7 @@ struct storage_write {
     struct storage *storage;
     enum err err;
     struct disk_space space;
+    int64_t sync_ns; /* of the writes that share a sync, the first has its duration */
     struct msg call;
     struct list link; /* in storage.queue */
 };
@@ -64,6 +65,7 @@ struct storage {
     struct core_snapshot newest;
     int64_t newest_bytes;      /* the size of its file; valid in written() */
     struct quorum_state state; /* as on disk */
+    struct histogram syncs;
 
     /* ---- storage.c's own ---- */
     struct loop *loop;

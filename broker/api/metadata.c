@@ -412,6 +412,7 @@ void metadata(struct request *r)
     w->timer.fire = poll_election;
     list_init(&w->timer.link);
     r->state = w;
+    request_enter_phase(r, TIME_REMOTE);
     r->on_close = on_connection_closed;
     timer_set(r->net->loop, &w->timer, now + POLL_NS);
 }

@@ -17,8 +17,10 @@ static void deliver_call_result(struct msg *msg)
 
     if (c->request && c->err == E_NOT_CONTROLLER)
         c->request->not_controller = true;
-    if (c->request)
+    if (c->request) {
         c->request->visible_from = c->visible_from;
+        request_enter_phase(c->request, TIME_LOCAL);
+    }
     c->done(c); /* may free c */
 }
 
@@ -225,6 +227,7 @@ void control_start_call(struct control_call *c)
     c->user = user_of_call(c);
     c->handler = net_handler(c->node->net_shared, c->api_key);
     if (c->request) {
+        request_enter_phase(c->request, TIME_REMOTE);
         c->peer = *c->request->peer;
         c->principal = *c->request->principal;
         c->quota_client = (struct quota_client){c->principal.name, c->request->client_id};

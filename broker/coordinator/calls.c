@@ -1,5 +1,6 @@
 #include "broker/coordinator/calls.h"
 #include "broker/security/quotas.h"
+#include "proto_gen.h"
 
 /* ---- on the coordinator's loop ---- */
 
@@ -80,12 +81,19 @@ static void on_call_arrived(struct shard *shard, struct scatter_item *item)
     call->calls->run(call);
 }
 
+static bool waits_for_other_members(int16_t api)
+{
+    return api == API_JoinGroup || api == API_SyncGroup;
+}
+
 static void on_all_calls_arrived(struct shard *shard)
 {
     struct coordinator_calls *calls = shard->scatter->state;
 
     if (calls->release_frame && shard->holds > 1)
         request_release_frame(calls->from, &calls->release, true);
+    if (shard->holds > 1)
+        shard_enter_phase(shard, waits_for_other_members(calls->common.api) ? TIME_IDLE : TIME_REMOTE);
     shard_release(shard);
 }
 

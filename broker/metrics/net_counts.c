@@ -1,10 +1,5 @@
 #include "broker/metrics/net_counts.h"
 #include "base/check.h"
-#include "base/time.h"
-
-const int64_t latency_bounds_us[LATENCY_BOUNDS] = {100,     250,     500,     1000,    2500,   5000,
-                                                   10000,   25000,   50000,   100000,  250000, 500000,
-                                                   1000000, 2500000, 5000000, 10000000};
 
 void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed)
 {
@@ -21,24 +16,46 @@ void net_counts_drop(struct net_counts *c)
     vector_drop(c->heap, &c->errors);
 }
 
-/* Kafka's API keys come first, then weir's own, which begin at 0x7000. */
-static uint8_t *api_slot(struct net_counts *c, int16_t key)
+/* Kafka's API keys come first, then weir's own, which begin at 0x7000, then the kinds of Fetch. */
+static uint8_t *api_slot(struct net_counts *c, int16_t key, enum fetch_origin origin)
 {
     int at = key < 0x7000 ? key : 128 + key - 0x7000;
 
-    ASSERT(at >= 0 && at < API_ROWS_MAX);
-    return &c->api_at[at];
+    ASSERT(at >= 0 && at < API_KEYS_MAX);
+    return &c->api_at[origin == NO_FETCH ? at : API_KEYS_MAX + (int)origin - 1];
 }
 
-static struct api_counts *find_or_add_api_counts(struct net_counts *c, int16_t key)
+struct api_counts *net_counts_api(struct net_counts *c, int16_t key, enum fetch_origin origin)
 {
-    uint8_t *at = api_slot(c, key);
+    uint8_t *at = api_slot(c, key, origin);
 
     if (*at == 0) {
-        vector_add(c->heap, &c->apis)->key = key;
+        *vector_add(c->heap, &c->apis) = (struct api_counts){.key = key, .origin = origin};
         *at = (uint8_t)c->apis.n;
     }
     return &c->apis.v[*at - 1];
+}
+
+void api_counts_add(struct api_counts *a, const struct stopwatch *stopped, int32_t throttle_ms)
+{
+    int64_t total = 0;
+
+    for (int i = 0; i < REQUEST_PHASES; i++) {
+        histogram_add(&a->phases[i], stopped->ns[i]);
+        total += stopped->ns[i];
+    }
+    histogram_add(&a->total, total);
+    a->requests++;
+    a->throttle_ms += (uint64_t)throttle_ms;
+}
+
+void api_counts_merge(struct api_counts *to, const struct api_counts *from)
+{
+    for (int i = 0; i < REQUEST_PHASES; i++)
+        histogram_merge(&to->phases[i], &from->phases[i]);
+    histogram_merge(&to->total, &from->total);
+    to->requests += from->requests;
+    to->throttle_ms += from->throttle_ms;
 }
 
 static struct error_counts *find_or_add_error_counts(struct net_counts *c, int16_t key, int16_t code)
@@ -51,18 +68,9 @@ static struct error_counts *find_or_add_error_counts(struct net_counts *c, int16
     return &c->errors.v[c->errors.n - 1];
 }
 
-void net_counts_add_request(struct net_counts *c, int16_t key, int16_t error, int64_t ns)
+void net_counts_add_error(struct net_counts *c, int16_t key, int16_t code)
 {
-    struct api_counts *a = find_or_add_api_counts(c, key);
-    int i = 0;
-
-    while (i < LATENCY_BOUNDS && ns > latency_bounds_us[i] * NS_PER_US)
-        i++;
-    a->requests++;
-    a->ns += (uint64_t)ns;
-    a->buckets[i]++;
-    if (error)
-        find_or_add_error_counts(c, key, error)->n++;
+    find_or_add_error_counts(c, key, code)->n++;
 }
 
 /* Checks two existing rows whenever a row is added, and frees those of deleted topics. So such rows don't pile up, and no call takes

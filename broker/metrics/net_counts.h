@@ -3,19 +3,21 @@
  * Memory: one row for each API, error and topic that has occurred. Rows of deleted topics are removed as new
  *         ones are added. */
 #pragma once
+#include "base/histogram.h"
 #include "base/map.h"
 #include "base/vector.h"
+#include "broker/metrics/stopwatch.h"
 #include "metadata/image.h"
 
-/* The upper bounds of a latency histogram; the last bucket has none. */
-enum { LATENCY_BOUNDS = 16, LATENCY_BUCKETS = LATENCY_BOUNDS + 1 };
-extern const int64_t latency_bounds_us[LATENCY_BOUNDS];
+/* Fetch is counted for each kind of reader, as if these were different APIs. */
+enum fetch_origin { NO_FETCH, FETCH_OF_CONSUMER, FETCH_OF_FOLLOWER, FETCH_OF_METADATA };
 
 struct api_counts {
     int16_t key;
+    enum fetch_origin origin;
     uint64_t requests;
-    uint64_t ns; /* the sum of all durations */
-    uint64_t buckets[LATENCY_BUCKETS];
+    uint64_t throttle_ms;
+    struct histogram total, phases[REQUEST_PHASES];
 };
 
 /* Responses whose first error code is `code`. If there are more than ERROR_ROWS_MAX kinds, the last row also counts the rest. */
@@ -32,7 +34,7 @@ struct topic_reads {
     uint64_t by_followers;
 };
 
-enum { API_ROWS_MAX = 160, ERROR_ROWS_MAX = 256 };
+enum { API_KEYS_MAX = 160, API_ROWS_MAX = API_KEYS_MAX + FETCH_OF_METADATA, ERROR_ROWS_MAX = 256 };
 struct net_counts {
     struct heap *heap;
     VECTOR(struct api_counts) apis; /* in order of appearance */
@@ -47,8 +49,11 @@ struct net_counts {
 
 void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed);
 void net_counts_drop(struct net_counts *c);
-/* Counts a request that took `ns` from arrival to response. error: the first error code in the response, or 0. */
-void net_counts_add_request(struct net_counts *c, int16_t key, int16_t error, int64_t ns);
+/* The row of an API, which is added if it is new. It is valid until the next call. */
+struct api_counts *net_counts_api(struct net_counts *c, int16_t key, enum fetch_origin origin);
+void api_counts_add(struct api_counts *a, const struct stopwatch *stopped, int32_t throttle_ms);
+void api_counts_merge(struct api_counts *to, const struct api_counts *from);
+void net_counts_add_error(struct net_counts *c, int16_t key, int16_t code);
 /* image: the newest metadata of this loop. */
 void net_counts_add_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
                          size_t bytes, bool follower);

@@ -51,6 +51,7 @@ struct share {
     struct net_counts counts; /* without the topics */
     int64_t connections;
     VECTOR(struct topic_reads) reads;
+    struct certificates certificates; /* only by the acceptor's */
 
     /* filled in by a serving loop */
     VECTOR(struct partition_numbers) partitions;
@@ -61,6 +62,8 @@ struct share {
     struct damage_numbers damage;
     bool offline[DIRS_MAX];
     struct write_back_numbers write_back[DIRS_MAX];
+    struct backlog_numbers backlog;
+    VECTOR(struct dir_syncs) syncs;
 
     /* The lag of the consumer groups, collected from the serving loops and from other brokers. */
     struct group_lag lag;
@@ -194,6 +197,7 @@ static void partition_add(struct share *s, const struct stored_summary *stored)
         collect_loaded_partition(s, stored->user, &row);
     else
         collect_unloaded_partition(s, stored, &row);
+    backlog_numbers_add(&s->backlog, s->owner, stored);
     *vector_add(s->owner->node->heap, &s->partitions) = row;
 }
 
@@ -222,6 +226,7 @@ static void collect_on_serving_loop(struct share *s)
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++) {
         s->offline[i] = store_dir_is_offline(s->owner->store, i);
         s->write_back[i] = write_back_numbers(s->owner->store, i);
+        *vector_add(&s->arena, &s->syncs) = *store_dir_syncs(s->owner->store, i);
     }
     loop_post(s->loop, &s->msg, collect_partitions);
 }
@@ -255,6 +260,8 @@ static void collect_on_net_loop(struct msg *msg)
                                                                                     sizeof(*from->errors.v)))
                              .p;
     s->connections = net_connections(s->net->net);
+    if (s->net->index == ACCEPTOR_LOOP)
+        s->certificates = certificates_collect(s->of->node, &s->arena);
     collect_topic_reads(msg);
 }
 
@@ -280,16 +287,13 @@ static void merge_request_counts(struct collection *c, const struct share *s)
     for (int i = 0; i < s->counts.apis.n; i++) {
         const struct api_counts *from = &s->counts.apis.v[i];
         struct api_counts *to = n->apis;
-        while (to < n->apis + n->n_apis && to->key != from->key)
+        while (to < n->apis + n->n_apis && (to->key != from->key || to->origin != from->origin))
             to++;
         if (to == n->apis + n->n_apis) {
             n->n_apis++;
-            *to = (struct api_counts){.key = from->key};
+            *to = (struct api_counts){.key = from->key, .origin = from->origin};
         }
-        to->requests += from->requests;
-        to->ns += from->ns;
-        for (int b = 0; b < LATENCY_BUCKETS; b++)
-            to->buckets[b] += from->buckets[b];
+        api_counts_merge(to, from);
     }
     for (int i = 0; i < s->counts.errors.n; i++) {
         const struct error_counts *from = &s->counts.errors.v[i];
@@ -325,6 +329,19 @@ static void merge_followers(struct numbers *n, const struct share *s)
         to->out_of_sync += from->out_of_sync;
         to->lag += from->lag;
         to->max_lag = from->max_lag > to->max_lag ? from->max_lag : to->max_lag;
+    }
+}
+
+static void merge_replicas(struct numbers *n, const struct share *s)
+{
+    merge_followers(n, s);
+    damage_numbers_merge(&n->damage, &s->damage);
+    backlog_numbers_merge(&n->backlog, &s->backlog);
+    n->replicated_bytes += s->replicated_bytes;
+    n->scrubbed_bytes += s->scrub.bytes;
+    for (int i = 0; i < s->syncs.n; i++) {
+        histogram_merge(&n->syncs[i].flushes, &s->syncs.v[i].flushes);
+        histogram_merge(&n->syncs[i].checkpoints, &s->syncs.v[i].checkpoints);
     }
 }
 
@@ -488,6 +505,7 @@ static void merge_shares(struct collection *c)
     }
     n->set_aside_bytes = c->of->node->set_aside_bytes;
     n->set_aside_committed_bytes = c->of->node->set_aside_committed_bytes;
+    n->syncs = arena_alloc(&c->arena, (size_t)(config_log_dirs(node->config).n + 1) * sizeof(*n->syncs));
     n->apis = arena_alloc(&c->arena, (size_t)apis * sizeof(*n->apis));
     n->errors = arena_alloc(&c->arena, (size_t)errors * sizeof(*n->errors));
     list_each (it, &c->shares) {
@@ -502,10 +520,9 @@ static void merge_shares(struct collection *c)
             n->n_groups = s->lag.n;
         }
         merge_request_counts(c, s);
-        merge_followers(n, s);
-        damage_numbers_merge(&n->damage, &s->damage);
-        n->replicated_bytes += s->replicated_bytes;
-        n->scrubbed_bytes += s->scrub.bytes;
+        merge_replicas(n, s);
+        if (s->certificates.rows.n > 0)
+            n->certificates = s->certificates;
         if (s->owner && (!owner || s->scrub.completed_ms < n->scrub_completed_ms))
             n->scrub_completed_ms = s->scrub.completed_ms;
         owner = s->owner ? s : owner;

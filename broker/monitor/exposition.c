@@ -2,13 +2,18 @@
 #include "base/version.h"
 #include "broker/metrics/prometheus.h"
 #include "proto/wire.h"
+#include "proto_gen.h"
 #include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
 
 enum metric_type { COUNTER, GAUGE, HISTOGRAM };
 enum metric_scope {
     NODE,
     BUILD,
     API,
+    PHASE,
+    LISTENER,
     ERROR,
     LOOP,
     DIR,
@@ -50,6 +55,8 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
     const int counts[] = {[NODE] = 1,
                           [BUILD] = 1,
                           [API] = n->n_apis,
+                          [PHASE] = n->n_apis * REQUEST_PHASES,
+                          [LISTENER] = n->certificates.rows.n,
                           [ERROR] = n->n_errors,
                           [LOOP] = n->n_loops,
                           [DIR] = n->n_dirs,
@@ -68,13 +75,41 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
     return counts[scope];
 }
 
+/* The value of one series. A series is left out if its number is NAN, or its histogram NULL. */
+union value {
+    double number;
+    const struct histogram *histogram;
+};
+#define VALUE_OF_COUNTER   number
+#define VALUE_OF_GAUGE     number
+#define VALUE_OF_HISTOGRAM histogram
+
+static const struct histogram *if_used(const struct histogram *h)
+{
+    return h->sum_ns > 0 ? h : NULL;
+}
+
+static double if_known(int64_t expiry)
+{
+    return expiry == INT64_MAX ? (double)NAN : (double)expiry;
+}
+
+/* Only these APIs get a histogram for each phase, which keeps a scrape small. */
+static bool carries_records(const struct api_counts *a)
+{
+    return a->key == API_Produce || a->origin == FETCH_OF_CONSUMER || a->origin == FETCH_OF_FOLLOWER;
+}
+
 /* The value of series `i` of a metric. The expressions in metrics.def use the variables below. */
-static double series_value(const struct exposition *e, enum metric_id id, int i)
+static union value series_value(const struct exposition *e, enum metric_id id, int i)
 {
     const enum metric_scope scope = metrics[id].scope;
     const struct numbers *n = e->numbers;
     const struct cluster_counts *c = &e->cluster;
-    const struct api_counts *a = scope == API ? &n->apis[i] : NULL;
+    const struct api_counts *a = scope == API     ? &n->apis[i]
+                                 : scope == PHASE ? &n->apis[i / REQUEST_PHASES]
+                                                  : NULL;
+    const struct histogram *phase = scope == PHASE ? &a->phases[i % REQUEST_PHASES] : NULL;
     const struct error_counts *err = scope == ERROR ? &n->errors[i] : NULL;
     const struct loop_numbers *l = scope == LOOP ? &n->loops[i] : NULL;
     const struct dir_numbers *d = scope == DIR ? &n->dirs[i] : NULL;
@@ -88,15 +123,15 @@ static double series_value(const struct exposition *e, enum metric_id id, int i)
     const struct partition_numbers *p = scope == PARTITION ? &n->partitions[i] : NULL;
 
     switch (id) {
-#define METRIC(name, type, scope, help, mbean, value)                                                        \
+#define METRIC(name, type, scope, help, mbean, expression)                                                   \
     case METRIC_##name:                                                                                      \
-        return value;
+        return (union value){.VALUE_OF_##type = expression};
 #include "broker/monitor/metrics.def"
 #undef METRIC
     case METRIC_COUNT:
         break;
     }
-    return 0;
+    return (union value){0};
 }
 
 /* ---- text ---- */
@@ -118,6 +153,22 @@ static struct slice api_name(int16_t key)
     return SLICE(proto_api(key)->name);
 }
 
+static void write_api_label(struct bytes *to, const struct api_counts *a)
+{
+    static const char *const fetches[] = {[FETCH_OF_CONSUMER] = "FetchConsumer",
+                                          [FETCH_OF_FOLLOWER] = "FetchFollower",
+                                          [FETCH_OF_METADATA] = "FetchMetadata"};
+
+    prometheus_write_label(to, "api", a->origin == NO_FETCH ? api_name(a->key) : SLICE(fetches[a->origin]));
+}
+
+static const char *const phase_names[REQUEST_PHASES] = {[TIME_QUEUE] = "queue",
+                                                        [TIME_LOCAL] = "local",
+                                                        [TIME_REMOTE] = "remote",
+                                                        [TIME_IDLE] = "idle",
+                                                        [TIME_RESPONSE_QUEUE] = "response_queue",
+                                                        [TIME_SEND] = "send"};
+
 static void write_labels(const struct exposition *e, enum metric_scope scope, int i, struct bytes *to)
 {
     const struct numbers *n = e->numbers;
@@ -129,7 +180,14 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
         prometheus_write_label(to, "version", SLICE(WEIR_VERSION_TEXT));
         break;
     case API:
-        prometheus_write_label(to, "api", api_name(n->apis[i].key));
+        write_api_label(to, &n->apis[i]);
+        break;
+    case PHASE:
+        write_api_label(to, &n->apis[i / REQUEST_PHASES]);
+        prometheus_write_label(to, "phase", SLICE(phase_names[i % REQUEST_PHASES]));
+        break;
+    case LISTENER:
+        prometheus_write_label(to, "listener", SLICE(n->certificates.rows.v[i].listener));
         break;
     case ERROR:
         prometheus_write_label(to, "api", api_name(n->errors[i].key));
@@ -181,38 +239,57 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
     }
 }
 
-static void write_series(const struct exposition *e, const struct metric *m, int i, struct bytes *to)
+/* Writes the name and the labels of the current series. More labels may follow. */
+static void begin_line(const struct exposition *e, const char *suffix, struct bytes *to)
 {
-    size_t begin;
+    const struct metric *m = &metrics[e->metric];
 
     bytes_add(to, m->name, strlen(m->name));
-    begin = to->len;
+    bytes_add(to, suffix, strlen(suffix));
     bytes_add(to, "{", 1);
-    write_labels(e, m->scope, i, to);
-    if (to->len == begin + 1)
-        to->len = begin;
-    else
-        bytes_add(to, "}", 1);
-    prometheus_write_value(to, series_value(e, (enum metric_id)(m - metrics), i));
+    write_labels(e, m->scope, e->at, to);
 }
 
-static void write_histogram(const struct exposition *e, const struct metric *m, int i, struct bytes *to)
+static void end_line(struct bytes *to, double value)
 {
-    const struct api_counts *a = &e->numbers->apis[i];
-    struct slice api = api_name(a->key);
-    uint64_t sum = 0;
+    if (to->p[to->len - 1] == '{')
+        to->len--;
+    else
+        bytes_add(to, "}", 1);
+    prometheus_write_value(to, value);
+}
 
-    for (int b = 0; b < LATENCY_BUCKETS; b++) {
-        sum += a->buckets[b];
-        bytes_printf(to, "%s_bucket{api=\"%s\",le=\"", m->name, (const char *)api.p);
-        if (b < LATENCY_BOUNDS)
-            bytes_printf(to, "%g", (double)latency_bounds_us[b] / 1e6);
-        else
-            bytes_printf(to, "+Inf");
-        bytes_printf(to, "\"} %" PRIu64 "\n", sum);
+static void write_histogram(const struct exposition *e, const struct histogram *h, struct bytes *to)
+{
+    uint64_t count = 0;
+
+    for (int b = 0; b < HISTOGRAM_BUCKETS; b++) {
+        char bound[16] = "+Inf";
+
+        if (b < HISTOGRAM_BUCKETS - 1)
+            snprintf(bound, sizeof(bound), "%g", (double)histogram_bounds_ns[b] / 1e9);
+        count += h->buckets[b];
+        begin_line(e, "_bucket", to);
+        prometheus_write_label(to, "le", SLICE(bound));
+        end_line(to, (double)count);
     }
-    bytes_printf(to, "%s_sum{api=\"%s\"} %.9g\n%s_count{api=\"%s\"} %" PRIu64 "\n", m->name,
-                 (const char *)api.p, (double)a->ns / 1e9, m->name, (const char *)api.p, sum);
+    begin_line(e, "_sum", to);
+    end_line(to, (double)h->sum_ns / 1e9);
+    begin_line(e, "_count", to);
+    end_line(to, (double)count);
+}
+
+static void write_series(const struct exposition *e, struct bytes *to)
+{
+    const union value v = series_value(e, e->metric, e->at);
+
+    if (metrics[e->metric].type == HISTOGRAM) {
+        if (v.histogram)
+            write_histogram(e, v.histogram, to);
+    } else if (!isnan(v.number)) {
+        begin_line(e, "", to);
+        end_line(to, v.number);
+    }
 }
 
 struct exposition exposition_begin(const struct numbers *n, bool partitions)
@@ -236,10 +313,7 @@ bool exposition_write_next(struct exposition *e, struct bytes *to, size_t len)
         for (; e->at < n; e->at++) {
             if (to->len >= end && e->at > 0)
                 return true;
-            if (m->type == HISTOGRAM)
-                write_histogram(e, m, e->at, to);
-            else
-                write_series(e, m, e->at, to);
+            write_series(e, to);
         }
     }
     return false;

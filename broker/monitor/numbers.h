@@ -2,6 +2,8 @@
  * status.c into the status page. Memory: all of it, names included, belongs to the collection (collect.h). */
 #pragma once
 #include "broker/metrics/net_counts.h"
+#include "broker/monitor/backlog.h"
+#include "broker/monitor/certificates.h"
 #include "broker/monitor/damage.h"
 #include "broker/node/state_users.h"
 #include "broker/registration/ailment_reports.h"
@@ -130,6 +132,8 @@ struct numbers {
     int n_loops;
     struct dir_numbers dirs[DIRS_MAX];
     int n_dirs;
+    struct dir_syncs *syncs; /* as `dirs` */
+    struct certificates certificates;
     struct event_numbers events[EVENTS_MAX];
     int n_events;
 
@@ -156,6 +160,7 @@ struct numbers {
     int64_t scrub_completed_ms; /* of the loop whose last pass is oldest; 0: one has completed none */
     int led, under_replicated, under_min_isr, at_min_isr;
     struct damage_numbers damage;
+    struct backlog_numbers backlog;
     int64_t set_aside_bytes, set_aside_committed_bytes;
     struct ailment_summary ailments;
 

@@ -323,6 +323,7 @@ static void token_respond(struct request *r)
     out->auth_bytes = arena_copy(&r->arena, response.token);
     out->session_lifetime_ms = response.lifetime_ms;
     if (err == E_SASL_AUTHENTICATION_FAILED) {
+        request_enter_phase(r, TIME_IDLE);
         r->on_close = on_refused_conn_closed;
         r->conn->refused = r;
         return;

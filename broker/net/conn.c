@@ -32,13 +32,17 @@ bool conn_is_unauthenticated(const struct conn *c)
     return c->unauthenticated.group != NULL;
 }
 
+static bool has_room_for_request(const struct conn *c)
+{
+    return c->n_requests < (conn_is_unauthenticated(c) ? 1 : CONN_REQUESTS_MAX) &&
+           c->unsent < CONN_UNSENT_MAX;
+}
+
 static bool may_read_next_request(const struct conn *c)
 {
     return c->state == CONN_OPEN && !c->paused && !is_throttled(c) &&
            c->authentication.state != AUTH_FAILED && !authentication_is_lent(&c->authentication) &&
-           list_empty(&c->wait) && !c->move &&
-           c->n_requests < (conn_is_unauthenticated(c) ? 1 : CONN_REQUESTS_MAX) &&
-           c->unsent < CONN_UNSENT_MAX;
+           list_empty(&c->wait) && !c->move && has_room_for_request(c);
 }
 
 /* Moves the connection to the end of the list, so that the idle timer only needs to check the first one. */
@@ -122,6 +126,15 @@ static void conn_dispatch(struct net_request *q)
         conn_close(c);
 }
 
+/* The wait in the socket counts as TIME_QUEUE, except for the part that the client has caused itself. */
+static void start_stopwatch(const struct conn *c, struct request *r)
+{
+    const int64_t arrived_at = c->stream.sock.arrived_at > 0 ? c->stream.sock.arrived_at : r->received_at;
+
+    r->stopwatch.since = arrived_at > c->held_back_until ? arrived_at : c->held_back_until;
+    stopwatch_enter(&r->stopwatch, TIME_LOCAL, r->received_at);
+}
+
 static void on_frame_complete(struct conn *c)
 {
     struct net_request *q = c->reading;
@@ -134,6 +147,7 @@ static void on_frame_complete(struct conn *c)
     identity_copy(c, q);
     q->r.connected_at = c->arrived_at;
     q->r.received_at = loop_now(c->net->loop);
+    start_stopwatch(c, &q->r);
     c->n_requests++;
     pending_conn_set_begun(&c->unauthenticated);
     list_add(&c->requests, &q->r.link);
@@ -262,7 +276,10 @@ static void on_conn_received(struct sock *s, size_t len)
 
 static void on_throttle_ended(struct timer *timer)
 {
-    conn_resume(container_of(timer, struct conn, throttle));
+    struct conn *c = container_of(timer, struct conn, throttle);
+
+    c->held_back_until = timer->due;
+    conn_resume(c);
 }
 
 void conn_throttle(struct conn *c, int32_t ms)
@@ -283,6 +300,8 @@ static void on_responses_sent(struct out *out, enum err err)
 
     (void)err; /* the connection ends with the same error */
     c->sending = false;
+    if (!has_room_for_request(c))
+        c->held_back_until = loop_now(net->loop);
     while (!list_empty(&c->in_send)) {
         struct net_request *q = container_of(c->in_send.next, struct net_request, r.link);
 
@@ -291,8 +310,7 @@ static void on_responses_sent(struct out *out, enum err err)
         c->unsent -= q->response_bytes;
         c->n_requests--;
         net->counts.sent_bytes += q->response_bytes;
-        net_counts_add_request(&net->counts, q->r.handler->key, q->error,
-                               loop_now(net->loop) - q->r.received_at);
+        request_count(q);
         request_free(q);
     }
     if (c->state == CONN_CLOSING)
@@ -333,6 +351,7 @@ static void send_finished_responses(struct conn *c)
             break;
         list_remove(&q->r.link);
         list_add(&c->in_send, &q->r.link);
+        stopwatch_enter(&q->r.stopwatch, TIME_SEND, loop_now(c->net->loop));
         n_parts += q->n_parts;
     }
     if (n_parts == 0)

@@ -58,6 +58,7 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
     q->r.peer = origin->peer;
     q->r.time_left_ms = origin->time_left_ms;
     q->r.received_at = outer->received_at;
+    q->r.stopwatch = outer->stopwatch;
     request_start_charging_embedded(q, outer_request);
     err = request_decode_body(q, &head);
     if (!err && handler->traits & AUDITED && !request_may_change(&q->r))
@@ -81,6 +82,7 @@ void request_respond_embedded(struct net_request *q)
     struct proto_cuts limit = {.max = request_growth_left(q)};
     enum err err = response_encode(q, &q->encoded, &limit);
 
+    q->outer_request->stopwatch = r->stopwatch;
     q->inside_done(q->outer_request, r, err,
                    err ? SLICE_NULL
                        : slice_of(q->encoded.p + 4, q->encoded.len - 4)); /* without the length */
@@ -113,6 +115,7 @@ void request_run_local(struct msg *call)
     q->r.peer = &no_address;
     q->r.listener = &no_listener;
     q->r.received_at = loop_now(net->loop);
+    q->r.stopwatch = (struct stopwatch){.since = q->r.received_at, .phase = TIME_LOCAL};
     request_start_charging_local(q);
     local->err = request_decode_body(q, &head);
     if (local->err) {
@@ -140,7 +143,7 @@ void request_respond_local(struct net_request *q)
 
 void request_end_local(struct net_request *q, int16_t first_error)
 {
-    net_counts_add_request(&q->net->counts, q->r.handler->key, first_error,
-                           loop_now(q->net->loop) - q->r.received_at);
+    q->error = first_error;
+    request_count(q);
     request_free(q);
 }

@@ -181,8 +181,9 @@ struct conn {
     struct net *net;
     struct net_listener *net_listener;
     struct addr peer;
-    int64_t arrived_at; /* loop_now() on the acceptor's loop */
-    struct msg msg;     /* from the acceptor to the connection's loop, and back when it has closed */
+    int64_t arrived_at;      /* loop_now() on the acceptor's loop */
+    int64_t held_back_until; /* it last wasn't read because of its quota, or of its own earlier requests */
+    struct msg msg;          /* from the acceptor to the connection's loop, and back when it has closed */
     int ticket;
     bool beyond_limits;      /* its listener was full, so it doesn't count there */
     bool on_trial;           /* it is beyond the limits, and not yet known to be a node's */
@@ -271,9 +272,10 @@ bool audit(const struct request *r, bool allowed, enum acl_operation op, enum ac
 /* ---- Requests (dispatch.c, response.c) ---- */
 
 struct net_request *request_new(struct net *net, size_t frame_bytes);
-void request_free(struct net_request *q); /* may keep it for reuse */
-void request_drop(struct net_request *q); /* frees it without keeping it for reuse */
-void net_forget_frames(struct net *net);  /* frees the kept buffers of large frames */
+void request_free(struct net_request *q);  /* may keep it for reuse */
+void request_drop(struct net_request *q);  /* frees it without keeping it for reuse */
+void net_forget_frames(struct net *net);   /* frees the kept buffers of large frames */
+void request_count(struct net_request *q); /* stops its stopwatch, and adds it to the metrics */
 /* Decodes the body of a known request and prepares `out` for its handler. E_NOMEM: the request is too large. */
 enum err request_decode_body(struct net_request *q, struct proto_request *head);
 void request_respond_embedded(struct net_request *q); /* the response to a request that came in an Envelope */

@@ -387,6 +387,15 @@ static void keys_renew(struct net_listener *d, struct listener_security *to)
     d->keys = to->keys ? key_fetch_start(d->shared->acceptor, to->keys, d->config->name) : NULL;
 }
 
+bool listener_tls(const struct net_shared *s, int i, const char **name, const struct tls_context **tls)
+{
+    if (i >= s->n_net_listeners)
+        return false;
+    *name = s->net_listeners[i].config->name;
+    *tls = s->net_listeners[i].security ? s->net_listeners[i].security->tls : NULL;
+    return true;
+}
+
 void listener_security_set(struct net_shared *s, const struct config_listener *l,
                            struct listener_security *to)
 {

@@ -423,6 +423,7 @@ void long_start_if_first(struct conn *c)
 
     if (!q || !q->begin || !list_empty(&q->turn))
         return;
+    stopwatch_enter(&q->r.stopwatch, TIME_LOCAL, loop_now(c->net->loop));
     list_add(&l->small, &q->turn);
     if (!l->running && l->small.next == &q->turn)
         build_queued_responses(l); /* a short response is sent at once */
@@ -462,6 +463,7 @@ void request_respond_long(struct request *r, void (*begin_fn)(struct request *r,
         return;
     }
     request_charge_to_conn(q);
+    request_enter_phase(r, TIME_RESPONSE_QUEUE);
     r->on_close = on_response_abandoned;
     conn_flush(r->conn);
 }

@@ -23,6 +23,7 @@
 struct net;        /* one loop's */
 struct net_shared; /* the node's */
 struct listener_security;
+struct tls_context;
 
 /* max.connections.per.ip.overrides, resolved. */
 struct ip_limit {
@@ -94,6 +95,8 @@ void listeners_set_net_loops(struct net_shared *s, struct net_loop *const *v, in
 /* New connections to the listener use `to` from now on. Takes over the caller's reference. */
 void listener_security_set(struct net_shared *s, const struct config_listener *l,
                            struct listener_security *to);
+/* The name of open listener number i, and what its new connections use; NULL: plain text. False: there are fewer listeners. */
+bool listener_tls(const struct net_shared *s, int i, const char **name, const struct tls_context **tls);
 /* changes the limits that are marked * above */
 void net_limits_set(struct net_shared *s, const struct net_limits *limits);
 

@@ -22,6 +22,7 @@
 #include "base/account.h"
 #include "base/io.h"
 #include "base/vector.h"
+#include "broker/metrics/net_counts.h"
 #include "broker/security/authorize.h"
 #include "proto/wire.h"
 
@@ -43,6 +44,8 @@ struct request {
     struct slice frame;     /* the whole frame, header included */
     int64_t connected_at;   /* loop_now() when its connection arrived; 0: it has none */
     int64_t received_at;    /* loop_now() when the last byte arrived */
+    struct stopwatch stopwatch;
+    enum fetch_origin fetch_origin; /* set by the handler of Fetch */
     struct arena arena;
     const void *in; /* the decoded request; NULL: ApiVersions in an unknown version */
     void *out;      /* the response, filled with defaults */
@@ -98,6 +101,8 @@ void sasl_handshake(struct request *r);
 void sasl_authenticate(struct request *r);
 
 void request_respond(struct request *r); /* encodes r->out */
+/* For the metrics. A handler begins in TIME_LOCAL. Scatters and calls to the controller change the phase themselves. */
+void request_enter_phase(struct request *r, enum request_phase phase);
 /* Frees the request's frame, `in` and `client_id` early, for a handler that may wait for minutes. Any loop may call it, but must do
  * so before it posts the message that ends the request. at_once false: it may wait until the request's loop has other work. */
 struct frame_release {

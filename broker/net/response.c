@@ -172,6 +172,24 @@ void request_free(struct net_request *q)
     net_finish_stop_if_idle(net);
 }
 
+/* ---- Metrics ---- */
+
+void request_enter_phase(struct request *r, enum request_phase phase)
+{
+    stopwatch_enter(&r->stopwatch, phase, loop_clock(r->net->loop));
+}
+
+void request_count(struct net_request *q)
+{
+    struct request *r = &q->r;
+    struct net_counts *counts = &q->net->counts;
+
+    request_enter_phase(r, r->stopwatch.phase);
+    api_counts_add(net_counts_api(counts, r->handler->key, r->fetch_origin), &r->stopwatch, r->throttle_ms);
+    if (q->error)
+        net_counts_add_error(counts, r->handler->key, q->error);
+}
+
 /* ---- Encoding ---- */
 
 static void set_throttle_time_field(struct request *r)
@@ -278,6 +296,7 @@ void request_finish_encoded(struct net_request *q, enum err err)
         return;
     }
     request_charge_to_conn(q);
+    request_enter_phase(r, TIME_RESPONSE_QUEUE);
     r->conn->unsent += q->response_bytes;
     if (r->throttle_ms > 0)
         conn_throttle(r->conn, r->throttle_ms);
@@ -311,7 +330,7 @@ void request_end_without_response(struct request *r)
     ASSERT(!r->ended);
     r->ended = r->silent = true;
     if (r->conn)
-        net_counts_add_request(&q->net->counts, r->handler->key, 0, loop_now(q->net->loop) - r->received_at);
+        request_count(q);
     if (r->conn && r->throttle_ms > 0)
         conn_throttle(r->conn, r->throttle_ms);
     request_leave(q);

@@ -17,6 +17,7 @@ struct tls_context {
     struct heap *heap;
     SSL_CTX *ctx;
     BIO_METHOD *bio;
+    struct tls_expiry expiry;
     _Atomic int refs;
     bool server;
     bool checks_host; /* ssl.endpoint.identification.algorithm */
@@ -299,6 +300,36 @@ static void options_set(SSL_CTX *ctx)
     (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 }
 
+static int64_t first_expiry(const STACK_OF(X509) * v)
+{
+    int64_t first = INT64_MAX;
+    struct tm end;
+
+    for (int i = 0; i < sk_X509_num(v); i++)
+        if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(v, i)), &end) && timegm(&end) < first)
+            first = timegm(&end);
+    return first;
+}
+
+/* A verification finds the issuers as a peer would. It leaves what it has found even if it fails. */
+static struct tls_expiry find_expiry(SSL_CTX *ctx)
+{
+    X509_STORE *store = SSL_CTX_get_cert_store(ctx);
+    X509 *own = SSL_CTX_get0_certificate(ctx);
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(store), *issuers = NULL;
+    struct tls_expiry expiry = {.chain = INT64_MAX, .trusted = first_expiry(trusted)};
+
+    ASSERT(check);
+    if (own && SSL_CTX_get0_chain_certs(ctx, &issuers) && X509_STORE_CTX_init(check, store, own, issuers)) {
+        (void)X509_verify_cert(check);
+        expiry.chain = first_expiry(X509_STORE_CTX_get0_chain(check));
+    }
+    X509_STORE_CTX_free(check);
+    sk_X509_pop_free(trusted, X509_free);
+    return expiry;
+}
+
 enum err tls_context_new(struct io *io, const struct security_settings *settings, bool server, char *why,
                          size_t why_size, struct tls_context **out)
 {
@@ -326,11 +357,18 @@ enum err tls_context_new(struct io *io, const struct security_settings *settings
         err = keys_load(&l, server);
     if (!err)
         err = trust_load(&l, server);
+    if (!err)
+        c->expiry = find_expiry(c->ctx);
     ERR_clear_error();
     if (err)
         tls_context_unref(c);
     *out = err ? NULL : c;
     return err;
+}
+
+struct tls_expiry tls_context_expiry(const struct tls_context *c)
+{
+    return c->expiry;
 }
 
 struct tls_context *tls_context_ref(struct tls_context *c)

@@ -27,6 +27,14 @@ bool tls_store_as_pem(struct slice store, const char *store_password, const char
 struct tls_context *tls_context_ref(struct tls_context *c); /* any thread */
 void tls_context_unref(struct tls_context *c);              /* any thread; NULL is fine */
 
+/* When the first certificate expires, in seconds since 1970; INT64_MAX: there is none. */
+struct tls_expiry {
+    int64_t
+        chain; /* of its own certificate and the issuers of that, whether these are in the key store or in the trust store */
+    int64_t trusted; /* of all in the trust store */
+};
+struct tls_expiry tls_context_expiry(const struct tls_context *c);
+
 /* host: the name or address that the server's certificate must have (ssl.endpoint.identification.algorithm); NULL for
  * servers. */
 struct tls *tls_new(struct tls_context *c, struct io *io, const char *host);

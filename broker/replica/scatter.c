@@ -179,6 +179,7 @@ static void run_next_step(struct msg *msg)
 
     if (!turns_empty(&all->steps))
         loop_post(turn->shard->owner->loop, msg, run_next_step);
+    stopwatch_enter(&turn->shard->stopwatch, TIME_LOCAL, loop_now(turn->shard->owner->loop));
     turn->run(turn);
 }
 
@@ -187,6 +188,7 @@ void shard_await_turn(struct shard *shard, struct shard_turn *turn, void (*run)(
     struct loop_scatter *all = &shard->owner->partitions->scatter;
 
     *turn = (struct shard_turn){.shard = shard, .run = run};
+    shard_enter_phase(shard, TIME_QUEUE);
     if (turns_empty(&all->steps))
         loop_post(shard->owner->loop, &all->next_step, run_next_step);
     turns_add(&all->steps, request_user_hash(shard->scatter->request), &turn->link);
@@ -267,6 +269,7 @@ static void on_shard_arrived(struct msg *call)
 {
     struct shard *shard = container_of(call, struct shard, call);
 
+    stopwatch_enter(&shard->stopwatch, TIME_LOCAL, loop_now(shard->owner->loop));
     shard->current = shard->first;
     shard->unprepared = shard->scatter->uses_no_logs ? NULL : shard->first;
     shard->awaited_again = NULL;
@@ -295,11 +298,15 @@ static void scatter_end(struct scatter *s)
 
 static void on_shard_returned(struct msg *call)
 {
-    struct scatter *s = container_of(call, struct shard, call)->scatter;
+    const struct shard *shard = container_of(call, struct shard, call);
+    struct scatter *s = shard->scatter;
 
     ASSERT(s->pending > 0);
-    if (--s->pending == 0)
-        scatter_end(s);
+    if (--s->pending > 0)
+        return;
+    s->request->stopwatch = shard->stopwatch;
+    stopwatch_enter(&s->request->stopwatch, TIME_LOCAL, loop_now(s->request->net->loop));
+    scatter_end(s);
 }
 
 static void end_empty_scatter(struct msg *msg)
@@ -324,15 +331,25 @@ void scatter_send(struct scatter *s)
         return;
     }
     s->pending = s->n_shards;
-    scatter_each_shard (shard, s)
+    request_enter_phase(s->request, TIME_QUEUE);
+    scatter_each_shard (shard, s) {
+        shard->stopwatch = s->request->stopwatch;
         loop_call(s->request->net->loop, shard->owner->loop, &shard->call, on_shard_arrived,
                   on_shard_returned);
+    }
 }
 
 /* ---- from the shard's owner ---- */
 
+void shard_enter_phase(struct shard *shard, enum request_phase phase)
+{
+    if (shard->stopwatch.phase != phase)
+        stopwatch_enter(&shard->stopwatch, phase, loop_clock(shard->owner->loop));
+}
+
 void shard_return(struct shard *shard)
 {
+    shard_enter_phase(shard, TIME_QUEUE);
     loop_return(&shard->call);
 }
 
@@ -346,4 +363,11 @@ void shard_release(struct shard *shard)
     ASSERT(shard->holds > 0);
     if (--shard->holds == 0)
         shard_return(shard);
+}
+
+void shard_await_remote(struct shard *shard)
+{
+    if (shard->holds > 1)
+        shard_enter_phase(shard, TIME_REMOTE);
+    shard_release(shard);
 }

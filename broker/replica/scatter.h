@@ -47,8 +47,9 @@ struct shard {
     int n_waits;      /* before each() may begin */
     struct list link; /* in serving_loop.long_shards */
     int n_items;
-    int n_appended;         /* since it last waited for descriptors */
-    struct shard_turn turn; /* for its next items */
+    int n_appended;             /* since it last waited for descriptors */
+    struct shard_turn turn;     /* for its next items */
+    struct stopwatch stopwatch; /* its copy of the request's */
 };
 
 struct scatter {
@@ -87,6 +88,9 @@ void shard_return(struct shard *shard);
 /* For items that wait for an event. A shard begins with one hold, which pass() releases. The last release returns the shard. */
 void shard_hold(struct shard *shard);
 void shard_release(struct shard *shard);
+/* The release of a pass() whose other holds wait for other nodes. The metrics count that time as TIME_REMOTE. */
+void shard_await_remote(struct shard *shard);
+void shard_enter_phase(struct shard *shard, enum request_phase phase); /* it arrives in TIME_LOCAL */
 /* Calls `run` later. Users take turns, and the loop's other work waits for one step, however many are queued. */
 void shard_await_turn(struct shard *shard, struct shard_turn *turn, void (*run)(struct shard_turn *turn));
 

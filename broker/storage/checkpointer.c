@@ -218,7 +218,7 @@ static void run_sync(struct pool_job *job)
     struct log_sync *sync = container_of(job, struct sync_job, job)->sync;
 
     log_sync_write_back(sync);
-    log_sync_run(sync);
+    sync_job_run(job);
 }
 
 static void on_logs_synced(struct msg *call)

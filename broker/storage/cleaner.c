@@ -23,6 +23,8 @@ struct cleaned {
     int64_t offset;       /* -1: never */
     int64_t held_until;   /* loop time: store_hold_compaction() */
     int64_t awaits_since; /* loop time: for a comparison with the other replicas; 0: it awaits none */
+    int64_t due_since;    /* loop time: store_compaction_backlog(); 0: it isn't due */
+    int64_t due_bytes;    /* at its last look, because a log can't tell at all times */
     bool broken;          /* cleaning failed, which was logged: it isn't tried again before the next start */
 };
 
@@ -191,19 +193,25 @@ static void limit_wait_for_comparison(const struct cleaner *c, struct cleaned *r
         log_permit_compaction(log);
 }
 
+static enum err find_dirty_range(const struct store *st, const struct open_log *o, const struct cleaned *row,
+                                 struct clean_range *range)
+{
+    const int64_t stable = log_last_stable(o->log, st->ops->high_watermark(o->user));
+
+    return clean_find_range(o->log, row->offset, stable, io_wall_ms(st->io), range);
+}
+
 /* E_COLD: as in clean_find_range(). */
 static enum err find_range(struct cleaner *c, const struct open_log *o, struct clean_range *range)
 {
     struct cleaned *row = log_settings(o->log)->cleanup_compact ? find_or_add_row(c, o->stored->name) : NULL;
-    int64_t stable;
 
     range->due = false;
     if (!row || row->broken || loop_now(c->store->owner->loop) < row->held_until || log_is_offline(o->log) ||
         !store_task_may_start(o))
         return E_OK;
     limit_wait_for_comparison(c, row, o->log);
-    stable = log_last_stable(o->log, c->store->ops->high_watermark(o->user));
-    return clean_find_range(o->log, row->offset, stable, io_wall_ms(c->store->io), range);
+    return find_dirty_range(c->store, o, row, range);
 }
 
 /* Returns the dirtiest log that is due for compaction, or NULL. */
@@ -301,7 +309,10 @@ static void on_compacted(struct store_task *t, enum err err)
     struct cleaner *c = container_of(t, struct cleaner, task);
 
     if (c->busy && !err) {
-        find_or_add_row(c, c->busy->stored->name)->offset = clean_reached_offset(c->clean);
+        struct cleaned *row = find_or_add_row(c, c->busy->stored->name);
+
+        row->offset = clean_reached_offset(c->clean);
+        row->due_since = 0;
         store_offsets_changed(c->store);
     }
     end_task(c, err);
@@ -393,6 +404,24 @@ int64_t store_compacted_below(const struct store *st, const struct open_log *o)
     const struct cleaned *row = map_get(&st->cleaner->rows, o->stored->name);
 
     return row ? row->offset : -1;
+}
+
+struct compaction_backlog store_compaction_backlog(struct store *st, const struct open_log *o)
+{
+    struct cleaned *row =
+        log_settings(o->log)->cleanup_compact ? map_get(&st->cleaner->rows, o->stored->name) : NULL;
+    const int64_t now = loop_now(st->owner->loop);
+    struct clean_range range;
+
+    if (!row || log_is_offline(o->log))
+        return (struct compaction_backlog){0};
+    if (!log_is_lent(o->log) && find_dirty_range(st, o, row, &range) == E_OK) {
+        row->due_bytes = range.due ? range.dirty_bytes : 0;
+        row->due_since = !range.due ? 0 : row->due_since ? row->due_since : now;
+    }
+    if (row->due_since == 0)
+        return (struct compaction_backlog){.has_failed = row->broken};
+    return (struct compaction_backlog){row->due_bytes, (now - row->due_since) / NS_PER_MS, row->broken};
 }
 
 void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms)

@@ -35,15 +35,32 @@ bool sync_job_add(struct store *st, struct sync_job *j, struct open_log *o, enum
         return false;
     if (j->logs.n == 0)
         j->sync = log_sync_begin(st->io, how);
+    j->how = how;
     *vector_add(st->heap, &j->logs) = o;
     log_sync_add(j->sync, o->log);
     return true;
 }
 
+void sync_job_run(struct pool_job *job)
+{
+    struct sync_job *j = container_of(job, struct sync_job, job);
+    const int64_t began = loop_clock(job->loop);
+
+    log_sync_run(j->sync);
+    j->took_ns = loop_clock(job->loop) - began;
+}
+
+const struct dir_syncs *store_dir_syncs(const struct store *st, int dir)
+{
+    return &st->dirs[dir].syncs;
+}
+
 void sync_job_end(struct store *st, struct sync_job *j, void (*each)(struct open_log *o, enum err err))
 {
+    struct dir_syncs *syncs = &st->dirs[j->logs.v[0]->stored->dir].syncs;
     enum err err = log_sync_end(j->sync);
 
+    histogram_add(j->how == LOG_SYNC_DATA ? &syncs->flushes : &syncs->checkpoints, j->took_ns);
     if (err)
         TRACE(st->io, sync_failed, j->logs.n);
     for (int i = 0; i < j->logs.n; i++) {
@@ -157,11 +174,6 @@ static void continue_or_rest(struct dir_flush *d)
         loop_return(f->stopped);
 }
 
-static void run_sync(struct pool_job *job)
-{
-    log_sync_run(container_of(job, struct sync_job, job)->sync);
-}
-
 static void end_sync(struct msg *call)
 {
     struct dir_flush *d = container_of(call, struct dir_flush, sync.job.call);
@@ -189,7 +201,7 @@ static void begin_sync(struct msg *msg)
         count_files(o);
     }
     if (d->sync.logs.n > 0)
-        pool_call(f->loop, store_queue(f->store, d->sync.logs.v[0], DIR_SYNC), &d->sync.job, run_sync,
+        pool_call(f->loop, store_queue(f->store, d->sync.logs.v[0], DIR_SYNC), &d->sync.job, sync_job_run,
                   end_sync);
     else
         continue_or_rest(d);

@@ -13,11 +13,14 @@
 
 struct sync_job {
     struct pool_job job;
-    struct log_sync *sync; /* for log_sync_run() */
+    struct log_sync *sync;
+    enum log_sync_how how;
+    int64_t took_ns;
     VECTOR(struct open_log *) logs;
 };
 bool sync_job_add(struct store *st, struct sync_job *j, struct open_log *o,
                   enum log_sync_how how); /* false: the log is reserved */
+void sync_job_run(struct pool_job *job);  /* in the pool */
 /* Ends the sync of a job that has logs. If there is an `each`, it is called for each log. The job is empty afterwards. */
 void sync_job_end(struct store *st, struct sync_job *j, void (*each)(struct open_log *o, enum err err));
 

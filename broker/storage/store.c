@@ -513,7 +513,8 @@ bool store_next(const struct store *st, uint32_t *at, struct stored_summary *out
                                        .index = s->index,
                                        .user = s->open ? s->open->user : NULL,
                                        .start = s->start,
-                                       .hw = s->hw};
+                                       .hw = s->hw,
+                                       .open = s->open};
     return s != NULL;
 }
 

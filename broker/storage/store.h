@@ -8,6 +8,7 @@
  * Always: an open log stays open until store_close(), store_delete() or store_set_aside(). Its struct stays valid until its jobs have
  *         ended and its reservations are released. */
 #pragma once
+#include "base/histogram.h"
 #include "base/pool.h"
 #include "broker/node/partition_id.h"
 #include "log/log.h"
@@ -209,7 +210,21 @@ struct stored_summary {
     int32_t index;
     const struct partition *user; /* NULL: it isn't loaded, and has the offsets below */
     int64_t start, hw;
+    const struct open_log *open; /* if it has a `user` */
 };
 /* Iterates over all partitions. Begin with *at = 0. Partitions may be added or removed between calls. Returns false at the end. */
 bool store_next(const struct store *st, uint32_t *at, struct stored_summary *out);
 const struct log_env *store_env(const struct store *st); /* for its counters */
+
+/* The syncs of this loop's logs in one directory. */
+struct dir_syncs {
+    struct histogram flushes, checkpoints;
+};
+const struct dir_syncs *store_dir_syncs(const struct store *st, int dir);
+
+struct compaction_backlog {
+    int64_t bytes;    /* the dirty part of the log, if its compaction is due */
+    int64_t delay_ms; /* since the first call that found it due */
+    bool has_failed;  /* it isn't tried again before the next start */
+};
+struct compaction_backlog store_compaction_backlog(struct store *st, const struct open_log *o);

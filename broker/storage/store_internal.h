@@ -41,6 +41,7 @@ struct store_dir {
     int n_unload_jobs;
     struct msg start_unloading;
     bool unloading_posted;
+    struct dir_syncs syncs; /* flush.c changes it */
 };
 
 /* A partition that has, or will have, a directory. */

@@ -3,10 +3,11 @@ import base64
 import json
 import os
 import shutil
+import struct
 import urllib.parse
 import urllib.request
 
-from harness import BUILD, clients
+from harness import BUILD, clients, wire
 from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.load import Worker
@@ -27,6 +28,28 @@ def serve_metrics(node):
     node.metrics_port = free_port()
     node.settings.append(f"metrics.listener=127.0.0.1:{node.metrics_port}")
     return node
+
+
+def add_tls_listeners(node, authority, **key_stores):
+    """For a node that isn't started yet. The keywords are the listeners' names."""
+    listeners = ",".join([f"PLAINTEXT://{node.bootstrap}", *(f"{name}://{node.host}:{free_port()}" for name in key_stores)])
+    controller = getattr(node, "controller_address", None) or f"{node.host}:{free_port()}"
+    protocols = ",".join(f"{name}:SSL" for name in key_stores)
+    node.settings += [f"listeners={listeners},CONTROLLER://{controller}", f"advertised.listeners={listeners}",
+                      f"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,{protocols}",
+                      f"ssl.truststore.location={authority.file}",
+                      *(f"listener.name.{name.lower()}.ssl.keystore.location={file}" for name, file in key_stores.items())]
+    return node
+
+
+def open_hanging_transaction(node, topic, timestamp):
+    """Needs transaction.partition.verification.enable=false."""
+    transactional, producer_id = 0x10, 7
+    tail = struct.pack(">hiqqqhii", transactional, 0, timestamp, timestamp, producer_id, 0, 0, 1) + wire.record(0, b"never committed")
+    batch = struct.pack(">qiibI", 0, len(tail) + 9, 0, 2, wire.crc32c(tail)) + tail
+    body = wire.text("unknown id") + struct.pack(">hii", -1, 5000, 1) + wire.text(topic) + struct.pack(">iii", 1, 0, len(batch)) + batch
+    with wire.Connection(node.bootstrap) as connection:
+        assert wire.produce_error(connection.exchange(wire.request(wire.PRODUCE, 7, body)))[0] == 0
 
 
 class Traffic(Worker):

@@ -90,6 +90,7 @@ static void on_fetched(struct observer_fetch *x)
     struct FetchResponse_PartitionData *out = f->out;
     struct quorum_read *read = &x->read;
 
+    request_enter_phase(f->r, TIME_LOCAL);
     name_leader(f);
     out->error_code = err_wire(x->err);
     if (!x->err) {
@@ -129,6 +130,7 @@ static void start_observer_fetch(struct metadata_fetch *f)
                                                   : METADATA_FETCH_BYTES,
         .done = on_fetched,
     };
+    request_enter_phase(f->r, TIME_IDLE);
     observers_fetch(f->r->net->loop, &f->fetch);
 }
 
@@ -139,6 +141,7 @@ void fetch_metadata(struct request *r)
     struct metadata_fetch *f = arena_alloc(&r->arena, sizeof(*f));
     enum err err = request_check(r);
 
+    r->fetch_origin = FETCH_OF_METADATA;
     out->error_code = err_wire(err);
     if (err) {
         request_respond(r);

@@ -71,7 +71,10 @@ static void advance(void *arg)
     struct fetch_found found;
     bool is_due;
 
-    if (fetch_set_is_reading(set) || waits_for_disk(f))
+    if (fetch_set_is_reading(set))
+        return;
+    stopwatch_enter(&f->r->stopwatch, TIME_LOCAL, loop_now(f->r->net->loop));
+    if (waits_for_disk(f))
         return;
     if (!f->r->conn) {
         end_fetch(f);
@@ -87,6 +90,8 @@ static void advance(void *arg)
         return;
     if (!waits_for_disk(f))
         fetch_set_read(set);
+    if (!fetch_set_is_reading(set) && set->jobs == 0)
+        stopwatch_enter(&f->r->stopwatch, TIME_IDLE, loop_now(f->r->net->loop));
 }
 
 static void on_max_wait_over(struct timer *t)
@@ -216,6 +221,8 @@ static void reader_init(struct fetch_reader *reader, struct request *r)
 
     reader->replica = r->version >= 15 ? in->replica_state.replica_id : in->replica_id;
     reader->kind = reader->replica < 0 ? &fetch_by_consumer : &fetch_by_follower;
+    reader->stopwatch = &r->stopwatch;
+    r->fetch_origin = reader->replica < 0 ? FETCH_OF_CONSUMER : FETCH_OF_FOLLOWER;
     reader->is_malformed = in->max_bytes < 0 || !is_isolation_level_valid(in);
     reader->min_bytes = in->max_wait_ms > 0 ? in->min_bytes : 0;
     reader->max_bytes = in->max_bytes < limit ? in->max_bytes : limit;
@@ -268,6 +275,7 @@ static void fetch_partitions(struct request *r)
     r->state = f;
     r->on_close = on_connection_closed;
     r->on_shutdown = on_shutdown_begun;
+    request_enter_phase(r, TIME_QUEUE);
     fetch_set_begin(&f->session->set, r->net->loop, &f->reader, advance, f);
 }
 

@@ -69,7 +69,8 @@ struct fetch_reader {
     struct held_files *files; /* NULL: a follower */
     struct slice rack;
     int64_t min_bytes, max_bytes;
-    int64_t deadline; /* loop time at which max.wait is over */
+    int64_t deadline;            /* loop time at which max.wait is over */
+    struct stopwatch *stopwatch; /* the request's; only for its loop */
 };
 
 /* One read of a partition, on its loop. */

@@ -19,6 +19,7 @@ struct fetch_shard {
     struct list unread, read; /* struct fetch_part.in_shard */
     struct list forgotten;
     struct fetch_found found;
+    struct stopwatch stopwatch; /* a copy of the request's */
     bool is_watching;
     /* Used by the owner. */
     struct watcher watcher;
@@ -83,6 +84,7 @@ static void release_pass(struct fetch_shard *shard)
         watcher_clear(&shard->watcher);
     else if (shard->lent_wake)
         watcher_wait(&shard->watcher, shard->lent_wake);
+    stopwatch_enter(&shard->stopwatch, TIME_QUEUE, loop_clock(shard->owner->loop));
     loop_return(&shard->call);
 }
 
@@ -182,6 +184,7 @@ static void on_pass_arrived(struct msg *call)
     struct fetch_shard *shard = container_of(call, struct fetch_shard, call);
     struct watch *watch;
 
+    stopwatch_enter(&shard->stopwatch, TIME_LOCAL, loop_now(shard->owner->loop));
     free_forgotten_parts(shard);
     while ((watch = watcher_take_changed(&shard->watcher))) {
         struct fetch_part *part = container_of(watch, struct fetch_part, watch);
@@ -254,6 +257,8 @@ static void on_shard_returned(struct msg *call)
         list_remove(it);
         fetch_set_activate(shard->set, container_of(it, struct fetch_part, in_shard));
     }
+    if (shard->set->reader)
+        *shard->set->reader->stopwatch = shard->stopwatch;
     shard->set->calls--;
     report_event(shard->set);
 }
@@ -343,6 +348,8 @@ void fetch_set_read(struct fetch_set *set)
             continue;
         shard->lent_wake = shard->has_wake ? call_begin(set->home, &shard->wake, on_wake) : NULL;
         shard->has_wake = false;
+        shard->stopwatch = *set->reader->stopwatch;
+        stopwatch_enter(&shard->stopwatch, TIME_QUEUE, loop_now(set->home));
         set->calls++;
         loop_call(set->home, shard->owner->loop, &shard->call, on_pass_arrived, on_shard_returned);
     }

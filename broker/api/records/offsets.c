@@ -420,7 +420,7 @@ void delete_records(struct request *r)
 {
     const struct DeleteRecordsRequest *in = r->in;
     struct DeleteRecordsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, delete_and_await_replicas, shard_release, respond_delete_records);
+    struct scatter *s = scatter_new(r, delete_and_await_replicas, shard_await_remote, respond_delete_records);
 
     PROTO_ARRAY_NEW(&r->arena, DeleteRecordsResponse_DeleteRecordsTopicResult, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)

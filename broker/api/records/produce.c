@@ -342,6 +342,8 @@ static void on_parts_processed(struct shard *shard)
 
     if (state->verification) {
         state->pending += state->verification->check.partitions_n > 0;
+        if (state->pending > 1)
+            shard_enter_phase(shard, TIME_REMOTE);
         verification_add(shard->scatter->state, &state->verification->check);
     }
     count_down_appends(shard);
@@ -356,6 +358,7 @@ static void count_down_appends(struct shard *shard)
 
     if (--state->pending > 0)
         return;
+    shard_enter_phase(shard, TIME_LOCAL);
     for (struct scatter_item *it = shard->first; it; it = it->next)
         produce_batch_drop(r, &container_of(it, struct produce_part, item)->batch);
     if (atomic_fetch_sub(&s->appending, 1) == 1) /* the wait for the followers needs no records */
@@ -446,7 +449,7 @@ static void await_replicas(struct shard *shard)
         part->hw.done = on_part_replicated;
         partition_wait_for_hw(ps, p, &part->hw);
     }
-    shard_release(shard);
+    shard_await_remote(shard);
 }
 
 /* ---- 6. back on the request's loop: respond ---- */
@@ -562,10 +565,13 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
 static void on_part_verified(struct verification_wait *w, enum err err)
 {
     struct produce_part *part = container_of(w, struct produce_transaction, verify)->part;
+    const enum request_phase phase = part->shard->stopwatch.phase;
 
     part->item.err = err;
+    shard_enter_phase(part->shard, TIME_LOCAL);
     if (!err)
         part_append(part->shard, part);
+    shard_enter_phase(part->shard, phase);
     count_down_appends(part->shard);
 }
 

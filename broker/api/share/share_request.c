@@ -76,6 +76,7 @@ static void settle_visit(struct shard *shard)
 {
     struct visited_loop *l = shard->state;
 
+    shard_enter_phase(shard, TIME_REMOTE);
     share_visit_settle(&l->visit, call_begin(shard->owner->loop, &l->turn, on_visit_settled));
 }
 
@@ -146,15 +147,22 @@ static bool begin_next_turn(struct share_request *q)
 /* Decides the next step after any event, from the present state alone. */
 static void advance(struct share_request *q)
 {
-    if (q->is_away || begin_next_turn(q))
+    if (q->is_away)
+        return;
+    request_enter_phase(q->r, TIME_LOCAL);
+    if (begin_next_turn(q))
         return;
     if (!q->budget.is_used && !q->is_last_try) {
         q->next_turn = 0;
         q->is_last_try = !q->may_wait;
         if (q->is_last_try)
             q->budget.min_bytes = 0;
-        if (begin_next_turn(q) || q->may_wait)
+        if (begin_next_turn(q))
             return;
+        if (q->may_wait) {
+            request_enter_phase(q->r, TIME_IDLE);
+            return;
+        }
     }
     q->is_away = true;
     q->scatter->each = NULL;

@@ -211,7 +211,7 @@ void write_txn_markers(struct request *r)
 {
     const struct WriteTxnMarkersRequest *in = r->in;
     marker_out **results = add_results(r);
-    struct scatter *s = scatter_new(r, write_partition_marker, shard_release, respond_with_results);
+    struct scatter *s = scatter_new(r, write_partition_marker, shard_await_remote, respond_with_results);
     bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME) ||
                    authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
 

@@ -148,6 +148,8 @@ TEST(monitor, metrics_count_what_clients_did)
 #define NODE        1
 #define BUILD       0
 #define API         0
+#define PHASE       0
+#define LISTENER    0
 #define ERROR       0
 #define LOOP        0
 #define DIR         0
@@ -163,7 +165,7 @@ TEST(monitor, metrics_count_what_clients_did)
 #define DELIVERY    0
 #define PARTITION   0
 #define METRIC(name, type, scope, ...)                                                                       \
-    if (scope && !strstr(text, "\n" #name " "))                                                              \
+    if (scope && !strstr(text, "\n" #name " ") && !strstr(text, "\n" #name "_count "))                       \
         test_fail(__FILE__, __LINE__, "%s is missing", #name);
 #include "broker/monitor/metrics.def"
 #undef METRIC
@@ -646,4 +648,71 @@ TEST(monitor, escapes_labels)
     bytes_add(&text, "", 1);
     CHECK(strstr((const char *)text.p, "\nweir_topic_partitions_led{topic=\"a\\\"b\\\\c\\nd\"} 3\n"));
     heap_drop(heap);
+}
+
+/* ---- where time goes ---- */
+
+static double read_metric(struct node_world *w, const char *series)
+{
+    char line[160];
+    const int len = snprintf(line, sizeof(line), "\n%s ", series);
+    struct getter *g;
+    const char *at;
+    double value;
+
+    node_run(w, 300); /* for a new collection */
+    g = get(w, GET("/metrics"));
+    at = strstr((const char *)g->got.p, line);
+    if (!at)
+        test_fail(__FILE__, __LINE__, "%s is missing", series);
+    value = strtod(at + len, NULL);
+    get_end(g);
+    return value;
+}
+
+#define TIME_OF(api, phase) "weir_request_phase_seconds_total{api=\"" api "\",phase=\"" phase "\"}"
+
+/* A stall of the disk shows in the time of its syncs. It is local time for a durable Produce, whichever loop owns the partition. */
+TEST(monitor, a_slow_sync_is_local_time)
+{
+    struct node_world *w = node_world_new(1, 1, sets, 3);
+    const struct node_batch batch = {.producer_id = -1, .n = 1};
+
+    CHECK_EQ(node_topic(w, "a", 2, &(struct node_setting){"flush.messages", "1"}, 1), 0);
+    for (int i = 0; i < 2; i++) {
+        CHECK_EQ(node_produce(w, "a", i, &batch)->error_code, 0);
+        sim_disk_slow(w->sim, 1, "/data", SIM_FOREVER, sim_now(w->sim) + 1100 * NS_PER_MS);
+        CHECK_EQ(node_produce(w, "a", i, &batch)->error_code, 0);
+    }
+    CHECK_EQ((int)read_metric(w, TIME_OF("Produce", "local")), 2);
+    CHECK_EQ((int)read_metric(w, "weir_request_duration_seconds_sum{api=\"Produce\"}"), 2);
+    CHECK_EQ((int)read_metric(w, "weir_log_flush_duration_seconds_sum{dir=\"/data/0\"}"), 2);
+    CHECK_EQ((int)read_metric(w, "weir_log_flush_duration_seconds_count{dir=\"/data/0\"}"), 4);
+    CHECK_EQ((int)read_metric(w, "weir_metadata_sync_duration_seconds_sum"), 0);
+    sim_disk_slow(w->sim, 1, "/data", SIM_FOREVER, sim_now(w->sim) + 1100 * NS_PER_MS);
+    CHECK_EQ(node_topic(w, "b", 1, NULL, 0), 0);
+    CHECK_EQ((int)read_metric(w, "weir_metadata_sync_duration_seconds_sum"), 1);
+    CHECK_EQ((int)read_metric(w, TIME_OF("CreateTopics", "remote")), 1);
+    node_world_drop(w);
+}
+
+/* The backlog of compaction has the bytes that are due and their delay, until the cleaner has done its work. */
+TEST(monitor, shows_the_backlog_of_compaction)
+{
+    const char *const slow[] = {sets[0], "log.cleaner.backoff.ms=60000"};
+    const struct node_setting compacted[] = {{"cleanup.policy", "compact"}, {"segment.bytes", "1048576"}};
+    const struct node_batch batch = {.producer_id = -1, .n = 1, .fill = 600000, .key = "k"};
+    struct node_world *w = node_world_new(1, 1, slow, 2);
+
+    CHECK_EQ(node_topic(w, "a", 1, compacted, 2), 0);
+    for (int i = 0; i < 3; i++) {
+        CHECK_EQ(node_produce(w, "a", 0, &batch)->error_code, 0);
+        CHECK_EQ((int)read_metric(w, "weir_compaction_backlog_bytes") / 1000, i * 600);
+    }
+    node_run(w, 30000);
+    CHECK_EQ((int)read_metric(w, "weir_compaction_delay_seconds") / 10, 3);
+    node_run(w, 40000);
+    CHECK_EQ((int)read_metric(w, "weir_compaction_backlog_bytes"), 0);
+    CHECK_EQ((int)read_metric(w, "weir_compaction_delay_seconds"), 0);
+    node_world_drop(w);
 }

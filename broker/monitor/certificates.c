@@ -1,0 +1,28 @@
+#include "broker/monitor/certificates.h"
+#include "broker/net/net.h"
+#include "broker/peer/client_security.h"
+#include "broker/peer/dial.h"
+
+static void add_listener(struct certificates *all, struct arena *arena, const char *listener,
+                         const struct tls_context *tls)
+{
+    if (!tls || !listener)
+        return;
+    for (int i = 0; i < all->rows.n; i++)
+        if (strcmp(all->rows.v[i].listener, listener) == 0)
+            return;
+    *vector_add(arena, &all->rows) = (struct certificate_numbers){listener, tls_context_expiry(tls)};
+}
+
+struct certificates certificates_collect(const struct node *node, struct arena *arena)
+{
+    struct certificates all = {0};
+    const struct tls_context *tls;
+    const char *name;
+
+    for (int i = 0; listener_tls(node->net_shared, i, &name, &tls); i++)
+        add_listener(&all, arena, name, tls);
+    add_listener(&all, arena, dial_peer_settings(node, DIAL_CONTROLLERS)->listener,
+                 client_security_tls(node->to_controllers));
+    return all;
+}

@@ -178,3 +178,88 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses connections"
           action: "The node's log says which limit was reached; max.connections is at most half of the service's LimitNOFILE."
+
+      - alert: WeirRequestsQueue
+        expr: max by (instance) (rate(weir_request_phase_duration_seconds_sum{phase="queue"}[5m]) / rate(weir_request_phase_duration_seconds_count{phase="queue"}[5m]) > 100 / 1000)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests wait {{ $value | humanizeDuration }} for a thread on {{ $labels.instance }}"
+          action: "If weir_loop_cpu_seconds_total shows a busy serving thread, raise num.serving.threads or add brokers; otherwise the machine lacks processors or request memory, or a disk blocks the thread."
+
+      - alert: WeirRequestsSlow
+        expr: max by (instance) (rate(weir_request_phase_duration_seconds_sum{phase="local"}[5m]) / rate(weir_request_phase_duration_seconds_count{phase="local"}[5m]) > 500 / 1000)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} to write or read the records of a request"
+          action: "Look at the load and the health of its disks."
+
+      - alert: WeirReplicationSlow
+        expr: max by (instance) (rate(weir_request_phase_duration_seconds_sum{phase="remote"}[5m]) / rate(weir_request_phase_duration_seconds_count{phase="remote"}[5m]) > 500 / 1000)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes to {{ $labels.instance }} wait {{ $value | humanizeDuration }} for other brokers"
+          action: "Weir_follower_lag_records shows the slow follower: look at its disks, and at the network between the two."
+
+      - alert: WeirSyncsSlow
+        expr: rate(weir_log_flush_duration_seconds_sum[5m]) / rate(weir_log_flush_duration_seconds_count[5m]) > 250 / 1000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A sync of {{ $labels.dir }} on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
+          action: "Look at the load and the health of that disk."
+
+      - alert: WeirMetadataSyncsSlow
+        expr: rate(weir_metadata_sync_duration_seconds_sum[5m]) / rate(weir_metadata_sync_duration_seconds_count[5m]) > 250 / 1000
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A sync of the metadata log on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
+          action: "Look at the load and the health of that disk."
+
+      - alert: WeirDiskBehind
+        expr: 100 * rate(weir_log_dir_back_pressure_seconds_total[5m]) > 25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.dir }} on {{ $labels.instance }} doesn't keep up, so its producers and replicas are slowed down"
+          action: "Look at the health of that disk, move replicas to other disks, or get a faster one."
+
+      - alert: WeirClientsThrottled
+        expr: 100 * rate(weir_request_throttle_seconds_total[15m]) > 50
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps throttling {{ $labels.api }} requests"
+          action: "Unless a disk is behind, a client exceeds its quota: raise it, or find out why the client needs more."
+
+      - alert: WeirCompactionBehind
+        expr: weir_compaction_delay_seconds > 6 * 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "A compaction on {{ $labels.instance }} has been due for {{ $value | humanizeDuration }}"
+          action: "If weir_uncleanable_replicas isn't 0, the broker's log names the error; otherwise raise log.cleaner.threads or log.cleaner.io.max.bytes.per.second."
+
+      - alert: WeirTransactionHangs
+        expr: weir_oldest_transaction_age_seconds > 15 * 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction has been open for {{ $value | humanizeDuration }} on {{ $labels.instance }}: consumers with read_committed and compaction stop there"
+          action: "Find it with weir transactions find-hanging or list, and abort it."
+
+      - alert: WeirCertificateExpires
+        expr: floor((weir_certificate_expiry_time_seconds - time()) / 86400) < 14
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of the listener {{ $labels.listener }} on {{ $labels.instance }} has {{ $value }} days left"
+          action: "Renew it, or its issuer if that expires first; the node reads changed files within 30 s."
+
+      - alert: WeirCertificateEnds
+        expr: floor((weir_certificate_expiry_time_seconds - time()) / 86400) < 2
+        labels: {severity: critical}
+        annotations:
+          summary: "A certificate of the listener {{ $labels.listener }} on {{ $labels.instance }} has {{ $value }} days left: after that, new connections fail"
+          action: "Renew it now, or its issuer if that expires first; the node reads changed files within 30 s."

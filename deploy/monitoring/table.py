@@ -9,7 +9,7 @@ FINDINGS = os.path.join(HERE, "../../broker/monitor/findings.def")
 STRINGS = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
 LABELS = {"NODE": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
           "VOTER": "node", "FOLLOWER": "broker", "LEADER": "broker", "LOST": "topic, partition, offsets", "TOPIC": "topic",
-          "STATE": "kind",
+          "STATE": "kind", "PHASE": "api, phase", "LISTENER": "listener",
           "GROUP": "group, topic", "SHARE_GROUP": "group, topic", "DELIVERY": "group, topic", "PARTITION": "topic, partition"}
 HEAD = """# Metrics
 
@@ -39,6 +39,19 @@ DISK_USED = "ceil(100 - 100 * weir_disk_free_bytes / weir_disk_size_bytes) >= LI
 PARTITIONS = {"n": VALUE, "names": "the status page has more"}
 LOST = {"names": "offsets {{ $labels.offsets }} of {{ $labels.topic }}-{{ $labels.partition }}",
         "detail": "--topic {{ $labels.topic }} --partition {{ $labels.partition }} --skip {{ $labels.offsets }}"}
+TIME = {"names": NODE, "detail": "{{ $value | humanizeDuration }}"}
+DAYS_LEFT = "floor((weir_certificate_expiry_time_seconds - time()) / 86400) < LIMIT"
+CERTIFICATE = {"names": "the listener {{ $labels.listener }} on " + NODE, "detail": VALUE}
+
+
+def mean_exceeds_limit(histogram, labels=""):
+    return f"rate({histogram}_sum{labels}[5m]) / rate({histogram}_count{labels}[5m]) > LIMIT / 1000"
+
+
+def phase_is_slow(phase):
+    return "max by (instance) (" + mean_exceeds_limit("weir_request_phase_duration_seconds", f'{{phase="{phase}"}}') + ")"
+
+
 # The alert, its finding, its expression, how long that must hold, and the values for the finding's templates.
 # LIMIT stands for the finding's limit.
 ALERTS = [
@@ -73,6 +86,19 @@ ALERTS = [
      {"names": "{{ $labels.group }}", "detail": f"{VALUE} waiting"}),
     ("WeirConnectionsRefused", "CONNECTIONS_REFUSED",
      'sum by (instance) (increase(weir_events_total{event=~"net_refused|net_unauthenticated_closed"}[5m])) > 0', "5m", {"names": NODE}),
+    ("WeirRequestsQueue", "REQUESTS_QUEUE", phase_is_slow("queue"), "10m", TIME),
+    ("WeirRequestsSlow", "REQUESTS_SLOW", phase_is_slow("local"), "10m", TIME),
+    ("WeirReplicationSlow", "REPLICATION_SLOW", phase_is_slow("remote"), "10m", TIME),
+    ("WeirSyncsSlow", "SYNCS_SLOW", mean_exceeds_limit("weir_log_flush_duration_seconds"), "10m", {**TIME, "names": DISK}),
+    ("WeirMetadataSyncsSlow", "SYNCS_SLOW", mean_exceeds_limit("weir_metadata_sync_duration_seconds"), "10m",
+     {**TIME, "names": f"the metadata log on {NODE}"}),
+    ("WeirDiskBehind", "DISK_BEHIND", "100 * rate(weir_log_dir_back_pressure_seconds_total[5m]) > LIMIT", "10m", {"names": DISK}),
+    ("WeirClientsThrottled", "CLIENTS_THROTTLED", "100 * rate(weir_request_throttle_seconds_total[15m]) > LIMIT", "20m",
+     {"names": NODE, "detail": "{{ $labels.api }}"}),
+    ("WeirCompactionBehind", "COMPACTION_BEHIND", "weir_compaction_delay_seconds > LIMIT * 3600", None, TIME),
+    ("WeirTransactionHangs", "TRANSACTION_HANGS", "weir_oldest_transaction_age_seconds > LIMIT * 60", "5m", TIME),
+    ("WeirCertificateExpires", "CERTIFICATE_EXPIRES", DAYS_LEFT, None, CERTIFICATE),
+    ("WeirCertificateEnds", "CERTIFICATE_ENDS", DAYS_LEFT, None, CERTIFICATE),
 ]
 
 

@@ -9,19 +9,22 @@ import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from confluent_kafka.admin import NewTopic
 
-from harness import ROOT, clients, wire
+from harness import ROOT, clients, model_disk, wire
+from harness.certificates import Authority
 from harness.disks import Image, frozen, full
 from harness.load import Worker
 from harness.network import Network
 from harness.node import Node, weir
-from harness.process import run
+from harness.ports import free_port
+from harness.process import Process, run
 from harness.replica_files import flip_bit
 from harness.wait import LIMIT, until
-from real.monitored import TOPIC, Browser, MonitoredCluster, PrometheusServer, http_get, serve_metrics
+from real.monitored import TOPIC, Browser, MonitoredCluster, PrometheusServer, add_tls_listeners, http_get, open_hanging_transaction, serve_metrics
 
 FILES = ROOT / "deploy" / "monitoring"
 # A scrape takes 3 s while a thread of the node is stuck. The second job has time for that.
@@ -32,21 +35,28 @@ scrape_configs:
   - {{job_name: weir, static_configs: [{{targets: {targets}}}]}}
   - {{job_name: slow, scrape_interval: 5s, scrape_timeout: 5s, static_configs: [{{targets: {targets}}}]}}
 """
+NEEDS_SETTINGS = "expiry_time|(flush|sync)_duration"  # these panels have data only with TLS, or while there are syncs
 PTRACE_ATTACH, PTRACE_DETACH, WAIT_ALL = 16, 17, 0x40000000
 
 
 class Prometheus(PrometheusServer):
-    """Watches a cluster. Each minute in alerts.yml lasts `minute` seconds."""
+    """Watches a cluster. Each minute in alerts.yml lasts `minute` seconds, and so does each hour."""
 
     def __init__(self, cluster, minute):
         rules = re.sub(r"(for: |\[)(\d+)m", lambda m: f"{m[1]}{int(m[2]) * minute}s", (FILES / "alerts.yml").read_text())
+        rules = rules.replace(" * 60\n", f" * {minute}\n").replace(" * 3600\n", f" * {minute}\n")
         config = CONFIG.format(targets=[f"{node.host}:{node.metrics_port}" for node in cluster.nodes])
         super().__init__(cluster.dir / "prometheus", {"prometheus.yml": config, "rules.yml": rules})
-        self.wait_for_data('sum(up{job="weir"}) == 3')
+        self.wait_for_data(f'sum(up{{job="weir"}}) == {len(cluster.nodes)}')
 
     def fired(self, since):
         rows = self.query(f'max_over_time(ALERTS{{alertstate="firing"}}[{int(time.time() - since) + 1}s])')
         return {row["metric"]["alertname"] for row in rows}
+
+    def wait_for_panels(self, is_wanted):
+        panels = json.loads((FILES / "dashboard.json").read_text())["panels"]
+        for expression in filter(is_wanted, (target["expr"] for panel in panels for target in panel.get("targets", ()))):
+            self.wait_for_data(expression.replace("$__rate_interval", "10s"))
 
     def wait_for_alerts(self, *names):
         since = time.time()
@@ -67,10 +77,9 @@ def test_a_rolling_restart_fires_no_alert_and_the_dashboard_has_data(tmp_path):
         node.start()
         until("all replicas are in sync", lambda: all(
             "\nweir_cluster_partitions_under_replicated 0\n" in http_get(each.metrics_port, "/metrics") for each in cluster.nodes))
-    until("no alert is pending", lambda: not prometheus.query("ALERTS"), state=lambda: prometheus.query("ALERTS"))
-    for panel in json.loads((FILES / "dashboard.json").read_text())["panels"]:
-        for target in panel.get("targets", ()):
-            prometheus.wait_for_data(target["expr"].replace("$__rate_interval", "10s"))
+    pending = 'ALERTS{alertname!~".*Slow|WeirRequestsQueue"}'  # these are about the last five minutes of the machine, which may be busy
+    until("no alert is pending", lambda: not prometheus.query(pending), state=lambda: prometheus.query(pending))
+    prometheus.wait_for_panels(lambda expression: not re.search(NEEDS_SETTINGS, expression))
     assert not prometheus.fired(began)
     assert not prometheus.query('max_over_time(ALERTS{alertname="WeirPartitionsOffline"}[1h])'), "not even for a moment"
 
@@ -230,6 +239,82 @@ def test_records_that_were_set_aside_fire_an_alert_until_their_file_is_gone(tmp_
     kept.unlink()
     until("the alert has ended", lambda: not prometheus.query('ALERTS{alertname="WeirRecordsSetAside"}'))
     cluster.stop()
+
+
+class Writes(Worker):
+    """Writes to a topic that the node leads, one request at a time."""
+
+    def __init__(self, node, topic, size=1):
+        super().__init__("writes")
+        self.node, self.request = node, wire.produce(topic, wire.batch(wire.record(0, bytes(size), b"key")))
+
+    def run(self):
+        with wire.Connection(self.node.bootstrap) as connection:
+            while not self.ending.wait(0.1):
+                connection.exchange(self.request)
+
+
+@pytest.mark.soak
+@pytest.mark.needs("prometheus")
+def test_what_is_overdue_fires_its_alert(tmp_path):
+    """A certificate that ends tomorrow, a hanging transaction, a cleaner that doesn't work, and a client that exceeds its quota."""
+    cluster, authority = MonitoredCluster(tmp_path), Authority(tmp_path / "authority")
+    first = add_tls_listeners(cluster.node(1), authority, A=authority.issue("node", days=1))
+    first.settings += ["transaction.partition.verification.enable=false", "log.cleaner.backoff.ms=3600000",
+                       "log.flush.offset.checkpoint.interval.ms=2000"]
+    prometheus = Prometheus(cluster.start(), minute=1)
+    clients.create_topic(cluster, "t", assignment=[[1]])
+    clients.create_topic(cluster, "c", assignment=[[1]], config={"cleanup.policy": "compact", "segment.bytes": 1 << 20, "flush.ms": 100})
+    first.weir("configs --alter --entity-type clients --entity-default --add-config producer_byte_rate=100000")
+    open_hanging_transaction(first, "t", int(time.time() * 1000))
+    writes = Writes(first, "c", 100000).start()
+    prometheus.wait_for_panels(lambda expression: re.search(NEEDS_SETTINGS, expression))
+    prometheus.wait_for_alerts("WeirCertificateExpires", "WeirCertificateEnds", "WeirTransactionHangs", "WeirCompactionBehind",
+                               "WeirClientsThrottled")
+    writes.end()
+
+
+@pytest.mark.soak
+@pytest.mark.root
+@pytest.mark.needs("prometheus", "strace")
+def test_a_slow_disk_fires_the_alerts_about_time(tmp_path):
+    """Slow syncs are local time where that broker leads, and remote time where it follows. Writes that block make requests queue."""
+    def delay(calls):
+        return Process(tmp_path / calls, ["strace", "-f", f"-p{slow.pid}", f"-etrace={calls}", f"-einject={calls}:delay_enter=700ms"]).start()
+
+    def wait_for(alert, node):
+        prometheus.wait_for_data(f'ALERTS{{alertname="{alert}", alertstate="firing", instance=~".*:{node.metrics_port}"}}')
+
+    cluster = MonitoredCluster(tmp_path)
+    for node in cluster.nodes:
+        node.settings += ["log.durable=true", "num.serving.threads=1"]
+    prometheus = Prometheus(cluster.start(), minute=1)
+    healthy, slow, _ = sorted(cluster.nodes, key=lambda node: "\nweir_controller_active 1" in http_get(node.metrics_port, "/metrics"))
+    clients.create_topic(cluster, "led", assignment=[[slow.id]])
+    clients.create_topic(cluster, "followed", assignment=[[healthy.id, slow.id]])
+    writers, syncs = [Writes(slow, "led").start(), Writes(healthy, "followed").start()], delay("fdatasync,io_submit")
+    wait_for("WeirSyncsSlow", slow)
+    wait_for("WeirRequestsSlow", slow)
+    wait_for("WeirReplicationSlow", healthy)
+    until("the metadata's syncs are reported", lambda: healthy.weir(f"configs --alter --topic led --add-config retention.ms={time.time_ns()}")
+          and prometheus.query('ALERTS{alertname="WeirMetadataSyncsSlow", alertstate="firing"}'))
+    syncs.kill()
+    writes = delay("pwrite64,pwritev,pwritev2")
+    wait_for("WeirRequestsQueue", slow)
+    writes.kill()
+    for writer in writers:
+        writer.end()
+
+
+@pytest.mark.soak
+@pytest.mark.root
+@pytest.mark.needs("prometheus")
+def test_a_disk_that_is_behind_fires_an_alert(tmp_path):
+    began, port = time.time(), free_port()
+    node = model_disk.start_node(tmp_path, "ext4", [f"metrics.listener=127.0.0.1:{port}"])
+    node.metrics_port = port
+    prometheus = Prometheus(SimpleNamespace(nodes=[node], dir=tmp_path), minute=1)
+    until("it fires", lambda: model_disk.offer(node.bootstrap, load=10, seconds=3) and "WeirDiskBehind" in prometheus.fired(began))
 
 
 def test_damage_in_the_old_metadata_log_fires_an_alert(tmp_path):

@@ -124,6 +124,8 @@ static int compare_api_key(const void *key, const void *api)
 
 const struct proto_api *proto_api(int16_t key)
 {
+    if (key >= 0 && key < proto_apis_n && proto_apis[key].key == key) /* such as Produce and Fetch */
+        return &proto_apis[key];
     return bsearch(&key, proto_apis, (size_t)proto_apis_n, sizeof proto_apis[0], compare_api_key);
 }
 

@@ -40,6 +40,7 @@ void api_counts_add(struct api_counts *a, const struct stopwatch *stopped, int32
 {
     int64_t total = 0;
 
+#pragma GCC unroll 8
     for (int i = 0; i < REQUEST_PHASES; i++) {
         histogram_add(&a->phases[i], stopped->ns[i]);
         total += stopped->ns[i];

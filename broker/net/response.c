@@ -92,11 +92,15 @@ struct net_request *request_new(struct net *net, size_t frame_bytes)
 /* Resets the request and keeps small buffers for reuse. */
 static void request_clear(struct net_request *q)
 {
-    struct net_request old = *q;
+    struct net *net = q->net;
+    const struct bytes buf = q->buf, encoded = q->encoded;
+    const struct arena decoded = q->decoded, arena = q->r.arena;
 
-    *q = (struct net_request){.net = old.net, .buf = old.buf, .encoded = old.encoded, .decoded = old.decoded};
-    q->r.net = old.r.net;
-    q->r.arena = old.r.arena;
+    *q = (struct net_request){.r = {.net = net->owner, .arena = arena},
+                              .net = net,
+                              .buf = buf,
+                              .encoded = encoded,
+                              .decoded = decoded};
     list_init(&q->r.link);
 }
 

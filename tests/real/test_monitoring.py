@@ -24,7 +24,8 @@ from harness.ports import free_port
 from harness.process import Process, run
 from harness.replica_files import flip_bit
 from harness.wait import LIMIT, until
-from real.monitored import TOPIC, Browser, MonitoredCluster, PrometheusServer, add_tls_listeners, http_get, open_hanging_transaction, serve_metrics
+from real.monitored import (TOPIC, Browser, MonitoredCluster, PrometheusServer, add_tls_listeners, http_get, open_hanging_transaction,
+                            serve_metrics)
 
 FILES = ROOT / "deploy" / "monitoring"
 # A scrape takes 3 s while a thread of the node is stuck. The second job has time for that.
@@ -280,7 +281,8 @@ def test_what_is_overdue_fires_its_alert(tmp_path):
 def test_a_slow_disk_fires_the_alerts_about_time(tmp_path):
     """Slow syncs are local time where that broker leads, and remote time where it follows. Writes that block make requests queue."""
     def delay(calls):
-        return Process(tmp_path / calls, ["strace", "-f", f"-p{slow.pid}", f"-etrace={calls}", f"-einject={calls}:delay_enter=700ms"]).start()
+        flags = [f"-p{slow.pid}", f"-etrace={calls}", f"-einject={calls}:delay_enter=700ms"]
+        return Process(tmp_path / calls, ["strace", "-f", *flags]).start()
 
     def wait_for(alert, node):
         prometheus.wait_for_data(f'ALERTS{{alertname="{alert}", alertstate="firing", instance=~".*:{node.metrics_port}"}}')
@@ -296,7 +298,7 @@ def test_a_slow_disk_fires_the_alerts_about_time(tmp_path):
     wait_for("WeirSyncsSlow", slow)
     wait_for("WeirRequestsSlow", slow)
     wait_for("WeirReplicationSlow", healthy)
-    until("the metadata's syncs are reported", lambda: healthy.weir(f"configs --alter --topic led --add-config retention.ms={time.time_ns()}")
+    until("the metadata's alert fires", lambda: healthy.weir(f"configs --alter --topic led --add-config retention.ms={time.time_ns()}")
           and prometheus.query('ALERTS{alertname="WeirMetadataSyncsSlow", alertstate="firing"}'))
     syncs.kill()
     writes = delay("pwrite64,pwritev,pwritev2")

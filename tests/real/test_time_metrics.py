@@ -35,7 +35,6 @@ def phases(node, api, requests=1):
 
 def check_delay(node, api, phase, requests=1):
     times = phases(node, api, requests)
-    print(api, times)
     assert times[phase] >= DELAY / 2, times
     return times
 
@@ -113,7 +112,7 @@ def test_the_wait_for_other_nodes_is_remote_time(tmp_path):
     cluster.start()
     first, *others = sorted(cluster.nodes, key=lambda each: scrape(each)["weir_controller_active"])
     for topic in ("t", "__consumer_offsets"):
-        others[0].weir("topics --create --topic", topic, "--replica-assignment", ":".join(str(each.id) for each in (first, *others)))
+        others[0].weir("topics --create", "--topic", topic, "--replica-assignment", ":".join(str(each.id) for each in (first, *others)))
         clients.wait_known(cluster, topic)
     one = struct.pack(">i", 1)
     commit = wire.text("g") + struct.pack(">ihq", -1, 0, -1) + one + wire.text("t") + one + struct.pack(">iqh", 0, 1, 0)
@@ -156,5 +155,5 @@ def test_each_listener_shows_the_first_expiry_of_its_present_chain(tmp_path):
     add_tls_listeners(node, authority, A=short, B=expired).start()
     assert shown() == {"A": expiry(short), "B": expiry(expired)}
     assert scrape(node)['weir_truststore_expiry_time_seconds{listener="A"}'] == expiry(authority.file)
-    node.weir("configs --alter --entity-type brokers --entity-name 1 --add-config", f"listener.name.b.ssl.keystore.location={renewed}")
+    node.weir(f"configs --alter --entity-type brokers --entity-name 1 --add-config listener.name.b.ssl.keystore.location={renewed}")
     until("the new one is shown", lambda: shown() == {"A": expiry(short), "B": expiry(authority.file)}, state=shown)

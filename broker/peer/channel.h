@@ -69,7 +69,7 @@ struct node_call {
     struct arena *arena;
     int64_t timeout_ms;                /* 0: the channel's */
     size_t response_more, records_max; /* raise the limits of the response */
-    struct bytes *buffer; /* NULL, or memory for the response's frame that the caller reuses: see client.h */
+    struct response_buffer *buffer;    /* may be NULL; used on `net` */
     /* Optional hooks, run on `net`, for work that must not wait for `home` or slow it down. prepare() runs before the request is encoded
      * and may change the fields above; an error from it ends the call. inspect() runs when the result is known, and may change it. */
     enum err (*prepare)(struct node_call *call);

@@ -26,7 +26,7 @@ struct local_call;
 struct net_loop;
 struct peer;
 
-enum { RESPONSE_USUAL_MAX = 256 * 1024, CLIENT_PORTION = 5000 };
+enum { RESPONSE_SMALL_MAX = 16 * 1024, RESPONSE_USUAL_MAX = 256 * 1024, CLIENT_PORTION = 5000 };
 
 struct client_options {
     struct io *io;
@@ -94,6 +94,16 @@ enum client_stage {
     CALL_FINISHED
 };
 
+/* Memory for the frames of responses, which the caller reuses and limits. */
+struct response_buffer {
+    struct bytes bytes; /* the client makes it as large as needed */
+    /* A frame of that size begins. False: the connection reads only its first RESPONSE_SMALL_MAX bytes, until response_buffer_resume().
+     * So only larger frames may be refused. The call's timeout goes on. */
+    bool (*reserve)(struct response_buffer *b, size_t size);
+    struct peer *paused; /* private */
+};
+void response_buffer_resume(struct response_buffer *b); /* runs no callback */
+
 struct client_call {
     /* filled by client_call_init(); the caller may narrow the versions afterwards */
     const struct proto_api *api;
@@ -105,8 +115,8 @@ struct client_call {
     struct arena *arena;
     int64_t timeout_ns; /* 0: the client's */
     size_t response_more, records_max;
-    /* Takes the response's frame instead of the arena, and grows as needed. May be NULL. A call to this node itself doesn't use it. */
-    struct bytes *buffer;
+    /* Takes the response's frame instead of the arena. May be NULL. A call to this node itself doesn't use it. */
+    struct response_buffer *buffer;
     void (*done)(struct client_call *call);
     void *arg;
     /* the response */

@@ -26,6 +26,8 @@ static void on_request_sent(struct out *out, enum err err)
 static void call_finish(struct client_call *call, enum err err)
 {
     list_remove(&call->link);
+    if (call->buffer)
+        call->buffer->paused = NULL;
     call->stage = CALL_FINISHED;
     call->err = err;
     if (!call->sending)
@@ -268,14 +270,21 @@ static void on_frame_complete(struct peer *p)
     call_finish(call, err);
 }
 
-static uint8_t *frame_alloc(const struct client_call *call, size_t size)
+static struct slice frame_alloc(struct peer *p, const struct client_call *call, size_t size)
 {
-    if (!call->buffer)
-        return arena_alloc(call->arena, size);
-    if (call->buffer->capacity < size) /* so that nothing is copied, and it grows no more than needed */
-        bytes_drop(call->buffer);
-    call->buffer->len = 0;
-    return bytes_more(call->buffer, size);
+    struct response_buffer *b = call->buffer;
+
+    if (!b)
+        return slice_of(arena_alloc(call->arena, size), size);
+    if (!b->reserve(b, size)) {
+        ASSERT(size > RESPONSE_SMALL_MAX);
+        b->paused = p;
+        size = RESPONSE_SMALL_MAX; /* enough for what has been read together with the size */
+    }
+    if (b->bytes.capacity < size) /* so that nothing is copied, and it grows no more than needed */
+        bytes_drop(&b->bytes);
+    b->bytes.len = 0;
+    return slice_of(bytes_more(&b->bytes, size), size);
 }
 
 /* A response that is too large ends only its own call: the calls behind it may be those of other clients. */
@@ -288,7 +297,7 @@ static void frame_begin(struct peer *p)
     if (!call || size < 4 || size > INT32_MAX || (!fits && is_setup_call(p, call))) {
         peer_fail(p, E_MALFORMED);
     } else if (fits) {
-        p->frame = slice_of(frame_alloc(call, size), size);
+        p->frame = frame_alloc(p, call, size);
         p->read = 0;
     } else {
         p->got = 0;
@@ -309,6 +318,18 @@ static size_t copy_received_bytes(uint8_t *to, size_t want, struct slice in)
 static bool peer_is_open(const struct peer *p)
 {
     return p->state == PEER_VERSIONS || p->state == PEER_LOGIN || p->state == PEER_READY;
+}
+
+void response_buffer_resume(struct response_buffer *b)
+{
+    struct peer *p = b->paused;
+
+    b->paused = NULL;
+    if (!p || !peer_is_open(p))
+        return;
+    (void)bytes_more(&b->bytes, get_be32(p->head) - b->bytes.len);
+    p->frame = bytes_slice(&b->bytes);
+    stream_resume_reading(&p->stream);
 }
 
 static struct slice get_receive_buffer(struct sock *s)
@@ -345,7 +366,7 @@ static void on_bytes_received(struct sock *s, size_t len)
                 frame_begin(p);
         }
         in = slice_of(in.p + n, in.len - n);
-        if (p->frame.p && p->read == p->frame.len)
+        if (p->frame.p && p->read == get_be32(p->head))
             on_frame_complete(p);
     }
 }

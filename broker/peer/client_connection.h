@@ -11,7 +11,6 @@
 
 enum {
     PEER_ADDRS_MAX = 8,
-    CLIENT_SCRATCH = 16 * 1024,
     RESPONSE_PER_REQUEST_BYTE = 16,
     CLIENT_RETRY_NS =
         100 * 1000 * 1000, /* the delay between Metadata requests while a leader isn't elected yet */
@@ -63,7 +62,7 @@ struct peer {
     int64_t login_again; /* when to log in again, before the session ends; 0: never */
     uint8_t head[4];
     uint8_t got;
-    struct slice frame;
+    struct slice frame; /* shorter than `head` says while its response_buffer is paused */
     size_t read;
     size_t skip;       /* the remaining bytes of a response that is being discarded */
     uint64_t received; /* client_bytes_received() */
@@ -108,7 +107,7 @@ struct client {
     void *closed_arg;
     struct stream_buffers tls_buffers;
     const char *why; /* client_error_text() */
-    uint8_t scratch[CLIENT_SCRATCH];
+    uint8_t scratch[RESPONSE_SMALL_MAX];
 };
 
 struct peer *peer_new(struct client *c, int32_t node, struct slice host, uint16_t port);

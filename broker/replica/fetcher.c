@@ -3,6 +3,7 @@
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/backoff.h"
 #include "broker/peer/channel.h"
+#include "broker/replica/fetch_memory.h"
 #include "broker/replica/leader_watch.h"
 #include "broker/replica/partitions_internal.h"
 #include "broker/storage/throttle.h"
@@ -17,14 +18,12 @@ enum {
     THROTTLE_POLL_MS = 100, /* how often a stream that waits checks whether the rate has changed */
     THROTTLE_PARTS = 4,     /* a throttled request asks for 1/4 of the rate's bytes per second */
     LARGE_BATCH_SHARE = 4,  /* a batch above its topic's limit may take 1/4 of the memory */
-    LARGE_POLL_MS = 20,     /* how often a stream checks whether it is its turn to fetch one */
-    BUFFER_KEPT_MS = 1000,  /* a buffer is freed when no response has filled half of it for so long */
     /* The memory that one partition takes in a response, without its records. */
     PARTITION_BYTES =
         2 * (sizeof(struct FetchResponse_FetchableTopicResponse) + sizeof(struct FetchResponse_PartitionData))
 };
 
-enum stream_kind { STREAM_STEADY, STREAM_FRESH, STREAM_THROTTLED, STREAM_KINDS };
+enum stream_kind { STREAM_STEADY, STREAM_FRESH, STREAM_LAGGING, STREAM_THROTTLED, STREAM_KINDS };
 
 struct fetch_stream {
     struct leader *leader;
@@ -41,14 +40,11 @@ struct fetch_stream {
     int32_t batch_max;                     /* the largest max.message.bytes of its partitions */
     VECTOR(struct partition_id) forgotten; /* have left the stream since the last request */
     /* The request and its response, which is kept until nothing is `working`. */
-    bool busy;           /* the request is on its way */
-    bool too_large;      /* the last response was, so the next one may be larger */
-    bool has_large_turn; /* it has set throttles.large_batch_taken */
+    bool busy; /* the request is on its way */
     /* After a request has failed. Its timer also serves the other waits before a request. */
     struct backoff backoff;
     struct arena arena;
-    struct bytes buffer; /* the response's frame */
-    int64_t buffer_needed_at;
+    struct fetch_buffer buffer;
     struct node_call call;
     /* For the leader's watch. */
     bool
@@ -67,6 +63,7 @@ struct fetchers {
     struct partitions *ps;
     struct channel *channels[STREAM_KINDS]; /* NULL: no stream of that kind has sent a request yet */
     struct channel *probes;                 /* of the leaders' watches */
+    struct fetch_pool in_sync, catching_up;
     struct list leaders;
     struct timer check; /* of the leaders; runs while anything is fetched or a watch is active */
     bool stopping;
@@ -134,14 +131,18 @@ static void join_stream(struct fetch_stream *s, struct partition *p)
     p->following.stream = s;
 }
 
-static bool is_throttled(const struct partition *p)
+static bool is_catching_up(const struct fetch_stream *s)
 {
-    return p->throttled_follower && follower_lags(p);
+    return s->kind == STREAM_LAGGING || s->kind == STREAM_THROTTLED;
 }
 
 static struct fetch_stream *entry_stream(const struct partition *p)
 {
-    return &p->following.leader->streams[is_throttled(p) ? STREAM_THROTTLED : STREAM_FRESH];
+    struct fetch_stream *streams = p->following.leader->streams;
+
+    if (follower_lags(p) && p->throttled_follower)
+        return &streams[STREAM_THROTTLED];
+    return &streams[follower_lags(p) && !p->rep.in_isr ? STREAM_LAGGING : STREAM_FRESH];
 }
 
 /* The stream sends at the end of the loop's turn, so that partitions that resume together share a request. */
@@ -192,7 +193,7 @@ static void place_partition(struct partitions *ps, struct partition *p, enum err
         return;
     if (err)
         back_off(ps, p, err);
-    else if (!f->stream || (is_throttled(p) && f->stream->kind != STREAM_THROTTLED))
+    else if (!f->stream || (is_catching_up(entry_stream(p)) && f->stream != entry_stream(p)))
         resume_fetching(p);
 }
 
@@ -220,13 +221,13 @@ static void take_ready_partitions(struct fetch_stream *steady)
     }
 }
 
-/* Partitions leave the throttled stream when they have caught up, or when the settings have changed. */
-static void release_unthrottled(struct fetch_stream *throttled)
+/* Partitions leave the lagging or throttled stream when they have caught up, or when the settings have changed. */
+static void release_caught_up(struct fetch_stream *s)
 {
-    list_each_safe (it, &throttled->changed) {
+    list_each_safe (it, &s->changed) {
         struct partition *p = container_of(it, struct partition, following.link);
 
-        if (!is_throttled(p))
+        if (entry_stream(p) != s)
             resume_fetching(p);
     }
 }
@@ -385,20 +386,10 @@ static void apply_response(struct fetch_stream *s, const struct FetchResponse *o
             on_partition_response(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
 }
 
-/* The buffer stays while the stream needs it, because new memory of that size costs a page fault for each page. */
 static void release_response(struct fetch_stream *s)
 {
-    const struct serving_loop *owner = s->ps->owner;
-
     arena_reset(&s->arena);
-    if (s->buffer.len > s->buffer.capacity / 2)
-        s->buffer_needed_at = loop_now(owner->loop);
-    s->buffer.len = 0;
-    if (s->has_large_turn || loop_now(owner->loop) - s->buffer_needed_at > BUFFER_KEPT_MS * NS_PER_MS)
-        bytes_drop(&s->buffer);
-    if (s->has_large_turn)
-        atomic_store(&owner->node->throttles->large_batch_taken, false);
-    s->has_large_turn = false;
+    fetch_buffer_release(&s->buffer);
 }
 
 static void on_response(struct node_call *call)
@@ -407,12 +398,14 @@ static void on_response(struct node_call *call)
     const struct FetchResponse *out = call->out;
 
     track_leader_connection(s, call->err);
-    if (s->ps->fetchers->stopping)
+    if (s->ps->fetchers->stopping) {
+        fetch_buffer_drop(&s->buffer);
         return;
-    s->failed = !out && call->err != E_CANCELED && call->err != E_MESSAGE_TOO_LARGE;
-    if (call->err == E_MESSAGE_TOO_LARGE && s->too_large)
+    }
+    s->failed = !out && call->err != E_CANCELED && call->err != E_MESSAGE_TOO_LARGE &&
+                !fetch_buffer_is_waiting(&s->buffer);
+    if (call->err == E_MESSAGE_TOO_LARGE)
         TRACE(s->ps->io, follower_response_too_large, s->leader->id, (long long)call->records_max);
-    s->too_large = call->err == E_MESSAGE_TOO_LARGE && !s->too_large;
     if (out && !out->error_code) {
         apply_response(s, out);
         backoff_reset(&s->backoff);
@@ -494,8 +487,22 @@ static int32_t response_bytes_max(const struct fetch_stream *s)
 {
     int64_t max = config_int(s->ps->owner->config, C_replica_fetch_response_max_bytes);
     int64_t part = s->kind == STREAM_THROTTLED ? follower_rate(s).bytes / THROTTLE_PARTS : max;
+    int64_t portion = fetch_pool_portion(s->buffer.pool);
 
+    max = portion < max ? portion : max;
     return (int32_t)(part < max ? part : max);
+}
+
+/* Before its first response, a partition is only assumed to lag. If it doesn't, it shouldn't wait for records in the lagging stream. */
+static int32_t wait_ms(const struct fetch_stream *s)
+{
+    if (s->kind == STREAM_FRESH)
+        return FRESH_WAIT_MS;
+    if (s->kind == STREAM_LAGGING)
+        list_each (it, &s->changed)
+            if (!container_of(it, struct following, link)->ready)
+                return FRESH_WAIT_MS;
+    return (int32_t)config_int(s->ps->owner->config, C_replica_fetch_wait_max_ms);
 }
 
 static struct FetchRequest *build_request(struct fetch_stream *s)
@@ -506,9 +513,7 @@ static struct FetchRequest *build_request(struct fetch_stream *s)
 
     in->replica_state.replica_id = owner->node->id;
     in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
-    in->max_wait_ms = s->kind == STREAM_FRESH
-                          ? FRESH_WAIT_MS
-                          : (int32_t)config_int(owner->config, C_replica_fetch_wait_max_ms);
+    in->max_wait_ms = wait_ms(s);
     in->min_bytes = (int32_t)config_int(owner->config, C_replica_fetch_min_bytes);
     in->max_bytes = response_bytes_max(s);
     in->wants_digests = true;
@@ -556,14 +561,13 @@ static void send_request(struct fetch_stream *s)
                                  .version_min = VERSION_MIN,
                                  .in = in,
                                  .arena = &s->arena,
-                                 .buffer = &s->buffer,
+                                 .buffer = &s->buffer.response,
                                  .response_more = (size_t)s->ps->n_loaded * PARTITION_BYTES,
                                  .done = on_response};
     /* The leader sends its first batch whole, even if that is more than was asked for. */
     s->call.records_max = (size_t)in->max_bytes + (size_t)s->batch_max;
     s->call.records_max += s->call.records_max / BATCH_HEAD * DIGEST_BYTES;
-    if (s->has_large_turn)
-        s->call.records_max += (size_t)io_memory_max(s->ps->io) / LARGE_BATCH_SHARE;
+    s->call.records_max += (size_t)io_memory_max(s->ps->io) / LARGE_BATCH_SHARE;
     s->busy = true;
     channel_send(get_or_open_channel(s), &s->call);
     schedule_check(s->ps->fetchers);
@@ -579,15 +583,6 @@ static bool wait_if_throttled(struct fetch_stream *s)
     if (ns > 0)
         stream_wait(s, ns < THROTTLE_POLL_MS * NS_PER_MS ? ns : THROTTLE_POLL_MS * NS_PER_MS);
     return ns > 0;
-}
-
-/* Returns true if another stream is fetching a large batch. A timer continues this one then. */
-static bool wait_for_large_turn(struct fetch_stream *s)
-{
-    s->has_large_turn = !atomic_exchange(&s->ps->owner->node->throttles->large_batch_taken, true);
-    if (!s->has_large_turn)
-        stream_wait(s, LARGE_POLL_MS * NS_PER_MS);
-    return !s->has_large_turn;
 }
 
 /* Returns true if jobs are running. The last one's end, or a timer, continues the stream then. */
@@ -617,14 +612,14 @@ static void stream_continue(struct fetch_stream *s)
     release_response(s);
     if (s->kind == STREAM_FRESH)
         stream_continue(&s->leader->streams[STREAM_STEADY]);
-    if (s->kind == STREAM_THROTTLED)
-        release_unthrottled(s);
+    if (is_catching_up(s))
+        release_caught_up(s);
     if (!has_partitions(s)) {
         arena_drop(&s->arena);
-        bytes_drop(&s->buffer);
+        fetch_buffer_drop(&s->buffer);
         return;
     }
-    if ((s->kind == STREAM_THROTTLED && wait_if_throttled(s)) || (s->too_large && wait_for_large_turn(s)))
+    if (s->kind == STREAM_THROTTLED && wait_if_throttled(s))
         return;
     send_request(s);
 }
@@ -646,7 +641,9 @@ static enum fetch_progress take_progress(struct fetch_stream *s)
     s->failed = failed && !s->busy;
     if (failed)
         return FETCH_FAILING;
-    return s->received != before ? FETCH_ANSWERED : s->busy ? FETCH_WAITING : FETCH_IDLE;
+    if (s->received != before || fetch_buffer_is_waiting(&s->buffer))
+        return FETCH_ANSWERED;
+    return s->busy ? FETCH_WAITING : FETCH_IDLE;
 }
 
 /* Returns true if the leader needs further checks. */
@@ -656,6 +653,8 @@ static bool check_leader(struct fetchers *f, struct leader *l)
 
     for (int kind = 0; kind < STREAM_KINDS; kind++) {
         of_stream[kind] = take_progress(&l->streams[kind]);
+        if (fetch_buffer_must_give_way(&l->streams[kind].buffer, of_stream[kind] == FETCH_WAITING))
+            channel_cancel(f->channels[kind], l->id);
         progress = of_stream[kind] > progress ? of_stream[kind] : progress;
     }
     if (leader_watch_check(&l->watch, progress, f->probes))
@@ -708,7 +707,7 @@ static struct leader *find_or_add_leader(struct fetchers *f, int32_t id)
         backoff_init(&s->backoff, on_wait_ended);
         s->backoff.max_ms = config_int(f->ps->owner->config, C_replica_fetch_backoff_ms);
         arena_init(&s->arena, f->ps->heap, SIZE_MAX);
-        bytes_init(&s->buffer, f->ps->heap);
+        fetch_buffer_init(&s->buffer, is_catching_up(s) ? &f->catching_up : &f->in_sync);
     }
     list_add(&f->leaders, &l->link);
     return l;
@@ -752,6 +751,8 @@ struct fetchers *fetchers_new(struct partitions *ps)
 
     f->ps = ps;
     f->probes = open_channel(ps->owner, true);
+    fetch_pool_init(&f->in_sync, ps->owner);
+    fetch_pool_init(&f->catching_up, ps->owner);
     f->check.fire = on_check_due;
     list_init(&f->check.link);
     list_init(&f->leaders);
@@ -789,7 +790,7 @@ void fetchers_drop(struct fetchers *f)
 
         for (int kind = 0; kind < STREAM_KINDS; kind++) {
             arena_drop(&l->streams[kind].arena);
-            bytes_drop(&l->streams[kind].buffer);
+            fetch_buffer_drop(&l->streams[kind].buffer);
             vector_drop(f->ps->heap, &l->streams[kind].forgotten);
         }
         heap_free(f->ps->heap, l);

@@ -1,26 +1,26 @@
 /* Copies records from the leaders to the follower replicas of one serving loop. follower.h applies them, and leader_watch.h notices
  * a leader that doesn't answer.
  *
- * For each leader there are three streams. Each has a connection of its own, because responses leave a connection in order:
+ * For each leader there are four streams. Each has a connection of its own, because responses leave a connection in order:
  *   steady     waits at the leader until there are records (replica.fetch.wait.max.ms). It has a fetch session (KIP-227): a request
  *              names only the partitions that were in the last response, or that have joined or left the stream
  *   fresh      has the partitions that begin or resume fetching, and hardly waits (FRESH_WAIT_MS). Before its next request, the steady
  *              stream takes over those whose last response was good
+ *   lagging    has the partitions that lag and aren't in the ISR
  *   throttled  has the partitions that lag and are in follower.replication.throttled.replicas. It asks for no more than
  *              follower.replication.throttled.rate allows
- * So a new partition never waits behind a long poll, and no partition waits behind a throttled one.
+ * So a partition in the ISR never waits behind a long poll or behind one that catches up, and none waits behind a throttled one.
  *
  *     request ─► response ─► append ─► the pool syncs, truncates or creates logs, if needed ─► next request
  *
- * A partition that would delay the others leaves its stream, and later resumes in the fresh one:
+ * A partition that would delay the others leaves its stream, and resumes later:
  *   after an error     until its back-off is over
  *   for a slow job     until the job has ended. A stream waits JOB_WAIT_MS for its partitions' jobs in the pool, so that one request
  *                      acknowledges them all. It doesn't wait for a partition whose last job took longer than that.
  *
  * Loop:   the partitions' serving loop, which also has the connections.
- * Memory: one response for each stream: replica.fetch.response.max.bytes, and one batch of the topics' max.message.bytes. The leader
- *         can have a larger batch if that setting was lowered later. The stream drops such a response and fetches it again,
- *         and may then use a quarter of the node's memory more. Only one stream of the node does so at a time.
+ * Memory: one response for each stream, within the limit of fetch_memory.h. It may have what was asked for, and one batch. That may exceed
+ *         max.message.bytes by a quarter of the node's memory, because the setting may have been lowered since the batch was written.
  * Always: 1. A partition is in one stream at most, and has one job at most. No request names it while the job runs.
  *         2. A fetch offset acknowledges the records before it. So no request names a partition whose flush is due.
  *         3. A response counts for a partition only if it has been in that stream since the request, and its log has the same end.

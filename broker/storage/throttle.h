@@ -25,7 +25,7 @@ struct throttles {
     struct throttle scrubber;    /* for the search for damage */
     struct throttle repairs;     /* for replacing damaged segments */
     atomic_bool
-        large_batch_taken; /* one fetch stream at a time may take memory for a very large batch: replica/fetcher.h */
+        large_batch_taken; /* one fetch stream at a time may take memory for a very large batch: replica/fetch_memory.h */
 };
 
 struct throttle_rate {

@@ -118,7 +118,7 @@ void three_nodes_format(struct sim *sim, struct weir_node *v, int n)
     sim_exit(sim, v->id);
 }
 
-static void begin(struct three_nodes *w, uint64_t seed, const char *const *more, int n,
+static void begin(struct three_nodes *w, struct sim *sim, const char *const *more, int n,
                   const char *const *own, bool formatted)
 {
     const char *sets[OURS + MORE_MAX] = {
@@ -130,7 +130,7 @@ static void begin(struct three_nodes *w, uint64_t seed, const char *const *more,
     for (int i = 0; i < n; i++)
         sets[OURS + i] = more[i];
 
-    *w = (struct three_nodes){.sim = sim_new(seed)};
+    *w = (struct three_nodes){.sim = sim};
     if (formatted) {
         sets[OURS + n++] = listeners;
         sets[OURS + n++] = advertised;
@@ -163,17 +163,22 @@ void three_nodes_init_formatted(struct three_nodes *w, uint64_t seed)
     static const char *const sets[] = {
         "controller.quorum.voters=", "controller.quorum.bootstrap.servers=node1:9093,node2:9093,node3:9093"};
 
-    begin(w, seed, sets, 2, NULL, true);
+    begin(w, sim_new(seed), sets, 2, NULL, true);
+}
+
+void three_nodes_init_in(struct three_nodes *w, struct sim *sim, const char *const *more, int n)
+{
+    begin(w, sim, more, n, NULL, false);
 }
 
 void three_nodes_init_with(struct three_nodes *w, uint64_t seed, const char *const *more, int n)
 {
-    begin(w, seed, more, n, NULL, false);
+    begin(w, sim_new(seed), more, n, NULL, false);
 }
 
 void three_nodes_init_each(struct three_nodes *w, uint64_t seed, const char *const own[N])
 {
-    begin(w, seed, NULL, 0, own, false);
+    begin(w, sim_new(seed), NULL, 0, own, false);
 }
 
 void three_nodes_drop(struct three_nodes *w)

@@ -22,6 +22,8 @@ struct three_nodes {
 void three_nodes_init(struct three_nodes *w, uint64_t seed);
 /* With more settings, "name=value". */
 void three_nodes_init_with(struct three_nodes *w, uint64_t seed, const char *const *more, int n);
+/* The same in a new simulation with options of its own, which three_nodes_drop() frees. */
+void three_nodes_init_in(struct three_nodes *w, struct sim *sim, const char *const *more, int n);
 /* With one more setting, which differs from node to node. */
 void three_nodes_init_each(struct three_nodes *w, uint64_t seed, const char *const own[N]);
 /* Like three_nodes_init(), but without controller.quorum.voters: each directory is formatted with all three voters. */

@@ -98,6 +98,19 @@ static void submit_fence_request(void *arg, int32_t id, int64_t epoch, const cha
 
 /* ---- probing a broker's port ---- */
 
+/* If the operator has chosen a session timeout, it applies to all brokers. */
+static struct liveness_rules liveness_rules_of(const struct config *c)
+{
+    int64_t session_ms = config_int(c, C_broker_session_timeout_ms);
+    int64_t min_ms = SESSION_MIN_ELECTIONS * config_int(c, C_quorum_election_ms);
+
+    if (config_is_given(c, C_broker_session_timeout_ms) || min_ms > session_ms)
+        min_ms = session_ms;
+    return (struct liveness_rules){.grace_ms = config_int(c, C_broker_fence_grace_ms),
+                                   .session_ms = session_ms,
+                                   .session_min_ms = min_ms};
+}
+
 struct broker_probe {
     struct controller_tasks *tasks;
     struct port_probe probe;
@@ -117,6 +130,7 @@ static void on_port_probe_done(struct port_probe *k)
         check_broker_liveness(t);
 }
 
+/* However far away the broker is, a refusal is of use until its session has ended. */
 static void start_port_probe(void *arg, const struct image_broker *b)
 {
     struct controller_tasks *t = arg;
@@ -132,8 +146,10 @@ static void start_port_probe(void *arg, const struct image_broker *b)
     d->id = b->reg.id;
     d->epoch = b->reg.epoch;
     memcpy(d->host, e->host.p, e->host.len);
-    d->probe = (struct port_probe){
-        .host = d->host, .port = e->port, .timeout_ms = LIVENESS_PROBE_MS, .done = on_port_probe_done};
+    d->probe = (struct port_probe){.host = d->host,
+                                   .port = e->port,
+                                   .timeout_ms = liveness_rules_of(t->node->config).session_min_ms,
+                                   .done = on_port_probe_done};
     port_prober_start(t->prober, &d->probe);
 }
 
@@ -439,19 +455,6 @@ void controller_tasks_stop(struct controller_tasks *t, struct msg *ended)
     for (int i = 0; i < PERIODIC_TASKS; i++)
         timer_stop(&t->periodic[i].timer);
     port_prober_stop(t->prober, ended);
-}
-
-/* If the operator has chosen a session timeout, it applies to all brokers. */
-static struct liveness_rules liveness_rules_of(const struct config *c)
-{
-    int64_t session_ms = config_int(c, C_broker_session_timeout_ms);
-    int64_t min_ms = SESSION_MIN_ELECTIONS * config_int(c, C_quorum_election_ms);
-
-    if (config_is_given(c, C_broker_session_timeout_ms) || min_ms > session_ms)
-        min_ms = session_ms;
-    return (struct liveness_rules){.grace_ms = config_int(c, C_broker_fence_grace_ms),
-                                   .session_ms = session_ms,
-                                   .session_min_ms = min_ms};
 }
 
 struct controller_tasks *controller_tasks_new(struct node *node, struct loop *control,

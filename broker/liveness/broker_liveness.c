@@ -324,11 +324,15 @@ int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
 
 /* ---- what the controller's decisions need to know ---- */
 
-/* True if a new process that registers with this broker's directories must wait. To find out whether the old process is alive, its
- * connections are closed, so that it has to reconnect. If none could be closed, its silence proves nothing. */
+/* True if a new process that registers with this broker's directories must wait. Fast heartbeats show whether the old process is
+ * alive. Without them its connections are closed, so that it has to reconnect. If none could be closed, its silence proves nothing. */
 static bool blocks_registration(struct broker_liveness *w, struct known_broker *b, bool connected,
                                 int64_t now_ms)
 {
+    int64_t silent_ms = now_ms - (b->evidence.heard_ms > w->leads_ms ? b->evidence.heard_ms : w->leads_ms);
+
+    if (b->evidence.interval_ms > 0)
+        return connected && silent_ms < 2 * (int64_t)b->evidence.interval_ms + LIVENESS_RECONNECT_MS;
     if (b->silent)
         return now_ms - b->reconnect_asked_ms < LIVENESS_RECONNECT_MS ||
                (connected && b->n_open >= b->n_open_when_asked);

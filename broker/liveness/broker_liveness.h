@@ -7,7 +7,7 @@
  *      └── no refusal in broker.fence.grace.ms ────┘
  *   unfenced or suspected ── session timeout ──► fenced
  *
- * The port of a suspected broker is probed at once, then every 50 ms.
+ * The port of a suspected broker is probed at once, then at most every 50 ms. A probe waits for its answer as long as a session lasts.
  *
  * 1. Only the active controller suspects, probes and fences, and only it notes full heartbeats. Every controller
  *    counts connections and notes fast heartbeats (liveness_client.h).
@@ -21,7 +21,8 @@
  * 4. Each broker has at most one probe and one fencing in progress. The broker in this process is never
  *    checked.
  * 5. After a power failure a broker's old connection may stay open here. When a new process registers with
- *    the same log directories, the controller closes the old connections that exist only for liveness
+ *    the same log directories, it waits until two fast heartbeats of the old one are overdue: their rhythm doesn't depend on distance.
+ *    If the old one sent none, the controller closes its connections that exist only for liveness
  *    (liveness_client.h). A live broker reconnects. One that doesn't reconnect within LIVENESS_RECONNECT_MS
  *    doesn't block the registration. With other directories the new process waits for the session timeout.
  * 6. Time doesn't count while a check is overdue: the controller is paused or busy then, and heartbeats may be waiting

@@ -82,6 +82,7 @@ struct metadata_fetch_client {
     int at;                 /* index of the voter that was asked last */
     int logged;             /* the voter last named in a log line; -1: none */
     int32_t leader;         /* as the last response said; -1: none */
+    int64_t timeouts;       /* since the last good response */
     struct backoff backoff; /* when all voters are skipped */
     struct backoff repeat;  /* before the same voter is asked again (rules 5 and 6) */
     /* when the current voter began to report no leader; 0: it knows one, or sent records */
@@ -235,10 +236,12 @@ static void on_repeat(struct timer *timer)
 }
 
 /* Each of weir's voters serves fetches, so the timeout is short. Of Kafka's only the leader does, so it gets more time. So does a voter
- * whose program is still unknown after a failure. */
+ * whose program is still unknown after a failure, and any voter after two timeouts in a row: they may all be far away. */
 static int64_t fetch_timeout_ms(const struct metadata_fetch_client *f, const struct source *s)
 {
-    if (s->runs == RUNS_WEIR || (s->runs == RUNS_UNKNOWN && f->backoff.failures == 0))
+    bool is_weir = s->runs == RUNS_WEIR || (s->runs == RUNS_UNKNOWN && f->backoff.failures == 0);
+
+    if (is_weir && f->timeouts < 2)
         return METADATA_FETCH_CALL_MS;
     return METADATA_FETCH_WAIT_MS + config_int(f->node->config, C_controller_quorum_request_timeout_ms);
 }
@@ -283,6 +286,7 @@ static void retry_with_next_source(struct metadata_fetch_client *f, enum err why
     struct source *s = &f->sources[f->at];
     bool redirects = s->runs == RUNS_KAFKA && why == E_NOT_LEADER_OR_FOLLOWER && f->leader >= 0;
 
+    f->timeouts += why == E_TIMEOUT;
     if (why == E_REFUSED)
         s->runs = RUNS_UNKNOWN;
     if (!redirects && (f->logged == f->at || f->backoff.failures == 0))
@@ -375,6 +379,7 @@ static void fetch_done(struct node_call *call)
         return;
     }
     backoff_reset(&f->backoff);
+    f->timeouts = 0;
     if (f->logged != f->at)
         TRACE(f->node->io, metadata_fetch_from, f->sources[f->at].at);
     f->logged = f->at;

@@ -193,6 +193,63 @@ TEST(dead_brokers, a_broker_registers_at_once_after_a_power_failure)
     }
 }
 
+/* ---- nodes that are far from each other ---- */
+
+static const struct {
+    const char *name;
+    int64_t round_trip_ms;
+} distances[] = {{"30_ms", 30}, {"60_ms", 60}, {"150_ms", 150}};
+
+static void move_away(struct cluster *t, int node, int64_t round_trip_ms)
+{
+    const struct sim_link far = {.net = {round_trip_ms * NS_PER_MS / 2, round_trip_ms * NS_PER_MS / 2}};
+
+    for (int other = 1; other <= NODES; other++)
+        if (other != node) {
+            sim_link(t->sim, node, other, &far);
+            sim_link(t->sim, other, node, &far);
+        }
+}
+
+/* At any distance, fencing a killed broker takes a few round trips, and no timeout. If it was the active controller, an election is added. */
+TEST_EACH(dead_brokers, a_distant_broker_is_fenced_within_round_trips, distances)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        bool is_controller = seed % 2;
+        struct cluster t;
+
+        cluster_init(&t, seed);
+        for (int i = 1; i <= NODES; i++)
+            move_away(&t, i, row->round_trip_ms);
+        CHECK(wait_for_agreement(&t));
+        (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
+        weir_node_crash(t.v[is_controller ? leader(&t) : NODES], SIM_PROCESS);
+        CHECK(sim_run(t.sim, dead_fenced, &t, (is_controller ? 7 : 3) * row->round_trip_ms * NS_PER_MS));
+        cluster_drop(&t);
+    }
+}
+
+/* A broker follows the metadata even if connecting and fetching take over a second, as they can with TLS and a login on another continent. */
+TEST(dead_brokers, a_distant_broker_follows_the_metadata)
+{
+    struct cluster t;
+
+    cluster_init(&t, 1);
+    CHECK(wait_for_agreement(&t));
+    move_away(&t, NODES, 350);
+    for (int round = 0; round < 2 * VOTING; round++) {
+        int old = leader(&t);
+
+        for (int i = 1; i <= VOTING; i++)
+            sim_reset(t.sim, NODES, i);
+        weir_node_crash(t.v[old], SIM_PROCESS);
+        CHECK(wait_for_agreement(&t));
+        weir_node_start(t.v[old]);
+        CHECK(wait_for_agreement(&t));
+    }
+    cluster_drop(&t);
+}
+
 /* ---- two processes with the same id and disks ---- */
 
 struct duplicate {
@@ -262,14 +319,16 @@ static void duplicate_end(struct loop *loop, void *arg)
     wire_request_drop(&d->request);
 }
 
-static void check_duplicate_is_refused(uint64_t seed)
+static void check_duplicate_is_refused(uint64_t seed, int64_t round_trip_ms, const char *setting)
 {
     struct cluster t;
     struct duplicate d = {0};
     int64_t epoch;
 
-    cluster_init(&t, seed);
+    cluster_init_with(&t, seed, NULL, setting);
     CHECK(wait_for_agreement(&t));
+    if (round_trip_ms > 0)
+        move_away(&t, NODES, round_trip_ms);
     (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
     d.at = leader(&t);
     d.of = image_broker(control_image(control_of(&t, d.at)), NODES);
@@ -294,11 +353,17 @@ static void check_duplicate_is_refused(uint64_t seed)
 }
 
 /* A second process with a live broker's id and a copy of its disks can't register, because the live broker proves each time that it is
- * alive by reconnecting. */
+ * alive: by its fast heartbeats, or else by reconnecting. */
 TEST(dead_brokers, a_live_broker_isnt_replaced)
 {
     for (uint64_t seed = 1; seed <= 8; seed++)
-        check_duplicate_is_refused(seed);
+        check_duplicate_is_refused(seed, 0, seed % 2 ? NULL : "broker.heartbeat.interval.ms=2000");
+}
+
+/* The same holds for a broker that is too far away to reconnect quickly. */
+TEST_EACH(dead_brokers, a_distant_broker_isnt_replaced, distances)
+{
+    check_duplicate_is_refused(1, row->round_trip_ms, NULL);
 }
 
 /* A broker that dies together with the active controller is fenced by the next one at once, also if that

@@ -1,5 +1,8 @@
 # The targets that measure.
 
+$(B)/bench_delay: tests/bench/delay.c
+	@mkdir -p $(@D)
+	$(CC) $(ALL_CFLAGS) $< -o $@
 $(B)/bench_load: tests/bench/load.c
 	@mkdir -p $(@D)
 	$(CC) $(ALL_CFLAGS) $< -o $@ -lrdkafka
@@ -11,7 +14,7 @@ $(B)/bench_slow_syncs.so: tests/bench/slow_syncs.c
 	$(CC) $(ALL_CFLAGS) -fPIC -shared $< -o $@
 SCALE ?= 1
 bench: ## weir beside Apache Kafka; writes the README's table (ONLY=rows|all SCALE=factor SYSTEM=kafka,weir; needs Java and Maven)
-	@$(BUILD) all $(B)/bench_load $(B)/bench_floor $(B)/bench_slow_syncs.so
+	@$(BUILD) all $(B)/bench_delay $(B)/bench_load $(B)/bench_floor $(B)/bench_slow_syncs.so
 	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(SYSTEM),--system $(SYSTEM))
 bench-faults: ## only the gaps that kills, full disks and vanished machines cause (TURNS=n of each, ONLY=faults; needs root)
 	@$(BUILD) all

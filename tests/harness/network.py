@@ -2,6 +2,7 @@
 import contextlib
 import ctypes
 import os
+from pathlib import Path
 
 from harness.cleanup import at_end
 from harness.process import run
@@ -9,6 +10,7 @@ from harness.process import run
 SUBNET = "10.77.0"
 NOBODY = "02:00:00:00:00:ee"  # Ethernet frames to this address are dropped silently
 NOWHERE = 250  # the number of a router with that Ethernet address, and of the routing table that leads to it
+DETOUR = 251  # the routing table of route_through()
 CLONE_FS = 0x200
 NAMESPACES = {"mnt": 0x20000, "uts": 0x4000000, "net": 0x40000000}
 
@@ -73,6 +75,14 @@ class Network:
             member.host, member.prefix = address(member.id), ["ip", "netns", "exec", namespace]
             if member.id in member.voters:
                 member.voters[member.id] = member.controller_address  # all members share this dictionary
+
+    def route_through(self, device):
+        """Sends the packets between members into a TUN device, whose program writes them back to it. Those of clients stay direct."""
+        for name, value in {"ip_forward": "1", "conf/all/rp_filter": "0", f"conf/{device}/rp_filter": "0"}.items():
+            Path("/proc/sys/net/ipv4", name).write_text(value)
+        ip(f"link set {device} txqueuelen 10000 up", f"route add default dev {device} table {DETOUR}", f"rule add iif br0 table {DETOUR}")
+        for member, namespace in self._namespaces.items():
+            ip(*(f"route add {other.host} via {address(254)}" for other in self._namespaces if other is not member), namespace=namespace)
 
     def _route(self, sender, receiver, destination):
         ip(f"neigh replace {receiver.host} lladdr {destination} dev eth0 nud permanent", namespace=self._namespaces[sender])

@@ -67,10 +67,10 @@ def produced(port, topic, partition=0):
 
 
 def seconds_until(what, limit=300, step=0.001):
-    """Measures how long it takes until what() is true, with a resolution of `step` seconds."""
+    """Measures how long it takes until what() is true, with a resolution of `step` seconds or of 1 %, so that asking costs little."""
     start = time.monotonic()
     while not what():
         if time.monotonic() - start > limit:
             raise RuntimeError(f"{what} wasn't true after {limit} s")
-        time.sleep(step)
+        time.sleep(max(step, (time.monotonic() - start) / 100))
     return time.monotonic() - start

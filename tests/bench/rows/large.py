@@ -30,6 +30,7 @@ def create_thousands(site, count):
 
 
 def at_rest(site, seconds):
+    time.sleep(seconds)  # for what a start or a creation has left to do
     return {"idle": site.meter.idle_percent(seconds), "mib": site.meter.mib_per_node()}
 
 

@@ -1,4 +1,4 @@
-"""Three nodes that are far from each other, and clients that are near to all of them. A distance is the time of a round trip. It needs root.
+"""Three nodes that are far from each other, and clients that are near to all of them. A distance is a round trip. It needs root.
 
 Whole IP packets are delayed, so TCP's handshakes and windows feel the distance. Kafka's socket buffers are left to the kernel, as its
 operators do at a distance: its defaults would allow a follower only 64 KiB in each round trip."""

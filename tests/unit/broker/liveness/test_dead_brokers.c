@@ -211,7 +211,7 @@ static void move_away(struct cluster *t, int node, int64_t round_trip_ms)
         }
 }
 
-/* At any distance, fencing a killed broker takes a few round trips, and no timeout. If it was the active controller, an election is added. */
+/* At any distance, fencing a killed broker takes a few round trips, and no timeout. The active controller also needs an election. */
 TEST_EACH(dead_brokers, a_distant_broker_is_fenced_within_round_trips, distances)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
@@ -229,7 +229,7 @@ TEST_EACH(dead_brokers, a_distant_broker_is_fenced_within_round_trips, distances
     }
 }
 
-/* A broker follows the metadata even if connecting and fetching take over a second, as they can with TLS and a login on another continent. */
+/* A broker follows the metadata even if connecting and fetching take over a second, as they can with TLS and a login from far away. */
 TEST(dead_brokers, a_distant_broker_follows_the_metadata)
 {
     struct cluster t;

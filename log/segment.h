@@ -128,7 +128,8 @@ struct segment_walk {
     int64_t end;  /* where its batches should end */
     int64_t buf_at;
     size_t buf_len;
-    size_t ahead; /* how much is read at once */
+    size_t ahead;      /* how much is read at once */
+    int64_t ahead_end; /* nothing beyond this position is read before it is needed */
     uint8_t *buf;
     uint8_t near[4096]; /* the buffer if the read-ahead is small */
 };

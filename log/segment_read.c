@@ -31,7 +31,8 @@ enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahe
     w->end = end < max_end ? end : max_end;
     ahead = (int64_t)ahead < s->size ? ahead : (size_t)s->size;
     w->ahead = ahead > FIND_AHEAD ? ahead : FIND_AHEAD;
-    w->buf = ahead > FIND_AHEAD ? heap_alloc(log->env->heap, ahead) : w->near;
+    w->ahead_end = INT64_MAX;
+    w->buf = ahead > FIND_AHEAD ? heap_resize(log->env->heap, NULL, ahead) : w->near;
     return E_OK;
 }
 
@@ -61,6 +62,8 @@ static enum err fill_walk_buffer(struct segment_walk *w, int64_t at, size_t len,
             w->ahead = len;
         }
         want = (int64_t)w->ahead < left ? w->ahead : (size_t)left;
+        if (at + (int64_t)want > w->ahead_end)
+            want = at + (int64_t)len > w->ahead_end ? len : (size_t)(w->ahead_end - at);
         err = cold_read(w->s, SEGMENT_LOG, w->file, at, w->buf, want, &w->buf_len);
         w->buf_at = at;
         if (err) {

@@ -211,7 +211,7 @@ static enum err take_record_bytes(struct record_iter *it, struct slice *out, siz
 }
 
 /* Reads a varint length and that many bytes. A length of -1 means null. */
-static bool take_bytes(const uint8_t **p, const uint8_t *end, struct slice *out)
+static inline bool take_bytes(const uint8_t **p, const uint8_t *end, struct slice *out)
 {
     int32_t len;
 

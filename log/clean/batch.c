@@ -11,11 +11,15 @@ enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache
     if (v->attributes & BATCH_CONTROL)
         return E_OK;
     record_iter_open(&it, h, codecs, v, record_max);
-    while (!(err = record_next(&it, &r)))
+    for (int64_t before = v->base_offset - 1; !(err = record_next(&it, &r)); before = r.offset) {
+        if (r.offset <= before ||
+            r.offset > v->last_offset) /* weir refuses such a batch, but Kafka may have stored it */
+            clean_map_drop_bitmap(m);
         if (r.key.p && r.offset >= from && r.offset < *end && !clean_map_put(m, r.key, r.offset)) {
             *end = r.offset;
             break;
         }
+    }
     record_iter_close(&it);
     return err == E_EOF ? E_OK : err;
 }
@@ -25,37 +29,52 @@ bool clean_may_purge(const struct clean_rules *rules, const struct batch_view *v
     return !rules->no_purges && v->attributes & BATCH_DELETE_HORIZON && rules->now_ms >= v->base_timestamp;
 }
 
+/* How many records at these offsets of the batch are outdated. -1: only their keys can tell. */
+static int64_t count_outdated(const struct clean_rules *rules, const struct batch_view *v, int64_t first,
+                              int64_t last)
+{
+    const bool is_mapped = v->base_offset >= rules->map->bitmap_from && v->last_offset < rules->map_end;
+
+    return is_mapped ? clean_map_count_outdated(rules->map, first, last) : -1;
+}
+
+static bool record_is_outdated(const struct clean_rules *rules, const struct batch_view *v,
+                               const struct record *r)
+{
+    const int64_t outdated = count_outdated(rules, v, r->offset, r->offset);
+
+    return outdated >= 0 ? outdated : r->offset < clean_map_get(rules->map, r->key);
+}
+
 static bool record_is_kept(const struct clean_rules *rules, const struct batch_view *v,
                            const struct record *r)
 {
     if (v->attributes & BATCH_CONTROL || r->offset >= rules->map_end)
         return true;
-    if (!r->key.p || r->offset < clean_map_get(rules->map, r->key))
+    if (!r->key.p || record_is_outdated(rules, v, r))
         return false;
     return r->value.p || !clean_may_purge(rules, v);
 }
 
-struct survey {
-    int32_t stay;
-    bool tombstones; /* a kept record is a tombstone, and the map covers the whole batch */
-};
+/* For a record that is kept. */
+static bool needs_horizon(const struct clean_rules *rules, const struct batch_view *v, const struct record *r)
+{
+    return !r->value.p && !(v->attributes & BATCH_DELETE_HORIZON) && v->last_offset < rules->map_end;
+}
 
-static enum err count_kept_records(const struct clean_rules *rules, const struct batch_view *v,
-                                   struct survey *s)
+/* Reads up to the first record for which the batch has to be rewritten. E_EOF: there is none. */
+static enum err find_change(const struct clean_rules *rules, const struct batch_view *v)
 {
     struct record_iter it;
     struct record r;
     enum err err;
 
-    *s = (struct survey){.stay = 0};
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
-    while (!(err = record_next(&it, &r)))
-        if (record_is_kept(rules, v, &r)) {
-            s->stay++;
-            s->tombstones |= !r.value.p && v->last_offset < rules->map_end;
-        }
+    do
+        err = record_next(&it, &r);
+    while (!err && record_is_kept(rules, v, &r) && !needs_horizon(rules, v, &r));
     record_iter_close(&it);
-    return err == E_EOF ? E_OK : err;
+    return err;
 }
 
 /* Copies the header fields that compaction never changes into a batch spec. */
@@ -73,8 +92,9 @@ static void copy_header_to_spec(const struct batch_view *v, struct batch_spec *s
     s->max_timestamp = v->max_timestamp;
 }
 
+/* Writes nothing if no record is kept. Timestamps count from the delete horizon, so a record that needs one makes it start over. */
 static enum err write_kept_records(const struct clean_rules *rules, const struct batch_view *v,
-                                   const struct survey *s, struct bytes *out)
+                                   bool new_horizon, struct bytes *out, int32_t *records)
 {
     struct batch_spec spec;
     struct batch_builder builder;
@@ -86,20 +106,43 @@ static enum err write_kept_records(const struct clean_rules *rules, const struct
     spec.codec = batch_codec(v);
     if (v->attributes & BATCH_DELETE_HORIZON)
         spec.delete_horizon = v->base_timestamp;
-    else if (s->tombstones &&
+    else if (new_horizon &&
              __builtin_add_overflow(rules->now_ms, rules->delete_retention_ms, &spec.delete_horizon))
         spec.delete_horizon = INT64_MAX;
     batch_builder_open(&builder, &spec, out);
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
     while (!(err = record_next(&it, &r)))
-        if (record_is_kept(rules, v, &r))
+        if (record_is_kept(rules, v, &r)) {
+            if (!new_horizon && needs_horizon(rules, v, &r))
+                break;
             batch_builder_copy(&builder, &r);
+        }
     record_iter_close(&it);
-    if (err != E_EOF) {
+    *records = builder.count;
+    if (err == E_EOF && builder.count > 0)
+        batch_builder_close(&builder, rules->codecs);
+    else
         batch_builder_cancel(&builder);
-        return err;
-    }
-    batch_builder_close(&builder, rules->codecs);
+    if (!err)
+        return write_kept_records(rules, v, true, out, records);
+    return err == E_EOF ? E_OK : err;
+}
+
+/* Sets *records to 0, and writes nothing, if no record is kept. */
+static enum err compact_records(const struct clean_rules *rules, const struct batch_view *v,
+                                struct bytes *out, int32_t *records)
+{
+    const int64_t outdated = count_outdated(rules, v, v->base_offset, v->last_offset);
+    enum err err;
+
+    *records = 0;
+    if (v->count == 0 || outdated == v->count)
+        return E_OK;
+    err = outdated > 0 ? E_OK : find_change(rules, v);
+    if (err != E_EOF)
+        return err ? err : write_kept_records(rules, v, false, out, records);
+    *records = v->count;
+    bytes_add(out, v->p, v->len);
     return E_OK;
 }
 
@@ -145,11 +188,10 @@ static enum err write_header(const struct clean_rules *rules, const struct batch
 static enum err compact_marker(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
                                struct bytes *out, int32_t *records)
 {
-    const struct survey horizon = {.stay = v->count, .tombstones = true};
     bool removed = obsolete && (v->count == 0 || clean_may_purge(rules, v)) && !must_keep_header(rules, v);
 
     if (obsolete && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
-        return write_kept_records(rules, v, &horizon, out);
+        return write_kept_records(rules, v, true, out, records);
     if (removed)
         *records = 0;
     else
@@ -160,7 +202,6 @@ static enum err compact_marker(const struct clean_rules *rules, const struct bat
 enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
                      struct bytes *out, int32_t *records)
 {
-    struct survey s = {.stay = 0};
     enum err err = E_OK;
 
     *records = v->count;
@@ -170,16 +211,9 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
         bytes_add(out, v->p, v->len);
         return E_OK;
     }
-    if (!obsolete)
-        err = count_kept_records(rules, v, &s);
-    if (err)
-        return err;
-    *records = s.stay;
-    if (s.stay == 0)
-        return must_keep_header(rules, v) ? write_header(rules, v, out) : E_OK;
-    if (s.stay == v->count && (!s.tombstones || v->attributes & BATCH_DELETE_HORIZON)) {
-        bytes_add(out, v->p, v->len);
-        return E_OK;
-    }
-    return write_kept_records(rules, v, &s, out);
+    if (obsolete)
+        *records = 0;
+    else
+        err = compact_records(rules, v, out, records);
+    return !err && *records == 0 && must_keep_header(rules, v) ? write_header(rules, v, out) : err;
 }

@@ -29,7 +29,7 @@ enum { CLEAN_RECORD_MAX = 256 << 20 }; /* one record, uncompressed */
 struct clean_rules {
     struct heap *heap;
     struct codec_cache *codecs;
-    const struct clean_map *map;
+    struct clean_map *map;
     const struct producers *producers;
     const struct epochs *epochs;
     int64_t map_end; /* the map covers the dirty offsets below this one */

@@ -160,8 +160,8 @@ static enum err open_map(struct log_task *task)
     double most;
 
     io_random(task->view->env->io, key, sizeof(key));
-    clean_map_open(&c->map, c->heap, (uint64_t)(c->range.upto - c->range.from), c->map_bytes, key);
-    most = c->map_load * (double)c->map.n_slots;
+    clean_map_open(&c->map, c->heap, c->range.from, c->range.upto, c->map_bytes, key);
+    most = c->map_load * (double)c->map.n_slots_max;
     if (most < (double)c->map.n_max)
         c->map.n_max = most < 1 ? 1 : (uint64_t)most;
     return E_OK;
@@ -208,7 +208,8 @@ static enum err visit_next_batches(struct clean *c,
         c->seen = manifest_row_empty(s->base);
     if (err || (err = segment_scan_open(&w, s, &c->seen, (size_t)c->step_bytes)))
         return err;
-    while (!err && w.at - began < c->step_bytes) {
+    w.ahead_end = began + c->step_bytes;
+    while (!err && w.at < w.ahead_end) {
         err = segment_scan_next(&w, &c->seen, &v);
         if (!err)
             err = each(c, &v);
@@ -313,7 +314,7 @@ static enum err write_copied_batches(struct clean *c)
 
     if (all.len == 0)
         return E_OK;
-    v = heap_alloc(c->heap, (all.len / BATCH_HEAD + 1) * sizeof(*v));
+    v = heap_resize(c->heap, NULL, (all.len / BATCH_HEAD + 1) * sizeof(*v));
     while (!batch_next(&rest, &b))
         v[n++] = b;
     ASSERT(rest.len == 0);

@@ -7,7 +7,7 @@
  * Readers that hold a replaced segment's file can finish reading it.
  *
  * Loop:   the log's, but never during log_task_work().
- * Memory: the map (24 bytes a key, at most `map_bytes`), a copy of the producers, one step's bytes, one batch uncompressed.
+ * Memory: the map (at most `map_bytes`), a copy of the producers, one step's bytes, one batch uncompressed.
  * Order:  clean_new(), run clean_task() to its end, checkpoint clean_reached_offset(), clean_drop(). */
 #pragma once
 #include "log/clean/choose.h"

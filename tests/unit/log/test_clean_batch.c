@@ -21,7 +21,7 @@ static void fixture_open(struct fixture *b)
     b->heap = heap_new(true);
     b->obsolete = false;
     b->codecs = codec_cache_new(b->heap);
-    clean_map_open(&b->map, b->heap, 1000, 1 << 20, key);
+    clean_map_open(&b->map, b->heap, 0, 0, 1 << 20, key);
     producers_init(&b->producers, b->heap, 1);
     epochs_init(&b->epochs, b->heap);
     (void)epochs_assign(&b->epochs, 4, 0);
@@ -149,7 +149,7 @@ TEST(clean_batch, a_tombstone_stays_instead_of_an_empty_batch)
         CHECK(v.base_offset == 10 && v.last_offset == 11 && batch_crc_ok(&v));
         check_records(&b, &v, "10:a@2000+0");
         clean_map_drop(&b.map); /* the later record is no longer in the dirty part */
-        clean_map_open(&b.map, b.heap, 1000, 1 << 20, (const uint64_t[2]){1, 2});
+        clean_map_open(&b.map, b.heap, 0, 0, 1 << 20, (const uint64_t[2]){1, 2});
     }
     fixture_close(&b);
 }
@@ -284,6 +284,59 @@ TEST(clean_batch, offset_map_is_built_from_the_dirty_offsets)
     in = make_batch(&b, 20, -1, CODEC_NONE, WORDS("b=0", "d=1"));
     CHECK_OK(clean_batch_map(&b.map, b.heap, b.codecs, &in, 11, 1 << 20, &end));
     CHECK_EQ(end, 21);
+    fixture_close(&b);
+}
+
+/* Runs the first pass over the batch, with a map that has a bitmap. */
+static void map_as_dirty(struct fixture *b, const struct batch_view *v)
+{
+    int64_t end;
+
+    clean_map_drop(&b->map);
+    clean_map_open(&b->map, b->heap, 0, 1000, 1 << 20, (const uint64_t[2]){1, 2});
+    CHECK_OK(clean_batch_map(&b->map, b->heap, b->codecs, v, 0, 1 << 20, &end));
+}
+
+/* The second pass doesn't unpack a dirty batch whose records are all outdated. */
+TEST(clean_batch, outdated_batch_is_not_unpacked_again)
+{
+    struct fixture b;
+    struct batch_view in, out;
+
+    fixture_open(&b);
+    in = make_batch(&b, 10, -1, CODEC_ZSTD, WORDS("a=0", "b=1"));
+    map_as_dirty(&b, &in);
+    map_put(&b, "a", 500);
+    CHECK(compact_batch(&b, &in, &out));
+    check_records(&b, &out, "11:b=1@2001+1");
+    map_put(&b, "b", 501);
+    memset(in.p + BATCH_HEAD, 0, in.len - BATCH_HEAD); /* unpacking would fail */
+    CHECK(!compact_batch(&b, &in, &out));
+    fixture_close(&b);
+}
+
+/* If two records claim the same offset, a later value of one key doesn't delete the other key. */
+TEST(clean_batch, record_with_a_wrong_offset_deletes_no_other_key)
+{
+    const struct batch_record twins[] = {{.key = SLICE("a"), .value = SLICE("0")},
+                                         {.key = SLICE("b"), .value = SLICE("1")}};
+    struct fixture b;
+    struct batch_spec spec;
+    struct batch_view in, out;
+
+    fixture_open(&b);
+    batch_spec_init(&spec);
+    spec.leader_epoch = 4;
+    spec.sparse = true;
+    spec.last_offset_delta = 1;
+    spec.v = twins;
+    spec.n = 2;
+    batch_build(NULL, &spec, &b.in);
+    CHECK_OK(batch_view(bytes_slice(&b.in), &in));
+    map_as_dirty(&b, &in);
+    map_put(&b, "a", 500);
+    CHECK(compact_batch(&b, &in, &out));
+    check_records(&b, &out, "0:b=1@0+0");
     fixture_close(&b);
 }
 

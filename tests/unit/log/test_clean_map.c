@@ -27,11 +27,11 @@ TEST(clean_map, keeps_last_offsets_within_its_memory)
     struct clean_map m;
     int put = 0;
 
-    clean_map_open(&m, h, 1 << 20, 24 * 100, KEY);
-    CHECK(heap_used(h) <= 24 * 100);
+    clean_map_open(&m, h, 0, 1 << 20, 2480, KEY); /* 100 slots, and the bitmap */
     for (int key = 0; key < 200; key++)
         put += clean_map_put(&m, slice_of(&key, sizeof(key)), key);
     CHECK_EQ(put, 90);
+    CHECK(heap_used(h) <= 2480);
     for (int key = 0; key < 200; key++) {
         CHECK_EQ(clean_map_get(&m, slice_of(&key, sizeof(key))), key < 90 ? key : -1);
         CHECK_EQ(clean_map_put(&m, slice_of(&key, sizeof(key)), 1000 + key), key < 90);
@@ -43,17 +43,56 @@ TEST(clean_map, keeps_last_offsets_within_its_memory)
     heap_drop(h);
 }
 
-/* If compaction's offset map is sized for only a few keys, it allocates little memory and still holds all of them. */
+/* A few keys take little memory, however many records they have. */
 TEST(clean_map, memory_is_proportional_to_the_keys)
 {
+    enum { RECORDS = 8000 };
     struct heap *h = heap_new(true);
     struct clean_map m;
 
-    for (uint64_t keys = 0; keys < 300; keys++) {
-        clean_map_open(&m, h, keys, 128 << 20, KEY);
-        CHECK(heap_used(h) <= 24 * (keys + keys / 9 + 2));
-        for (uint64_t key = 0; key < keys; key++)
-            CHECK(clean_map_put(&m, slice_of(&key, sizeof(key)), 1));
+    for (uint64_t keys = 1; keys < 300; keys += 7) {
+        clean_map_open(&m, h, 0, RECORDS, 128 << 20, KEY);
+        for (int64_t offset = 0; offset < RECORDS; offset++) {
+            uint64_t key = (uint64_t)offset % keys;
+
+            CHECK(clean_map_put(&m, slice_of(&key, sizeof(key)), offset));
+        }
+        CHECK(heap_used(h) <= 4 * 24 * keys + RECORDS / 8);
+        clean_map_drop(&m);
+    }
+    heap_drop(h);
+}
+
+/* With any size of memory, the table has the last offset of each key that it took, and the bitmap has exactly the earlier ones. */
+TEST(clean_map, agrees_with_a_list_of_all_records)
+{
+    enum { FROM = 77, UPTO = 3000, KEYS = 500 };
+    struct heap *h = heap_new(true);
+    struct test_random random;
+    struct clean_map m;
+
+    test_random_init(&random, 1);
+    for (uint64_t bytes = 0; bytes < 30000; bytes += 101) {
+        int64_t last[KEYS];
+        bool outdated[UPTO] = {false};
+
+        memset(last, -1, sizeof(last));
+        clean_map_open(&m, h, FROM, UPTO, bytes, (const uint64_t[2]){bytes, 1});
+        for (int64_t offset = FROM; offset < UPTO; offset++) {
+            int key = (int)test_random_below(&random, KEYS);
+            bool is_taken = clean_map_put(&m, slice_of(&key, sizeof(key)), offset);
+
+            CHECK(is_taken || last[key] < 0);
+            if (last[key] >= 0)
+                outdated[last[key]] = true;
+            if (is_taken)
+                last[key] = offset;
+        }
+        for (int64_t offset = 0; offset < UPTO; offset++)
+            CHECK_EQ(clean_map_count_outdated(&m, offset, offset),
+                     offset >= FROM && offset < m.bitmap_upto ? outdated[offset] : -1);
+        for (int key = 0; key < KEYS; key++)
+            CHECK_EQ(clean_map_get(&m, slice_of(&key, sizeof(key))), last[key]);
         clean_map_drop(&m);
     }
     heap_drop(h);

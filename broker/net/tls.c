@@ -302,12 +302,21 @@ static void options_set(SSL_CTX *ctx)
 
 static int64_t first_expiry(const STACK_OF(X509) * v)
 {
+    const struct tm epoch = {.tm_year = 70, .tm_mday = 1};
     int64_t first = INT64_MAX;
-    struct tm end;
 
-    for (int i = 0; i < sk_X509_num(v); i++)
-        if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(v, i)), &end) && timegm(&end) < first)
-            first = timegm(&end);
+    for (int i = 0; i < sk_X509_num(v); i++) {
+        struct tm end;
+        int days, seconds;
+
+        if (!ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(v, i)), &end) ||
+            !OPENSSL_gmtime_diff(&days, &seconds, &epoch, &end))
+            continue;
+        const int64_t expiry = (int64_t)days * 24 * 60 * 60 + seconds;
+
+        if (expiry < first)
+            first = expiry;
+    }
     return first;
 }
 

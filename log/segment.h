@@ -49,15 +49,15 @@ struct segment {
     uint32_t aborted_n;          /* rows that .txnindex has; row.aborted_n says how many it must have */
     uint32_t snapshot_crc;       /* as in struct manifest_segment */
     uint8_t unsynced;            /* a bit per segment_file */
-    uint8_t to_reindex;          /* what log_reindex() has to rebuild: enum reindex (cold.h) */
-    bool unscanned;              /* its row is incomplete until a scan has read all batches (manifest.h) */
-    bool rebuilt;                /* this process has tried to rebuild the indexes */
-    bool max_indexed;            /* the time index has max_timestamp; loaded with indexed_at */
     uint8_t syncing;             /* like `unsynced`, for the files that a running sync includes (sync.c) */
-    bool finished;               /* the indexes are complete and written to their files */
-    bool no_index;               /* an index is missing; recovery rebuilds both */
-    bool rebuilding;             /* the indexes are being rebuilt in ".tmp" files */
-    bool preallocated;           /* the file is longer than `size` */
+    uint8_t to_reindex;          /* what log_reindex() has to rebuild: enum reindex (cold.h) */
+    bool unscanned : 1;          /* its row is incomplete until a scan has read all batches (manifest.h) */
+    bool rebuilt : 1;            /* this process has tried to rebuild the indexes */
+    bool max_indexed : 1;        /* the time index has max_timestamp; loaded with indexed_at */
+    bool finished : 1;           /* the indexes are complete and written to their files */
+    bool no_index : 1;           /* an index is missing; recovery rebuilds both */
+    bool rebuilding : 1;         /* the indexes are being rebuilt in ".tmp" files */
+    bool preallocated : 1;       /* the file is longer than `size` */
     struct damage *damage;       /* its known damaged parts (damage.h) */
     struct segment_scans *scans; /* scan.h; NULL as a rule */
     VECTOR(struct manifest_row) past_rows; /* scan.h */

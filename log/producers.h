@@ -65,7 +65,7 @@ struct producer {
 struct unstable {
     int64_t first;    /* its first offset */
     int64_t marker;   /* -1: it is open */
-    int64_t began_ms; /* producers_oldest_open_ms() */
+    int64_t began_ms; /* when it began; see producers_oldest_open_ms() */
 };
 
 /* A row of .txnindex (aborted.h). */

@@ -4,10 +4,10 @@
  * file's backlog, and all writers when about 15 % of the memory is dirty. So the backlog has a limit in time and one in bytes.
  *
  * 1. Within both limits nobody waits.
- * 2. Beyond one, a writer pauses after its append, in proportion to the excess and to what it has appended. So the backlog settles where the
- *    writers together have the disk's speed, and one who writes little hardly notices. A pause holds no memory.
- * 3. Each new connection gets one append before its first pause. So at twice the limit in bytes, appends wait beforehand, except for those
- *    that leave their log with far less backlog than the others. */
+ * 2. If either limit is exceeded, a writer pauses after its append. The pause grows with the excess and with the size of the append.
+ *    So all writers together get the disk's speed, and one who writes little hardly notices. A pause holds no memory.
+ * 3. Each new connection gets one append before its first pause. So at twice the limit in bytes, appends wait beforehand.
+ *    An append doesn't wait if its log's backlog stays far below the average. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>

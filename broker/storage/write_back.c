@@ -3,11 +3,11 @@
 #include "log/unwritten.h"
 
 enum {
-    GATHER_MS = 50,        /* how long blocks wait for others to share their step */
+    GATHER_MS = 50,        /* a block waits this long, so that one job writes several */
     SMALL_CHECK_MS = 500,  /* how often the logs with less than a block are looked at */
     SMALL_WAIT_MS = 10000, /* a third of the kernel's vm.dirty_expire_centisecs */
     FIRST_WARNING_MS = 5000,
-    NEXT_WARNING_MS = 300000, /* both count only time with back-pressure */
+    NEXT_WARNING_MS = 300000, /* the warnings count only time under back-pressure */
 };
 
 /* The fields are read one by one. A mixture of old and new values only makes one pause a little wrong. */

@@ -26,7 +26,7 @@ def of_each(threads, read):
     """Maps each thread's directory in /proc to read(directory). Leaves out the threads that end meanwhile."""
     values = {}
     for thread in threads:
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        with contextlib.suppress(OSError):
             values[thread] = read(thread)
     return values
 
@@ -38,7 +38,7 @@ def kernel_threads():
     return of_each(Path("/proc").glob("[0-9]*"), seconds)
 
 
-def kernel_seconds(before, after):
+def seconds_between(before, after):
     return sum(max(seconds - before.get(thread, 0), 0) for thread, seconds in after.items())
 
 
@@ -90,18 +90,20 @@ class Meter:
 
 
 class Machine:
-    """How busy the cores that we may use are, from now on. It counts idle time, which Linux measures; busy time is only sampled."""
+    """How busy the machine's cores are, from now on. It adds up the clocks of all processes. The times of /proc/stat may be sampled at
+    the timer's ticks, and then miss work that comes at a fixed rate."""
 
     def __init__(self):
-        self.cores = {f"cpu{number}" for number in os.sched_getaffinity(0)}
-        self.start, self.idle_before = time.monotonic(), self._idle()
+        self.before, self.start = self._clocks(), time.monotonic()
 
-    def _idle(self):
-        lines = map(str.split, Path("/proc/stat").read_text().splitlines())
-        return sum(int(line[4]) + int(line[5]) for line in lines if line[0] in self.cores) / TICKS / len(self.cores)
+    @staticmethod
+    def _clocks():
+        ours, stolen = os.times(), int(Path("/proc/stat").read_text().split()[8])
+        return {"our ended children": ours.children_user + ours.children_system, "the hypervisor": stolen / TICKS,
+                **of_each(Path("/proc").glob("[0-9]*"), lambda process: process_seconds(int(process.name)))}
 
     def busy(self):
-        return max(1 - (self._idle() - self.idle_before) / (time.monotonic() - self.start), 0)
+        return min(seconds_between(self.before, self._clocks()) / (time.monotonic() - self.start) / os.cpu_count(), 1)
 
 
 class Span:
@@ -121,7 +123,7 @@ class Span:
         self.seconds, self.busy = time.monotonic() - self._machine.start, self._machine.busy()
         if self.sync:
             sync_data()
-        self.cpu, self.kernel = self.meter.cpu() - self._cpu, kernel_seconds(self._threads, kernel_threads())
+        self.cpu, self.kernel = self.meter.cpu() - self._cpu, seconds_between(self._threads, kernel_threads())
         self.compilers = self.meter.compilers() - self._compilers
 
     def per(self, count):

@@ -49,7 +49,7 @@ def measure_site(rows, system, scale, directory):
         for row in rows:
             try:
                 site.delete_topics()
-                with time_limit(row.warm_up_limit * scale ** 2 + frame.TURNS * row.seconds * scale + HANGS_AFTER_S), own_cleanup():
+                with time_limit(frame.WARM_UP_LIMIT_S * scale ** 2 + frame.TURNS * row.seconds * scale + HANGS_AFTER_S), own_cleanup():
                     publish.save(directory, row, system, frame.measure(site, row, scale))
             except Exception:  # the other rows are still useful
                 print(f"FAILED: {row.name} of {system}", traceback.format_exc(), *(node.tail() for node in site.nodes), sep="\n", file=sys.stderr)

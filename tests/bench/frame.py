@@ -12,6 +12,7 @@ from sites import three_nodes
 
 TURNS = 3
 WARM_UP_TURN_S = 5
+WARM_UP_LIMIT_S = 600
 COMPILERS_NICE = -10
 
 
@@ -42,7 +43,6 @@ class Row:
     site: Callable = three_nodes  # site(program) starts the nodes. Rows with the same function run on the same nodes, one after the other.
     seconds: float = 5  # of a measured turn
     cost: str = "us"  # the key of the figure that must stop falling. None: there is no warm-up, and so no gain, unless `is_start`.
-    warm_up_limit: float = 240  # seconds
     floor: Callable = None  # floor(seconds) does a turn with bare system calls, and returns figures under the same keys
     systems: tuple = ("weir", "kafka")
     published: bool = True
@@ -86,7 +86,7 @@ def compilers_first(site):
 def warm_up(site, row, turn, scale):
     """Returns whether the system became warm. Without a JVM that takes one turn, which creates the files."""
     has_jvm = site.system == "kafka" or row.has_java_client
-    turns, end = [], time.monotonic() + row.warm_up_limit * scale ** 2  # a short run can't warm Kafka, so it hardly tries
+    turns, end = [], time.monotonic() + WARM_UP_LIMIT_S * scale ** 2  # a short run can't warm Kafka, so it hardly tries
     while not turns or time.monotonic() < end:
         figures = show(site, row, "warm-up", observed(site, turn, min(row.seconds, WARM_UP_TURN_S) * scale))
         turns.append(warmth.Turn(figures[row.cost], figures["compiling"]))

@@ -7,8 +7,10 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 import systems
 from harness import BIN
+from harness.certificates import Authority
 from harness.cluster import Cluster
 from harness.node import Brokers
+from harness.ports import free_port
 from harness.process import run
 from harness.wait import until
 from measure import Meter, Reserve, Span
@@ -96,6 +98,19 @@ class Client(subprocess.Popen):
 
 def one_node(program, settings=()):
     return Site(program, [program.node(systems.new_directory(f"one-{program.name}"), [*SETTINGS, *settings]).start()])
+
+
+def one_node_with_tls(program):
+    """One node with a second listener. `tls` has the settings for its clients."""
+    node, authority = program.node(systems.new_directory("tls"), SETTINGS), Authority(systems.new_directory("authority"))
+    tls, controller = (f"127.0.0.1:{free_port()}" for _ in range(2))
+    ours = f"PLAINTEXT://{node.bootstrap},SSL://{tls}"
+    node.settings += [f"listeners={ours},CONTROLLER://{controller}", f"advertised.listeners={ours}", f"controller.quorum.voters=1@{controller}",
+                      "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+                      "ssl.keystore.type=PEM", f"ssl.keystore.location={authority.issue('broker')}"]
+    site = Site(program, [node.start()])
+    site.tls = {"bootstrap_servers": tls, "security_protocol": "ssl", "ssl_ca_location": authority.file}
+    return site
 
 
 def three_nodes(program, settings=()):

@@ -68,7 +68,7 @@ def compact(site, topic, segment):
     if read_all(site, topic) != f"{segment.compacted}{segment.records} next segment\n":
         raise RuntimeError(f"{site.system} hasn't kept exactly the last record of each key")
     site.delete_topics()
-    return {"cpu_s": span.cpu, "seconds": span.seconds, "mb": segment.size / 1e6, "busy": span.busy}
+    return {"cpu_s": span.cpu, "seconds": span.seconds, "mb": segment.size / 1e6, "busy": span.busy, "compiling": span.compilers / span.cpu}
 
 
 def compaction_row(name, what, keys=1000000, value_bytes=100, batch_records=136, codec=0, published=False):
@@ -78,7 +78,7 @@ def compaction_row(name, what, keys=1000000, value_bytes=100, batch_records=136,
         topics = (f"{name}-{turn}" for turn in itertools.count())
         yield lambda seconds: compact(site, next(topics), segment(seconds))
     return Row(name, what, work, [Figure("cpu_s", "s", "processor time")], site=cleaning_node, seconds=FULL_SIZE_S, cost="cpu_s",
-               warm_up_limit=120, published=published)
+               published=published)
 
 
 ROWS = [

@@ -127,9 +127,9 @@ FIGURES = [Figure("single_ms", "ms", "median time to the acknowledgement, one re
            Figure("produce", "MB/s", "producing 100 MB to six partitions"),
            Figure("catch_up", "MB/s", "copying them to new replicas")]
 ROWS = [
-    # The longer distance comes first, because it depends less on how warm Kafka is.
-    Row("distance_30", "30 ms between the nodes", partial(replication, 30), FIGURES, site=DistantNodes, cost="cpu_s", warm_up_limit=40),
-    Row("distance_2", "2 ms between the nodes", partial(replication, 2), FIGURES, site=DistantNodes, cost="cpu_s", warm_up_limit=100),
+    # The shorter distance comes first: it has more requests in a second, which warm Kafka sooner.
+    Row("distance_2", "2 ms between the nodes", partial(replication, 2), FIGURES, site=DistantNodes, cost="cpu_s"),
+    Row("distance_30", "30 ms between the nodes", partial(replication, 30), FIGURES, site=DistantNodes, cost="cpu_s"),
     Row("distant_failover", "kill -9 with 60 ms between the nodes", partial(failover, 60), [
         Figure("leader_ms", "ms", "longest wait of a record, if a leader dies", Target(1000)),
         Figure("controller_ms", "ms", "longest wait of a record, if that is also the active controller", Target(1000))],

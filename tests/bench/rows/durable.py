@@ -15,5 +15,5 @@ ROWS = [
         Figure("us", "µs", "processor time for a record"),
         Figure("p50_ms", "ms", "time to the acknowledgement, median", latency=True),
         Figure("p99_ms", "ms", "time to the acknowledgement, 99th percentile", Target(3, "floor"), latency=True)],
-        floor=floors.syncs, warm_up_limit=60),
+        floor=floors.syncs),
 ]

@@ -100,21 +100,23 @@ def transactions(site):
 
 ROWS = [
     Row("trickle", "500 single records a second", traffic("trickle", partitions=12, rate=500, size=200, linger_ms=0),
-        traffic_figures(cpu_target=Target(1.3, "floor"), headline=True), floor=floors.trickle, warm_up_limit=270),
-    Row("steady", "20,000 records of 1 KB a second", traffic("steady", **STEADY), traffic_figures(), warm_up_limit=120),
+        traffic_figures(cpu_target=Target(1.3, "floor"), headline=True), floor=floors.trickle),
+    # On two slow cores, 500 a second nearly saturate Kafka. This row compares latencies even there.
+    Row("light", "200 single records a second", traffic("light", partitions=12, rate=200, size=200, linger_ms=0), traffic_figures()),
+    Row("steady", "20,000 records of 1 KB a second", traffic("steady", **STEADY), traffic_figures()),
     Row("checkpoints", "20,000 records of 1 KB a second, over three checkpoints", traffic("checkpoints", **STEADY),
         traffic_figures(p99_target=Target(10))[1:], seconds=CHECKPOINT_S, systems=("weir",)),
     Row("full_speed", "Java producer at full speed", full_speed, [
         Figure("us", "µs", "processor time for a record of 1 KB", headline=True),
         Figure("all_us", "µs", "processor time with the kernel's threads", Target(1.2, "floor"), headline=True),
         Figure("per_s", "/s", "records a second"),
-        Figure("mib", "MiB", "memory of a node", headline=True)], has_java_client=True, floor=floors.full_speed, seconds=4, warm_up_limit=150),
+        Figure("mib", "MiB", "memory of a node", headline=True)], has_java_client=True, floor=floors.full_speed, seconds=4),
     Row("consumer", "Java consumer at full speed", consumer, [
         Figure("gb_s", "s", "processor time to send 1 GB"),
-        Figure("mb_per_s", "MB/s", "throughput")], has_java_client=True, seconds=3, warm_up_limit=90),
+        Figure("mb_per_s", "MB/s", "throughput")], has_java_client=True, seconds=3),
     Row("shares", "share group of ten members", shares, [
         Figure("all_us", "µs", "processor time to deliver a record of 1 KB"),
-        Figure("per_s", "/s", "records a second")], has_java_client=True, seconds=4, warm_up_limit=160),
+        Figure("per_s", "/s", "records a second")], has_java_client=True, seconds=4),
     Row("transactions", "ten transactional producers", transactions, [
         Figure("all_us", "µs", "processor time for a transaction of ten records"),
         Figure("per_s", "/s", "transactions a second")], has_java_client=True, seconds=4),

@@ -2,13 +2,10 @@
 import time
 
 import probe
-import systems
 from frame import Figure, Row, Target
-from harness.certificates import Authority
-from harness.ports import free_port
 from measure import Reserve, Span
 from rows.replicated import SIZE, full_speed, traffic, traffic_figures
-from sites import SETTINGS, Site, one_node
+from sites import one_node, one_node_with_tls
 
 GB_PER_S = 0.1  # gives a turn its size
 
@@ -29,20 +26,7 @@ def restart(site):
     yield turn
 
 
-def with_tls(program):
-    """One node with a second listener. `tls` has the settings for its clients."""
-    node, authority = program.node(systems.new_directory("tls"), SETTINGS), Authority(systems.new_directory("authority"))
-    tls, controller = (f"127.0.0.1:{free_port()}" for _ in range(2))
-    ours = f"PLAINTEXT://{node.bootstrap},SSL://{tls}"
-    node.settings += [f"listeners={ours},CONTROLLER://{controller}", f"advertised.listeners={ours}", f"controller.quorum.voters=1@{controller}",
-                      "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
-                      "ssl.keystore.type=PEM", f"ssl.keystore.location={authority.issue('broker')}"]
-    site = Site(program, [node.start()])
-    site.tls = {"bootstrap_servers": tls, "security_protocol": "ssl", "ssl_ca_location": authority.file}
-    return site
-
-
-def bulk_row(name, what, size=SIZE, tls=False, **producer):
+def bulk_row(name, what, size=SIZE, tls=False, published=True, **producer):
     """librdkafka writes batches of up to 1 MB, and reads as many."""
     def work(site):
         def turn(seconds):
@@ -53,13 +37,14 @@ def bulk_row(name, what, size=SIZE, tls=False, **producer):
                 site.load("produce", name, size=size, **both, **producer)
             with Span(site.meter) as sent:
                 site.load("consume", name, **both)
-            return {"store_s": (stored.cpu + stored.kernel) / gb, "send_s": (sent.cpu + sent.kernel) / gb}
+            store_s, send_s = ((span.cpu + span.kernel) / gb for span in (stored, sent))
+            return {"store_s": store_s, "send_s": send_s, "both_s": store_s + send_s}
 
         site.create(name, 6)
         yield turn
 
     figures = [Figure("store_s", "s", "processor time to store 1 GB"), Figure("send_s", "s", "processor time to send 1 GB")]
-    return Row(name, f"one node, {what}", work, figures, site=with_tls if tls else one_node, cost="store_s", published=False)
+    return Row(name, f"one node, {what}", work, figures, site=one_node_with_tls, cost="both_s", published=published)
 
 
 def requests(site):
@@ -82,8 +67,8 @@ ROWS = [
         [Figure("all_us", "µs", "processor time for a record of 1 KB"), Figure("per_s", "/s", "records a second")],
         site=one_node, has_java_client=True, published=False),
     bulk_row("bulk", "large batches"),
-    bulk_row("small_records", "records of 100 bytes", size=100),
-    bulk_row("lz4", "lz4", compression_codec="lz4"),
+    bulk_row("small_records", "records of 100 bytes", size=100, published=False),
+    bulk_row("lz4", "lz4", compression_codec="lz4", published=False),
     bulk_row("zstd", "zstd", compression_codec="zstd"),
     bulk_row("tls", "TLS", tls=True),
     # One producer of librdkafka can't keep this rate with 6,000 partitions: it looks at all of them for each request.

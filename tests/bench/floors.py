@@ -36,8 +36,7 @@ def trickle(seconds):
 def full_speed(seconds):
     """Full batches go to three replicas, and from there to the disk."""
     batches = int(BATCHES_PER_S * seconds)
-    with floor("batches", batches) as turn, Reserve(REPLICAS * batches * BATCH_BYTES) as reserve, Span(Meter([])) as span:
-        reserve.release()
+    with floor("batches", batches) as turn, Reserve(REPLICAS * batches * BATCH_BYTES), Span(Meter([])) as span:
         used = turn()
     records = batches * BATCH_RECORDS
     return {"us": used["cpu"] / records * 1e6, "all_us": (used["cpu"] + span.kernel) / records * 1e6}

@@ -3,6 +3,8 @@ import contextlib
 import ctypes
 import os
 import re
+import tempfile
+import threading
 import time
 from pathlib import Path
 
@@ -132,31 +134,46 @@ class Span:
                 "busy": self.busy, "compiling": self.compilers / self.cpu if self.cpu else 0}
 
 
-class Reserve:
-    """Pre-touched pages for the bytes that a turn will write. In a virtual machine, the first use of a page costs several times as much as
-    copying into it, and the host reclaims pages that stay free for seconds. So the pages are held as a file in memory, and freed during the
-    measurement."""
+def used_memory():
+    """Bytes in the page cache and in processes."""
+    return 1024 * sum(map(int, re.findall(r"(?m)^(?:Cached|AnonPages): +(\d+)", Path("/proc/meminfo").read_text())))
 
-    MARGIN, STEP_S = 1.2, 0.05
+
+class Reserve:
+    """Pre-touched pages for the bytes that the body of its `with` will write. In a virtual machine, the first use of a page costs several
+    times as much as copying into it, and the host reclaims pages that stay free for a second or two. So they are freed only as fast as
+    memory is taken, and a slow system gets as many as a fast one.
+
+    They are held as the cache of a sparse file, which has large folios, as logs do. Linux would keep single pages in lists for each core,
+    from which it makes no large folios."""
+
+    MARGIN, AHEAD, STEP_S = 1.1, 32 * MIB, 0.02
 
     def __init__(self, size):
-        self.file, self.size, block = os.memfd_create("reserve"), 0, bytes(MIB)
-        while self.size < size * self.MARGIN:
-            self.size += os.write(self.file, block)
+        self.file, self.size = tempfile.TemporaryFile(dir=BUILD, buffering=0), int(size * self.MARGIN) + self.AHEAD
+        self.ended, self.thread = threading.Event(), threading.Thread(target=self._release_as_needed)
 
     def __enter__(self):
+        self.file.truncate(self.size)
+        block = bytearray(MIB)
+        while self.file.readinto(block):
+            pass
+        self._release(self.AHEAD)
+        self.thread.start()
         return self
 
     def __exit__(self, *_):
-        os.close(self.file)
+        self.ended.set()
+        self.thread.join()
+        self.file.close()
 
-    def release(self, share=1):
-        """Frees pages until this share of them is free."""
-        os.ftruncate(self.file, int(self.size * max(1 - share, 0)))
+    def _release(self, size):
+        """Cuts at a whole MiB, so that no folio is split."""
+        self.size = max(self.size - int(size), 0)
+        self.file.truncate(self.size // MIB * MIB)
 
-    def release_evenly(self, seconds):
-        """For a turn that writes at a fixed rate. Returns just before its end."""
-        start = time.monotonic()
-        while (ahead := time.monotonic() - start + self.STEP_S) < seconds:
-            self.release(ahead / seconds)
-            time.sleep(self.STEP_S)
+    def _release_as_needed(self):
+        used = used_memory()
+        while not self.ended.wait(self.STEP_S):
+            self._release(max(used_memory() - used, 0) * self.MARGIN)
+            used = used_memory()

@@ -66,12 +66,11 @@ class Site(Brokers):
         Only the time in which records are sent counts."""
         records = int(rate * seconds)
         command = self.load_command("traffic", topic, records=records, rate=rate, size=size, enable_idempotence="true", acks="all", **settings)
-        with Reserve(self.replicas * records * size) as reserve, Client(command) as client:
+        with Reserve(self.replicas * records * size), Client(command) as client:
             client.read()
             switches = self.meter.switches()
             with Span(self.meter, sync=False) as span:
                 client.write("")
-                reserve.release_evenly(seconds)
                 figures = json.loads(client.read())
         return {**span.per(records), "switches": (self.meter.switches() - switches) / records, **figures}
 

@@ -61,8 +61,7 @@ def compact(site, topic, segment):
     assert read_all(site, topic) == ""  # waits until the node leads the partition
     append(site, topic, segment.batches)
     file, = site.nodes[0].dir.glob(f"**/{topic}-0/*.log")
-    with Reserve(MAP_BYTES + segment.size / RECORDS_PER_KEY) as reserve, Span(site.meter) as span:
-        reserve.release()
+    with Reserve(MAP_BYTES + segment.size / RECORDS_PER_KEY), Span(site.meter) as span:
         append(site, topic, [wire.batch(wire.record(0, b"segment", b"next"))])
         until("the segment is compacted", lambda: file.stat().st_size < segment.size, ignore=FileNotFoundError, longest_pause=0.02)
     if read_all(site, topic) != f"{segment.compacted}{segment.records} next segment\n":

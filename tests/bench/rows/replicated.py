@@ -35,8 +35,7 @@ def full_speed(site):
     """Batches are small, as those of a typical application, because 5 ms of records are spread over twelve partitions."""
     def turn(seconds):
         records = int(RECORDS_PER_S * seconds)
-        with Reserve(site.replicas * records * SIZE) as reserve, Span(site.meter) as span:
-            reserve.release()
+        with Reserve(site.replicas * records * SIZE), Span(site.meter) as span:
             done = tools("org.apache.kafka.tools.ProducerPerformance", "--topic", "full-speed", "--num-records", records,
                          "--record-size", SIZE, "--throughput", -1, "--bootstrap-server", site.bootstrap,
                          "--command-property", "acks=all", "linger.ms=5", "batch.size=65536")

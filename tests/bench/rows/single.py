@@ -32,8 +32,7 @@ def bulk_row(name, what, size=SIZE, tls=False, published=True, **producer):
         def turn(seconds):
             gb = GB_PER_S * seconds
             both = {"partitions": 6, "records": int(gb * 1e9 / size), **(site.tls if tls else {})}
-            with Reserve(gb * 1e9) as reserve, Span(site.meter) as stored:
-                reserve.release()
+            with Reserve(gb * 1e9), Span(site.meter) as stored:
                 site.load("produce", name, size=size, **both, **producer)
             with Span(site.meter) as sent:
                 site.load("consume", name, **both)

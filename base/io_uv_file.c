@@ -15,7 +15,10 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
+#include <sys/xattr.h>
 #include <unistd.h>
+
+#define FAILED_WRITE_MARK "user.weir.failed_write" /* an extended attribute: mark_failed_write() */
 
 enum { SLOW_CLOSE_BYTES = 8 * 1024 * 1024 };
 enum { SYNC_TOGETHER_FROM = 8 }; /* fewer files aren't worth what io_uv_sync.c costs */
@@ -94,6 +97,8 @@ int file_fd(const struct file *f)
     return f->fd;
 }
 
+static enum err redo_failed_writes(struct file *f);
+
 enum err file_open(struct io *io, const char *path, int how, struct file **out)
 {
     int flags = (how & FILE_WRITE ? O_RDWR : O_RDONLY) | (how & (FILE_CREATE | FILE_NEW) ? O_CREAT : 0) |
@@ -109,8 +114,12 @@ enum err file_open(struct io *io, const char *path, int how, struct file **out)
     f->differs_at = INT64_MAX;
     sem_init(&f->sync_turn, 0, 1);
     atomic_init(&f->refs, 1);
-    *out = f;
-    return E_OK;
+    const enum err err = how & FILE_WRITE ? redo_failed_writes(f) : E_OK;
+    if (err)
+        file_unref(f);
+    else
+        *out = f;
+    return err;
 }
 
 struct file *file_ref(struct file *f)
@@ -400,6 +409,49 @@ void file_drop_differing_cache(struct file *f, int64_t end)
         (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
 }
 
+/* Pages that Linux couldn't write stay in the cache, and count as clean. The next process would read them, and its syncs would succeed
+ * without writing them. So the file gets a mark, and whoever opens it for writing makes its cached pages dirty again.
+ *
+ * The mark needn't reach the disk, because it matters only as long as the cache lasts. A file system that is too broken to take it has to be
+ * mounted again, which empties the cache. */
+static void mark_failed_write(const struct file *f)
+{
+    (void)fsetxattr(f->fd, FAILED_WRITE_MARK, "", 0, 0);
+}
+
+/* Each page is its own source. A copy in a buffer could undo another thread's write. */
+static enum err dirty_cached_pages(struct file *f, size_t size)
+{
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    uint8_t *p = mmap(NULL, size, PROT_READ, MAP_SHARED, f->fd, 0), cached;
+    enum err err = E_OK;
+
+    if (p == MAP_FAILED)
+        return err_of_errno(errno);
+    for (size_t at = 0; at < size && !err; at += page) {
+        const struct slice bytes = slice_of(p + at, size - at < page ? size - at : page);
+
+        if (mincore(bytes.p, bytes.len, &cached) != 0 || cached & 1)
+            err = file_write(f, (int64_t)at, &bytes, 1);
+    }
+    (void)munmap(p, size);
+    return err;
+}
+
+static enum err redo_failed_writes(struct file *f)
+{
+    int64_t size;
+
+    if (fgetxattr(f->fd, FAILED_WRITE_MARK, NULL, 0) < 0)
+        return E_OK;
+    enum err err = file_size(f, &size);
+    if (size > 0)
+        err = dirty_cached_pages(f, (size_t)size);
+    if (!err)
+        (void)fremovexattr(f->fd, FAILED_WRITE_MARK);
+    return err;
+}
+
 static void begin_sync_turn(struct file *f)
 {
     while (sem_wait(&f->sync_turn) != 0)
@@ -410,6 +462,8 @@ static enum err end_sync_turn(struct file *f, enum err err)
 {
     err = f->sync_failed ? E_IO : err_of_sync(err);
     f->sync_failed = err != E_OK;
+    if (err)
+        mark_failed_write(f);
     sem_post(&f->sync_turn);
     return err;
 }
@@ -470,7 +524,8 @@ enum err file_write_back(const struct file_range *v, int n)
     for (int i = 0; i < n && n > 1; i++)
         (void)!sync_file_range(v[i].file->fd, v[i].at, v[i].len, SYNC_FILE_RANGE_WRITE);
     for (int i = 0; i < n && !err; i++)
-        err = write_back_range(v[i].file->io, v[i].file->fd, v[i].at, v[i].len);
+        if ((err = write_back_range(v[i].file->io, v[i].file->fd, v[i].at, v[i].len)))
+            mark_failed_write(v[i].file);
     return err;
 }
 

@@ -1,10 +1,12 @@
 /* Writes parts of files to the disk without a sync, and keeps the errors for the syncs.
  *
- * Linux drops the pages that it couldn't write. It reports that once to each descriptor that is open, and to a later one only if nobody has
- * heard of it yet. So a write-back could take the error away from a sync, which would then vouch for lost bytes. Therefore:
+ * Linux reports a failed write once to each descriptor that is open, and to a later one only if it has not yet reported it
+ * at all. So a write-back could take the error away from a sync, which would then vouch for lost bytes. Therefore:
  * 1. A write-back is in io.write_backs before it waits for the kernel. One that fails stays there.
- * 2. A sync that the kernel has confirmed looks there for its inode, and waits for the write-backs that had begun by then. */
+ * 2. A sync that the kernel has confirmed looks there for its inode, and waits for the write-backs that had begun by then.
+ * For the next process, io_uv_file.c marks the file itself. */
 #include "io_uv_internal.h"
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 
@@ -58,6 +60,12 @@ static void write_back_end(struct io *io, struct write_back *w, bool has_failed)
     pthread_mutex_unlock(&all->lock);
 }
 
+/* A sandbox may refuse the call with any error, so this asks in a way that involves no disk. */
+static bool has_sync_file_range(void)
+{
+    return sync_file_range(-1, 0, 0, 0) != 0 && errno == EBADF;
+}
+
 enum err write_back_range(struct io *io, int fd, int64_t at, int64_t len)
 {
     enum { AND_WAIT = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER };
@@ -66,7 +74,7 @@ enum err write_back_range(struct io *io, int fd, int64_t at, int64_t len)
     if (fstat(fd, &file) != 0)
         return E_IO;
     struct write_back *w = write_back_begin(io, &file);
-    const bool has_failed = sync_file_range(fd, at, len, AND_WAIT) != 0;
+    const bool has_failed = sync_file_range(fd, at, len, AND_WAIT) != 0 && has_sync_file_range();
     write_back_end(io, w, has_failed);
     return has_failed ? E_IO : E_OK;
 }

@@ -1,13 +1,15 @@
 """A single node whose disk is full, fails or has damaged files."""
+import contextlib
 import os
 import time
 
 import pytest
 
 from harness import clients, wire
-from harness.disks import Image, Tmpfs, fill_disk
+from harness.disks import Image, Tmpfs, fill_disk, full
 from harness.node import Node
-from harness.wait import LIMIT
+from harness.process import run
+from harness.wait import LIMIT, until
 from real.single_records import fetch, large_value, produce, read_values
 
 CORRUPT_MESSAGE, KAFKA_STORAGE_ERROR = 2, 56
@@ -200,6 +202,36 @@ def test_a_directory_whose_syncs_fail_stays_offline(tmp_path):
     with Tmpfs(tmp_path / "below", 40) as below, Image(below.path / "disk", 64) as disk:
         filler = below.path / "another-program"
         check_one_directory_fails(tmp_path, disk.path / "data", lambda: fill_disk(filler), filler.unlink, ["log.durable=true"])
+
+
+@pytest.mark.root
+@pytest.mark.parametrize("durable", ["false", "true"])
+def test_a_restart_after_a_failed_write_loses_no_record(tmp_path, durable):
+    """The kernel reports a failed write once, and keeps its pages in the cache as if they were on disk. All that the next process serves
+    is still there when the cache is gone."""
+    with Tmpfs(tmp_path / "below", 80) as below, Image(below.path / "disk", 64) as disk:
+        node = Node(tmp_path, [f"log.dirs={disk.path}/data", f"metadata.log.dir={tmp_path}/metadata", f"log.durable={durable}"]).start()
+        clients.create_topic(node, "thin", 1)
+        assert produce(node, "thin", b"first")[0] == 0
+        node.stop()
+        node.start()
+        run("sync", "--file-system", disk.path)
+        run("fallocate", "--length=64M", disk.file)
+        run("fstrim", disk.path)  # only writes to new blocks will fail, so the journal survives
+        value = b"x" * 900_000
+        with full(below):
+            with contextlib.suppress(ConnectionError):  # the node stops when its only directory fails
+                produce(node, "thin", value)
+            until("the write fails", lambda: "offline" in node.output())
+            node.kill()
+
+        node.start()
+        assert produce(node, "thin", b"last") == (0, 2)
+        node.stop()
+        disk.back()
+        assert fetch(node.start(), "thin", 1)[1].count(value) == 1
+        assert read_values(node, "thin") == [b"first", value, b"last"]
+        node.stop()
 
 
 @pytest.mark.root

@@ -511,6 +511,26 @@ TEST(file, a_failed_write_back_fails_the_syncs_of_later_descriptors)
     io_uv_drop(io);
 }
 
+/* A sandbox that forbids the system call for write-back doesn't make a disk look failed. */
+TEST(file, a_forbidden_write_back_is_no_error)
+{
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_sync_file_range, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+    };
+    const struct sock_fprog filter = {sizeof(code) / sizeof(*code), code};
+
+    CHECK(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
+    CHECK(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0);
+    io = io_uv_new();
+    struct file *f = make(at("a"), "x");
+    CHECK(file_write_back(&(struct file_range){f, 0, 1}, 1) == E_OK && file_sync(&f, 1) == E_OK);
+    file_unref(f);
+    io_uv_drop(io);
+}
+
 /* A name that is too long, or a directory in place of a file, says nothing about the device. */
 TEST(file, a_wrong_name_is_no_error_of_the_device)
 {

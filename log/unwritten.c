@@ -9,10 +9,8 @@ static int64_t round_down(int64_t position)
 
 void segment_add_unwritten(struct segment *s, int64_t bytes)
 {
-    const struct log *log = s->log;
-    const bool syncs_each_append = log->promised || (log->config->durable && log->env->config.never_wait);
-
-    s->unwritten = syncs_each_append ? 0 : s->unwritten + bytes;
+    if (!s->log->promised)
+        s->unwritten += bytes;
 }
 
 struct file_range segment_unwritten_range(const struct segment *s)

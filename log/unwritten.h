@@ -2,7 +2,8 @@
  * and appends wait during each. So they are written back steadily. That makes nothing durable: only a sync does.
  *
  * A loop that may wait does that while it appends, so compaction, moves and repairs go at their disk's speed. The owner of a log with
- * `never_wait` takes pieces, and has another thread write them. Logs that sync each append have nothing unwritten.
+ * `never_wait` takes pieces, and has another thread write them. That includes logs with log.durable, whose appends can be far
+ * ahead of their syncs. The metadata log waits for each sync, so it has nothing unwritten.
  *
  * Loop:   the log's, except for log_pieces_write_back().
  * Memory: a piece refers to no log and has no descriptor. The log may be truncated, moved or deleted meanwhile.

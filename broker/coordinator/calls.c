@@ -123,6 +123,8 @@ struct coordinator_calls *coordinator_calls_new(struct request *r, const struct 
     calls->run = coordinator_call_decide;
     calls->scatter = scatter_new(r, on_call_arrived, on_all_calls_arrived, on_all_calls_returned);
     calls->scatter->uses_no_logs = true;
+    calls->scatter->yields_to_disk =
+        r->handler->key == API_OffsetCommit || r->handler->key == API_TxnOffsetCommit;
     calls->scatter->state = calls;
     calls->done = done;
     return calls;

@@ -431,6 +431,7 @@ struct partitions *partitions_new(struct serving_loop *owner)
     list_init(&ps->loaded);
     map_init(&ps->topics, ps->heap, seed);
     turns_init(&ps->scatter.steps, ps->heap);
+    turns_init(&ps->scatter.held, ps->heap);
     waits_init(ps);
     isr_init(ps);
     leaderless_init(ps, seed);
@@ -475,6 +476,7 @@ void partitions_drop(struct partitions *ps)
     ASSERT(ps->n_loaded == 0);
     map_drop(&ps->topics);
     turns_drop(&ps->scatter.steps);
+    turns_drop(&ps->scatter.held);
     leaderless_drop(ps);
     fetchers_drop(ps->fetchers);
     repairer_drop(ps->repairer);

@@ -136,6 +136,9 @@ struct partition {
 struct loop_scatter {
     struct turns steps;   /* struct shard_turn.link */
     struct msg next_step; /* posted while there are any */
+    struct turns held;    /* shard.turn.link of those that wait for a disk's backlog to shrink */
+    struct msg next_release;
+    bool has_next_release;
 };
 
 struct partitions {

@@ -84,11 +84,17 @@ void scatter_add(struct scatter *s, struct scatter_item *item)
 
 /* ---- on the shard's owner ---- */
 
-/* The first shard in long_shards that came on this connection. */
-static struct shard *find_long_shard(struct serving_loop *owner, const void *sender)
+/* A shard can outlive its connection, whose memory may then go to a new one. */
+static bool have_same_connection(const struct scatter *a, const struct scatter *b)
+{
+    return a->sender == b->sender && a->request->connected_at == b->request->connected_at;
+}
+
+/* The first shard in long_shards that came on this scatter's connection. */
+static struct shard *find_long_shard(struct serving_loop *owner, const struct scatter *s)
 {
     list_each (it, &owner->long_shards)
-        if (container_of(it, struct shard, link)->scatter->sender == sender)
+        if (have_same_connection(container_of(it, struct shard, link)->scatter, s))
             return container_of(it, struct shard, link);
     return NULL;
 }
@@ -155,22 +161,65 @@ static bool await_files(struct shard *shard, const struct scatter_item *item)
     return true;
 }
 
-static bool await_write_back(struct shard *shard, const struct scatter_item *item)
+static void process_shard_items(struct msg *call);
+static void release_held_shards(struct msg *call);
+
+static bool must_wait_for_disk(const struct shard *shard)
 {
     struct partitions *ps = shard->owner->partitions;
     const struct partition *p =
-        write_back_holds_any_log(ps->store) ? partition_find_loaded(ps, &item->id) : NULL;
+        write_back_holds_any_log(ps->store) ? partition_find_loaded(ps, &shard->current->id) : NULL;
 
-    if (!p || p->rep.role != ROLE_LEADER ||
-        !write_back_holds_log(p->open, shard->scatter->request->frame.len))
-        return false;
-    shard->awaited_again = NULL;
-    join_long_shards(shard);
-    write_back_pause(ps->store, HOLD_MS, wait_new(shard));
-    return true;
+    return p && p->rep.role == ROLE_LEADER &&
+           write_back_holds_log(p->open, shard->scatter->request->frame.len);
 }
 
-static void process_shard_items(struct msg *call);
+static void schedule_release(struct partitions *ps, int32_t ms)
+{
+    struct loop_scatter *all = &ps->scatter;
+
+    if (all->has_next_release || turns_empty(&all->held))
+        return;
+    all->has_next_release = true;
+    write_back_pause(ps->store, ms, call_begin(ps->owner->loop, &all->next_release, release_held_shards));
+}
+
+static void hold_for_disk(struct shard *shard)
+{
+    struct partitions *ps = shard->owner->partitions;
+
+    shard->awaited_again = NULL;
+    join_long_shards(shard);
+    turns_add(&ps->scatter.held, request_user_hash(shard->scatter->request), &shard->turn.link);
+    schedule_release(ps, HOLD_MS);
+}
+
+/* Users take turns at the room that the disks have made. All shards are tried, because they may wait for different disks, and a partition
+ * may have got another leader. */
+static void release_held_shards(struct msg *call)
+{
+    struct partitions *ps = container_of(call, struct partitions, scatter.next_release);
+    struct list in_turn, *link;
+    int64_t spent = 0;
+
+    list_init(&in_turn);
+    while ((link = turns_take(&ps->scatter.held)))
+        list_add(&in_turn, link);
+    list_each_safe (it, &in_turn) {
+        struct shard *shard = container_of(it, struct shard, turn.link);
+
+        list_remove(it);
+        if (spent > STEP_NS || must_wait_for_disk(shard)) {
+            hold_for_disk(shard);
+            continue;
+        }
+        const int64_t before = loop_spent(ps->owner->loop);
+        process_shard_items(&shard->call);
+        spent += loop_spent(ps->owner->loop) - before;
+    }
+    ps->scatter.has_next_release = false;
+    schedule_release(ps, spent > STEP_NS ? 1 : HOLD_MS);
+}
 
 static void run_next_step(struct msg *msg)
 {
@@ -216,8 +265,10 @@ static void process_shard_items(struct msg *call)
     while (s->each && (item = shard->current)) {
         if (!list_empty(&shard->link) && await_again(shard, item))
             return;
-        if (s->yields_to_disk && await_write_back(shard, item))
+        if (s->yields_to_disk && must_wait_for_disk(shard)) {
+            hold_for_disk(shard);
             return;
+        }
         if (s->use == FOR_APPENDING && await_files(shard, item))
             return;
         shard->current = item->next;
@@ -232,7 +283,7 @@ static void process_shard_items(struct msg *call)
     }
     if (!list_empty(&shard->link)) {
         list_remove(&shard->link);
-        behind = find_long_shard(shard->owner, s->sender);
+        behind = find_long_shard(shard->owner, s);
         if (behind && behind->n_waits == 0) /* else its last wait starts it */
             loop_post(shard->owner->loop, &behind->call, process_shard_items);
     }
@@ -256,7 +307,7 @@ static void prepare_shard_items(struct shard *shard)
             break;
         }
     }
-    first = find_long_shard(shard->owner, shard->scatter->sender);
+    first = find_long_shard(shard->owner, shard->scatter);
     if (shard->n_waits > 0 || (first && first != shard))
         join_long_shards(shard);
     else if (shard->n_items >= MANY_ITEMS && !turns_empty(&ps->scatter.steps))

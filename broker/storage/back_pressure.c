@@ -7,6 +7,7 @@ enum {
     DUE_BYTES_MIN = 4 << 20, /* any disk may be a few batches behind */
     PAUSE_MS_MAX = 5000,     /* five requests in flight stay within request.timeout.ms */
     STEPS_PER_WINDOW = 64,
+    LONG_STEPS_PER_WINDOW = 16,
     STEPS_PER_BACKLOG = 32,
     STEP_BYTES_MAX = 64 << 20,
 };
@@ -40,16 +41,28 @@ int64_t backlog_max_bytes(int64_t memory, int n_dirs)
     return memory / MEMORY_SHARE / n_dirs;
 }
 
+/* Each log's first block doesn't count against the limit in time. Logs that fill evenly complete it at the same moment, however fast the
+ * disk is. */
 int64_t backlog_excess(const struct backlog *b)
 {
     const int64_t due_max = larger(b->speed.bytes / SPEED_WINDOW_MS * b->max_ms, DUE_BYTES_MIN);
+    const int64_t due = b->due_bytes - b->n_due_logs * BLOCK_BYTES;
 
-    return larger(larger(b->due_bytes - due_max, b->bytes - b->max_bytes), 0);
+    return larger(larger(due - due_max, b->bytes - b->max_bytes), 0);
+}
+
+/* Such logs together have a quarter of the backlog at most, however many they are. */
+static bool is_far_below_average(const struct backlog *b, int64_t log_bytes)
+{
+    return log_bytes * (b->n_logs + 1) <= b->bytes / 4;
 }
 
 /* After a block or more, the writer pauses until the disk has written the excess. */
-int32_t backlog_pause_ms(const struct backlog *b, int64_t appended)
+int32_t backlog_pause_ms(const struct backlog *b, int64_t log_bytes, int64_t appended)
 {
+    if (is_far_below_average(b, log_bytes))
+        return 0;
+
     const int64_t bytes = backlog_excess(b) * smaller(appended, BLOCK_BYTES) / BLOCK_BYTES;
     const double ms = (double)bytes * (double)b->speed.ns / (double)b->speed.bytes / NS_PER_MS;
 
@@ -61,10 +74,9 @@ bool backlog_is_full(const struct backlog *b)
     return b->bytes > 2 * b->max_bytes;
 }
 
-/* The logs that pass have a quarter of the backlog at most, however many they are. */
 bool backlog_holds_log(const struct backlog *b, int64_t log_bytes)
 {
-    return backlog_is_full(b) && log_bytes * (b->n_logs + 1) > b->bytes / 4;
+    return backlog_is_full(b) && !is_far_below_average(b, log_bytes);
 }
 
 bool backlog_needs_memory(const struct backlog *b)
@@ -76,7 +88,9 @@ bool backlog_needs_memory(const struct backlog *b)
  * fewer seeks and idle moments. */
 int64_t backlog_step_bytes(const struct backlog *b)
 {
-    const int64_t bytes = larger(b->speed.bytes / STEPS_PER_WINDOW, b->due_bytes / STEPS_PER_BACKLOG);
+    const int64_t if_behind =
+        smaller(b->due_bytes / STEPS_PER_BACKLOG, b->speed.bytes / LONG_STEPS_PER_WINDOW);
+    const int64_t bytes = larger(b->speed.bytes / STEPS_PER_WINDOW, if_behind);
 
     return larger(smaller(bytes, smaller(b->max_bytes / 4, STEP_BYTES_MAX)), BLOCK_BYTES);
 }

@@ -5,9 +5,9 @@
  *
  * 1. Within both limits nobody waits.
  * 2. If either limit is exceeded, a writer pauses after its append. The pause grows with the excess and with the size of the append.
- *    So all writers together get the disk's speed, and one who writes little hardly notices. A pause holds no memory.
+ *    So all writers together get the disk's speed. A pause holds no memory.
  * 3. Each new connection gets one append before its first pause. So at twice the limit in bytes, appends wait beforehand.
- *    An append doesn't wait if its log's backlog stays far below the average. */
+ * 4. Nobody waits for a log whose backlog is far below the average, because others have caused the excess. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
@@ -26,13 +26,14 @@ struct backlog {
     int64_t bytes;
     /* Without the logs that have less than a block. These wait for more records, not for the disk. */
     int64_t due_bytes;
-    int64_t n_logs;
+    int64_t n_logs, n_due_logs;
     int64_t max_ms, max_bytes;
 };
 int64_t backlog_max_bytes(int64_t memory, int n_dirs);
-int64_t backlog_excess(const struct backlog *b);                     /* in bytes; 0: rule 1 */
-int32_t backlog_pause_ms(const struct backlog *b, int64_t appended); /* rule 2 */
-bool backlog_is_full(const struct backlog *b);                       /* rule 3 applies */
+int64_t backlog_excess(const struct backlog *b); /* in bytes; 0: rule 1 */
+/* Rule 2, after an append that has left its log with `log_bytes` of backlog. */
+int32_t backlog_pause_ms(const struct backlog *b, int64_t log_bytes, int64_t appended);
+bool backlog_is_full(const struct backlog *b); /* rule 3 applies */
 /* True if an append has to wait after which its log would have so much backlog. */
 bool backlog_holds_log(const struct backlog *b, int64_t log_bytes);
 bool backlog_needs_memory(const struct backlog *b);  /* logs with less than a block can't wait for more */

@@ -12,7 +12,7 @@ enum {
 
 /* The fields are read one by one. A mixture of old and new values only makes one pause a little wrong. */
 struct shared_backlog {
-    _Atomic int64_t bytes, due_bytes, n_logs;
+    _Atomic int64_t bytes, due_bytes, n_logs, n_due_logs;
     _Atomic int64_t speed_bytes, speed_ns;
     _Atomic int64_t step_ended_at;
     _Atomic int64_t back_pressure_ns;
@@ -66,6 +66,7 @@ static struct backlog read_backlog(const struct dir_writer *d)
                             .bytes = b->bytes,
                             .due_bytes = b->due_bytes,
                             .n_logs = b->n_logs,
+                            .n_due_logs = b->n_due_logs,
                             .max_ms = d->all->max_ms,
                             .max_bytes = d->all->max_bytes};
 }
@@ -89,6 +90,7 @@ static void set_log_bytes(struct log_write_back *l, struct dir_writer *d, int64_
     d->backlog->bytes += bytes - l->bytes;
     d->backlog->due_bytes += due_part(bytes) - due_part(l->bytes);
     d->backlog->n_logs += (bytes > 0) - (l->bytes > 0);
+    d->backlog->n_due_logs += (due_part(bytes) > 0) - (due_part(l->bytes) > 0);
     if (!stays && l->bytes > 0)
         list_remove(&l->link);
     if (!stays && bytes > 0) {
@@ -241,7 +243,7 @@ int32_t write_back_pause_ms(const struct open_log *o, size_t appended)
 {
     const struct backlog b = read_backlog(writer_of(o));
 
-    return backlog_pause_ms(&b, (int64_t)appended);
+    return backlog_pause_ms(&b, o->write_back.bytes, (int64_t)appended);
 }
 
 bool write_back_holds_log(const struct open_log *o, size_t bytes)

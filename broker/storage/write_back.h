@@ -9,7 +9,7 @@
 #pragma once
 #include "broker/storage/store.h"
 
-/* ---- for those who append. Coordinators and markers write little, and never wait. ---- */
+/* ---- for those who append. Markers never wait, and coordinators only before they commit offsets. ---- */
 
 /* How long a writer pauses after it has appended so many bytes to the log. */
 int32_t write_back_pause_ms(const struct open_log *o, size_t appended);

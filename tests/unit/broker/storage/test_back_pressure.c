@@ -1,5 +1,6 @@
 /* A disk that is too slow slows its own producers, and nobody else. The tests judge by the sizes of the files and by what clients see. */
 #include "base/trace.h"
+#include "broker/storage/back_pressure.h"
 #include "tests/check.h"
 #include "tests/sim/clients/caller.h"
 #include "tests/sim/node/weir_node.h"
@@ -7,7 +8,7 @@
 
 #define FAST "/data/0" /* has the metadata log too */
 #define SLOW "/data/1"
-enum { NODES_MAX = 3, CLIENTS = 9, PRODUCERS_MAX = 128 };
+enum { NODES_MAX = 3, OTHER_USER = 8, CLIENTS = 9, PRODUCERS_MAX = 128 };
 enum { MB = 1 << 20, RATE = MB, MEMORY = 128 * MB, LARGE = 128 << 10, SMALL = 100 };
 /* The kernel blocks writers at 15 % of the memory, and the other directory may need its half. */
 enum { DIRTY_MAX = MEMORY / 100 * 15 / 2 };
@@ -25,6 +26,7 @@ struct producer {
 struct world {
     struct sim *sim;
     int n, partitions;
+    const char *settings; /* of the topics */
     struct weir_node *nodes[NODES_MAX + 1];
     struct io *io;
     struct loop *loop;
@@ -88,7 +90,7 @@ static void create_in(struct world *w, const char *topic, const char *dir)
         in->dirs.n = 1;
         CHECK(caller_request(&w->admin, 1 + i % w->n, 2, in));
     }
-    caller_create_topic(&w->admin, topic, w->partitions, w->n, "segment.bytes=2000000");
+    caller_create_topic(&w->admin, topic, w->partitions, w->n, w->settings);
 }
 
 static void create_topics(struct caller *c)
@@ -107,7 +109,7 @@ static bool has_topics(void *arg)
     return ((const struct world *)arg)->leader > 0;
 }
 
-static struct world *world_new(int n, int partitions, int64_t memory)
+static struct world *world_new_with(int n, int partitions, int64_t memory, const char *settings)
 {
     const char *const voters = "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093";
     struct sim_options options = sim_plain(1);
@@ -116,6 +118,7 @@ static struct world *world_new(int n, int partitions, int64_t memory)
     options.memory_max = memory;
     w->sim = sim_new_with(&options);
     w->n = n;
+    w->settings = settings;
     w->partitions = partitions;
     for (int i = 1; i <= n; i++)
         weir_node_start(w->nodes[i] = weir_node_new(w->sim, i, 2, &voters, n > 1));
@@ -126,6 +129,11 @@ static struct world *world_new(int n, int partitions, int64_t memory)
     caller_start(&w->admin, w->sim, w->io, w->loop, n, create_topics);
     CHECK(sim_run(w->sim, has_topics, w, 30 * NS_PER_S));
     return w;
+}
+
+static struct world *world_new(int n, int partitions, int64_t memory)
+{
+    return world_new_with(n, partitions, memory, "segment.bytes=2000000");
 }
 
 static void world_drop(struct world *w)
@@ -202,6 +210,19 @@ TEST(back_pressure, a_fast_disk_slows_nobody)
     }
 }
 
+/* Partitions that fill evenly become worth a write at the same moment. That doesn't make their disk look slow. */
+TEST(back_pressure, evenly_filled_logs_slow_nobody)
+{
+    struct world *w = world_new(1, 200, 64LL << 30);
+    const struct producer *flood = add_producer(w, "flood", LARGE / 4, 200 * 9);
+
+    sim_disk_rate(w->sim, 1, SLOW, 10 * RATE);
+    (void)sim_run(w->sim, NULL, NULL, 20 * NS_PER_S);
+    CHECK_EQ(flood->throttled, 0);
+    CHECK(was_served_promptly(flood));
+    world_drop(w);
+}
+
 /* Many partitions that each get little can't fill a small memory with dirty pages. */
 TEST(back_pressure, small_logs_count_too)
 {
@@ -231,6 +252,109 @@ TEST(back_pressure, new_connections_wait_before_they_append)
     for (int i = 1; i < w->n_producers; i++)
         CHECK_EQ(w->producers[i].bytes, LARGE);
     world_drop(w);
+}
+
+/* The same holds if each batch waits for its sync, because such a request has already given its memory back. */
+TEST(back_pressure, durable_logs_count_too)
+{
+    struct world *w = world_new_with(1, 1, MEMORY, "log.durable=true");
+
+    (void)add_producer(w, "flood", SMALL, 1);
+    (void)backlog_after(w, 1, 1);
+    sim_disk_slow(w->sim, 1, SLOW "/flood-0/0", 2 * NS_PER_S, SIM_FOREVER);
+    add_connections(w);
+    check_between(0, backlog_after(w, 1, 1), DIRTY_MAX);
+    world_drop(w);
+}
+
+static void run_committer(struct caller *c)
+{
+    enum { PARTITIONS = 32 };
+    static const uint8_t metadata[LARGE / PARTITIONS];
+    struct producer *p = container_of(c, struct producer, caller);
+    struct OffsetCommitRequest_OffsetCommitRequestPartition offsets[PARTITIONS] = {0};
+    struct OffsetCommitRequest_OffsetCommitRequestTopic topic = {.name = SLICE("flood"),
+                                                                 .partitions = {offsets, PARTITIONS}};
+    const int node = caller_coordinator(c, 0, "group");
+
+    for (int i = 0; i < PARTITIONS; i++) {
+        offsets[i].partition_index = i;
+        offsets[i].committed_metadata = slice_of(metadata, sizeof(metadata));
+    }
+    for (; p->bytes < 3 * DIRTY_MAX; caller_sleep(c, 5 * NS_PER_MS)) {
+        struct OffsetCommitRequest *in = caller_in(c, API_OffsetCommit);
+
+        in->group_id = SLICE("group");
+        in->topics.v = &topic;
+        in->topics.n = 1;
+        const struct OffsetCommitResponse *out = caller_request(c, node, 8, in);
+        p->bytes += out && !out->topics.v[0].partitions.v[0].error_code ? LARGE : 0;
+    }
+}
+
+/* The metadata of committed offsets is no way around back-pressure. */
+TEST(back_pressure, offset_commits_wait_too)
+{
+    struct world *w = world_new(1, 32, MEMORY);
+    struct producer *p = &w->producers[w->n_producers++];
+
+    caller_start(&p->caller, w->sim, w->io, w->loop, w->n, run_committer);
+    sim_disk_rate(w->sim, 1, "/data", RATE);
+    (void)sim_run(w->sim, NULL, NULL, 4 * NS_PER_S);
+    check_between(0, p->bytes - 4 * RATE, DIRTY_MAX);
+    world_drop(w);
+}
+
+/* Keeps the backlog at its highest, with connections that time out while their batches wait.
+ * Producers that are added afterwards belong to another user. */
+static struct world *flooded_world_new(void)
+{
+    struct world *w = world_new(1, 1, MEMORY);
+
+    while (w->n_producers < 120)
+        (void)add_producer(w, "flood", LARGE, 100);
+    (void)backlog_after(w, 1, 10);
+    w->io = sim_node(w->sim, OTHER_USER);
+    w->loop = loop_start(w->io, LOOP_NET, "other user");
+    return w;
+}
+
+/* A neighbour who uses a small part of the disk's speed doesn't pause for the backlog of others. */
+TEST(back_pressure, a_flood_does_not_pause_a_modest_neighbour)
+{
+    struct world *w = flooded_world_new();
+    const struct producer *neighbour = add_producer(w, "neighbour", LARGE / 8, 40);
+
+    (void)backlog_after(w, 1, 10);
+    CHECK_EQ(neighbour->throttled, 0);
+    CHECK(was_served_promptly(neighbour));
+    sim_crash(w->sim, OTHER_USER, SIM_PROCESS);
+    world_drop(w);
+}
+
+/* Even in the flooded partition, a user's batches don't wait behind all those of another. */
+TEST(back_pressure, users_take_turns)
+{
+    struct world *w = flooded_world_new();
+    const int first = w->n_producers;
+
+    for (int i = 0; i < 4; i++)
+        (void)add_producer(w, "flood", LARGE, 1);
+    (void)backlog_after(w, 1, 2);
+    for (int i = first; i < w->n_producers; i++)
+        CHECK_EQ(w->producers[i].bytes, LARGE);
+    sim_crash(w->sim, OTHER_USER, SIM_PROCESS);
+    world_drop(w);
+}
+
+/* Syncs and waiting batches go on only between steps, so even a backlog of minutes is written in short ones. */
+TEST(back_pressure, a_step_is_short_whatever_the_backlog)
+{
+    struct backlog b = {.speed = disk_speed_initial(), .due_bytes = 1000 * MB, .max_bytes = 1000 * MB};
+
+    for (int second = 0; second < 10; second++)
+        b.speed = disk_speed_after(b.speed, RATE, NS_PER_S);
+    CHECK(backlog_step_bytes(&b) < RATE / 2);
 }
 
 /* A node stops cleanly while batches wait for its disk. */

@@ -47,8 +47,7 @@ struct fetch_stream {
     struct fetch_buffer buffer;
     struct node_call call;
     /* For the leader's watch. */
-    bool
-        failed; /* the last request ended without a response; a check that finds the next one waiting clears this */
+    bool failed;       /* the last request got no response, and no check has found the next one waiting */
     uint64_t received; /* channel_bytes_received() at the last check */
 };
 
@@ -487,10 +486,8 @@ static int32_t response_bytes_max(const struct fetch_stream *s)
 {
     int64_t max = config_int(s->ps->owner->config, C_replica_fetch_response_max_bytes);
     int64_t part = s->kind == STREAM_THROTTLED ? follower_rate(s).bytes / THROTTLE_PARTS : max;
-    int64_t portion = fetch_pool_portion(s->buffer.pool);
 
-    max = portion < max ? portion : max;
-    return (int32_t)(part < max ? part : max);
+    return fetch_pool_limit(s->buffer.pool, part < max ? part : max);
 }
 
 /* Before its first response, a partition is only assumed to lag. If it doesn't, it shouldn't wait for records in the lagging stream. */
@@ -514,7 +511,7 @@ static struct FetchRequest *build_request(struct fetch_stream *s)
     in->replica_state.replica_id = owner->node->id;
     in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
     in->max_wait_ms = wait_ms(s);
-    in->min_bytes = (int32_t)config_int(owner->config, C_replica_fetch_min_bytes);
+    in->min_bytes = fetch_pool_limit(s->buffer.pool, config_int(owner->config, C_replica_fetch_min_bytes));
     in->max_bytes = response_bytes_max(s);
     in->wants_digests = true;
     in->session_id = s->session;

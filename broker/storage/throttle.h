@@ -16,6 +16,12 @@ struct throttle {
     _Atomic int64_t paid_ns; /* loop time at which all copied bytes will be paid for */
 };
 
+/* The memory that all loops share for oversized responses: see replica/fetch_memory.h. */
+struct fetch_reserve {
+    _Atomic size_t used;
+    _Atomic int n_waiting;
+};
+
 /* The throttles of a broker. */
 struct throttles {
     struct throttle leader;      /* for followers that copy from this broker */
@@ -24,8 +30,7 @@ struct throttles {
     struct throttle cleaner;     /* for compaction */
     struct throttle scrubber;    /* for the search for damage */
     struct throttle repairs;     /* for replacing damaged segments */
-    atomic_bool
-        large_batch_taken; /* one fetch stream at a time may take memory for a very large batch: replica/fetch_memory.h */
+    struct fetch_reserve fetch_reserve;
 };
 
 struct throttle_rate {

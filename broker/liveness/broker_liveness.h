@@ -21,7 +21,7 @@
  * 4. Each broker has at most one probe and one fencing in progress. The broker in this process is never
  *    checked.
  * 5. After a power failure a broker's old connection may stay open here. When a new process registers with
- *    the same log directories, it waits until two fast heartbeats of the old one are overdue: their rhythm doesn't depend on distance.
+ *    the same log directories, it waits until two fast heartbeats of the old one are overdue by LIVENESS_RECONNECT_MS.
  *    If the old one sent none, the controller closes its connections that exist only for liveness
  *    (liveness_client.h). A live broker reconnects. One that doesn't reconnect within LIVENESS_RECONNECT_MS
  *    doesn't block the registration. With other directories the new process waits for the session timeout.

@@ -29,8 +29,7 @@ void tls_context_unref(struct tls_context *c);              /* any thread; NULL 
 
 /* When the first certificate expires, in seconds since 1970; INT64_MAX: there is none. */
 struct tls_expiry {
-    int64_t
-        chain; /* of its own certificate and the issuers of that, whether these are in the key store or in the trust store */
+    int64_t chain;   /* of its own certificate and the issuers, in either store */
     int64_t trusted; /* of all in the trust store */
 };
 struct tls_expiry tls_context_expiry(const struct tls_context *c);

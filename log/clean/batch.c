@@ -12,8 +12,8 @@ enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache
         return E_OK;
     record_iter_open(&it, h, codecs, v, record_max);
     for (int64_t before = v->base_offset - 1; !(err = record_next(&it, &r)); before = r.offset) {
-        if (r.offset <= before ||
-            r.offset > v->last_offset) /* weir refuses such a batch, but Kafka may have stored it */
+        /* weir refuses a batch with such offsets, but Kafka may have stored it. */
+        if (r.offset <= before || r.offset > v->last_offset)
             clean_map_drop_bitmap(m);
         if (r.key.p && r.offset >= from && r.offset < *end && !clean_map_put(m, r.key, r.offset)) {
             *end = r.offset;
@@ -56,7 +56,7 @@ static bool record_is_kept(const struct clean_rules *rules, const struct batch_v
     return r->value.p || !clean_may_purge(rules, v);
 }
 
-/* For a record that is kept. */
+/* True if `r`, which is kept, is a tombstone whose delete.retention.ms begins with this cleaning. */
 static bool needs_horizon(const struct clean_rules *rules, const struct batch_view *v, const struct record *r)
 {
     return !r->value.p && !(v->attributes & BATCH_DELETE_HORIZON) && v->last_offset < rules->map_end;

@@ -17,8 +17,8 @@ enum { CLEAN_MAP_QUEUE = 64 };
 
 struct clean_slot {
     uint64_t hash[2];
-    int64_t
-        next; /* offset + 1; 0: the slot is free; negated while the table grows, until the key has moved */
+    /* The key's last offset + 1; 0: the slot is free. While the table grows, it is negative until the key has moved. */
+    int64_t next;
 };
 
 struct clean_map {
@@ -45,8 +45,9 @@ void clean_map_drop(struct clean_map *m);
 bool clean_map_put(struct clean_map *m, struct slice key, int64_t offset);
 int64_t clean_map_get(struct clean_map *m, struct slice key); /* -1: not found */
 
-int64_t clean_map_count_outdated(struct clean_map *m, int64_t first,
-                                 int64_t last);  /* -1: not in the bitmap */
-void clean_map_drop_bitmap(struct clean_map *m); /* it is right only if the offsets of the records rise */
+/* How many offsets in [first, last] are outdated. -1: the bitmap doesn't cover them all. */
+int64_t clean_map_count_outdated(struct clean_map *m, int64_t first, int64_t last);
+/* The bitmap is right only if each record has a higher offset than the one before. Call this for a record that hasn't. */
+void clean_map_drop_bitmap(struct clean_map *m);
 
 void siphash_128(const uint64_t key[2], struct slice in, uint64_t out[2]);

@@ -282,12 +282,15 @@ static void on_throttle_ended(struct timer *timer)
     conn_resume(c);
 }
 
-void conn_throttle(struct conn *c, int32_t ms)
+int32_t conn_throttle(struct conn *c, int32_t ms)
 {
-    int64_t until = loop_now(c->net->loop) + ms * NS_PER_MS;
+    const int64_t now = loop_now(c->net->loop), until = now + ms * NS_PER_MS;
+    const int64_t from = is_throttled(c) ? c->throttle.due : now;
 
-    if (c->state == CONN_OPEN && (!is_throttled(c) || c->throttle.due < until))
-        timer_set(c->net->loop, &c->throttle, until);
+    if (c->state != CONN_OPEN || until <= from)
+        return 0;
+    timer_set(c->net->loop, &c->throttle, until);
+    return (int32_t)(until / NS_PER_MS - from / NS_PER_MS);
 }
 
 /* ---- Writing ---- */
@@ -650,6 +653,7 @@ void request_resume_connection(struct request *r, int64_t busy_ns)
     if (!r->conn)
         return;
     r->conn->paused = false;
+    r->conn->held_back_until = loop_now(r->net->loop);
     r->conn->busy_ns += busy_ns;
     conn_resume(r->conn);
 }

@@ -147,6 +147,7 @@ struct net_request {
     struct long_response *response; /* the pages of its long response */
     struct published *held;         /* keeps the image and settings alive while the long response is built */
     int16_t error;                  /* the first error code in its response; 0: none */
+    int32_t paused_ms;              /* what conn_throttle() returned for it */
     struct budget_slot *slot;       /* the slot that its memory is charged to */
     int64_t charged;                /* bytes of its frame, its encoded response and its initial buffers */
     _Atomic int64_t grown;          /* bytes that its arenas have allocated since it started, on any loop */
@@ -233,7 +234,8 @@ void conn_close(struct conn *c);                             /* closes at once a
 void conn_flush(struct conn *c);  /* sends the responses that are ready and next in order */
 void conn_resume(struct conn *c); /* resumes reading, if that is allowed */
 bool conn_is_unauthenticated(const struct conn *c);
-void conn_throttle(struct conn *c, int32_t ms);
+/* Reads nothing for `ms` from now. Returns by how many ms that prolongs the pause, because pauses of pipelined requests overlap. */
+int32_t conn_throttle(struct conn *c, int32_t ms);
 void net_finish_stop_if_idle(struct net *net);
 
 /* ---- Clients that haven't authenticated yet (authenticate.c) ---- */

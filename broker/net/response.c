@@ -189,7 +189,7 @@ void request_count(struct net_request *q)
     struct net_counts *counts = &q->net->counts;
 
     request_enter_phase(r, r->stopwatch.phase);
-    api_counts_add(net_counts_api(counts, r->handler->key, r->fetch_origin), &r->stopwatch, r->throttle_ms);
+    api_counts_add(net_counts_api(counts, r->handler->key, r->fetch_origin), &r->stopwatch, q->paused_ms);
     if (q->error)
         net_counts_add_error(counts, r->handler->key, q->error);
 }
@@ -303,7 +303,7 @@ void request_finish_encoded(struct net_request *q, enum err err)
     request_enter_phase(r, TIME_RESPONSE_QUEUE);
     r->conn->unsent += q->response_bytes;
     if (r->throttle_ms > 0)
-        conn_throttle(r->conn, r->throttle_ms);
+        q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
     conn_flush(r->conn);
 }
 
@@ -333,10 +333,10 @@ void request_end_without_response(struct request *r)
 
     ASSERT(!r->ended);
     r->ended = r->silent = true;
+    if (r->conn && r->throttle_ms > 0)
+        q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
     if (r->conn)
         request_count(q);
-    if (r->conn && r->throttle_ms > 0)
-        conn_throttle(r->conn, r->throttle_ms);
     request_leave(q);
 }
 

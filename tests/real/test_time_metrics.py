@@ -16,7 +16,7 @@ from harness.process import run
 from harness.wait import until
 from real.monitored import MonitoredCluster, add_tls_listeners, http_get, open_hanging_transaction, serve_metrics
 
-DELAY, HOUR_MS, OFFSET_COMMIT = 0.3, 3600000, 8
+DELAY, HOUR_MS, OFFSET_COMMIT, GZIP = 0.3, 3600000, 8, 1
 AGE = "weir_oldest_transaction_age_seconds"
 RECORD = wire.record(0, b"a record")
 
@@ -101,6 +101,27 @@ def test_a_quota_causes_throttle_time_and_no_queue_time(node):
     told = sum(struct.unpack(">i", response[-4:])[0] for response in responses) / 1000
     assert sum(phases(node, "Produce", 2).values()) < told / 4
     assert scrape(node)['weir_request_throttle_seconds_total{api="Produce"}'] == pytest.approx(told)
+
+
+def test_pauses_that_overlap_count_once_as_throttle_time(node):
+    """The requests are in flight together, and each response tells the client to pause."""
+    node.weir("configs --alter --entity-type clients --entity-default --add-config producer_byte_rate=1")
+    began = time.monotonic()
+    with connect(node) as c:
+        c.send(wire.produce("t", wire.batch(RECORD)) * 5)
+        longest = max(struct.unpack(">i", c.response()[-4:])[0] for _ in range(5)) / 1000
+    phases(node, "Produce", 5)
+    assert 0 < longest <= scrape(node)['weir_request_throttle_seconds_total{api="Produce"}'] <= longest + time.monotonic() - began
+
+
+@pytest.mark.soak
+def test_the_wait_behind_a_clients_own_request_is_no_queue_time(node):
+    """A connection isn't read while its batch is unpacked. If that counted, any client could fire WeirRequestsQueue."""
+    records = wire.compress(GZIP, b"".join(wire.record(i, bytes(500000)) for i in range(200)))
+    with connect(node) as c:
+        c.exchange(wire.produce("t", wire.batch(records, GZIP, 200)) + wire.fetch("t"))
+        c.response()
+    assert phases(node, "FetchConsumer")["queue"] < phases(node, "Produce")["local"] / 2
 
 
 @pytest.mark.soak

@@ -78,11 +78,29 @@ def test_a_rolling_restart_fires_no_alert_and_the_dashboard_has_data(tmp_path):
         node.start()
         until("all replicas are in sync", lambda: all(
             "\nweir_cluster_partitions_under_replicated 0\n" in http_get(each.metrics_port, "/metrics") for each in cluster.nodes))
-    pending = 'ALERTS{alertname!~".*Slow|WeirRequestsQueue"}'  # these are about the last five minutes of the machine, which may be busy
+    pending = 'ALERTS{alertname!~".*Slow|WeirRequestsQueue"}'  # a busy machine makes these pending; the next test has them
     until("no alert is pending", lambda: not prometheus.query(pending), state=lambda: prometheus.query(pending))
     prometheus.wait_for_panels(lambda expression: not re.search(NEEDS_SETTINGS, expression))
     assert not prometheus.fired(began)
     assert not prometheus.query('max_over_time(ALERTS{alertname="WeirPartitionsOffline"}[1h])'), "not even for a moment"
+
+
+@pytest.mark.needs("promtool")
+def test_the_alerts_about_latency_ignore_a_restart_but_not_a_lasting_delay(tmp_path):
+    """The series are made up, so the machine's load doesn't matter. Each has one event a minute."""
+    def case(seconds, firing):
+        return {"interval": "1m",
+                "input_series": [{"series": name % part, "values": values}
+                                 for name in histograms for part, values in (("sum", seconds), ("count", "0+1x30"))],
+                "promql_expr_test": [{"expr": 'count(count_over_time(ALERTS{alertstate="firing"}[1h])) or vector(0)', "eval_time": "30m",
+                                      "exp_samples": [{"labels": "{}", "value": firing}]}]}
+
+    histograms = ["weir_log_flush_duration_seconds_%s", "weir_metadata_sync_duration_seconds_%s",
+                  *(f'weir_request_phase_duration_seconds_%s{{phase="{phase}"}}' for phase in ("queue", "local", "remote", "idle"))]
+    quick, slow, stalls_for_three_minutes = "0+0.09x30", "0+0.6x30", "0+0x5 30 60 90+0x22"
+    cases = [case(quick, 0), case(stalls_for_three_minutes, 0), case(slow, 5)]
+    (tmp_path / "cases.yml").write_text(json.dumps({"rule_files": [str(FILES / "alerts.yml")], "tests": cases}))
+    run("promtool", "test", "rules", tmp_path / "cases.yml")
 
 
 @pytest.mark.needs("prometheus")

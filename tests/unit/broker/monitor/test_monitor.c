@@ -8,6 +8,7 @@
 #include "broker/monitor/system.h"
 #include "broker/node/ailment.h"
 #include "tests/unit/broker/config/settings_world.h"
+#include "tests/unit/broker/share/share_world.h"
 #include <proto_gen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -693,6 +694,39 @@ TEST(monitor, a_slow_sync_is_local_time)
     CHECK_EQ(node_topic(w, "b", 1, NULL, 0), 0);
     CHECK_EQ((int)read_metric(w, "weir_metadata_sync_duration_seconds_sum"), 1);
     CHECK_EQ((int)read_metric(w, TIME_OF("CreateTopics", "remote")), 1);
+    node_world_drop(w);
+}
+
+/* A ShareFetch that finds no records is idle, however many loops have its partitions. */
+TEST(monitor, a_share_fetch_that_waits_is_idle)
+{
+    struct share_world w = share_world_new(3, sets[0], 0);
+    struct ShareFetchRequest *in = share_fetch_in(&w, 1);
+
+    in->max_wait_ms = 2500;
+    (void)node_request(w.node, 1, -1, in);
+    CHECK_EQ((int)read_metric(w.node, TIME_OF("ShareFetch", "idle")), 2);
+    CHECK_EQ((int)read_metric(w.node, "weir_request_duration_seconds_sum{api=\"ShareFetch\"}"), 2);
+    node_world_drop(w.node);
+}
+
+/* A JoinGroup is idle while its group waits for further members. */
+TEST(monitor, a_join_that_waits_is_idle)
+{
+    const char *const delayed[] = {sets[0], sets[2], "group.initial.rebalance.delay.ms=2500"};
+    struct node_world *w = node_world_new(1, 1, delayed, 3);
+    struct JoinGroupRequest_JoinGroupRequestProtocol protocol = {.name = SLICE("p"), .metadata = SLICE("")};
+    struct JoinGroupRequest *in = node_in(w, 1, API_JoinGroup);
+
+    CHECK_EQ(node_topic(w, "__consumer_offsets", 1, NULL, 0), 0);
+    node_run(w, 1000);
+    in->group_id = in->protocol_type = SLICE("g");
+    in->session_timeout_ms = in->rebalance_timeout_ms = 10000;
+    in->protocols.v = &protocol;
+    in->protocols.n = 1;
+    CHECK_EQ(((struct JoinGroupResponse *)node_request(w, 1, 3, in))->error_code, 0);
+    CHECK_EQ((int)read_metric(w, TIME_OF("JoinGroup", "idle")), 2);
+    CHECK_EQ((int)read_metric(w, "weir_request_duration_seconds_sum{api=\"JoinGroup\"}"), 2);
     node_world_drop(w);
 }
 

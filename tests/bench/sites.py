@@ -16,7 +16,7 @@ from harness.wait import until
 from measure import Meter, Reserve, Span
 
 # They only shorten the pauses between turns and between rows.
-SETTINGS = ["group.initial.rebalance.delay.ms=0", "log.segment.delete.delay.ms=1000"]
+SETTINGS = ["group.initial.rebalance.delay.ms=0", "log.segment.delete.delay.ms=200"]
 
 
 class Site(Brokers):
@@ -28,9 +28,11 @@ class Site(Brokers):
         self.admin = AdminClient({"bootstrap.servers": self.bootstrap, "broker.address.family": "v4", "log_level": 0})
         until("all brokers are registered", lambda: len(self.admin.list_topics(timeout=5).brokers) == len(nodes), ignore=KafkaException)
 
-    def create(self, topic, partitions, config=None, replicas=None):
-        replicas = replicas or self.replicas
-        new = NewTopic(topic, partitions, replicas, config={"min.insync.replicas": str(min(replicas, 2)), **(config or {})})
+    def create(self, topic, partitions, config=None, only_on=None):
+        if only_on:
+            new = NewTopic(topic, partitions, replica_assignment=[[only_on.id]] * partitions, config=config or {})
+        else:
+            new = NewTopic(topic, partitions, self.replicas, config={"min.insync.replicas": str(min(self.replicas, 2)), **(config or {})})
         self.admin.create_topics([new], request_timeout=120, operation_timeout=120)[topic].result()
         self.topics.append(topic)
         self.wait_in_sync(topic)
@@ -45,10 +47,11 @@ class Site(Brokers):
         until(f"all replicas of {topic} are in sync", is_in_sync)
 
     def delete_topics(self):
-        """Deletes the topics that create() has made."""
+        """Deletes the topics that create() has made, and waits for that, so that it costs the next turn nothing."""
         while self.topics:
             topic = self.topics.pop()
             self.admin.delete_topics([topic], request_timeout=120, operation_timeout=120)[topic].result()
+            until(f"the files of {topic} are gone", lambda: not any(any(node.dir.glob(f"*/{topic}-[0-9]*")) for node in self.nodes))
 
     def load_command(self, mode, topic, **settings):
         """The command for load.c. In the names of the settings, an underscore stands for a dot."""
@@ -99,19 +102,15 @@ def one_node(program, settings=()):
     return Site(program, [program.node(systems.new_directory(f"one-{program.name}"), [*SETTINGS, *settings]).start()])
 
 
-def one_node_with_tls(program):
-    """One node with a second listener. `tls` has the settings for its clients."""
-    node, authority = program.node(systems.new_directory("tls"), SETTINGS), Authority(systems.new_directory("authority"))
-    tls, controller = (f"127.0.0.1:{free_port()}" for _ in range(2))
-    ours = f"PLAINTEXT://{node.bootstrap},SSL://{tls}"
-    node.settings += [f"listeners={ours},CONTROLLER://{controller}", f"advertised.listeners={ours}", f"controller.quorum.voters=1@{controller}",
-                      "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
-                      "ssl.keystore.type=PEM", f"ssl.keystore.location={authority.issue('broker')}"]
-    site = Site(program, [node.start()])
-    site.tls = {"bootstrap_servers": tls, "security_protocol": "ssl", "ssl_ca_location": authority.file}
+def three_nodes(program):
+    """They also listen for TLS. The site's `tls` has the settings for such clients."""
+    cluster = Cluster(systems.new_directory(f"three-{program.name}"), settings=SETTINGS, program=program)
+    authority = Authority(systems.new_directory("authority"))
+    key_store, addresses = authority.issue("broker"), [f"127.0.0.1:{free_port()}" for _ in cluster.nodes]
+    for node, address in zip(cluster.nodes, addresses):
+        node.settings += [f"listeners=PLAINTEXT://{node.bootstrap},SSL://{address},CONTROLLER://{node.controller_address}",
+                          "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+                          "ssl.keystore.type=PEM", f"ssl.keystore.location={key_store}"]
+    site = Site(program, cluster.start().nodes)
+    site.tls = {"bootstrap_servers": addresses[0], "security_protocol": "ssl", "ssl_ca_location": authority.file}
     return site
-
-
-def three_nodes(program, settings=()):
-    cluster = Cluster(systems.new_directory(f"three-{program.name}"), settings=[*SETTINGS, *settings], program=program)
-    return Site(program, cluster.start().nodes)

@@ -1,11 +1,12 @@
 """One node: its start, and the work in which the kernel and libraries do most."""
+import itertools
 import time
 
 import probe
 from frame import Figure, Row, Target
-from measure import Reserve, Span
+from measure import Meter, Reserve, Span
 from rows.replicated import SIZE, full_speed, traffic, traffic_figures
-from sites import one_node, one_node_with_tls
+from sites import one_node
 
 GB_PER_S = 0.1  # gives a turn its size
 
@@ -27,23 +28,27 @@ def restart(site):
 
 
 def bulk_row(name, what, size=SIZE, tls=False, published=True, **producer):
-    """librdkafka writes batches of up to 1 MB, and reads as many."""
-    def work(site):
-        def turn(seconds):
-            gb = GB_PER_S * seconds
-            both = {"partitions": 6, "records": int(gb * 1e9 / size), **(site.tls if tls else {})}
-            with Reserve(gb * 1e9), Span(site.meter) as stored:
-                site.load("produce", name, size=size, **both, **producer)
-            with Span(site.meter) as sent:
-                site.load("consume", name, **both)
-            store_s, send_s = ((span.cpu + span.kernel) / gb for span in (stored, sent))
-            return {"store_s": store_s, "send_s": send_s, "both_s": store_s + send_s}
+    """librdkafka writes batches of up to 1 MB, and reads as many. Requests are so few that a new Kafka would take very long to become
+    warm, so this uses and measures one of the three nodes that have served the other rows."""
+    def turn(site, topic, gb):
+        both = {"partitions": 6, "records": int(gb * 1e9 / size), **(site.tls if tls else {})}
+        meter = Meter(site.nodes[:1])
+        site.create(topic, 6, only_on=site.nodes[0])
+        with Reserve(gb * 1e9), Span(meter) as stored:
+            site.load("produce", topic, size=size, **both, **producer)
+        with Span(meter) as sent:
+            site.load("consume", topic, **both)
+        site.delete_topics()  # a long warm-up would fill the disk
+        store_s, send_s = ((span.cpu + span.kernel) / gb for span in (stored, sent))
+        return {"store_s": store_s, "send_s": send_s, "both_s": store_s + send_s,
+                "compiling": (stored.compilers + sent.compilers) / (stored.cpu + sent.cpu)}
 
-        site.create(name, 6)
-        yield turn
+    def work(site):
+        topics = (f"{name}-{number}" for number in itertools.count())
+        yield lambda seconds: turn(site, next(topics), GB_PER_S * seconds)
 
     figures = [Figure("store_s", "s", "processor time to store 1 GB"), Figure("send_s", "s", "processor time to send 1 GB")]
-    return Row(name, f"one node, {what}", work, figures, site=one_node_with_tls, cost="both_s", published=published)
+    return Row(name, f"one replica, {what}", work, figures, cost="both_s", published=published)
 
 
 def requests(site):

@@ -254,9 +254,14 @@ enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
     return E_OK;
 }
 
+/* On XFS, ftruncate() waits until the file's new pages are on disk, even if the size stays. */
 enum err file_resize(struct file *f, int64_t size)
 {
+    int64_t old_size;
+
     assert_may_block();
+    if (file_size(f, &old_size) == E_OK && old_size == size)
+        return E_OK;
     return err_of_syscall(ftruncate(f->fd, size));
 }
 

@@ -511,12 +511,11 @@ TEST(file, a_failed_write_back_fails_the_syncs_of_later_descriptors)
     io_uv_drop(io);
 }
 
-/* A sandbox that forbids the system call for write-back doesn't make a disk look failed. */
-TEST(file, a_forbidden_write_back_is_no_error)
+static void forbid_system_call(uint32_t number)
 {
     struct sock_filter code[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_sync_file_range, 0, 1),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, number, 0, 1),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
     };
@@ -524,6 +523,23 @@ TEST(file, a_forbidden_write_back_is_no_error)
 
     CHECK(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
     CHECK(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0);
+}
+
+/* A serving loop does this when a segment rolls, and XFS would make it wait for the disk. */
+TEST(file, a_resize_to_the_same_size_truncates_nothing)
+{
+    forbid_system_call(SYS_ftruncate);
+    io = io_uv_new();
+    struct file *f = make(at("a"), "x");
+    CHECK(file_resize(f, 1) == E_OK && file_resize(f, 0) == E_ACCESS);
+    file_unref(f);
+    io_uv_drop(io);
+}
+
+/* A sandbox that forbids the system call for write-back doesn't make a disk look failed. */
+TEST(file, a_forbidden_write_back_is_no_error)
+{
+    forbid_system_call(SYS_sync_file_range);
     io = io_uv_new();
     struct file *f = make(at("a"), "x");
     CHECK(file_write_back(&(struct file_range){f, 0, 1}, 1) == E_OK && file_sync(&f, 1) == E_OK);

@@ -41,11 +41,17 @@ int64_t backlog_max_bytes(int64_t memory, int n_dirs)
     return memory / MEMORY_SHARE / n_dirs;
 }
 
+/* What the disk has shown that it can write in that time. */
+static int64_t proven_bytes(const struct backlog *b, int64_t ms)
+{
+    return b->speed.bytes / SPEED_WINDOW_MS * ms;
+}
+
 /* Each log's first block doesn't count against the limit in time. Logs that fill evenly complete it at the same moment, however fast the
  * disk is. */
 int64_t backlog_excess(const struct backlog *b)
 {
-    const int64_t due_max = larger(b->speed.bytes / SPEED_WINDOW_MS * b->max_ms, DUE_BYTES_MIN);
+    const int64_t due_max = larger(proven_bytes(b, b->max_ms), DUE_BYTES_MIN);
     const int64_t due = b->due_bytes - b->n_due_logs * BLOCK_BYTES;
 
     return larger(larger(due - due_max, b->bytes - b->max_bytes), 0);
@@ -71,7 +77,7 @@ int32_t backlog_pause_ms(const struct backlog *b, int64_t log_bytes, int64_t app
 
 bool backlog_is_full(const struct backlog *b)
 {
-    return b->bytes > 2 * b->max_bytes;
+    return b->bytes > 2 * b->max_bytes || backlog_excess(b) > proven_bytes(b, PAUSE_MS_MAX);
 }
 
 bool backlog_holds_log(const struct backlog *b, int64_t log_bytes)

@@ -6,7 +6,8 @@
  * 1. Within both limits nobody waits.
  * 2. If either limit is exceeded, a writer pauses after its append. The pause grows with the excess and with the size of the append.
  *    So all writers together get the disk's speed. A pause holds no memory.
- * 3. Each new connection gets one append before its first pause. So at twice the limit in bytes, appends wait beforehand.
+ * 3. Many connections can outrun the disk despite their pauses. So appends wait beforehand if the excess takes longer than the longest
+ *    pause, or at twice the limit in bytes.
  * 4. Nobody waits for a log whose backlog is far below the average, because others have caused the excess. */
 #pragma once
 #include <stdbool.h>

@@ -357,6 +357,18 @@ TEST(back_pressure, a_step_is_short_whatever_the_backlog)
     CHECK(backlog_step_bytes(&b) < RATE / 2);
 }
 
+/* However much memory there is, connections that outrun the disk despite their pauses stay only seconds ahead of it. */
+TEST(back_pressure, many_connections_get_the_speed_of_their_disk)
+{
+    struct world *w = world_new(1, 1, 64LL << 30);
+
+    while (w->n_producers < 100)
+        (void)add_producer(w, "flood", LARGE, 100);
+    /* The disk first has to write the 43 MB that get in before its speed is known. */
+    check_between(0, backlog_after(w, 1, 45), 10 * RATE);
+    world_drop(w);
+}
+
 /* A node stops cleanly while batches wait for its disk. */
 TEST(back_pressure, a_node_stops_while_batches_wait)
 {

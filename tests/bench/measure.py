@@ -1,6 +1,7 @@
 """Measures what brokers cost: their processor time, that of the kernel's threads, and their memory."""
 import contextlib
 import ctypes
+import mmap
 import os
 import re
 import tempfile
@@ -145,7 +146,7 @@ class Reserve:
     memory is taken, and a slow system gets as many as a fast one.
 
     They are held as the cache of a sparse file, which has large folios, as logs do. Linux would keep single pages in lists for each core,
-    from which it makes no large folios."""
+    from which it makes no large folios. Some machines drop an idle cache within seconds, so we lock it if we may."""
 
     MARGIN, AHEAD, STEP_S = 1.1, 32 * MIB, 0.02
 
@@ -156,8 +157,10 @@ class Reserve:
     def __enter__(self):
         self.file.truncate(self.size)
         block = bytearray(MIB)
-        while self.file.readinto(block):
+        while self.file.readinto(block):  # page faults would make small folios
             pass
+        self.pages = mmap.mmap(self.file.fileno(), self.size)
+        ctypes.CDLL(None).mlock(ctypes.byref(ctypes.c_char.from_buffer(self.pages)), ctypes.c_size_t(self.size))
         self._release(self.AHEAD)
         self.thread.start()
         return self
@@ -165,12 +168,13 @@ class Reserve:
     def __exit__(self, *_):
         self.ended.set()
         self.thread.join()
+        self.pages.close()
         self.file.close()
 
     def _release(self, size):
-        """Cuts at a whole MiB, so that no folio is split."""
-        self.size = max(self.size - int(size), 0)
-        self.file.truncate(self.size // MIB * MIB)
+        """Cuts the file at a whole MiB, so that no folio is split."""
+        self.size = max(self.size - int(size), MIB)
+        self.pages.resize(self.size // MIB * MIB)
 
     def _release_as_needed(self):
         used = used_memory()

@@ -32,7 +32,7 @@ def traffic_figures(cpu_target=None, p99_target=None, headline=False):
 
 
 def full_speed(site):
-    """Batches are small, as those of a typical application, because 5 ms of records are spread over twelve partitions."""
+    """The records have no keys, so the producer fills one batch after the other: nearly all have 64 KiB, as those of the floor."""
     def turn(seconds):
         records = int(RECORDS_PER_S * seconds)
         with Reserve(site.replicas * records * SIZE), Span(site.meter) as span:

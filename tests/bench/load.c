@@ -11,6 +11,7 @@
  * latency counts from then until its acknowledgement. traffic is the same with random partitions, several producers, and a consumer in each
  * group. Each producer writes to one of TOPIC-0, TOPIC-1 and so on. It prints an empty line when its clients are connected, and begins when it has read one. */
 #include <librdkafka/rdkafka.h>
+#include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -43,6 +44,19 @@ static int64_t now_ns(void)
 
     clock_gettime(CLOCK_MONOTONIC, &ts);
     return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
+}
+
+/* Replaces the C library's. librdkafka 2.0 rounds its timeouts down to whole ms, and so spins in the last one of each linger.ms. That
+ * would take most of a core from the brokers. */
+int poll(struct pollfd *fds, nfds_t n, int ms)
+{
+    enum { NAP_NS = 250 * 1000 };
+    static _Thread_local bool spins;
+    const struct timespec timeout = {ms / 1000, ms == 0 && spins ? NAP_NS : ms % 1000 * (NS_PER_S / 1000)};
+    const int ready = ppoll(fds, n, ms < 0 ? NULL : &timeout, NULL);
+
+    spins = ms == 0 && ready == 0;
+    return ready;
 }
 
 static void sleep_until(int64_t ns)

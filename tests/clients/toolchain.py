@@ -48,8 +48,9 @@ def pypi_python(script):
 
 def go(name):
     def build(directory):
-        run("go", "build", "-o", f"{directory}/", "./...", cwd=HERE / "go", timeout=BUILD_S,
-            env={**os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "CGO_ENABLED": "0"})
+        # Without inlining and debug information, and with fewer collections, the compiler needs two thirds of the time.
+        run("go", "build", "-gcflags=all=-l -dwarf=false", "-ldflags=-w", "-o", f"{directory}/", "./...", cwd=HERE / "go", timeout=BUILD_S,
+            env={**os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "CGO_ENABLED": "0", "GOGC": "400"})
     need("go")
     return [cached("go", files("go"), build) / name]
 

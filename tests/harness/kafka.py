@@ -16,6 +16,7 @@ VERSION = "4.4.0"
 SERVER = f"server-{VERSION}"
 OLDER_VERSIONS = ["3.9.1", "4.3.1"]
 POM = Path(__file__).with_name("pom.xml")
+SHORT_LIVED = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]  # such a JVM takes half the processor time to start
 
 # The settings that Kafka needs as a single node. weir chooses them automatically.
 SINGLE_NODE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
@@ -27,16 +28,17 @@ def class_path(profile):
     """The jars of a profile of pom.xml. Maven downloads those that it doesn't have."""
     def resolve(directory):
         command = ["-B", "-q", "-f", POM, "-P", profile, "dependency:build-classpath", f"-Dmdep.outputFile={directory}/path"]
+        env = {"MAVEN_OPTS": " ".join(SHORT_LIVED), **os.environ}
         with open(POM) as pom:
             fcntl.flock(pom, fcntl.LOCK_EX)  # two Mavens must not download into one repository
-            if run("mvn", "-o", *command, code=None).returncode:
-                run("mvn", *command, timeout=800)
+            if run("mvn", "-o", *command, env=env, code=None).returncode:
+                run("mvn", *command, env=env, timeout=800)
     return (cached(f"jars-{profile}", [POM], resolve) / "path").read_text().strip()
 
 
 def java(path, *words, heap="256m"):
     """The command for a JVM that starts fast and stays small."""
-    return ["java", f"-Xmx{heap}", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", path, *words]
+    return ["java", f"-Xmx{heap}", *SHORT_LIVED, "-cp", path, *words]
 
 
 def java_program(profile, source, jvm=java):

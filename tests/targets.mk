@@ -75,6 +75,8 @@ integration-build:
 	@$(call programs,$(V),wire_gen unit_uv)
 asan-build:
 	@$(call programs,asan,wire_gen unit unit_uv sim)
+deploy-build: packages deb
+	cd tests && /usr/bin/python3 -m deploy.debian
 tsan-build:
 	@$(call programs,tsan,wire_gen unit_uv)
 # Every tests/fuzz/fuzz_NAME.c is built twice: as it is, and with its planted bug.
@@ -95,4 +97,4 @@ $(B)/canary_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 	$(CC) $(ALL_CFLAGS) -DFUZZ_CANARY $(ALL_LDFLAGS) -fsanitize=fuzzer,address,undefined -fno-sanitize=pointer-overflow $< $(FUZZ_WITH) -o $@ $(LIBS)
 
 .PHONY: test soak unit sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test dist-test \
-	packages fmt test-build integration-build asan-build tsan-build fuzz-build
+	packages fmt test-build integration-build asan-build deploy-build tsan-build fuzz-build

@@ -1,4 +1,5 @@
-"""Builds the root file systems of fresh Debian installations."""
+"""Builds the root file systems of fresh Debian installations, and the package of the last release."""
+import os
 import platform
 import re
 import shutil
@@ -41,6 +42,22 @@ def package_in(sources):
     packages = list((sources / "build/package").glob("weir_*.deb"))
     assert len(packages) == 1, "run `make deb` first"
     return packages[0]
+
+
+def last_release():
+    """The commit that last gave a heading of CHANGELOG.md its date. So a clone needs no tags."""
+    return run("git", "log", "-1", "--format=%H", "-G^## [0-9.]+, [0-9]", "--", "CHANGELOG.md", cwd=ROOT).stdout.strip()
+
+
+def old_package():
+    """The package of the last release, or of the commit OLD. It isn't optimized, which builds much faster."""
+    commit = run("git", "rev-parse", os.environ.get("OLD") or last_release(), cwd=ROOT).stdout.strip()
+
+    def build(directory):
+        run("bash", "-o", "pipefail", "-c", f"git archive {commit} | tar -x -C '{directory}'", cwd=ROOT)
+        # A newer compiler may warn about old sources.
+        run("make", "deb", "WERROR=", "DEB_BUILD_OPTIONS=noopt", cwd=directory, timeout=BUILD_S)
+    return package_in(cached("old-package", [commit], build))
 
 
 def check_licences(directory):
@@ -96,3 +113,8 @@ class Newcomer:
 def debian13():
     """A Debian 13 in which the user has built the package."""
     return Newcomer(cached("debian13", source_files(), lambda directory: Newcomer(directory).install("trixie").run("user", "make deb")))
+
+
+if __name__ == "__main__":  # `make deploy-build`
+    system_for(package_in(ROOT))
+    old_package()

@@ -1,14 +1,13 @@
 """Three machines with systemd get another package and are restarted one by one, while producers, transactions and a consumer group go on.
 No client may see an error, and no record may be lost."""
 import json
-import os
 import re
 
 import pytest
 
 from deploy import debian
 from deploy.machines import NAMES, SETTINGS
-from harness import ROOT, clients, load
+from harness import clients, load
 from harness.cache import cached
 from harness.node import CLUSTER_ID
 from harness.process import run
@@ -18,21 +17,9 @@ from releases import new_levels
 pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn")]
 
 
-def last_release():
-    """The commit that last gave a heading of CHANGELOG.md its date. So a clone needs no tags."""
-    return run("git", "log", "-1", "--format=%H", "-G^## [0-9.]+, [0-9]", "--", "CHANGELOG.md", cwd=ROOT).stdout.strip()
-
-
 @pytest.fixture
 def old_package():
-    """The package of the last release, or of the commit OLD. It isn't optimized, which builds much faster."""
-    commit = run("git", "rev-parse", os.environ.get("OLD") or last_release(), cwd=ROOT).stdout.strip()
-
-    def build(directory):
-        run("bash", "-o", "pipefail", "-c", f"git archive {commit} | tar -x -C '{directory}'", cwd=ROOT)
-        # A newer compiler may warn about old sources.
-        run("make", "deb", "WERROR=", "DEB_BUILD_OPTIONS=noopt", cwd=directory, timeout=debian.BUILD_S)
-    return debian.package_in(cached("old-package", [commit], build))
+    return debian.old_package()
 
 
 @pytest.fixture

@@ -419,9 +419,9 @@ void file_drop_differing_cache(struct file *f, int64_t end)
  *
  * The mark needn't reach the disk, because it matters only as long as the cache lasts. A file system that is too broken to take it has to be
  * mounted again, which empties the cache. */
-static void mark_failed_write(const struct file *f)
+void mark_failed_write(int fd)
 {
-    (void)fsetxattr(f->fd, FAILED_WRITE_MARK, "", 0, 0);
+    (void)fsetxattr(fd, FAILED_WRITE_MARK, "", 0, 0);
 }
 
 /* Each page is its own source. A copy in a buffer could undo another thread's write. */
@@ -467,8 +467,6 @@ static enum err end_sync_turn(struct file *f, enum err err)
 {
     err = f->sync_failed ? E_IO : err_of_sync(err);
     f->sync_failed = err != E_OK;
-    if (err)
-        mark_failed_write(f);
     sem_post(&f->sync_turn);
     return err;
 }
@@ -528,9 +526,9 @@ enum err file_write_back(const struct file_range *v, int n)
     assert_may_block();
     for (int i = 0; i < n && n > 1; i++)
         (void)!sync_file_range(v[i].file->fd, v[i].at, v[i].len, SYNC_FILE_RANGE_WRITE);
-    for (int i = 0; i < n && !err; i++)
-        if ((err = write_back_range(v[i].file->io, v[i].file->fd, v[i].at, v[i].len)))
-            mark_failed_write(v[i].file);
+    for (int i = 0; i < n; i++)
+        if (write_back_range(v[i].file->io, v[i].file->fd, v[i].at, v[i].len))
+            err = E_IO;
     return err;
 }
 

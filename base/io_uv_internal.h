@@ -136,6 +136,9 @@ enum { TRIM_MS = 10000 };
 void configure_malloc(void);
 void trim_arena_later(struct loop *loop); /* on the loop's thread */
 
+/* io_uv_file.c. Call it as soon as the kernel has reported the error: the next call may hang until the process is killed. */
+void mark_failed_write(int fd);
+
 /* io_uv_sync.c: does fdatasync() for each descriptor, at the same time if the kernel can. */
 enum { SYNCS_AT_ONCE = 256 };
 void sync_descriptors(const int *fds, int n, enum err *errs);

@@ -39,6 +39,13 @@ static bool use_context(struct loop *loop)
     return true;
 }
 
+static enum err end_sync(int fd, int error)
+{
+    if (error)
+        mark_failed_write(fd);
+    return err_of_errno(error);
+}
+
 /* Returns how many of the first descriptors the kernel has accepted. Their syncs have ended. */
 static int sync_asynchronously(struct loop *loop, const int *fds, int n, enum err *errs)
 {
@@ -53,11 +60,11 @@ static int sync_asynchronously(struct loop *loop, const int *fds, int n, enum er
     }
     accepted = syscall(SYS_io_submit, loop->aio, (long)n, pointers);
     for (long left = accepted; left > 0;) {
-        long got = syscall(SYS_io_getevents, loop->aio, left, left, events, NULL);
+        long got = syscall(SYS_io_getevents, loop->aio, 1L, left, events, NULL);
 
         ASSERT(got >= 0 || errno == EINTR);
         for (long i = 0; i < got; i++, left--)
-            errs[events[i].data] = err_of_errno((int)-events[i].res);
+            errs[events[i].data] = end_sync(fds[events[i].data], (int)-events[i].res);
     }
     return accepted < 0 ? 0 : (int)accepted;
 }
@@ -71,5 +78,5 @@ void sync_descriptors(const int *fds, int n, enum err *errs)
     if (n > 1 && loop && use_context(loop))
         done = sync_asynchronously(loop, fds, n, errs);
     for (int i = done; i < n; i++)
-        errs[i] = fdatasync(fds[i]) == 0 ? E_OK : err_of_errno(errno);
+        errs[i] = end_sync(fds[i], fdatasync(fds[i]) == 0 ? 0 : errno);
 }

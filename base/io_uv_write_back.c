@@ -75,6 +75,8 @@ enum err write_back_range(struct io *io, int fd, int64_t at, int64_t len)
         return E_IO;
     struct write_back *w = write_back_begin(io, &file);
     const bool has_failed = sync_file_range(fd, at, len, AND_WAIT) != 0 && has_sync_file_range();
+    if (has_failed)
+        mark_failed_write(fd);
     write_back_end(io, w, has_failed);
     return has_failed ? E_IO : E_OK;
 }

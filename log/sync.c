@@ -36,6 +36,7 @@ struct sync_part {
     struct log *log; /* not for log_sync_run() */
     enum log_sync_how how;
     int64_t end;
+    int64_t active_base, active_size;
     uint32_t truncations;
     bool promised;           /* as in struct log_start */
     bool recovers;           /* it advances the recovery point */
@@ -200,6 +201,10 @@ void log_sync_add(struct log_sync *sync, struct log *log)
     part->how = how;
     part->promised = log->promised;
     part->end = log->end;
+    if (log->segments_n > 0) {
+        part->active_base = log_active(log)->base;
+        part->active_size = log_active(log)->size;
+    }
     part->truncations = log->truncations;
     bytes_init(&part->epochs, sync->heap);
     bytes_init(&part->manifest, sync->heap);
@@ -422,6 +427,7 @@ static enum err end_part(const struct log_sync *sync, const struct sync_part *pa
     log->env->counters.syncs++;
     if (err || part->truncations != log->truncations)
         return err;
+    log_mark_written(log, part->active_base, part->active_size);
     if (part->end >= log->synced) {
         log->synced = part->end;
         log->unsynced_ms = sync->began_ms; /* what is unsynced now was appended since then */

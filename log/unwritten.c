@@ -47,6 +47,17 @@ static uint32_t first_unwritten_segment(const struct log *log)
     return i;
 }
 
+void log_mark_written(struct log *log, int64_t base, int64_t position)
+{
+    for (uint32_t i = first_unwritten_segment(log); i < log->segments_n; i++) {
+        struct segment *s = log->segments[i];
+        const int64_t later = s->base == base && s->size > position ? s->size - position : 0;
+
+        if (s->base <= base && s->unwritten > later)
+            s->unwritten = later;
+    }
+}
+
 int64_t log_unwritten_bytes(const struct log *log)
 {
     int64_t bytes = 0;

@@ -33,4 +33,6 @@ enum err log_pieces_write_back(struct io *io, const struct log_piece *v, int n, 
 /* Call it before an append to the segment's `file`. */
 enum err segment_write_back_if_due(struct segment *s, struct file *file);
 void segment_add_unwritten(struct segment *s, int64_t bytes);
+/* A sync has written the log up to this position in the segment with this base. Writing that back would make the disk look fast. */
+void log_mark_written(struct log *log, int64_t base, int64_t position);
 struct file_range segment_unwritten_range(const struct segment *s); /* without its file */

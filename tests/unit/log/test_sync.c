@@ -280,3 +280,17 @@ TEST(log_sync, a_failed_write_back_fails_the_next_sync)
 {
     act_and_cut_power(sync_after_a_failed_write_back);
 }
+
+static void sync_unwritten_records(struct run *r)
+{
+    while (log_unwritten_bytes(r->w.log) == 0)
+        append(r, 1);
+    CHECK_OK(log_sync(&r->w.log, 1, LOG_SYNC_ALL));
+    CHECK_EQ(log_unwritten_bytes(r->w.log), 0);
+}
+
+/* Synced records aren't written back, which would take no time and so make a slow disk look fast. */
+TEST(log_sync, leaves_nothing_to_write_back)
+{
+    act_and_cut_power(sync_unwritten_records);
+}

@@ -24,12 +24,25 @@ static void run_core(struct coordinator *c, struct coordinator_call *call, struc
         coordinator_call_use_quota(call, before_ns);
 }
 
+/* Commits can be large, so they feel back-pressure. The client retries them: one that waited here could overwrite a later commit, and
+ * would delay the heartbeats of its connection. */
+static bool yields_to_disk(const struct coordinator *c, int16_t api)
+{
+    const struct partition_id id = {c->topic_id, c->partition};
+    struct partition *p;
+
+    return (api == API_OffsetCommit || api == API_TxnOffsetCommit) &&
+           partition_find(c->owner->partitions, &id, &p) == E_OK && partition_floods_disk(p);
+}
+
 void coordinator_call_decide(struct coordinator_call *call)
 {
     struct coordinator *c;
     struct step_time now;
     enum err err = coordinator_find(call->shard->owner, call->calls->kind, call->item.id.index, &c);
 
+    if (!err && yields_to_disk(c, call->request.api))
+        err = E_COORDINATOR_LOAD_IN_PROGRESS;
     if (err) {
         coordinator_call_return(call, err);
         return;
@@ -123,8 +136,6 @@ struct coordinator_calls *coordinator_calls_new(struct request *r, const struct 
     calls->run = coordinator_call_decide;
     calls->scatter = scatter_new(r, on_call_arrived, on_all_calls_arrived, on_all_calls_returned);
     calls->scatter->uses_no_logs = true;
-    calls->scatter->yields_to_disk =
-        r->handler->key == API_OffsetCommit || r->handler->key == API_TxnOffsetCommit;
     calls->scatter->state = calls;
     calls->done = done;
     return calls;

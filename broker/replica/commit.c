@@ -69,6 +69,11 @@ int32_t partition_pause_ms(const struct partition *p, size_t appended)
     return write_back_pause_ms(p->open, appended);
 }
 
+bool partition_floods_disk(const struct partition *p)
+{
+    return write_back_is_flooded_by(p->open);
+}
+
 struct received partition_received(const struct partition *p)
 {
     return p->commit.received;

@@ -87,6 +87,7 @@ bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t o
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a);
 /* How long a producer pauses after such an append, because the disk is behind (storage/back_pressure.h). */
 int32_t partition_pause_ms(const struct partition *p, size_t appended);
+bool partition_floods_disk(const struct partition *p); /* see write_back_is_flooded_by() */
 /* Returns `call`, which may be NULL, when the records that the log has now are on disk, or the sync has failed, or the partition is gone.
  * log_synced() tells which. Also for followers. */
 void partition_flush(struct partitions *ps, struct partition *p, struct msg *call);

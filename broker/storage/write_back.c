@@ -254,6 +254,11 @@ bool write_back_holds_log(const struct open_log *o, size_t bytes)
            !o->store->write_back->stopped;
 }
 
+bool write_back_is_flooded_by(const struct open_log *o)
+{
+    return o->write_back.bytes >= BLOCK_BYTES && write_back_holds_log(o, 0);
+}
+
 bool write_back_holds_any_log(const struct store *st)
 {
     for (int i = 0; i < st->n_dirs; i++) {

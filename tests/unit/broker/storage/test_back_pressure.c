@@ -287,13 +287,16 @@ static void run_committer(struct caller *c)
         in->group_id = SLICE("group");
         in->topics.v = &topic;
         in->topics.n = 1;
+        const int64_t began = sim_now(c->s);
         const struct OffsetCommitResponse *out = caller_request(c, node, 8, in);
         p->bytes += out && !out->topics.v[0].partitions.v[0].error_code ? LARGE : 0;
+        if (p->bytes > LARGE && p->longest_ns < sim_now(c->s) - began)
+            p->longest_ns = sim_now(c->s) - began;
     }
 }
 
-/* The metadata of committed offsets is no way around back-pressure. */
-TEST(back_pressure, offset_commits_wait_too)
+/* The metadata of committed offsets is no way around back-pressure. But no commit waits in the broker, where a later one could overtake it. */
+TEST(back_pressure, a_flood_of_offset_commits_is_refused)
 {
     struct world *w = world_new(1, 32, MEMORY);
     struct producer *p = &w->producers[w->n_producers++];
@@ -302,6 +305,7 @@ TEST(back_pressure, offset_commits_wait_too)
     sim_disk_rate(w->sim, 1, "/data", RATE);
     (void)sim_run(w->sim, NULL, NULL, 4 * NS_PER_S);
     check_between(0, p->bytes - 4 * RATE, DIRTY_MAX);
+    CHECK(p->longest_ns <= PROMPT_NS);
     world_drop(w);
 }
 

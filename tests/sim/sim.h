@@ -118,7 +118,7 @@ void sim_disk_stall(struct sim *s, int node,
  * isn't copied. */
 #define SIM_FOREVER (INT64_MAX / 2)
 void sim_disk_slow(struct sim *s, int node, const char *below, int64_t takes_ns, int64_t until_ns);
-/* Limits how fast file_write_back() writes below that path. NULL ends this. The string isn't copied. */
+/* Limits how fast syncs and write-backs write below that path. NULL ends this. The string isn't copied. */
 void sim_disk_rate(struct sim *s, int node, const char *below, int64_t bytes_per_s);
 /* Lets the calls below that path hang until it is called with NULL: all of them, or only those that wait for the disk. The string isn't
  * copied. */

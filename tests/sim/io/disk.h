@@ -59,6 +59,12 @@ void inode_write_back_failed(struct inode *ino, struct rng *c);
 bool inode_has_lost_pages(const struct inode *ino);
 void disk_forget_lost_pages(struct disk *d);
 
+/* For a disk with a rate: the file's latest write. The bytes before it are on the disk. */
+struct transfer {
+    int64_t begin, end, done_at;
+};
+struct transfer *inode_transfer(struct inode *ino);
+
 /* File handles. inode_failed() is true from a failed sync until the last handle closes. */
 void inode_open(struct inode *ino);
 void inode_close(struct inode *ino);

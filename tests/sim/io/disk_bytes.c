@@ -294,6 +294,11 @@ void disk_forget_lost_pages(struct disk *d)
         ino->has_lost_pages = false;
 }
 
+struct transfer *inode_transfer(struct inode *ino)
+{
+    return &ino->transfer;
+}
+
 void inode_open(struct inode *ino)
 {
     ino->opens++;

@@ -38,6 +38,7 @@ struct change {
 
 struct inode {
     struct inode *next;
+    struct transfer transfer;
     bool is_dir;
     bool failed;
     bool has_lost_pages;

@@ -355,18 +355,27 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     return call_end(f->io, outcome, outcome.err);
 }
 
-/* The writes to a disk with a rate queue behind each other. */
-static void await_transfer(const struct file_range *r)
+/* The writes to a disk with a rate queue behind each other. A file is written from its start to `end`, and each byte only once. */
+static void await_transfer(const struct file *f, int64_t end)
 {
-    struct io *io = r->file->io;
-    struct host *h = host_of(io);
+    enum { WRITE_MAX = 256 << 10 };
+    struct host *h = host_of(f->io);
+    struct transfer *t = inode_transfer(f->ino);
 
-    if (!is_below(r->file->path, h->rate.below))
-        return;
-    if (h->rate.busy_until < io->s->now)
-        h->rate.busy_until = io->s->now;
-    h->rate.busy_until += r->len * NS_PER_S / h->rate.bytes_per_s;
-    loop_wait(disk_loop(io), h->rate.busy_until);
+    while (t->begin < end && is_below(f->path, h->rate.below) && !is_below(f->path, h->broken)) {
+        const int64_t now = f->io->s->now, len = end - t->end < WRITE_MAX ? end - t->end : WRITE_MAX;
+
+        if (t->done_at > now) {
+            loop_wait(disk_loop(f->io), t->done_at);
+        } else if (len > 0) {
+            if (h->rate.busy_until < now)
+                h->rate.busy_until = now;
+            h->rate.busy_until += len * NS_PER_S / h->rate.bytes_per_s;
+            *t = (struct transfer){t->end, t->end + len, h->rate.busy_until};
+        } else {
+            t->begin = t->end;
+        }
+    }
 }
 
 enum err file_write_back(const struct file_range *v, int n)
@@ -377,7 +386,7 @@ enum err file_write_back(const struct file_range *v, int n)
 
     for (int i = 0; i < n; i++) {
         ASSERT(v[i].file->refs > 0 && v[i].at >= 0 && v[i].len > 0);
-        await_transfer(&v[i]);
+        await_transfer(v[i].file, v[i].at + v[i].len);
         if (outcome.err && (i == 0 || sim_below(io->s, 2)))
             inode_write_back_failed(v[i].file->ino, &host_of(io)->rng);
         else
@@ -404,6 +413,8 @@ enum err file_sync(struct file *const *v, int n)
             slowest = v[i];
     }
     struct outcome outcome = blocking_call_on(io, slowest->path, "sync", COST_DISK);
+    for (int i = 0; i < n; i++)
+        await_transfer(v[i], inode_size(v[i]->ino));
     for (int i = 0; i < n; i++)
         if (!outcome.crash && is_below(v[i]->path, host_of(io)->broken))
             outcome.err = E_IO;

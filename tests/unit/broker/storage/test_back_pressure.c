@@ -20,6 +20,7 @@ struct producer {
     const char *topic;
     int size;
     int32_t partition;
+    int64_t timeout_ns; /* 0: the caller's */
     int64_t left, bytes, errors, throttled, longest_ns;
 };
 
@@ -63,6 +64,8 @@ static void run_producer(struct caller *c)
 {
     struct producer *p = container_of(c, struct producer, caller);
 
+    if (p->timeout_ns)
+        c->wires[p->w->leader].timeout = p->timeout_ns;
     for (; p->left > 0; p->left--) {
         produce(p);
         caller_sleep(c, (strcmp(p->topic, "flood") == 0 ? 5 : 200) * NS_PER_MS);
@@ -233,10 +236,13 @@ TEST(back_pressure, small_logs_count_too)
     world_drop(w);
 }
 
+/* They have the default of request.timeout.ms, because the disk needs 12 s for their batches. */
 static void add_connections(struct world *w)
 {
-    while (w->n_producers < 100)
+    while (w->n_producers < 100) {
         (void)add_producer(w, "flood", LARGE, 1);
+        w->producers[w->n_producers - 1].timeout_ns = 30 * NS_PER_S;
+    }
 }
 
 /* Nor can a client that has a new connection for each batch. Its batches wait, and those of a neighbour on the same disk don't. */

@@ -9,9 +9,22 @@ static inline uint32_t next_code_point(struct slice *rest)
     return *rest->p++;
 }
 
+/* Removes and hashes the ASCII at the start, four characters in a step. One request can have megabytes of ids. */
+static uint32_t hash_ascii_prefix(struct slice *rest)
+{
+    const uint8_t *p = rest->p;
+    size_t left = rest->len;
+    uint32_t h = 0;
+
+    for (; left >= 4 && (p[0] | p[1] | p[2] | p[3]) < 0x80; p += 4, left -= 4)
+        h = h * (31 * 31 * 31 * 31) + (((p[0] * 31u + p[1]) * 31 + p[2]) * 31 + p[3]);
+    *rest = slice_of(p, left);
+    return h;
+}
+
 int32_t java_hash(struct slice utf8)
 {
-    uint32_t h = 0;
+    uint32_t h = hash_ascii_prefix(&utf8);
 
     while (utf8.len > 0) {
         uint32_t c = next_code_point(&utf8);

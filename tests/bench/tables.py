@@ -3,7 +3,7 @@ from statistics import median
 
 from harness import kafka
 
-SATURATED = 0.8  # of all cores; above it, most of a latency is the wait for one
+SATURATED = 0.7  # of all cores; above it, most of a latency is the wait for one
 WEAKEST = 3  # README.md also shows so many figures in which weir gains least
 
 

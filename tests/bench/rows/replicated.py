@@ -101,7 +101,8 @@ ROWS = [
     Row("trickle", "500 single records a second", traffic("trickle", partitions=12, rate=500, size=200, linger_ms=0),
         traffic_figures(cpu_target=Target(1.3, "floor"), headline=True), floor=floors.trickle),
     # On two slow cores, 500 a second nearly saturate Kafka. This row compares latencies even there.
-    Row("light", "200 single records a second", traffic("light", partitions=12, rate=200, size=200, linger_ms=0), traffic_figures()),
+    Row("light", "200 single records a second", traffic("light", partitions=12, rate=200, size=200, linger_ms=0),
+        traffic_figures(headline=True)),
     Row("steady", "20,000 records of 1 KB a second", traffic("steady", **STEADY), traffic_figures()),
     Row("checkpoints", "20,000 records of 1 KB a second, over three checkpoints", traffic("checkpoints", **STEADY),
         traffic_figures(p99_target=Target(10))[1:], seconds=CHECKPOINT_S, systems=("weir",)),

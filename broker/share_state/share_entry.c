@@ -2,6 +2,7 @@
 #include "base/text.h"
 #include "proto/field.h"
 #include "proto_gen.h"
+#include <stdio.h>
 
 /* ---- one partition ---- */
 
@@ -88,6 +89,9 @@ struct share_entries share_entries_read(const struct proto_type *type, const voi
     struct share_entries entries = {0};
     struct share_entry e = {0};
 
+    for (int32_t i = 0; i < topics.array->n; i++)
+        entries.capacity += children_of(topics.type, child_at(topics, i)).array->n;
+    entries.v = arena_alloc(a, (size_t)entries.capacity * sizeof(*entries.v));
     share_entry_read(&e, type, message);
     for (int32_t i = 0; i < topics.array->n; i++) {
         struct children partitions = children_of(topics.type, child_at(topics, i));
@@ -128,12 +132,12 @@ void share_entries_write(struct share_entries entries, const struct proto_type *
 struct slice share_key_text(struct slice group_id, struct uuid topic_id, int32_t partition,
                             struct bytes *buffer)
 {
-    char topic[UUID_TEXT_LEN + 1];
+    char topic[UUID_TEXT_LEN + 1], suffix[UUID_TEXT_LEN + sizeof("::-2147483648")];
 
     uuid_text(topic_id, topic);
     buffer->len = 0;
     bytes_add(buffer, group_id.p, group_id.len);
-    bytes_printf(buffer, ":%s:%d", topic, partition);
+    bytes_add(buffer, suffix, (size_t)snprintf(suffix, sizeof(suffix), ":%s:%d", topic, partition));
     return bytes_slice(buffer);
 }
 

@@ -1,7 +1,7 @@
 /* Writes parts of files to the disk without a sync, and keeps the errors for the syncs.
  *
  * Linux reports a failed write once to each descriptor that is open, and to a later one only if it has not yet reported it
- * at all. So a write-back could take the error away from a sync, which would then vouch for lost bytes. Therefore:
+ * at all. So if a write-back gets the error, a later sync can succeed although bytes are lost. Therefore:
  * 1. A write-back is in io.write_backs before it waits for the kernel. One that fails stays there.
  * 2. A sync that the kernel has confirmed looks there for its inode, and waits for the write-backs that had begun by then.
  * For the next process, io_uv_file.c marks the file itself. */

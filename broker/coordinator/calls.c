@@ -24,8 +24,8 @@ static void run_core(struct coordinator *c, struct coordinator_call *call, struc
         coordinator_call_use_quota(call, before_ns);
 }
 
-/* Commits can be large, so they feel back-pressure. The client retries them: one that waited here could overwrite a later commit, and
- * would delay the heartbeats of its connection. */
+/* Offset commits are refused while their log floods the disk, and the client retries. If a commit waited here instead, it could
+ * overwrite a later one, and would delay the heartbeats on its connection. */
 static bool yields_to_disk(const struct coordinator *c, int16_t api)
 {
     const struct partition_id id = {c->topic_id, c->partition};

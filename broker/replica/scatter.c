@@ -194,8 +194,8 @@ static void hold_for_disk(struct shard *shard)
     schedule_release(ps, HOLD_MS);
 }
 
-/* Users take turns at the room that the disks have made. All shards are tried, because they may wait for different disks, and a partition
- * may have got another leader. */
+/* Resumes the held shards that may append now, one of each user in turn. It checks all of them, because they may wait for different
+ * disks, and a partition may have a new leader. */
 static void release_held_shards(struct msg *call)
 {
     struct partitions *ps = container_of(call, struct partitions, scatter.next_release);

@@ -47,8 +47,8 @@ static int64_t proven_bytes(const struct backlog *b, int64_t ms)
     return b->speed.bytes / SPEED_WINDOW_MS * ms;
 }
 
-/* Each log's first block doesn't count against the limit in time. Logs that fill evenly complete it at the same moment, however fast the
- * disk is. */
+/* The first BLOCK_BYTES of each log don't count against max_ms. Logs that grow at the same rate reach that size together, which would
+ * make even a fast disk seem behind. */
 int64_t backlog_excess(const struct backlog *b)
 {
     const int64_t due_max = larger(proven_bytes(b, b->max_ms), DUE_BYTES_MIN);

@@ -8,7 +8,7 @@
  *    So all writers together get the disk's speed. A pause holds no memory.
  * 3. Many connections can outrun the disk despite their pauses. So appends wait beforehand if the excess takes longer than the longest
  *    pause, or at twice the limit in bytes.
- * 4. Nobody waits for a log whose backlog is far below the average, because others have caused the excess. */
+ * 4. Rules 2 and 3 don't apply to a log whose backlog is far below the average, because other logs have caused the excess. */
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>

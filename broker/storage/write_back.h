@@ -9,14 +9,14 @@
 #pragma once
 #include "broker/storage/store.h"
 
-/* ---- for those who append. Markers and coordinators never wait. ---- */
+/* ---- before and after appends. Transaction markers and the records of coordinators are never delayed. ---- */
 
 /* How long a writer pauses after it has appended so many bytes to the log. */
 int32_t write_back_pause_ms(const struct open_log *o, size_t appended);
 /* True: don't append so many bytes now; ask again after HOLD_MS. */
 bool write_back_holds_log(const struct open_log *o, size_t bytes);
 bool write_back_holds_any_log(const struct store *st);
-/* True if the log is held and has a block. That ends with its turn at the disk, however much the other logs have. */
+/* True if appends to the log must wait, and its own backlog is at least BLOCK_BYTES. */
 bool write_back_is_flooded_by(const struct open_log *o);
 enum { HOLD_MS = 20 };
 /* Returns `call` after that time, or when the store stops. */

@@ -697,7 +697,7 @@ TEST(monitor, a_slow_sync_is_local_time)
     node_world_drop(w);
 }
 
-/* A ShareFetch that finds no records is idle, however many loops have its partitions. */
+/* The time that a ShareFetch waits for records counts as the phase `idle`, also if its partitions are on several loops. */
 TEST(monitor, a_share_fetch_that_waits_is_idle)
 {
     struct share_world w = share_world_new(3, sets[0], 0);

@@ -167,7 +167,7 @@ static const struct {
     int mib;
 } batches[] = {{"1_mib", 1}, {"2_mib", 2}, {"3_mib", 3}};
 
-/* Leaves SLOW in the middle of a response for partition 0. QUICK leads partition 1. */
+/* Runs until broker SLOW has sent part of a response for partition 0. Broker QUICK leads partition 1. */
 static void begin_slow_response(struct world *w, int batch_mib)
 {
     world_init(w, MEMORY, NULL, 2);

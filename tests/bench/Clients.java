@@ -18,8 +18,8 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * Kafka's Java clients, which stay warm from turn to turn: KIND BOOTSTRAP TOPIC COUNT. Each line of standard input is a turn, with a number
- * of seconds and an amount of work. The clients work until both are reached, and then it prints the amount that they have done.
+ * Kafka's Java clients, which stay warm from turn to turn: KIND BOOTSTRAP TOPIC COUNT [NAME=VALUE...]. Each line of standard input is a turn,
+ * with a number of seconds and an amount of work. The clients work until both are reached, and then it prints the amount that they have done.
  */
 class Clients {
     static final Duration POLL = Duration.ofMillis(50);
@@ -84,6 +84,8 @@ class Clients {
         List<Runnable> steps = new ArrayList<>();
         for (int i = 0; i < Integer.parseInt(args[3]); i++) {
             Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", args[1]));
+            for (String setting : List.of(args).subList(4, args.length))
+                settings.put(setting.split("=")[0], setting.split("=")[1]);
             steps.add(switch (args[0]) {
                 case "consumer" -> consumer(settings, args[2]);
                 case "shares" -> shareMember(settings, args[2]);

@@ -13,6 +13,7 @@ from sites import three_nodes
 TURNS = 3
 WARM_UP_TURN_S = 5
 WARM_UP_LIMIT_S = 600
+PRIMER_LIMIT_S = 180
 COMPILERS_NICE = -10
 
 
@@ -44,6 +45,7 @@ class Row:
     seconds: float = 5  # of a measured turn
     cost: str = "us"  # the key of the figure that must stop falling. None: there is no warm-up, and so no gain, unless `is_start`.
     floor: Callable = None  # floor(seconds) does a turn with bare system calls, and returns figures under the same keys
+    primer: Callable = None  # like `work`: the row's kinds of requests, but small and many. Kafka's warm-up begins with it.
     systems: tuple = ("weir", "kafka")
     published: bool = True
     has_java_client: bool = False  # then weir needs a warm-up too
@@ -83,10 +85,22 @@ def compilers_first(site):
         set_nice(os.nice(0))
 
 
+def prime(site, row, scale):
+    """A JVM optimizes a method after some ten thousand calls, which a row with few requests would take very long to make."""
+    end = time.monotonic() + PRIMER_LIMIT_S * scale ** 2
+    with contextlib.contextmanager(row.primer)(site) as turn:
+        while True:
+            figures = show(site, row, "primer", observed(site, turn, WARM_UP_TURN_S * scale))
+            if figures["compiling"] <= warmth.MOST_COMPILING or time.monotonic() > end:
+                return
+
+
 def warm_up(site, row, turn, scale):
     """Returns whether the system became warm. Without a JVM that takes one turn, which creates the files."""
     has_jvm = site.system == "kafka" or row.has_java_client
     turns, end = [], time.monotonic() + WARM_UP_LIMIT_S * scale ** 2  # a short run can't warm Kafka, so it hardly tries
+    if row.primer and site.system == "kafka":
+        prime(site, row, scale)
     while not turns or time.monotonic() < end:
         figures = show(site, row, "warm-up", observed(site, turn, min(row.seconds, WARM_UP_TURN_S) * scale))
         turns.append(warmth.Turn(figures[row.cost], figures["compiling"]))

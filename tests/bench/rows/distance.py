@@ -8,7 +8,7 @@ import time
 from functools import partial
 from statistics import median
 
-from confluent_kafka import TopicPartition
+from confluent_kafka import KafkaException, TopicPartition
 
 import systems
 from frame import Figure, Row, Target
@@ -73,9 +73,31 @@ def bulk_rates(site, records):
     return {"produce": megabytes / produce_s, "catch_up": megabytes / catch_up_s}
 
 
+def topic_and_consumer(site):
+    topic = next(site.new_names)
+    clients.create_topic(site, topic, PARTITIONS, 3, {"min.insync.replicas": "2"})
+    consumer = clients.consumer(site, {"group.id": topic})
+    at_end(consumer.close)
+    until("the group has a coordinator", lambda: commit_ms(consumer, topic, 0), ignore=KafkaException)
+    return topic, consumer
+
+
+def small_requests(site):
+    def turn(seconds):
+        for offset in range(int(seconds * 200)):
+            commit_ms(consumer, topic, offset)
+        site.load("produce", topic, records=int(seconds * 600), linger_ms=0, batch_num_messages=1, **PRODUCER)
+        return site.load("transactions", topic, transactions=int(seconds * 10), records=PARTITIONS, transactional_id=topic, linger_ms=0, **PRODUCER)
+
+    site.set_distance(0)
+    topic, consumer = topic_and_consumer(site)
+    yield turn
+
+
 def replication(ms, site):
     """Each turn does all kinds of work, so that one warm-up serves them all."""
     def turn(seconds):
+        site.set_distance(ms)
         cpu, machine, round_trips = site.meter.cpu(), Machine(), int(seconds * 100 / ms)
         single = site.load("latency", topic, rate=RATE // ms, records=round_trips // 2 + 1, linger_ms=0, **PRODUCER)
         records = site.load("latency", topic, rate=RATE, records=int(RATE * seconds / 5), linger_ms=0, **PRODUCER)
@@ -85,11 +107,7 @@ def replication(ms, site):
         return {"single_ms": single["p50_ms"], "p50_ms": records["p50_ms"], "commit_ms": commit, "transaction_ms": transactions["p50_ms"],
                 "busy": machine.busy(), **bulk_rates(site, int(BULK_RECORDS * seconds)), "cpu_s": site.meter.cpu() - cpu}
 
-    site.set_distance(ms)
-    topic = next(site.new_names)
-    clients.create_topic(site, topic, PARTITIONS, 3, {"min.insync.replicas": "2"})
-    consumer = clients.consumer(site, {"group.id": topic})
-    at_end(consumer.close)
+    topic, consumer = topic_and_consumer(site)
     yield turn
 
 
@@ -128,7 +146,7 @@ FIGURES = [Figure("single_ms", "ms", "median time to the acknowledgement, one re
            Figure("catch_up", "MB/s", "copying them to new replicas")]
 ROWS = [
     # The shorter distance comes first: it has more requests in a second, which warm Kafka sooner.
-    Row("distance_2", "2 ms between the nodes", partial(replication, 2), FIGURES, site=DistantNodes, cost="cpu_s"),
+    Row("distance_2", "2 ms between the nodes", partial(replication, 2), FIGURES, site=DistantNodes, cost="cpu_s", primer=small_requests),
     Row("distance_30", "30 ms between the nodes", partial(replication, 30), FIGURES, site=DistantNodes, cost="cpu_s"),
     Row("distant_failover", "kill -9 with 60 ms between the nodes", partial(failover, 60), [
         Figure("leader_ms", "ms", "longest wait of a record, if a leader dies", Target(1000)),

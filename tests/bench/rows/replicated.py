@@ -49,8 +49,8 @@ def full_speed(site):
 
 
 @contextlib.contextmanager
-def java_clients(site, kind, count):
-    """Starts Clients.java on the topic that is named like their kind. Yields a function that lets them do a turn, and measures it."""
+def java_clients(site, kind, topic, count, *settings):
+    """Starts Clients.java. Yields a function that lets them do a turn, and measures it."""
     def turn(seconds, amount=0):
         with Span(site.meter) as span:
             clients.write(f"{seconds} {amount}")
@@ -58,12 +58,13 @@ def java_clients(site, kind, count):
         return span.per(done) if done else None
 
     program = kafka.java_program("clients-newest", Path(__file__).parents[1] / "Clients.java", systems.client_java)
-    with Client([*program, kind, site.bootstrap, kind, count]) as clients:
+    with Client([*program, kind, site.bootstrap, topic, count, *settings]) as clients:
         yield turn
 
 
-def fill(site, topic, records):
-    site.load("produce", topic, partitions=6, records=records, size=SIZE, acks="all", enable_idempotence="true", batch_size=65536)
+def fill(site, topic, records, size=SIZE, batch_size=65536):
+    with Reserve(site.replicas * records * size):
+        site.load("produce", topic, partitions=6, records=records, size=size, acks="all", enable_idempotence="true", batch_size=batch_size)
 
 
 def consumer(site):
@@ -73,27 +74,29 @@ def consumer(site):
 
     site.create("consumer", 6)
     fill(site, "consumer", 300_000)
-    with java_clients(site, "consumer", 1) as consume:
+    with java_clients(site, "consumer", "consumer", 1) as consume:
         yield turn
 
 
-def shares(site):
-    def turn(seconds):
-        records = int(RECORDS_PER_S * seconds)
-        fill(site, "shares", records)
-        return consume(0, amount=records)
+def shares(topic, *settings, records_per_s=RECORDS_PER_S, **batches):
+    def work(site):
+        def turn(seconds):
+            records = int(records_per_s * seconds)
+            fill(site, topic, records, **batches)
+            return consume(0, amount=records)
 
-    site.create("shares", 6)
-    site.weir("configs", "--alter", "--entity-type", "groups", "--entity-name", "shares", "--add-config", "share.auto.offset.reset=earliest")
-    with java_clients(site, "shares", 10) as consume:
-        consume(JOIN_S)
-        yield turn
+        site.create(topic, 6)
+        site.weir("configs", "--alter", "--entity-type", "groups", "--entity-name", topic, "--add-config", "share.auto.offset.reset=earliest")
+        with java_clients(site, "shares", topic, 10, *settings) as consume:
+            consume(JOIN_S)
+            yield turn
+    return work
 
 
 def transactions(site):
     """With a single producer, Kafka's rate would only show how long it backs off while the previous transaction is completed."""
     site.create("transactions", 6)
-    with java_clients(site, "transactions", 10) as commit:
+    with java_clients(site, "transactions", "transactions", 10) as commit:
         yield lambda seconds: commit(seconds, amount=1)
 
 
@@ -114,9 +117,10 @@ ROWS = [
     Row("consumer", "Java consumer at full speed", consumer, [
         Figure("gb_s", "s", "processor time to send 1 GB"),
         Figure("mb_per_s", "MB/s", "throughput")], has_java_client=True, seconds=3),
-    Row("shares", "share group of ten members", shares, [
+    Row("shares", "share group of ten members", shares("shares"), [
         Figure("all_us", "µs", "processor time to deliver a record of 1 KB"),
-        Figure("per_s", "/s", "records a second")], has_java_client=True, seconds=4),
+        Figure("per_s", "/s", "records a second")], has_java_client=True, seconds=4,
+        primer=shares("small-shares", "max.poll.records=40", records_per_s=40_000, size=20, batch_size=1000)),
     Row("transactions", "ten transactional producers", transactions, [
         Figure("all_us", "µs", "processor time for a transaction of ten records"),
         Figure("per_s", "/s", "transactions a second")], has_java_client=True, seconds=4),

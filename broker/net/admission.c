@@ -9,7 +9,9 @@
  *    may pass. A user who waits delays no other user.
  * 3. Loops don't wake each other when they return memory. A loop on which a connection waits looks again every few milliseconds.
  * 4. A connection's first request starts at once if it is very small and its share is within the limit for growth. The reason: until
- *    that request is read, a node's connection can't be told from a client's. */
+ *    that request is read, a node's connection can't be told from a client's.
+ * 5. Producers that have just been throttled get only a part of their user's share. Their batches may have to wait for a slow disk,
+ *    and the user's requests for other disks need the rest. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 
@@ -17,7 +19,8 @@ enum {
     FIRST_FRAME_BYTES = 1024,
     SMALL_FRAME_BYTES = 16 * 1024,
     GROWTH_FREE = 16 * 1024, /* a request that has started may always grow by this much */
-    CONN_PART = 16           /* a connection may hold 1/CONN_PART of the budget, plus one request */
+    CONN_PART = 16,          /* a connection may hold 1/CONN_PART of the budget, plus one request */
+    THROTTLED_PART = 16      /* the same for all throttled producers of a user */
 };
 
 /* ---- Which slot is charged ---- */
@@ -131,11 +134,18 @@ static void start_request_charging(struct net_request *q, struct budget_slot *sl
     request_charge(q, (int64_t)size - taken);
 }
 
+static void set_throttled_bytes(struct net_request *q, int64_t bytes)
+{
+    q->net->slot_throttled[q->slot - q->net->shared->budgets.slots] += bytes - q->throttled;
+    q->throttled = bytes;
+}
+
 void request_start_charging_embedded(struct net_request *q, struct net_request *outer)
 {
     struct budget_slot *slot = budget_slot_of_user(q->net, q->r.principal->name, q->r.peer);
 
     (void)share_charge(request_memory_share(outer), -request_bytes_held(outer));
+    set_throttled_bytes(outer, 0);
     outer->slot = slot;
     (void)share_charge(request_memory_share(outer), request_bytes_held(outer));
     start_request_charging(q, slot, 0);
@@ -157,6 +167,7 @@ static void conn_charge(struct net_request *q, int64_t bytes)
 void request_end_charging(struct net_request *q)
 {
     conn_charge(q, 0);
+    set_throttled_bytes(q, 0);
     (void)share_charge(request_memory_share(q), -request_bytes_held(q));
 }
 
@@ -199,8 +210,17 @@ static void start_reading_frame(struct conn *c, struct budget_slot *slot, int64_
     q->r.conn = c;
     start_request_charging(q, slot, taken);
     conn_charge(q, (int64_t)q->r.frame.len);
+    if (c->was_throttled)
+        set_throttled_bytes(q, (int64_t)size);
     c->has_started = true;
     conn_read_frame(c, q);
+}
+
+/* Rule 5. Each loop has its own part, or else the loop that returns memory would always be the first to take it again. */
+static bool is_throttled_part_full(const struct net *net, const struct budget_slot *slot)
+{
+    return net->slot_throttled[slot - net->shared->budgets.slots] >
+           slot->requests.budget->max / THROTTLED_PART / net->shared->node->serving->n;
 }
 
 /* Reserves memory for the next frame and starts to read it. False: the connection has to wait for memory. */
@@ -212,6 +232,8 @@ static bool try_admit_frame(struct conn *c)
     int64_t size = get_be32(c->head);
 
     if (c->held > slot->requests.budget->max / CONN_PART)
+        return false;
+    if (c->was_throttled && is_throttled_part_full(net, slot))
         return false;
     if (size <= SMALL_FRAME_BYTES && share_try_reserve_small(&slot->requests, size)) {
         start_reading_frame(c, slot, size);

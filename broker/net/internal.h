@@ -96,8 +96,10 @@ struct net {
     struct list waiting;           /* conn.wait: connections whose next request waits for memory */
     struct timer retry;            /* runs while there are any */
     bool slot_waits[BUDGET_SLOTS]; /* true if a waiting connection belongs to that slot */
-    struct list conns;             /* the longest idle first */
-    struct list transfers;         /* net_request.turn: frames being read and responses being sent */
+    /* The bytes of the frames that come from throttled producers. */
+    int64_t slot_throttled[BUDGET_SLOTS];
+    struct list conns;     /* the longest idle first */
+    struct list transfers; /* net_request.turn: frames being read and responses being sent */
     int n_conns;
     _Atomic int n_admitted; /* counted by the acceptor, and changed when a connection moves (nodes.c) */
     int n_leaving;          /* connections on their way to another loop */
@@ -154,6 +156,7 @@ struct net_request {
     int64_t growth_max;
     struct allowance allowance; /* of those arenas */
     int64_t conn_charged;       /* its part of conn.held */
+    int64_t throttled;          /* its part of net.slot_throttled */
     struct account *account;    /* NULL until request_account() */
     struct held_files files;
     struct principal principal; /* copied from its connection, like `peer` */
@@ -197,6 +200,7 @@ struct conn {
     enum conn_state state;
     bool has_started;          /* it has started a request */
     bool has_broker_client_id; /* its client id is that of a broker */
+    bool was_throttled;        /* its last Produce got a throttle time */
     bool paused;               /* request_pause_connection() */
     bool corked;               /* several frames are being parsed; their responses are sent together */
     bool sending;

@@ -204,6 +204,16 @@ static void set_throttle_time_field(struct request *r)
         memcpy((char *)r->out + f->offset, &r->throttle_ms, sizeof(r->throttle_ms));
 }
 
+static void apply_throttle_time(struct net_request *q)
+{
+    const struct request *r = &q->r;
+
+    if (r->handler && r->handler->key == API_Produce)
+        r->conn->was_throttled = r->throttle_ms > 0;
+    if (r->throttle_ms > 0)
+        q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
+}
+
 /* Splits the encoded bytes at the positions where records or pages are inserted. */
 static void split_into_parts(struct net_request *q, const struct proto_cuts *cuts)
 {
@@ -302,8 +312,7 @@ void request_finish_encoded(struct net_request *q, enum err err)
     request_charge_to_conn(q);
     request_enter_phase(r, TIME_RESPONSE_QUEUE);
     r->conn->unsent += q->response_bytes;
-    if (r->throttle_ms > 0)
-        q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
+    apply_throttle_time(q);
     conn_flush(r->conn);
 }
 
@@ -333,10 +342,10 @@ void request_end_without_response(struct request *r)
 
     ASSERT(!r->ended);
     r->ended = r->silent = true;
-    if (r->conn && r->throttle_ms > 0)
-        q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
-    if (r->conn)
+    if (r->conn) {
+        apply_throttle_time(q);
         request_count(q);
+    }
     request_leave(q);
 }
 

@@ -237,10 +237,10 @@ TEST(back_pressure, small_logs_count_too)
 }
 
 /* They have the default of request.timeout.ms, because the disk needs 12 s for their batches. */
-static void add_connections(struct world *w)
+static void add_connections(struct world *w, int64_t batches)
 {
     while (w->n_producers < 100) {
-        (void)add_producer(w, "flood", LARGE, 1);
+        (void)add_producer(w, "flood", LARGE, batches);
         w->producers[w->n_producers - 1].timeout_ns = 30 * NS_PER_S;
     }
 }
@@ -251,7 +251,7 @@ TEST(back_pressure, new_connections_wait_before_they_append)
     struct world *w = world_new(1, 1, MEMORY);
     const struct producer *neighbour = add_producer(w, "neighbour", SMALL, 30);
 
-    add_connections(w);
+    add_connections(w, 1);
     check_between(0, backlog_after(w, 1, 1), DIRTY_MAX);
     (void)backlog_after(w, 1, 10);
     CHECK(was_served_promptly(neighbour));
@@ -268,7 +268,7 @@ TEST(back_pressure, durable_logs_count_too)
     (void)add_producer(w, "flood", SMALL, 1);
     (void)backlog_after(w, 1, 1);
     sim_disk_slow(w->sim, 1, SLOW "/flood-0/0", 2 * NS_PER_S, SIM_FOREVER);
-    add_connections(w);
+    add_connections(w, 1);
     check_between(0, backlog_after(w, 1, 1), DIRTY_MAX);
     world_drop(w);
 }
@@ -379,12 +379,28 @@ TEST(back_pressure, many_connections_get_the_speed_of_their_disk)
     world_drop(w);
 }
 
+/* The connections of a flood leave their user enough memory for large requests to other disks. */
+TEST(back_pressure, a_flood_does_not_delay_its_users_other_disks)
+{
+    struct world *w = world_new(1, 1, MEMORY / 4);
+
+    add_connections(w, 100);
+    (void)backlog_after(w, 1, 20);
+    const struct producer *other = add_producer(w, "other", LARGE, 80);
+
+    (void)backlog_after(w, 1, 20);
+    CHECK(was_served_promptly(other));
+    for (int i = 0; i < w->n_producers; i++)
+        CHECK(w->producers[i].bytes >= 2 * LARGE && w->producers[i].errors == 0);
+    world_drop(w);
+}
+
 /* A node stops cleanly while batches wait for its disk. */
 TEST(back_pressure, a_node_stops_while_batches_wait)
 {
     struct world *w = world_new(1, 1, MEMORY);
 
-    add_connections(w);
+    add_connections(w, 1);
     (void)backlog_after(w, 1, 1);
     weir_node_stop(w->nodes[1]);
     CHECK(sim_run(w->sim, weir_node_over, w->nodes[1], 30 * NS_PER_S));
@@ -398,7 +414,7 @@ TEST(back_pressure, a_failed_write_back_ends_the_waits)
     struct world *w = world_new(1, 1, MEMORY);
 
     sim_disk_slow(w->sim, 1, SLOW "/flood-0/0", 2 * NS_PER_S, SIM_FOREVER);
-    add_connections(w);
+    add_connections(w, 1);
     (void)backlog_after(w, 1, 1);
     sim_disk_break(w->sim, 1, SLOW "/flood-0/00000000000000000000.log");
     (void)backlog_after(w, 1, 3);

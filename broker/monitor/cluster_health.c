@@ -20,6 +20,32 @@ bool partition_is_under_replicated(const struct image_partition *p)
     return is_under_replicated(p->n_isr, p->n_replicas, p->n_adding);
 }
 
+static bool must_catch_up(const struct image_topic *t, const struct image_partition *p, int32_t broker)
+{
+    struct meta_record record;
+
+    if (p->leader < 0 || !ids_has(partition_replicas(p), broker) || ids_has(partition_isr(p), broker))
+        return false;
+    partition_record(t, p, &record);
+    return !ids_has(record.partition.adding, broker);
+}
+
+bool broker_is_caught_up(const struct image *image, int32_t broker, struct uuid incarnation)
+{
+    const struct image_broker *b = image_broker(image, broker);
+    struct image_topics topics = image_topics_from(image, SLICE_NULL);
+    const struct image_topic *t;
+    const struct image_partition *p;
+
+    if (!b || b->reg.fenced || !uuid_eq(b->reg.incarnation, incarnation))
+        return false;
+    while ((t = image_topics_next(&topics)))
+        for (struct image_partitions all = image_partitions_from(t, 0); (p = image_partitions_next(&all));)
+            if (must_catch_up(t, p, broker))
+                return false;
+    return true;
+}
+
 struct cluster_counts cluster_count(const struct image *image)
 {
     struct cluster_counts c = {0};

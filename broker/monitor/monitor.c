@@ -34,6 +34,7 @@ struct monitor {
     struct health health;
     struct timer recount;
     _Atomic enum node_stage stage;
+    bool has_caught_up; /* at some time since the start */
     bool stopping;
     struct http *http;
     struct collector *collector; /* for /metrics and the status page */
@@ -173,6 +174,19 @@ static void serve_liveness(struct monitor *m, struct http_request *r)
     collect(m->pulse, &a->wait);
 }
 
+void monitor_respond_while_forming(void *unused, struct http_request *r)
+{
+    http_respond_static(r, slice_is(r->path, "/health/live") ? 200 : 503, TEXT_PLAIN,
+                        SLICE("This node is starting: it waits for the other machines of its cluster.\n"));
+}
+
+/* Once is enough. Otherwise one slow leader would make all its followers unready. */
+static void note_if_caught_up(struct monitor *m)
+{
+    if (!m->has_caught_up && m->slot.now)
+        m->has_caught_up = broker_is_caught_up(m->slot.now->image, m->node->id, m->node->incarnation);
+}
+
 /* Returns the reason why this node can't serve clients now; NULL: it can. */
 static const char *not_ready_reason(const struct monitor *m)
 {
@@ -194,13 +208,15 @@ static const char *not_ready_reason(const struct monitor *m)
     if (control_lacks_quorum(m->node->control, m->loop))
         return "This node has no quorum: more than half of the controllers are down, or it can't reach "
                "them.\n";
+    if (config_is_broker(m->node->config) && !m->has_caught_up)
+        return "This broker is catching up: some of its replicas aren't in sync yet.\n";
     return NULL;
 }
 
 static void serve_readiness(struct monitor *m, struct http_request *r)
 {
+    note_if_caught_up(m);
     const char *why = not_ready_reason(m);
-
     if (why)
         http_respond_static(r, 503, TEXT_PLAIN, SLICE(why));
     else
@@ -584,6 +600,7 @@ static void health_recount(struct timer *timer)
     struct monitor *m = container_of(timer, struct monitor, recount);
 
     health_update(&m->health, m->slot.now->image, io_wall_ms(m->node->io));
+    note_if_caught_up(m);
 }
 
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,

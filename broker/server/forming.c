@@ -3,6 +3,7 @@
 #include "base/account.h"
 #include "base/call.h"
 #include "broker/api/handlers.h"
+#include "broker/monitor/http.h"
 #include "broker/peer/channel.h"
 #include "broker/peer/client_security.h"
 #include "broker/server/server_internal.h"
@@ -29,6 +30,8 @@ struct forming {
     struct net_loop net;
     struct net_limits limits;
     struct listener_open listener; /* config is NULL on a node that has no controller listener */
+    struct http *http;             /* for health checks */
+    struct addr http_at;           /* port 0: there is no metrics.listener */
     struct identity_query *v;
     struct machine *machines; /* what is known about v[i] */
     int n, self;
@@ -58,6 +61,8 @@ static void free_and_report_result(struct msg *msg)
     char cluster_id[sizeof(f->cluster_id)];
 
     memcpy(cluster_id, f->cluster_id, sizeof(cluster_id));
+    if (f->http)
+        http_drop(f->http);
     if (f->net.net)
         net_free(f->net.net);
     if (f->node.net_shared)
@@ -127,6 +132,7 @@ static void finish_forming(struct forming *f, enum err err, const char *cluster_
     g = call_group_new(f->node.heap, f->net.loop, call_begin(f->net.loop, &f->end, on_connections_closed));
     for (int i = 0; i < f->n; i++)
         channel_stop(f->v[i].channel, call_group_add(g, NULL));
+    http_stop(f->http, call_group_add(g, NULL));
     net_stop(f->net.net, 0, call_group_add(g, NULL));
     call_group_close(g);
 }
@@ -302,6 +308,8 @@ static void begin_network(struct msg *msg)
         finish_forming(f, err, "");
         return;
     }
+    if (f->http_at.port) /* the monitor tries again, and logs a failure */
+        (void)http_listen(f->http, &f->http_at);
     for (int i = 0; i < f->n; i++)
         f->v[i].channel = channel_new(&o, "weir");
     f->timer.fire = query_all_machines;
@@ -391,6 +399,8 @@ static void begin_forming(struct msg *msg)
     f->node.pool = pool_start(f->node.io);
     pool_queue_init(&f->net.dialing, f->node.pool, DIALING_JOBS);
     f->net.net = net_new(f->node.net_shared, &f->net);
+    f->http = http_new(f->node.io, f->net.loop, monitor_respond_while_forming, NULL);
+    (void)metrics_listener_resolve(&f->node, &f->arena, &f->http_at);
     loop_post(f->net.loop, &f->begin, begin_network);
 }
 

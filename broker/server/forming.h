@@ -1,5 +1,5 @@
 /* The first start of a node whose directories are empty: the node joins the cluster of the other machines, or they form
- * a new one. Until then, its log says which machines it waits for.
+ * a new one. Until then, its log says which machines it waits for, and it responds to health checks.
  *
  *   ask all machines (NodeIdentity) ──► forming_decide() ──► wait, and ask again
  *                                            ├──► begin: format with a new cluster id

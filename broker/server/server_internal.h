@@ -104,6 +104,8 @@ void server_free(struct server *s); /* after the last stage of the stop */
 /* Resolves the listener's host to its first address, and reads the listener's certificates. It may block. */
 enum err listener_prepare(struct io *io, const struct config *c, const struct config_listener *l, char *why,
                           size_t why_size, struct listener_open *out);
+/* Sets `at` to the address of metrics.listener, and returns its host. If there is none, the port is 0 and it returns NULL. It may block. */
+const char *metrics_listener_resolve(const struct node *node, struct arena *a, struct addr *at);
 /* service.c: notifications to the service manager */
 void service_notify_starting(struct server *s);
 void service_notify_ready(struct server *s);

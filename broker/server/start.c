@@ -118,22 +118,21 @@ static void on_monitor_failed(void *arg, enum err err)
     TRACE(s->node.io, monitor_not_open, config_str(s->node.config, C_metrics_listener), err_text(err));
 }
 
-/* Sets s->monitor_at to the address of metrics.listener, and returns its host.
- * If there is none, sets the port to 0 and returns NULL. */
-static const char *monitor_resolve(struct server *s)
+const char *metrics_listener_resolve(const struct node *node, struct arena *a, struct addr *at)
 {
     const char *host;
     int found = 1;
     enum err err = E_OK;
 
-    if (!config_metrics_listener(s->node.config, &s->arena, &host, &s->monitor_at.port))
+    if (!config_metrics_listener(node->config, a, &host, &at->port))
         return NULL;
     if (host[0])
-        err = addr_resolve(s->node.io, host, s->monitor_at.port, &s->monitor_at, 1, &found);
+        err = addr_resolve(node->io, host, at->port, at, 1, &found);
     if (!err && found)
         return host;
-    on_monitor_failed(s, err ? err : E_NOENT);
-    s->monitor_at.port = 0;
+    TRACE(node->io, monitor_not_open, config_str(node->config, C_metrics_listener),
+          err_text(err ? err : E_NOENT));
+    at->port = 0;
     return NULL;
 }
 
@@ -368,7 +367,7 @@ static void start_quorum(struct server *s, struct msg *call)
     start_controller_net_loops(s);
     s->node.control = control_start(&s->node, &settings, &ops);
     s->node.telemetry = create_telemetry(&s->node);
-    const char *monitor_host = monitor_resolve(s);
+    const char *monitor_host = metrics_listener_resolve(&s->node, &s->arena, &s->monitor_at);
     if (s->monitor_at.port)
         s->node.monitor =
             monitor_start(&s->node, s->control_loop, monitor_host, &s->monitor_at, on_monitor_failed, s);

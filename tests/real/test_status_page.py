@@ -8,9 +8,10 @@ import pytest
 
 from harness import clients
 from harness.cluster import Cluster
-from harness.node import BROKER, COMBINED, CONTROLLER, WEIR
+from harness.node import BROKER, COMBINED, CONTROLLER, WEIR, Node
+from harness.ports import free_port
 from harness.process import run
-from harness.wait import until
+from harness.wait import LIMIT, until
 from real.monitored import GROUP, TOPIC, Browser, MonitoredCluster, http_get, serve_metrics
 
 
@@ -73,6 +74,45 @@ def readiness(node):
         return http_get(node.metrics_port, "/health/ready")
     except urllib.error.HTTPError as response:
         return f"{response.code} {response.read().decode()}"
+
+
+def test_a_node_that_waits_for_other_machines_is_live_and_not_ready(tmp_path):
+    machines = f"127.0.0.1:{free_port()},127.0.0.1:{free_port()}"
+    first, second = (serve_metrics(Node(tmp_path / str(i), flags=["--node-id", i, "--cluster", machines])) for i in (1, 2))
+    first.start(wait=False)
+    until("it is live", lambda: http_get(first.metrics_port, "/health/live"), ignore=OSError)
+    assert readiness(first).startswith("503 This node is starting: it waits for the other machines")
+    second.start()
+    first.wait_ready()
+    until("it is ready", lambda: "is ready" in readiness(first))
+
+
+def test_a_restarted_broker_is_ready_when_it_has_caught_up(tmp_path):
+    """It waits neither for a partition without a leader nor for a move. Throttles keep its replicas behind."""
+    cluster, throttled = Cluster(tmp_path, (COMBINED, BROKER, BROKER)), "follower.replication.throttled.replicas"
+    first, restarted, gone = cluster.nodes
+    serve_metrics(restarted)
+    cluster.start()
+    first.weir("configs", "--alter", "--broker", 2, "--add-config", "follower.replication.throttled.rate=1")
+    for topic, replicas in ("behind", "1:2"), ("moved", "1"), ("leaderless", "3:2"):
+        first.weir("topics", "--create", "--topic", topic, "--replica-assignment", replicas, "--config", f"{throttled}=*",
+                   "--config", "min.insync.replicas=1")
+    restarted.stop()
+    gone.stop()
+    producer = clients.producer(first)
+    for topic in ("behind", "moved") * 30:
+        producer.produce(topic, bytes(500_000))
+    assert producer.flush(LIMIT) == 0
+    plan = tmp_path / "plan.json"
+    plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "moved", "partition": 0, "replicas": [1, 2]}]}))
+    restarted.start()
+    first.weir("reassign-partitions", "--execute", "--reassignment-json-file", plan)
+    assert readiness(restarted).startswith("503 This broker is catching up")
+
+    first.weir("configs", "--alter", "--topic", "behind", "--delete-config", throttled)
+    until("it is ready", lambda: "is ready" in readiness(restarted), state=lambda: readiness(restarted))
+    until("it is in sync", lambda: 2 in clients.partitions(first, "behind")[0].isrs)
+    assert clients.partitions(first, "moved")[0].isrs == [1] and clients.partitions(first, "leaderless")[0].leader == -1
 
 
 def test_a_node_without_a_quorum_is_not_ready(tmp_path):

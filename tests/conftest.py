@@ -1,10 +1,7 @@
 """The rules for every test, and the fixtures that all folders use."""
-import math
 import os
-import random
 import resource
 import shutil
-import time
 
 import pytest
 
@@ -15,13 +12,11 @@ from harness.cluster import Cluster
 from harness.node import Node, weir_program
 from harness.recording import Recording
 
-pytest_plugins = ["harness.verdict"]
+pytest_plugins = ["harness.progress", "harness.verdict"]
 
 
 def pytest_addoption(parser):
     parser.addoption("--record", action="store_true", help="write what a live Kafka does into the recordings")
-    parser.addoption("--until", type=int, help="for `make soak`: run the tests in a random order, and start none after this Unix time")
-    parser.addoption("--interrupted-at", type=float, help="for `make soak`: the Unix time at which it sends SIGINT to all processes")
 
 
 def pytest_configure(config):
@@ -36,13 +31,9 @@ def pytest_collection_modifyitems(config, items):
     left_out = {item for item in items if VARIANT != "opt" and item.get_closest_marker("no_sanitizer")}
     config.hook.pytest_deselected(items=list(left_out))
     items[:] = [item for item in items if item not in left_out]
-    if config.option.until:
-        random.Random(config.option.until).shuffle(items)
 
 
 def pytest_runtest_setup(item):
-    if item.config.option.until and time.time() > item.config.option.until:
-        pytest.skip("not reached")
     if item.get_closest_marker("root") and os.geteuid() != 0:
         pytest.skip("needs root")
     programs = [program for marker in item.iter_markers("needs") for program in marker.args]
@@ -62,9 +53,7 @@ def pytest_fixture_setup(request):
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_call(item):
     with cleanup.owner(item.addfinalizer):
-        outcome = yield
-    if outcome.excinfo and time.time() > (item.config.option.interrupted_at or math.inf):
-        pytest.skip("not reached")  # `make soak` has killed the test's processes; its summary lists the test as not reached
+        yield
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)

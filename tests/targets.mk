@@ -25,8 +25,8 @@ test: ## unit tests, simulation, and a real cluster with real clients and kills;
 	$(B)/unit_uv
 	$(call pytest,$(JOBS),basic and not soak) tests
 
-MINUTES ?= 60
-soak: packages ## what is too long for .ci/run, for MINUTES=n (ONLY=part,… of tests/soak.py; needs root)
+MINUTES ?= inf
+soak: packages ## what is too long for .ci/run; continues where it stopped (MINUTES=n, ONLY=part,… of tests/soak.py; needs root)
 	@$(INSTALL) $(SOAK_PACKAGES)
 	WERROR=-Werror tests/soak.py $(MINUTES) $(ONLY)
 

@@ -7,21 +7,8 @@ import re
 import systems
 import tables
 from harness import ROOT
-from harness.process import run
 
 README, BENCHMARKS = "README.md", "docs/benchmarks.md"
-
-
-def git(*words):
-    return run("git", "-C", ROOT, *words).stdout.strip()
-
-
-def clean_commit():
-    """The last commit that has changed more than documents, or None if such a change isn't committed."""
-    code = ["--", ".", ":!*.md"]
-    if not (ROOT / ".git").exists() or git("status", "--porcelain", *code):
-        return None
-    return git("log", "-1", "--format=%H", *code)[:8]
 
 
 def save(directory, row, system, result):

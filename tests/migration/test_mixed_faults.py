@@ -122,9 +122,9 @@ class World:
 
 
 @pytest.mark.timeout(0)
-def test_a_mixed_cluster_heals_after_random_faults(tmp_path, request, capsys):
-    """It runs until the time that `make soak` gives it, or else for MINUTES."""
-    end = (request.config.option.until or time.time() + 60 * float(os.environ.get("MINUTES", 10))) - FINAL_CHECK_SECONDS
+def test_a_mixed_cluster_heals_after_random_faults(tmp_path, capsys):
+    """It runs for MINUTES."""
+    end = time.time() + 60 * float(os.environ.get("MINUTES", 10)) - FINAL_CHECK_SECONDS
     with capsys.disabled(), contextlib.ExitStack() as stack:
         world = World(tmp_path, stack, seeded_random())
         # The controllers change twice in a round, so Kafka's lead most of the time, as in a real move.

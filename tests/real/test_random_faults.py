@@ -218,9 +218,9 @@ def test_the_cluster_heals_after_three_fixed_faults(tmp_path):
 
 @pytest.mark.soak
 @pytest.mark.timeout(0)
-def test_the_cluster_heals_after_random_faults(tmp_path, request, capsys):
-    """It runs until the time that `make soak` gives it, or else for MINUTES."""
-    end = (request.config.option.until or time.time() + 60 * float(os.environ.get("MINUTES", 3))) - FINAL_CHECK_SECONDS
+def test_the_cluster_heals_after_random_faults(tmp_path, capsys):
+    """It runs for MINUTES."""
+    end = time.time() + 60 * float(os.environ.get("MINUTES", 3)) - FINAL_CHECK_SECONDS
     faults = [FAULTS[name] for name in os.environ.get("FAULTS", ",".join(FAULTS)).split(",")]
     with capsys.disabled(), contextlib.ExitStack() as stack:
         rng, run = seeded_random(), Run(World(tmp_path, stack))
@@ -232,4 +232,6 @@ def test_the_cluster_heals_after_random_faults(tmp_path, request, capsys):
                 if time.time() > deadline:
                     break
         run.acknowledged = run.world.end_and_check()
+    if not run.growth():
+        pytest.skip("not reached: the run was too short for the check of memory")
     assert not {figure: rise for figure, rise in run.growth().items() if rise > GROWTH_MAX[figure]}, "memory or open files grow"

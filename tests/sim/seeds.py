@@ -15,6 +15,6 @@ def rows(name, columns):
     return table
 
 
-FIRST = int(os.environ.get("FIRST") or 1)  # `make soak` draws a new one each time
+FIRST = int(os.environ.get("FIRST") or 1)  # `make soak` draws a new one for each commit
 SEEDS = int(os.environ.get("SEEDS") or 30)
 OPEN_BUGS = {(scenario, int(seed)): message for scenario, seed, message in rows("open_bugs.txt", 3)}

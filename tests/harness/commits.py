@@ -1,0 +1,15 @@
+"""To which commit the results of `make bench` and `make soak` belong."""
+from harness import ROOT
+from harness.process import run
+
+
+def git(*words):
+    return run("git", "-C", ROOT, *words).stdout.strip()
+
+
+def clean_commit():
+    """The last commit that has changed more than documents, or None if such a change isn't committed."""
+    code = ["--", ".", ":!*.md"]
+    if not (ROOT / ".git").exists() or git("status", "--porcelain", *code):
+        return None
+    return git("log", "-1", "--format=%H", *code)[:8]

@@ -1,0 +1,77 @@
+"""A plug-in of pytest that lets `make soak` continue where it has stopped. Each result is written as soon as its test has ended."""
+import collections
+import json
+import time
+from pathlib import Path
+
+import pytest
+
+PASSED, FAILED, NOT_REACHED = "passed", "failed", "not reached"
+
+
+class Progress:
+    """A file with lines of JSON, each of which maps tests to their results. A test that is skipped or interrupted stays NOT_REACHED."""
+
+    def __init__(self, path):
+        self.path = Path(path)
+
+    def results(self):
+        """A test's first result stands, so repeating it hides no failure."""
+        results = {}
+        for line in self.path.read_text().splitlines() if self.path.exists() else ():
+            results |= {test: result for test, result in json.loads(line).items() if results.get(test, NOT_REACHED) == NOT_REACHED}
+        return results
+
+    def counts(self):
+        return collections.Counter(self.results().values())
+
+    def is_finished(self):
+        counts = self.counts()
+        return bool(counts) and not counts[NOT_REACHED]
+
+    def add(self, result, *tests):
+        with self.path.open("ab", buffering=0) as file:  # one write, because the workers of xdist share the file
+            file.write(json.dumps(dict.fromkeys(tests, result)).encode() + b"\n")
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_collection_modifyitems(self, items):
+        self.add(NOT_REACHED, *(item.nodeid for item in items))
+        results = self.results()
+        items[:] = [item for item in items if results[item.nodeid] == NOT_REACHED]
+
+    def pytest_collectreport(self, report):
+        if not report.passed:
+            self.add(FAILED, report.nodeid)
+
+
+class Recorder:
+    """Runs only in pytest's main process. After Ctrl-C, a worker may see its test fail because the test's nodes have ended."""
+
+    def __init__(self, progress):
+        self.progress, self.called = progress, set()
+
+    def pytest_runtest_logreport(self, report):
+        if report.failed:
+            self.progress.add(FAILED, report.nodeid)
+        elif report.when == "call" and report.passed:
+            self.called.add(report.nodeid)
+        elif report.when == "teardown" and report.nodeid in self.called:
+            self.progress.add(PASSED, report.nodeid)
+
+
+def pytest_addoption(parser):
+    parser.addoption("--progress", help="for `make soak`: keep the results in this file, and leave out the tests that have one")
+    parser.addoption("--until", type=float, help="for `make soak`: start no test after this Unix time")
+
+
+def pytest_configure(config):
+    if config.option.progress:
+        progress = Progress(config.option.progress)
+        config.pluginmanager.register(progress)
+        if not hasattr(config, "workerinput"):
+            config.pluginmanager.register(Recorder(progress))
+
+
+def pytest_runtest_setup(item):
+    if item.config.option.until and time.time() > item.config.option.until:
+        pytest.skip(NOT_REACHED)

@@ -1,0 +1,48 @@
+"""`make soak` continues where it has stopped, and counts only what has run."""
+import sys
+
+from harness import ROOT
+from harness.process import run
+from harness.progress import FAILED, NOT_REACHED, PASSED, Progress
+
+TESTS = """
+import os, pathlib, pytest
+
+def is_first_time(name):
+    return not os.path.exists(name) and not pathlib.Path(name).touch()
+
+@pytest.fixture
+def bad_end():
+    yield
+    assert False
+
+def test_passes():
+    assert is_first_time("passes")
+
+def test_fails_once():
+    assert not is_first_time("fails")
+
+def test_ends_badly(bad_end):
+    pass
+
+def test_is_skipped():
+    pytest.skip()
+
+def test_is_killed_once():
+    if is_first_time("killed"):
+        os.killpg(0, 9)
+"""
+
+
+def test_a_killed_run_continues_and_repeats_no_test(tmp_path):
+    def run_tests(*options):
+        done = run("setsid", "--wait", sys.executable, "-m", "pytest", "-p", "harness.progress", "--progress=progress", *options,
+                   cwd=tmp_path, env={"PYTHONPATH": str(ROOT / "tests")}, code=None)
+        return list(Progress(tmp_path / "progress").results().values()), done.stdout
+
+    (tmp_path / "test_some.py").write_text(TESTS)
+    assert run_tests("--until=1")[0] == [NOT_REACHED] * 5
+    assert run_tests()[0] == [PASSED, FAILED, FAILED, NOT_REACHED, NOT_REACHED]
+    results, output = run_tests("-n", "2")
+    assert results == [PASSED, FAILED, FAILED, NOT_REACHED, PASSED]
+    assert "= 1 passed, 1 skipped in" in output

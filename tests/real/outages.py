@@ -85,8 +85,8 @@ class Site(Cluster):
     """Its nodes format an empty directory by themselves. In a setting, {dir} stands for the node's own directory.
     Each topic has one partition. acknowledged: topic -> offset -> (key, value)."""
 
-    def __init__(self, directory, settings=()):
-        super().__init__(directory)
+    def __init__(self, directory, settings=(), **options):
+        super().__init__(directory, **options)
         self.acknowledged, self._keys = {}, (b"key%05d" % n for n in itertools.count())
         for node in self.nodes:
             node.formatted = True
@@ -150,7 +150,7 @@ class Site(Cluster):
     def wait_in_sync(self):
         def out_of_sync():
             running = {node.id for node in responsive(self.nodes)}
-            return {topic: p.isrs for topic, p in self._partitions() if p.leader < 0 or set(p.isrs) != running}
+            return {topic: p.isrs for topic, p in self._partitions() if p.leader < 0 or set(p.isrs) != running & set(p.replicas)}
         until("the running nodes are the ISR", lambda: not out_of_sync(), ignore=NOT_YET, longest_pause=0.3,
               state=lambda: f"{out_of_sync()}\n{self.status()}")
 

@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from harness.node import COMBINED
 from harness.replica_files import NotWhole, compare_replicas, read_replica
 from harness.wait import until
 from real.controllers import METADATA_LOG, all_output, others, wait_for_voters
@@ -147,6 +148,40 @@ def test_a_machine_from_a_snapshot_catches_up(site):
     put_back(snapshot, node.data)
     follow(site, "Restore a machine from a snapshot")
     site.check_healed()
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("end", [stop, cut_power])
+def test_the_cluster_goes_back_to_snapshots_of_one_instant(site, end):
+    end(*site.nodes)
+    snapshots, orders = [shutil.copytree(node.data, node.dir / "snapshot") for node in site.nodes], dict(site.acknowledged["orders"])
+    site.start().create("later")
+    site.write(PER_SEGMENT)
+    stop(*site.nodes)
+    for node, snapshot in zip(site.nodes, snapshots):
+        put_back(snapshot, node.data)
+    site.acknowledged = {"orders": orders}
+    site.start().check_healed()
+
+
+@pytest.mark.soak
+def test_three_voters_become_five_and_outlive_two(tmp_path):
+    site = Site(tmp_path, roles=(COMBINED,) * 5)
+    five, site.nodes = site.nodes, site.nodes[:3]
+    for node in site.nodes:
+        node.settings.append(f"cluster.nodes={','.join(other.controller_address for other in site.nodes)}")
+    site.form().create("orders")
+    site.write(10)
+    site.nodes = five
+    site.form()
+    for node in five[:3]:
+        node.settings.pop()
+        node.stop()
+        site.write(10)
+        site.start().wait_in_sync()
+    kill(five[0], five[3])
+    site.write(10)
+    site.check_served()
 
 
 @pytest.mark.parametrize("becomes_voter", [True, soak(False)])

@@ -58,7 +58,7 @@ def test_records_settings_and_offsets_arrive(cluster, tmp_path, rounds):
 
     config = tmp_path / "mm2.properties"
     config.write_text(documented_settings(source, cluster) + SHORT_INTERVALS)
-    command = kafka.java(kafka.class_path(f"connect-{kafka.VERSION}"), "org.apache.kafka.connect.mirror.MirrorMaker", config)
+    command = kafka.java(kafka.class_path(f"connect-{kafka.CONNECT_VERSION}"), "org.apache.kafka.connect.mirror.MirrorMaker", config)
     mirror_maker = Process(tmp_path / "mirror-maker", command, {"LOG4J_LEVEL": "INFO"}).start()
     mirror_maker.stop_code = kafka.program.stop_code
     until("weir has the topic", lambda: TOPIC in cluster.weir("topics", "--list").stdout.split())

@@ -3,6 +3,7 @@
 #include "broker/server/secured.h"
 #include "tools/cli/commands.h"
 #include "tools/lab/lab.h"
+#include "tools/node/exit_with.h"
 #include "tools/roll/roll_run.h"
 #include <signal.h>
 #include <strings.h>
@@ -12,13 +13,14 @@
 const struct flag flags_lab_start[] = {
     {"nodes", 0, FLAG_NUMBER, "N", "3", NULL, "the number of brokers of a new cluster"},
     {"controllers", 0, FLAG_NUMBER, "N", "0", NULL, "the number of separate controllers of a new cluster; with 0, the first three brokers are the controllers too"},
-    {"port", 0, FLAG_NUMBER, "PORT", "9092", NULL, "the port of node 1 in a new cluster; each node uses two ports"},
+    {"port", 0, FLAG_NUMBER, "PORT", "9092", NULL, "the port of node 1 in a new cluster; each node uses two ports; 0: any free ports"},
     {"status-port", 0, FLAG_NUMBER, "PORT", NULL, NULL, "the port of node 1's status page in a new cluster; the other nodes take the next ones; the default is 9404, and moves with --port"},
     {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting for all nodes of a new cluster"},
     {"secure", 0, FLAG_BOOL, NULL, NULL, NULL, "a new cluster lets in only clients that log in over TLS, as with `weir server --secure`"},
     {"metadata", 0, FLAG_TEXT, "COPY", NULL, NULL, "start a copy of another cluster from its metadata directory: with the same nodes, topics and settings, but without records"},
     {"kafka", 0, FLAG_TEXT, "DIR", NULL, NULL, "the nodes run Apache Kafka from this unpacked release, or from this folder of jars; needs Java"},
     {"as", 0, FLAG_TEXT, "weir|kafka", NULL, NULL, "what the nodes run from now on, with the same directories and settings; those that run the other program are stopped first"},
+    {"exit-with", 0, FLAG_NUMBER, "PID", NULL, NULL, "for tests: kill the nodes that start now when this process has ended, also after their restarts; 0 undoes that"},
     FLAG_PROGRAM, FLAG_LAB_DIR, FLAGS_TOOL, {0}};
 const struct flag flags_lab_stop[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
 const struct flag flags_lab_kill[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
@@ -86,12 +88,16 @@ static bool create_lab_from_flags(struct lab *lab)
         tool_usage(t, "--nodes must be from 1 to %d", LAB_NODES_MAX);
     else if (controllers < 0 || controllers > LAB_NODES_MAX - n)
         tool_usage(t, "--controllers must be from 0 to %d", LAB_NODES_MAX - (int)n);
-    else if (port < 1 || port > PORT_MAX)
-        tool_usage(t, "--port must be from 1 to %d", PORT_MAX);
+    else if (port < 0 || port > PORT_MAX)
+        tool_usage(t, "--port must be from 0 to %d", PORT_MAX);
     else if (flag_given(&t->flags, "status-port") && (page_port < 1 || page_port > PORT_MAX))
         tool_usage(t, "--status-port must be from 1 to %d", PORT_MAX);
     else if (t->flags.n_rest > 0)
         tool_usage(t, "%s has no cluster yet: `weir lab start --nodes 3` creates one", lab->dir);
+    if (!t->ended && port == 0) {
+        port = lab_reserve_ports(t);
+        page_port = page_port ? page_port : port + 2 * LAB_NODES_MAX;
+    }
     if (t->ended || !lab_set_never_ran(lab, true))
         return false;
     lab->first_page_port = (uint16_t)(page_port ? page_port : port + PAGE_PORT_DISTANCE);
@@ -160,6 +166,7 @@ static bool select_nodes(struct lab *lab, struct selection *s)
 struct programs {
     const char *weir, *kafka;
     bool as_weir, as_kafka;
+    pid_t exit_with;
 };
 
 static bool read_programs(struct tool *t, struct programs *p)
@@ -175,7 +182,7 @@ static bool read_programs(struct tool *t, struct programs *p)
         p->weir = lab_resolve_program(t, binary);
     if (kafka && !t->ended)
         p->kafka = lab_find_kafka(t, kafka);
-    return !t->ended;
+    return !t->ended && exit_with_read_flag(t, &p->exit_with);
 }
 
 static bool has_other_program(const struct lab_node *n, const struct programs *p)
@@ -222,6 +229,8 @@ static bool assign_programs(struct lab *lab, const struct selection *s, const st
         if (s->v[i]->state == PROCESS_GONE) {
             s->v[i]->program = p->weir ? p->weir : s->v[i]->program;
             s->v[i]->kafka = p->kafka ? p->kafka : s->v[i]->kafka;
+            if (flag_given(&lab->t->flags, "exit-with"))
+                s->v[i]->exit_with = p->exit_with;
         }
     return true;
 }

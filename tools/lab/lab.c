@@ -46,6 +46,8 @@ static bool read_node_state_file(struct lab *lab, int32_t id)
             n->port = (uint16_t)atoi(value);
         else if (strcmp(name, "pid") == 0)
             n->pid = atoi(value);
+        else if (strcmp(name, "exit.with") == 0)
+            n->exit_with = atoi(value);
         else if (strcmp(name, "votes") == 0)
             n->votes = strcmp(value, "true") == 0;
         else if (strcmp(name, "program") == 0)
@@ -66,9 +68,11 @@ static bool write_node_state_file(struct lab *lab, const struct lab_node *n)
 {
     struct tool *t = lab->t;
     const char *text = arena_printf(
-        &t->arena, "port=%u\nvotes=%s\ncontroller.only=%s\nruns=%s\nkafka=%s\nprogram=%s\npid=%d\n", n->port,
-        n->votes ? "true" : "false", n->controller_only ? "true" : "false", n->runs_kafka ? "kafka" : "weir",
-        n->kafka ? n->kafka : "", n->program ? n->program : "", (int)n->pid);
+        &t->arena,
+        "port=%u\nvotes=%s\ncontroller.only=%s\nruns=%s\nkafka=%s\nprogram=%s\npid=%d\nexit.with=%d\n",
+        n->port, n->votes ? "true" : "false", n->controller_only ? "true" : "false",
+        n->runs_kafka ? "kafka" : "weir", n->kafka ? n->kafka : "", n->program ? n->program : "", (int)n->pid,
+        (int)n->exit_with);
     enum err err = whole_file_swap(t->io, n->dir, STATE, SLICE(text));
 
     if (err)
@@ -424,7 +428,14 @@ bool lab_node_start(struct lab *lab, struct lab_node *n)
 
     if (!n->runs_kafka && !n->program && !(n->program = lab_resolve_program(t, NULL)))
         return false;
-    char *weir[] = {(char *)n->program, "server", "--config", (char *)n->settings, NULL};
+    if (n->runs_kafka && n->exit_with) {
+        tool_usage(t, "node %d would run Kafka, which can't end with another process: pass --exit-with 0",
+                   n->id);
+        return false;
+    }
+    const char *exit_with =
+        n->exit_with ? arena_printf(&t->arena, "--exit-with=%d", (int)n->exit_with) : NULL;
+    char *weir[] = {(char *)n->program, "server", "--config", (char *)n->settings, (char *)exit_with, NULL};
     const char *kafka[] = {"kafka.Kafka", n->settings, NULL};
     char *const *argv = n->runs_kafka ? lab_kafka_command(lab, n, kafka) : weir;
     if (!argv)

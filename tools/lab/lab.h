@@ -29,6 +29,7 @@ struct lab_node {
     uint16_t port;       /* for clients; the controller listens on port + 1 */
     bool votes, controller_only;
     pid_t pid;
+    pid_t exit_with; /* the process whose end kills it; 0: none */
     enum process_state state;
     size_t log_start; /* the size of its log when this command started it */
 };
@@ -53,6 +54,9 @@ struct lab {
 bool lab_open(struct lab *lab, struct tool *t); /* reads the cluster in --dir */
 /* The node with the id `word`. Returns NULL if it has reported an error. */
 struct lab_node *lab_node_named(struct lab *lab, const char *word);
+
+/* Returns the first of 3 * LAB_NODES_MAX free ports, which other labs leave alone; 0 if it has reported an error. */
+uint16_t lab_reserve_ports(struct tool *t);
 
 /* Makes directories and settings for the brokers 1 to `brokers`, and for separate controllers with the next ids. With 0 controllers,
  * the first brokers vote. */

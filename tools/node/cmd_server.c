@@ -6,6 +6,7 @@
 #include "log/dir.h"
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"
+#include "tools/node/exit_with.h"
 #include "tools/node/storage.h"
 
 /* clang-format off */
@@ -22,6 +23,7 @@ const struct flag flags_server[] = {
     {"data", 0, FLAG_TEXT, "DIR", "./data", NULL, "without --config: the directory for all data"},
     {"port", 0, FLAG_NUMBER, "N", "9092", NULL, "without --config: the port for clients; 0: any free port"},
     {"ready-line", 0, FLAG_TEXT, "TEXT", NULL, NULL, "print this line when the node serves clients, for programs that wait for it"},
+    {"exit-with", 0, FLAG_NUMBER, "PID", NULL, NULL, "for tests: kill the node when this process has ended"},
     {"daemon", 0, FLAG_BOOL, NULL, NULL, "Run weir as a systemd service", NULL},
     FLAGS_TOOL,
     {0},
@@ -253,6 +255,19 @@ static const char **settings_from_flags(struct tool *t, int *n)
     return all;
 }
 
+/* Implements --exit-with. */
+static bool watch_process(struct tool *t)
+{
+    pid_t pid;
+
+    if (!exit_with_read_flag(t, &pid))
+        return false;
+    const int err = pid ? exit_with_process(pid) : 0;
+    if (err)
+        tool_fail(t, "--exit-with can't watch the process %d: %s", (int)pid, strerror(err));
+    return !err;
+}
+
 void cmd_server(struct tool *t)
 {
     struct server *s = arena_alloc(&t->arena, sizeof(*s));
@@ -275,6 +290,8 @@ void cmd_server(struct tool *t)
         tool_usage(t, "--port must be from 0 to 65535");
         return;
     }
+    if (!watch_process(t))
+        return;
     from = (struct node_source){.path = path,
                                 .sets = sets,
                                 .n_sets = n,

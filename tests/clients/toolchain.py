@@ -1,4 +1,4 @@
-"""Builds the clients of each language. Each function returns the command that runs one. Downloads stay in the caches of the package
+"""Builds the clients of each language. Most functions return the command that runs one. Downloads stay in the caches of the package
 managers; build results go to build/cache."""
 import os
 import shutil
@@ -46,13 +46,15 @@ def pypi_python(script):
     return python(cached("venv", PYPI, install) / "bin/python", script)
 
 
-def go(name):
-    def build(directory):
-        # Without inlining and debug information, and with fewer collections, the compiler needs two thirds of the time.
-        run("go", "build", "-gcflags=all=-l -dwarf=false", "-ldflags=-w", "-o", f"{directory}/", "./...", cwd=HERE / "go", timeout=BUILD_S,
-            env={**os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "CGO_ENABLED": "0", "GOGC": "400"})
+def run_go(verb, *words, cwd):
     need("go")
-    return [cached("go", files("go"), build) / name]
+    # Without inlining and debug information, and with fewer collections, the compiler needs two thirds of the time.
+    return run("go", verb, "-gcflags=all=-l -dwarf=false", "-ldflags=-w", *words, cwd=cwd, timeout=BUILD_S,
+               env={**os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "CGO_ENABLED": "0", "GOGC": "400"})
+
+
+def go(name):
+    return [cached("go", files("go"), lambda directory: run_go("build", "-o", f"{directory}/", "./...", cwd=HERE / "go")) / name]
 
 
 def c(name):
@@ -61,12 +63,16 @@ def c(name):
     return [cached(f"c-{name}", [source], lambda directory: run("gcc", "-O1", "-o", directory / name, source, "-lrdkafka")) / name]
 
 
-def node_js(script):
+def node_project():
     def install(directory):
         shutil.copytree(HERE / "node", directory, dirs_exist_ok=True)
         run("npm", "install", "--no-package-lock", "--no-audit", "--no-fund", "--silent", cwd=directory, timeout=BUILD_S)
     need("node", "npm")
-    return ["node", cached("node", files("node"), install) / script]
+    return cached("node", files("node"), install)
+
+
+def node_js(script):
+    return ["node", node_project() / script]
 
 
 def report(command, *words):

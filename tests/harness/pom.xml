@@ -82,5 +82,11 @@
         <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>1.7.36</version></dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>junit</id>
+      <dependencies>
+        <dependency><groupId>org.junit.platform</groupId><artifactId>junit-platform-console-standalone</artifactId><version>1.11.4</version></dependency>
+      </dependencies>
+    </profile>
   </profiles>
 </project>

@@ -34,6 +34,19 @@ flags. It also runs under the script's name: the package has these names in `/us
 Every command takes these flags:
 
 {common_flags}
+## Short forms
+
+The commands for topics, records and groups also take their action and the name as words: `weir topics create orders`,
+`weir produce orders`, `weir consume orders --from-beginning`, `weir groups describe billing`. Without either, as in
+`weir topics`, the action is `list`. Put flags after the words, because some flags take several values.
+
+A short form does what its flags do, with two differences:
+
+- The word is the name of one topic, and never a regular expression.
+- Only `weir topics create` creates the topic. If it is missing, the other commands fail and suggest a similar name.
+
+Kafka's scripts have no short forms.
+
 ## All commands
 
 """
@@ -134,7 +147,8 @@ _weir() {{
 complete -o default -F _weir weir
 """
 
-Command = namedtuple("Command", "family name summary description flags")  # flags: [(flag, what it does)]
+# flags: [(flag, what it does)]; forms: [(short form, what it stands for)]
+Command = namedtuple("Command", "family name summary description flags forms")
 
 
 # ---- what the program says ----
@@ -151,8 +165,9 @@ def read_commands(weir):
             continue
         name, summary = re.split(r"  +", line.strip(), maxsplit=1)
         first, *lines = output_of(weir, *name.split(), "--help").splitlines()
-        flags = [tuple(re.split(r"  +", flag.strip(), maxsplit=1)) for flag in lines if re.match(r"  \S", flag)]
-        yield Command(family, name, summary, first.split(": ", 1)[1], flags)
+        rows = [tuple(re.split(r"  +", row.strip(), maxsplit=1)) for row in lines if re.match(r"  \S", row)]
+        forms = [row for row in rows if row[0].startswith("weir ")]
+        yield Command(family, name, summary, first.split(": ", 1)[1], [row for row in rows if row not in forms], forms)
 
 
 def read_settings(weir):
@@ -196,6 +211,8 @@ def commands_page(commands):
     for c in commands:
         own = [flag for flag in c.flags if flag not in common]
         text += f"## weir {c.name}\n\n{markdown(c.description[0].upper() + c.description[1:])}.\n\n"
+        if c.forms:
+            text += markdown_table(["short form", "stands for"], [(f"`{short}`", f"`{long}`") for short, long in c.forms]) + "\n"
         text += flags_table(own) + "\n" if own else ""
     return text.rstrip() + "\n"
 
@@ -269,7 +286,7 @@ def completion(commands):
 def package_files(weir):
     """File name -> its text."""
     commands, settings, version = list(read_commands(weir)), read_settings(weir), output_of(weir, "--version").split()[1]
-    of_commands = "".join(f".SS weir {roff(c.name)}\n{roff(c.description)}\n{roff_list(c.flags)}" for c in commands)
+    of_commands = "".join(f".SS weir {roff(c.name)}\n{roff(c.description)}\n{roff_list(c.forms + c.flags)}" for c in commands)
     of_settings = "".join(
         f".SH {heading.upper()}\n" +
         roff_list((row["name"], f"{row['what']} Default: {row['default'] or 'none'}.") for row in settings if row["of"] == of)

@@ -2,6 +2,7 @@
 #include "tools/cli/commands.h"
 #include "broker/monitor/findings.h"
 #include "tools/cli/screen.h"
+#include "tools/cli/short_form.h"
 
 static const struct command commands[] = {
 #define HEADING(text)
@@ -122,6 +123,13 @@ static void print_command_help(struct tool *t, const struct command *c)
     if (c->script)
         bytes_printf(&t->out, " (like %s)", c->script);
     bytes_printf(&t->out, "\n\n");
+    if (!t->as_script && short_form_exists(c->name)) {
+        bytes_printf(&t->out, "Short forms, and what they stand for\n");
+        short_form_build_help_table(c->name, &table, &t->arena);
+        table_print_list(&table, screen_width(t), &t->out);
+        table_drop(&table);
+        bytes_printf(&t->out, "\nFlags\n");
+    }
     flags_build_help_table(c->flags, &table, t->heap);
     table_print_list(&table, screen_width(t), &t->out);
     table_drop(&table);
@@ -209,31 +217,53 @@ void command_set_exit_code(struct tool *t)
         t->exit = EXIT_FAILED;
 }
 
+/* Returns the command that carries out the action: `weir groups describe` is `weir consumer-groups describe`. */
+static const struct command *choose_delegate(struct tool *t, const struct command *c)
+{
+    const char *name = t->as_script ? NULL : short_form_delegate(c->name);
+    const struct command *delegate = name ? find_command_by_words(name, "") : NULL;
+
+    if (delegate && short_form_is_delegated(c->name, delegate->flags, t->argc, t->argv, &t->arena))
+        return delegate;
+    return c;
+}
+
+/* Sets t->flags. Returns false if it has reported an error. */
+static bool parse_arguments(struct tool *t, const struct command *c)
+{
+    struct bytes why;
+    bool parsed;
+
+    bytes_init(&why, t->heap);
+    if (!t->as_script && short_form_exists(c->name))
+        parsed = short_form_parse(&t->flags, c->name, c->flags, t->argc, t->argv, &t->arena, &why);
+    else
+        parsed = flags_parse(&t->flags, c->flags, t->argc, t->argv, c->words, &t->arena, &why);
+    if (!parsed && why.p[why.len - 1] == '.') /* the message already ends with advice */
+        tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
+    else if (!parsed)
+        tool_usage(t, "%.*s%s `weir %s --help` lists the flags", (int)why.len, (char *)why.p,
+                   why.p[why.len - 1] == '?' ? "" : ";", full_name(t, c->name, c->second));
+    bytes_drop(&why);
+    return parsed;
+}
+
 void command_run(struct tool *t, int argc, char **argv)
 {
     const struct command *c = find_command_by_script(argv[0]);
-    struct bytes why;
     int used = 1;
 
-    bytes_init(&why, t->heap);
     if (!c && (c = find_command_by_words(word_at(argc, argv, 1), word_at(argc, argv, 2))))
         used = c->second ? 3 : 2;
     if (!c) {
         run_without_command(t, argc, argv);
         return;
     }
-    t->command = c;
     t->as_script = used == 1;
     t->argc = argc - used;
     t->argv = argv + used;
-    bool parsed = flags_parse(&t->flags, c->flags, t->argc, t->argv, c->words, &t->arena, &why);
-    if (!parsed && why.p[why.len - 1] == '.') /* the message already ends with advice */
-        tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
-    else if (!parsed)
-        tool_usage(t, "%.*s; `weir %s --help` lists the flags", (int)why.len, (char *)why.p,
-                   full_name(t, c->name, c->second));
-    bytes_drop(&why);
-    if (!parsed)
+    t->command = c = choose_delegate(t, c);
+    if (!parse_arguments(t, c))
         return;
     screen_choose_format(t, flag_given(&t->flags, "json"));
     set_defaults_from_env(t);

@@ -2,7 +2,8 @@
 #include "metadata/topic_name.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
-#include "tools/client/session.h"
+#include "tools/cli/short_form.h"
+#include "tools/client/topic_check.h"
 #include <stdlib.h>
 
 /* clang-format off */
@@ -71,7 +72,8 @@ static const struct MetadataResponse *fetch_topic_metadata(struct tool *t, const
 bool topics_find(struct tool *t, struct topics *out)
 {
     const char *name = flag_text(&t->flags, "topic"), *id = flag_text(&t->flags, "topic-id");
-    const struct pattern *pattern = name && !is_literal(name) ? pattern_new(t, name) : NULL;
+    const bool is_word = short_form_has_name(&t->flags);
+    const struct pattern *pattern = name && !is_word && !is_literal(name) ? pattern_new(t, name) : NULL;
     bool exclude_internal = flag_given(&t->flags, "exclude-internal");
     const struct MetadataResponse *m;
 
@@ -93,8 +95,11 @@ bool topics_find(struct tool *t, struct topics *out)
             out->names[out->n++] = topic;
     }
     qsort(out->names, (size_t)out->n, sizeof(*out->names), slice_order);
-    if (!t->ended && out->n == 0 && (name || id) && !flag_given(&t->flags, "if-exists") &&
-        !flag_given(&t->flags, "list"))
+    if (t->ended || out->n > 0 || flag_given(&t->flags, "if-exists") || flag_given(&t->flags, "list"))
+        return !t->ended;
+    if (is_word)
+        topic_report_missing(t, name);
+    else if (name || id)
         tool_fail(t, "there is no topic %s \"%s\"; `weir topics --list` shows all topics",
                   name ? "called" : "with the id", name ? name : id);
     return !t->ended;

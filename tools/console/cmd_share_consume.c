@@ -4,6 +4,8 @@
 #include "base/text.h"
 #include "base/time.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/short_form.h"
+#include "tools/client/topic_check.h"
 #include "tools/console/record_format.h"
 #include "tools/console/share_member.h"
 #include <errno.h>
@@ -182,7 +184,8 @@ static bool options_read(struct printer *p, struct share_member_options *o)
         .group = setting_text(t, "group.id", group),
         .topic = p->topic,
         .rack = rack ? SLICE(rack) : SLICE_NULL,
-        .creates_topic = slice_is_true(SLICE(setting_text(t, "allow.auto.create.topics", "true"))),
+        .creates_topic = !short_form_has_name(&t->flags) &&
+                         slice_is_true(SLICE(setting_text(t, "allow.auto.create.topics", "true"))),
         .limits_strictly = p->max < INT64_MAX || slice_is_caseless(mode, "record_limit"),
         .max_records = setting_number(t, "max.poll.records", "500"),
         .max_bytes = setting_number(t, "fetch.max.bytes", "52428800"),
@@ -222,6 +225,8 @@ void cmd_share_consume(struct tool *t)
              (why = record_format_init(&p.format, &format, &t->flags, &t->arena)))
         tool_usage(t, "%s", why);
     if (t->ended || !session_begin(t) || !options_read(&p, &options))
+        return;
+    if (short_form_has_name(&t->flags) && !topic_check_exists(t, p.topic))
         return;
     options.reader.codecs = codec_cache_new(t->heap);
     consume(&p, &options);

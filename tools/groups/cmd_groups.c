@@ -5,7 +5,7 @@
 
 /* clang-format off */
 const struct flag flags_groups[] = {
-    {"list", 0, FLAG_BOOL, NULL, NULL, NULL, "list the groups; needed for compatibility"},
+    {"list", 0, FLAG_BOOL, NULL, NULL, NULL, "list the groups; only kafka-groups.sh needs it"},
     {"group-type", 0, FLAG_TEXT, "TYPE", NULL, NULL, "only groups of this type: classic, consumer, share or streams"},
     {"protocol", 0, FLAG_TEXT, "NAME", NULL, NULL, "only groups of this protocol: consumer, connect, ..."},
     {"consumer", 0, FLAG_BOOL, NULL, NULL, NULL, "only groups of consumers, also those that only commit offsets"},

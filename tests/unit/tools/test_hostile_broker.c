@@ -137,6 +137,7 @@ static const struct {
 } COMMANDS[] = {
     {"topics --list" BROKER},
     {"topics --describe" BROKER},
+    {"topics describe t" BROKER},
     {"topics --describe --topic t --under-min-isr-partitions" BROKER},
     {"topics --describe --topic-id " ID BROKER},
     {"topics --create --topic t" BROKER},

@@ -5,6 +5,7 @@
  * a wrong address or setting is a warning, because the operator may correct it while the command runs. */
 #include "base/text.h"
 #include "tools/cli/connect_advice.h"
+#include "tools/cli/short_form.h"
 #include "tools/console/connect_log.h"
 #include "tools/console/program/console.h"
 #include <signal.h>
@@ -148,6 +149,8 @@ bool console_create_client(struct console *c, rd_kafka_type_t type)
 
     if (!console_conf_set(c, "log.queue", "true") || !console_conf_set(c, "log.thread.name", "false"))
         return false;
+    if (c->topic_must_exist && !console_conf_set(c, "allow.auto.create.topics", "false"))
+        return false;
     rd_kafka_conf_set_log_cb(c->conf, on_log_line);
     rd_kafka_conf_set_error_cb(c->conf, on_error);
     if (verifies_certificates(c))
@@ -183,6 +186,20 @@ void console_destroy_client(struct console *c, int exit_code)
 
 /* ---- the first response ---- */
 
+static void report_missing_topic(struct console *c, const char *name)
+{
+    const struct rd_kafka_metadata *m;
+    VECTOR(const char *) names = {0};
+
+    if (rd_kafka_metadata(c->rk, true, NULL, &m, METADATA_MS) == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        for (int i = 0; i < m->topic_cnt; i++)
+            if (m->topics[i].topic)
+                *vector_add(&c->arena, &names) = arena_str(&c->arena, SLICE(m->topics[i].topic));
+        rd_kafka_metadata_destroy(m);
+    }
+    console_fail(c, "%s", missing_topic_text(&c->arena, name, names.v, names.n));
+}
+
 /* Requests the metadata once. Returns NULL if it isn't available yet, or after console_fail(). */
 static const struct rd_kafka_metadata *try_fetch_metadata(struct console *c, rd_kafka_topic_t *topic)
 {
@@ -199,7 +216,7 @@ static const struct rd_kafka_metadata *try_fetch_metadata(struct console *c, rd_
         console_fail(c, "%s: %s", rd_kafka_topic_name(topic), console_error_text(c, m->topics[0].err));
     if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART &&
         c->topic_must_exist)
-        console_fail(c, "there is no topic %s; `weir topics --list` lists them", rd_kafka_topic_name(topic));
+        report_missing_topic(c, rd_kafka_topic_name(topic));
     rd_kafka_metadata_destroy(m);
     return NULL;
 }

@@ -243,8 +243,7 @@ static bool search_prepare(struct console *c, int64_t *since_ms)
         *since_ms = RD_KAFKA_OFFSET_BEGINNING;
     c->topic_must_exist = true;
     /* Retention may delete the first record at any time. A fetch that waits for new records would delay the next round of --last. */
-    return console_conf_set(c, "allow.auto.create.topics", "false") &&
-           console_conf_set(c, "auto.offset.reset", "earliest") &&
+    return console_conf_set(c, "auto.offset.reset", "earliest") &&
            (!flag_given(&c->flags, "last") || (console_conf_set(c, "enable.partition.eof", "true") &&
                                                console_conf_set(c, "fetch.max.wait.ms", "5")));
 }

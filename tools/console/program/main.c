@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "base/utf8.h"
+#include "tools/cli/short_form.h"
 #include "tools/console/program/console.h"
 #include "tools/console/program/shell.h"
 #include <errno.h>
@@ -162,8 +163,17 @@ static int command_run(struct console *c, int argc, char **argv)
     for (size_t i = 0; argc > 1 && i < sizeof(commands) / sizeof(commands[0]); i++) {
         if (strcmp(commands[i].name, argv[1]) != 0)
             continue;
-        if (!flags_parse(&c->flags, commands[i].flags, argc - 2, argv + 2, commands[i].arguments_max,
-                         &c->arena, &why)) {
+        const struct flag *rows = commands[i].flags;
+        bool parsed;
+
+        if (short_form_exists(argv[1])) {
+            parsed = short_form_parse(&c->flags, argv[1], rows, argc - 2, argv + 2, &c->arena, &why);
+            c->topic_must_exist = short_form_has_name(&c->flags);
+        } else {
+            parsed =
+                flags_parse(&c->flags, rows, argc - 2, argv + 2, commands[i].arguments_max, &c->arena, &why);
+        }
+        if (!parsed) {
             console_usage(c, "%.*s", (int)why.len, (char *)why.p);
             bytes_drop(&why);
             return EXIT_USAGE;

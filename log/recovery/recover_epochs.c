@@ -67,15 +67,17 @@ enum err recovery_adopt_epochs(struct recovery *r)
     struct found_epochs found = {.epochs.heap = log->env->heap, .is_confirmed = true};
     int64_t from = log->recovered;
     enum err err = load_synced_epochs(r, &found.epochs);
+    const bool is_malformed = err == E_MALFORMED;
 
-    if (err == E_MALFORMED)
-        TRACE(log->env->io, log_epochs_rebuilt, log->name);
-    if (err == E_NOENT || err == E_MALFORMED) {
+    if (err == E_NOENT || is_malformed) {
         from = found.epochs.n = 0;
         err = E_OK;
     }
     if (!err && from < log->end)
         err = log_visit_headers(log, from, NULL, add_epoch, &found);
+    /* Kafka leaves the file empty until the replica has an epoch. */
+    if (is_malformed && found.epochs.n > 0)
+        TRACE(log->env->io, log_epochs_rebuilt, log->name);
     epochs_drop(&log->epochs);
     log->epochs = found.epochs;
     return err;

@@ -1,6 +1,7 @@
 """`weir migrate`, as far as it needs no Kafka. tests/migration/test_migrate.py has the rest."""
 import json
 import os
+import re
 import struct
 import zlib
 
@@ -10,6 +11,7 @@ from harness import clients
 from harness.cluster import Cluster
 from harness.node import BROKER, COMBINED, CONTROLLER, weir
 from harness.wait import until
+from real.single_records import produce
 
 pytestmark = pytest.mark.asan
 
@@ -126,3 +128,25 @@ def test_status_shows_which_controllers_run_without_a_quorum(tmp_path):
         seen = json.loads(weir("migrate", "status", "--bootstrap-controller", addresses, "--json").stdout)
         return [node["program"] for node in seen["nodes"]] == ["weir", None] and seen
     assert cluster.node(2).controller_address in until("the first controller responds", status)["next"]
+
+
+def test_the_empty_epoch_file_that_kafka_leaves_for_a_replica_without_records_is_no_damage(member):
+    member.start()
+    for topic in "unused", "used":
+        clients.create_topic(member, topic)
+    until("the broker leads", lambda: produce(member, "used", b"first")[0] == 0)
+    topic_id = re.search(r"TopicId: (\S+)", member.weir("topics --describe --topic unused").stdout)[1]
+    member.stop()
+    unused = member.data / "unused-0"
+    unused.mkdir()
+    (unused / "partition.metadata").write_text(f"version: 0\ntopic_id: {topic_id}")
+    (unused / f"{0:020}.log").touch()
+    for path in list(member.data.rglob("weir-manifest*")):
+        path.unlink()
+    for topic in "unused", "used":
+        (member.data / f"{topic}-0/leader-epoch-checkpoint").write_bytes(b"")
+    member.start()
+    for topic in "unused", "used":
+        until("the broker leads", lambda: produce(member, topic, b"next")[0] == 0)
+    member.stop()
+    assert re.findall(r"(\w+)-0: rebuilt leader-epoch-checkpoint", member.output()) == ["used"]

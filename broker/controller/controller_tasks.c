@@ -14,10 +14,7 @@ enum {
     ELECTIONS_MAX = 1000,
     /* A new controller waits this long before it looks for leaderless partitions. By then it has fenced the brokers that died with the
      * previous controller. */
-    LEADERLESS_CHECK_MS = 1000,
-    /* No session is shortened to less than this many election timeouts. A controller that is cut off from all other nodes gives up its
-     * leadership within two of them, and so before it would fence every broker. */
-    SESSION_MIN_ELECTIONS = 3
+    LEADERLESS_CHECK_MS = 1000
 };
 
 enum { ELECT_PREFERRED, ELECT_UNCLEAN, ELECT_LEADERLESS, REMOVE_TOKENS, PERIODIC_TASKS };
@@ -102,7 +99,7 @@ static void submit_fence_request(void *arg, int32_t id, int64_t epoch, const cha
 static struct liveness_rules liveness_rules_of(const struct config *c)
 {
     int64_t session_ms = config_int(c, C_broker_session_timeout_ms);
-    int64_t min_ms = SESSION_MIN_ELECTIONS * config_int(c, C_quorum_election_ms);
+    int64_t min_ms = LIVENESS_MIN_ELECTIONS * config_int(c, C_quorum_election_ms);
 
     if (config_is_given(c, C_broker_session_timeout_ms) || min_ms > session_ms)
         min_ms = session_ms;

@@ -19,7 +19,11 @@ struct liveness_result liveness_evaluate(const struct liveness_evidence *l,
         return (struct liveness_result){.verdict = LIVENESS_DEAD,
                                         .why = "its connections closed and its listener refuses"};
     if (now_ms >= session_ends)
-        return (struct liveness_result){.verdict = LIVENESS_DEAD, .why = "its session has timed out"};
+        return (struct liveness_result){
+            .verdict = LIVENESS_DEAD,
+            .why = session_ms < rules->session_ms
+                       ? "its session has timed out, sooner than in Kafka; see broker.session.timeout.ms"
+                       : "its session has timed out"};
     if (now_ms - l->full_ms >= session_ms && now_ms - l->full_ms >= LIVENESS_FAST_ONLY_MS)
         return (struct liveness_result){.verdict = LIVENESS_DEAD,
                                         .why = "its process runs, but no longer reports its state"};

@@ -11,6 +11,9 @@ enum {
     LIVENESS_PROBE_MS = 50,
     LIVENESS_RECONNECT_MS = 250, /* the time that a live broker gets to reconnect */
     LIVENESS_MISSED_MAX = 5,     /* a short session ends after this many intervals without a heartbeat */
+    /* No session is shortened to less than this many election timeouts. A controller that is cut off from all other nodes gives up its
+     * leadership within two of them, and so before it would fence every broker. */
+    LIVENESS_MIN_ELECTIONS = 3,
     /* Fast heartbeats don't come from the broker's control loop. So they keep it alive only this long after its last full heartbeat, or
      * for its session if that is longer. */
     LIVENESS_FAST_ONLY_MS = 9000

@@ -62,6 +62,11 @@ def test_check_names_the_setting_that_stands_in_the_way(member, setting, words):
     check_machine(member, BLOCKER=[words])
 
 
+def test_check_names_the_timeouts_that_become_shorter(member):
+    member.settings += ["controller.quorum.fetch.timeout.ms=10000", "quorum.election.ms", "broker.session.timeout.ms"]
+    check_machine(member, UNCHECKED=[], WARNING=["after 400 ms, not after the 10000 ms", "after 1200 ms, not after Kafka's 9000 ms"])
+
+
 def test_check_says_that_it_cannot_read_a_segment(member):
     segment = member.data / "a-0" / f"{0:020}.log"
     segment.parent.mkdir()

@@ -1,5 +1,6 @@
 #include "tools/migrate/obstacles.h"
 #include "broker/config/rows.h"
+#include "broker/liveness/liveness_verdict.h"
 #include "broker/security/jaas.h"
 #include "metadata/features.h"
 #include "metadata/topic_name.h"
@@ -221,6 +222,44 @@ static void check_client_auth(struct obstacles *o, struct subject node, const st
     }
 }
 
+/* The value of a timeout, or its default. -1: it is hidden, or no number. */
+static int timeout_of(const struct properties *p, enum config_id id)
+{
+    const struct config_row *row = config_row(id);
+    const struct slice text = properties_get(p, row->name) ? value_of(p, row->name) : SLICE(row->preset);
+    int64_t ms;
+
+    return slice_int(text, 0, INT32_MAX, &ms) ? (int)ms : -1;
+}
+
+/* weir's controllers give up on a silent node sooner than Kafka's, unless their settings say otherwise. */
+static void check_controller_timeouts(struct obstacles *o, struct subject node, const struct properties *p)
+{
+    const int election_ms = timeout_of(p, C_quorum_election_ms);
+    const int fetch_ms = timeout_of(p, C_controller_quorum_fetch_timeout_ms);
+    const int session_ms = timeout_of(p, C_broker_session_timeout_ms);
+
+    if (!properties_get(p, "quorum.election.ms") && election_ms < fetch_ms)
+        obstacle_add(
+            o, OBSTACLE_WARNING, node,
+            arena_printf(o->arena,
+                         "If your machines or network stall for that long, add quorum.election.ms=%d to the "
+                         "settings of all controllers. Kafka ignores it.",
+                         fetch_ms),
+            "weir's controllers replace a silent leader after %d ms, not after the %d ms of "
+            "controller.quorum.fetch.timeout.ms",
+            election_ms, fetch_ms);
+    if (!properties_get(p, "broker.session.timeout.ms") && election_ms > 0 &&
+        election_ms < session_ms / LIVENESS_MIN_ELECTIONS)
+        obstacle_add(o, OBSTACLE_WARNING, node,
+                     arena_printf(o->arena,
+                                  "If your machines or network stall for that long, add "
+                                  "broker.session.timeout.ms=%d to the settings of all controllers.",
+                                  session_ms),
+                     "weir's controllers may fence a silent broker after %d ms, not after Kafka's %d ms",
+                     LIVENESS_MIN_ELECTIONS * election_ms, session_ms);
+}
+
 static void check_settings_together(struct obstacles *o, struct subject node, const struct properties *p)
 {
     const struct slice persister = value_of(p, "group.share.persister.class.name");
@@ -235,6 +274,8 @@ static void check_settings_together(struct obstacles *o, struct subject node, co
             "Let the share groups finish their records, and then remove the setting.",
             "group.share.persister.class.name keeps the state of share groups where weir can't read it");
     check_client_auth(o, node, p);
+    if (strstr(arena_str(o->arena, value_of(p, "process.roles")), "controller"))
+        check_controller_timeouts(o, node, p);
 }
 
 static void check_node_settings(struct obstacles *o, const struct migration_node *n)

@@ -363,6 +363,29 @@ TEST_EACH(tools_migrate, finds_blockers_that_the_start_would_accept, FILES)
     world_drop(&w);
 }
 
+#define LONG_SESSION "controller\nbroker.session.timeout.ms=9000\n"
+static const struct {
+    const char *text, *words;
+} TIMEOUTS[] = {
+    {"broker", NULL},
+    {LONG_SESSION, "add quorum.election.ms=2000"},
+    {LONG_SESSION "quorum.election.ms=400", NULL},
+    {"broker,controller\nquorum.election.ms=1000", "after 3000 ms, not after Kafka's 9000 ms"},
+    {"controller\nquorum.election.ms=3000", NULL},
+};
+
+/* A controller's timeout that becomes shorter gets a warning, until the operator has chosen a value. */
+TEST_EACH(tools_migrate, warns_of_shorter_timeouts, TIMEOUTS)
+{
+    struct properties file = {0};
+    struct world w;
+
+    world_init(&w, "");
+    CHECK(!properties_parse(&w.arena, SLICE(arena_printf(&w.arena, "process.roles=%s", row->text)), &file));
+    CHECK(obstacles_of_file(&w.o, &file));
+    end_with(&w, OBSTACLE_WARNING, row->words);
+}
+
 /* A JAAS file in the flags of Kafka's JVM is a blocker until KAFKA_OPTS names it. */
 TEST(tools_migrate, needs_the_jaas_file_of_the_jvm)
 {

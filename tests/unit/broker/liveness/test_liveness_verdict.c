@@ -44,3 +44,14 @@ TEST_EACH(liveness_verdict, verdict_follows_the_evidence, VERDICTS)
     CHECK_EQ(j.check_at_ms, row->check_at);
     CHECK((j.why != NULL) == (j.verdict == LIVENESS_DEAD));
 }
+
+/* Only the end of a shortened session names the setting that makes it longer. */
+TEST(liveness_verdict, says_that_a_session_was_shortened)
+{
+    const struct liveness_evidence silent = {.closed_ms = -1, .refused_ms = -1, .interval_ms = 200};
+    struct liveness_rules limits = {.session_ms = 9000, .session_min_ms = 1200};
+
+    CHECK(strstr(liveness_evaluate(&silent, &limits, 1200).why, "broker.session.timeout.ms"));
+    limits.session_min_ms = limits.session_ms;
+    CHECK_STR(liveness_evaluate(&silent, &limits, 9000).why, "its session has timed out");
+}

@@ -155,3 +155,21 @@ def test_the_empty_epoch_file_that_kafka_leaves_for_a_replica_without_records_is
         until("the broker leads", lambda: produce(member, topic, b"next")[0] == 0)
     member.stop()
     assert re.findall(r"(\w+)-0: rebuilt leader-epoch-checkpoint", member.output()) == ["used"]
+
+
+def test_check_logs_in_to_the_controllers_with_settings_of_their_own(tmp_path):
+    def jaas(user):
+        return (f'sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="{user}" password="secret" '
+                f'user_{user}="secret";')
+    cluster = Cluster(tmp_path, [CONTROLLER, BROKER], [
+        "listener.security.protocol.map=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",
+        "sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.controller.protocol=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN",
+        f"listener.name.controller.plain.{jaas('voter')}", f"listener.name.plaintext.plain.{jaas('admin')}"]).start()
+    admin, voter = tmp_path / "admin", tmp_path / "voter"
+    for path in admin, voter:
+        path.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n{jaas(path.name)}")
+    cluster.weir(f"topics --create --topic large --config max.message.bytes=100000000 --command-config {admin}")
+    check = f"migrate check --json --command-config {admin} --controller-config"
+    until("the check is complete", lambda: assert_findings(cluster.weir(f"{check} {voter}", code=None), {"WARNING": ["max.message.bytes"]}),
+          ignore=(AssertionError,))
+    assert f"the login at {cluster.node(1).controller_address} failed" in cluster.weir(f"{check} {admin}", code=1).stderr

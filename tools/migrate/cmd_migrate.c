@@ -16,6 +16,7 @@ enum {
 /* clang-format off */
 const struct flag flags_migrate_check[] = {
     {"config", 0, FLAG_TEXT, "FILE", NULL, NULL, "check this machine instead of the cluster: Kafka's server.properties and its directories; run it as Kafka's user"},
+    {"controller-config", 0, FLAG_TEXT, "FILE", NULL, NULL, "like --command-config, for separate controllers that need another login than the brokers"},
     FLAGS_CLIENT, {0}};
 const struct flag flags_migrate_status[] = {FLAG_CONTROLLERS, FLAGS_CLIENT, {0}};
 const struct flag flags_migrate_run[] = {

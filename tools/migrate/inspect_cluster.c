@@ -1,5 +1,6 @@
 #include "base/text.h"
 #include "base/time.h"
+#include "broker/peer/client_security.h"
 #include "tools/health/survey.h"
 #include "tools/migrate/inspect.h"
 #include "tools/roll/roll.h"
@@ -52,6 +53,9 @@ static int nodes_ask(struct tool *t, struct migration *m, int first)
             n->versions = calls[i]->out;
             n->state = MIGRATION_NODE_RUNS;
             responses++;
+        } else if (calls[i] && calls[i]->connect_error &&
+                   connect_problem_is_lasting(calls[i]->connect_error->problem)) {
+            n->refusal = tool_call_error_text(t, calls[i]);
         }
         calls[i] = n->versions && n->id >= 0
                        ? queue_settings(t, node_route(n), CONFIG_BROKER, &SLICE(name), 1)
@@ -67,6 +71,40 @@ static int nodes_ask(struct tool *t, struct migration *m, int first)
         n->is_controller |= strstr(arena_str(a, migration_setting(n, "process.roles")), "controller") != NULL;
     }
     return responses;
+}
+
+/* Connects anew with t->options. The responses so far stay valid. */
+static void reconnect(struct tool *t)
+{
+    arena_take(&t->arena, session_arena(t));
+    session_restart(t, 0);
+}
+
+/* Asks the separate controllers with the client settings in that file, and then returns to those for the brokers. */
+static bool controllers_ask_with(struct tool *t, struct migration *m, const char *path)
+{
+    const struct client_options options = t->options;
+    const struct properties settings = t->client_settings;
+
+    t->options.security = NULL;
+    t->client_settings = (struct properties){0};
+    if (tool_read_client_file(t, path)) {
+        reconnect(t);
+        (void)nodes_ask(t, m, m->view.n_brokers);
+    }
+    client_security_unref(t->options.security);
+    t->options = options;
+    t->client_settings = settings;
+    for (int i = m->view.n_brokers; i < m->nodes.n && !t->ended; i++)
+        if (m->nodes.v[i].refusal)
+            tool_fail(t, "--controller-config %s doesn't work: %s", path, m->nodes.v[i].refusal);
+    if (t->ended)
+        return false;
+    reconnect(t);
+    for (const struct migration_node *n = m->nodes.v; n < m->nodes.v + m->view.n_brokers; n++)
+        if (n->host.len)
+            session_set_node_address(t, n->id, n->host, n->port);
+    return true;
 }
 
 /* ---- finding nodes ---- */
@@ -205,6 +243,8 @@ bool inspect_nodes(struct tool *t, struct migration *m)
     brokers_add(a, m);
     (void)nodes_ask(t, m, 0);
     controllers_add(a, m);
+    if (flag_is_present(&t->flags, "controller-config"))
+        return controllers_ask_with(t, m, flag_text(&t->flags, "controller-config"));
     (void)nodes_ask(t, m, m->view.n_brokers);
     return true;
 }

@@ -33,6 +33,7 @@ struct migration_node {
     int replicas, replicas_in_sync;
     bool dirs_unknown;                          /* it responds, but hasn't described its log directories */
     bool has_damage, moves_between_dirs;        /* one of its replicas does */
+    const char *refusal;                        /* why TLS or the login has failed; or NULL */
     const struct ApiVersionsResponse *versions; /* NULL: it hasn't responded */
     const struct DescribeConfigsResponse_DescribeConfigsResult
         *settings; /* NULL: it hasn't responded, or has refused */

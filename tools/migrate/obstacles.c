@@ -479,6 +479,12 @@ static void check_node(struct obstacles *o, const struct migration *m, const str
         obstacle_add(o, OBSTACLE_UNCHECKED, of_node(o, n),
                      "Run the check as a user with the permission DescribeConfigs on the cluster.",
                      "The settings of a node can't be read");
+    else if (n->refusal && !n->is_broker)
+        obstacle_add(o, OBSTACLE_UNCHECKED, of_node(o, n),
+                     "Run the check with --controller-config FILE, which has a client's settings for the "
+                     "controllers' listener.",
+                     "A controller doesn't respond to this client, because it needs another login or other "
+                     "TLS settings than the brokers");
     else
         obstacle_add(o, OBSTACLE_UNCHECKED, of_node(o, n),
                      "Make sure that it runs Kafka 3.9 or later. `weir migrate check --config` on its "

@@ -302,6 +302,17 @@ TEST(tools_migrate, finds_an_incomplete_list_of_voters)
     end_with(&w, OBSTACLE_WARNING, "doesn't name all 2 controllers");
 }
 
+/* The check says how to reach a controller that refuses the brokers' login. */
+TEST(tools_migrate, asks_for_the_login_of_the_controllers)
+{
+    struct world w;
+
+    world_init(&w, "C? bk");
+    w.m.nodes.v[0].refusal = "the login failed";
+    obstacles_of_cluster(&w.o, &w.m);
+    end_with(&w, OBSTACLE_UNCHECKED, "--controller-config");
+}
+
 /* Missing permissions give no blocker, and aren't passed over in silence. */
 TEST(tools_migrate, says_what_it_may_not_see)
 {

@@ -398,21 +398,31 @@ static struct client_route route_for_status(const struct view *v)
     return weir && has_kafka ? client_node(weir->id) : client_any();
 }
 
-/* Reads the voters and the moves, which only the active controller knows. A broker holds such requests back until they time out if
- * there is none, so a broker of weir's is first asked whether it has one. */
-static void controller_read(struct tool *t, struct view *v)
+/* NULL: the broker runs Kafka, or hasn't responded. */
+static const struct NodeStatusResponse *status_read(struct tool *t, const struct view *v)
 {
     struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
 
     in->brief = true;
     const struct client_call *call = send_and_wait(t, route_for_status(v), API_NodeStatus, in);
-    const struct NodeStatusResponse *status = call->err ? NULL : call->out;
+    return call->err ? NULL : call->out;
+}
+
+/* Reads the voters and the moves, which only the active controller knows. A broker holds such requests back until they time out if
+ * there is none, so a broker of weir's is first asked whether it has one. */
+static void controller_read(struct tool *t, struct view *v)
+{
+    const struct NodeStatusResponse *status = status_read(t, v);
+
     if (!status || !status->lacks_quorum)
         (void)voters_read(t, client_any(), v);
     if (v->controller >= 0) {
-        call = list_reassignments(t, client_any());
+        const struct client_call *call = list_reassignments(t, client_any());
+
         if (!call->err)
             moves_fill(v, call->out);
+        if (status && status->follows_kafka) /* weir may have taken over while the requests were held back */
+            status = status_read(t, v);
     } else if (status && status->voters.n > 0) {
         v->n_voters = status->voters.n;
         v->voters = arena_alloc(session_arena(t), (size_t)v->n_voters * sizeof(*v->voters));

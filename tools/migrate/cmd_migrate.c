@@ -7,7 +7,8 @@
 
 enum {
     TIMEOUT_MS = 5000,
-    SETTLE_MS = 30000, /* longer than Kafka takes to fence a killed broker, or to elect a controller */
+    SETTLE_MS = 30000,  /* longer than Kafka takes to fence a killed broker, or to elect a controller */
+    FORMING_MS = 10000, /* for controllers to start and elect a leader, and for the brokers to find it */
     POLL_MS = 500,
     LABEL_WIDTH = 11,
     SUBJECTS_SHOWN = 20
@@ -174,18 +175,6 @@ static bool inspect_all_nodes(struct tool *t, struct migration *m)
     return !t->ended;
 }
 
-/* True if no controller leads although most of them run, as just after their start. */
-static bool is_electing(const struct migration *m)
-{
-    int controllers = 0, running = 0;
-
-    for (int i = 0; i < m->nodes.n; i++) {
-        controllers += m->nodes.v[i].is_controller;
-        running += m->nodes.v[i].is_controller && m->nodes.v[i].state == MIGRATION_NODE_RUNS;
-    }
-    return m->view.controller < 0 && running > controllers / 2;
-}
-
 void cmd_migrate_status(struct tool *t)
 {
     struct migration m;
@@ -193,9 +182,14 @@ void cmd_migrate_status(struct tool *t)
     t->timeout_ms = TIMEOUT_MS;
     if (!session_begin(t))
         return;
-    const int64_t end = session_now(t) + TIMEOUT_MS * NS_PER_MS;
-    while (inspect_all_nodes(t, &m) && is_electing(&m) && session_now(t) < end)
+    const int64_t end = session_now(t) + FORMING_MS * NS_PER_MS;
+    for (bool first = true; inspect_all_nodes(t, &m) &&
+                            migration_quorum_may_be_forming(session_arena(t), &m) && session_now(t) < end;
+         first = false) {
+        if (first)
+            tool_warn(t, "Waiting some seconds for controllers that may be starting.");
         session_pause(t, POLL_MS);
+    }
     if (!t->ended)
         status_print(t, &m);
     else if (!session_is_controller(t) && !m.view.forbidden && !m.uses_zookeeper)

@@ -211,7 +211,8 @@ static struct migration_advice advise_without_quorum(const struct census *c)
     if (c->brokers[PROGRAM_KAFKA].n == 0 || c->controllers[PROGRAM_WEIR].n)
         out.next = arena_printf(c->a,
                                 "%s If you are moving the controllers to weir, stop Kafka on all of them. "
-                                "Then on each where weir doesn't run, " TAKE_OVER ".",
+                                "Then on each where weir doesn't run, " TAKE_OVER
+                                ". If you have done that, their logs say what they wait for.",
                                 out.next);
     return out;
 }
@@ -321,6 +322,16 @@ struct migration_advice migration_advise(struct arena *a, const struct migration
     return (struct migration_advice){"brokers-replaced",
                                      "Only the controllers still run Kafka. The cluster may stay like this.",
                                      take_over_text(&c), brokers_back_text(&c)};
+}
+
+bool migration_quorum_may_be_forming(struct arena *a, const struct migration *m)
+{
+    const struct census c = census_take(a, m);
+    const bool most_run = c.all_controllers.n > 2 * c.controllers_down.n;
+    const bool sees_only_weir =
+        m->view.n_brokers > 0 && c.brokers[PROGRAM_KAFKA].n + c.controllers[PROGRAM_KAFKA].n == 0;
+
+    return c.has_quorum ? sees_only_weir && c.controllers_down.n > 0 : sees_only_weir || most_run;
 }
 
 /* ---- the brokers to replace ---- */

@@ -63,6 +63,8 @@ struct migration_advice {
     const char *phase, *summary, *next, *undo;
 };
 struct migration_advice migration_advise(struct arena *a, const struct migration *m);
+/* True if the cluster looks as it does just after the controllers' start. The advice may then ask for what has been done already. */
+bool migration_quorum_may_be_forming(struct arena *a, const struct migration *m);
 
 struct migration_choice {
     VECTOR(int32_t) brokers;

@@ -112,6 +112,23 @@ TEST_EACH(tools_migrate, advises_in_each_phase, PHASES)
     world_drop(&w);
 }
 
+static const struct {
+    const char *nodes;
+    bool waits;
+} STARTS[] = {{"c? c? c? bw", true},  {"cw c? c? bw", true},  {"Cw cw c- bw", true},
+              {"ck ck c? bk", true},  {"Cw cw cw bw", false}, {"Ck ck c- bw", false},
+              {"ck c? c? bw", false}, {"c? bk bw", false},    {"cw c?", false}};
+
+/* The status waits in each state that a takeover passes through by itself, also if no controller responds to it. */
+TEST_EACH(tools_migrate, waits_for_controllers_that_may_be_starting, STARTS)
+{
+    struct world w;
+
+    world_init(&w, row->nodes);
+    CHECK_EQ(migration_quorum_may_be_forming(&w.arena, &w.m), row->waits);
+    world_drop(&w);
+}
+
 /* No replica can join an ISR without a controller, so the controllers stop only when the last broker has caught up. */
 TEST(tools_migrate, advises_the_takeover_only_when_all_replicas_are_in_sync)
 {

@@ -2,6 +2,12 @@
 #include "base/check.h"
 #include <stdio.h>
 
+enum {
+    USUAL_WAIT_MS = 5000,
+    /* Kafka's controllers admit a broker only when its old session has timed out, after 9 s. On the way back, a JVM has to start too. */
+    USUAL_REPLACEMENT_MS = 30000
+};
+
 static int32_t effective_min_isr(const struct view_partition *p)
 {
     return p->min_isr > 1 ? p->min_isr : 1;
@@ -206,4 +212,9 @@ void roll_next(struct roll *r, const struct view *v, struct roll_step *out)
     r->is_broker = b != NULL;
     r->from_new_process = false;
     out->action = ROLL_RESTART;
+}
+
+int roll_usual_wait_ms(const struct roll *r)
+{
+    return r->program && r->restarting >= 0 ? USUAL_REPLACEMENT_MS : USUAL_WAIT_MS;
 }

@@ -46,6 +46,9 @@ struct roll_step {
 /* After ROLL_RESTART, the caller restarts the node before the next call. */
 void roll_next(struct roll *r, const struct view *v, struct roll_step *out);
 
+/* How long the current wait may take in a healthy cluster. Until then, its reason would only alarm the user. */
+int roll_usual_wait_ms(const struct roll *r);
+
 /* The order in which the remaining nodes will restart if the active controller stays the same. */
 int roll_order(const struct roll *r, const struct view *v, int32_t order[ROLL_NODES_MAX]);
 

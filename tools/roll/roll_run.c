@@ -4,7 +4,7 @@
 #include "tools/cli/lists.h"
 #include "tools/roll/processes.h"
 
-enum { POLL_MS = 200, SILENT_WAIT_MS = 5000, REQUEST_TIMEOUT_MS = 5000 };
+enum { POLL_MS = 200, REQUEST_TIMEOUT_MS = 5000 };
 
 /* A broker from which the view can be read. */
 struct source {
@@ -376,7 +376,7 @@ static void restart_all_nodes(struct run *r)
                                   seen ? step.why : r->why);
             return;
         }
-        if (io_wall_ms(t->io) - began > SILENT_WAIT_MS && explained != began) {
+        if (io_wall_ms(t->io) - began > roll_usual_wait_ms(&r->roll) && explained != began) {
             rows_printf(&t->rows, "Waiting, because %s. `weir status` shows what is down.\n",
                         seen ? step.why : r->why);
             tool_flush(t);

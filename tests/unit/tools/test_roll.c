@@ -191,6 +191,18 @@ TEST(tools_roll, waits_for_the_new_program)
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
 }
 
+/* Only a broker that is being replaced is expected to wait for the end of its old session. */
+TEST(tools_roll, expects_a_replacement_to_outlast_kafkas_session)
+{
+    enum { KAFKA_SESSION_MS = 9000 };
+    struct cluster c;
+
+    replacement_init(&c);
+    CHECK(roll_usual_wait_ms(&c.roll) < KAFKA_SESSION_MS);
+    CHECK(next(&c) == ROLL_RESTART);
+    CHECK(roll_usual_wait_ms(&c.roll) > 2 * KAFKA_SESSION_MS);
+}
+
 /* A broker that is down is replaced first, even if its partitions are short of replicas. */
 TEST(tools_roll, replaces_a_fenced_broker_first)
 {

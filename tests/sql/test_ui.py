@@ -106,6 +106,16 @@ def test_only_the_owner_of_the_secret_is_served(ui):
         socket.create_connection(("127.0.0.2", ui.address[1]))
 
 
+def test_a_server_on_all_addresses_takes_any_name_but_only_its_secret_and_its_own_origin(node):
+    ui = Server(node, "--host", "0.0.0.0")
+    ui.address = ("127.0.0.2", ui.address[1])
+    for host in ("localhost:1", "desk.example:1"):  # a container's port, published under another number
+        own = {"Host": host, "Origin": f"http://{host}"}
+        assert ui.request("/api/server", **own).status == 200
+        for wrong in ({"Authorization": ""}, {"Origin": "http://evil.example:1"}):
+            assert ui.request("/api/server", **own | wrong).status == 403
+
+
 def test_every_response_forbids_foreign_code_frames_and_caching(ui):
     for method, path, status in (("GET", "/", 200), ("POST", "/api/groups", 200), ("OPTIONS", "/api/sql", 405)):
         response = ui.request(path, method=method)

@@ -1,4 +1,5 @@
 /* `weir ui`: checks that the cluster can be reached, prints the address of the page, and serves it until Ctrl-C. */
+#include "base/ip.h"
 #include "tools/cli/commands.h"
 #include "tools/client/session.h"
 #include "tools/ui/server.h"
@@ -7,7 +8,8 @@
 
 /* clang-format off */
 const struct flag flags_ui[] = {
-    {"port", 0, FLAG_NUMBER, "PORT", NULL, NULL, "the port of the page on 127.0.0.1; the default is any free port"},
+    {"host", 0, FLAG_TEXT, "ADDRESS", UI_DEFAULT_HOST, NULL, "the IP address to listen on; in a container, use 0.0.0.0"},
+    {"port", 0, FLAG_NUMBER, "PORT", NULL, NULL, "the port of the page; the default is any free port"},
     {"read-only", 0, FLAG_BOOL, NULL, NULL, NULL, "refuse everything that changes the cluster"},
     FLAGS_CLIENT,
     {0},
@@ -32,10 +34,19 @@ static const char *make_secret(struct tool *t)
     return arena_printf(&t->arena, "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
 }
 
-/* The secret follows a '#', so that browsers keep it out of request lines and of the header Referer. */
-static void print_address(struct tool *t, uint16_t port, const char *secret)
+/* Browsers refuse the addresses that stand for all interfaces. 127.0.0.1 also leads to a port that a container has published. */
+static const char *host_for_browser(struct tool *t, const char *host)
 {
-    const char *address = arena_printf(&t->arena, "http://127.0.0.1:%d/#secret=%s", port, secret);
+    if (host[strspn(host, "0.:")] == 0)
+        return UI_DEFAULT_HOST;
+    return strchr(host, ':') ? arena_printf(&t->arena, "[%s]", host) : host;
+}
+
+/* The secret follows a '#', so that browsers keep it out of request lines and of the header Referer. */
+static void print_address(struct tool *t, const struct ui_options *options, uint16_t port)
+{
+    const char *address = arena_printf(&t->arena, "http://%s:%d/#secret=%s",
+                                       host_for_browser(t, options->host), port, options->secret);
 
     row_begin(&t->rows, NULL);
     row_text(&t->rows, "address", SLICE(address));
@@ -46,20 +57,25 @@ static void print_address(struct tool *t, uint16_t port, const char *secret)
         "Open this address in a browser. Keep it secret: it gives your access to the cluster. Ctrl-C stops.");
 }
 
-static void serve(struct tool *t, uint16_t port)
+static void serve(struct tool *t, const char *host, uint16_t port, bool is_loopback)
 {
-    const struct ui_options options = {.secret = make_secret(t),
+    const struct ui_options options = {.host = host,
+                                       .secret = make_secret(t),
                                        .bootstrap = t->options.bootstrap,
                                        .command_config = flag_text(&t->flags, "command-config"),
                                        .read_only = flag_given(&t->flags, "read-only")};
     struct ui_server *server = ui_server_new(t->heap, &options, &port);
 
     if (!server) {
-        tool_fail(t, "port %d of 127.0.0.1 can't be used: %s; choose another with --port", port,
+        tool_fail(t, "port %d of %s can't be used: %s; choose another with --port or --host", port, host,
                   strerror(errno));
         return;
     }
-    print_address(t, port, options.secret);
+    print_address(t, &options, port);
+    if (!is_loopback)
+        tool_warn(t,
+                  "The page listens on %s without TLS: whoever can watch that network can read the secret.",
+                  host);
     ui_server_run(server);
     ui_server_drop(server);
 }
@@ -67,9 +83,13 @@ static void serve(struct tool *t, uint16_t port)
 void cmd_ui(struct tool *t)
 {
     const int64_t port = flag_number(&t->flags, "port");
+    const char *host = flag_text(&t->flags, "host");
+    uint8_t ip[IP_BYTES];
 
     if (port < 0 || port > UINT16_MAX)
         tool_usage(t, "--port takes a number up to %d, not %" PRId64, UINT16_MAX, port);
+    else if (!ip_parse(SLICE(host), ip))
+        tool_usage(t, "--host takes an IP address, such as 0.0.0.0, not \"%s\"", host);
     else if (check_cluster(t))
-        serve(t, (uint16_t)port);
+        serve(t, host, (uint16_t)port, ip_is_loopback(ip));
 }

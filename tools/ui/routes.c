@@ -49,18 +49,22 @@ struct ui_response ui_refusal(int status, const char *sentence)
 
 /* ---- access ---- */
 
-/* A web site can point its own name at 127.0.0.1, so other names are refused. The port is free, because an ssh tunnel may change it. */
-static bool is_local_host(struct slice host)
+/* A web site can point its own name at 127.0.0.1, so other names are refused. The port is free, because an ssh tunnel may change it.
+ * A server that listens elsewhere can't know its names. There such a site gets the page's files, but no data: it lacks the secret. */
+static bool is_allowed_host(const struct ui_options *options, struct slice host)
 {
+    if (strcmp(options->host, UI_DEFAULT_HOST) != 0)
+        return true;
     return slice_is(host, "127.0.0.1") || slice_is(host, "::1") || slice_is_caseless(host, "localhost");
 }
 
-/* Browsers send Origin with every POST. Other programs don't send it. */
+/* Browsers send Origin with every POST. Other programs don't send it. A proxy may have added TLS. */
 static bool is_same_origin(const struct http_request *r, struct arena *a)
 {
     const struct slice origin = http_header(r, "Origin"), host = http_header(r, "Host");
 
-    return !origin.p || slice_is(origin, arena_printf(a, "http://%.*s", (int)host.len, host.p));
+    return !origin.p || slice_is(origin, arena_printf(a, "http://%.*s", (int)host.len, host.p)) ||
+           slice_is(origin, arena_printf(a, "https://%.*s", (int)host.len, host.p));
 }
 
 /* The secret is no cookie, because browsers send a cookie to every port of a host, and so to the servers of other users. */
@@ -144,7 +148,7 @@ struct ui_response ui_route(const struct ui_options *options, struct slice head,
 
     if (!http_request_parse(head, &r))
         return ui_refusal(400, "This isn't an HTTP request.");
-    if (!is_local_host(r.host))
+    if (!is_allowed_host(options, r.host))
         return ui_refusal(403, "Use the address 127.0.0.1.");
     if (!is_same_origin(&r, a))
         return ui_refusal(403, "Other web sites can't use this page.");

@@ -6,9 +6,12 @@
 #pragma once
 #include "base/vector.h"
 
+#define UI_DEFAULT_HOST "127.0.0.1"
+
 enum { UI_BODY_MAX = 16 << 20 };
 
 struct ui_options {
+    const char *host; /* the IP address that the server listens on */
     const char *secret;
     const char *bootstrap;
     const char *command_config; /* a path; NULL: none */

@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "broker/monitor/http.h"
 #include "tools/roll/processes.h"
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -331,26 +332,46 @@ void ui_server_run(struct ui_server *s)
     }
 }
 
-/* With TCP_DEFER_ACCEPT a connection arrives together with its request, so a flood of connections can't displace it before it is read. */
-static bool listen_on_loopback(int fd, uint16_t *port)
+union address {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+/* Unless `host` is an IP address, the family is AF_UNSPEC, which socket() refuses. */
+static union address make_address(const char *host, uint16_t port)
 {
-    struct sockaddr_in at = {
-        .sin_family = AF_INET, .sin_port = htons(*port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    union address at = {.v6 = {0}};
+
+    if (inet_pton(AF_INET, host, &at.v4.sin_addr) == 1) {
+        at.v4.sin_family = AF_INET;
+        at.v4.sin_port = htons(port);
+    } else if (inet_pton(AF_INET6, host, &at.v6.sin6_addr) == 1) {
+        at.v6.sin6_family = AF_INET6;
+        at.v6.sin6_port = htons(port);
+    }
+    return at;
+}
+
+/* With TCP_DEFER_ACCEPT a connection arrives together with its request, so a flood of connections can't displace it before it is read. */
+static bool listen_on(int fd, union address at, uint16_t *port)
+{
     socklen_t len = sizeof(at);
 
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+    (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     (void)setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){DEFER_ACCEPT_S}, sizeof(int));
-    if (bind(fd, (struct sockaddr *)&at, len) != 0 || listen(fd, SOMAXCONN) != 0 ||
-        getsockname(fd, (struct sockaddr *)&at, &len) != 0)
+    if (bind(fd, &at.any, len) != 0 || listen(fd, SOMAXCONN) != 0 || getsockname(fd, &at.any, &len) != 0)
         return false;
-    *port = ntohs(at.sin_port);
+    *port = ntohs(at.any.sa_family == AF_INET ? at.v4.sin_port : at.v6.sin6_port);
     return true;
 }
 
 struct ui_server *ui_server_new(struct heap *heap, const struct ui_options *options, uint16_t *port)
 {
     struct ui_server *s = heap_alloc(heap, sizeof(*s));
+    const union address at = make_address(options->host, *port);
     sigset_t stop;
 
     sigemptyset(&stop);
@@ -360,10 +381,11 @@ struct ui_server *ui_server_new(struct heap *heap, const struct ui_options *opti
     ASSERT(signal(SIGCHLD, SIG_DFL) != SIG_ERR); /* an inherited SIG_IGN would discard exit codes */
     *s = (struct ui_server){.heap = heap,
                             .options = options,
-                            .listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0),
+                            .listener =
+                                socket(at.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0),
                             .signals = signalfd(-1, &stop, SFD_CLOEXEC)};
     list_init(&s->conns);
-    if (s->listener >= 0 && s->signals >= 0 && listen_on_loopback(s->listener, port))
+    if (s->listener >= 0 && s->signals >= 0 && listen_on(s->listener, at, port))
         return s;
 
     const int error = errno;

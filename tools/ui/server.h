@@ -7,7 +7,7 @@
 #include "tools/ui/routes.h"
 
 struct ui_server;
-/* Listens on 127.0.0.1. Port 0 is replaced by a free one. Borrows `options`. NULL: errno says why. */
+/* Listens on options->host. Port 0 is replaced by a free one. Borrows `options`. NULL: errno says why. */
 struct ui_server *ui_server_new(struct heap *heap, const struct ui_options *options, uint16_t *port);
 void ui_server_run(struct ui_server *s); /* returns after SIGINT or SIGTERM, when all commands have ended */
 void ui_server_drop(struct ui_server *s);

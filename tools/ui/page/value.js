@@ -31,6 +31,7 @@ export function valueView(title, bytes) {
   }
   const copy = button('Copy', () => navigator.clipboard.writeText(chosen === 'Hex' || text === null ? toHex(bytes) : text)
     .then(() => fill(copy, 'Copied'), () => fill(copy, 'Not allowed')), 'small');
+  copy.hidden = !navigator.clipboard; // browsers offer it only on localhost or with TLS
   choose(text === null ? 'Hex' : Object.keys(views)[0]);
   return div('value', el('h3', {}, title, span('soft', size(bytes.length)), toggle(Object.keys(views), chosen, choose), copy), body);
 }

@@ -14,7 +14,8 @@ struct outcome {
 
 static struct outcome route(struct slice head, bool read_only)
 {
-    const struct ui_options options = {.secret = "s3cret", .bootstrap = "a:1", .read_only = read_only};
+    const struct ui_options options = {
+        .host = UI_DEFAULT_HOST, .secret = "s3cret", .bootstrap = "a:1", .read_only = read_only};
     struct heap *heap = heap_new(false);
     const char *command = "";
     struct arena a;
@@ -38,6 +39,7 @@ static const struct {
     {SQL_WITH(HOST SECRET "Origin: http://127.0.0.1:8080\r\n"), 200},
     {SQL_WITH("host: localhost:9\r\norigin: http://localhost:9\r\n" SECRET), 200},
     {SQL_WITH("Host: [::1]:9\r\n" SECRET), 200},
+    {SQL_WITH(HOST SECRET "Origin: https://127.0.0.1:8080\r\n"), 200},
     {SQL_WITH(HOST), 403},
     {SQL_WITH(HOST "Authorization: Bearer s3cre\r\n"), 403},
     {SQL_WITH(HOST "Authorization: Bearer s3crets\r\n"), 403},

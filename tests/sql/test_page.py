@@ -139,7 +139,7 @@ def test_a_search_takes_its_text_literally_and_looks_into_keys_headers_and_binar
     page.type("Search", text + ENTER)
     page.expect(".offset", [4, 3, 2, 1])
     page.type("Search", "no" + ENTER)
-    page.wait_for_texts("The search ended at the first 500 matches")
+    page.expect(".offset", range(5004, 4954, -1))
 
 
 @pytest.mark.soak
@@ -204,6 +204,15 @@ def test_the_newest_records_are_found_in_1000_partitions(broker, page):
     page.expect(".preview", range(4999, 4949, -1))
     page.click("Partitions")
     page.wait_for_texts("100 of 1,000 are shown")
+
+
+def test_a_search_with_many_matches_begins_with_the_newest(broker, page):
+    records = [Record(f"{'miss' if i % 2 or i > 2000 else 'hit'} {i}", partition=i % 3, timestamp=i + 1) for i in range(6000)]
+    create_topic(broker, "matched", records, partitions=3, config=KEEP)
+    page.go(topic="matched", search="hit")
+    page.expect(".preview", [f"hit {i}" for i in range(2000, 1900, -2)])
+    page.click("Show more")
+    page.expect(".preview", [f"hit {i}" for i in range(2000, 1800, -2)])
 
 
 # ---- groups ----

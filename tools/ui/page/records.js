@@ -75,15 +75,16 @@ function showPages(list, task, pager) {
   loadPage();
 }
 
-async function showMatches(list, task, selection, backward) {
+// One pass over all partitions finds rare matches fastest. If it reaches its limit, it has found just any of them, so the pager takes over.
+async function showMatches(list, task, selection, backward, pager) {
   const matches = [], order = (a, b) => (backward ? -1 : 1) * (a.timestamp - b.timestamp || a.offset - b.offset);
   const error = await task.run(searchRecords(selection, {...task.output, row: record => matches.push(record)}, task.signal), () => {
     list.show(matches.sort(order), 'Searching…');
     return many(matches.length, 'match', 'matches');
   });
+  if (!error && matches.length === MATCHES_MAX) return showPages(list, task, pager);
   list.show(matches, error ? 'The search ended before it found a record.' : 'No record contains this text.');
-  if (matches.length === MATCHES_MAX)
-    task.output.notice(`The search ended at the first ${MATCHES_MAX} matches, so newer ones may be missing. Search from a later time.`);
+  if (error && matches.length) task.output.notice('The search is incomplete, so newer matches may be missing.');
 }
 
 // The query goes on during a pause, so the list is current again when the pause ends. Opening a record pauses the list.
@@ -135,11 +136,12 @@ export async function recordsTab(topic, parameters, signal) {
       search: search.value,
     };
     const list = new RecordList(topic.name, signal), backward = from.value === 'newest';
+    const pager = new Pager(selection, partition.value ? [selection.partition] : partitions, backward);
     task = new Task(signal);
     fill(result, task.status, task.messages, list.element);
     if (from.value === 'live') showLive(list, task, selection);
-    else if (selection.search) showMatches(list, task, selection, backward);
-    else showPages(list, task, new Pager(selection, partition.value ? [selection.partition] : partitions, backward));
+    else if (selection.search) showMatches(list, task, selection, backward, pager);
+    else showPages(list, task, pager);
   }
 
   function submit() {

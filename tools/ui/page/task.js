@@ -36,6 +36,7 @@ export class Task {
   async run(work, draw) {
     const timer = setInterval(() => this.#drawStatus(draw()), DRAW_EVERY_MS);
     this.isRunning = true;
+    this.#progress = null;
     this.#drawStatus(draw());
     const error = await work.then(() => null, error => error);
     clearInterval(timer);

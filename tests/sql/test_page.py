@@ -49,6 +49,10 @@ def committed(broker, group):
     return [p["currentOffset"] for p in broker.json("consumer-groups", "--describe", f"--group={group}")[0]["partitions"]]
 
 
+def settings(broker, topic):
+    return broker.json("topics", "--describe", "--topic", topic)[0]["configs"]
+
+
 # ---- topics and records ----
 
 @pytest.mark.soak
@@ -215,6 +219,35 @@ def test_a_search_with_many_matches_begins_with_the_newest(broker, page):
     page.expect(".preview", [f"hit {i}" for i in range(2000, 1800, -2)])
 
 
+def test_a_new_topic_has_the_chosen_partitions_and_policy(broker, page):
+    page.go(topics="")
+    page.click("Create a topic")
+    page.type("Name", "made.here")
+    page.type("Partitions", "3")
+    page.choose("Cleanup policy", "compact,delete")
+    page.click("Create")
+    page.wait_for_texts("3 partitions with 1 replica")
+    assert settings(broker, "made.here")["cleanup.policy"] == "compact,delete"
+
+
+def test_a_setting_is_refused_changed_and_reset_without_touching_the_others(broker, page):
+    create_topic(broker, "tuned", config=KEEP)
+    before = settings(broker, "tuned")
+    page.go(topic="tuned", tab="Settings")
+    page.click("", "[aria-label='Change cleanup.policy']")
+    page.type("Value", "wrong" + ENTER)
+    page.find("[role=alert]")
+    page.type("Value", "compact,delete" + ENTER)
+    page.expect("dialog", [])
+    page.wait_for_texts("compact,delete")
+    assert settings(broker, "tuned") == before | {"cleanup.policy": "compact,delete"}
+    page.click("", "[aria-label='Change cleanup.policy']")
+    page.choose("Source", "The default")
+    page.click("Change")
+    page.expect("dialog", [])
+    assert settings(broker, "tuned") == before
+
+
 # ---- groups ----
 
 def test_a_reset_changes_the_offsets_only_after_its_preview(broker, page):
@@ -351,10 +384,11 @@ def test_a_read_only_page_has_no_controls_that_change_the_cluster(broker, page, 
     create_topic(broker, "guarded", ["kept"])
     commit(broker, "guards", "guarded", 0)
     page.visit(Ui(tmp_path, broker, "--read-only").url)
-    for view, text in (({"topic": "guarded"}, "kept"), ({"group": "guards"}, "Committed")):
+    for view, text in (({"topic": "guarded"}, "kept"), ({"group": "guards"}, "Committed"), ({"topics": ""}, "guarded"),
+                       ({"topic": "guarded", "tab": "Settings"}, "retention.ms")):
         page.go(**view)
         page.wait_for_texts("read-only", text)
-        assert not {"Write a record", "Reset offsets"} & set(page.texts("button"))
+        assert not {"Write a record", "Reset offsets", "Create a topic", "Change"} & set(page.texts("button"))
 
 
 @pytest.mark.soak

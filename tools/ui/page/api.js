@@ -1,6 +1,8 @@
 // The requests to the server, as tools/ui/README.md describes them. Each failure becomes an Error with a sentence for the user.
 import {fromHex, toBytes} from './format.js';
 
+const POLLS_MAX = 10, POLL_MS = 200;
+
 export const server = {}; // {cluster, readOnly}, after connect()
 let secret = localStorage.secret ?? '';
 
@@ -68,6 +70,11 @@ export async function call(name, parameters, signal, body) {
     throw Object.assign(error, {partial: list});
   }
   return list;
+}
+
+// Brokers learn of a change a moment after the controller has confirmed it. Waits until isVisible() says so, but not for long.
+export async function waitForBrokers(isVisible) {
+  for (let i = 0; i < POLLS_MAX && !await isVisible().catch(() => false); i++) await new Promise(done => setTimeout(done, POLL_MS));
 }
 
 // Returns all topics, or the one with this name. A partition has the offsets `start` and `end`, unless its leader didn't tell them.

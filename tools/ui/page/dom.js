@@ -82,6 +82,17 @@ export function form(className, submit, ...children) {
   }}, children);
 }
 
+// Returns a form whose button runs act(), once at a time. It shows the elements that act() returns, or its error.
+export function actionForm(title, act, ...children) {
+  const submit = submitButton(title), outcome = div('messages');
+  return form('', async () => {
+    submit.disabled = true;
+    fill(outcome);
+    fill(outcome, await act().catch(failure));
+    submit.disabled = false;
+  }, children, outcome, div('actions', submit));
+}
+
 // Returns a row of buttons of which one is pressed.
 export function toggle(titles, chosen, choose) {
   const press = title => buttons.forEach((b, i) => b.ariaPressed = titles[i] === title);
@@ -99,6 +110,7 @@ export function openDialog(title, ...children) {
   document.querySelector('main').append(dialog);
   dialog.showModal();
   dialog.querySelector('input, select')?.focus();
+  return dialog;
 }
 
 // ---- long lists ----
@@ -184,7 +196,7 @@ export function arrange(parent, elements) {
 }
 
 // Returns a section that lists topics or groups, with a box that filters them by `name`. The address keeps the filter.
-export function filteredList(noun, filter, columns, rows) {
+export function filteredList(noun, filter, columns, rows, action) {
   const list = new Table(columns), count = span('');
   const box = el('input', {type: 'search', value: filter, placeholder: `Find a ${noun}`, ariaLabel: `Find a ${noun}`, oninput: () => {
     history.replaceState(null, '', address({[`${noun}s`]: box.value}));
@@ -196,5 +208,5 @@ export function filteredList(noun, filter, columns, rows) {
     list.show(found, rows.length ? `No ${noun} has such a name.` : `The cluster has no ${noun}s that you may see.`);
   }
   draw();
-  return el('section', {}, div('heading', el('h2', {}, el('b', {className: 'capital'}, `${noun}s`), count, box)), list.element);
+  return el('section', {}, div('heading', el('h2', {}, el('b', {className: 'capital'}, `${noun}s`), count, box, action)), list.element);
 }

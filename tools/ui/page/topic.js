@@ -1,10 +1,11 @@
 // One topic. The parameter `tab` chooses its records, partitions, groups or settings.
-import {call, describeTopics} from './api.js';
-import {el, groupLink, heading, link, pending, span, tabLink, table, tag} from './dom.js';
+import {describeTopics} from './api.js';
+import {el, groupLink, heading, link, pending, span, tabLink, table} from './dom.js';
 import {typedName} from './editor.js';
-import {compare, many, whole} from './format.js';
+import {many, whole} from './format.js';
 import {groupStateTag, totalLag, withGroups} from './groups.js';
 import {recordsTab} from './records.js';
+import {settingsTab} from './settings.js';
 import {hasLeader, replicaCount, stateTag} from './topics.js';
 
 async function partitionsTab(topic) {
@@ -25,16 +26,6 @@ async function groupsTab(topic, parameters, signal) {
     ['Lag in this topic', '', g => whole(totalLag(partitionsOf(g)))],
     ['State', '', g => groupStateTag(g.state)],
   ], groups.filter(g => partitionsOf(g).length), 'No consumer group reads this topic.'));
-}
-
-async function settingsTab(topic, parameters, signal) {
-  const [{configs}] = await call('configs', {topic: topic.name}, signal);
-  const isOwn = c => c.source === 'DYNAMIC_TOPIC_CONFIG';
-  return table([
-    ['Setting', 'wraps', c => c.name.split(/(?<=\.)/).map(word => [word, el('wbr')])],
-    ['Value', 'wraps', c => c.sensitive ? '(secret)' : c.value],
-    ['Source', 'quiet', c => isOwn(c) ? tag('', 'topic') : c.source === 'DEFAULT_CONFIG' ? 'default' : 'broker'],
-  ], configs.sort((a, b) => isOwn(b) - isOwn(a) || compare(a.name, b.name)), 'The topic has no settings.');
 }
 
 const TABS = new Map([['Records', recordsTab], ['Partitions', partitionsTab], ['Groups', groupsTab], ['Settings', settingsTab]]);

@@ -1,6 +1,7 @@
 // The list of topics.
-import {describeTopics} from './api.js';
-import {filteredList, tag, topicLink} from './dom.js';
+import {describeTopics, server} from './api.js';
+import {openCreateDialog} from './create.js';
+import {button, filteredList, tag, topicLink} from './dom.js';
 import {compare, sum, whole} from './format.js';
 
 const isInternal = topic => topic.name.startsWith('__');
@@ -25,5 +26,5 @@ export async function topicsView(parameters, signal) {
     ['Replicas', 'wide', replicaCount, replicaCount],
     ['Records, at most', '', t => whole(offsetCount(t.partitions)), t => offsetCount(t.partitions) || 0],
     ['State', '', t => stateTag(t.partitions)],
-  ], topics);
+  ], topics, !server.readOnly && button('Create a topic', openCreateDialog));
 }

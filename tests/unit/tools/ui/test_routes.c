@@ -86,6 +86,9 @@ static const struct {
     {API("consumer-groups?group=a+--delete%26"), "consumer-groups|--json|--describe|--group=a --delete&"},
     {API("reset-preview?group=g&to-latest=--execute&execute="),
      "consumer-groups|--json|--reset-offsets|--dry-run|--group=g|--all-topics|--to-latest"},
+    {API("create-topic?topic=a.b&partitions=2"), "topics|--json|--create|--topic=a.b|--partitions=2"},
+    {API("alter-configs?topic=t&add-config=a%3D1&broker=1&add-config-file=x"),
+     "configs|--json|--alter|--topic=t|--add-config=a=1"},
     {API("sql?file=x"), "sql|--events"},
 };
 
@@ -99,12 +102,14 @@ TEST_EACH(ui_routes, parameters_are_only_values, commands)
     CHECK_STR(out.command, expected);
 }
 
-/* A read-only server refuses a reset, and passes its flag on to SQL. */
+/* A read-only server refuses the commands that write, and passes its flag on to SQL. */
 TEST(ui_routes, read_only_allows_no_change)
 {
     const struct outcome sql = route(SLICE(API("sql")), true);
 
     CHECK(strstr(sql.command, "|--read-only|"));
+    CHECK_EQ(route(SLICE(API("create-topic?topic=t")), true).status, 403);
+    CHECK_EQ(route(SLICE(API("alter-configs?topic=t&delete-config=a")), true).status, 403);
     CHECK_EQ(route(SLICE(API("reset?group=g")), true).status, 403);
     CHECK_EQ(route(SLICE(API("reset?group=g")), false).status, 200);
 }

@@ -19,6 +19,8 @@ pytestmark = [pytest.mark.needs("chromium", "chromedriver"), pytest.mark.xdist_g
 HOSTILE = "<img src=x onerror=alert(1)>'\"&topic=#%"
 MINUTE = 60_000
 KEEP = {"retention.ms": "-1"}  # for records with timestamps of 1970
+AWKWARD = [Record(b"\0\xff", b"\xfe", 1, 1, [("a", b"\xff"), ("a", b"'\0\r\n"), ("é", None), ("", b""), ("h", b'{"hex":"00"}')]),
+           Record(b' {"a": 1.10}\r\n', b"\xef\xbb\xbf\0", 1, 2), Record(None, b"", 1, 3), Record(b"", None, 1, 4)]
 
 
 @pytest.fixture(scope="module")
@@ -246,6 +248,45 @@ def test_a_setting_is_refused_changed_and_reset_without_touching_the_others(brok
     page.click("Change")
     page.expect("dialog", [])
     assert settings(broker, "tuned") == before
+
+
+@pytest.mark.parametrize("offset", [0, *(pytest.param(i, marks=pytest.mark.soak) for i in range(1, len(AWKWARD)))])
+def test_a_record_is_sent_again_byte_for_byte(broker, page, topic, offset):
+    other, original = f"{topic}.other", AWKWARD[offset]
+    create_topic(broker, topic, AWKWARD, partitions=5, config=KEEP)
+    create_topic(broker, other)
+    page.go(topic=topic)
+    page.click(str(offset), ".offset")
+    page.click("Send again")
+    page.click("Send")
+    page.wait_for_texts("partition 1, offset")
+    page.type("Topic", other + ENTER)
+    page.wait_for_texts("partition 0, offset")
+    consumer = clients.consumer(broker, {"enable.partition.eof": False})
+    consumer.assign([TopicPartition(topic, 1, len(AWKWARD)), TopicPartition(other, 0, 0)])
+    for copy in (consumer.poll(LIMIT), consumer.poll(LIMIT)):
+        assert (copy.key(), copy.value(), copy.headers()) == (original.key, original.value, original.headers)
+
+
+@pytest.mark.parametrize("scope, count", [("The list: 50 records", 50), pytest.param("All that match", 54, marks=pytest.mark.soak)])
+def test_a_saved_file_has_the_whole_records(broker, page, tmp_path, scope, count):
+    def to_bytes(part):
+        return None if part is None else part.encode() if isinstance(part, str) else bytes.fromhex(dict(part)["hex"])
+
+    topic, records = f"saved{count}", AWKWARD + [Record(b"long" * 100, None, i % 2, i + 5) for i in range(50)]
+    create_topic(broker, topic, records, partitions=2, config=KEEP)
+    page.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=str(tmp_path))
+    page.go(topic=topic)
+    page.expect(".state", ["Done"])
+    page.click("Save to a file")
+    page.choose("Records", scope)
+    page.click("Save")
+    file = tmp_path / f"{topic}.jsonl"
+    page.wait_for("the file is there", lambda: file.exists() and file.stat().st_size)
+    lines = [dict(json.loads(line, object_pairs_hook=list)) for line in file.read_bytes().splitlines()]
+    saved = [Record(to_bytes(r["value"]), to_bytes(r["key"]), r["partition"], r["timestamp"],
+                    [(name, to_bytes(value)) for name, value in r["headers"]] or None) for r in lines]
+    assert sorted(saved, key=lambda r: r.timestamp) == records[-count:]
 
 
 # ---- groups ----

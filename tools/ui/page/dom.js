@@ -1,10 +1,10 @@
 // Builds the elements that all views share.
 //
 // Always: 1. A string becomes a text node, after visible(). Nothing in the page parses HTML.
-//         2. Every link comes from link(), and so leads to a view of this page.
+//         2. Every link in the page comes from link(), and so leads to a view of this page.
 import {compare, time, visible, whole} from './format.js';
 
-const ROWS_AT_ONCE = 100, HOUR_MS = 3600 * 1000;
+const ROWS_AT_ONCE = 100, HOUR_MS = 3600 * 1000, DOWNLOAD_START_MS = 60 * 1000;
 
 // Children may be nested in arrays. null, undefined and false stand for no child.
 export const nodes = children => children.flat(Infinity).filter(child => (child ?? false) !== false)
@@ -31,6 +31,13 @@ export const tabLink = (parameters, title, isCurrent) => Object.assign(link(para
 // Records the state of the view in the address, as a step for the back button.
 export function pushAddress(parameters) {
   if (address(parameters) !== location.hash) history.pushState(null, '', address(parameters));
+}
+
+// Lets the browser save a file. Its type keeps the browser from showing it as a page.
+export function download(name, parts) {
+  const href = URL.createObjectURL(new Blob(parts, {type: 'application/octet-stream'}));
+  el('a', {href, download: name}).click();
+  setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_START_MS);
 }
 
 // ---- parts of a view ----

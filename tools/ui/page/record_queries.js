@@ -24,7 +24,7 @@ function contains(text) {
   return `(${['key', 'value', 'headers'].map(test).join(' OR ')})`;
 }
 
-function selectSummaries({topic, partition, offset, time, search}, extraCondition) {
+function selectRecords(columns, {topic, partition, offset, time, search}, extraCondition) {
   const conditions = [
     partition !== null && `partition = ${partition}`,
     offset !== null && `offset >= ${offset}`,
@@ -32,9 +32,12 @@ function selectSummaries({topic, partition, offset, time, search}, extraConditio
     search && contains(search),
     extraCondition,
   ].filter(Boolean);
-  return `SELECT partition, offset, timestamp, ${summarize('key')}, ${summarize('value')} FROM ${sqlName(topic)}` +
+  return `SELECT partition, offset, timestamp, ${columns} FROM ${sqlName(topic)}` +
     (conditions.length ? ` WHERE ${conditions.join(' AND ')}` : '');
 }
+
+const selectSummaries = (selection, extraCondition) =>
+  selectRecords(`${summarize('key')}, ${summarize('value')}`, selection, extraCondition);
 
 // `output` is that of runSql(), and its rows are summaries.
 const runForSummaries = (sql, output, signal) => runSql(sql, {...output, row: values => output.row(toSummary(values))}, signal);
@@ -52,6 +55,13 @@ export async function readRecord(topic, {partition, offset, keySize, valueSize},
   if (!row) throw new Error('The record has been deleted since the list was read.');
   const [key, value, headers] = row.map(fromHex);
   return {key: keySize === null ? null : key, value: valueSize === null ? null : value, headers: new TextDecoder().decode(headers)};
+}
+
+// Reads the records of `summaries`, or with null all of the selection. A row is [partition, offset, timestamp, key, value, headers].
+export function readWholeRecords(selection, summaries, output, signal) {
+  const condition = ([partition, group]) => `partition = ${partition} AND offset IN (${group.map(s => s.offset)})`;
+  const conditions = summaries ? [...Map.groupBy(summaries, s => s.partition)].map(condition) : [null];
+  return runSql(conditions.map(c => selectRecords('key, value, headers', selection, c)).join(';\n'), output, signal);
 }
 
 // Reads a selection page by page. Offsets of different partitions can't be compared, so each partition has a cursor of its own, and a page

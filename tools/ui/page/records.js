@@ -6,9 +6,10 @@ import {
 import {fromHex, many, size, time, toHex, toText} from './format.js';
 import {jsonTree, members} from './json.js';
 import {MATCHES_MAX, Pager, followRecords, readRecord, searchRecords} from './record_queries.js';
+import {openSaveDialog} from './save.js';
 import {Task} from './task.js';
 import {valueView} from './value.js';
-import {openWriteDialog} from './write.js';
+import {openResendDialog, openWriteDialog} from './write.js';
 
 const LIVE_RECORDS_MAX = 100;
 const STARTS = [['newest', 'Newest'], ['oldest', 'Oldest'], ['offset', 'From an offset'], ['time', 'From a time'], ['live', 'Live']];
@@ -21,17 +22,18 @@ function preview(hex, fullSize) {
   return [toText(bytes, isCut) ?? [tag('plain', 'hex'), ' ', toHex(bytes, ' ')], isCut && '…'];
 }
 
-async function recordDetails(topic, summary, signal) {
-  const {key, value, headers} = await readRecord(topic, summary, signal);
+async function recordDetails(topic, summary, onWritten, signal) {
+  const record = await readRecord(topic.name, summary, signal), {key, value, headers} = record;
   const part = (title, content) => div('value', el('h3', {}, title), content);
   return div('details',
     value ? valueView('Value', value) : part('Value', span('soft', 'The value is null. In a compacted topic, that deletes the key.')),
     div('',
       key ? valueView('Key', key) : part('Key', span('soft', 'The record has no key.')),
-      part('Headers', members(headers).length ? div('bytes', jsonTree(headers)) : span('soft', 'The record has no headers.'))));
+      part('Headers', members(headers).length ? div('bytes', jsonTree(headers)) : span('soft', 'The record has no headers.')),
+      !server.readOnly && div('value', button('Send again', () => openResendDialog(topic, summary, record, onWritten), 'small'))));
 }
 
-function recordElement(topic, summary, signal) {
+function recordElement(topic, summary, onWritten, signal) {
   const {partition, offset, timestamp, key, keySize, value, valueSize} = summary;
   const line = el('summary', {className: 'record'},
     span('time', timestamp === null ? '–' : time(timestamp)), span('partition', partition), span('offset', offset),
@@ -39,7 +41,7 @@ function recordElement(topic, summary, signal) {
     span('preview', valueSize === null ? tag('warn', 'tombstone') : preview(value, valueSize)),
     span('size wide', valueSize !== null && size(valueSize)));
   const element = el('details', {ontoggle: () => {
-    arrange(element, element.open ? [line, pending(recordDetails(topic, summary, signal))] : [line]);
+    arrange(element, element.open ? [line, pending(recordDetails(topic, summary, onWritten, signal))] : [line]);
   }}, line);
   return element;
 }
@@ -48,16 +50,18 @@ function recordElement(topic, summary, signal) {
 
 class RecordList {
   #toElement;
+  summaries = [];
   body = div('');
   footer = div('more');
 
-  constructor(topic, signal) {
+  constructor(topic, onWritten, signal) {
     const titles = ['Time (UTC)', 'Partition', 'Offset', 'Key', 'Value', 'Size'];
-    this.#toElement = summary => summary.element ??= recordElement(topic, summary, signal);
+    this.#toElement = summary => summary.element ??= recordElement(topic, summary, onWritten, signal);
     this.element = div('', div('card records', div('record head wide', titles.map(title => span('', title))), this.body), this.footer);
   }
 
   show(summaries, empty) {
+    this.summaries = summaries;
     arrange(this.body, summaries.length ? summaries.map(this.#toElement) : [div('none', empty)]);
   }
 }
@@ -117,9 +121,10 @@ export async function recordsTab(topic, parameters, signal) {
   const partition = select([['', 'All'], ...partitions.map(p => [`${p}`, p])], parameters.get('partition'));
   const offset = integerInput(parameters.get('offset')), moment = timeInput(parameters.get('time'));
   const search = el('input', {type: 'search', value: parameters.get('search'), placeholder: 'Text in a key, value or header'});
+  const save = button('Save to a file', null);
   const controls = form('toolbar', submit,
     field('Show', from), field('Offset', offset), field('Time (UTC)', moment), field('Partition', partition),
-    field('Search', search, 'grow'), submitButton('Read'),
+    field('Search', search, 'grow'), submitButton('Read'), save,
     !server.readOnly && button('Write a record', () => openWriteDialog(topic, afterWrite)));
   let task = null;
 
@@ -127,6 +132,7 @@ export async function recordsTab(topic, parameters, signal) {
     offset.disabled = from.value !== 'offset';
     moment.disabled = from.value !== 'time';
     task?.stop();
+    save.disabled = !controls.checkValidity();
     if (!controls.checkValidity()) return fill(result, message('Enter where the records begin.'));
     const selection = {
       topic: topic.name,
@@ -135,8 +141,9 @@ export async function recordsTab(topic, parameters, signal) {
       time: moment.disabled ? null : moment.valueAsNumber,
       search: search.value,
     };
-    const list = new RecordList(topic.name, signal), backward = from.value === 'newest';
+    const list = new RecordList(topic, afterWrite, signal), backward = from.value === 'newest';
     const pager = new Pager(selection, partition.value ? [selection.partition] : partitions, backward);
+    save.onclick = () => openSaveDialog(selection, [...list.summaries], signal);
     task = new Task(signal);
     fill(result, task.status, task.messages, list.element);
     if (from.value === 'live') showLive(list, task, selection);

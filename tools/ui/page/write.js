@@ -1,6 +1,6 @@
-// The dialog that writes one record.
+// The dialogs that write one record: a new one, or a copy.
 import {runSql} from './api.js';
-import {div, el, failure, field, fill, form, notice, openDialog, select, submitButton} from './dom.js';
+import {actionForm, div, el, field, notice, openDialog, select} from './dom.js';
 import {fromHex, sqlBytes, sqlName, sqlText, toBytes} from './format.js';
 import {isJson} from './json.js';
 
@@ -26,36 +26,51 @@ function encodeHeaders(text) {
   return `{${pairs.join(',')}}`;
 }
 
+// `partition` is the value of a menu: if it is empty, the key chooses. Returns the notices, which tell the record's offset.
+async function writeRecord(topic, partition, {key, value, headers}) {
+  const columns = {key: sqlBytes(key), value: sqlBytes(value), headers: sqlText(headers), ...partition && {partition}}, notices = [];
+  const sql = `INSERT INTO ${sqlName(topic)} (${Object.keys(columns)}) VALUES (${Object.values(columns)})`;
+  await runSql(sql, {notice: text => notices.push(notice(text))});
+  return notices;
+}
+
+const partitionMenu = (topic, chosen) => select([['', 'By the key'], ...topic.partitions.map(p => [p.partition, p.partition])], chosen);
+
 export function openWriteDialog(topic, onWritten) {
   const key = el('input', {placeholder: 'No key', spellcheck: false}), keyFormat = select(FORMATS);
   const value = el('textarea', {rows: 6, spellcheck: false}), valueFormat = select([...FORMATS, ['null', 'Tombstone']]);
   const headers = el('textarea', {rows: 2, spellcheck: false, placeholder: 'name=value, one on each line'});
-  const partition = select([['', 'By the key'], ...topic.partitions.map(p => [p.partition, p.partition])]);
-  const submit = submitButton('Write'), outcome = div('messages');
+  const partition = partitionMenu(topic);
 
   async function write() {
-    submit.disabled = true;
-    fill(outcome);
-    try {
-      const columns = {
-        key: sqlBytes(key.value ? encode('key', key.value, keyFormat.value) : null),
-        value: sqlBytes(encode('value', value.value, valueFormat.value)),
-        headers: sqlText(encodeHeaders(headers.value)),
-        ...partition.value && {partition: partition.value},
-      };
-      const sql = `INSERT INTO ${sqlName(topic.name)} (${Object.keys(columns)}) VALUES (${Object.values(columns)})`;
-      await runSql(sql, {notice: text => fill(outcome, notice(text))});
-      onWritten();
-    } catch (error) {
-      fill(outcome, failure(error));
-    }
-    submit.disabled = false;
+    const notices = await writeRecord(topic.name, partition.value, {
+      key: key.value ? encode('key', key.value, keyFormat.value) : null,
+      value: encode('value', value.value, valueFormat.value),
+      headers: encodeHeaders(headers.value),
+    });
+    onWritten();
+    return notices;
   }
 
   valueFormat.onchange = () => value.disabled = valueFormat.value === 'null';
-  openDialog(`Write a record to ${topic.name}`, form('', write,
+  openDialog(`Write a record to ${topic.name}`, actionForm('Write', write,
     div('pair', field('Key', key), field('Key format', keyFormat)),
     div('pair', field('Value', value), field('Value format', valueFormat)),
-    div('pair', field('Headers', headers), field('Partition', partition)),
-    outcome, div('actions', submit)));
+    div('pair', field('Headers', headers), field('Partition', partition))));
+}
+
+// `record` comes from readRecord(). Its bytes pass through no field of the form, which would change line ends.
+export function openResendDialog(topic, summary, record, onWritten) {
+  const target = el('input', {required: true, spellcheck: false, value: topic.name}), partition = partitionMenu(topic, summary.partition);
+
+  async function send() {
+    const notices = await writeRecord(target.value, partition.disabled ? '' : partition.value, record);
+    if (target.value === topic.name) onWritten();
+    return notices;
+  }
+
+  target.oninput = () => partition.disabled = target.value !== topic.name;
+  openDialog(`Send offset ${summary.offset} of partition ${summary.partition} again`, actionForm('Send', send,
+    el('p', {className: 'soft'}, 'The copy has the same key, value and headers, and the current time.'),
+    div('pair', field('Topic', target), field('Partition', partition))));
 }

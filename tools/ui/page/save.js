@@ -1,0 +1,40 @@
+// The dialog that saves records to a file, each as a line of JSON. A read that fails or is stopped gives no file.
+import {actionForm, div, download, el, field, fill, openDialog, select} from './dom.js';
+import {many, size, toBytes, toHex} from './format.js';
+import {readWholeRecords} from './record_queries.js';
+import {Task} from './task.js';
+
+const FILE_BYTES_MAX = 100e6; // the file is built in memory
+
+// The headers stay text, because a name may repeat.
+function toLine(topic, [partition, offset, timestamp, key, value, headers]) {
+  const json = part => JSON.stringify(part instanceof Uint8Array ? {hex: toHex(part)} : part);
+  return `{"topic":${json(topic)},"partition":${partition},"offset":${offset},"timestamp":${timestamp},` +
+    `"key":${json(key)},"value":${json(value)},"headers":${headers}}\n`;
+}
+
+export function openSaveDialog(selection, listed, signal) {
+  const scope = select([...listed.length ? [['listed', `The list: ${many(listed.length, 'record')}`]] : [], ['', 'All that match']]);
+  const progress = div('');
+  let task = null;
+
+  async function save() {
+    const lines = [];
+    let bytes = 0;
+    function row(values) {
+      lines.push(toLine(selection.topic, values));
+      bytes += toBytes(lines.at(-1)).length;
+      if (bytes > FILE_BYTES_MAX) throw new Error(`The page saves at most ${size(FILE_BYTES_MAX)}. \`weir sql --json\` has no limit.`);
+    }
+    task = new Task(signal);
+    fill(progress, task.status, task.messages);
+    const reading = readWholeRecords(selection, scope.value ? listed : null, {...task.output, row}, task.signal);
+    const error = await task.run(reading, () => `${many(lines.length, 'record')}, ${size(bytes)}`);
+    if (!error) download(`${selection.topic}.jsonl`, lines);
+  }
+
+  const dialog = openDialog(`Save records of ${selection.topic}`, actionForm('Save', save,
+    el('p', {className: 'soft'}, 'Each record becomes a line of JSON, with its whole key, value and headers.'),
+    div('toolbar', field('Records', scope, 'grow')), progress));
+  dialog.addEventListener('close', () => task?.stop());
+}

@@ -42,7 +42,9 @@ struct view_broker {
     struct view_dir *dirs;
     int n_dirs;
     /* The rest is from view_add_status(). */
-    int32_t limits_reached; /* bits of enum node_limit */
+    struct slice version;                     /* of weir; null: unknown, or it runs Kafka */
+    int unknown_partitions, stray_partitions; /* directories on its disks that nothing serves */
+    int32_t limits_reached;                   /* bits of enum node_limit */
     const struct NodeStatusResponse_StateUse *state;
     int n_state;
     struct view_names full_dirs, hanging_dirs, late_threads;
@@ -114,6 +116,7 @@ struct view {
     enum node_program controllers_program;
     struct view_voter *voters;
     int n_voters;
+    int expected_voters; /* the most that a node expects; 0: unknown */
     struct view_broker *brokers;
     int n_brokers;
     struct view_partition *partitions;

@@ -327,6 +327,41 @@ static void state_memory_check(struct examination *x)
     add_cause(x, FINDING_STATE_MEMORY_LOW, &s, NULL);
 }
 
+static void versions_check(struct examination *x)
+{
+    const struct view_broker *end = x->view->brokers + x->view->n_brokers;
+    struct subjects versions = {0}, texts = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < end && versions.n < NAMED_MAX; b++) {
+        struct subjects nodes = {0};
+
+        if (!b->version.p || names_have((struct view_names){versions.v, versions.n}, b->version))
+            continue;
+        subject_add(&versions, b->version);
+        for (const struct view_broker *same = b; same < end; same++)
+            if (slice_eq(same->version, b->version))
+                SUBJECT_PRINTF(x, &nodes, "%d", same->id);
+        SUBJECT_PRINTF(x, &texts, "%.*s (%s)", (int)b->version.len, b->version.p,
+                       subjects_with_noun(x->arena, "node", &nodes));
+    }
+    if (versions.n > 1)
+        add_cause(x, FINDING_VERSIONS_DIFFER, &texts, NULL);
+}
+
+static void orphans_check(struct examination *x)
+{
+    struct subjects unknown = {0}, stray = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++) {
+        if (b->unknown_partitions > 0)
+            SUBJECT_PRINTF(x, &unknown, "%d on broker %d", b->unknown_partitions, b->id);
+        if (b->stray_partitions > 0)
+            SUBJECT_PRINTF(x, &stray, "%d on broker %d", b->stray_partitions, b->id);
+    }
+    add_cause(x, FINDING_UNKNOWN_PARTITIONS, &unknown, NULL);
+    add_cause(x, FINDING_STRAY_PARTITIONS, &stray, NULL);
+}
+
 /* ---- damage ---- */
 
 static void repairs_check(struct examination *x)
@@ -395,7 +430,7 @@ static void losses_check(struct examination *x)
 static void quorum_check(struct examination *x)
 {
     const struct view *v = x->view;
-    struct subjects late = {0};
+    struct subjects late = {0}, all = {0};
     int64_t now = 0;
     int down = 0;
 
@@ -405,12 +440,15 @@ static void quorum_check(struct examination *x)
     for (const struct view_voter *voter = v->voters; voter < v->voters + v->n_voters; voter++) {
         const bool is_late = voter->caught_up_ms < now - finding_kinds[FINDING_VOTER_BEHIND].limit;
 
+        SUBJECT_PRINTF(x, &all, "controller %d", voter->id);
         if (broker_cause(x, voter->id) == FINDING_BROKER_DOWN)
             down += voter->id != v->controller;
         else if (is_late)
             SUBJECT_PRINTF(x, &late, "%d", voter->id);
     }
     add_cause(x, FINDING_VOTER_BEHIND, &late, NULL);
+    if (v->controller >= 0 && v->n_voters < v->expected_voters)
+        add_cause(x, FINDING_VOTERS_MISSING, &all, arena_printf(x->arena, "%d", v->expected_voters));
     const enum finding_id cause = down ? FINDING_BROKER_DOWN : late.n ? FINDING_VOTER_BEHIND : NO_FINDING;
     if (v->controller < 0)
         add_finding(x, cause, FINDING_NO_CONTROLLER, (struct values){.n = 1});
@@ -585,15 +623,28 @@ static bool can_drain(const struct view *v, int32_t broker)
     return v->controller >= 0;
 }
 
-static void advise_drain(struct examination *x)
+static bool may_have_replicas(const struct view *v, int32_t broker)
+{
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        if (view_replica(p, broker))
+            return true;
+    return v->unlisted_replicas > 0;
+}
+
+/* An empty broker that is a voter gets no advice: the quorum still needs it. */
+static void advise_removal(struct examination *x)
 {
     const struct view_broker *b = x->view->brokers, *end = b + x->view->n_brokers;
 
     while (b < end && !b->fenced)
         b++;
-    if (b < end && can_drain(x->view, b->id))
-        add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_DRAIN,
-                   (struct values){.n = 1, .detail = arena_printf(x->arena, "%d", b->id)});
+    if (b == end || !can_drain(x->view, b->id))
+        return;
+    const struct values broker = {.n = 1, .detail = arena_printf(x->arena, "%d", b->id)};
+    if (may_have_replicas(x->view, b->id))
+        add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_DRAIN, broker);
+    else if (!view_voter(x->view, b->id))
+        add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_UNREGISTER, broker);
 }
 
 /* Reports throttles that are set although no move is in progress. A tool that was killed during a move leaves its throttle behind,
@@ -699,7 +750,9 @@ static void examine(struct examination *x)
     repairs_check(x);
     quorum_check(x);
     partitions_check(x);
-    advise_drain(x);
+    advise_removal(x);
+    versions_check(x);
+    orphans_check(x);
     throttles_check(x);
     groups_check(x);
     share_groups_check(x);

@@ -1,6 +1,7 @@
 #include "broker/monitor/node_report.h"
 #include "base/text.h"
 #include "base/trace.h"
+#include "base/version.h"
 #include "broker/controller/control.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/monitor/status.h"
@@ -13,6 +14,7 @@ void node_report_init(struct node_report *r, struct heap *heap, const struct Nod
     r->in = in;
     proto_defaults(&NodeStatusResponse_type, &r->out);
     r->out.status = SLICE("");
+    r->out.software_version = SLICE(WEIR_VERSION_TEXT);
     arena_init(&r->arena, heap, SIZE_MAX);
 }
 
@@ -71,6 +73,8 @@ static void add_ailments(struct node_report *r, const struct node *node, int64_t
     for (int i = 0; i < s->n_offline_replicas; i++)
         out->offline_replicas.v[out->offline_replicas.n++] = arena_copy(&r->arena, s->offline_replicas[i]);
     out->unconfirmed_set_aside = node->set_aside_bytes > node->set_aside_committed_bytes;
+    out->unknown_partitions = node->unknown_partitions;
+    out->stray_partitions = node->stray_partitions;
     out->replicas_differ = node->contradicted_replicas > 0;
     out->full_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));
     out->hanging_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));
@@ -90,6 +94,17 @@ static void add_ailments(struct node_report *r, const struct node *node, int64_t
     }
     out->unreachable_leaders.v = ids_copy(&r->arena, s->unreachable_leaders.v, s->unreachable_leaders.n);
     out->unreachable_leaders.n = s->unreachable_leaders.n;
+}
+
+/* Without a list of voters in the settings, controllers beyond the third may be spares. `image` may be NULL. */
+static int expected_voters(const struct node *node, const struct image *image)
+{
+    int listed;
+
+    (void)config_voters(node->config, &listed);
+    if (listed > 0 || !image)
+        return listed;
+    return image->controllers.count < 3 ? (int)image->controllers.count : 3;
 }
 
 static void add_quorum(struct node_report *r, const struct quorum_view *q, bool lacks_quorum)
@@ -135,6 +150,7 @@ void node_report_add_ailments(struct node_report *r, const struct node *node)
     add_state_use(r, use);
     add_ailments(r, node, loop_now(control_loop(node->control)), &ailments);
     log_reports_describe(node->log_reports, control_image(node->control), &r->arena, &r->out);
+    r->out.expected_voters = expected_voters(node, control_image(node->control));
     add_quorum(r, &quorum, control_lacks_quorum(node->control, control_loop(node->control)));
 }
 
@@ -210,6 +226,7 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
     r->numbers = n;
     r->net = net;
     add_ailments(r, net->node, loop_now(net->loop), &n->ailments);
+    r->out.expected_voters = expected_voters(net->node, n->image);
     add_quorum(r, &n->quorum, n->lacks_quorum);
     add_disks_and_threads(r, n);
     add_state_use(r, n->state);

@@ -366,6 +366,7 @@ struct NodeStatusResponse *status_of_kafka_node(struct arena *a, int32_t node,
     struct json j = {.out = &text};
 
     proto_defaults(&NodeStatusResponse_type, out);
+    out->software_version = SLICE_NULL;
     PROTO_ARRAY_NEW(a, NodeStatusResponse_Dir, out->dirs, n);
     bytes_init(&text, a->heap);
     json_open(&j, NULL, '{');

@@ -191,6 +191,7 @@ struct node {
     struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
     struct telemetry *telemetry; /* the clients that push metrics: telemetry/telemetry.h */
     _Atomic int64_t set_aside_bytes, set_aside_committed_bytes; /* storage/set_aside_files.h */
+    _Atomic int32_t unknown_partitions, stray_partitions;       /* storage/set_aside_files.h */
     _Atomic int32_t contradicted_replicas;                      /* replica/repair/repair.c */
     atomic_uint reserve_releases; /* log/reserve.h; directories may share a disk */
 };

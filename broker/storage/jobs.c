@@ -86,6 +86,8 @@ static void on_work_done(struct msg *call)
         stale_rows_add_above(st, o->stored, 0, 0);
         o->stored->recovery_point = o->stored->hw = 0;
         o->stored->start = -1;
+        if (!st->stopping)
+            set_aside_files_note_added(st->set_aside, st->dirs[o->stored->dir].log_dir->path);
     }
     if (job->was_stray && !job->err) { /* its own work is still to do */
         on_log_reserved(call);

@@ -1,16 +1,23 @@
 /* A check of one directory:  list_files() in the pool ─► choose_files() on the loop ─► remove_files() in the pool */
+#include "base/text.h"
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "log/set_aside.h"
+#include "metadata/topic_name.h"
 #include <stdlib.h>
 
-enum { CHECK_MS = 300000, ALARM_CHECK_MS = 5000 /* while there are committed records */, GATHER_MS = 200 };
+enum { CHECK_MS = 300000, ALARM_CHECK_MS = 5000 /* while `weir status` warns */, GATHER_MS = 200 };
 
 struct found_file {
     struct set_aside_file name;
     const char *path;
     int64_t bytes;
     bool is_due;
+};
+
+struct found_partition {
+    struct slice topic;
+    int32_t index;
 };
 
 struct checked_dir {
@@ -22,10 +29,14 @@ struct checked_dir {
     struct msg request;
     struct timer timer;
     bool is_requested, is_checking;
+    bool is_counted; /* the next two are known */
+    int n_unknown, n_stray;
     /* The rest is the pool's during a job. */
     struct pool_job job;
     struct arena arena;
     VECTOR(struct found_file) files;
+    VECTOR(struct found_partition) partitions;
+    int strays_found;
     enum err err;
 };
 
@@ -44,16 +55,37 @@ static const struct serving_loop *owner_of(const struct checked_dir *d)
 
 /* ---- in the pool ---- */
 
-static void add_if_set_aside(void *arg, const char *name, bool is_dir)
+static void add_if_partition(struct checked_dir *d, const char *name)
 {
-    struct checked_dir *d = arg;
+    struct found_partition found;
+    enum log_dir_kind kind;
+
+    if (!log_dir_parse(name, &kind, &found.topic, &found.index) || slice_is(found.topic, METADATA_TOPIC))
+        return;
+    d->strays_found += kind == LOG_DIR_STRAY;
+    if (kind == LOG_DIR_LIVE) {
+        found.topic = arena_copy(&d->arena, found.topic);
+        *vector_add(&d->arena, &d->partitions) = found;
+    }
+}
+
+static void add_if_set_aside(struct checked_dir *d, const char *name)
+{
     struct found_file found = {0};
 
-    if (is_dir || !set_aside_parse(name, &found.name))
+    if (!set_aside_parse(name, &found.name))
         return;
     found.name.partition = arena_copy(&d->arena, found.name.partition);
     found.path = arena_printf(&d->arena, "%s/%s", d->dir->path, name);
     *vector_add(&d->arena, &d->files) = found;
+}
+
+static void on_entry(void *arg, const char *name, bool is_dir)
+{
+    if (is_dir)
+        add_if_partition(arg, name);
+    else
+        add_if_set_aside(arg, name);
 }
 
 static int compare_ages(const void *a, const void *b)
@@ -70,7 +102,7 @@ static void list_files(struct pool_job *job)
     struct checked_dir *d = container_of(job, struct checked_dir, job);
     struct io *io = d->all->node->io;
 
-    d->err = dir_list(io, d->dir->path, add_if_set_aside, d);
+    d->err = dir_list(io, d->dir->path, on_entry, d);
     for (int i = 0; i < d->files.n && !d->err; i++) {
         struct file *file;
 
@@ -111,10 +143,14 @@ static void end_check(struct msg *call)
     d->is_checking = false;
     if (d->is_requested)
         schedule_check(d, GATHER_MS);
-    else if (d->err || d->files.n > 0)
-        schedule_check(d, d->err || d->committed_bytes > 0 ? ALARM_CHECK_MS : CHECK_MS);
+    else if (d->err || d->committed_bytes > 0 || d->n_unknown > 0)
+        schedule_check(d, ALARM_CHECK_MS);
+    else if (d->files.n > 0 || d->n_stray > 0)
+        schedule_check(d, CHECK_MS);
     arena_drop(&d->arena);
     memset(&d->files, 0, sizeof(d->files));
+    memset(&d->partitions, 0, sizeof(d->partitions));
+    d->strays_found = 0;
     if (--d->all->n_checking == 0 && d->all->stopped)
         loop_return(d->all->stopped);
 }
@@ -179,12 +215,32 @@ static void choose_files(struct checked_dir *d)
     owner->node->set_aside_committed_bytes += committed - atomic_exchange(&d->committed_bytes, committed);
 }
 
+/* Only a start finds unknown partitions. If there seem to be more later, they are just being deleted. */
+static void count_orphans(struct checked_dir *d)
+{
+    const struct serving_loop *owner = owner_of(d);
+    int unknown = 0;
+
+    for (int i = 0; i < d->partitions.n && (!d->is_counted || unknown < d->n_unknown); i++) {
+        const struct image_topic *t = image_topic_by_name(owner->image, d->partitions.v[i].topic);
+
+        unknown += !t || !image_partition(t, d->partitions.v[i].index);
+    }
+    owner->node->unknown_partitions += unknown - d->n_unknown;
+    owner->node->stray_partitions += d->strays_found - d->n_stray;
+    d->n_unknown = unknown;
+    d->n_stray = d->strays_found;
+    d->is_counted = true;
+}
+
 static void on_files_listed(struct msg *call)
 {
     struct checked_dir *d = container_of(call, struct checked_dir, job.call);
 
-    if (!d->err)
+    if (!d->err) {
         choose_files(d);
+        count_orphans(d);
+    }
     pool_call(owner_of(d)->loop, d->queue, &d->job, remove_files, end_check);
 }
 

@@ -6,8 +6,11 @@
  *  - oldest first, while its directory has more than log.set.aside.max.bytes. Committed records are never deleted for space: a replica
  *    that needs their room waits with its truncation.
  *
+ * The same check counts the directories that nothing serves: those of partitions that the metadata doesn't know, and the -stray ones.
+ * Only the operator removes them.
+ *
  * Loop:   the first serving loop, unless a call says otherwise. The pool lists and deletes.
- * Memory: the names of one directory's files during a check. A directory without such files has no timer. */
+ * Memory: the names of one directory's files during a check. A directory with nothing to count has no timer. */
 #pragma once
 #include "base/pool.h"
 #include "broker/storage/log_dirs.h"

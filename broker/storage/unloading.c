@@ -144,6 +144,8 @@ static void record_removed(struct store *st, const struct unload *u)
 
     if (u->err)
         store_add_unclaimed(st, s->name);
+    else if (u->ending == SET_ASIDE && !st->stopping)
+        set_aside_files_note_added(st->set_aside, st->dirs[s->dir].log_dir->path);
     if (map_get(&st->removals, s->name) == u)
         map_remove(&st->removals, s->name);
     if (u->successor)

@@ -73,3 +73,10 @@ response
         MaxBytes        int64           0+
         LargestUser     bytes?          0+  default=null
         LargestBytes    int64           0+
+    # Of weir. Version 0.1.0 doesn't send it.
+    SoftwareVersion     string          0+  tag=21
+    # How many voters the quorum should have, as far as this node can tell.
+    ExpectedVoters      int32           0+  tag=22
+    # Directories of partitions that the metadata doesn't know, and directories whose names end in -stray.
+    UnknownPartitions   int32           0+  tag=23
+    StrayPartitions     int32           0+  tag=24

@@ -4,7 +4,7 @@ import struct
 
 from harness import clients
 from harness.node import weir
-from harness.wait import LIMIT
+from harness.wait import LIMIT, until
 from real.controllers import METADATA_LOG, all_output
 from real.single_records import fetch, read_values
 
@@ -53,3 +53,24 @@ def test_partitions_continue_after_an_old_backup(cluster, tmp_path):
     assert read_values(cluster, "t", PARTITIONS - 1) == [*values, b"after"]
     assert leader_epoch_at(cluster, len(values)) > leader_epoch_at(cluster, len(values) - 1)
     assert "damaged" not in all_output(cluster.nodes)
+
+
+def test_status_shows_what_a_restore_has_left_to_do(cluster, tmp_path):
+    """The other voters must be added again, and a newer topic is on a disk. A new topic of that name turns it into a stray directory."""
+    def status():
+        return {found["what"]: found["level"] for found in cluster.json("status", code=None)["findings"]}
+
+    def wait_for(level, text):
+        until(f"`weir status` says {text!r}", lambda: any(text in what and has == level for what, has in status().items()), state=status)
+
+    cluster.wait_voters_caught_up()
+    backup = shutil.copytree(cluster.nodes[0].data / METADATA_LOG, tmp_path / "backup", ignore=shutil.ignore_patterns("weir-log-end"))
+    clients.create_topic(cluster, "newer", assignment=[[2]])
+    cluster.weir("produce", "--topic", "newer", input="x\n")
+    restore(cluster, backup)
+    wait_for("WARNING", "the quorum has only 1 of 3 voters")
+    wait_for("WARNING", "the metadata doesn't know: 1 on broker 2")
+    clients.create_topic(cluster, "newer", assignment=[[2]])
+    cluster.weir("produce", "--topic", "newer", input="x\n")
+    wait_for("OK", "end in -stray: 1 on broker 2")
+    assert not any("doesn't know" in what for what in status())

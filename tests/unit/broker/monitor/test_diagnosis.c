@@ -175,6 +175,37 @@ static void dead_letters_stuck(struct world *w)
                            (struct NodeStatusResponse_ShareGroup){
                                .lag = -1, .stuck_records = i, .stuck_reason = SLICE("why")});
 }
+static void voter_missing(struct world *w)
+{
+    w->view.n_voters = 2;
+    view_add_status(&w->arena, &w->view, &w->brokers[0], &(struct NodeStatusResponse){.expected_voters = 3});
+}
+static void report_version(struct world *w, int broker, const char *version)
+{
+    view_add_status(&w->arena, &w->view, &w->brokers[broker],
+                    &(struct NodeStatusResponse){.software_version = SLICE(version)});
+}
+static void one_version_unknown(struct world *w)
+{
+    report_version(w, 0, "0.2.0");
+    report_version(w, 2, "0.2.0");
+}
+static void half_upgraded(struct world *w)
+{
+    one_version_unknown(w);
+    report_version(w, 1, "");
+}
+static void drained_broker_down(struct world *w)
+{
+    w->brokers[2].fenced = true;
+    w->partition.n = 2;
+    w->view.n_voters = 1;
+}
+static void broker_of_hidden_topics_down(struct world *w)
+{
+    drained_broker_down(w);
+    w->view.unlisted_replicas = 1;
+}
 static void forbidden(struct world *w)
 {
     w->view.forbidden = true;
@@ -229,6 +260,12 @@ static const struct {
      "errors.deadletterqueue.topic.name"},
     {hostile_group_lags, VERDICT_WARNING, "group x; rm -r ~ falls",
      "`weir consumer-groups --describe --all-groups -b h:1`"},
+    {voter_missing, VERDICT_WARNING, "only 2 of 3 voters (controller 1 and controller 2)", "add-controller"},
+    {one_version_unknown, VERDICT_OK, NULL, NULL},
+    {half_upgraded, VERDICT_WARNING, "runs weir 0.2.0 (nodes 1 and 3) and 0.1.0 (node 2)", "same version"},
+    {drained_broker_down, VERDICT_WARNING, "broker 3 (h:0) is down",
+     "`weir cluster unregister --id 3 -b h:1`"},
+    {broker_of_hidden_topics_down, VERDICT_WARNING, "broker 3 (h:0) is down", "`weir drain 3 -b h:1`"},
     {forbidden, VERDICT_UNKNOWN, "may not describe the cluster", "Describe"},
 };
 

@@ -10,7 +10,7 @@
  * 3. Loops don't wake each other when they return memory. A loop on which a connection waits looks again every few milliseconds.
  * 4. A connection's first request starts at once if it is very small and its share is within the limit for growth. The reason: until
  *    that request is read, a node's connection can't be told from a client's.
- * 5. Producers that have just been throttled get only a part of their user's share. Their batches may have to wait for a slow disk,
+ * 5. Producers that a slow disk has throttled get only a part of their user's share. Their next batches may have to wait for that disk,
  *    and the user's requests for other disks need the rest. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
@@ -189,6 +189,14 @@ bool request_may_wait(struct request *r)
 
     request_charge_to_conn(q);
     return !allowance_exceeded(&q->allowance) && share_may_wait(request_memory_share(q));
+}
+
+void request_throttle_for_disk(struct request *r, int32_t ms)
+{
+    if (r->throttle_ms < ms)
+        r->throttle_ms = ms;
+    if (r->conn)
+        r->conn->was_throttled = ms > 0;
 }
 
 void memory_exceeded_log(struct net *net, const struct addr *peer, const char *request)

@@ -200,7 +200,7 @@ struct conn {
     enum conn_state state;
     bool has_started;          /* it has started a request */
     bool has_broker_client_id; /* its client id is that of a broker */
-    bool was_throttled;        /* its last Produce got a throttle time */
+    bool was_throttled;        /* a slow disk has throttled its last Produce */
     bool paused;               /* request_pause_connection() */
     bool corked;               /* several frames are being parsed; their responses are sent together */
     bool sending;

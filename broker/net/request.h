@@ -112,6 +112,8 @@ struct frame_release {
 void request_release_frame(struct request *r, struct frame_release *m, bool at_once);
 /* For a handler that can choose whether to wait for an event. False: its user holds too much memory, so respond at once. */
 bool request_may_wait(struct request *r);
+/* For each Produce, before its response: the pause that slow disks ask of its connection, or 0. */
+void request_throttle_for_disk(struct request *r, int32_t ms);
 /* For a handler that continues later and must not be overtaken: the connection's next requests aren't read until
  * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's request time quota. */
 void request_pause_connection(struct request *r);

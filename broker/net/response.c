@@ -204,16 +204,6 @@ static void set_throttle_time_field(struct request *r)
         memcpy((char *)r->out + f->offset, &r->throttle_ms, sizeof(r->throttle_ms));
 }
 
-static void apply_throttle_time(struct net_request *q)
-{
-    const struct request *r = &q->r;
-
-    if (r->handler && r->handler->key == API_Produce)
-        r->conn->was_throttled = r->throttle_ms > 0;
-    if (r->throttle_ms > 0)
-        q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
-}
-
 /* Splits the encoded bytes at the positions where records or pages are inserted. */
 static void split_into_parts(struct net_request *q, const struct proto_cuts *cuts)
 {
@@ -312,7 +302,8 @@ void request_finish_encoded(struct net_request *q, enum err err)
     request_charge_to_conn(q);
     request_enter_phase(r, TIME_RESPONSE_QUEUE);
     r->conn->unsent += q->response_bytes;
-    apply_throttle_time(q);
+    if (r->throttle_ms > 0)
+        q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
     conn_flush(r->conn);
 }
 
@@ -342,10 +333,10 @@ void request_end_without_response(struct request *r)
 
     ASSERT(!r->ended);
     r->ended = r->silent = true;
-    if (r->conn) {
-        apply_throttle_time(q);
+    if (r->conn && r->throttle_ms > 0)
+        q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
+    if (r->conn)
         request_count(q);
-    }
     request_leave(q);
 }
 

@@ -497,6 +497,7 @@ static void respond_to_produce(struct scatter *sc)
 {
     struct request *r = sc->request;
     struct produce *s = sc->state;
+    int32_t pause_ms = 0;
 
     for (struct produce_batch *b = s->batches.first; b; b = b->next)
         produce_batch_drop(r, b); /* frees a recompressed copy that was never appended */
@@ -508,9 +509,10 @@ static void respond_to_produce(struct scatter *sc)
     scatter_each_shard (shard, sc) {
         const struct produce_shard *state = shard->state;
 
-        if (r->throttle_ms < state->pause_ms)
-            r->throttle_ms = state->pause_ms;
+        if (pause_ms < state->pause_ms)
+            pause_ms = state->pause_ms;
     }
+    request_throttle_for_disk(r, pause_ms);
     if (s->not_led && r->version >= 10)
         add_new_leaders(r, s);
     if (s->acks != 0)

@@ -115,15 +115,17 @@ static const char *compare_replicas(const struct replica_files *r, const struct 
                             (long long)r->end, other->node, (long long)other->high_watermark);
     for (int i = 0; i < other->batches.n; i++) {
         const struct batch_view *theirs = &other->batches.v[i].view, *ours;
+        /* The request may have failed. Then the batch is still in both logs, and must be equal. */
+        const bool may_be_deleted = theirs->base_offset < r->partition->deleted_below;
 
         while (at < r->batches.n && r->batches.v[at].view.last_offset < theirs->base_offset)
             at++;
         if (is_filler(theirs) || theirs->base_offset < other->log_start ||
-            theirs->base_offset < r->partition->deleted_below)
+            (may_be_deleted && theirs->base_offset < r->log_start))
             continue;
         if (at == r->batches.n || r->batches.v[at].view.base_offset > theirs->last_offset ||
             is_filler(&r->batches.v[at].view)) {
-            if (r->partition->compacted || r->partition->pruned ||
+            if (may_be_deleted || r->partition->compacted || r->partition->pruned ||
                 theirs->max_timestamp < EXPIRED_BEFORE_MS || theirs->base_offset >= other->high_watermark)
                 continue;
             return arena_printf(r->arena, "it lacks the batch at %lld, which node %d has",

@@ -55,6 +55,7 @@ def test_a_word_is_no_regular_expression(node):
 @pytest.mark.parametrize("line, error", [
     ("topics craete orders", 'did you mean "create"? `weir topics --help`'),
     ("groups descibe billing", 'did you mean "describe"?'),
+    ("groups delete offsets billing", 'did you mean "delete-offsets"'),
     ("topics orders", "the actions are list, create, describe, alter, delete"),
     ("topics delete", "NAME is missing"),
     ("topics delete a b", '"b" is an unexpected argument'),

@@ -100,6 +100,17 @@ static bool reject_unknown_action(const char *command, const char *word, struct 
     return false;
 }
 
+/* `delete offsets billing` must not delete the group billing. */
+static bool check_hyphen(const struct form *form, const char *word, struct arena *a, struct bytes *why)
+{
+    const char *joined = arena_printf(a, "%s-%s", form->action, word);
+
+    if (!find_form_by_action(form->command, joined))
+        return true;
+    bytes_printf(why, "did you mean \"%s\", or --%s %s?", joined, form->name_flag, word);
+    return false;
+}
+
 /* Gives a word to the flag. Only a list takes more than one value. */
 static bool add_name(struct flags *f, const char *flag, const char *word, struct bytes *why)
 {
@@ -123,6 +134,8 @@ bool short_form_parse(struct flags *f, const char *command, const struct flag *r
     const struct form *form = take_action(f, command);
     if (!form) /* without words, the command itself says which flag it misses */
         return f->n_rest == 0 || reject_unknown_action(command, f->rest[0], a, why);
+    if (form->action && f->n_rest > 0 && !check_hyphen(form, f->rest[0], a, why))
+        return false;
     for (int i = 0; i < f->n_rest; i++)
         if (!add_name(f, form->name_flag, f->rest[i], why))
             return false;

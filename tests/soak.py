@@ -17,9 +17,8 @@ import time
 
 from harness import BUILD, ROOT
 from harness.commits import clean_commit
-from harness.progress import FAILED, NOT_REACHED, PASSED, Progress
+from harness.progress import FAILED, NOT_REACHED, PASSED, RECORD, Progress
 
-RECORD = ROOT / "tests/releases/soak.md"
 # The seeds of each scenario, the seconds of each fuzzer, and the minutes of each test with random faults.
 AMOUNTS = {"SEEDS": "300", "SECONDS": "120", "MINUTES": "30"}
 RANDOM_FAULTS = "tests/real/test_random_faults.py"
@@ -48,18 +47,20 @@ PARTS = {
 }
 
 
-def run_part(part, progress, first_seed, end):
+def run_part(part, progress, commit, end):
+    first_seed = random.Random(commit).randrange(10 ** 12)
     if subprocess.call(["make", "--no-print-directory", *part.build]) == 0:
         subprocess.call([sys.executable, "-m", "pytest", "-q", "-n", str(part.jobs), "--dist=loadgroup", f"--progress={progress.path}",
-                         f"--until={end}", *part.tests],
+                         f"--commit={commit or ''}", f"--until={end}", *part.tests],
                         env={**os.environ, **AMOUNTS, "V": part.variant, "FIRST": str(first_seed), "CI": ""}, stdin=subprocess.DEVNULL)
 
 
-def record(name, commit, counts):
+def record(name, commit, progress):
+    counts, date = progress.counts(), datetime.date.fromtimestamp(progress.path.stat().st_mtime)
     version = re.search(r"^## ([0-9.]+),", (ROOT / "CHANGELOG.md").read_text(), re.M)[1]
     key = f"| {version} | {name} |"
     others = [line for line in RECORD.read_text().splitlines(keepends=True) if not line.startswith(key)]
-    RECORD.write_text("".join(others) + f"{key} {commit} | {datetime.date.today()} | {counts[PASSED]} | {counts[FAILED]} |\n")
+    RECORD.write_text("".join(others) + f"{key} {commit} | {date} | {counts[PASSED]} | {counts[FAILED]} |\n")
 
 
 def summarize(parts):
@@ -81,7 +82,7 @@ def main(minutes, only=""):
     end, names = time.time() + float(minutes) * 60, only.split(",") if only else list(PARTS)
     if not set(names) <= set(PARTS):
         return f"the parts are {', '.join(PARTS)}"
-    commit = clean_commit()
+    commit = clean_commit(ignored=RECORD)
     results = BUILD / "soak" / (commit or "trial")
     if not commit:
         print("Some changes aren't committed, so the results won't be kept.")
@@ -91,12 +92,9 @@ def main(minutes, only=""):
     for name, progress in parts.items():
         if time.time() < end and not progress.is_finished():
             print(f"\n== {name}", flush=True)
-            run_part(PARTS[name], progress, random.Random(commit).randrange(10 ** 12), end)
-            if commit and clean_commit() != commit:
-                progress.path.unlink(missing_ok=True)
-                return f"The sources have changed during the part {name}, so its results don't count."
-            if commit and progress.is_finished():
-                record(name, commit, progress.counts())
+            run_part(PARTS[name], progress, commit, end)
+        if commit and progress.is_finished():
+            record(name, commit, progress)
     return summarize(parts)
 
 

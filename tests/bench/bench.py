@@ -104,7 +104,7 @@ def main():
     only = names if args.only == "all" else args.only.split(",") if args.only else [row.name for row in ROWS if row.published]
     if not set(only) <= set(names):
         parser.error(parser.epilog)
-    commit = clean_commit() if args.scale == 1 else None
+    commit = clean_commit(ignored="*.md") if args.scale == 1 else None
     if args.scale == 1 and not args.only and not commit:
         parser.error("published figures name their commit: commit your changes, or choose rows or a scale")
     rows, directory = [row for row in ROWS if row.name in only], RESULTS / (commit or "trial")

@@ -7,9 +7,9 @@ def git(*words):
     return run("git", "-C", ROOT, *words).stdout.strip()
 
 
-def clean_commit():
-    """The last commit that has changed more than documents, or None if such a change isn't committed."""
-    code = ["--", ".", ":!*.md"]
+def clean_commit(ignored):
+    """The last commit that has changed files other than the ignored ones, or None if such a change isn't committed."""
+    code = ["--", ".", f":!{ignored}"]
     if not (ROOT / ".git").exists() or git("status", "--porcelain", *code):
         return None
     return git("log", "-1", "--format=%H", *code)[:8]

@@ -6,6 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from harness import ROOT
+from harness.commits import clean_commit
+
+RECORD = ROOT / "tests/releases/soak.md"
 PASSED, FAILED, NOT_REACHED = "passed", "failed", "not reached"
 
 
@@ -47,20 +51,26 @@ class Progress:
 class Recorder:
     """Runs only in pytest's main process. After Ctrl-C, a worker may see its test fail because the test's nodes have ended."""
 
-    def __init__(self, progress):
-        self.progress, self.called = progress, set()
+    def __init__(self, progress, commit):
+        self.progress, self.commit, self.called = progress, commit, set()
+
+    def _add(self, result, test):
+        if self.commit and clean_commit(ignored=RECORD) != self.commit:
+            pytest.exit(f"the sources are no longer those of commit {self.commit}")
+        self.progress.add(result, test)
 
     def pytest_runtest_logreport(self, report):
         if report.failed:
-            self.progress.add(FAILED, report.nodeid)
+            self._add(FAILED, report.nodeid)
         elif report.when == "call" and report.passed:
             self.called.add(report.nodeid)
         elif report.when == "teardown" and report.nodeid in self.called:
-            self.progress.add(PASSED, report.nodeid)
+            self._add(PASSED, report.nodeid)
 
 
 def pytest_addoption(parser):
     parser.addoption("--progress", help="for `make soak`: keep the results in this file, and leave out the tests that have one")
+    parser.addoption("--commit", help="for `make soak`: stop if the sources differ from this commit")
     parser.addoption("--until", type=float, help="for `make soak`: start no test after this Unix time")
 
 
@@ -69,7 +79,7 @@ def pytest_configure(config):
         progress = Progress(config.option.progress)
         config.pluginmanager.register(progress)
         if not hasattr(config, "workerinput"):
-            config.pluginmanager.register(Recorder(progress))
+            config.pluginmanager.register(Recorder(progress, config.option.commit))
 
 
 def pytest_runtest_setup(item):

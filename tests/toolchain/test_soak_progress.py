@@ -42,6 +42,7 @@ def test_a_killed_run_continues_and_repeats_no_test(tmp_path):
 
     (tmp_path / "test_some.py").write_text(TESTS)
     assert run_tests("--until=1")[0] == [NOT_REACHED] * 5
+    assert run_tests("--commit=another", "-k", "ends_badly")[0] == [NOT_REACHED] * 5
     assert run_tests()[0] == [PASSED, FAILED, FAILED, NOT_REACHED, NOT_REACHED]
     results, output = run_tests("-n", "2")
     assert results == [PASSED, FAILED, FAILED, NOT_REACHED, PASSED]

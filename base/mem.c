@@ -327,15 +327,19 @@ char *arena_str(struct arena *a, struct slice s)
 
 char *arena_printf(struct arena *a, const char *fmt, ...)
 {
+    char text[256]; /* most texts fit, and are then formatted only once */
     va_list ap;
 
     va_start(ap, fmt);
-    int len = vsnprintf(NULL, 0, fmt, ap);
+    int len = vsnprintf(text, sizeof(text), fmt, ap);
     va_end(ap);
     ASSERT(len >= 0);
     size_t capacity = allowed_copy_len(a, (size_t)len) + 1;
     char *p = arena_alloc(a, capacity);
-    if (p && capacity > 1) {
+    if (p && capacity <= sizeof(text)) {
+        memcpy(p, text, capacity - 1);
+        p[capacity - 1] = 0;
+    } else if (p) {
         va_start(ap, fmt);
         vsnprintf(p, capacity, fmt, ap);
         va_end(ap);

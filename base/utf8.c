@@ -34,11 +34,21 @@ static size_t scan_sequence(const uint8_t *p, const uint8_t *end, bool *ok)
     return n;
 }
 
+static bool are_eight_ascii(const uint8_t *p)
+{
+    uint64_t word;
+
+    memcpy(&word, p, sizeof(word));
+    return (word & 0x8080808080808080) == 0;
+}
+
 bool utf8_ok(struct slice text)
 {
     const uint8_t *p = text.p, *end = p + text.len;
     bool ok = true;
 
+    while (end - p >= 8 && are_eight_ascii(p))
+        p += 8;
     while (p < end && ok)
         p += *p < 0x80 ? 1 : scan_sequence(p, end, &ok);
     return ok;

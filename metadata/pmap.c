@@ -463,8 +463,9 @@ static void descend_leftmost(struct pmap_iter *it, const struct pnode *node)
 
 struct pmap_iter pmap_first(const struct pmap *m)
 {
-    struct pmap_iter it = {.depth = 0};
+    struct pmap_iter it;
 
+    it.depth = 0; /* as in pmap_from() */
     descend_leftmost(&it, m->root);
     return it;
 }

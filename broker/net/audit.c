@@ -113,6 +113,16 @@ static const char *string_text(struct details *d, const char *field, struct slic
     return s.p ? client_name_text(to, s) : "null";
 }
 
+/* Most quotas are whole numbers, for which %g takes several times as long. */
+static const char *double_text(double v, char to[CLIENT_NAME_MAX])
+{
+    if (v >= 1 && v < 1e15 && v == (double)(int64_t)v)
+        (void)snprintf(to, CLIENT_NAME_MAX, "%" PRId64, (int64_t)v);
+    else
+        (void)snprintf(to, CLIENT_NAME_MAX, "%.15g", v);
+    return to;
+}
+
 /* NULL: the value isn't written. */
 static const char *value_text(struct details *d, const struct proto_field *f, const void *at,
                               char to[CLIENT_NAME_MAX])
@@ -129,8 +139,7 @@ static const char *value_text(struct details *d, const struct proto_field *f, co
         uuid_text(*(const struct uuid *)at, to);
         return to;
     case PROTO_FLOAT64:
-        (void)snprintf(to, CLIENT_NAME_MAX, "%.15g", *(const double *)at);
-        return to;
+        return double_text(*(const double *)at, to);
     case PROTO_INT8:
         number = *(const int8_t *)at;
         word = code_name(d, f->name, (int)number);

@@ -76,6 +76,8 @@ const char *client_name_text(char to[CLIENT_NAME_MAX], struct slice name)
         to[name.len] = 0;
         return to;
     }
+    if (name.len > CLIENT_NAME_MAX) /* the rest isn't shown, so it needs no scan */
+        name.len = CLIENT_NAME_MAX;
     to[len++] = '"';
     for (size_t printable = 0; i < name.len && len + sizeof("\\xff\"...") <= CLIENT_NAME_MAX; i++) {
         if (i >= printable)

@@ -13,11 +13,14 @@ enum {
     TOPOLOGY_WORK = 500,        /* for long_count_work() */
 };
 
+static enum err check_rights(const struct request *r, enum acl_operation operation, struct slice group)
+{
+    return authorize(r, operation, RES_GROUP, group) ? E_OK : E_GROUP_AUTHORIZATION_FAILED;
+}
+
 static enum err check_group(const struct request *r, enum acl_operation operation, struct slice group)
 {
-    if (!is_streams_protocol_enabled(r))
-        return E_UNSUPPORTED_VERSION;
-    return authorize(r, operation, RES_GROUP, group) ? E_OK : E_GROUP_AUTHORIZATION_FAILED;
+    return is_streams_protocol_enabled(r) ? check_rights(r, operation, group) : E_UNSUPPORTED_VERSION;
 }
 
 static bool may_describe(const struct request *r, const struct slice *topics, int32_t n)
@@ -167,11 +170,12 @@ void streams_group_describe(struct request *r)
     described_group *groups =
         proto_new(&StreamsGroupDescribeResponse_DescribedGroup_type, &r->arena, in->group_ids.n);
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, on_groups_described);
+    const bool is_enabled = is_streams_protocol_enabled(r);
 
     r->state = groups;
     for (int32_t i = 0; i < in->group_ids.n; i++) {
         const struct slice *id = &in->group_ids.v[i];
-        enum err err = check_group(r, OP_DESCRIBE, *id);
+        enum err err = is_enabled ? check_rights(r, OP_DESCRIBE, *id) : E_UNSUPPORTED_VERSION;
 
         if (err || id->len == 0)
             groups[i].error_code = err_wire(err ? err : E_INVALID_GROUP_ID);

@@ -100,7 +100,7 @@ static bool reject_unknown_action(const char *command, const char *word, struct 
     return false;
 }
 
-/* `delete offsets billing` must not delete the group billing. */
+/* Refuses a space in place of a hyphen: `delete offsets billing` would delete the groups "offsets" and "billing". */
 static bool check_hyphen(const struct form *form, const char *word, struct arena *a, struct bytes *why)
 {
     const char *joined = arena_printf(a, "%s-%s", form->action, word);

@@ -18,9 +18,9 @@ bool short_form_parse(struct flags *f, const char *command, const struct flag *r
 /* After short_form_parse(): true if the topic or group was named by a word. */
 bool short_form_has_name(const struct flags *f);
 
-/* The command that carries out the actions which this one lacks. NULL: none. */
+/* The delegate is the command to which this one passes unknown actions, as `groups` does to `consumer-groups`. NULL: none. */
 const char *short_form_delegate(const char *command);
-/* True if the arguments have an action for the delegate, whose flags are `rows`. */
+/* True if the arguments have an action that `command` doesn't know. `rows` are the flags of its delegate. */
 bool short_form_is_delegated(const char *command, const struct flag *rows, int argc, char **argv,
                              struct arena *a);
 

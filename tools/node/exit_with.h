@@ -3,7 +3,7 @@
 #include "tools/cli/tool.h"
 #include <sys/types.h>
 
-/* Reads the flag; 0: it names no process. Returns false if it has reported an error. */
+/* Sets `out` to the pid of --exit-with, or to 0 without that flag. Returns false if it has reported an error. */
 bool exit_with_read_flag(struct tool *t, pid_t *out);
 
 /* Kills this process as soon as all threads of the process `pid` have ended. Returns 0 or an errno.

@@ -34,7 +34,7 @@ static const char *make_secret(struct tool *t)
     return arena_printf(&t->arena, "%016" PRIx64 "%016" PRIx64, random[0], random[1]);
 }
 
-/* Browsers refuse the addresses that stand for all interfaces. 127.0.0.1 also leads to a port that a container has published. */
+/* Browsers refuse 0.0.0.0 and ::, so these become 127.0.0.1. That also works for a container's published port. */
 static const char *host_for_browser(struct tool *t, const char *host)
 {
     if (host[strspn(host, "0.:")] == 0)

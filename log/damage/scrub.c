@@ -161,7 +161,7 @@ static enum err check_transactions(const struct stretch *x)
     const struct offset_range offsets = {x->first, scrub->is_partial ? x->walk.next : x->s->log->end};
     const enum err err = abort_check_end_stretch(scrub->aborts, x->s, offsets, is_compacted(x));
 
-    if (err || !scrub->check_aborts || has_passed_lost_offsets(x))
+    if (err || has_passed_lost_offsets(x))
         return err;
     if (!abort_check_has_seen_last_batches(scrub->aborts, offsets))
         return E_MALFORMED;
@@ -173,7 +173,7 @@ static enum err check_txn_index(const struct stretch *x)
     const struct log_scrub *scrub = x->scrub;
 
     if (x->s->unscanned)
-        return x->damaged ? E_OK : check_transactions(x);
+        return check_transactions(x);
     return scrub->is_partial || x->s->damage || !scrub->check_aborts ? E_OK : aborted_verify(x->s);
 }
 

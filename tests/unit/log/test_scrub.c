@@ -426,7 +426,30 @@ TEST(scrub, a_scan_finds_a_transaction_that_begins_too_early)
     run(scan_wrong_first_offsets);
 }
 
-static void scan_wrong_snapshot(struct run *r)
+static void scan_behind_deleted_damage(struct run *r)
+{
+    enum { N_DELETED = 2 };
+    struct log_scrub first;
+
+    CHECK_OK(world_stop(&r->w));
+    world_remove_manifest(&r->w);
+    CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".log", BATCH_HEAD, 1));
+    CHECK_OK(sim_file_put(r->sim, 1, FIRST_SEGMENT ".txnindex", "", 0));
+    CHECK_OK(world_start(&r->w, r->w.io));
+    CHECK_OK(log_start_set(r->w.log, r->w.base[N_DELETED], INT64_MAX));
+    log_scrub_init(&first, r->w.log, 0, INT32_MAX);
+    CHECK_OK(log_task_run(&first.task, WORLD_T0));
+    CHECK(first.wrong_index);
+    world_verify_aborted(&r->w, N_DELETED, FILE_MAX);
+}
+
+/* Without a manifest, missing rows are found in a damaged segment too. No repair would write them if the damage is before the log's start. */
+TEST(scrub, a_scan_finds_missing_aborts_behind_damage)
+{
+    run(scan_behind_deleted_damage);
+}
+
+static void scan_empty_snapshot(struct run *r, struct offset_range damage)
 {
     const uint32_t n_open = r->w.log->producers.open_n;
     struct producers none;
@@ -438,11 +461,18 @@ static void scan_wrong_snapshot(struct run *r)
     world_remove_manifest(&r->w);
     CHECK_OK(snapshot_write(&none, r->w.io, WORLD_DIR "/" WORLD_LOG));
     CHECK_OK(world_start(&r->w, r->w.io));
+    log_note_damage(r->w.log, damage);
     CHECK_EQ(scrub_log(r, 1).wrong_indexes, 1);
     CHECK_EQ(r->w.log->producers.open_n, n_open);
 }
 
-/* Without a manifest, a valid snapshot that lacks open transactions is found. Their aborts would get no rows. */
+static void scan_wrong_snapshot(struct run *r)
+{
+    scan_empty_snapshot(r, (struct offset_range){0});
+    scan_empty_snapshot(r, (struct offset_range){0, r->w.base[1]});
+}
+
+/* Without a manifest, a valid snapshot that lacks open transactions is found, even if another segment is damaged. Their aborts would get no rows. */
 TEST(scrub, a_scan_finds_a_snapshot_that_hides_a_transaction)
 {
     run(scan_wrong_snapshot);

@@ -105,6 +105,12 @@ static enum err make_room_for(struct repair *r, const struct batch_view *v)
     return E_OK;
 }
 
+/* An empty batch that compaction has left has a timestamp. */
+static bool is_filler(const struct batch_view *v)
+{
+    return v->count == 0 && v->producer_id < 0 && v->max_timestamp < 0;
+}
+
 static enum err write_batch(struct repair *r, const struct batch_view *v)
 {
     const struct slice bytes = slice_of(v->p, v->len);
@@ -115,16 +121,11 @@ static enum err write_batch(struct repair *r, const struct batch_view *v)
     ASSERT(v->base_offset >= last_fresh(r)->row.end && v->last_offset < r->range.end);
     if (v->leader_epoch >= 0)
         (void)epochs_assign(&r->epochs, v->leader_epoch, v->base_offset);
-    r->needs_reindex |= (v->attributes & BATCH_TRANSACTIONAL) != 0; /* no .txnindex is written here */
+    /* No .txnindex is written here, and a filler may stand where a transaction began or ended. */
+    r->needs_reindex |= v->attributes & BATCH_TRANSACTIONAL || is_filler(v);
     r->offset = v->last_offset + 1;
     r->bytes_written += (int64_t)v->len;
     return segment_append(last_fresh(r), &bytes, 1, v, 1);
-}
-
-/* An empty batch that compaction has left has a timestamp. */
-static bool is_filler(const struct batch_view *v)
-{
-    return v->count == 0 && v->producer_id < 0 && v->max_timestamp < 0;
 }
 
 /* Makes an empty batch, which consumers and followers pass over. It ends at `end`, or with its leader epoch. */

@@ -148,6 +148,8 @@ static void append_marker(struct repair_world *w, bool commit)
 void repair_world_transact(struct repair_world *w, const int *keys, int n, bool commit)
 {
     append_records(w, keys, n, true, commit);
+    if (w->rolls_before_marker)
+        repair_world_roll(w);
     append_marker(w, commit);
 }
 

@@ -23,6 +23,7 @@ struct repair_world {
     struct offset_range skip; /* the operator's */
     int32_t epoch, sequence;
     enum codec codec;
+    bool rolls_before_marker;                   /* in repair_world_transact() */
     void (*tamper)(struct repair_piece *piece); /* changes each piece before the pass gets it; may be NULL */
     enum repair_method method;                  /* of the last pass */
     enum repair_outcome outcome;

@@ -398,6 +398,23 @@ TEST(repair, aborted_records_stay_hidden_while_their_marker_is_damaged)
     run(lose_an_abort_marker, 17, false);
 }
 
+static void give_up_a_segment_with_a_marker(struct repair_world *w)
+{
+    w->rolls_before_marker = true;
+    repair_world_transact(w, (int[]){1}, 1, false);
+    for (int i = 0; i < 2; i++)
+        w->skip = repair_world_damage(w, i, 1);
+    CHECK_OK(repair_world_repair(w, 0));
+    CHECK_EQ(log_damage(w->logs[0])->n, 0);
+    CHECK_EQ(log_last_stable(w->logs[0], log_end(w->logs[0])), 0);
+}
+
+/* A transaction whose marker is given up is open again, as on a replica that copies the log. Its records don't pass for committed. */
+TEST(repair, a_transaction_is_open_after_its_marker_is_given_up)
+{
+    run(give_up_a_segment_with_a_marker, 17, false);
+}
+
 /* ---- compacted logs ---- */
 
 /* Key 1 has a value at offset 0 and its tombstone at offset 2. */

@@ -592,9 +592,10 @@ bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last
 {
     struct account *a = &l->accounts[partition];
     const uint32_t bad = bad_disks_nodes(l->disks);
-    bool is_explained = false;
+    bool is_explained;
 
     review_account(l, a);
+    is_explained = !l->rules.durable && ledger_has_unseen_offset(l, a, first, last);
     for (int i = 0; i < a->entries.n; i++) {
         const struct entry *e = a->entries.v[i];
 

@@ -296,6 +296,29 @@ struct entry *ledger_find_record(struct account *a, const struct record *r)
     return e;
 }
 
+bool ledger_has_unseen_offset(const struct ledger *l, struct account *a, int64_t first, int64_t last)
+{
+    int64_t last_seen = -1;
+
+    for (int i = 0; i < a->entries.n; i++) {
+        const struct entry *e = a->entries.v[i];
+
+        if (e->holders & ~bad_disks_nodes(l->disks))
+            first = MAX(first, e->offset + 1);
+        else if (!e->forged_on)
+            last_seen = MAX(last_seen, e->offset);
+    }
+    for (int64_t offset = first; offset <= MIN(last, last_seen); offset++) {
+        const struct entry *e = *bucket_of(a, offset);
+
+        while (e && e->offset != offset)
+            e = e->next;
+        if (!e)
+            return true;
+    }
+    return false;
+}
+
 bool ledger_has_foreign_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last)
 {
     int64_t last_foreign = -1, last_intact = -1;

@@ -136,6 +136,8 @@ bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, co
 bool ledger_has_tie(const struct ledger *l, struct account *a);
 /* By its offset and value. NULL: no disk has had it. */
 struct entry *ledger_find_record(struct account *a, const struct record *r);
+/* True if no file has ever had one of these offsets, and only the bad disk has later records. Its node wrote into a file that was removed. */
+bool ledger_has_unseen_offset(const struct ledger *l, struct account *a, int64_t first, int64_t last);
 /* True if a foreign batch has one of these offsets, after all records of the intact replicas. */
 bool ledger_has_foreign_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last);
 /* These mark records as seen in this pass, and enter new ones. ledger_see_replica() begins a pass. */

@@ -19,8 +19,8 @@ from harness import BUILD, ROOT
 from harness.commits import clean_commit
 from harness.progress import FAILED, NOT_REACHED, PASSED, RECORD, Progress
 
-# The seeds of each scenario, the seconds of each fuzzer, and the minutes of each test with random faults.
-AMOUNTS = {"SEEDS": "300", "SECONDS": "120", "MINUTES": "30"}
+# The seeds of each scenario and of the short one, the seconds of each fuzzer, and the minutes of each test with random faults.
+AMOUNTS = {"SEEDS": "300", "SHORT_SEEDS": "5000", "SECONDS": "120", "MINUTES": "30"}
 RANDOM_FAULTS = "tests/real/test_random_faults.py"
 MIXED_FAULTS = "tests/migration/test_mixed_faults.py"
 

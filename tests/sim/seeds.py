@@ -17,4 +17,5 @@ def rows(name, columns):
 
 FIRST = int(os.environ.get("FIRST") or 1)  # `make soak` draws a new one for each commit
 SEEDS = int(os.environ.get("SEEDS") or 30)
+SHORT_SEEDS = int(os.environ.get("SHORT_SEEDS") or SEEDS)  # of `outages`
 OPEN_BUGS = {(scenario, int(seed)): message for scenario, seed, message in rows("open_bugs.txt", 3)}

@@ -7,7 +7,7 @@ import pytest
 from harness import BIN, ROOT
 from harness.process import run
 from sim.canary import expecting_a_crash
-from sim.seeds import FIRST, OPEN_BUGS, SCENARIOS, SEEDS
+from sim.seeds import FIRST, OPEN_BUGS, SCENARIOS, SEEDS, SHORT_SEEDS
 
 CHUNK = 10  # seeds in one test
 
@@ -35,6 +35,8 @@ def chunks():
     for first in range(FIRST, FIRST + SEEDS, CHUNK):
         for scenario in SCENARIOS:
             yield pytest.param(scenario, first, min(CHUNK, FIRST + SEEDS - first), marks=[pytest.mark.basic] if first == FIRST else [])
+    for first in range(FIRST + SEEDS, FIRST + SHORT_SEEDS, CHUNK):
+        yield "outages", first, min(CHUNK, FIRST + SHORT_SEEDS - first)
 
 
 @pytest.mark.parametrize("scenario, first, seeds", list(chunks()))

@@ -11,6 +11,7 @@
  * 3. Lines about refusals are rate-limited for each address (client_log.h).
  * 4. The controller logs a forwarded change too, because any holder of CLUSTER_ACTION can send an Envelope. The user inside is only what
  *    the sender claims, so a line for the Envelope names the sender first. */
+#include "broker/net/audit.h"
 #include "broker/net/internal.h"
 #include "proto/field.h"
 #include "proto_gen.h"
@@ -209,6 +210,7 @@ static void log_request_details(const struct request *r)
 
     append_fields(&d, r->handler->in, r->in);
     details_flush(&d);
+    container_of(r, struct net_request, r)->details_logged = true;
 }
 
 /* ---- Decisions ---- */
@@ -243,10 +245,8 @@ static void log_change(const struct request *r, const struct request *payer, enu
         return;
     if (q->outer_request)
         log_change(q->outer_request, r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
-    if (!q->details_logged && has_details(r, op, type)) {
+    if (!q->details_logged && has_details(r, op, type))
         log_request_details(r);
-        q->details_logged = true;
-    }
     TRACE_ALWAYS(io, audit_allowed, principal_and_ip_text(r), acl_operation_name((int)op),
                  acl_resource_name((int)type), client_name_text(text, name),
                  proto_api(r->handler->key)->name);
@@ -270,4 +270,15 @@ bool audit(const struct request *r, bool allowed, enum acl_operation op, enum ac
               acl_resource_name((int)type), client_name_text(text, name), proto_api(r->handler->key)->name);
     }
     return false;
+}
+
+void audit_request(const struct request *r)
+{
+    const struct net_request *q = container_of(r, struct net_request, r);
+
+    if (!r->net->node->authorizer || q->details_logged)
+        return;
+    if (q->outer_request)
+        log_change(q->outer_request, r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
+    log_request_details(r);
 }

@@ -1,6 +1,7 @@
 /* Delegation tokens (metadata/token.h): the controller creates, renews and expires them, and each node describes them. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
+#include "broker/net/audit.h"
 #include "broker/net/long_response.h"
 #include "metadata/mentions.h"
 #include "metadata/token.h"
@@ -41,6 +42,7 @@ static void decide_or_refuse(struct request *r, enum err err, struct slice owner
         request_respond(r);
         return;
     }
+    audit_request(r);
     ask = arena_alloc(&r->arena, sizeof(*ask));
     *ask = (struct token_request){.request = r->in,
                                   .requester = requester_of(r),

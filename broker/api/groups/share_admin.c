@@ -5,6 +5,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/coordinator/calls.h"
+#include "broker/net/audit.h"
 #include "broker/net/long_response.h"
 #include "proto_gen.h"
 
@@ -122,9 +123,11 @@ void alter_share_group_offsets(struct request *r)
     struct AlterShareGroupOffsetsResponse *out = r->out;
     enum err err = check_group(r, OP_READ, in->group_id);
 
-    if (!err)
+    if (!err) {
+        audit_request(r);
         PROTO_ARRAY_NEW(&r->arena, AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponseTopic,
                         out->responses, in->topics.n);
+    }
     for (int32_t i = 0; i < out->responses.n; i++)
         check_altered_topic(r, &in->topics.v[i], &out->responses.v[i]);
     call_group_coordinator(r, in->group_id, err);

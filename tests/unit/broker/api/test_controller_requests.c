@@ -40,7 +40,8 @@ static void dial(struct loop *loop, void *arg)
 /* Starts a node, and connects the last client connection to the controller listener. */
 static struct node_world *quorum_world(uint64_t seed)
 {
-    struct node_world *w = node_world_new(seed, 1, NULL, 0);
+    static const char *const sets[] = {"delegation.token.secret.key=k"};
+    struct node_world *w = node_world_new(seed, 1, sets, 1);
 
     CHECK(sim_call(w->sim, w->client, LOOP_NET, disconnect, w));
     CHECK(sim_run(w->sim, is_disconnected, w, INT64_C(1000000000)));
@@ -322,6 +323,33 @@ TEST(api_quorum, a_change_in_an_envelope_is_audited)
     CHECK(sender && strstr(sender, "CLUSTER_ACTION CLUSTER kafka-cluster (Envelope)"));
     CHECK(strstr(sender, "allowed: User:them from 10.9.8.7: CREATE TOPIC inside (CreateTopics)"));
     CHECK_EQ(trace_count(io_trace(w->whole->io), TR_audit_allowed), 2);
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}
+
+/* A user needs no ACL to create, renew or expire its own token. The audit log has those requests nevertheless, without the HMAC. */
+TEST(api_quorum, requests_for_own_tokens_are_audited)
+{
+    static const struct authorizer allows_sender = {.super_users = "User:ANONYMOUS"};
+    static const char secret[64] = "SECRET";
+    const struct CreateDelegationTokenRequest create = {
+        .owner_principal_type = SLICE(""), .owner_principal_name = SLICE(""), .max_lifetime_ms = 9000};
+    const struct RenewDelegationTokenRequest renew = {.hmac = slice_of(secret, sizeof(secret))};
+    const struct ExpireDelegationTokenRequest expire = {.hmac = renew.hmac};
+    struct node_world *w = quorum_world(7);
+    struct arena *a = &w->requests[0].arena;
+    const char *log;
+
+    w->whole->node->authorizer = &allows_sender;
+    (void)node_request(w, CONTROLLER_WIRE, 0, envelope_of(w, API_CreateDelegationToken, 3, &create));
+    (void)node_request(w, CONTROLLER_WIRE, 0, envelope_of(w, API_RenewDelegationToken, 2, &renew));
+    (void)node_request(w, CONTROLLER_WIRE, 0, envelope_of(w, API_ExpireDelegationToken, 2, &expire));
+    log = arena_str(a, io_recent_log(w->whole->io, a));
+    CHECK(strstr(log, "request: User:them from 10.9.8.7: CreateDelegationToken "));
+    CHECK(strstr(log, "request: User:them from 10.9.8.7: RenewDelegationToken "));
+    CHECK(strstr(log, "request: User:them from 10.9.8.7: ExpireDelegationToken "));
+    CHECK(!strstr(log, secret));
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_audit_allowed), 3); /* the sender of each Envelope */
     w->whole->node->authorizer = NULL;
     node_world_drop(w);
 }

@@ -1,7 +1,9 @@
 /* The audit log, and the limit on lines about clients. */
+#include "broker/api/handlers.h"
 #include "broker/net/client_log.h"
 #include "broker/net/net.h"
 #include "broker/node/node.h"
+#include "proto/field.h"
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct authorizer refuses = {.super_users = NULL}, allows = {.super_users = "User:ANONYMOUS"};
@@ -63,6 +65,62 @@ TEST(audit, logs_every_allowed_change)
     CHECK_EQ(topics_delete(w, 100), 0);
     CHECK_EQ(logged(w, "allowed: User:ANONYMOUS from "), 100);
     CHECK_EQ(logged(w, "DELETE TOPIC orders (DeleteTopics)"), 1);
+    end(w);
+}
+
+/* Gives each array one element. All strings are "orders", and resources are topics. */
+static void fill(struct arena *a, const struct proto_type *type, int version, void *message)
+{
+    for (const struct proto_field *f = type->fields; f < type->fields + type->n_fields; f++) {
+        void *at = (char *)message + f->offset;
+        struct proto_array *array = at;
+
+        if (!proto_in(f->versions, version))
+            continue;
+        if (f->flags & PROTO_ARRAY) {
+            at = f->kind == PROTO_STRUCT ? proto_new(f->sub, a, 1) : arena_alloc(a, proto_item_size(f));
+            *array = (struct proto_array){.v = at, .n = 1};
+        }
+        if (f->kind == PROTO_STRUCT)
+            fill(a, f->sub, version, at);
+        else if (f->kind == PROTO_STRING)
+            *(struct slice *)at = SLICE("orders");
+        else if (strcmp(f->name, "resourceType") == 0)
+            *(int8_t *)at = CONFIG_TOPIC;
+    }
+}
+
+/* Tokens need a login, so test_controller_requests.c has them. */
+static bool names_a_change(const char *api)
+{
+    static const char *const verbs[] = {"Create", "Alter",      "Delete",         "Remove",
+                                        "Elect",  "Unregister", "UpdateFeatures", "AddRaftVoter"};
+
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
+        if (strstr(api, verbs[i]))
+            return !strstr(api, "Token") && strcmp(api, "DeleteShareGroupState") != 0; /* brokers send that */
+    return false;
+}
+
+/* Each API for clients whose name says that it changes something appears in the audit log. */
+TEST(audit, covers_every_api_that_changes_something)
+{
+    struct node_world *w = begin(&allows);
+    struct arena *a = &w->requests[0].arena;
+
+    for (const struct handler *h = handler_next(NULL); h; h = handler_next(h)) {
+        const char *api = proto_api(h->key)->name;
+        void *in;
+
+        if (!(h->on & ON_BROKER) || !names_a_change(api))
+            continue;
+        in = node_in(w, 0, h->key);
+        fill(a, h->in, h->version_max, in);
+        (void)node_request(w, 0, h->version_max, in);
+        if (!logged(w, arena_printf(a, "(%s)", api)) && !logged(w, arena_printf(a, ": %s ", api)))
+            test_fail(__FILE__, __LINE__, "%s isn't logged", api);
+        CHECK(h->traits & AUDITED);
+    }
     end(w);
 }
 

@@ -1,0 +1,7 @@
+/* The audit log, for changes that need no right to create, alter or delete. authorize() logs all others. */
+#pragma once
+
+struct request;
+
+/* Logs the request's user and fields, unless authorize() has done that. Its API must be AUDITED. */
+void audit_request(const struct request *r);

@@ -43,6 +43,9 @@ static void print_getting_started(struct server *s, unsigned port)
     const char *client = s->presets.secured.client, *host = s->presets.host;
     const char *at = arena_printf(&t->arena, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
     const char *to = client ? arena_printf(&t->arena, "%s --command-config %s", at, client) : at;
+    const bool has_other_default = t->world->env && t->world->env(t->world->arg, "WEIR_BOOTSTRAP_SERVERS");
+    const bool is_default = !client && port == NODE_PORT && !has_other_default;
+    const char *flags = is_default ? "" : arena_printf(&t->arena, " -b %s", to);
     const char *page = config_str(s->config, C_metrics_listener);
 
     rows_printf(&t->rows, "weir is ready at %s. ", at);
@@ -54,11 +57,11 @@ static void print_getting_started(struct server *s, unsigned port)
                     client);
     rows_printf(&t->rows,
                 "In another terminal:\n\n"
-                "  ./weir topics --bootstrap-server %s --create --topic hello --partitions 3\n"
-                "  echo 'a first record' | ./weir produce --bootstrap-server %s --topic hello\n"
-                "  ./weir consume --bootstrap-server %s --topic hello --from-beginning\n\n"
+                "  ./weir topics create hello --partitions 3%s\n"
+                "  echo 'a first record' | ./weir produce hello%s\n"
+                "  ./weir consume hello --from-beginning%s\n\n"
                 "The last command keeps waiting for new records, until you press Ctrl-C there.\n",
-                to, to, to);
+                flags, flags, flags);
     if (*page)
         rows_printf(&t->rows, "The status page is at http://%s%s\n", *page == ':' ? "127.0.0.1" : "", page);
     rows_printf(&t->rows, "Ctrl-C here stops the node; what it stores stays in %s.\n",

@@ -370,23 +370,27 @@ TEST(lost_end, a_batch_of_another_log_stops_the_start)
     sim_drop(s);
 }
 
-/* A power cut doesn't make the loss of older entries look like an incomplete append. */
+/* A power cut doesn't make the loss of an entry look like an incomplete append, if that entry is a second older than the last one. */
 TEST(lost_end, a_power_cut_hides_no_loss_of_older_entries)
 {
-    for (uint64_t seed = 1; seed <= 20; seed++) {
-        struct segments s = {.what = TRUNCATED};
-        struct quorum_world w;
+    static const char segment[] = WORLD_LOG "/00000000000000000000.log";
+    enum { ENTRIES_PER_S = 10 };
 
-        qworld_init(&w, seed);
+    for (int lost = 1; lost <= 2 * ENTRIES_PER_S; lost++) {
+        struct quorum_world w;
+        int64_t size = 0;
+
+        qworld_init(&w, (uint64_t)lost);
         CHECK(qworld_start(&w));
-        for (int i = 0; i < 3; i++) {
-            qworld_submit(&w, 10);
+        for (int i = 1; i <= lost + ENTRIES_PER_S; i++) {
+            qworld_submit(&w, 1);
             CHECK(qworld_settle(&w));
-            (void)sim_run(w.sim, NULL, NULL, NS_PER_S);
+            if (i == lost)
+                size = sim_file_size(w.sim, WORLD_NODE, segment);
+            (void)sim_run(w.sim, NULL, NULL, NS_PER_S / ENTRIES_PER_S);
         }
         sim_crash(w.sim, WORLD_NODE, SIM_POWER);
-        sim_files(w.sim, WORLD_NODE, WORLD_DIR, segment_seen, &s);
-        lose(w.sim, WORLD_NODE, &s);
+        CHECK_OK(sim_file_cut(w.sim, WORLD_NODE, segment, size - 1));
         qworld_begin(&w);
         CHECK(qworld_start(&w) && !qworld_up(&w));
         CHECK_EQ(w.failed, E_OFFSET_OUT_OF_RANGE);

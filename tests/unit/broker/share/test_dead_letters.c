@@ -93,6 +93,55 @@ TEST(dead_letters, no_moment_of_a_crash_or_stop_loses_a_letter)
     }
 }
 
+#define VOTERS "controller.quorum.voters=1@10.0.0.1:9093"
+
+/* Starts broker 2, and creates dlq.t with a follower there. Its slow heartbeats give it a long session, so a pause doesn't fence it. */
+static struct weir_node *create_replicated_queue(struct share_world *w)
+{
+    static const char *const sets[] = {VOTERS, "controller.quorum.bootstrap.servers=10.0.0.1:9093",
+                                       "broker.heartbeat.interval.ms=2000"};
+    struct weir_node *follower = weir_node_new_as(w->node->sim, 2, WEIR_NODE_BROKER, 1, sets, 3);
+    struct CreateTopicsRequest *in = node_in(w->node, 0, API_CreateTopics);
+    struct CreateTopicsRequest_CreatableReplicaAssignment replicas = {.broker_ids = {(int32_t[]){1, 2}, 2}};
+    struct CreateTopicsRequest_CreatableTopicConfig enable = {SLICE("errors.deadletterqueue.group.enable"),
+                                                              SLICE("true")};
+    struct CreateTopicsRequest_CreatableTopic topic = {.name = SLICE("dlq.t"),
+                                                       .num_partitions = -1,
+                                                       .replication_factor = -1,
+                                                       .assignments = {&replicas, 1},
+                                                       .configs = {&enable, 1}};
+    const struct CreateTopicsResponse *out;
+
+    weir_node_start(follower);
+    CHECK(sim_run(w->node->sim, weir_node_ready, follower, 20 * NS_PER_S));
+    in->topics.v = &topic;
+    in->topics.n = 1;
+    out = node_request(w->node, 0, -1, in);
+    CHECK_EQ(out->topics.v[0].error_code, 0);
+    return follower;
+}
+
+/* A rejected record isn't finished while an in-sync replica lacks its letter. */
+TEST(dead_letters, record_waits_for_the_replicas_in_sync)
+{
+    struct share_world w = world_new(VOTERS);
+    struct weir_node *follower = create_replicated_queue(&w);
+
+    node_run(w.node, 1000);
+    sim_pause(w.node->sim, follower->id, true);
+    produce_and_reject(&w, 3);
+    node_run(w.node, 2000);
+    CHECK(sim_file_size(w.node->sim, 1, "/data/0/dlq.t-0/00000000000000000000.log") > 0);
+    CHECK_EQ(stored_start_offset(&w), 0);
+    sim_pause(w.node->sim, follower->id, false);
+    node_run(w.node, 2000);
+    CHECK_EQ(count_letters(&w), 3);
+    CHECK_EQ(stored_start_offset(&w), 3);
+    weir_node_crash(follower, SIM_PROCESS);
+    weir_node_drop(follower);
+    node_world_drop(w.node);
+}
+
 /* A group can't write to a topic that lacks the prefix or hasn't allowed it. Without a dead-letter topic, the records are archived. */
 TEST(dead_letters, only_marked_topics_get_letters)
 {

@@ -4,7 +4,8 @@
     soak.py MINUTES [PART,...]
 
 It starts no test after MINUTES, but lets those that run finish. The results are kept for their commit in build/soak, so the next run
-continues where this one has stopped, also after a kill. A failed test isn't repeated. A finished part gets a row in tests/releases/soak.md."""
+continues where this one has stopped, also after a kill. A failed test isn't repeated, and PART.failures there has its report.
+A finished part gets a row in tests/releases/soak.md."""
 import collections
 import datetime
 import os

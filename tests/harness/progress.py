@@ -18,6 +18,7 @@ class Progress:
 
     def __init__(self, path):
         self.path = Path(path)
+        self.reports = self.path.with_suffix(".failures")  # pytest prints them only at its end, which a kill prevents
 
     def results(self):
         """A test's first result stands, so repeating it hides no failure."""
@@ -61,6 +62,8 @@ class Recorder:
 
     def pytest_runtest_logreport(self, report):
         if report.failed:
+            with self.progress.reports.open("a") as file:
+                print(f"== {report.nodeid}", report.longreprtext, *(text for _, text in report.sections), sep="\n", file=file)
             self._add(FAILED, report.nodeid)
         elif report.when == "call" and report.passed:
             self.called.add(report.nodeid)

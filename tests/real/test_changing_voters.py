@@ -4,6 +4,7 @@ import struct
 import pytest
 
 from harness.cluster import Cluster, call_controller
+from harness.node import COMBINED
 from harness.wait import until
 from real.controllers import TopicCreator, directory_id, end_creators, others, wait_created, wait_for_topics, wait_for_voters
 from real.voter_requests import add_voter, listeners, remove_voter
@@ -56,3 +57,17 @@ def test_voters_change_while_topics_are_created(tmp_path):
     killed.start()
     wait_for_voters(cluster, cluster.nodes)
     cluster.stop()
+
+
+def test_a_voter_that_the_leaders_settings_lack_is_described_with_its_endpoint(tmp_path):
+    def described():
+        return first.weir("metadata-quorum", "describe", "--status").stdout
+
+    cluster = Cluster(tmp_path, (COMBINED, COMBINED))
+    first, added = cluster.nodes
+    first.settings.append(f"controller.quorum.voters=1@{first.voters[1]}")
+    added.settings += ["controller.quorum.voters", f"controller.quorum.bootstrap.servers={first.voters[1]}"]
+    added.format_flags = ["--no-initial-controllers"]
+    first.start().weir("features", "upgrade", "--feature", "kraft.version=1")
+    add(cluster.start(), added)
+    until("it has an endpoint", lambda: f":{added.controller_port}\"" in described(), state=described)

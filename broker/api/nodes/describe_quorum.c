@@ -145,16 +145,16 @@ static void add_nodes(const struct image *tip, const struct node *node, const st
     out->nodes.n = 0;
     for (int i = 0; i < v->n_voters; i++) {
         struct DescribeQuorumResponse_Node *to = &out->nodes.v[out->nodes.n++];
-        const struct config_voter *at = v->voters[i] == node->id ? &own : NULL;
+        const struct config_voter *at = NULL;
 
         to->node_id = v->voters[i];
         for (int k = 0; k < n; k++)
             if (of_settings[k].id == to->node_id)
                 at = &of_settings[k];
-        if (n == 0 && add_registered_endpoints(tip, to->node_id, o->arena, to))
-            continue;
         if (at)
             add_endpoint(node, at, o->arena, to);
+        else if (!add_registered_endpoints(tip, to->node_id, o->arena, to) && to->node_id == node->id)
+            add_endpoint(node, &own, o->arena, to);
     }
 }
 

@@ -162,6 +162,10 @@ static bool is_restarted_node_ready(const struct roll *r, const struct view *v, 
 
     if (r->is_broker && !has_new_process(r, b ? b : &unlisted, out))
         return false;
+    if (r->is_voter && !voter) {
+        snprintf(out->why, sizeof(out->why), "node %d hasn't become a voter again", r->restarting);
+        return false;
+    }
     if (voter ? voter->caught_up_ms < r->since_ms : !b) {
         snprintf(out->why, sizeof(out->why), "node %d hasn't caught up with the metadata", r->restarting);
         return false;
@@ -210,6 +214,7 @@ void roll_next(struct roll *r, const struct view *v, struct roll_step *out)
     r->epoch = b ? b->epoch : -1;
     r->since_ms = -1;
     r->is_broker = b != NULL;
+    r->is_voter = view_voter(v, out->node) != NULL;
     r->from_new_process = false;
     out->action = ROLL_RESTART;
 }

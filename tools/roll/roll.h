@@ -8,7 +8,8 @@
  *    that partitions which need all their replicas (roll_makes_unavailable()) are unavailable meanwhile. And a quorum of one or
  *    two controllers needs all of them, so waiting for a majority would be in vain.
  * 3. A node is back when it has caught up with the metadata after its restart. A broker has also registered again (a
- *    new broker epoch), is unfenced, which needs current metadata, and is in the ISR of all its partitions.
+ *    new broker epoch), is unfenced, which needs current metadata, and is in the ISR of all its partitions. A voter must
+ *    be one again: with a new disk, it leaves the voters for a while.
  * 4. Kafka reports no broker epochs. Without them, only a view from the restarted broker itself counts, over a new connection. Others
  *    may still show a killed process as unfenced and in sync, but a new process responds only after it has registered.
  * 5. If the restarts change the program, a broker is back only if it responds as that program. Such a roll may continue an interrupted
@@ -29,7 +30,7 @@ struct roll {
     int32_t left[ROLL_NODES_MAX]; /* nodes that haven't been restarted yet */
     int n_left;
     int32_t restarting; /* the node that is restarting; -1: none */
-    bool is_broker;
+    bool is_broker, is_voter;
     int64_t epoch;             /* its broker epoch before the restart */
     int64_t since_ms;          /* the time of the first view after the restart; -1: none yet */
     enum node_program program; /* what the nodes must run afterwards; unknown: any */

@@ -110,6 +110,23 @@ TEST(tools_roll, waits_until_the_node_has_fully_recovered)
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
 }
 
+/* A voter that returns with a new disk leaves the voters for a while. A rolling restart waits until it is one again. */
+TEST(tools_roll, waits_until_a_voter_has_its_vote_back)
+{
+    struct cluster c;
+
+    cluster_init(&c);
+    c.view.controller = 2;
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 1);
+    restart_finish(&c, 1);
+    c.view.voters = c.voters + 1;
+    c.view.n_voters = VOTERS - 1;
+    CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "node 1 hasn't become a voter again"));
+    c.view.voters = c.voters;
+    c.view.n_voters = VOTERS;
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
+}
+
 /* A rolling restart doesn't stop a node while that would leave a partition with fewer in-sync replicas than min.insync.replicas. */
 TEST(tools_roll, waits_for_min_insync_replicas)
 {

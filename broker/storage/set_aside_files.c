@@ -20,6 +20,11 @@ struct found_partition {
     int32_t index;
 };
 
+struct found_stray {
+    const char *name;
+    struct uuid topic_id; /* zero: unreadable */
+};
+
 struct checked_dir {
     struct set_aside_files *all;
     const struct locked_dir *dir;
@@ -29,14 +34,15 @@ struct checked_dir {
     struct msg request;
     struct timer timer;
     bool is_requested, is_checking;
-    bool is_counted; /* the next two are known */
-    int n_unknown, n_stray;
+    bool is_counted; /* the next three are known */
+    int n_unknown;   /* including strays of unknown topics */
+    int n_unknown_live, n_stray;
     /* The rest is the pool's during a job. */
     struct pool_job job;
     struct arena arena;
     VECTOR(struct found_file) files;
     VECTOR(struct found_partition) partitions;
-    int strays_found;
+    VECTOR(struct found_stray) strays;
     enum err err;
 };
 
@@ -62,7 +68,9 @@ static void add_if_partition(struct checked_dir *d, const char *name)
 
     if (!log_dir_parse(name, &kind, &found.topic, &found.index) || slice_is(found.topic, METADATA_TOPIC))
         return;
-    d->strays_found += kind == LOG_DIR_STRAY;
+    if (kind == LOG_DIR_STRAY)
+        *vector_add(&d->arena, &d->strays) =
+            (struct found_stray){.name = arena_printf(&d->arena, "%s", name)};
     if (kind == LOG_DIR_LIVE) {
         found.topic = arena_copy(&d->arena, found.topic);
         *vector_add(&d->arena, &d->partitions) = found;
@@ -103,6 +111,9 @@ static void list_files(struct pool_job *job)
     struct io *io = d->all->node->io;
 
     d->err = dir_list(io, d->dir->path, on_entry, d);
+    for (int i = 0; i < d->strays.n; i++)
+        if (log_dir_topic_id(io, d->dir->path, d->strays.v[i].name, &d->strays.v[i].topic_id))
+            d->strays.v[i].topic_id = (struct uuid){0};
     for (int i = 0; i < d->files.n && !d->err; i++) {
         struct file *file;
 
@@ -150,7 +161,7 @@ static void end_check(struct msg *call)
     arena_drop(&d->arena);
     memset(&d->files, 0, sizeof(d->files));
     memset(&d->partitions, 0, sizeof(d->partitions));
-    d->strays_found = 0;
+    memset(&d->strays, 0, sizeof(d->strays));
     if (--d->all->n_checking == 0 && d->all->stopped)
         loop_return(d->all->stopped);
 }
@@ -215,21 +226,37 @@ static void choose_files(struct checked_dir *d)
     owner->node->set_aside_committed_bytes += committed - atomic_exchange(&d->committed_bytes, committed);
 }
 
-/* Only a start finds unknown partitions. If there seem to be more later, they are just being deleted. */
+/* Only a start finds unknown partitions. If there seem to be more later, they are just being deleted or moved. A new topic of the same
+ * name on other brokers doesn't make them known. */
+static int count_unknown_live(const struct checked_dir *d)
+{
+    const struct serving_loop *owner = owner_of(d);
+    int n = 0;
+
+    for (int i = 0; i < d->partitions.n && (!d->is_counted || n < d->n_unknown_live); i++) {
+        const struct image_topic *t = image_topic_by_name(owner->image, d->partitions.v[i].topic);
+        const struct image_partition *p = t ? image_partition(t, d->partitions.v[i].index) : NULL;
+
+        n += !p || (d->is_counted && !ids_has(partition_replicas(p), owner->node->id));
+    }
+    return n;
+}
+
+/* No broker serves the records of a stray whose topic id the metadata doesn't know, so it counts as unknown. */
 static void count_orphans(struct checked_dir *d)
 {
     const struct serving_loop *owner = owner_of(d);
-    int unknown = 0;
+    int stray = 0;
 
-    for (int i = 0; i < d->partitions.n && (!d->is_counted || unknown < d->n_unknown); i++) {
-        const struct image_topic *t = image_topic_by_name(owner->image, d->partitions.v[i].topic);
-
-        unknown += !t || !image_partition(t, d->partitions.v[i].index);
-    }
+    for (int i = 0; i < d->strays.n; i++)
+        stray +=
+            uuid_is_zero(d->strays.v[i].topic_id) || image_topic_by_id(owner->image, d->strays.v[i].topic_id);
+    d->n_unknown_live = count_unknown_live(d);
+    const int unknown = d->n_unknown_live + d->strays.n - stray;
     owner->node->unknown_partitions += unknown - d->n_unknown;
-    owner->node->stray_partitions += d->strays_found - d->n_stray;
+    owner->node->stray_partitions += stray - d->n_stray;
     d->n_unknown = unknown;
-    d->n_stray = d->strays_found;
+    d->n_stray = stray;
     d->is_counted = true;
 }
 

@@ -56,7 +56,7 @@ def test_partitions_continue_after_an_old_backup(cluster, tmp_path):
 
 
 def test_status_shows_what_a_restore_has_left_to_do(cluster, tmp_path):
-    """The other voters must be added again, and a newer topic is on a disk. A new topic of that name turns it into a stray directory."""
+    """The other voters must be added again, and a newer topic is on a disk. That stays a warning when its name is used again."""
     def status():
         return {found["what"]: found["level"] for found in cluster.json("status", code=None)["findings"]}
 
@@ -72,5 +72,7 @@ def test_status_shows_what_a_restore_has_left_to_do(cluster, tmp_path):
     wait_for("WARNING", "the metadata doesn't know: 1 on broker 2")
     clients.create_topic(cluster, "newer", assignment=[[2]])
     cluster.weir("produce", "--topic", "newer", input="x\n")
-    wait_for("OK", "end in -stray: 1 on broker 2")
-    assert not any("doesn't know" in what for what in status())
+    assert list(cluster.node(2).data.glob("newer-0.*-stray"))
+    cluster.node(2).stop()
+    cluster.start()
+    wait_for("WARNING", "the metadata doesn't know: 1 on broker 2")

@@ -454,6 +454,9 @@ static void quorum_check(struct examination *x)
         add_finding(x, cause, FINDING_NO_CONTROLLER, (struct values){.n = 1});
     else if (cause != NO_FINDING && down + late.n >= (v->n_voters - 1) / 2)
         add_finding(x, cause, FINDING_QUORUM_AT_RISK, (struct values){.n = 1});
+    if (v->controller < 0 && v->n_voters > 1 && v->controllers_program != PROGRAM_KAFKA)
+        add_advice(x, cause == NO_FINDING ? FINDING_NO_CONTROLLER : cause, FINDING_MAY_RECOVER_QUORUM,
+                   (struct values){0});
 }
 
 /* ---- partitions ---- */
@@ -511,6 +514,7 @@ struct affected {
     struct slice last_topic;
     VECTOR(int32_t) awaited;                        /* brokers */
     bool has_other_replica;                         /* of a partition that waits, on a broker that runs */
+    bool has_witness;                               /* such a replica was in sync last */
     VECTOR(const struct view_partition *) compared; /* the first few with reported logs */
 };
 
@@ -550,6 +554,9 @@ static void affected_add(struct examination *x, struct affected *to, const struc
     to->last_topic = p->topic;
     if (p->leader < 0 && to->compared.n < NAMED_MAX && has_reported_log(p))
         *vector_add(x->arena, &to->compared) = p;
+    for (int i = 0; i < p->n; i++)
+        to->has_witness |= p->v[i].eligible && broker_cause(x, p->v[i].broker) == NO_FINDING &&
+                           is_broker_up(x->view, p->v[i].broker);
     for (int i = 0; i < p->n && to->problem == FINDING_LEADER_AWAITED; i++) {
         int at = 0;
 
@@ -571,6 +578,8 @@ static void affected_report(struct examination *x, const struct affected *all)
     const char *brokers = subjects_with_noun(x->arena, "broker", &awaited);
     const struct values values = {all->n, subjects_with_noun(x->arena, "topic", &all->topics), brokers};
     add_finding(x, all->cause, all->problem, values)->topics = subjects_copy(x->arena, &all->topics);
+    if (all->has_witness && x->view->controller >= 0 && x->view->controllers_program != PROGRAM_KAFKA)
+        add_advice(x, advised, FINDING_MAY_WAIT_FOR_ELECTION, (struct values){0});
     if (all->has_other_replica && x->view->controller >= 0)
         add_advice(x, advised, FINDING_MAY_ELECT_UNCLEANLY,
                    (struct values){.n = awaited.n, .names = brokers});

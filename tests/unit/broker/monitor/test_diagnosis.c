@@ -374,7 +374,7 @@ static const struct {
      VERDICT_CRITICAL,
      "brokers 2 (h:0) and 3 (h:0) are down",
      {"no controller is active", "takes no writes"},
-     "if they run"},
+     "run weir quorum recover there"},
     {eligible_replica_down,
      VERDICT_CRITICAL,
      "broker 3 (h:0) is down",
@@ -419,6 +419,19 @@ TEST_EACH(diagnosis, a_cause_comes_once_and_before_its_effects, CAUSES)
     CHECK_EQ(d.v[0].effects.n, n);
     const char *advice = strstr(d.v[0].next, row->advice_end);
     CHECK(advice && strcmp(advice, row->advice_end) == 0);
+    heap_drop(w->heap);
+}
+
+/* If an election may come by itself, the advice to wait for it comes before that to force one. */
+TEST(diagnosis, advises_waiting_while_an_eligible_replica_runs)
+{
+    struct world *w = world_new();
+
+    eligible_replica_down(w);
+    CHECK(!strstr(diagnose(&w->arena, &w->view, "").v[0].next, "wait"));
+    w->replicas[0].eligible = true;
+    const char *advice = strstr(diagnose(&w->arena, &w->view, "").v[0].next, "wait before you force");
+    CHECK(advice && strstr(advice, "unclean"));
     heap_drop(w->heap);
 }
 

@@ -67,6 +67,7 @@ int32_t peers_node(const struct peers *p, int32_t server)
 
 bool peers_set_directory(struct peers *p, int32_t node, const struct uuid *id)
 {
+    const int voter = voters_index_by_node(&p->core->voters.now, node);
     int at = 0; /* the node's row, or the first free one */
 
     while (at < NODES_MAX - 1 && p->nodes[at].id != node && !uuid_is_zero(p->nodes[at].directory_id))
@@ -75,6 +76,8 @@ bool peers_set_directory(struct peers *p, int32_t node, const struct uuid *id)
         return false;
     p->nodes[at].id = node;
     p->nodes[at].directory_id = *id;
+    if (voter >= 0 && peers_directory_differs(p, voter)) /* the disk that had caught up is gone */
+        p->v[voter].progress.caught_up_ms = -1;
     return true;
 }
 
@@ -223,17 +226,19 @@ void peers_note_response(struct peers *p, int voter, const struct raft_append_en
     struct peer *peer = &p->v[voter];
     struct quorum_progress *progress = &peer->progress;
     int64_t now_ms = io_wall_ms(p->env->io);
+    /* A new voter has caught up only when it has the entry that gives it its vote. */
+    const int64_t goal = p->core->voters.now.v[voter].role == VOTER_VOTES ? entries_end(log) : INT64_MAX;
 
     /* If the voter has reached what was our log end at its previous response, it was caught up at that time. */
     if (r->rejected == 0 && r->last_log_index + 1 >= log->first && r->last_log_index < entries_next(log)) {
         progress->end = entries_offset(log, r->last_log_index + 1);
-        if (progress->end >= entries_end(log))
+        if (progress->end >= goal)
             progress->caught_up_ms = now_ms;
         else if (progress->end >= peer->end_at_last_response && progress->heard_ms > progress->caught_up_ms)
             progress->caught_up_ms = progress->heard_ms;
     }
     progress->heard_ms = now_ms;
-    peer->end_at_last_response = entries_end(log);
+    peer->end_at_last_response = goal;
     peer->responded_ns = loop_now(p->env->control);
     peer->bulk_until_ns = 0;
     peer->on_reserve = on_reserve;

@@ -93,7 +93,7 @@ static void on_response(struct controller_call *c)
 
 /* ---- when to send a request ---- */
 
-static bool is_voter_in_settings(const struct node *node)
+bool is_voter_in_settings(const struct node *node)
 {
     int n;
     const struct config_voter *voters = config_voters(node->config, &n);
@@ -102,6 +102,11 @@ static bool is_voter_in_settings(const struct node *node)
         if (voters[i].id == node->id)
             return true;
     return false;
+}
+
+bool auto_join_wants_vote(const struct auto_join *j, const struct quorum_view *v)
+{
+    return !v->removed || (j->is_expected && !j->has_voted);
 }
 
 /* voter: the index of the voter that has this node's id; -1: none. */
@@ -114,7 +119,7 @@ static bool should_join(struct auto_join *j, const struct quorum_view *v, int vo
         return false;
     }
     j->is_expected |= voter >= 0;
-    return v->observes && (!v->removed || (j->is_expected && !j->has_voted));
+    return v->observes && auto_join_wants_vote(j, v);
 }
 
 static void join_if_needed(struct timer *timer)

@@ -13,9 +13,12 @@
 enum { JOIN_RETRY_MS = 1000 };
 
 struct auto_join;
+struct quorum_view;
 
 struct auto_join *auto_join_new(struct node *node, struct loop *control, struct controller_channel *channel,
                                 const struct uuid *directory_id);
+bool auto_join_wants_vote(const struct auto_join *j, const struct quorum_view *v); /* false: it stays out */
+bool is_voter_in_settings(const struct node *node);
 /* Sends no more requests. One in progress ends with controller_channel_stop(). */
 void auto_join_stop(struct auto_join *j);
 void auto_join_drop(struct auto_join *j); /* NULL is allowed */

@@ -126,6 +126,9 @@ struct quorum_view control_quorum_view(const struct control *c);
  * Any loop may ask, and passes itself. */
 enum { QUORUM_MISSING_MS = 5000 };
 bool control_lacks_quorum(const struct control *c, struct loop *loop);
+/* True if the cluster counts on this node as a voter, but it doesn't vote, as with a new disk. Spare controllers and those that an
+ * operator has removed lack nothing. */
+bool control_lacks_vote(const struct control *c);
 /* control_quorum_view() for a request handler: `done` runs on the request's loop and gets the query's `call`. */
 struct control_query {
     struct msg call;

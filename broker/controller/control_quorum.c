@@ -304,6 +304,23 @@ bool control_lacks_quorum(const struct control *c, struct loop *loop)
     return atomic_load(&c->leaderless_since_ns) <= loop_now(loop) - QUORUM_MISSING_MS * NS_PER_MS;
 }
 
+bool control_lacks_vote(const struct control *c)
+{
+    const struct quorum_view v = quorum_view(c->quorum);
+    const int self = quorum_view_voter(&v, c->node->id);
+
+    if (!config_is_controller(c->node->config))
+        return false;
+    if (!c->publishing) /* it hasn't caught up with a leader, so its voters may be outdated */
+        return true;
+    if (self >= 0) /* if it observes, that voter is its former directory */
+        return v.observes || !v.progress[self].votes;
+    if (v.kraft_version == 0) /* no operator can remove a fixed voter */
+        return is_voter_in_settings(c->node);
+    return c->auto_join ? auto_join_wants_vote(c->auto_join, &v)
+                        : is_voter_in_settings(c->node) && !v.removed;
+}
+
 /* Starts the fetch client on first use. */
 static struct metadata_fetch_client *get_fetch_client(struct control *c)
 {

@@ -44,7 +44,7 @@ struct share {
     struct net_loop **nets;
     int n_nets;
     struct quorum_view quorum;
-    bool lacks_quorum;
+    bool lacks_quorum, lacks_vote;
     struct ailment_summary ailments;
 
     /* filled in by a loop with connections */
@@ -117,6 +117,7 @@ static void collect_on_control_loop(struct msg *msg)
     s->nets = arena_alloc(&s->arena, (size_t)n->n_net * sizeof(struct net_loop *));
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
     s->quorum = node_report_quorum(n);
+    s->lacks_vote = control_lacks_vote(n->control);
     s->lacks_quorum = control_lacks_quorum(n->control, s->loop);
     s->ailments = ailment_reports_summary(n->ailments, &s->arena);
     loop_return(&s->msg);
@@ -530,6 +531,7 @@ static void merge_shares(struct collection *c)
     }
     if (control) {
         n->quorum = control->quorum;
+        n->vote_is_settled = !control->lacks_vote;
         n->lacks_quorum = control->lacks_quorum;
     }
     if (n->lacks_quorum || atomic_load(&c->of->quorum_lost))

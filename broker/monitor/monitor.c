@@ -34,11 +34,11 @@ struct monitor {
     struct health health;
     struct timer recount;
     _Atomic enum node_stage stage;
-    bool has_caught_up; /* at some time since the start */
+    bool has_caught_up, vote_is_settled; /* at some time since the start */
     bool stopping;
     struct http *http;
     struct collector *collector; /* for /metrics and the status page */
-    struct collector *pulse;     /* for /health/live: asks only the loops that never wait for a disk */
+    struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
     struct lag_watch *lag_watch;
     int group_reads; /* in progress */
     int reports;     /* in progress for other nodes */
@@ -164,14 +164,20 @@ static void on_liveness_collected(struct collect_wait *w, struct collection *c)
     heap_free(a->monitor->node->heap, a);
 }
 
-static void serve_liveness(struct monitor *m, struct http_request *r)
+static void begin_health_check(struct monitor *m, struct http_request *r,
+                               void (*done)(struct collect_wait *w, struct collection *c))
 {
     struct health_check *a = heap_alloc(m->node->heap, sizeof(*a));
 
     a->monitor = m;
     a->request = r;
-    a->wait.done = on_liveness_collected;
+    a->wait.done = done;
     collect(m->pulse, &a->wait);
+}
+
+static void serve_liveness(struct monitor *m, struct http_request *r)
+{
+    begin_health_check(m, r, on_liveness_collected);
 }
 
 void monitor_respond_while_forming(void *unused, struct http_request *r)
@@ -185,6 +191,11 @@ static void note_if_caught_up(struct monitor *m)
 {
     if (!m->has_caught_up && m->slot.now)
         m->has_caught_up = broker_is_caught_up(m->slot.now->image, m->node->id, m->node->incarnation);
+}
+
+static bool awaits_vote(const struct monitor *m)
+{
+    return config_is_controller(m->node->config) && !m->vote_is_settled;
 }
 
 /* Returns the reason why this node can't serve clients now; NULL: it can. */
@@ -210,10 +221,14 @@ static const char *not_ready_reason(const struct monitor *m)
                "them.\n";
     if (config_is_broker(m->node->config) && !m->has_caught_up)
         return "This broker is catching up: some of its replicas aren't in sync yet.\n";
+    if (awaits_vote(m))
+        return "This controller doesn't vote yet, as with a new disk. If that lasts, look into its log, or "
+               "use "
+               "weir metadata-quorum: remove-controller for its old directory, then add-controller.\n";
     return NULL;
 }
 
-static void serve_readiness(struct monitor *m, struct http_request *r)
+static void respond_with_readiness(struct monitor *m, struct http_request *r)
 {
     note_if_caught_up(m);
     const char *why = not_ready_reason(m);
@@ -221,6 +236,24 @@ static void serve_readiness(struct monitor *m, struct http_request *r)
         http_respond_static(r, 503, TEXT_PLAIN, SLICE(why));
     else
         http_respond_static(r, 200, TEXT_PLAIN, SLICE("This node is ready for clients.\n"));
+}
+
+static void on_vote_collected(struct collect_wait *w, struct collection *c)
+{
+    struct health_check *a = container_of(w, struct health_check, wait);
+
+    a->monitor->vote_is_settled |= c->numbers.vote_is_settled;
+    collection_release(c);
+    respond_with_readiness(a->monitor, a->request);
+    heap_free(a->monitor->node->heap, a);
+}
+
+static void serve_readiness(struct monitor *m, struct http_request *r)
+{
+    if (awaits_vote(m) && atomic_load(&m->stage) == NODE_SERVES)
+        begin_health_check(m, r, on_vote_collected);
+    else
+        respond_with_readiness(m, r);
 }
 
 /* ---- the status page ---- */

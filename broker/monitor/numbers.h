@@ -120,7 +120,8 @@ struct numbers {
     bool controls;               /* it is a controller */
     const struct config *config; /* the settings under that image */
     struct quorum_view quorum;
-    bool lacks_quorum; /* see control_lacks_quorum() */
+    bool lacks_quorum;    /* see control_lacks_quorum() */
+    bool vote_is_settled; /* false: control_lacks_vote(), or the control loop is late */
     int64_t wall_ms;
     struct process_numbers process;
     size_t heap_bytes;

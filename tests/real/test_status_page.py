@@ -12,6 +12,7 @@ from harness.node import BROKER, COMBINED, CONTROLLER, WEIR, Node
 from harness.ports import free_port
 from harness.process import run
 from harness.wait import LIMIT, until
+from real.controllers import current_quorum, directory_id, others, wait_for_voters
 from real.monitored import GROUP, TOPIC, Browser, MonitoredCluster, http_get, serve_metrics
 
 
@@ -113,6 +114,26 @@ def test_a_restarted_broker_is_ready_when_it_has_caught_up(tmp_path):
     until("it is ready", lambda: "is ready" in readiness(restarted), state=lambda: readiness(restarted))
     until("it is in sync", lambda: 2 in clients.partitions(first, "behind")[0].isrs)
     assert clients.partitions(first, "moved")[0].isrs == [1] and clients.partitions(first, "leaderless")[0].leader == -1
+
+
+@pytest.mark.parametrize("voters", ["fixed", pytest.param("dynamic", marks=pytest.mark.soak)])
+def test_a_voter_with_a_new_disk_is_ready_and_healthy_only_when_it_votes(tmp_path, voters):
+    def is_back():
+        claims = "is ready" in readiness(node), leader.weir("status", code=None).returncode == 0
+        voter = current_quorum(cluster).voters.get(node.id)
+        assert not any(claims) or voter and voter.directory_id == directory_id(node), claims
+        return all(claims)
+
+    cluster = Cluster(tmp_path, settings=["controller.quorum.auto.join.enable=true"])
+    leader = cluster.start().wait_voters_caught_up()
+    wait_for_voters(cluster, cluster.nodes)
+    if voters == "dynamic":
+        leader.weir("features", "upgrade", "--feature", "kraft.version=1")
+    node = others(cluster.nodes, leader)[0]
+    node.stop()
+    node.replace_disk()
+    serve_metrics(node).start()
+    until("it is back", is_back, state=lambda: readiness(node))
 
 
 def test_a_node_without_a_quorum_is_not_ready(tmp_path):

@@ -52,13 +52,15 @@ LIBS := $(RAFT_LIBS) $(call pkg_config,--libs $(MODULES)) -lm $(LDLIBS)
 CONSOLE_LIBS := $(call pkg_config,--libs $(CONSOLE_MODULES))
 SQL_LIBS := $(call pkg_config,--libs sqlite3)
 
-# Sources: what lies in a product folder is built; nothing else needs to know.
-LIB_SRC := $(sort $(shell find base proto log metadata quorum broker tools -name '*.c' \
-	! -path 'base/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*'))
+# Sources: what lies in a product folder is built; nothing else needs to know. A folder may be missing, because each step
+# of the Dockerfile has only those that it needs.
+sources = $(sort $(shell find $(1) -name '*.c' 2>/dev/null))
+LIB_SRC := $(call sources,base proto log metadata quorum broker tools \
+	! -path 'base/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*')
 UV_SRC := $(sort $(wildcard base/io_uv*.c))
-SIM_SRC := $(sort $(shell find tests/sim tests/wire -name '*.c' ! -path tests/sim/main.c))
-UNIT_SRC := $(sort $(shell find tests/unit -name '*.c')) $(GEN)/newer.pb-c.c
-UNIT_UV_SRC := $(sort $(shell find tests/unit_uv -name '*.c'))
+SIM_SRC := $(call sources,tests/sim tests/wire ! -path tests/sim/main.c)
+UNIT_SRC := $(call sources,tests/unit) $(GEN)/newer.pb-c.c
+UNIT_UV_SRC := $(call sources,tests/unit_uv)
 CONSOLE_SRC := $(sort $(wildcard tools/console/program/*.c))
 GEN_SRC := $(GEN)/proto_gen.c $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c
 GEN_STAMP := $(GEN)/.done
@@ -69,7 +71,7 @@ LIB := $(B)/libweir.a
 all: $(B)/weir $(B)/weir-console ## build both programs (into build/opt)
 	@ln -sf $(B)/weir weir
 
-TARGET_FILES := deploy/targets.mk tests/targets.mk tests/bench/targets.mk
+TARGET_FILES := deploy/targets.mk $(wildcard tests/targets.mk tests/bench/targets.mk)
 include $(TARGET_FILES)
 
 requirements:

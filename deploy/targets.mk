@@ -39,7 +39,7 @@ build/licenses: $(RAFT_DIR)/include/raft.h
 	install -D -m 644 -t $@ $(addprefix /usr/share/common-licenses/,Apache-2.0 LGPL-3 GPL-3)
 	install -m 644 $(RAFT_DIR)/LICENSE $@/libraft
 
-VERSION := $(shell sed -n 's/.*WEIR_VERSION_TEXT "\(.*\)"/\1/p' base/version.h)
+VERSION = $(shell sed -n 's/.*WEIR_VERSION_TEXT "\(.*\)"/\1/p' base/version.h)
 DEB_PACKAGES := debhelper dpkg-dev lintian
 deb: ## a package for this Debian, in build/package (deploy/debian)
 	@$(INSTALL) $(BUILD_PACKAGES) $(DEB_PACKAGES)
@@ -55,9 +55,10 @@ deb: ## a package for this Debian, in build/package (deploy/debian)
 	cd build/package/weir && dpkg-buildpackage -b -us -uc -d
 	lintian --fail-on error,warning build/package/*.changes
 
-image: deb ## a container image for docker and podman, build/weir-image.tar (needs root)
-	@$(INSTALL) buildah mmdebstrap
-	deploy/image/build.sh
+image: ## build the Dockerfile into build/weir-image.tar, without an engine or a registry (needs root)
+	@$(INSTALL) buildah mmdebstrap python3
+	deploy/image/base.sh build/base-image.tar
+	deploy/image/build.sh build/base-image.tar $(VERSION)
 
 # The package's objects, linked so that they find their libraries in ../lib. Unlike the newer RUNPATH, RPATH also
 # counts for what those libraries need.
@@ -68,9 +69,9 @@ $(addprefix $(B)/,$(RELOCATABLE)): private ALL_LDFLAGS += \
 $(B)/relocatable:
 	@mkdir -p $@
 
-DIST := build/dist/weir-$(VERSION)
+DIST = build/dist/weir-$(VERSION)
 ARCH = $(shell dpkg --print-architecture)
-dist: image ## a release in build/dist: source, package, image, programs for any Linux, checksums (needs root)
+dist: deb image ## a release in build/dist: source, package, image, programs for any Linux, checksums (needs root)
 	@$(INSTALL) git libsasl2-modules-gssapi-mit
 	@$(BUILD) V=deb SYSTEM_RAFT= $(addprefix build/deb/,$(RELOCATABLE))
 	rm -rf build/dist

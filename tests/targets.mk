@@ -8,8 +8,8 @@ CI_PACKAGES = git clang clang-format spin iproute2 e2fsprogs xfsprogs mount krb5
 	python3-venv $(DEB_PACKAGES) mmdebstrap systemd-container chromium chromium-driver $(call unless_found,prometheus,prometheus) \
 	$(call unless_found,javac,default-jdk-headless) $(call unless_found,mvn,maven) \
 	$(call unless_found,go,golang-go) $(call unless_found,node,nodejs) $(call unless_found,npm,npm)
-SOAK_PACKAGES = libclang-rt-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user \
-	$(call unless_found,dockerd,docker.io)
+ENGINE_PACKAGES = iptables slirp4netns $(call unless_found,runc,runc)
+SOAK_PACKAGES = libclang-rt-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user $(ENGINE_PACKAGES)
 
 # $(call pytest,PROCESSES,MARKERS) PATHS. Of these tests, ONLY=word selects some by name, and EXCEPT=marker leaves some out.
 PYTEST := /usr/bin/python3 -m pytest
@@ -57,10 +57,13 @@ deploy-test: packages integration-build deb ## the package, the manual and an up
 
 # One file of tests/deploy, with its long tests.
 package-test manual-test upgrade-test: deb
-image-test: image
 dist-test: dist
-package-test manual-test upgrade-test image-test dist-test: packages integration-build
+package-test manual-test upgrade-test dist-test: packages integration-build
 	$(call pytest,0,root) tests/deploy/test_$(@:-test=).py
+
+image-test: packages integration-build image
+	@$(INSTALL) $(ENGINE_PACKAGES)
+	$(call pytest,0,root) $(patsubst %,tests/deploy/test_%.py,image compose testcontainers)
 
 packages: ## install what .ci/run needs
 	@$(INSTALL) $(BUILD_PACKAGES) $(TEST_PACKAGES) $(CI_PACKAGES)

@@ -176,11 +176,6 @@ add_scram_users() {
     fi
 }
 
-# For the only controller: the id of an earlier start, or a new one.
-choose_cluster_id() {
-    cluster_id=$(sed -n 's/^cluster\.id=//p' "$(meta_properties)" 2>/dev/null) || cluster_id=$(weir random-uuid)
-}
-
 read_client_users() {
     IFS=',; ' read -r -a client_users <<<"${bitnami[CLIENT_USERS]-${bitnami[CLIENT_PASSWORDS]+user}}"
     IFS=',; ' read -r -a client_passwords <<<"${bitnami[CLIENT_PASSWORDS]-}"

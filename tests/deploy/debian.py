@@ -11,6 +11,7 @@ from harness.process import run
 
 SYSTEMD = ["systemd", "systemd-sysv", "dbus"]
 BUILD_S = 1800
+VERSION = re.search(r'WEIR_VERSION_TEXT "(.*)"', (ROOT / "base/version.h").read_text())[1]
 
 
 def mount_cgroups():

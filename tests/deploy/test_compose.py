@@ -14,7 +14,7 @@ from harness.process import run
 pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer]
 
 STORES = ROOT / "tests/harness/stores"
-COMPOSE = ROOT / "deploy/compose.yaml"
+COMPOSE = ROOT / "compose.yaml"
 TRUST = [f"ssl.truststore.location={STORES}/trust.jks"]
 KEY = [f"ssl.keystore.location={STORES}/server.p12", "ssl.keystore.password=store-secret"]
 
@@ -224,16 +224,17 @@ def test_only_the_bootstrap_server_begins_a_quorum(engine):
 
 def test_variables_become_settings(engine):
     """Names with a hyphen count, too. An empty variable or a stray one of Bitnami's doesn't move the records out of their volume.
-    Passwords that no listener asks for get a warning."""
+    Passwords that no listener asks for get a warning. A ZooKeeper in the container is ignored, and the controller finds a free port."""
     [node] = engine.up({"kafka": variables("""KAFKA_CFG_NUM_PARTITIONS=3 KAFKA_LISTENER_NAME_A-B_SSL_CLIENT_AUTH=required
         KAFKA_LISTENER_NAME_A___B__C_SSL_CLIENT_AUTH=required KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required
-        KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9092,A-B://kafka:9094,A-B_C://kafka:9095,SASL_SSL://kafka:9096
+        KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9092,A-B://kafka:9093,A-B_C://kafka:9094,SASL_SSL://kafka:9096
+        KAFKA_ZOOKEEPER_CONNECT=localhost:2181
         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,A-B:PLAINTEXT,A-B_C:PLAINTEXT,SASL_SSL:PLAINTEXT,CONTROLLER:PLAINTEXT
         KAFKA_LOG_DIRS= KAFKA_AUTHORIZER_CLASS_NAME= KAFKA_CLIENT_PASSWORDS=a KAFKA_HEAP_OPTS=-Xmx1g KAFKA_OPTS=-Dtoken=secret""")})
     assert {"num.partitions=3", "log.dirs=/var/lib/kafka/data", "listener.name.a-b.ssl.client.auth=required",
             "listener.name.a-b_c.ssl.client.auth=required", "listener.name.sasl_ssl.ssl.client.auth=required"} <= set(node.settings())
     assert "authorizer.class.name=" not in node.settings()
-    assert "These have no effect in weir: -Dtoken in KAFKA_OPTS, KAFKA_HEAP_OPTS\n" in node.output()
+    assert "These have no effect in weir: -Dtoken in KAFKA_OPTS, KAFKA_HEAP_OPTS, zookeeper.connect (" in node.output()
     assert "Nobody is asked for a password" in node.output()
 
 
@@ -255,13 +256,18 @@ def test_what_cannot_be_applied_stops_the_start(engine):
 
 
 def test_our_compose_file_forms_a_cluster_for_clients_on_the_host(engine):
-    """Its health checks pass, and it names the image of this version."""
+    """Its health checks pass, it names the image of this version, and its page asks for the secret. All roots are read-only."""
     services = yaml.safe_load(COMPOSE.read_text())["services"]
-    nodes = engine.up({name: service["environment"] for name, service in services.items()})
-    for node, service in zip(nodes, services.values()):
-        assert service["image"] == f"${{WEIR_IMAGE:-weir:{re.search(r'[0-9][0-9.]+', weir('--version').stdout)[0]}}}"
-        run(*node.inside(*service["healthcheck"]["test"][1:]))
+    *nodes, ui = engine.create({name: service["environment"] for name, service in services.items()}, read_only=True)
+    ui.command = ui.inside(*services["ui"]["command"])
+    for container, service in zip([*nodes, ui], services.values()):
+        assert service["image"] == containers.TAG
         for ports in service["ports"]:
-            _, host_port, port = ports.split(":")
-            engine.publish(int(host_port), node, int(port))
+            host, host_port, port = ports.split(":")
+            assert host == "127.0.0.1"
+            engine.publish(int(host_port), container, int(port))
+    for node in [node.start() for node in nodes]:
+        node.wait_for_output(containers.READY)
+        run(*node.inside(*services[node.name]["healthcheck"]["test"][1:]))
     check_serves(["--bootstrap-server", "127.0.0.1:9092"], replicas=3)
+    containers.check_ui(ui.start().output)

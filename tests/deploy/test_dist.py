@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from deploy import debian
-from harness import BUILD, ROOT, network
+from deploy.debian import VERSION
+from harness import BUILD, network
 from harness.cache import cached
 from harness.certificates import Authority
 from harness.kdc import Realm
@@ -18,7 +19,6 @@ pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer, pyte
               pytest.mark.timeout(2400)]
 
 DIST = BUILD / "dist"
-VERSION = re.search(r'WEIR_VERSION_TEXT "(.*)"', (ROOT / "base/version.h").read_text())[1]
 SOURCE, PROGRAMS = f"weir-{VERSION}.tar.gz", f"weir-{VERSION}-linux-*.tar.gz"
 GLIBC = r"(libc|libm|libresolv|ld-linux[\w-]*)\.so\.\d"
 

@@ -1,18 +1,25 @@
 # A cluster of three nodes on one machine. It survives the loss of any one of them.
 #
-#     docker compose -f deploy/compose.yaml up --detach --wait
+#     docker compose up
 #
 #     clients on this machine     127.0.0.1:9092,127.0.0.1:9192,127.0.0.1:9292
 #     clients in other services   weir1:9092,weir2:9092,weir3:9092
 #     the status page             http://127.0.0.1:9404
+#     topics, groups and SQL      the address that `docker compose logs ui` shows last; it has a secret
 #
 # Nobody is asked for a password, so the ports are open to this machine only.
-# `down` keeps the records, `down --volumes` deletes them.
+# The first start compiles weir, and `up --build` does so again. `down` keeps the records, `down --volumes` deletes them.
 name: weir
 
-x-node: &node
-  image: ${WEIR_IMAGE:-weir:0.2.0}
+x-container: &container
+  image: weir:0.2.0
+  pull_policy: never # weir1 builds it for all
   restart: unless-stopped
+  read_only: true
+  cap_drop: [ALL]
+
+x-node: &node
+  <<: *container
   stop_grace_period: 1m
   healthcheck:
     test: [CMD, weir, topics, --bootstrap-server, "localhost:9092", --list]
@@ -28,6 +35,7 @@ x-settings: &settings
 services:
   weir1:
     <<: *node
+    build: .
     hostname: weir1
     ports: ["127.0.0.1:9092:9094", "127.0.0.1:9404:9404"]
     volumes: ["weir1:/var/lib/kafka/data"]
@@ -53,7 +61,20 @@ services:
       <<: *settings
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir3:9092,HOST://127.0.0.1:9292,CONTROLLER://weir3:9093
 
+  ui:
+    <<: *container
+    command: [weir, ui, --host, 0.0.0.0, --port, "9400"]
+    ports: ["127.0.0.1:9400:9400"]
+    volumes: ["ui:/var/lib/kafka/data"] # for the files of queries
+    environment:
+      WEIR_BOOTSTRAP_SERVERS: weir1:9092,weir2:9092,weir3:9092
+      HOME: /var/lib/kafka/data
+      TMPDIR: /var/lib/kafka/data
+    depends_on: # it ends if no broker responds
+      weir1: {condition: service_healthy}
+
 volumes:
   weir1:
   weir2:
   weir3:
+  ui:

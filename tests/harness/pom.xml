@@ -88,5 +88,11 @@
         <dependency><groupId>org.junit.platform</groupId><artifactId>junit-platform-console-standalone</artifactId><version>1.11.4</version></dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>testcontainers</id>
+      <dependencies>
+        <dependency><groupId>org.testcontainers</groupId><artifactId>testcontainers-kafka</artifactId><version>2.0.2</version></dependency>
+      </dependencies>
+    </profile>
   </profiles>
 </project>

@@ -1,0 +1,25 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"time"
+
+	"github.com/testcontainers/testcontainers-go/modules/kafka"
+)
+
+func main() {
+	ctx := context.Background()
+	container, err := kafka.Run(ctx, os.Args[1], kafka.WithClusterID("test-cluster"))
+	if err != nil {
+		log.Fatal(err)
+	}
+	brokers, err := container.Brokers(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("bootstrap server:", brokers[0])
+	time.Sleep(time.Hour)
+}

@@ -289,6 +289,13 @@ def test_a_saved_file_has_the_whole_records(broker, page, tmp_path, scope, count
     assert sorted(saved, key=lambda r: r.timestamp) == records[-count:]
 
 
+def test_a_late_timestamp_hides_no_newer_records(broker, page, topic):
+    records = [Record("old", None, 0, 100)] * 100 + [Record("new", None, 1, 200)] * 10 + [Record("late", None, 1, 1)]
+    create_topic(broker, topic, records, partitions=2, config=KEEP)
+    page.go(topic=topic)
+    page.expect(".preview", ["late"] + ["new"] * 10 + ["old"] * 39)
+
+
 # ---- groups ----
 
 def test_a_reset_changes_the_offsets_only_after_its_preview(broker, page):

@@ -1,5 +1,6 @@
 #include "tools/console/newest.h"
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum { WIDENING = 4 };
 
@@ -19,6 +20,7 @@ void newest_drop(struct newest *n)
     for (int i = 0; i < n->parts.n; i++) {
         free_texts(n, n->parts.v[i].window.v, n->parts.v[i].window.n);
         vector_drop(n->heap, &n->parts.v[i].window);
+        vector_drop(n->heap, &n->parts.v[i].recent);
     }
     free_texts(n, n->records.v, n->records.n);
     vector_drop(n->heap, &n->records);
@@ -28,13 +30,27 @@ void newest_drop(struct newest *n)
 void newest_add_partition(struct newest *n, int64_t begin, int64_t end)
 {
     *vector_add(n->heap, &n->parts) = (struct newest_part){
-        .from = end, .to = end, .begin = begin < end ? begin : end, .oldest_ms = INT64_MAX};
+        .from = end, .to = end, .first = end, .begin = begin < end ? begin : end, .oldest_ms = INT64_MAX};
+}
+
+/* Remembers the record, and returns the greatest timestamp of it and those shortly before it. */
+static int64_t look_back(struct newest *n, struct newest_part *p, int64_t offset, int64_t time_ms)
+{
+    *vector_add(n->heap, &p->recent) = (struct newest_record){.offset = offset, .time_ms = time_ms};
+    while (p->recent.v[0].offset < offset - NEWEST_LOOK_BACK)
+        vector_remove(&p->recent, 0, 1);
+    for (int i = 0; i < p->recent.n; i++)
+        time_ms = MAX(time_ms, p->recent.v[i].time_ms);
+    return time_ms;
 }
 
 void newest_add(struct newest *n, struct newest_record record)
 {
     struct newest_part *p = &n->parts.v[record.part];
 
+    record.time_ms = look_back(n, p, record.offset, record.time_ms);
+    if (record.offset < p->first)
+        return;
     if (p->window.n ==
         2 * n->wanted) { /* a wide window may be full of records, and only its last ones matter */
         free_texts(n, p->window.v, n->wanted);
@@ -77,7 +93,7 @@ static void keep_newest(struct newest *n)
     for (int i = 0; i <= excess; i++) {
         struct newest_part *p = &n->parts.v[n->records.v[i].part];
 
-        p->begin = p->from;
+        p->begin = p->first;
     }
     if (excess > 0) {
         free_texts(n, n->records.v, excess);
@@ -99,8 +115,10 @@ bool newest_next_round(struct newest *n)
     for (int i = 0; i < n->parts.n; i++) {
         struct newest_part *p = &n->parts.v[i];
 
-        p->to = p->from;
-        p->from = p->to - p->begin > n->width ? p->to - n->width : p->begin;
+        p->to = p->first;
+        p->first = MAX(p->begin, p->to - n->width);
+        p->from = MAX(p->begin, p->first - NEWEST_LOOK_BACK);
+        p->recent.n = 0;
         more |= p->from < p->to;
     }
     return more;

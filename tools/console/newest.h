@@ -8,11 +8,15 @@
  *             newest_add(&n, …);
  *     n.records has the result
  *
- * Order:  by timestamp, but each partition keeps the order of its offsets: a record counts as no newer than those after it.
+ * Order:  by timestamp, but each partition keeps the order of its offsets. A record counts as no older than those in the
+ *         NEWEST_LOOK_BACK offsets before it, so that a late one doesn't hide them, and then as no newer than those after it.
+ *         Without that limit, one timestamp from the future would put its whole partition first.
  * Loop:   any.
  * Memory: from the heap, until newest_drop(). Texts are copied. */
 #pragma once
 #include "base/vector.h"
+
+enum { NEWEST_LOOK_BACK = 16 };
 
 struct newest_record {
     int part; /* an index of `parts` */
@@ -24,8 +28,11 @@ struct newest_part {
     int64_t from, to; /* the window of this round: from <= offset < to; it may be empty */
     /* private */
     int64_t begin;     /* no record before this offset can be among the newest */
+    int64_t first;     /* the records of the window before this offset only lend their timestamps */
     int64_t oldest_ms; /* of the earlier windows */
     VECTOR(struct newest_record) window;
+    VECTOR(struct newest_record)
+    recent; /* the last ones of the window, with their own timestamps and no texts */
 };
 
 struct newest {

@@ -42,13 +42,24 @@ static void fill_randomly(struct partition *p, int part, struct test_random *ran
     }
 }
 
+/* The greatest timestamp at the end of a partition that has records. */
+static int64_t end_time(const struct partition *p)
+{
+    int64_t time_ms = INT64_MIN;
+
+    for (int i = p->n - 1; i >= 0 && p->v[i].offset >= p->v[p->n - 1].offset - NEWEST_LOOK_BACK; i--)
+        if (p->v[i].time_ms > time_ms)
+            time_ms = p->v[i].time_ms;
+    return time_ms;
+}
+
 /* Removes the newest of the partitions' last records, and returns it. NULL: all are empty. */
 static const struct newest_record *pop_newest(struct partition *parts)
 {
     struct partition *best = NULL;
 
     for (struct partition *p = parts; p < parts + PARTS; p++)
-        if (p->n > 0 && (!best || p->v[p->n - 1].time_ms >= best->v[best->n - 1].time_ms))
+        if (p->n > 0 && (!best || end_time(p) >= end_time(best)))
             best = p;
     return best ? &best->v[--best->n] : NULL;
 }
@@ -93,7 +104,30 @@ TEST(newest, reads_little_more_than_is_wanted)
             parts[p].v[i] = (struct newest_record){p, i, i, SLICE("")};
     }
     newest_init(&n, h, 20);
-    CHECK(search(&n, parts, PARTS) <= 30);
+    CHECK(search(&n, parts, PARTS) <= 30 + PARTS * NEWEST_LOOK_BACK);
     newest_drop(&n);
+    heap_drop(h);
+}
+
+/* Partition 1 is the newer one, although its last record is late, and an early record of partition 0 is from the future. */
+TEST(newest, one_wrong_timestamp_hides_no_partition)
+{
+    struct heap *h = heap_new(false);
+    struct partition parts[2] = {{.n = 100, .end = 100}, {.n = 11, .end = 11}};
+    struct newest n;
+
+    for (int p = 0; p < 2; p++)
+        for (int i = 0; i < parts[p].n; i++)
+            parts[p].v[i] = (struct newest_record){p, i, 1000 * (p + 1) + i, SLICE("")};
+    parts[0].v[50].time_ms = 9000;
+    parts[1].v[10].time_ms = 1;
+    for (int wanted = 1; wanted <= 11; wanted++) {
+        newest_init(&n, h, wanted);
+        search(&n, parts, 2);
+        CHECK(n.records.n == wanted);
+        for (int i = 0; i < wanted; i++)
+            CHECK(n.records.v[i].part == 1 && n.records.v[i].offset == 11 - wanted + i);
+        newest_drop(&n);
+    }
     heap_drop(h);
 }

@@ -8,6 +8,7 @@ import {fromHex, sqlBytes, sqlName, sqlText, toBytes} from './format.js';
 export const MATCHES_MAX = 500;
 const PAGE_SIZE = 50, SUMMARY_BYTES = 160;
 const READ_AHEAD = 2000; // records, shared by the partitions
+const LOOK_AHEAD = 16; // records; see Pager
 const STATEMENTS_PER_REQUEST = 16; // the browser runs several requests at once
 const SIMILAR_OFFSETS = 32; // a statement for several partitions reads at most this many needless records of each
 
@@ -65,24 +66,26 @@ export function readWholeRecords(selection, summaries, output, signal) {
 }
 
 // Reads a selection page by page. Offsets of different partitions can't be compared, so each partition has a cursor of its own, and a page
-// merges them by time.
+// merges them by time. A cursor competes with the best timestamp of its next few records, so that a wrong one doesn't hide those behind it.
 //
 // Always: 1. Each record is on exactly one page, and those of a partition are in the order of their offsets.
-//         2. A record joins a page only while each cursor either has a record buffered or is at its end.
+//         2. A record joins a page only while each cursor either has those few records buffered or is at its end.
 export class Pager {
   #selection;
   #backward;
+  #lookAhead; // the records after a cursor's next one whose timestamps count
   #isFirstPage = true;
   #cursors; // partition -> {partition, last: the last offset that was read, buffer, atEnd}
 
   constructor(selection, partitions, backward) {
     this.#selection = selection;
     this.#backward = backward;
+    this.#lookAhead = Math.min(LOOK_AHEAD, Math.floor(recordsPerPartition(partitions.length) / 3));
     this.#cursors = new Map(partitions.map(partition => [partition, {partition, last: null, buffer: [], atEnd: false}]));
   }
 
-  get emptyCursors() {
-    return [...this.#cursors.values()].filter(cursor => !cursor.buffer.length && !cursor.atEnd);
+  get cursorsToRefill() {
+    return [...this.#cursors.values()].filter(cursor => cursor.buffer.length <= this.#lookAhead && !cursor.atEnd);
   }
 
   get hasMore() {
@@ -92,13 +95,14 @@ export class Pager {
   // After an error, the pager can't be used again.
   async nextPage(signal) {
     const page = [], cursors = [...this.#cursors.values()], sign = this.#backward ? -1 : 1;
+    const rank = buffer => Math.min(...buffer.slice(0, this.#lookAhead + 1).map(record => sign * Number(record.timestamp)));
     if (this.#backward && cursors.length > STATEMENTS_PER_REQUEST && this.#isFirstPage) await this.#readEnds(signal);
     this.#isFirstPage = false;
     while (page.length < PAGE_SIZE) {
-      await this.#refill(this.emptyCursors, signal);
+      await this.#refill(this.cursorsToRefill, signal);
       const buffers = cursors.map(cursor => cursor.buffer).filter(buffer => buffer.length);
       if (!buffers.length) break;
-      page.push(buffers.reduce((a, b) => sign * a[0].timestamp <= sign * b[0].timestamp ? a : b).shift());
+      page.push(buffers.reduce((a, b) => rank(a) <= rank(b) ? a : b).shift());
     }
     return page;
   }
@@ -122,10 +126,11 @@ export class Pager {
 
   async #refill(cursors, signal) {
     const limit = recordsPerPartition(cursors.length), [beyond, order] = this.#backward ? ['<', 'DESC'] : ['>', 'ASC'];
+    const buffered = cursors.map(cursor => cursor.buffer.length);
     await this.#read(cursors.map(({partition, last}) =>
       selectSummaries({...this.#selection, partition}, last !== null && `offset ${beyond} ${last}`) +
       ` ORDER BY offset ${order} LIMIT ${limit}`), signal);
-    for (const cursor of cursors) cursor.atEnd = cursor.buffer.length < limit;
+    cursors.forEach((cursor, i) => cursor.atEnd = cursor.buffer.length - buffered[i] < limit);
   }
 
   // Adds the records of the statements to the buffers.

@@ -68,7 +68,7 @@ class RecordList {
 
 function showPages(list, task, pager) {
   const records = [];
-  const summary = () => task.isRunning ? `${many(pager.emptyCursors.length, 'partition')} left` : many(records.length, 'record');
+  const summary = () => task.isRunning ? `${many(pager.cursorsToRefill.length, 'partition')} left` : many(records.length, 'record');
   async function loadPage() {
     fill(list.footer);
     const error = await task.run(pager.nextPage(task.signal).then(page => records.push(...page)), summary);

@@ -296,6 +296,19 @@ def test_a_late_timestamp_hides_no_newer_records(broker, page, topic):
     page.expect(".preview", ["late"] + ["new"] * 10 + ["old"] * 39)
 
 
+def test_a_search_looks_at_the_bytes_of_headers_and_not_at_their_json(broker, page, topic):
+    headers = [{"p": 'C:\\dir "q"'}, {"b": b"\xff\0trace"}, {"{": None}, {"z": b"\0hex"}]
+    records = [Record("", headers=h) for h in headers]
+    create_topic(broker, topic, records)
+    for offset, text in enumerate(['c:\\DIR "q"', "trace", "{", "hex"]):
+        page.go(topic=topic, search=text)
+        page.expect(".offset", [offset])
+    page.choose("Show", "Live")
+    page.expect(".state", ["Live"])
+    produce(broker, topic, records)
+    page.expect(".offset", [7])
+
+
 # ---- groups ----
 
 def test_a_reset_changes_the_offsets_only_after_its_preview(broker, page):

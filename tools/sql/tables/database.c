@@ -1,6 +1,7 @@
 #include "tools/sql/tables/database.h"
 #include "base/check.h"
 #include "tools/sql/syntax/functions.h"
+#include "tools/sql/tables/headers.h"
 
 enum { PROGRESS_INTERVAL_MS = 100, INSTRUCTIONS_PER_TICK = 10000, VALUE_BYTES_MAX = 256 << 20 };
 
@@ -83,6 +84,7 @@ struct sql_database *sql_database_open(const struct sql_session *session, struct
         return NULL;
     }
     sql_functions_register(d->db, d->heap, &d->now_ms);
+    sql_headers_register(d->db, d->heap);
     return d;
 }
 

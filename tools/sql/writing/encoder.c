@@ -2,9 +2,9 @@
 #include "base/text.h"
 #include "tools/sql/common/value_text.h"
 #include "tools/sql/syntax/functions.h"
+#include "tools/sql/tables/headers.h"
 #include "tools/sql/tables/json_fields.h"
 #include "tools/sql/tables/result.h"
-#include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -103,20 +103,6 @@ static struct slice encode_fields(const struct sql_encoder *encoder, struct aren
     return move_to_arena(a, &out);
 }
 
-/* Parses {"hex":"00ff"}, without blanks. */
-static bool parse_hex(struct arena *a, struct slice json, struct slice *out)
-{
-    static const char prefix[] = "{\"hex\":\"";
-    const char *text = arena_str(a, json);
-
-    if (strncmp(text, prefix, strlen(prefix)) != 0)
-        return false;
-    *out = slice_of(arena_alloc(a, json.len), 0);
-    for (text += strlen(prefix); isxdigit((uint8_t)text[0]) && isxdigit((uint8_t)text[1]); text += 2)
-        out->p[out->len++] = (uint8_t)strtol((char[]){text[0], text[1], 0}, NULL, 16);
-    return strcmp(text, "\"}") == 0;
-}
-
 /* Takes the JSON object that the column `headers` shows (decoder.h). */
 static bool encode_headers(struct arena *a, struct slice text, struct sql_record *record, struct sql_error *e)
 {
@@ -128,7 +114,7 @@ static bool encode_headers(struct arena *a, struct slice text, struct sql_record
         const struct sql_value value = sql_json_decode(a, fields.v[i].text);
 
         headers[i] = (struct sql_header){fields.v[i].name, sql_encode_bytes(a, &value)};
-        ok = value.type != SQL_JSON || parse_hex(a, value.bytes, &headers[i].value);
+        ok = value.type != SQL_JSON || sql_header_parse_hex(a, value.bytes, &headers[i].value);
     }
     record->headers = headers;
     record->n_headers = fields.n;

@@ -22,7 +22,7 @@ const toSummary = ([partition, offset, timestamp, key, keySize, value, valueSize
 function contains(text) {
   const pattern = sqlText(`%${text.replace(/[%_\\]/g, '\\$&')}%`), bytes = sqlBytes(toBytes(text));
   const test = column => `${column} LIKE ${pattern} ESCAPE '\\' OR instr(CAST(${column} AS BLOB), ${bytes})`;
-  return `(${['key', 'value', 'headers'].map(test).join(' OR ')})`;
+  return `(${test('key')} OR ${test('value')} OR headers_contain(headers, ${sqlText(text)}))`;
 }
 
 function selectRecords(columns, {topic, partition, offset, time, search}, extraCondition) {

@@ -2,6 +2,7 @@
 import json
 import math
 import random
+import subprocess
 import time
 
 import pytest
@@ -271,7 +272,7 @@ def test_a_record_is_sent_again_byte_for_byte(broker, page, topic, offset):
 @pytest.mark.parametrize("scope, count", [("The list: 50 records", 50), pytest.param("All that match", 54, marks=pytest.mark.soak)])
 def test_a_saved_file_has_the_whole_records(broker, page, tmp_path, scope, count):
     def to_bytes(part):
-        return None if part is None else part.encode() if isinstance(part, str) else bytes.fromhex(dict(part)["hex"])
+        return None if part is None else part.encode() if isinstance(part, str) else bytes.fromhex(part["hex"])
 
     topic, records = f"saved{count}", AWKWARD + [Record(b"long" * 100, None, i % 2, i + 5) for i in range(50)]
     create_topic(broker, topic, records, partitions=2, config=KEEP)
@@ -283,9 +284,9 @@ def test_a_saved_file_has_the_whole_records(broker, page, tmp_path, scope, count
     page.click("Save")
     file = tmp_path / f"{topic}.jsonl"
     page.wait_for("the file is there", lambda: file.exists() and file.stat().st_size)
-    lines = [dict(json.loads(line, object_pairs_hook=list)) for line in file.read_bytes().splitlines()]
+    lines = [json.loads(line) for line in file.read_bytes().splitlines()]
     saved = [Record(to_bytes(r["value"]), to_bytes(r["key"]), r["partition"], r["timestamp"],
-                    [(name, to_bytes(value)) for name, value in r["headers"]] or None) for r in lines]
+                    [(h["key"], to_bytes(h["value"])) for h in r["headers"]] or None) for r in lines]
     assert sorted(saved, key=lambda r: r.timestamp) == records[-count:]
 
 
@@ -307,6 +308,21 @@ def test_a_search_looks_at_the_bytes_of_headers_and_not_at_their_json(broker, pa
     page.expect(".state", ["Live"])
     produce(broker, topic, records)
     page.expect(".offset", [7])
+
+
+@pytest.mark.needs("kcat")
+def test_a_header_name_that_is_not_utf8_is_neither_sent_nor_saved(broker, page, topic):
+    create_topic(broker, topic)
+    subprocess.run(["kcat", "-P", "-b", broker.bootstrap, "-t", topic, "-H", b"\xff\xfe=1"], input=b"v\n", check=True, timeout=LIMIT)
+    page.go(topic=topic)
+    page.click("", "summary.record")
+    for dialog, action in ("Send again", "Send"), ("Save to a file", "Save"):
+        page.click(dialog)
+        page.click(action)
+        page.wait_for_texts("Offset 0 of partition 0 can't be copied exactly")
+        page.click("Close")
+        page.expect("dialog", [])
+    assert broker.json("get-offsets", "--topic", topic)[0]["offset"] == 1
 
 
 # ---- groups ----

@@ -4,6 +4,7 @@
 // A summary is {partition, offset, timestamp, key, keySize, value, valueSize}, with the bytes in hex; the size of NULL is null.
 import {describeTopics, queryRows, runSql} from './api.js';
 import {fromHex, sqlBytes, sqlName, sqlText, toBytes} from './format.js';
+import {members} from './json.js';
 
 export const MATCHES_MAX = 500;
 const PAGE_SIZE = 50, SUMMARY_BYTES = 160;
@@ -56,6 +57,12 @@ export async function readRecord(topic, {partition, offset, keySize, valueSize},
   if (!row) throw new Error('The record has been deleted since the list was read.');
   const [key, value, headers] = row.map(fromHex);
   return {key: keySize === null ? null : key, value: valueSize === null ? null : value, headers: new TextDecoder().decode(headers)};
+}
+
+// SQL replaces what isn't UTF-8 in a header's name by U+FFFD. Such a record can be shown, but not copied.
+export function checkHeaderNames({partition, offset}, headers) {
+  if (members(headers).some(([name]) => name.includes('\ufffd')))
+    throw new Error(`Offset ${offset} of partition ${partition} can't be copied exactly: a header's name isn't UTF-8, or has U+FFFD.`);
 }
 
 // Reads the records of `summaries`, or with null all of the selection. A row is [partition, offset, timestamp, key, value, headers].

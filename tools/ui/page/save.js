@@ -1,16 +1,19 @@
 // The dialog that saves records to a file, each as a line of JSON. A read that fails or is stopped gives no file.
 import {actionForm, div, download, el, field, fill, openDialog, select} from './dom.js';
 import {many, size, toBytes, toHex} from './format.js';
-import {readWholeRecords} from './record_queries.js';
+import {members} from './json.js';
+import {checkHeaderNames, readWholeRecords} from './record_queries.js';
 import {Task} from './task.js';
 
 const FILE_BYTES_MAX = 100e6; // the file is built in memory
 
-// The headers stay text, because a name may repeat.
+// The headers become a list, because a name may repeat.
 function toLine(topic, [partition, offset, timestamp, key, value, headers]) {
+  checkHeaderNames({partition, offset}, headers);
+  const headerList = members(headers).map(([name, content]) => `{"key":${name},"value":${content}}`);
   const json = part => JSON.stringify(part instanceof Uint8Array ? {hex: toHex(part)} : part);
   return `{"topic":${json(topic)},"partition":${partition},"offset":${offset},"timestamp":${timestamp},` +
-    `"key":${json(key)},"value":${json(value)},"headers":${headers}}\n`;
+    `"key":${json(key)},"value":${json(value)},"headers":[${headerList}]}\n`;
 }
 
 export function openSaveDialog(selection, listed, signal) {

@@ -3,6 +3,7 @@ import {runSql} from './api.js';
 import {actionForm, div, el, field, notice, openDialog, select} from './dom.js';
 import {fromHex, sqlBytes, sqlName, sqlText, toBytes} from './format.js';
 import {isJson} from './json.js';
+import {checkHeaderNames} from './record_queries.js';
 
 const FORMATS = [['text', 'Text'], ['json', 'JSON'], ['hex', 'Hex']];
 
@@ -64,6 +65,7 @@ export function openResendDialog(topic, summary, record, onWritten) {
   const target = el('input', {required: true, spellcheck: false, value: topic.name}), partition = partitionMenu(topic, summary.partition);
 
   async function send() {
+    checkHeaderNames(summary, record.headers);
     const notices = await writeRecord(target.value, partition.disabled ? '' : partition.value, record);
     if (target.value === topic.name) onWritten();
     return notices;

@@ -241,12 +241,14 @@ def test_a_setting_is_refused_changed_and_reset_without_touching_the_others(brok
     page.type("Value", "wrong" + ENTER)
     page.find("[role=alert]")
     page.type("Value", "compact,delete" + ENTER)
+    page.click("Change anyway")
     page.expect("dialog", [])
     page.wait_for_texts("compact,delete")
     assert settings(broker, "tuned") == before | {"cleanup.policy": "compact,delete"}
     page.click("", "[aria-label='Change cleanup.policy']")
     page.choose("Source", "The default")
     page.click("Change")
+    page.click("Change anyway")
     page.expect("dialog", [])
     assert settings(broker, "tuned") == before
 
@@ -323,6 +325,20 @@ def test_a_header_name_that_is_not_utf8_is_neither_sent_nor_saved(broker, page, 
         page.click("Close")
         page.expect("dialog", [])
     assert broker.json("get-offsets", "--topic", topic)[0]["offset"] == 1
+
+
+def test_a_value_changes_no_other_setting_and_deletes_no_records_unasked(broker, page, topic):
+    create_topic(broker, topic)
+    before = settings(broker, topic)
+    page.go(topic=topic, tab="Settings")
+    page.click("", "[aria-label='Change retention.ms']")
+    for value, text in ("1],segment.ms=[5000", "square brackets"), ("7", "to 7 may delete records"):
+        page.type("Value", value + ENTER)
+        page.wait_for_texts(text)
+        assert settings(broker, topic) == before
+    page.type("Value", "-1" + ENTER)
+    page.expect("dialog", [])
+    assert settings(broker, topic) == before | KEEP
 
 
 # ---- groups ----

@@ -34,6 +34,7 @@ static const struct route routes[] = {
       {"config", .kind = TEXT}}},
     {"/api/alter-configs", "configs --json --alter", WRITES,
      {{"topic", TOPIC, .is_required = true}, {"add-config", .kind = TEXT}, {"delete-config", .kind = TEXT}}},
+    {"/api/apply-preview", "apply /proc/self/fd/0 --json --dry-run", .access = READS},
     {"/api/groups", "groups --json --list", .access = READS},
     {"/api/consumer-groups", "consumer-groups --json --describe", READS,
      {{"group", .otherwise = "--all-groups"}}},

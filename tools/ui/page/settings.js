@@ -1,17 +1,34 @@
 // The settings of a topic, and the dialog that changes one.
 import {call, server, waitForBrokers} from './api.js';
-import {Table, actionForm, button, div, el, field, openDialog, select, tag} from './dom.js';
+import {Table, actionForm, button, div, el, field, fill, openDialog, pending, select, tag, warning} from './dom.js';
 import {compare} from './format.js';
 
 const isOwn = setting => setting.source === 'DYNAMIC_TOPIC_CONFIG';
+
+// Asks `weir apply`, which has the rule. An undefined value stands for the default.
+async function mayDeleteRecords(topic, settings, name, value) {
+  const configs = {...Object.fromEntries(settings.filter(isOwn).map(c => [c.name, c.value])), [name]: value};
+  const changes = await call('apply-preview', {}, null, JSON.stringify([{topic, configs}]));
+  return changes.some(change => change.setting === name && change.mayDeleteRecords);
+}
 
 // reload() shows and returns the current settings.
 function openSettingDialog(topic, old, reload) {
   const value = el('input', {value: old.value ?? '', spellcheck: false}), source = select([['topic', 'This topic'], ['', 'The default']]);
   const hasChanged = setting => setting.name === old.name && (setting.value !== old.value || setting.source !== old.source);
 
-  async function change() {
-    await call('alter-configs', {topic, ...source.value ? {'add-config': `${old.name}=[${value.value}]`} : {'delete-config': old.name}});
+  async function submit() {
+    const wanted = source.value ? value.value : undefined;
+    if (/[[\]]/.test(wanted ?? '')) throw new Error("A value can't have square brackets. Write a list as a,b."); // they would end it
+    if (!await mayDeleteRecords(topic, await reload(), old.name, wanted)) return change(wanted);
+    const question = div('', warning(`Changing ${old.name} from ${old.value} to ${wanted ?? 'the default'} may delete records.`),
+      div('actions', 'Nothing has changed yet.', button('Change anyway', () => fill(question, pending(change(wanted))), 'danger')));
+    value.oninput = source.oninput = () => question.remove();
+    return question;
+  }
+
+  async function change(wanted) {
+    await call('alter-configs', {topic, ...wanted === undefined ? {'delete-config': old.name} : {'add-config': `${old.name}=[${wanted}]`}});
     await waitForBrokers(async () => (await reload()).some(hasChanged));
     dialog.close();
   }
@@ -19,7 +36,7 @@ function openSettingDialog(topic, old, reload) {
   source.disabled = !isOwn(old);
   source.onchange = () => value.disabled = !source.value;
   const dialog = openDialog(`Change ${old.name} of ${topic}`,
-    actionForm('Change', change, div('pair', field('Value', value), field('Source', source))));
+    actionForm('Change', submit, div('pair', field('Value', value), field('Source', source))));
 }
 
 export async function settingsTab(topic, parameters, signal) {

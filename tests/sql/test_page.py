@@ -341,6 +341,19 @@ def test_a_value_changes_no_other_setting_and_deletes_no_records_unasked(broker,
     assert settings(broker, topic) == before | KEEP
 
 
+def test_the_page_says_that_an_open_transaction_hides_records(broker, page, topic):
+    create_topic(broker, topic, partitions=2)
+    producer = clients.producer(broker, {"transactional.id": topic})
+    producer.init_transactions(LIMIT)
+    producer.begin_transaction()
+    producer.produce(topic, "open", partition=1)
+    assert producer.flush(LIMIT) == 0
+    produce(broker, topic, [Record("plain", partition=1)])
+    page.go(topic=topic)
+    page.wait_for_texts("an open transaction hid the records of partition 1 from offset 0 on")
+    producer.abort_transaction(LIMIT)
+
+
 # ---- groups ----
 
 def test_a_reset_changes_the_offsets_only_after_its_preview(broker, page):

@@ -9,7 +9,7 @@ const struct flag flags_get_offsets[] = {
     {"topic", 0, FLAG_TEXT, "NAME", NULL, NULL, "a topic, or a regular expression"},
     {"partitions", 0, FLAG_TEXT, "0,1,...", NULL, NULL, "only these partitions"},
     {"topic-partitions", 0, FLAG_TEXT, "T1:1,T2:0-3,T3,T4:5-", NULL, NULL, "topics, each with a partition or a range, such as t:0 or t:0-3; the range ends before its second number"},
-    {"time", 0, FLAG_TEXT, "WHEN", "latest", NULL, "a timestamp in ms, or latest -1, earliest -2, max-timestamp -3, earliest-local -4, latest-tiered -5, earliest-pending-upload -6"},
+    {"time", 0, FLAG_TEXT, "WHEN", "latest", NULL, "a timestamp in ms, or latest -1, earliest -2, max-timestamp -3, earliest-local -4, latest-tiered -5, earliest-pending-upload -6, or last-stable: where read_committed ends"},
     {"exclude-internal-topics", 0, FLAG_BOOL, NULL, NULL, NULL, "leave out internal topics, such as __consumer_offsets"},
     FLAGS_CLIENT,
     {0},
@@ -100,6 +100,10 @@ static bool time_parse(const char *text, int64_t *out)
                                         "earliest-local", "latest-tiered", "earliest-pending-upload"};
     char *end;
 
+    if (strcmp(text, "last-stable") == 0) {
+        *out = POSITION_LAST_STABLE;
+        return true;
+    }
     for (int i = 0; i < 6; i++)
         if (strcmp(text, names[i]) == 0) {
             *out = -1 - i;

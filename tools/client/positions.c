@@ -103,6 +103,7 @@ static struct client_call *queue_list_offsets(struct tool *t, const struct posit
     struct ListOffsetsRequest_ListOffsetsTopic *topic = NULL;
 
     in->replica_id = -1;
+    in->isolation_level = time == POSITION_LAST_STABLE;
     PROTO_ARRAY_NEW(session_arena(t), ListOffsetsRequest_ListOffsetsTopic, in->topics, s->n);
     in->topics.n = 0;
     for (int i = 0; i < s->n; i++) {
@@ -121,7 +122,8 @@ static struct client_call *queue_list_offsets(struct tool *t, const struct posit
             topic->partitions.n = 0;
         }
         topic->partitions.v[topic->partitions.n].partition_index = p->partition;
-        topic->partitions.v[topic->partitions.n++].timestamp = time;
+        topic->partitions.v[topic->partitions.n++].timestamp =
+            time == POSITION_LAST_STABLE ? POSITION_LATEST : time;
     }
     return session_queue_call(t, client_node(leader), API_ListOffsets, in);
 }

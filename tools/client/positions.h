@@ -33,7 +33,12 @@ struct position *positions_find(const struct positions *s, struct slice topic, i
 /* Sets the leader of each partition in a sorted list from the Metadata response. */
 void positions_set_leaders(const struct positions *s, const struct MetadataResponse *m);
 
-enum { POSITION_LATEST = -1, POSITION_EARLIEST = -2 }; /* or a timestamp in ms */
+/* A time is one of these, or a timestamp in ms. */
+enum {
+    POSITION_LATEST = -1,
+    POSITION_EARLIEST = -2,
+    POSITION_LAST_STABLE = INT32_MIN, /* not on the wire: the latest with read_committed */
+};
 /* Returns a copy of a sorted list with the offsets that the leaders report for `time`. Prints a warning for each partition whose
  * offset is unknown. If a leader doesn't respond, it calls tool_fail() and still returns the other offsets. */
 struct positions positions_list_offsets(struct tool *t, const struct positions *s, int64_t time);

@@ -92,6 +92,13 @@ export async function describeTopics(name, signal) {
   }));
 }
 
+// Returns {partition, offset} of each partition's oldest open transaction. The ends are read first, so new records don't look like one.
+export async function findOpenTransactions(topic, signal) {
+  const offsets = time => call('offsets', {topic, time}, signal).catch(error => error.partial);
+  const ends = new Map((await offsets('latest')).map(p => [p.partition, p.offset]));
+  return (await offsets('last-stable')).filter(p => p.offset < ends.get(p.partition));
+}
+
 // ---- SQL ----
 
 function decodeValue(value) {

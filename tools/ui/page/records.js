@@ -1,5 +1,5 @@
 // The records of a topic. The address has the form's fields: `from`, `offset`, `time`, `partition` and `search`.
-import {server} from './api.js';
+import {findOpenTransactions, server} from './api.js';
 import {
   arrange, button, div, el, field, fill, form, integerInput, message, pending, pushAddress, select, span, submitButton, tag, timeInput,
 } from './dom.js';
@@ -72,7 +72,7 @@ function showPages(list, task, pager) {
   async function loadPage() {
     fill(list.footer);
     const error = await task.run(pager.nextPage(task.signal).then(page => records.push(...page)), summary);
-    list.show(records, error ? 'No records were read.' : 'There are no records here.');
+    list.show(records, error ? 'No records were read.' : 'There are no records to show.');
     fill(list.footer, !error && pager.hasMore && button('Show more', loadPage));
   }
   list.show(records, 'Loading…');
@@ -113,6 +113,14 @@ async function showLive(list, task, selection) {
   pause.remove();
 }
 
+// SQL reads with read_committed, so even records outside of transactions wait behind an open one.
+async function noteOpenTransactions(task, {topic, partition}) {
+  const [first, ...others] = (await findOpenTransactions(topic, task.signal)).filter(p => partition === null || p.partition === partition);
+  if (!first) return;
+  task.output.notice(`At ${time(Date.now())}, an open transaction hid the records of partition ${first.partition} ` +
+    `from offset ${first.offset} on.` + (others.length ? ` There was also one in ${many(others.length, 'other partition')}.` : ''));
+}
+
 // ---- the form ----
 
 export async function recordsTab(topic, parameters, signal) {
@@ -149,6 +157,7 @@ export async function recordsTab(topic, parameters, signal) {
     if (from.value === 'live') showLive(list, task, selection);
     else if (selection.search) showMatches(list, task, selection, backward, pager);
     else showPages(list, task, pager);
+    noteOpenTransactions(task, selection);
   }
 
   function submit() {

@@ -210,3 +210,7 @@ def test_a_change_to_kafka_that_cannot_work_stops_no_node(lab, tmp_path):
         (tmp_path / version / f"libs/kafka_2.13-{version}.jar").touch()
         assert refusal in lab.run("start", 1, "--kafka", tmp_path / version, code=2).stderr
     assert lab.status("pid") == pids
+
+
+def test_a_directory_without_a_parent_is_explained(tmp_path):
+    assert "its parent doesn't exist" in weir("lab", "start", "--dir", tmp_path / "missing/lab", code=1).stderr

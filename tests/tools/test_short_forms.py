@@ -47,6 +47,7 @@ def test_a_misspelt_topic_gets_a_suggestion_and_only_kafkas_flag_creates_it(node
     node.weir("topics create orders")
     for command in ("produce", "consume", "consume --group g", "share-consume", "topics describe", "topics --describe", "topics delete"):
         assert node.weir(command, "ordres", input="a\n", code=1).stderr == "weir: there is no topic ordres; did you mean orders?\n", command
+    assert "did you mean orders?" in node.weir("consume ORDERS", code=1).stderr
     assert "`weir topics create payments`" in node.weir("produce payments", input="a\n", code=1).stderr
     node.weir("produce --topic other --sync", input="a\n")
     assert node.weir("topics --exclude-internal").stdout == "orders\nother\n"
@@ -55,7 +56,9 @@ def test_a_misspelt_topic_gets_a_suggestion_and_only_kafkas_flag_creates_it(node
 def test_a_word_is_no_regular_expression(node):
     for topic in ("a.b", "a-b"):
         node.weir("topics create", topic)
-    node.weir("topics delete .*", code=1)
+    assert "for a regular expression, write --topic '.*'" in node.weir("topics delete .*", code=1).stderr
+    node.weir("topics create a.c")
+    node.weir("topics delete --topic .*c")
     node.weir("topics delete a.b")
     assert node.weir("topics").stdout == "a-b\n"
 

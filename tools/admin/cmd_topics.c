@@ -77,6 +77,11 @@ bool topics_find(struct tool *t, struct topics *out)
     bool exclude_internal = flag_given(&t->flags, "exclude-internal");
     const struct MetadataResponse *m;
 
+    if (is_word && topic_name_fault(SLICE(name)) == TOPIC_NAME_CHARS)
+        tool_fail(t,
+                  "a topic's name has only letters, digits, '.', '_' and '-'; for a regular expression, "
+                  "write --topic '%s'",
+                  name);
     if (t->ended || !session_begin(t) || !(m = fetch_topic_metadata(t, pattern ? NULL : name, id)))
         return false;
     *out = (struct topics){.metadata = m};

@@ -3,6 +3,7 @@
 #include "tools/cli/table.h"
 #include <errno.h>
 #include <stdlib.h>
+#include <strings.h>
 
 enum { WORD_MAX = 64 };
 
@@ -38,7 +39,7 @@ const char *closest_spelling(const char *word, const char *const *candidates, in
     const char *best = NULL;
 
     for (int i = 0; i < n; i++) {
-        int d = edit_distance(word, candidates[i]);
+        int d = strcasecmp(word, candidates[i]) == 0 ? 0 : edit_distance(word, candidates[i]);
 
         if (d <= limit) {
             limit = d - 1;

@@ -107,7 +107,9 @@ bool lab_open(struct lab *lab, struct tool *t)
 
     t->world->interruptible(t->world->arg);
     if (err && err != E_EXISTS) {
-        tool_fail(t, "%s: %s", dir, err_text(err));
+        tool_fail(t, "the lab's directory %s can't be created: %s", dir,
+                  err == E_NOENT ? "its parent doesn't exist; create that, or use another --dir"
+                                 : err_text(err));
         return false;
     }
     whole = realpath(dir, NULL);

@@ -129,5 +129,6 @@ TEST(flags, suggests_the_most_similar_word)
     CHECK_STR(closest_spelling("topcs", words, 4), "topics");
     CHECK_STR(closest_spelling("config", words, 4), "configs");
     CHECK_STR(closest_spelling("prodcue", words, 4), "produce");
+    CHECK_STR(closest_spelling("TOPICS", words, 4), "topics");
     CHECK(!closest_spelling("xyzzy", words, 4));
 }

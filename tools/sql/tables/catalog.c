@@ -52,14 +52,6 @@ void sql_catalog_forget(struct sql_catalog *c, const char *name)
 
 /* ---- names ---- */
 
-const char *sql_similar_name(const char *name, const char *const *candidates, int n)
-{
-    for (int i = 0; i < n; i++)
-        if (sqlite3_stricmp(name, candidates[i]) == 0)
-            return candidates[i];
-    return closest_spelling(name, candidates, n);
-}
-
 bool sql_topic_check(struct sql_database *d, const char *topic, struct slice place, struct sql_error *e)
 {
     struct sql_topics topics = {0};
@@ -77,7 +69,7 @@ bool sql_topic_check(struct sql_database *d, const char *topic, struct slice pla
     for (int i = 0; i < d->catalog->n; i++)
         *vector_add(&d->arena, &names) = d->catalog->v[i].name;
 
-    const char *similar = sql_similar_name(topic, names.v, names.n);
+    const char *similar = closest_spelling(topic, names.v, names.n);
     if (similar && strcmp(similar, topic) != 0)
         return sql_fail_at(e, place, "there is no topic %s; did you mean %s?", topic, similar);
     return sql_fail_at(e, place, "there is no topic %s; SHOW TOPICS lists the topics", topic);

@@ -31,4 +31,3 @@ struct sql_source *sql_source_find(struct sql_database *d, const char *name, str
 bool sql_source_sample(struct sql_database *d, struct sql_source *source, struct sql_error *e);
 /* Fails if there is no such topic, and suggests a similar name. */
 bool sql_topic_check(struct sql_database *d, const char *topic, struct slice place, struct sql_error *e);
-const char *sql_similar_name(const char *name, const char *const *candidates, int n); /* NULL: none */

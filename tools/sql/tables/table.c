@@ -11,6 +11,7 @@
  * 4. Conditions never restrict what latest() reads, because a record outside them may replace one inside them. */
 #include "tools/sql/tables/table.h"
 #include "base/text.h"
+#include "tools/cli/flags.h"
 #include "tools/sql/tables/copy.h"
 #include <math.h>
 #include <stdlib.h>
@@ -658,7 +659,7 @@ static void explain_unknown_column(struct sql_database *d, const char *name, str
         for (int j = 0; j < schema->n; j++)
             *vector_add(&d->arena, &columns) = schema->v[j].name;
     }
-    const char *similar = sql_similar_name(name, columns.v, columns.n);
+    const char *similar = closest_spelling(name, columns.v, columns.n);
     if (similar && sqlite3_stricmp(similar, name) == 0)
         sql_fail_at(e, e->place, "%s; check the name before the dot, and the columns that a subquery selects",
                     e->message);

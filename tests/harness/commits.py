@@ -9,7 +9,7 @@ def git(*words):
 
 def clean_commit(ignored):
     """The last commit that has changed files other than the ignored ones, or None if such a change isn't committed."""
-    code = ["--", ".", f":!{ignored}"]
+    code = ["--", ".", f":(exclude){ignored}"]
     if not (ROOT / ".git").exists() or git("status", "--porcelain", *code):
         return None
     return git("log", "-1", "--format=%H", *code)[:8]

@@ -14,7 +14,8 @@ from real.single_records import produce
 PLAIN, TRANSACTIONAL, KEYED, PROBES = "plain", "transactional", "keyed", "probes"
 OFFSETS, TRANSACTION_STATE = "__consumer_offsets", "__transaction_state"
 COMPACTED = (KEYED, OFFSETS, TRANSACTION_STATE)
-IDLE_GROUPS = {f"idle{n}": 100 + n for n in range(6)}  # each commits this offset once, at the beginning
+# Each commits this offset once, at the beginning. The log never gets so far, or `weir status` would warn of their lag.
+IDLE_GROUPS = {f"idle{n}": 10 ** 9 + n for n in range(6)}
 SEGMENT_BYTES = {PLAIN: 65536, TRANSACTIONAL: 32768, KEYED: 8192, PROBES: 8192, OFFSETS: 8192, TRANSACTION_STATE: 16384}
 
 # The clients give up a silent connection soon, and a record never.

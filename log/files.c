@@ -238,8 +238,7 @@ enum err segment_indexes_install(struct segment *s)
         heap_free(env->heap, to);
     }
     s->rebuilding = false;
-    s->log->names_dirty = true;
-    return err;
+    return err ? err : log_names_sync(s->log);
 }
 
 enum err segment_sync(struct segment *s)

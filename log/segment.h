@@ -101,7 +101,7 @@ void segment_release_files(
 void segment_indexes_forget(
     struct segment *s); /* drops all that memory has of the indexes, unwritten rows too */
 void segment_indexes_close(struct segment *s);       /* the same, and closes their files */
-enum err segment_indexes_install(struct segment *s); /* syncs rebuilt indexes and renames them into place */
+enum err segment_indexes_install(struct segment *s); /* renames rebuilt indexes into place, durably */
 enum err segment_rename(struct segment *s,
                         const char *suffix); /* renames all its files; skips missing ones */
 /* Renames its files to .deleted. If the disk is too full for that, it deletes them. */

@@ -236,6 +236,34 @@ TEST(scrub, finds_wrong_index_rows)
     run(scrub_wrong_rows);
 }
 
+static void rebuild_index_with_bad_sector(struct loop *loop, void *arg)
+{
+    struct run *r = arg;
+
+    CHECK_OK(world_start(&r->w, r->w.io));
+    for (int i = 0; i < BATCHES; i++)
+        CHECK_OK(world_append(&r->w));
+    CHECK_OK(log_sync(&r->w.log, 1, LOG_SYNC_ALL));
+    CHECK_OK(sim_file_spoil(r->sim, 1, FIRST_SEGMENT ".index", 0, 1));
+    CHECK_EQ(scrub_log(r, INT32_MAX).wrong_indexes, 1);
+}
+
+/* A power cut doesn't bring back an index with a bad sector, which would take the log directory offline at the next start. */
+TEST(scrub, a_rebuilt_index_survives_a_power_cut)
+{
+    static struct run r;
+
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        r = (struct run){.sim = sim_new(seed)};
+        world_config(&r.w);
+        r.w.io = sim_node(r.sim, 1);
+        CHECK(sim_call(r.sim, r.w.io, LOOP_DISK, rebuild_index_with_bad_sector, &r));
+        sim_crash(r.sim, 1, SIM_POWER);
+        CHECK(!sim_file_is_spoiled(r.sim, 1, FIRST_SEGMENT ".index", 0, 1));
+        sim_drop(r.sim);
+    }
+}
+
 static void scrub_row_beyond_end(struct run *r)
 {
     enum { OFFSET_FROM_END = 3 };

@@ -222,9 +222,8 @@ static const char *not_ready_reason(const struct monitor *m)
     if (config_is_broker(m->node->config) && !m->has_caught_up)
         return "This broker is catching up: some of its replicas aren't in sync yet.\n";
     if (awaits_vote(m))
-        return "This controller doesn't vote yet, as with a new disk. If that lasts, look into its log, or "
-               "use "
-               "weir metadata-quorum: remove-controller for its old directory, then add-controller.\n";
+        return "This controller doesn't vote yet, as with a new disk. If that lasts, look into its log, "
+               "or use weir metadata-quorum: remove-controller for its old directory, then add-controller.\n";
     return NULL;
 }
 

@@ -31,8 +31,8 @@ struct newest_part {
     int64_t first;     /* the records of the window before this offset only lend their timestamps */
     int64_t oldest_ms; /* of the earlier windows */
     VECTOR(struct newest_record) window;
-    VECTOR(struct newest_record)
-    recent; /* the last ones of the window, with their own timestamps and no texts */
+    /* The last ones of the window, with their own timestamps and no texts. */
+    VECTOR(struct newest_record) recent;
 };
 
 struct newest {

@@ -169,12 +169,25 @@ static struct block *untrack_block(struct heap *h, void *p)
     return b;
 }
 
+/* Before glibc 2.41, calloc() takes nothing from the thread's cache of small blocks, which free() fills. Those caches would grow
+ * for hours, up to 240 KiB for each thread. With memset(), the compiler would make a calloc() of this again. */
+static void *allocate_zeros(size_t len)
+{
+    enum { CACHED_BYTES_MAX = 1032 };
+
+    if (len > CACHED_BYTES_MAX)
+        return check_allocation(calloc(1, len));
+    void *p = check_allocation(malloc(len ? len : 1));
+    explicit_bzero(p, len);
+    return p;
+}
+
 void *heap_alloc(struct heap *h, size_t len)
 {
     ASSERT(len < SIZE_MAX / 2);
     if (root_heap(h)->tracked)
         return track_block(h, check_allocation(calloc(1, sizeof(struct block) + len)), len);
-    void *p = check_allocation(calloc(1, len ? len : 1));
+    void *p = allocate_zeros(len);
     add_to_bytes_used(h, (int64_t)malloc_usable_size(p));
     return p;
 }

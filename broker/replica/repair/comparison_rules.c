@@ -245,17 +245,24 @@ static bool is_refuted_by(const struct opinion *o)
     return o->vote == VOTE_AGAINST && replica_vouches_for(&o->facts, o->cause);
 }
 
-/* Rule 6. An unverified log has lost its manifest, and so is more likely to be on the bad disk. */
+/* Rule 6. An unverified log is more likely to be on the bad disk, but may be intact. So that only breaks a tie. */
 static bool wins_dispute(const struct comparison_case *c, int64_t offset)
 {
-    int lead = 1;
+    int lead = 1, verified_lead = 1;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
+        const int vote = o->vote == VOTE_AGAINST ? -1 : o->facts.start <= offset && offset < o->facts.end;
+
         if (o->facts.id == c->leader && o->vote != VOTE_AGAINST && !replica_is_older_broker(&o->facts))
             return false;
-        if ((o->facts.is_verified || replica_is_older_broker(&o->facts)) && !o->facts.is_damaged)
-            lead += o->vote == VOTE_AGAINST ? -1 : o->facts.start <= offset && offset < o->facts.end;
+        if (o->facts.is_damaged)
+            continue;
+        lead += vote;
+        if (o->facts.is_verified || replica_is_older_broker(&o->facts))
+            verified_lead += vote;
     }
+    if (lead == 0)
+        lead = verified_lead;
     return lead > 0 || (lead == 0 && c->own.id == c->leader);
 }
 

@@ -17,7 +17,7 @@
  *  5. The doubt ends if an equal replica vouches for them, or if all replicas have answered and none differs. An unverified log that is
  *     confirmed by doubted batches takes over the doubt. Against a gap in it, even doubted batches count in full.
  *  6. If they differ and nobody vouches, the majority ends its doubt, and rule 2 replaces the rest. A follower that equals the leader may
- *     have copied it, and leaves that to the leader. A tie can't be decided, so the leader wins: clients may have read its version.
+ *     have copied it, and leaves that to the leader. In a tie a verified log wins, or else the leader: clients may have read its version.
  *     If all three differ, the first difference is decided alone. Compacted logs can't be mixed: the one that vouches there replaces both.
  *
  * Two replicas on intact disks may have missed the same tombstone (log/clean/purges.h):

@@ -214,6 +214,24 @@ TEST(comparison_rules, no_timeout_lets_a_copy_confirm_its_original)
     CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
 }
 
+/* All three doubt their batches, and both followers contradict the leader. They win, even if one of them is unverified. */
+TEST(comparison_rules, an_unverified_replica_counts_for_the_majority)
+{
+    struct opinion others[] = {opinion_of_letter('D'), opinion_of_letter('d')};
+    struct comparison_case c = {.own = {.id = 1, .is_verified = true, .end = END},
+                                .others = others,
+                                .n_others = 2,
+                                .leader = 1,
+                                .offsets = {1, END}};
+
+    others[0].facts.doubted = others[1].facts.doubted = c.offsets;
+    others[0].cause = others[1].cause = (struct offset_range){2, 3};
+    CHECK(comparison_judge_records(&c).kind == VERDICT_OPEN);
+    c.leader = others[0].facts.id = 2;
+    others[1].vote = VOTE_FOR;
+    CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
+}
+
 /* Three replicas with three versions of doubted batches have no majority. The first difference is decided all the same. */
 TEST(comparison_rules, three_versions_are_no_deadlock)
 {

@@ -219,9 +219,21 @@ static void on_replica_described(struct replica_reader *reader)
     ask_next_replica(r);
 }
 
+/* Returns true if the wanted offset needs no repair any more. */
+static bool delete_as_others_have(struct repair_round *r, struct partition *p)
+{
+    const int64_t end = repair_find_deleted_end(&r->repair);
+
+    if (end <= r->wanted || partition_delete_records(r->ps, p, end))
+        return false;
+    TRACE(r->ps->io, damage_deleted, log_name(p->log), (long long)end);
+    r->result.has_progressed = true;
+    return true;
+}
+
 static void ask_next_replica(struct repair_round *r)
 {
-    const struct partition *p = round_partition(r);
+    struct partition *p = round_partition(r);
 
     while (p && r->repair.n_others < p->rep.n) {
         const struct replica *other = &p->rep.followers[r->repair.n_others];
@@ -233,6 +245,10 @@ static void ask_next_replica(struct repair_round *r)
             return;
         }
         r->others[r->repair.n_others++] = (struct replica_facts){.id = other->id};
+    }
+    if (p && p->rep.role == ROLE_LEADER && delete_as_others_have(r, p)) {
+        round_postpone(r);
+        return;
     }
     /* If none vouches for the whole segment, one may do so for its first damage. */
     repair_rank_sources(r->others, r->repair.n_others, (struct offset_range){r->wanted, r->wanted + 1});

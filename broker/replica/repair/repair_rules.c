@@ -29,6 +29,18 @@ void repair_rank_sources(struct replica_facts *others, int n, struct offset_rang
     }
 }
 
+int64_t repair_find_deleted_end(const struct repair_case *c)
+{
+    int64_t end = c->n_others > 0 ? c->hw : 0;
+
+    for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
+        if (!other->is_verified)
+            return 0;
+        end = other->start < end ? other->start : end;
+    }
+    return end;
+}
+
 bool repair_may_use_source(const struct repair_order *order, const struct replica_facts *source)
 {
     if (order->method == REPAIR_MATCH)

@@ -61,6 +61,9 @@ struct repair_attempts {
 
 /* Moves the replicas that vouch for the offsets to the front. Another may have copied the very batches that are to be replaced. */
 void repair_rank_sources(struct replica_facts *others, int n, struct offset_range offsets);
+/* Returns the offset below which the damaged log may delete its records: all other replicas have done so, and are verified. A log can
+ * forget a deletion, and nobody could repair those offsets. 0: there is no such offset. */
+int64_t repair_find_deleted_end(const struct repair_case *c);
 /* Chooses the next pass, and writes the ids of its sources, at most n_others. Returns false if nothing is left to try. */
 bool repair_choose(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,
                    int32_t *sources);

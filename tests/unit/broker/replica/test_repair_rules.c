@@ -73,6 +73,21 @@ TEST(repair_rules, an_unverified_log_that_cannot_be_filled_is_copied_to_its_end)
     CHECK(order.offsets.first == 20 && order.offsets.end == c.own.end);
 }
 
+/* A damaged log deletes only committed records that all other replicas have deleted, and only on the word of verified ones. */
+TEST(repair_rules, damage_is_deleted_only_if_all_others_start_later)
+{
+    struct replica_facts others[] = {{.is_verified = true, .start = 30}, {.is_verified = true, .start = 25}};
+    struct repair_case c = {.others = others, .hw = 40};
+
+    CHECK_EQ(repair_find_deleted_end(&c), 0);
+    c.n_others = 2;
+    CHECK_EQ(repair_find_deleted_end(&c), 25);
+    c.hw = 22;
+    CHECK_EQ(repair_find_deleted_end(&c), 22);
+    others[1].is_verified = false;
+    CHECK_EQ(repair_find_deleted_end(&c), 0);
+}
+
 /* Offsets aren't skipped while an interrupted pass may still restore them. */
 TEST(repair_rules, nothing_is_skipped_after_an_interruption)
 {

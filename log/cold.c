@@ -187,6 +187,8 @@ enum err log_reindex(struct log *log)
 
     for (uint32_t i = 0; i < log->segments_n && !err; i++)
         err = reindex_segment(log->segments[i]);
+    if (!err && log_awaits_reindex(log))
+        err = log_reindex_repaired(log);
     if (!err && log_active(log))
         err = segment_load_for_appends(log_active(log));
     if (err)

@@ -220,6 +220,7 @@ enum err log_visit_headers(struct log *log, int64_t from,
 enum err log_producers_rebuild(struct log *log, int64_t rewrite_from);
 /* Syncs rows of .txnindex that were written again before the recovery point, because later syncs begin there. */
 enum err log_sync_rewritten_txn_indexes(struct log *log);
+bool log_awaits_reindex(const struct log *log);  /* log_damage.reindex_from is set */
 enum err log_reindex_repaired(struct log *log);  /* from log_damage.reindex_from on, durably */
 enum err log_rebuild_aborted(struct segment *s); /* because a row of its .txnindex is invalid */
 /* Adds the aborted transactions that have records in [from, upto) to `out`. */

@@ -143,8 +143,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
         return E_OK;
     err = find_read_end_position(log, i, at, limits->up_to, &end);
     if (!err && limits->aborted &&
-        (ranges_next(log_damage(log), offset).first < INT64_MAX ||
-         log_damage_state(log)->reindex_from < INT64_MAX))
+        (ranges_next(log_damage(log), offset).first < INT64_MAX || log_awaits_reindex(log)))
         err = stop_before_transactions(s, at, head.base_offset, &end);
     max_len = limits->min_one && head.len > limits->max_bytes ? head.len : limits->max_bytes;
     cut = end - at < (int64_t)max_len ? end : at + (int64_t)max_len;

@@ -70,7 +70,8 @@ bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
     const struct log_retention r = {.now_ms = now_ms, .up_to = up_to};
     const char *why;
 
-    return !log_refuses_io(log) && (find_deletion_reason(&r, log, 0, log_size(log), &why) == E_COLD || why);
+    return !log_refuses_io(log) && (find_deletion_reason(&r, log, 0, log_size(log), &why) == E_COLD || why ||
+                                    log_awaits_reindex(log));
 }
 
 /* ---- work ---- */
@@ -164,6 +165,7 @@ static enum err choose_segments(struct log_task *task, enum err err)
     if (err || task->canceled)
         return err ? err : E_CANCELED;
     log_task_drop_view(task);
+    task->needs_reindex |= log_awaits_reindex(log); /* log_start_set() may have deleted damage */
     if (r->removed < r->chosen)
         return sync_records(task, E_OK);
     for (int64_t size = log_size(log); !(err = find_deletion_reason(r, log, n, size, &why)) && why; n++) {

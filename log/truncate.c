@@ -289,6 +289,9 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
         return E_KAFKA_STORAGE_ERROR;
     if (offset <= log->start)
         return E_OK;
+    /* Damage may have hidden the marker of a transaction that seems open, and no repair will bring it back. */
+    if (log->producers_missed && log->producers.open_n > 0 && ranges_next(log_damage(log), 0).first < offset)
+        log_damage_edit(log)->reindex_from = log->start;
     log->start = offset;
     log->manifest.dirty = true;
     log_damage_trim(log);

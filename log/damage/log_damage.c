@@ -13,6 +13,11 @@ const struct ranges *log_damage(const struct log *log)
     return &log_damage_state(log)->ranges;
 }
 
+bool log_awaits_reindex(const struct log *log)
+{
+    return log_damage_state(log)->reindex_from < INT64_MAX;
+}
+
 bool log_end_is_damaged(const struct log *log)
 {
     const struct segment *s = log_active(log);

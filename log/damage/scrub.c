@@ -490,7 +490,7 @@ static enum err begin_stretch(struct log_task *task, enum err err)
     scrub->is_first = scrub->next == log->start;
     if (scrub->is_first)
         list_bases(log, &scrub->bases);
-    scrub->check_aborts = log_damage(log)->n == 0 && log_damage_state(log)->reindex_from == INT64_MAX;
+    scrub->check_aborts = log_damage(log)->n == 0 && !log_awaits_reindex(log);
     log_task_view(task, log_segment_number(log, s), 1);
     cold_inspect(task->view, scrub->active && log->recovered < log->end ? INSPECT_AS_READ : INSPECT_DISK);
     return log_task_continue(task, scrub_stretch, end_stretch);

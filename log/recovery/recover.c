@@ -273,7 +273,7 @@ static enum err recover_state(struct recovery *r)
         err = log_sync_rewritten_txn_indexes(log);
     if (!err && log_end_is_damaged(log))
         err = log_roll_durably(log);
-    if (!err && log_damage_state(log)->reindex_from < INT64_MAX)
+    if (!err && log_awaits_reindex(log))
         err = log_reindex_repaired(log);
     return err ? err : segment_load_for_appends(log_active(log));
 }

@@ -4,6 +4,7 @@
 #include "log/damage/compare.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
+#include "log/retention.h"
 #include "log/snapshot_files.h"
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/repair_world.h"
@@ -413,6 +414,30 @@ static void give_up_a_segment_with_a_marker(struct repair_world *w)
 TEST(repair, a_transaction_is_open_after_its_marker_is_given_up)
 {
     run(give_up_a_segment_with_a_marker, 17, false);
+}
+
+static void delete_a_damaged_marker(struct repair_world *w)
+{
+    int n_removed;
+
+    repair_world_transact(w, (int[]){1}, 1, false);
+    repair_world_put(w, (int[]){2}, 1);
+    repair_world_roll(w);
+    repair_world_put(w, (int[]){3}, 1);
+    (void)repair_world_damage(w, 0, 1);
+    CHECK_OK(log_rebuild_aborted(w->logs[0]->segments[0]));
+    CHECK_EQ(log_last_stable(w->logs[0], 4), 0);
+    CHECK_OK(log_start_set(w->logs[0], 2, 4));
+    CHECK(log_retention_is_due(w->logs[0], w->now_ms, 4));
+    CHECK_OK(log_apply_retention(w->logs[0], w->now_ms, 4, &n_removed));
+    CHECK_EQ(log_last_stable(w->logs[0], 4), 4);
+    CHECK(!log_retention_is_due(w->logs[0], w->now_ms, 4));
+}
+
+/* A transaction whose damaged marker is deleted instead of repaired doesn't hold up consumers for ever. */
+TEST(repair, deleted_damage_leaves_no_transaction_open)
+{
+    run(delete_a_damaged_marker, 17, false);
 }
 
 /* ---- compacted logs ---- */

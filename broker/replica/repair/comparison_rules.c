@@ -273,7 +273,7 @@ static void judge_first_difference(const struct comparison_case *c, struct verdi
     const struct opinion *rival = &c->others[first], *third = &c->others[1 - first];
 
     if (rival->vote != VOTE_AGAINST || third->vote != VOTE_AGAINST || rival->cause.end > third->cause.first ||
-        third->facts.start > rival->cause.first || !third->facts.is_verified)
+        third->facts.start > rival->cause.first)
         return;
     if (!c->own.may_be_compacted && !third->facts.may_be_compacted)
         v->right_below = third->cause.first;

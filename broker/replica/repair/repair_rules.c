@@ -34,7 +34,8 @@ int64_t repair_find_deleted_end(const struct repair_case *c)
     int64_t end = c->n_others > 0 ? c->hw : 0;
 
     for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
-        if (!other->is_verified)
+        /* It may have another history. But no follower truncates for an unverified leader, so that one can't wait. */
+        if (!other->is_verified || (!other->agrees && c->own.is_verified))
             return 0;
         end = other->start < end ? other->start : end;
     }

@@ -244,6 +244,9 @@ TEST(comparison_rules, three_versions_are_no_deadlock)
     CHECK_EQ(comparison_judge_records(&c).right_below, 0);
     others[0].cause = (struct offset_range){7, 8};
     CHECK_EQ(comparison_judge_records(&c).right_below, 7);
+    others[0].facts.is_verified = false;
+    CHECK_EQ(comparison_judge_records(&c).right_below, 7);
+    others[0].facts.is_verified = true;
     others[0].facts.may_be_compacted = true;
     CHECK(comparison_judge_records(&c).kind == VERDICT_OPEN && comparison_judge_records(&c).right_below == 0);
     others[0].facts.doubted.first = 5;

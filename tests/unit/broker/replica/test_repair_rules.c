@@ -84,6 +84,10 @@ TEST(repair_rules, damage_is_deleted_only_if_all_others_start_later)
     CHECK_EQ(repair_find_deleted_end(&c), 25);
     c.hw = 22;
     CHECK_EQ(repair_find_deleted_end(&c), 22);
+    c.own.is_verified = true;
+    CHECK_EQ(repair_find_deleted_end(&c), 0);
+    others[0].agrees = others[1].agrees = true;
+    CHECK_EQ(repair_find_deleted_end(&c), 22);
     others[1].is_verified = false;
     CHECK_EQ(repair_find_deleted_end(&c), 0);
 }

@@ -335,7 +335,7 @@ static bool may_have_copied_damage(const struct comparison_case *c, const struct
 
     return !other->is_verified && other->missed_purges_below == 0 && c->own.missed_purges_below == 0 &&
            other->doubted.first <= o->difference.first && o->difference.end <= other->doubted.end &&
-           !o->differs_by_gap && !replica_doubts(&c->own, o->difference);
+           !o->differs_by_gap && !replica_doubts(&c->own, o->cause);
 }
 
 /* Rule 7. */

@@ -253,6 +253,19 @@ TEST(comparison_rules, three_versions_are_no_deadlock)
     CHECK(comparison_judge_records(&c).kind == VERDICT_WRONG);
 }
 
+/* A log is right against a copy of a damaged replica, although it has copied later batches from there itself. */
+TEST(comparison_rules, the_first_difference_shows_who_has_copied_damage)
+{
+    struct opinion others[] = {opinion_of_letter('x'), opinion_of_letter('c')};
+    struct comparison_case c = {
+        .own = {.end = END, .doubted = {5, END}}, .others = others, .n_others = 2, .offsets = {1, 5}};
+
+    others[1].cause = (struct offset_range){2, 3};
+    CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
+    c.own.doubted.first = 2;
+    CHECK(comparison_judge_records(&c).kind == VERDICT_DISPUTED);
+}
+
 /* The damage of the others confirms a log only after they have had time for their repair. */
 TEST(comparison_rules, damaged_replicas_get_time_to_vote)
 {

@@ -169,16 +169,27 @@ static struct block *untrack_block(struct heap *h, void *p)
     return b;
 }
 
-/* Before glibc 2.41, calloc() takes nothing from the thread's cache of small blocks, which free() fills. Those caches would grow
- * for hours, up to 240 KiB for each thread. With memset(), the compiler would make a calloc() of this again. */
+/* glibc has a cache of small blocks for each thread, of up to 240 KiB. Only malloc() empties it: calloc() passes it by, and realloc() fills
+ * it with remainders of all sizes. So these two would make resident memory creep up for hours, and are used only for large blocks. */
+enum { SMALL_BYTES_MAX = 16 << 10 };
+
 static void *allocate_zeros(size_t len)
 {
-    enum { CACHED_BYTES_MAX = 1032 };
-
-    if (len > CACHED_BYTES_MAX)
+    if (len > SMALL_BYTES_MAX)
         return check_allocation(calloc(1, len));
     void *p = check_allocation(malloc(len ? len : 1));
-    explicit_bzero(p, len);
+    explicit_bzero(p, len); /* of malloc() and memset(), the compiler would make a calloc() */
+    return p;
+}
+
+static void *reallocate(void *old, size_t old_len, size_t len)
+{
+    if (len > SMALL_BYTES_MAX)
+        return check_allocation(realloc(old, len));
+    void *p = check_allocation(malloc(len ? len : 1));
+    if (old)
+        memcpy(p, old, old_len < len ? old_len : len);
+    free(old);
     return p;
 }
 
@@ -200,7 +211,7 @@ void *heap_resize(struct heap *h, void *p, size_t len)
         return track_block(h, check_allocation(realloc(b, sizeof(*b) + len)), len);
     }
     int64_t before = p ? (int64_t)malloc_usable_size(p) : 0;
-    p = check_allocation(realloc(p, len ? len : 1));
+    p = reallocate(p, (size_t)before, len);
     add_to_bytes_used(h, (int64_t)malloc_usable_size(p) - before);
     return p;
 }

@@ -54,7 +54,7 @@ ALLOWED = re.compile(
     r"__(mem|str)\w+_chk|cover_reached|__stack_chk_fail|__assert_fail|_GLOBAL_OFFSET_TABLE_|__ctype_\w+_loc|"
     r"__(popcount|clz|ctz|u?div|u?mod|u?mul)\w*i\d|__(start|stop)_\w+")
 # … and these, each in its place.
-ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_memalign|malloc_usable_size"),
+ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_memalign|malloc_usable_size|(__)?explicit_bzero(_chk)?"),
               (r"base/(mem|check)", r"abort|fprintf|__fprintf_chk|stderr|fflush|fwrite|fputs|fputc"),
               (r"base/codec\w*", r"ZSTD_\w+|LZ4F?_\w+|LZ4\w+|XXH\w+|snappy_\w+|inflate\w*|deflate\w*|crc32\w*|isal_\w+"),
               (r"base/regex", r"pcre2_\w+"),

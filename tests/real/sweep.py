@@ -168,9 +168,10 @@ class Sweep:
         try:
             client = self.clients[key] = self.clients.get(key) or Client(*key)
             client.send(frame)
-            idle = 0
+            idle, readable = 0, select.poll()  # a long run has more descriptors than select() takes
+            readable.register(client.sock, select.POLLIN)
             while idle < 10:
-                if wait or select.select([client.sock], [], [], 0.005)[0]:
+                if wait or readable.poll(5):
                     return client.response()
                 idle += self.node_is_idle()
         except ConnectionError:

@@ -151,6 +151,10 @@ def test_damage_is_not_taken_for_the_work_of_kafka(tmp_path, outage, end):
     with outage(site, end):
         damage_each_topic(site.node(1))
         remove(site.node(1).data, "weir-*-checkpoint", "weir-boot-id", "[a-z]*-0/weir-*")
+    # Without a manifest, a folder with a damaged topic id looks like the only copy of another topic. So the operator is asked to look at it.
+    [stray] = until("a folder is set aside", lambda: list(site.node(1).data.glob("topic-id-0.*-stray")))
+    until("`weir status` reports it", lambda: "the metadata doesn't know: 1 on broker 1" in site.status())
+    shutil.rmtree(stray)
     site.check_healed()
 
 

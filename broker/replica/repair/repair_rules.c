@@ -88,9 +88,19 @@ static bool choose_match(const struct repair_case *c, struct repair_attempts *a,
 /* A follower that has to truncate can't agree with an unverified leader (log/follow.h), but may have the only copy of its damaged offsets. */
 static bool needs_diverged_sources(const struct repair_case *c)
 {
-    for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++)
-        if (!other->has_answered || (other->agrees && other->has_offset))
+    int64_t agreed_end = -1, diverged_end = -1;
+
+    for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
+        int64_t *end = other->agrees ? &agreed_end : &diverged_end;
+
+        if (!other->has_answered)
             return false;
+        if (other->has_offset && other->end > *end)
+            *end = other->end;
+    }
+    if (agreed_end >= 0 &&
+        (agreed_end >= diverged_end || agreed_end >= c->damage_end || agreed_end >= c->offsets.end))
+        return false;
     return c->own.id == c->leader && !c->own.is_verified && !c->awaits_agreement;
 }
 

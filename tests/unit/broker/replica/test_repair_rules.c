@@ -194,3 +194,18 @@ TEST(repair_rules, a_follower_that_waits_to_truncate_is_not_awaited)
     c.awaits_agreement = true;
     CHECK(repair_may_succeed_later(&c, &a));
 }
+
+/* A follower that agrees ends within the damage. The rest comes from one that waits to truncate. */
+TEST(repair_rules, a_short_follower_does_not_hide_a_longer_source)
+{
+    const struct replica_facts others[] = {facts_of_bits(2, 32 + 3), facts_of_bits(3, 2)};
+    struct repair_case c = {
+        .own = facts_of_bits(1, 5), .others = others, .n_others = 2, .leader = 1, .offsets = {20, 30}};
+    struct repair_order order;
+    int32_t sources[2];
+
+    c.damage_end = others[0].end;
+    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources) && order.n_sources == 1);
+    c.damage_end++;
+    CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources) && order.n_sources == 2);
+}

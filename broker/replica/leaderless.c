@@ -5,15 +5,29 @@
  * 2. Reports are repeated until there is a leader. That also brings the news of damage and repairs, and retries a load that has failed. */
 #include "broker/node/reports.h"
 #include "broker/replica/partitions_internal.h"
+#include "log/damage/gaps.h"
 #include "log/manifest.h"
 #include "metadata/election/reported_logs.h"
 
 enum { REPEAT_MS = 2000 };
 
+/* An unverified log may have its end from the name of an empty file. So the offsets after its last batch count as damaged. */
+static void summarize_damage(const struct partitions *ps, const struct log *log, struct log_summary *out)
+{
+    struct ranges damage = {0};
+
+    ranges_add_all(&damage, ps->heap, log_damage(log));
+    if (!out->verified && !range_is_empty(log_final_gap(log)))
+        ranges_add(&damage, ps->heap, log_final_gap(log));
+    for (int i = 0; i < damage.n && out->n_damage < SUMMARY_DAMAGE_MAX; i++)
+        if (damage.v[i].end >= out->hw)
+            out->damage[out->n_damage++] = (struct summary_range){damage.v[i].first, damage.v[i].end};
+    vector_drop(ps->heap, &damage);
+}
+
 static void summarize(const struct partitions *ps, const struct partition *p, struct log_summary *out)
 {
     const struct epochs *epochs = log_epochs(p->log);
-    const struct ranges *damage = log_damage(p->log);
     int n = log_start(p->log) < log_end(p->log) && log_size(p->log) > 0 ? epochs->n : 0;
 
     out->start = log_start(p->log);
@@ -21,7 +35,7 @@ static void summarize(const struct partitions *ps, const struct partition *p, st
     out->hw = p->rep.hw;
     out->end = log_end(p->log);
     out->verified = log_is_verified(p->log);
-    out->damaged = damage->n > 0;
+    out->damaged = log_damage(p->log)->n > 0;
     out->durable = log_settings(p->log)->durable;
     out->was_in_sync = p->was_in_sync;
     out->stopped_cleanly = store_was_closed_cleanly(ps->store, p->open);
@@ -29,9 +43,7 @@ static void summarize(const struct partitions *ps, const struct partition *p, st
         n--;
     for (int i = summary_first_row(n); i < n; i++)
         out->epochs[out->n_epochs++] = (struct summary_epoch){epochs->v[i].epoch, epochs->v[i].start};
-    for (int i = 0; i < damage->n && out->n_damage < SUMMARY_DAMAGE_MAX; i++)
-        if (damage->v[i].end >= out->hw)
-            out->damage[out->n_damage++] = (struct summary_range){damage->v[i].first, damage->v[i].end};
+    summarize_damage(ps, p->log, out);
 }
 
 static void report_if_settled(struct partitions *ps, const struct image_topic *topic,

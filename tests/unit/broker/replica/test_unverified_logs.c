@@ -557,6 +557,21 @@ TEST(unverified_logs, a_raised_last_offset_does_not_lengthen_the_log)
     three_nodes_drop(&w);
 }
 
+/* A compacted log seems the longest, but only by the name of an empty file. It isn't elected, so no offsets have to be given up. */
+TEST(unverified_logs, an_empty_file_wins_no_election)
+{
+    struct three_nodes w;
+
+    write_and_stop(&w, "compact");
+    CHECK_OK(sim_file_put(w.sim, 1, SEGMENT(9), "", 0));
+    start_unverified(&w, 0);
+    for (int i = 1; i < N; i++)
+        weir_node_start(w.v[i]);
+    settle(&w);
+    check_whole_and_verified(&w, 0, SEGMENTS * three_nodes_replica_size(&w, 1, 0), false);
+    three_nodes_drop(&w);
+}
+
 /* A folder without a topic id isn't taken for a deleted topic's if the checkpoint knows that its log has had a manifest. */
 TEST(unverified_logs, the_checkpoint_vouches_for_a_folder_without_an_id)
 {

@@ -33,6 +33,7 @@ struct repair {
     struct ranges lost;          /* they stay damaged */
     bool has_skipped, is_compacted, needs_reindex;
     bool refutes_epochs;
+    struct offset_range refuted; /* offsets before the range */
     struct log_swap swap;
 };
 
@@ -275,6 +276,15 @@ static bool refutes_epochs(const struct repair *r, const struct batch_view *v)
            v->leader_epoch != epochs_at(log_epochs(r->task.view), v->base_offset);
 }
 
+/* If an undoubted batch of that source reaches into the range, the segment before it can't have ended there. */
+static bool refutes_border(const struct repair *r, const struct batch_view *v)
+{
+    return r->order.method == REPAIR_COPY && !last_fresh(r) && v->base_offset < r->range.first &&
+           range_is_empty(
+               range_intersection(r->piece.doubted, (struct offset_range){v->base_offset, r->offset + 1})) &&
+           batch_crc_ok(v);
+}
+
 static enum err take_from_piece(struct repair *r)
 {
     const int64_t end =
@@ -297,6 +307,8 @@ static enum err take_from_piece(struct repair *r)
         return write_filler(r, lower(end, v.last_offset + 1));
     if (err || !may_come_next(r, &v)) {
         r->refutes_epochs |= !err && refutes_epochs(r, &v);
+        if (!err && refutes_border(r, &v))
+            r->refuted = (struct offset_range){r->range.first - 1, r->range.first};
         return E_OK;
     }
     r->is_compacted |= v.count <= v.last_offset_delta;
@@ -444,6 +456,8 @@ static enum err abandon_pass(struct repair *r, enum err err)
 {
     if (r->refutes_epochs && !r->task.canceled && log_is_verified(r->task.log))
         r->task.log->manifest.unverified = r->task.log->manifest.dirty = true;
+    if (!range_is_empty(r->refuted) && !r->task.canceled && !log_is_verified(r->task.log))
+        log_note_missing(r->task.log, r->refuted);
     r->err = err ? err : E_CANCELED;
     r->needs_piece = false;
     return log_task_continue(&r->task, discard_segments, end_pass);

@@ -720,3 +720,39 @@ TEST(repair, unknown_epochs_return_in_one_pass)
 {
     run(lose_the_first_epochs, 1, false);
 }
+
+static void end_a_segment_within_a_batch(struct repair_world *w)
+{
+    struct log *log = w->logs[0];
+    struct batch_record record = {.timestamp = w->now_ms, .value = SLICE("foreign")};
+    struct batch_spec spec;
+    struct bytes batch;
+
+    repair_world_put(w, (int[]){1}, 1);
+    repair_world_put(w, (int[]){2, 3}, 2);
+    CHECK_OK(log_truncate(log, 1));
+    batch_spec_init(&spec);
+    spec.v = &record;
+    spec.n = 1;
+    spec.leader_epoch = w->epoch;
+    for (spec.base_offset = 1; spec.base_offset < 3; spec.base_offset++) {
+        bytes_init(&batch, io_heap(w->io));
+        batch_build(NULL, &spec, &batch);
+        CHECK_OK(log_append(log, &(struct log_append){.bytes = bytes_slice(&batch),
+                                                      .origin = LOG_FROM_LEADER,
+                                                      .now_ms = w->now_ms}));
+        CHECK_OK(log_roll_durably(log));
+        bytes_drop(&batch);
+    }
+    log->manifest.unverified = true;
+    log_note_damage(log, (struct offset_range){2, 3});
+    for (int round = 0; round < 2; round++)
+        CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check_equal(w);
+}
+
+/* A segment of an unverified log ends with a foreign batch, within a right one. It is replaced together with the damaged one after it. */
+TEST(repair, a_wrong_segment_border_prevents_no_repair)
+{
+    run(end_a_segment_within_a_batch, 1, false);
+}

@@ -532,6 +532,15 @@ static enum err sync_check(const struct group *g, const struct step_request *r, 
 
 static void store_leader_assignments(struct step *s, struct group *g, const struct SyncGroupRequest *in)
 {
+    size_t bytes = 0;
+
+    for (int32_t i = 0; i < in->assignments.n; i++)
+        if (map_get(&g->classic.members, in->assignments.v[i].member_id))
+            bytes += in->assignments.v[i].assignment.len;
+    if (bytes > classic_record_limit(s->gs)) { /* the append would fail, after copying them twice */
+        classic_on_assignments_appended(s, g, E_UNKNOWN_SERVER_ERROR);
+        return;
+    }
     map_each (struct member, m, &g->classic.members)
         group_member_assign(g, m, SLICE(""));
     for (int32_t i = 0; i < in->assignments.n; i++) {

@@ -158,14 +158,16 @@ static size_t sync_growth(const struct group *g, const struct SyncGroupRequest *
     return growth_between(before, after);
 }
 
+size_t classic_record_limit(const struct groups *gs)
+{
+    return gs->config.record_max_bytes > RECORD_USUAL ? (size_t)gs->config.record_max_bytes : RECORD_USUAL;
+}
+
 /* All members of a group are in one record. A group that is far too large for it could never become stable. */
 static bool exceeds_record_limit(const struct groups *gs, const struct group *g, size_t bytes)
 {
-    size_t record =
-        gs->config.record_max_bytes > RECORD_USUAL ? (size_t)gs->config.record_max_bytes : RECORD_USUAL;
-
-    return bytes > 0 &&
-           (g ? heap_used(g->heap) - g->classic.reserve.len : 0) + bytes > RECORD_FACTOR * record;
+    return bytes > 0 && (g ? heap_used(g->heap) - g->classic.reserve.len : 0) + bytes >
+                            RECORD_FACTOR * classic_record_limit(gs);
 }
 
 static enum err estimate_request_growth(const struct groups *gs, const struct group *g,

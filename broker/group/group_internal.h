@@ -235,6 +235,7 @@ void classic_loaded(struct step *s, struct group *g);
 void classic_rebalance(struct step *s, struct group *g);
 /* The record with the leader's assignments has been appended, or the append failed with `err`. */
 void classic_on_assignments_appended(struct step *s, struct group *g, enum err err);
+size_t classic_record_limit(const struct groups *gs); /* no larger record of a group can be appended */
 void classic_refuse_waiting(struct step *s, struct group *g, enum err err);
 /* E_FENCED_INSTANCE_ID, E_UNKNOWN_MEMBER_ID */
 enum err classic_member_find(const struct group *g, struct slice id, struct slice instance_id,

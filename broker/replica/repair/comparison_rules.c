@@ -143,10 +143,13 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
         (done->result == COMPARE_EQUAL || done->differs_in_keys || done->lacks_batch))
         return cast_vote(o, VOTE_UNSURE);
     o->suspects = done->is_only_suspected && !other->is_damaged; /* its repair may need this log */
-    if (done->result == COMPARE_EQUAL || (done->is_only_suspected && !other->is_verified))
-        return cast_vote(o, done->order.offsets.end < needed_end(c) || (c->lags && may_lack_tombstones(c))
-                                ? VOTE_ABSTAIN
-                                : VOTE_FOR);
+    if (done->result == COMPARE_EQUAL || (done->is_only_suspected && !other->is_verified)) {
+        if (done->order.offsets.end >= needed_end(c))
+            return cast_vote(o, c->lags && may_lack_tombstones(c) ? VOTE_ABSTAIN : VOTE_FOR);
+        if (!replica_is_older_broker(other)) /* what it has appended meanwhile wasn't compared */
+            o->facts.end = lower(other->end, done->order.offsets.end);
+        return cast_vote(o, VOTE_ABSTAIN);
+    }
     if (!other->agrees || other->is_damaged ||
         (done->differs_in_keys && done->order.offsets.end < c->compaction_bound))
         return cast_vote(o, VOTE_UNSURE);

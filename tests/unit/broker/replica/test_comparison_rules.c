@@ -374,3 +374,22 @@ TEST_EACH(comparison_rules, a_copied_gap_yields_to_a_recent_batch, is_recent)
     others[0].has_recent_batch = *row;
     CHECK_EQ(comparison_judge_records(&c).kind, *row ? VERDICT_WRONG : VERDICT_DISPUTED);
 }
+
+/* A short replica copies the leader's disputed batches while it is compared. If it counted for this log, both rivals would end their doubt. */
+TEST(comparison_rules, only_compared_batches_count_for_a_majority)
+{
+    const struct log_compare done = {.order.offsets = {0, 2}, .result = COMPARE_EQUAL};
+    struct opinion others[] = {opinion_of_letter('c'), opinion_of_letter('b')};
+    const struct comparison_case c = {.own = {.id = 2, .is_verified = true, .end = END},
+                                      .others = others,
+                                      .n_others = 2,
+                                      .leader = 1,
+                                      .offsets = {0, END}};
+    struct compare_order next;
+
+    others[0].facts.id = c.leader;
+    others[0].facts.is_verified = true;
+    others[0].cause = others[0].difference;
+    CHECK(comparison_vote_on_records(&c, &others[1], &done, &next));
+    CHECK_EQ(comparison_judge_records(&c).kind, VERDICT_OPEN);
+}

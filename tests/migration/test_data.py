@@ -1,4 +1,5 @@
 """Kafka and weir take turns on the directories of a broker, and replicate with a Kafka broker."""
+import contextlib
 import json
 import random
 import re
@@ -15,6 +16,7 @@ from harness.process import run
 from harness.replica_files import NotWhole, compare_replicas, flip_bit, read_replica
 from harness.wait import LIMIT, until
 from migration.production import KAFKA_COMPLAINTS, MECHANISM, jaas, say
+from real import messages
 
 pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
 SETTINGS = [*kafka.SINGLE_NODE, "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "auto.create.topics.enable=false",
@@ -71,7 +73,20 @@ class Pair:
         until("both brokers serve", lambda: clients.broker_ids(self.peer) == {1, 2})
         for topic in {topic for topic, _ in self.expected}:
             clients.wait_in_sync(self.peer, topic)
+        for place in self.expected:
+            if program is self.kafka and len(self.directories(*place)) > 1:
+                until(f"Kafka knows the offsets of {place}", lambda: self.knows_offsets(*place))
         self.peer.weir("leader-election", "--election-type", "preferred", "--all-topic-partitions")
+
+    def knows_offsets(self, topic, partition):
+        """Kafka can rejoin the ISR before its first fetch returns. After a kill it would then lead with an old start and high watermark."""
+        with contextlib.closing(clients.consumer(self.peer)) as consumer:
+            start, end = consumer.get_watermark_offsets(TopicPartition(topic, partition), LIMIT)
+        request = dict(ReplicaId=-1, Topics=[dict(Topic=topic, Partitions=[dict(Partition=partition, FetchOffset=end)])])
+        with wire.Connection(self.node.bootstrap) as connection:
+            response = messages.response("Fetch", 11, connection.exchange(messages.frame("Fetch", 11, request)))
+        found = response["Responses"][0]["Partitions"][0]
+        return found["LogStartOffset"] >= start and found["HighWatermark"] >= end
 
     def end(self, how):
         say(f"{self.node.program.name}: {how}")

@@ -31,6 +31,7 @@ struct repair_order {
     int n_sources;               /* each piece is asked of source 0 first */
     bool prefers_sources;        /* REPAIR_MATCH: to the log's own batches */
     bool accepts_gaps;           /* of a source; otherwise that source lacks the offsets */
+    bool accepts_older;          /* REPAIR_COPY: from Kafka or weir 0.1.0 */
     bool accepts_diverged;       /* REPAIR_FILL: sources whose logs may not be a part of the leader's */
     int64_t loaded_end;          /* for that: the log's end as it was found on the disk */
     /* REPAIR_FILL: these offsets are given up. Empty batches replace those that no source has. Other offsets that no source has

@@ -49,7 +49,8 @@ bool repair_may_use_source(const struct repair_order *order, const struct replic
     if (order->method == REPAIR_FILL)
         return (order->accepts_diverged ? source->has_answered : source->agrees) &&
                (order->accepts_gaps || !source->may_be_compacted);
-    return source->agrees && source->is_verified &&
+    return source->agrees &&
+           (source->is_verified || (order->accepts_older && replica_is_older_broker(source))) &&
            (order->accepts_gaps ? !source->is_damaged : !source->may_be_compacted);
 }
 
@@ -120,8 +121,11 @@ static bool may_copy(const struct repair_case *c, const struct replica_facts *so
 {
     const bool is_whole = c->own.may_be_compacted || source->may_be_compacted;
 
-    *order = (struct repair_order){
-        .method = REPAIR_COPY, .offsets = c->offsets, .n_sources = 1, .accepts_gaps = is_whole};
+    *order = (struct repair_order){.method = REPAIR_COPY,
+                                   .offsets = c->offsets,
+                                   .n_sources = 1,
+                                   .accepts_gaps = is_whole,
+                                   .accepts_older = c->own.is_verified && !c->awaits_agreement};
     if (is_whole)
         order->offsets = (struct offset_range){c->own.start, c->own.end};
     else if (!c->own.is_verified && !source->is_damaged && source->end >= c->own.end)

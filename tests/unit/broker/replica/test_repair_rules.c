@@ -209,3 +209,19 @@ TEST(repair_rules, a_short_follower_does_not_hide_a_longer_source)
     c.damage_end++;
     CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources) && order.n_sources == 2);
 }
+
+/* Kafka compacts differently, so nothing of it matches the manifest. Only a log that knows of its own bad disk copies it. */
+TEST(repair_rules, only_a_verified_log_copies_kafka)
+{
+    struct replica_facts kafka = facts_of_bits(2, 9);
+    struct repair_case c = {
+        .own = facts_of_bits(1, 15), .others = &kafka, .n_others = 1, .offsets = {20, 30}};
+    struct repair_order order;
+    int32_t source;
+
+    kafka.end = INT64_MAX;
+    CHECK(repair_choose(&c, &(struct repair_attempts){.n_matches = 1}, &order, &source));
+    CHECK_EQ(order.method, REPAIR_COPY);
+    c.own.is_verified = false;
+    CHECK(!repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
+}

@@ -17,6 +17,7 @@ static void damage_new_batch(struct run *r, struct log_world *w)
     world_kill_and_start(w);
     w->n = 12;
     world_check_whole(w, true);
+    CHECK_EQ(sim_file_size(r->sim, 1, run_path_of(r, r->segment[12], ".log")), r->at[12]);
     CHECK_EQ(world_has_set_aside(w, SET_ASIDE_COMMITTED), !w->replicated);
     CHECK_EQ(world_has_set_aside(w, SET_ASIDE_UNCONFIRMED), w->replicated);
 }

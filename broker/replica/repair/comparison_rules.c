@@ -284,20 +284,21 @@ static void judge_first_difference(const struct comparison_case *c, struct verdi
         v->kind = VERDICT_WRONG;
 }
 
-/* Kafka and weir 0.1.0 never vouch, so two of them have to do. */
+/* Rule 2. Unverified replicas never vouch. But of two that don't doubt their own batches, one has the right ones. */
 static struct verdict judge_doubted(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
     bool is_unsure = false;
-    int n_older = 0;
+    int n_firm_objections = 0;
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
         v.has_silent |= o->vote == VOTE_SILENT;
         is_unsure |= may_object_later(c, o);
         if (o->vote != VOTE_AGAINST)
             continue;
-        n_older += replica_is_older_broker(&o->facts);
-        if (is_refuted_by(o) || n_older == 2)
+        n_firm_objections += replica_is_older_broker(&o->facts) ||
+                             (!o->differs_by_gap && !replica_doubts(&o->facts, o->cause));
+        if (is_refuted_by(o) || n_firm_objections == 2)
             return (struct verdict){.kind = VERDICT_WRONG, .wrong = o->difference};
         v.wrong = range_span(v.wrong, o->difference);
         v.has_objection = true;

@@ -393,3 +393,16 @@ TEST(comparison_rules, only_compared_batches_count_for_a_majority)
     CHECK(comparison_vote_on_records(&c, &others[1], &done, &next));
     CHECK_EQ(comparison_judge_records(&c).kind, VERDICT_OPEN);
 }
+
+/* Two of four replicas have copied a bad disk's batches. They don't win a tie against two unverified ones that have their own. */
+TEST(comparison_rules, two_originals_refute_any_number_of_copies)
+{
+    struct opinion others[] = {opinion_of_letter('s'), opinion_of_letter('d'), opinion_of_letter('d')};
+    const struct comparison_case c = {.own = {.id = 1, .is_verified = true, .end = END, .doubted = {0, END}},
+                                      .others = others,
+                                      .n_others = 3,
+                                      .leader = 1,
+                                      .offsets = {0, END}};
+
+    CHECK_EQ(comparison_judge_records(&c).kind, VERDICT_WRONG);
+}

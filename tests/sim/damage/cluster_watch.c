@@ -59,6 +59,9 @@ bool cluster_watch_has_all_voters(const struct cluster_watch *v)
 
         if (q.n_voters != VIEW_VOTERS || q.observes || q.committed != q.end || q.end <= v->offset)
             return false;
+        for (int i = 0; i < q.n_voters; i++)
+            if (!q.progress[i].votes)
+                return false;
     }
     return true;
 }

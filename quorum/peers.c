@@ -16,13 +16,13 @@ static struct peer peer_new(int32_t server, bool dead)
                          .progress = {.end = -1, .heard_ms = -1, .caught_up_ms = -1}};
 }
 
-/* Forgets a directory id that a new voter's node reported earlier and that differs from the configuration. The node may have reported
- * its new id only to other voters. */
-static void forget_former_directory(struct peers *p, const struct voter *v)
+/* Suspends a directory id that a new voter's node reported earlier and that differs from the configuration. The node may have reported
+ * its new id only to other voters. Or the configuration is the older of the two, which the node's next fetch shows. */
+static void suspend_former_directory(struct peers *p, const struct voter *v)
 {
     for (int i = 0; i < NODES_MAX && !uuid_is_zero(v->directory_id); i++)
         if (p->nodes[i].id == v->node && !uuid_eq(p->nodes[i].directory_id, v->directory_id))
-            p->nodes[i].directory_id = (struct uuid){0};
+            p->nodes[i].is_suspended = true;
 }
 
 bool peers_update(struct peers *p)
@@ -43,7 +43,7 @@ bool peers_update(struct peers *p)
         else
             p->v[i] = peer_new(v->v[i].server_id, at < VOTERS_MAX && was[at].dead);
         if (at == VOTERS_MAX && was[0].server > 0)
-            forget_former_directory(p, &v->v[i]);
+            suspend_former_directory(p, &v->v[i]);
     }
     if (elected) {
         p->led = core_epoch(p->core);
@@ -65,15 +65,17 @@ int32_t peers_node(const struct peers *p, int32_t server)
     return p->unknown.server_id == server ? p->unknown.node : -1;
 }
 
-bool peers_set_directory(struct peers *p, int32_t node, const struct uuid *id)
+bool peers_set_directory(struct peers *p, int32_t node, const struct uuid *id, enum directory_source source)
 {
     const int voter = voters_index_by_node(&p->core->voters.now, node);
     int at = 0; /* the node's row, or the first free one */
 
     while (at < NODES_MAX - 1 && p->nodes[at].id != node && !uuid_is_zero(p->nodes[at].directory_id))
         at++;
-    if (p->nodes[at].id == node && uuid_eq(p->nodes[at].directory_id, *id))
+    const bool is_known = p->nodes[at].id == node && uuid_eq(p->nodes[at].directory_id, *id);
+    if (is_known ? !p->nodes[at].is_suspended : source == DIRECTORY_FROM_FETCH)
         return false;
+    p->nodes[at].is_suspended = false;
     p->nodes[at].id = node;
     p->nodes[at].directory_id = *id;
     if (voter >= 0 && peers_directory_differs(p, voter)) /* the disk that had caught up is gone */
@@ -86,7 +88,7 @@ struct uuid peers_directory(const struct peers *p, int32_t node)
     if (node == p->env->settings.node_id)
         return p->env->settings.directory_id;
     for (int i = 0; i < NODES_MAX; i++)
-        if (p->nodes[i].id == node)
+        if (p->nodes[i].id == node && !p->nodes[i].is_suspended)
             return p->nodes[i].directory_id;
     return (struct uuid){0};
 }

@@ -38,14 +38,15 @@ struct peers {
     struct {
         int32_t id;
         struct uuid directory_id; /* as reported by the node; zero: this slot is free */
+        bool is_suspended;        /* it counts as not reported */
     } nodes[NODES_MAX];
 };
 
 /* Updates the peers from the current configuration. Returns true if this node has just become leader. */
 bool peers_update(struct peers *p);
 void peers_tick(struct peers *p);
-bool peers_set_directory(struct peers *p, int32_t node,
-                         const struct uuid *id); /* records a node's directory id; true: it has changed */
+bool peers_set_directory(struct peers *p, int32_t node, const struct uuid *id,
+                         enum directory_source source); /* true: it has changed */
 void peers_set_dead(struct peers *p, int32_t node, bool dead);
 
 int64_t peers_timeout_ns(const struct peers *p); /* a node that is silent this long counts as absent */

@@ -522,9 +522,9 @@ bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes)
     return valid;
 }
 
-void quorum_hello(struct quorum *q, int32_t node, const struct uuid *directory_id)
+void quorum_note_directory(struct quorum *q, int32_t node, const struct uuid *id, enum directory_source from)
 {
-    if (peers_set_directory(&q->peers, node, directory_id))
+    if (peers_set_directory(&q->peers, node, id, from))
         membership_directory_reported(&q->membership, node);
 }
 

@@ -142,9 +142,13 @@ void quorum_fetched(struct quorum *q, const struct quorum_fetched *f);
 
 /* `done` gets E_NOT_CONTROLLER if leadership was lost; the next leader may commit the batch all the same. */
 void quorum_submit(struct quorum *q, struct quorum_entry *e);
-/* A node has reported its directory id on a new connection. Call this before delivering its messages. They are dropped if the
+enum directory_source {
+    DIRECTORY_FROM_HELLO, /* on a new connection */
+    DIRECTORY_FROM_FETCH  /* it only confirms the last hello */
+};
+/* A node has reported its directory id. Call this before delivering its messages. They are dropped if the
  * configuration has another directory id for that node, because an emptied disk must not vote. */
-void quorum_hello(struct quorum *q, int32_t node, const struct uuid *directory_id);
+void quorum_note_directory(struct quorum *q, int32_t node, const struct uuid *id, enum directory_source from);
 /* A message of another controller node has arrived. false: it was malformed, dropped, and logged. A field or a kind of message that
  * only a later version knows is ignored, and isn't malformed. */
 bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes);

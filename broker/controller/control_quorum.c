@@ -261,7 +261,7 @@ static void on_hello(void *arg, int32_t node, const struct uuid *directory_id)
 {
     const struct control *c = arg;
 
-    quorum_hello(c->quorum, node, directory_id);
+    quorum_note_directory(c->quorum, node, directory_id, DIRECTORY_FROM_HELLO);
 }
 
 static bool on_message(void *arg, int32_t node, struct slice bytes)

@@ -50,6 +50,8 @@ static bool record_observer_progress(struct observers *f, const struct observer_
 
     if (x->replica < 0)
         return false;
+    if (f->quorum)
+        quorum_note_directory(f->quorum, x->replica, &x->directory, DIRECTORY_FROM_FETCH);
     k = observer_find(f, x);
     if (!k)
         k = observer_add(f, x);

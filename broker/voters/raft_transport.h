@@ -38,7 +38,7 @@ struct raft_transport_settings {
 };
 
 struct raft_transport_ops {
-    /* Reports the metadata directory that a peer uses. Pass it to quorum_hello(). */
+    /* Reports the metadata directory that a peer uses. Pass it to quorum_note_directory(). */
     void (*hello)(void *arg, int32_t node, const struct uuid *directory_id);
     /* A message from that node, lent for the call. Return false if it is malformed; its connection is closed
      * then. */

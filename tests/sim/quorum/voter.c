@@ -226,7 +226,7 @@ static void on_snapshot_piece(struct qnode *n, int from, struct slice body)
 static void hello(struct qnode *n, int from, const struct uuid *directory)
 {
     if (!uuid_eq(n->hello_directories[from], *directory))
-        quorum_hello(n->quorum, from, directory);
+        quorum_note_directory(n->quorum, from, directory, DIRECTORY_FROM_HELLO);
     n->hello_directories[from] = *directory;
 }
 

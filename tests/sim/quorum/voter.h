@@ -84,8 +84,8 @@ struct qnode {
     const char *what;
     struct snapshot_request ask;
     struct observer follow;
-    struct uuid
-        hello_directories[QNET_VOTERS]; /* directory ids reported by quorum_hello() in this run; zero: none */
+    struct uuid hello_directories
+        [QNET_VOTERS]; /* directory ids reported by quorum_note_directory() in this run; zero: none */
     struct timer propose;
     struct msg start, stop, stopped, gone, yield;
     bool stop_requested, stopping, over;

@@ -1,6 +1,7 @@
 /* Fixed voters begin a log together and record their directory ids. A voter that returns with an empty disk is replaced, and doesn't
  * vote until then. */
 #include "base/trace.h"
+#include "quorum/peers.h"
 #include "tests/unit/quorum/voters_world.h"
 
 static void start_all(struct vworld *w, int voters)
@@ -509,4 +510,21 @@ TEST(voter_disk_replace, a_lost_disk_during_the_first_start)
         await_all_voters(&w, 3);
         vworld_drop(&w);
     }
+}
+
+/* A node says hello from its third disk before the configuration with its second one arrives. Its next fetch shows which is newer. */
+TEST(voter_disk_replace, a_fetch_confirms_a_hello_that_seemed_outdated)
+{
+    static struct core core = {.observes = true, .voters.now = {.n = 1, .v = {{.server_id = 1}}}};
+    const struct uuid second = {{2}}, third = {{3}};
+    struct peers p = {.env = &(struct quorum_env){0}, .core = &core};
+
+    (void)peers_update(&p);
+    CHECK(peers_set_directory(&p, 3, &third, DIRECTORY_FROM_HELLO));
+    core.voters.now.v[core.voters.now.n++] =
+        (struct voter){.server_id = 9, .node = 3, .directory_id = second};
+    (void)peers_update(&p);
+    CHECK(!peers_directory_differs(&p, 1));
+    CHECK(!peers_set_directory(&p, 3, &second, DIRECTORY_FROM_FETCH));
+    CHECK(peers_set_directory(&p, 3, &third, DIRECTORY_FROM_FETCH) && peers_directory_differs(&p, 1));
 }

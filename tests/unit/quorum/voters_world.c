@@ -309,7 +309,7 @@ static void greet_run(struct loop *loop, void *arg)
 {
     struct greeting *g = arg;
 
-    quorum_hello(g->to->quorum, g->from->id, &g->from->settings.directory_id);
+    quorum_note_directory(g->to->quorum, g->from->id, &g->from->settings.directory_id, DIRECTORY_FROM_HELLO);
 }
 
 static bool is_cut(const struct vworld *w, int a, int b)

@@ -142,7 +142,8 @@ static bool has_room(const struct log *log, int64_t bytes)
            bytes <= (bytes_free - log->env->config.keep_free) / 2;
 }
 
-enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t committed_end, int64_t max_bytes)
+static enum err set_offsets_aside(struct log *log, struct offset_range offsets, int64_t committed_end,
+                                  int64_t max_bytes, bool is_optional)
 {
     int64_t from = offsets.first > log->start ? offsets.first : log->start, at = 0, bytes = 0;
     const uint32_t end = log_count_segments_up_to(log, offsets.end - 1);
@@ -158,6 +159,8 @@ enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t com
     for (uint32_t i = first; i < end; i++)
         bytes += log->segments[i]->size - (i == first ? at : 0);
     if (!err && (bytes > max_bytes || !has_room(log, bytes))) {
+        if (is_optional)
+            return E_OK;
         TRACE(log->env->io, log_set_aside_waits, log->name, (long long)bytes, log->dir->path);
         return E_FULL;
     }
@@ -166,4 +169,14 @@ enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t com
         from = log_segment_end(log, i);
     }
     return err ? log_handle_error(log, err, "setting records aside") : E_OK;
+}
+
+enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t committed_end, int64_t max_bytes)
+{
+    return set_offsets_aside(log, offsets, committed_end, max_bytes, false);
+}
+
+enum err log_set_aside_if_room(struct log *log, struct offset_range offsets, int64_t max_bytes)
+{
+    return set_offsets_aside(log, offsets, 0, max_bytes, true);
 }

@@ -23,6 +23,14 @@ void log_end_doubt(struct log *log, int64_t below)
     log->manifest.dirty |= !range_is_empty(log->manifest.tip.doubted);
 }
 
+/* A compacted log is going to be replaced as a whole. The repair doesn't wait for room, because as a rule this disk is the bad one. */
+static enum err keep_contradicted(struct log *log, struct offset_range offsets, int64_t set_aside_room)
+{
+    if (log->config->cleanup_compact)
+        offsets.end = log->end;
+    return log_set_aside_if_room(log, offsets, set_aside_room);
+}
+
 enum err log_keep_refuted(struct log *log, struct refutation *r, int64_t set_aside_room)
 {
     struct offset_range kept = range_intersection(log_doubted(log), r->offsets);
@@ -34,8 +42,9 @@ enum err log_keep_refuted(struct log *log, struct refutation *r, int64_t set_asi
     }
     if (r->exceeds_other_log)
         kept = r->offsets;
-    return range_is_empty(kept) ? E_OK
-                                : log_set_aside(log, kept, r->is_outdated ? 0 : kept.end, set_aside_room);
+    if (range_is_empty(kept))
+        return r->has_other_batches ? keep_contradicted(log, r->offsets, set_aside_room) : E_OK;
+    return log_set_aside(log, kept, r->is_outdated ? 0 : kept.end, set_aside_room);
 }
 
 int64_t log_made_up_from(const struct log *log, int32_t newest_epoch)

@@ -413,6 +413,7 @@ struct refutation comparison_explain(const struct comparison_case *c, struct off
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
         r.exceeds_other_log |= o->vote == VOTE_AGAINST && o->difference.end > o->facts.end;
+        r.has_other_batches |= o->vote == VOTE_AGAINST && !range_is_empty(o->cause) && !o->differs_by_gap;
         r.is_outdated &= o->vote != VOTE_AGAINST || o->differs_by_gap;
     }
     return r;

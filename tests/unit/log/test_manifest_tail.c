@@ -407,3 +407,17 @@ TEST(manifest, a_refuted_last_copy_is_set_aside)
 {
     run_variants(refute_end, 2);
 }
+
+static void contradict_first_batch(struct run *r, struct log_world *w)
+{
+    run_checkpoint_at(r, 10);
+    CHECK_OK(log_keep_refuted(w->log, &(struct refutation){.offsets = {0, 1}, .has_other_batches = true},
+                              r->variant ? INT64_MAX : 1));
+    CHECK_EQ(world_has_set_aside(w, SET_ASIDE_UNCONFIRMED), r->variant);
+}
+
+/* Undoubted batches that lose against other batches are set aside if there is room. Otherwise the repair goes on. */
+TEST(manifest, contradicted_batches_are_set_aside)
+{
+    run_variants(contradict_first_batch, 2);
+}

@@ -446,6 +446,16 @@ enum repair_state partition_repair_state(const struct partition *p)
     return p->damaged && p->damaged->state != REPAIR_NONE ? p->damaged->state : REPAIR_RUNNING;
 }
 
+/* Uncommitted damage stops read_committed consumers too. But the next leader may truncate it. */
+enum err partition_error_for_consumer(const struct partition *p, enum err err)
+{
+    if (err != E_CORRUPT_MESSAGE)
+        return err;
+    if (partition_repair_state(p) == REPAIR_IMPOSSIBLE && log_damage(p->log)->v[0].first < p->rep.hw)
+        return err;
+    return E_KAFKA_STORAGE_ERROR;
+}
+
 int64_t partition_damage_age_ms(const struct partitions *ps, const struct partition *p)
 {
     return p->damaged ? partitions_now_ms(ps) - p->damaged->found_ms : 0;

@@ -29,12 +29,8 @@ enum repair_state {
 /* log_damage() has the offsets. */
 enum repair_state partition_repair_state(const struct partition *p);
 /* Turns the error of a read into the one for a consumer. Clients retry after E_KAFKA_STORAGE_ERROR, and find the next leader.
- * E_CORRUPT_MESSAGE reaches the application, so they get it only if no repair is possible. */
-static inline enum err partition_error_for_consumer(const struct partition *p, enum err err)
-{
-    return err == E_CORRUPT_MESSAGE && partition_repair_state(p) != REPAIR_IMPOSSIBLE ? E_KAFKA_STORAGE_ERROR
-                                                                                      : err;
-}
+ * E_CORRUPT_MESSAGE reaches the application, so they get it only if committed records are damaged, and no repair is possible. */
+enum err partition_error_for_consumer(const struct partition *p, enum err err);
 /* How often a replica's damage has begun or grown. */
 uint64_t partitions_damage_found(const struct partitions *ps);
 /* Gives up the damaged offsets within `range` on a leader. The repair asks the other replicas once more, and then puts empty batches in

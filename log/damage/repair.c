@@ -186,6 +186,9 @@ static bool may_come_next(const struct repair *r, const struct batch_view *v)
     if (v->base_offset < (is_first ? 0 : r->offset) || v->last_offset < r->offset ||
         v->last_offset >= r->range.end || (v->base_offset > r->offset && !r->order.accepts_gaps))
         return false;
+    if (r->order.needs_known_epoch && r->piece.may_diverge &&
+        v->leader_epoch != (known_epoch >= 0 ? known_epoch : epochs_latest(&r->epochs)))
+        return false;
     if (known_epoch >= 0 && !may_have_lost_epoch(r, known_epoch, v->leader_epoch)
             ? v->leader_epoch != known_epoch
             : v->leader_epoch < epochs_latest(&r->epochs))
@@ -434,8 +437,8 @@ static void on_switched(struct log_task *task)
         state->reindex_from = lower(state->reindex_from, r->range.first);
     if (r->order.method == REPAIR_MATCH)
         return;
-    if (r->order.method == REPAIR_FILL &&
-        log_is_verified(log)) /* no row has confirmed the batches that it kept */
+    /* No row has confirmed an older broker's batches, or those that a fill has kept. */
+    if (r->order.accepts_older || (r->order.method == REPAIR_FILL && log_is_verified(log)))
         r->doubted = r->range;
     log_add_doubt(log, range_intersection(r->doubted, r->range));
     if (r->is_compacted) {

@@ -86,19 +86,25 @@ static bool choose_match(const struct repair_case *c, struct repair_attempts *a,
     return list_sources(c, n > 0 ? n - 1 : 0, order, sources) || (n == 0 && !c->is_retry);
 }
 
+/* Returns the highest end of the replicas that agree, or of those that don't. -1: none of them has the first offset that is wanted. */
+static int64_t find_furthest_source(const struct repair_case *c, bool agrees)
+{
+    int64_t end = -1;
+
+    for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++)
+        if (other->agrees == agrees && other->has_offset && other->end > end)
+            end = other->end;
+    return end;
+}
+
 /* A follower that has to truncate can't agree with an unverified leader (log/follow.h), but may have the only copy of its damaged offsets. */
 static bool needs_diverged_sources(const struct repair_case *c)
 {
-    int64_t agreed_end = -1, diverged_end = -1;
+    const int64_t agreed_end = find_furthest_source(c, true), diverged_end = find_furthest_source(c, false);
 
-    for (const struct replica_facts *other = c->others; other < c->others + c->n_others; other++) {
-        int64_t *end = other->agrees ? &agreed_end : &diverged_end;
-
-        if (!other->has_answered)
+    for (int i = 0; i < c->n_others; i++)
+        if (!c->others[i].has_answered)
             return false;
-        if (other->has_offset && other->end > *end)
-            *end = other->end;
-    }
     if (agreed_end >= 0 &&
         (agreed_end >= diverged_end || agreed_end >= c->damage_end || agreed_end >= c->offsets.end))
         return false;
@@ -110,9 +116,19 @@ static bool choose_fill(const struct repair_case *c, struct repair_attempts *a, 
 {
     if (c->own.is_verified || c->own.may_be_compacted || a->n_fills++ > 0)
         return false;
-    *order = (struct repair_order){
-        .method = REPAIR_FILL, .offsets = c->offsets, .accepts_diverged = needs_diverged_sources(c)};
+    *order = (struct repair_order){.method = REPAIR_FILL,
+                                   .offsets = c->offsets,
+                                   .accepts_diverged = needs_diverged_sources(c),
+                                   .needs_known_epoch = find_furthest_source(c, true) >= 0};
     return list_sources(c, 0, order, sources);
+}
+
+static bool are_all_others_older(const struct repair_case *c)
+{
+    for (int i = 0; i < c->n_others; i++)
+        if (!replica_is_older_broker(&c->others[i]))
+            return false;
+    return true;
 }
 
 /* A follower that lags gets the rest of its log from the leader, whose compaction must fit the copy too. */
@@ -125,7 +141,8 @@ static bool may_copy(const struct repair_case *c, const struct replica_facts *so
                                    .offsets = c->offsets,
                                    .n_sources = 1,
                                    .accepts_gaps = is_whole,
-                                   .accepts_older = c->own.is_verified && !c->awaits_agreement};
+                                   .accepts_older = is_whole && c->own.is_verified && !c->awaits_agreement &&
+                                                    are_all_others_older(c)};
     if (is_whole)
         order->offsets = (struct offset_range){c->own.start, c->own.end};
     else if (!c->own.is_verified && !source->is_damaged && source->end >= c->own.end)
@@ -176,6 +193,7 @@ static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, 
                                    .offsets = c->offsets,
                                    .accepts_gaps = c->own.may_be_compacted,
                                    .accepts_diverged = needs_diverged_sources(c),
+                                   .needs_known_epoch = find_furthest_source(c, true) >= 0,
                                    .skip = skip};
     for (int i = 0; i < c->n_others; i++)
         order->accepts_gaps |= c->others[i].may_be_compacted;

@@ -635,12 +635,16 @@ static void offer_later_epochs(struct repair_world *w)
     w->tamper = diverge_in_a_later_epoch;
     for (int offset = 0; offset < 3; offset++) {
         order.offsets = repair_world_damage(w, 0, offset);
+        order.needs_known_epoch = true;
+        CHECK_OK(repair_world_run_pass(w, 0, &order));
+        CHECK_EQ(w->outcome, OUTCOME_LACKING);
+        order.needs_known_epoch = false;
         CHECK_OK(repair_world_run_pass(w, 0, &order));
         CHECK_EQ(w->outcome, offset == 2 ? OUTCOME_INSTALLED : OUTCOME_LACKING);
     }
 }
 
-/* A source that may have diverged supplies a later epoch than the log expects only after the log's last batch. */
+/* A source that may have diverged supplies a later epoch than the log expects only after the log's last batch, and if none agrees. */
 TEST(repair, takes_a_later_epoch_only_at_a_lost_end)
 {
     run(offer_later_epochs, 1, false);

@@ -208,6 +208,7 @@ TEST(repair_rules, a_short_follower_does_not_hide_a_longer_source)
     CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources) && order.n_sources == 1);
     c.damage_end++;
     CHECK(repair_choose(&c, &(struct repair_attempts){0}, &order, sources) && order.n_sources == 2);
+    CHECK(order.needs_known_epoch);
 }
 
 /* Kafka compacts differently, so nothing of it matches the manifest. Only a log that knows of its own bad disk copies it. */
@@ -224,4 +225,17 @@ TEST(repair_rules, only_a_verified_log_copies_kafka)
     CHECK_EQ(order.method, REPAIR_COPY);
     c.own.is_verified = false;
     CHECK(!repair_choose(&c, &(struct repair_attempts){0}, &order, &source));
+}
+
+/* Kafka may have copied the bad disk, and a replica that is down may have the right batches. */
+TEST(repair_rules, kafka_is_not_copied_while_a_replica_is_down)
+{
+    struct replica_facts others[] = {facts_of_bits(2, 9), {.id = 3}};
+    const struct repair_case c = {
+        .own = facts_of_bits(1, 15), .others = others, .n_others = 2, .offsets = {20, 30}};
+    struct repair_order order;
+    int32_t sources[2];
+
+    others[0].end = INT64_MAX;
+    CHECK(!repair_choose(&c, &(struct repair_attempts){.n_matches = 1}, &order, sources));
 }

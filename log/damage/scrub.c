@@ -18,6 +18,7 @@ struct stretch {
     int64_t first;            /* offset */
     uint32_t index_i, time_i; /* the next rows */
     int64_t indexed_at;       /* position of the last batch that had a row */
+    int64_t indexed_end;      /* its end; 0: this walk has passed no row */
     bool damaged;
 };
 
@@ -37,7 +38,7 @@ static enum err check_index_row(struct stretch *x, const struct batch_view *v, i
     if (err)
         return err;
     note_indexed_offset(x->scrub, row.offset);
-    if (row.at > at && row.at < at + (int64_t)v->len)
+    if (row.at < x->indexed_end || (row.at > at && row.at < at + (int64_t)v->len))
         return E_MALFORMED;
     if (x->s->log->shared_with_kafka && row.at <= at) /* segment_walk_row() checks where such a row begins */
         row.at = row.offset > v->last_offset ? at + (int64_t)v->len : at;
@@ -45,6 +46,7 @@ static enum err check_index_row(struct stretch *x, const struct batch_view *v, i
         return !x->scrub->active && at - x->indexed_at > segment_sparse_bytes(x->s) ? E_MALFORMED : E_OK;
     x->index_i++;
     x->indexed_at = at;
+    x->indexed_end = at + (int64_t)v->len;
     return row.offset == v->last_offset && row.at == at ? E_OK : E_MALFORMED;
 }
 

@@ -577,6 +577,26 @@ TEST(scrub, finds_an_index_row_within_a_batch)
     run(scrub_row_within_batch);
 }
 
+static void scrub_row_before_the_previous(struct run *r)
+{
+    struct index_row first, second;
+
+    r->w.log->shared_with_kafka = true;
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
+    CHECK_OK(index_get(r->w.log->segments[0], 0, &first));
+    CHECK_OK(index_get(r->w.log->segments[0], 1, &second));
+    for (int i = 0; i < 4; i++)
+        CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".index", 2 * INDEX_ROW - 1 - i,
+                               (uint8_t)((second.at ^ (first.at + 1)) >> 8 * i)));
+    CHECK_EQ(scrub_log(r, INT32_MAX).wrong_indexes, 1);
+}
+
+/* Nor may they point into the batch of the previous row. */
+TEST(scrub, finds_an_index_row_that_goes_back)
+{
+    run(scrub_row_before_the_previous);
+}
+
 static void scrub_surplus_rows(struct run *r)
 {
     char path[200], *active = log_active_file(r->w.log);

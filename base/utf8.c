@@ -104,10 +104,24 @@ static bool is_printable(uint32_t c)
            !(c >= 0x2066 && c <= 0x2069);
 }
 
+enum { ASCII_BLOCK = 16 };
+
+/* It has no branch, so the compiler checks all bytes at once. */
+static bool is_printable_ascii(const uint8_t block[ASCII_BLOCK])
+{
+    uint8_t has_other = 0;
+
+    for (int i = 0; i < ASCII_BLOCK; i++)
+        has_other |= (uint8_t)(block[i] - ' ') > '~' - ' ';
+    return !has_other;
+}
+
 size_t utf8_printable_len(struct slice text)
 {
     size_t at = 0;
 
+    while (text.len - at >= ASCII_BLOCK && is_printable_ascii(text.p + at))
+        at += ASCII_BLOCK;
     while (at < text.len && text.p[at] >= ' ' && text.p[at] <= '~')
         at++;
     while (at < text.len) {

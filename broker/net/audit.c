@@ -75,9 +75,15 @@ static void append_detail(struct details *d, const char *field, const char *text
     d->len += text_len;
 }
 
+/* These two run several times for each field of a request, and the first letter saves most calls. */
+static bool is_named(const char *field, const char *name)
+{
+    return field[0] == name[0] && strcmp(field, name) == 0;
+}
+
 static bool starts_with(const char *text, const char *with)
 {
-    return strncmp(text, with, strlen(with)) == 0;
+    return text[0] == with[0] && strncmp(text, with, strlen(with)) == 0;
 }
 
 /* The word for a code in the requests for ACLs and settings; NULL: there is none. */
@@ -107,9 +113,9 @@ static const char *code_name(struct details *d, const char *field, int code)
 
 static const char *string_text(struct details *d, const char *field, struct slice s, char to[CLIENT_NAME_MAX])
 {
-    if (strcmp(field, "name") == 0)
+    if (is_named(field, "name"))
         d->name = s;
-    if (strcmp(field, "value") == 0)
+    if (is_named(field, "value"))
         s = config_value_for_log(d->resource, d->name, s);
     return s.p ? client_name_text(to, s) : "null";
 }
@@ -189,7 +195,7 @@ static void append_fields(struct details *d, const struct proto_type *type, cons
         const void *at = (const char *)message + f->offset;
         const struct proto_array *array = at;
 
-        if (!proto_in(f->versions, d->r->version) || strcmp(f->name, "timeoutMs") == 0)
+        if (!proto_in(f->versions, d->r->version) || is_named(f->name, "timeoutMs"))
             continue;
         if (!(f->flags & PROTO_ARRAY)) {
             append_value(d, f, f->name, at);

@@ -35,7 +35,7 @@ enum { SET_ASIDE_NOTHING = -1 }; /* a `max_bytes`: the operator wants no copies 
  * E_FULL: they need more than `max_bytes`, or than the disk has free. The caller must then leave them in the log. */
 enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t committed_end,
                        int64_t max_bytes);
-/* The same, as unconfirmed records. Without room it does nothing. */
+/* Like log_set_aside(), but the copies count as unconfirmed. If they don't fit, it copies nothing and returns E_OK. */
 enum err log_set_aside_if_room(struct log *log, struct offset_range offsets, int64_t max_bytes);
 /* Copies a .log file from position `at` to its end, whatever it has there. An error is for log_handle_error(). */
 enum err segment_set_aside(struct segment *s, int64_t at, int64_t first_offset, bool is_committed);

@@ -17,7 +17,7 @@ static struct peer peer_new(int32_t server, bool dead)
 }
 
 /* Suspends a directory id that a new voter's node reported earlier and that differs from the configuration. The node may have reported
- * its new id only to other voters. Or the configuration is the older of the two, which the node's next fetch shows. */
+ * its new id only to other voters. If the node fetches with the suspended id, the configuration is outdated and that id counts again. */
 static void suspend_former_directory(struct peers *p, const struct voter *v)
 {
     for (int i = 0; i < NODES_MAX && !uuid_is_zero(v->directory_id); i++)

@@ -537,7 +537,7 @@ static void store_leader_assignments(struct step *s, struct group *g, const stru
     for (int32_t i = 0; i < in->assignments.n; i++)
         if (map_get(&g->classic.members, in->assignments.v[i].member_id))
             bytes += in->assignments.v[i].assignment.len;
-    if (bytes > classic_record_limit(s->gs)) { /* the append would fail, after copying them twice */
+    if (bytes > classic_record_limit(s->gs)) { /* too large to be stored, so they aren't copied */
         classic_on_assignments_appended(s, g, E_UNKNOWN_SERVER_ERROR);
         return;
     }

@@ -7,7 +7,7 @@
  * 2. So is the copy of a batch that its source doubted, or couldn't check against a row. A copy never counts for more than its original.
  * 3. Only a comparison with the other replicas ends the doubt. No row is saved without it, so it survives restarts.
  * 4. Doubted batches that lose the comparison are set aside: if two disks contradict each other, the wrong one may have won.
- *    So are the batches of an unverified log, if there is room: the winner may have ended its doubt by a majority of copies.
+ *    An unverified log sets its losing batches aside too, if there is room. A bad disk and its copies may have outvoted it.
  *
  * Loop:   the log's.
  * Memory: one range, which may include batches that needn't be doubted. */
@@ -21,7 +21,7 @@ void log_end_doubt(struct log *log, int64_t below);
 struct refutation {
     struct offset_range offsets;
     bool exceeds_other_log; /* so it may have the last copy of a record */
-    bool has_other_batches; /* than another replica, and not just a gap */
+    bool has_other_batches; /* another replica has different batches at the same offsets */
     bool
         is_outdated; /* a missed purge explains the difference (clean/purges.h), so nothing suggests a loss */
 };

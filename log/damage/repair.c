@@ -33,7 +33,7 @@ struct repair {
     struct ranges lost;          /* they stay damaged */
     bool has_skipped, is_compacted, needs_reindex;
     bool refutes_epochs;
-    struct offset_range refuted; /* offsets before the range */
+    struct offset_range refuted; /* the offset before `range`, if refutes_border() has found it wrong */
     struct log_swap swap;
 };
 

@@ -18,7 +18,7 @@ struct stretch {
     int64_t first;            /* offset */
     uint32_t index_i, time_i; /* the next rows */
     int64_t indexed_at;       /* position of the last batch that had a row */
-    int64_t indexed_end;      /* its end; 0: this walk has passed no row */
+    int64_t indexed_end;      /* position after that batch; 0: no batch had a row yet */
     bool damaged;
 };
 

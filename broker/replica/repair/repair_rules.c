@@ -86,7 +86,8 @@ static bool choose_match(const struct repair_case *c, struct repair_attempts *a,
     return list_sources(c, n > 0 ? n - 1 : 0, order, sources) || (n == 0 && !c->is_retry);
 }
 
-/* Returns the highest end of the replicas that agree, or of those that don't. -1: none of them has the first offset that is wanted. */
+/* Returns the highest end offset among the replicas that have the first damaged offset, or -1.
+ * `agrees` selects those whose logs are a part of the leader's, or the others. */
 static int64_t find_furthest_source(const struct repair_case *c, bool agrees)
 {
     int64_t end = -1;

@@ -98,7 +98,7 @@ static bool may_be_deleted(const struct ledger *l, const struct account *a, cons
         return e->offset < a->partition->name.deleted_below || e->timestamp < EXPIRED_BEFORE_MS;
     for (int i = a->entries.n - 1; i >= 0; i--) {
         const struct entry *newer = a->entries.v[i];
-        /* A node isn't among the holders of what follows a tear, and the others may not have been read yet. */
+        /* `holders` omits a node that has lost an earlier record (see `torn`), and nodes whose files weren't read again yet. */
         const bool exists = newer->holders || (newer->acknowledged_by && newer->seen == l->pass);
 
         if (newer->key == e->key && newer->offset > e->offset && !newer->forged_on &&

@@ -644,7 +644,8 @@ static void offer_later_epochs(struct repair_world *w)
     }
 }
 
-/* A source that may have diverged supplies a later epoch than the log expects only after the log's last batch, and if none agrees. */
+/* A diverged source offers a batch with an unexpectedly late epoch. It is taken only at the log's lost end, and never with
+ * needs_known_epoch. */
 TEST(repair, takes_a_later_epoch_only_at_a_lost_end)
 {
     run(offer_later_epochs, 1, false);

@@ -513,7 +513,7 @@ TEST(voter_disk_replace, a_lost_disk_during_the_first_start)
 }
 
 /* A node says hello from its third disk before the configuration with its second one arrives. Its next fetch shows which is newer. */
-TEST(voter_disk_replace, a_fetch_confirms_a_hello_that_seemed_outdated)
+TEST(voter_disk_replace, a_late_configuration_does_not_hide_a_newer_disk)
 {
     static struct core core = {.observes = true, .voters.now = {.n = 1, .v = {{.server_id = 1}}}};
     const struct uuid second = {{2}}, third = {{3}};

@@ -394,7 +394,7 @@ TEST(comparison_rules, only_compared_batches_count_for_a_majority)
     CHECK_EQ(comparison_judge_records(&c).kind, VERDICT_OPEN);
 }
 
-/* Two of four replicas have copied a bad disk's batches. They don't win a tie against two unverified ones that have their own. */
+/* Two of four replicas have copied a bad disk's batches. The other two have the original batches, and win although they are unverified. */
 TEST(comparison_rules, two_originals_refute_any_number_of_copies)
 {
     struct opinion others[] = {opinion_of_letter('s'), opinion_of_letter('d'), opinion_of_letter('d')};

@@ -212,7 +212,7 @@ TEST(repair_rules, a_short_follower_does_not_hide_a_longer_source)
 }
 
 /* Kafka compacts differently, so nothing of it matches the manifest. Only a log that knows of its own bad disk copies it. */
-TEST(repair_rules, only_a_verified_log_copies_kafka)
+TEST(repair_rules, only_a_verified_log_is_replaced_from_a_kafka_replica)
 {
     struct replica_facts kafka = facts_of_bits(2, 9);
     struct repair_case c = {

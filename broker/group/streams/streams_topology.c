@@ -113,63 +113,85 @@ static const char *check_and_sort_subtopologies(stored_subtopology *v, int32_t n
 
 /* ---- Building ---- */
 
-static const char *collect_topics(struct arena *a, struct topology *t)
+/* A place in a subtopology that names a topic. */
+struct topic_mention {
+    struct slice name;
+    struct topology_topic **link;
+};
+typedef VECTOR(struct topic_mention) topic_mentions;
+
+static int mention_order(const void *a, const void *b)
 {
-    VECTOR(struct slice) all = {0};
-    struct names names;
-
-    for (int32_t i = 0; i < t->subtopologies_n; i++) {
-        const stored_subtopology *sub = &t->stored.subtopologies.v[i];
-
-        for (int32_t j = 0; j < sub->source_topics.n; j++)
-            *vector_add(a->heap, &all) = sub->source_topics.v[j];
-        for (int32_t j = 0; j < sub->repartition_source_topics.n; j++)
-            *vector_add(a->heap, &all) = sub->repartition_source_topics.v[j].name;
-        for (int32_t j = 0; j < sub->repartition_sink_topics.n; j++)
-            *vector_add(a->heap, &all) = sub->repartition_sink_topics.v[j];
-        for (int32_t j = 0; j < sub->state_changelog_topics.n; j++)
-            *vector_add(a->heap, &all) = sub->state_changelog_topics.v[j].name;
-    }
-    names = topic_names_sorted(a, all.v, all.n);
-    vector_drop(a->heap, &all);
-    t->topics = arena_alloc(a, (size_t)names.n * sizeof(t->topics[0]));
-    for (int32_t i = 0; i < names.n; i++) {
-        if (!topic_name_ok(names.v[i]))
-            return "The topology has an invalid topic name.";
-        if (topic_is_internal(names.v[i]))
-            return "A topology must not use the broker's internal topics.";
-        t->topics[t->topics_n++] = (struct topology_topic){.name = names.v[i], .reader = -1};
-    }
-    return NULL;
+    return slice_cmp(((const struct topic_mention *)a)->name, ((const struct topic_mention *)b)->name);
 }
 
-/* Looks up the topics with these names, followed by these internal topics. */
-static struct topology_topics link_topics(struct arena *a, struct topology *t, const struct slice *names,
-                                          int32_t names_n, const internal_topic *internal, int32_t internal_n)
+/* Returns a list for the topics with these names, followed by these internal topics. link_mentions() fills it. */
+static struct topology_topics mention_topics(struct arena *a, topic_mentions *all, const struct slice *names,
+                                             int32_t names_n, const internal_topic *internal,
+                                             int32_t internal_n)
 {
     struct topology_topics to = {.v = arena_alloc(a, (size_t)(names_n + internal_n) * sizeof(to.v[0]))};
 
     for (int32_t i = 0; i < names_n; i++)
-        to.v[to.n++] = topology_find_topic(t, names[i]);
-    for (int32_t i = 0; i < internal_n; i++) {
-        to.v[to.n] = topology_find_topic(t, internal[i].name);
-        to.v[to.n++]->internal = &internal[i];
-    }
+        *vector_add(a->heap, all) = (struct topic_mention){names[i], &to.v[to.n++]};
+    for (int32_t i = 0; i < internal_n; i++)
+        *vector_add(a->heap, all) = (struct topic_mention){internal[i].name, &to.v[to.n++]};
     return to;
 }
 
-/* Returns what is wrong, or NULL. As in Kafka Streams, a topic has one reader. So a group has no more tasks than partitions. */
-static const char *link_subtopology(struct arena *a, struct topology *t, int32_t index)
+/* Makes one topic for each name. Returns what is wrong, or NULL. */
+static const char *link_mentions(struct arena *a, struct topology *t, struct topic_mention *v, int32_t n)
 {
-    const stored_subtopology *from = &t->stored.subtopologies.v[index];
-    struct subtopology *sub = &t->subtopologies[index];
+    size_t names = 0;
 
-    sub->stored = from;
-    sub->inputs = link_topics(a, t, from->source_topics.v, from->source_topics.n,
-                              from->repartition_source_topics.v, from->repartition_source_topics.n);
-    sub->sinks = link_topics(a, t, from->repartition_sink_topics.v, from->repartition_sink_topics.n, NULL, 0);
-    sub->changelogs =
-        link_topics(a, t, NULL, 0, from->state_changelog_topics.v, from->state_changelog_topics.n);
+    if (n > 0)
+        qsort(v, (size_t)n, sizeof(v[0]), mention_order);
+    for (int32_t i = 0; i < n; i++)
+        names += i == 0 || !slice_eq(v[i].name, v[i - 1].name);
+    t->topics = arena_alloc(a, names * sizeof(t->topics[0]));
+    for (int32_t i = 0; i < n; i++) {
+        if (!topic_name_ok(v[i].name))
+            return "The topology has an invalid topic name.";
+        if (topic_is_internal(v[i].name))
+            return "A topology must not use the broker's internal topics.";
+        if (i == 0 || !slice_eq(v[i].name, v[i - 1].name))
+            t->topics[t->topics_n++] = (struct topology_topic){.name = v[i].name, .reader = -1};
+        *v[i].link = &t->topics[t->topics_n - 1];
+    }
+    return NULL;
+}
+
+static const char *collect_topics(struct arena *a, struct topology *t)
+{
+    topic_mentions all = {0};
+
+    t->subtopologies = arena_alloc(a, (size_t)t->subtopologies_n * sizeof(t->subtopologies[0]));
+    for (int32_t i = 0; i < t->subtopologies_n; i++) {
+        struct subtopology *sub = &t->subtopologies[i];
+        const stored_subtopology *from = sub->stored = &t->stored.subtopologies.v[i];
+
+        sub->inputs = mention_topics(a, &all, from->source_topics.v, from->source_topics.n,
+                                     from->repartition_source_topics.v, from->repartition_source_topics.n);
+        sub->sinks = mention_topics(a, &all, from->repartition_sink_topics.v, from->repartition_sink_topics.n,
+                                    NULL, 0);
+        sub->changelogs =
+            mention_topics(a, &all, NULL, 0, from->state_changelog_topics.v, from->state_changelog_topics.n);
+    }
+    const char *why = link_mentions(a, t, all.v, all.n);
+    vector_drop(a->heap, &all);
+    return why;
+}
+
+/* Returns what is wrong, or NULL. As in Kafka Streams, a topic has one reader. So a group has no more tasks than partitions. */
+static const char *set_topic_roles(struct topology *t, int32_t index)
+{
+    const struct subtopology *sub = &t->subtopologies[index];
+    const stored_subtopology *from = sub->stored;
+
+    for (int32_t i = 0; i < from->repartition_source_topics.n; i++)
+        sub->inputs.v[from->source_topics.n + i]->internal = &from->repartition_source_topics.v[i];
+    for (int32_t i = 0; i < sub->changelogs.n; i++)
+        sub->changelogs.v[i]->internal = &from->state_changelog_topics.v[i];
     for (int32_t i = 0; i < sub->inputs.n; i++) {
         if (sub->inputs.v[i]->reader >= 0 && sub->inputs.v[i]->reader != index)
             return "Two subtopologies read the same topic.";
@@ -204,11 +226,8 @@ struct topology *topology_new(struct arena *a, const struct proto_type *type, co
                : check_and_sort_subtopologies(t->stored.subtopologies.v, t->subtopologies_n);
     if (!*why)
         *why = collect_topics(a, t);
-    if (*why)
-        return NULL;
-    t->subtopologies = arena_alloc(a, (size_t)t->subtopologies_n * sizeof(t->subtopologies[0]));
     for (int32_t i = 0; i < t->subtopologies_n && !*why; i++)
-        *why = link_subtopology(a, t, i);
+        *why = set_topic_roles(t, i);
     return *why ? NULL : t;
 }
 

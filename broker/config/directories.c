@@ -1,6 +1,7 @@
 /* The directories that the settings name. Requests and other settings refer to a directory by its path, so each gets one spelling. */
 #include "broker/config/rows.h"
 #include "metadata/list_value.h"
+#include <limits.h>
 #include <stdio.h>
 
 /* ".." stays, because the name before it may be a symbolic link. */
@@ -52,7 +53,7 @@ int config_find_log_dir(const struct config *c, struct slice path)
     const char *normal;
     struct arena a;
 
-    if (path.len == 0 || memchr(path.p, 0, path.len))
+    if (path.len == 0 || path.len >= PATH_MAX || memchr(path.p, 0, path.len))
         return -1;
     arena_init(&a, c->heap, SIZE_MAX);
     normal = normalize_path(c, path, &a);

@@ -116,6 +116,8 @@ static void change_check(const struct image *tip, const struct AlterUserScramCre
             refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Too many iterations");
         if (set->salt.len > SALT_MAX)
             refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Salt is too long");
+        if (set->salted_password.len > DIGEST_MAX) /* it is a digest, so no login could ever match it */
+            refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Salted password is too long");
         if (!u->err && !reserve_credential_memory(tip, s, set, o))
             refuse_user(u, E_POLICY_VIOLATION, NO_MEMORY_TEXT);
     }

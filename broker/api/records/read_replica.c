@@ -17,7 +17,8 @@
 #include "log/damage/compare.h"
 #include "proto_gen.h"
 
-enum { READ_BYTES_MAX = 4 << 20 };
+/* The serving loop may have to walk the headers of that many bytes of batches. */
+enum { READ_BYTES_MAX = 1 << 20 };
 
 struct replica_read {
     struct scatter_item item;

@@ -4,6 +4,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/net/long_response.h"
 #include "broker/share_state/share_entry.h"
 #include "proto_gen.h"
 
@@ -58,6 +59,35 @@ static void fill_key_coordinator(struct request *r, const struct cluster_view *v
     out->port = node->at->port;
 }
 
+struct key_walk {
+    struct cluster_view view;
+    int32_t at;
+};
+
+static bool add_next_coordinator(struct long_response *to, struct request *r, void *state)
+{
+    const struct FindCoordinatorRequest *in = r->in;
+    struct FindCoordinatorResponse_Coordinator one;
+    struct key_walk *walk = state;
+
+    if (walk->at == in->coordinator_keys.n)
+        return false;
+    proto_defaults(&FindCoordinatorResponse_Coordinator_type, &one);
+    one.key = in->coordinator_keys.v[walk->at++];
+    fill_key_coordinator(r, &walk->view, in->key_type, &one);
+    long_add(to, &FindCoordinatorResponse_Coordinator_type, &one);
+    return true;
+}
+
+static void begin_coordinators(struct request *r, struct long_plan *plan)
+{
+    struct FindCoordinatorResponse *out = r->out;
+    struct key_walk *walk = arena_alloc(&r->arena, sizeof(*walk));
+
+    cluster_view_init(&walk->view, r);
+    *plan = (struct long_plan){.array = &out->coordinators, .step = add_next_coordinator, .state = walk};
+}
+
 static void respond_with_coordinators(struct request *r)
 {
     const struct FindCoordinatorRequest *in = r->in;
@@ -65,24 +95,19 @@ static void respond_with_coordinators(struct request *r)
     struct FindCoordinatorResponse_Coordinator one;
     struct cluster_view view;
 
-    cluster_view_init(&view, r);
-    if (r->version < 4) {
-        proto_defaults(&FindCoordinatorResponse_Coordinator_type, &one);
-        one.key = in->key;
-        fill_key_coordinator(r, &view, in->key_type, &one);
-        out->error_code = one.error_code;
-        out->error_message = one.error_code ? one.error_message : SLICE("NONE");
-        out->node_id = one.node_id;
-        out->host = one.host;
-        out->port = one.port;
-    } else {
-        PROTO_ARRAY_NEW(&r->arena, FindCoordinatorResponse_Coordinator, out->coordinators,
-                        in->coordinator_keys.n);
-        for (int32_t i = 0; i < in->coordinator_keys.n; i++) {
-            out->coordinators.v[i].key = in->coordinator_keys.v[i];
-            fill_key_coordinator(r, &view, in->key_type, &out->coordinators.v[i]);
-        }
+    if (r->version >= 4) {
+        request_respond_long(r, begin_coordinators);
+        return;
     }
+    cluster_view_init(&view, r);
+    proto_defaults(&FindCoordinatorResponse_Coordinator_type, &one);
+    one.key = in->key;
+    fill_key_coordinator(r, &view, in->key_type, &one);
+    out->error_code = one.error_code;
+    out->error_message = one.error_code ? one.error_message : SLICE("NONE");
+    out->node_id = one.node_id;
+    out->host = one.host;
+    out->port = one.port;
     request_respond(r);
 }
 

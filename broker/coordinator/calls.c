@@ -216,6 +216,16 @@ void coordinator_calls_send(struct coordinator_calls *calls)
     scatter_send(calls->scatter);
 }
 
+static void send_added_calls(void *calls)
+{
+    coordinator_calls_send(calls);
+}
+
+void coordinator_calls_send_each(struct coordinator_calls *calls, int32_t n, element_fn add)
+{
+    request_for_each(calls->from, n, calls, add, send_added_calls);
+}
+
 struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *calls,
                                                 const struct coordinator_call *after)
 {

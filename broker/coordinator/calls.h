@@ -56,6 +56,8 @@ void coordinator_calls_add_all(struct coordinator_calls *calls, const void *in);
 /* Instead of a call: puts an error into `out`, where the coordinator would put it. */
 void coordinator_calls_refuse(const struct coordinator_calls *calls, const void *in, void *out, enum err err);
 void coordinator_calls_send(struct coordinator_calls *calls); /* may be called again once done() has run */
+/* For a request that names n keys: runs add() for each by request_for_each(), with `calls` as the state. Then it sends the calls. */
+void coordinator_calls_send_each(struct coordinator_calls *calls, int32_t n, element_fn add);
 
 /* Iterates over the calls that were sent. */
 #define coordinator_calls_each(call, calls)                                                                  \

@@ -288,3 +288,49 @@ void audit_request(const struct request *r)
         log_change(q->outer_request, r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
     log_request_details(r);
 }
+
+/* ---- A long list of changes ---- */
+
+struct list_details {
+    struct details details;
+    struct request *request;
+    const struct proto_array *list;
+    void (*done)(struct request *r);
+};
+
+static void append_list_element(struct request *r, int32_t index, void *state)
+{
+    const struct proto_field *f = r->handler->in->fields;
+    struct list_details *l = state;
+
+    append_value(&l->details, f, NULL, (const char *)l->list->v + (size_t)index * proto_item_size(f));
+}
+
+static void end_list(void *state)
+{
+    struct list_details *l = state;
+
+    append_detail(&l->details, NULL, "]");
+    details_flush(&l->details);
+    container_of(l->request, struct net_request, r)->details_logged = true;
+    l->done(l->request);
+}
+
+void audit_list_request(struct request *r, void (*done)(struct request *r))
+{
+    const struct proto_field *f = r->handler->in->fields;
+
+    ASSERT(r->handler->in->n_fields == 1 && f->flags & PROTO_ARRAY);
+    if (!r->net->node->authorizer || !r->conn) {
+        audit_request(r);
+        done(r);
+        return;
+    }
+    struct list_details *l = arena_alloc(&r->arena, sizeof(*l));
+    *l = (struct list_details){.details = {.io = r->net->node->io, .r = r, .resource = CONFIG_TOPIC},
+                               .request = r,
+                               .list = (const void *)((const char *)r->in + f->offset),
+                               .done = done};
+    append_detail(&l->details, f->name, "[");
+    request_for_each(r, l->list->n, l, append_list_element, end_list);
+}

@@ -5,3 +5,5 @@ struct request;
 
 /* Logs the request's user and fields, unless authorize() has done that. Its API must be AUDITED. */
 void audit_request(const struct request *r);
+/* The same with request_for_each(), for a request whose only field is a list. */
+void audit_list_request(struct request *r, void (*done)(struct request *r));

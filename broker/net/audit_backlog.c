@@ -82,11 +82,12 @@ static void on_waiting_conn_closed(struct request *r)
     request_abort(r);
 }
 
-void audit_backlog_wait(struct request *r)
+void audit_backlog_wait(struct request *r, void (*on_admitted)(struct request *r))
 {
     struct net_request *q = container_of(r, struct net_request, r);
 
     request_pause_connection(r);
+    q->on_admitted = on_admitted;
     r->on_close = on_waiting_conn_closed;
     list_add(&q->net->audit.waiting, &q->turn);
     check_later(q->net);
@@ -94,13 +95,9 @@ void audit_backlog_wait(struct request *r)
 
 static void end_wait(struct net_request *q)
 {
-    struct conn *c = q->r.conn;
-
     list_remove(&q->turn);
     q->r.on_close = NULL;
-    c->paused = false;
-    q->r.handler->run(&q->r); /* may end the request, or pause the connection again */
-    conn_resume(c);
+    request_continue(q, q->on_admitted);
 }
 
 static void on_check_due(struct timer *timer)

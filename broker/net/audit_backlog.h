@@ -3,7 +3,8 @@
  *
  * Loop:   that of `net`.
  * Always: 1. once request_may_change() has admitted a request, all its lines are logged
- *         2. a request of an AUDITED API waits for that before its handler runs, and its connection isn't read meanwhile
+ *         2. a request of an AUDITED API waits for that before its handler runs, and again before each step of request_for_each(). Its
+ *            connection isn't read meanwhile
  *         3. inside an Envelope it is refused instead, because other users' requests follow on that connection
  *         4. a super user waits only for its own lines */
 #pragma once
@@ -22,4 +23,4 @@ struct audit_backlog {
 void audit_backlog_init(struct audit_backlog *b);
 void audit_backlog_stop(struct audit_backlog *b);     /* after the loop's last request */
 void audit_backlog_add_line(const struct request *r); /* call it after the line was logged */
-void audit_backlog_wait(struct request *r);           /* runs its handler once it is admitted */
+void audit_backlog_wait(struct request *r, void (*on_admitted)(struct request *r));

@@ -136,7 +136,7 @@ bool dispatch(struct net_request *q)
     }
     charge_request_time_quota(r);
     if (r->handler->traits & AUDITED && !request_may_change(r))
-        audit_backlog_wait(r);
+        audit_backlog_wait(r, r->handler->run);
     else
         r->handler->run(r); /* may end the request */
     return true;

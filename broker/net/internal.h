@@ -143,6 +143,8 @@ struct net_request {
     size_t response_bytes;                                    /* including records and pages */
     void (*begin)(struct request *r, struct long_plan *plan); /* starts a long response */
     struct long_plan plan;
+    struct element_steps *steps;            /* request_for_each() */
+    void (*on_admitted)(struct request *r); /* audit_backlog_wait() */
     struct list turn;    /* in net.transfers, or in the loop's response_queue or audit_backlog */
     int64_t transferred; /* progress of its frame or its response, in bytes, at transferred_at */
     int64_t transferred_at;
@@ -284,6 +286,8 @@ void net_forget_frames(struct net *net);   /* frees the kept buffers of large fr
 void request_count(struct net_request *q); /* stops its stopwatch, and adds it to the metrics */
 /* Decodes the body of a known request and prepares `out` for its handler. E_NOMEM: the request is too large. */
 enum err request_decode_body(struct net_request *q, struct proto_request *head);
+/* Runs the next part of a handler that has paused its connection, and then reads on. The connection must exist. */
+void request_continue(struct net_request *q, void (*run)(struct request *r));
 void request_respond_embedded(struct net_request *q); /* the response to a request that came in an Envelope */
 void request_respond_local(struct net_request *q);
 void request_end_local(struct net_request *q, int16_t first_error); /* after q->local has got its response */

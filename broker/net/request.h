@@ -118,6 +118,13 @@ void request_throttle_for_disk(struct request *r, int32_t ms);
  * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's request time quota. */
 void request_pause_connection(struct request *r);
 void request_resume_connection(struct request *r, int64_t busy_ns);
+/* For a handler's first call: runs each() for the indexes below n, and then done(). The loop serves other connections after every
+ * ELEMENTS_PER_STEP, so each() must keep no pointer into r->net->image. The connection's next requests wait for done(). A request without
+ * a connection has only one step.
+ * The request ends without done() if its connection closes, the node stops or it exceeds its memory. So each() may only use r->arena. */
+enum { ELEMENTS_PER_STEP = 512 };
+typedef void (*element_fn)(struct request *r, int32_t index, void *state);
+void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state));
 /* The account of its user; the common one for a local request. It is valid until the request ends, also on other loops. */
 struct account *request_account(const struct request *r);
 uint64_t request_user_hash(const struct request *r);  /* of user_or_address() */

@@ -9,7 +9,7 @@ from harness.process import run
 from harness.wait import until
 from real import messages
 from real.sweep import APIS, HUGE, Sweep, Target, targets
-from real.sweep_world import World, batch, is_refused, new_cluster
+from real.sweep_world import TOPIC, World, acl, batch, is_refused, new_cluster
 
 CALLBACK_MS = 20  # processor time
 # With the largest cases, these APIs exceed CALLBACK_MS or come close. They must stay below SLOW_CALLBACK_MS, which catches work that grows
@@ -136,3 +136,16 @@ def test_a_long_request_is_not_overtaken(sweep):
         responses = [messages.response("Produce", 7, client.response()) for _ in range(2)]
     offsets = [p["BaseOffset"] for response in responses for p in response["Responses"][0]["PartitionResponses"]]
     assert offsets == list(range(HUGE + 1))
+
+
+@pytest.mark.no_sanitizer
+def test_a_request_in_steps_is_audited_whole_and_not_overtaken(sweep):
+    """A long list of ACLs goes into the audit log in steps. All of it arrives there, and the connection's next request waits."""
+    creations = [acl(TOPIC, f"stepped-{i}", "stepped") for i in range(3000)]
+    last = dict(ResourceTypeFilter=TOPIC, ResourceNameFilter="stepped-2999", PatternTypeFilter=1, PrincipalFilter=None, HostFilter=None,
+                Operation=1, PermissionType=1)
+    with messages.Client(sweep.node.bootstrap, "owner") as client:
+        client.send(messages.frame("CreateAcls", 1, dict(Creations=creations)) + messages.frame("DeleteAcls", 1, dict(Filters=[last])))
+        assert messages.errors(messages.response("CreateAcls", 1, client.response())) == set()
+        assert len(messages.response("DeleteAcls", 1, client.response())["FilterResults"][0]["MatchingAcls"]) == 1
+    until("the audit log has each ACL", lambda: sweep.node.output_path.read_text().count("resourceName=stepped-") == len(creations))

@@ -3,6 +3,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
+#include "broker/net/audit.h"
 #include "broker/net/long_response.h"
 #include "proto_gen.h"
 
@@ -116,7 +117,16 @@ static void set_create_error(struct request *r, enum err err)
     }
 }
 
-void create_acls(struct request *r)
+/* Otherwise authorize() would write all ACLs of the request into the audit log in one step. */
+static void audit_if_allowed(struct request *r, void (*done)(struct request *r))
+{
+    if (may(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME))
+        audit_list_request(r, done);
+    else
+        done(r);
+}
+
+static void authorize_and_create(struct request *r)
 {
     if (!cluster_authorize_or_respond(r, OP_ALTER, set_create_error))
         return;
@@ -126,6 +136,11 @@ void create_acls(struct request *r)
     }
     set_create_error(r, E_SECURITY_DISABLED);
     request_respond(r);
+}
+
+void create_acls(struct request *r)
+{
+    audit_if_allowed(r, authorize_and_create);
 }
 
 static void set_delete_error(struct request *r, enum err err)
@@ -140,7 +155,7 @@ static void set_delete_error(struct request *r, enum err err)
     }
 }
 
-void delete_acls(struct request *r)
+static void authorize_and_delete(struct request *r)
 {
     if (!cluster_authorize_or_respond(r, OP_ALTER, set_delete_error))
         return;
@@ -150,4 +165,9 @@ void delete_acls(struct request *r)
     }
     set_delete_error(r, E_SECURITY_DISABLED);
     request_respond(r);
+}
+
+void delete_acls(struct request *r)
+{
+    audit_if_allowed(r, authorize_and_delete);
 }

@@ -118,6 +118,24 @@ static void respond_create_topics(struct control_call *call)
     request_respond(r);
 }
 
+static void authorize_creation(struct request *r, int32_t i, void *change)
+{
+    const struct CreateTopicsRequest *in = r->in;
+    struct change *c = change;
+
+    if (may_create(r, in->topics.v[i].name))
+        c->create.allowed.topics.v[c->create.allowed.topics.n++] = in->topics.v[i];
+    else
+        c->create.refused[c->n_refused++] = in->topics.v[i].name;
+}
+
+static void send_creations(void *change)
+{
+    struct change *c = change;
+
+    send_change(c, &c->create.allowed, c->create.allowed.timeout_ms);
+}
+
 void create_topics(struct request *r)
 {
     const struct CreateTopicsRequest *in = r->in;
@@ -128,13 +146,7 @@ void create_topics(struct request *r)
     allowed->topics.v = alloc_array(r, in->topics.n, sizeof(*allowed->topics.v));
     allowed->topics.n = 0;
     c->create.refused = alloc_array(r, in->topics.n, sizeof(*c->create.refused));
-    for (int32_t i = 0; i < in->topics.n; i++) {
-        if (may_create(r, in->topics.v[i].name))
-            allowed->topics.v[allowed->topics.n++] = in->topics.v[i];
-        else
-            c->create.refused[c->n_refused++] = in->topics.v[i].name;
-    }
-    send_change(c, allowed, in->timeout_ms);
+    request_for_each(r, in->topics.n, c, authorize_creation, send_creations);
 }
 
 /* ---- DeleteTopics ---- */

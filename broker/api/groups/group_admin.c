@@ -32,23 +32,28 @@ static void respond_describe_groups(struct request *r)
     request_respond(r);
 }
 
+static void add_describe_call(struct request *r, int32_t i, void *calls)
+{
+    const struct DescribeGroupsRequest *in = r->in;
+    struct slice *id = &in->groups.v[i];
+    struct described *d = (struct described *)r->state + i;
+
+    d->in.groups.v = id;
+    d->in.groups.n = 1;
+    proto_defaults(&DescribeGroupsResponse_type, &d->out);
+    if (authorize(r, OP_DESCRIBE, RES_GROUP, *id))
+        coordinator_calls_add(calls, *id, &d->in, &d->out);
+    else
+        coordinator_calls_refuse(calls, &d->in, &d->out, E_GROUP_AUTHORIZATION_FAILED);
+}
+
 void describe_groups(struct request *r)
 {
     const struct DescribeGroupsRequest *in = r->in;
-    struct described *d = arena_alloc(&r->arena, (size_t)in->groups.n * sizeof(*d));
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_describe_groups);
 
-    r->state = d;
-    for (int32_t i = 0; i < in->groups.n; i++) {
-        d[i].in.groups.v = &in->groups.v[i];
-        d[i].in.groups.n = 1;
-        proto_defaults(&DescribeGroupsResponse_type, &d[i].out);
-        if (authorize(r, OP_DESCRIBE, RES_GROUP, in->groups.v[i]))
-            coordinator_calls_add(calls, in->groups.v[i], &d[i].in, &d[i].out);
-        else
-            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_GROUP_AUTHORIZATION_FAILED);
-    }
-    coordinator_calls_send(calls);
+    r->state = arena_alloc(&r->arena, (size_t)in->groups.n * sizeof(struct described));
+    coordinator_calls_send_each(calls, in->groups.n, add_describe_call);
 }
 
 /* ---- ConsumerGroupDescribe ---- */
@@ -96,28 +101,33 @@ static void respond_consumer_group_describe(struct request *r)
     request_respond(r);
 }
 
+static void add_consumer_describe_call(struct request *r, int32_t i, void *calls)
+{
+    const struct ConsumerGroupDescribeRequest *in = r->in;
+    struct slice *id = &in->group_ids.v[i];
+    struct consumers_described *d = (struct consumers_described *)r->state + i;
+
+    d->in.group_ids.v = id;
+    d->in.group_ids.n = 1;
+    proto_defaults(&ConsumerGroupDescribeResponse_type, &d->out);
+    if (!is_consumer_protocol_enabled(r))
+        coordinator_calls_refuse(calls, &d->in, &d->out, E_UNSUPPORTED_VERSION);
+    else if (id->len == 0)
+        coordinator_calls_refuse(calls, &d->in, &d->out, E_INVALID_GROUP_ID);
+    else if (authorize(r, OP_DESCRIBE, RES_GROUP, *id))
+        coordinator_calls_add(calls, *id, &d->in, &d->out);
+    else
+        coordinator_calls_refuse(calls, &d->in, &d->out, E_GROUP_AUTHORIZATION_FAILED);
+}
+
 void consumer_group_describe(struct request *r)
 {
     const struct ConsumerGroupDescribeRequest *in = r->in;
-    struct consumers_described *d = arena_alloc(&r->arena, (size_t)in->group_ids.n * sizeof(*d));
     struct coordinator_calls *calls =
         coordinator_calls_new(r, &group_coordinator, respond_consumer_group_describe);
 
-    r->state = d;
-    for (int32_t i = 0; i < in->group_ids.n; i++) {
-        d[i].in.group_ids.v = &in->group_ids.v[i];
-        d[i].in.group_ids.n = 1;
-        proto_defaults(&ConsumerGroupDescribeResponse_type, &d[i].out);
-        if (!is_consumer_protocol_enabled(r))
-            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_UNSUPPORTED_VERSION);
-        else if (in->group_ids.v[i].len == 0)
-            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_INVALID_GROUP_ID);
-        else if (authorize(r, OP_DESCRIBE, RES_GROUP, in->group_ids.v[i]))
-            coordinator_calls_add(calls, in->group_ids.v[i], &d[i].in, &d[i].out);
-        else
-            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_GROUP_AUTHORIZATION_FAILED);
-    }
-    coordinator_calls_send(calls);
+    r->state = arena_alloc(&r->arena, (size_t)in->group_ids.n * sizeof(struct consumers_described));
+    coordinator_calls_send_each(calls, in->group_ids.n, add_consumer_describe_call);
 }
 
 /* ---- DeleteGroups ---- */

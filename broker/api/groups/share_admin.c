@@ -69,24 +69,26 @@ static void on_groups_described(struct request *r)
     request_respond_long(r, begin_description);
 }
 
+static void add_describe_call(struct request *r, int32_t i, void *calls)
+{
+    const struct ShareGroupDescribeRequest *in = r->in;
+    struct slice *id = &in->group_ids.v[i];
+    described_group *group = (described_group *)r->state + i;
+    enum err err = check_group(r, OP_DESCRIBE, *id);
+
+    if (err)
+        coordinator_calls_refuse(calls, id, group, err);
+    else
+        coordinator_calls_add(calls, *id, id, group);
+}
+
 void share_group_describe(struct request *r)
 {
     const struct ShareGroupDescribeRequest *in = r->in;
-    described_group *groups =
-        proto_new(&ShareGroupDescribeResponse_DescribedGroup_type, &r->arena, in->group_ids.n);
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, on_groups_described);
 
-    r->state = groups;
-    for (int32_t i = 0; i < in->group_ids.n; i++) {
-        const struct slice *group = &in->group_ids.v[i];
-        enum err err = check_group(r, OP_DESCRIBE, *group);
-
-        if (err)
-            coordinator_calls_refuse(calls, group, &groups[i], err);
-        else
-            coordinator_calls_add(calls, *group, group, &groups[i]);
-    }
-    coordinator_calls_send(calls);
+    r->state = proto_new(&ShareGroupDescribeResponse_DescribedGroup_type, &r->arena, in->group_ids.n);
+    coordinator_calls_send_each(calls, in->group_ids.n, add_describe_call);
 }
 
 /* ---- AlterShareGroupOffsets, DeleteShareGroupOffsets ---- */

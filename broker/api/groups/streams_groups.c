@@ -13,14 +13,11 @@ enum {
     TOPOLOGY_WORK = 500,        /* for long_count_work() */
 };
 
-static enum err check_rights(const struct request *r, enum acl_operation operation, struct slice group)
-{
-    return authorize(r, operation, RES_GROUP, group) ? E_OK : E_GROUP_AUTHORIZATION_FAILED;
-}
-
 static enum err check_group(const struct request *r, enum acl_operation operation, struct slice group)
 {
-    return is_streams_protocol_enabled(r) ? check_rights(r, operation, group) : E_UNSUPPORTED_VERSION;
+    if (!is_streams_protocol_enabled(r))
+        return E_UNSUPPORTED_VERSION;
+    return authorize(r, operation, RES_GROUP, group) ? E_OK : E_GROUP_AUTHORIZATION_FAILED;
 }
 
 static bool may_describe(const struct request *r, const struct slice *topics, int32_t n)
@@ -164,25 +161,26 @@ static void on_groups_described(struct request *r)
     request_respond_long(r, begin_description);
 }
 
+static void add_describe_call(struct request *r, int32_t i, void *calls)
+{
+    const struct StreamsGroupDescribeRequest *in = r->in;
+    struct slice *id = &in->group_ids.v[i];
+    described_group *group = (described_group *)r->state + i;
+    enum err err = check_group(r, OP_DESCRIBE, *id);
+
+    if (err || id->len == 0)
+        group->error_code = err_wire(err ? err : E_INVALID_GROUP_ID);
+    else
+        coordinator_calls_add(calls, *id, id, group);
+}
+
 void streams_group_describe(struct request *r)
 {
     const struct StreamsGroupDescribeRequest *in = r->in;
-    described_group *groups =
-        proto_new(&StreamsGroupDescribeResponse_DescribedGroup_type, &r->arena, in->group_ids.n);
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, on_groups_described);
-    const bool is_enabled = is_streams_protocol_enabled(r);
 
-    r->state = groups;
-    for (int32_t i = 0; i < in->group_ids.n; i++) {
-        const struct slice *id = &in->group_ids.v[i];
-        enum err err = is_enabled ? check_rights(r, OP_DESCRIBE, *id) : E_UNSUPPORTED_VERSION;
-
-        if (err || id->len == 0)
-            groups[i].error_code = err_wire(err ? err : E_INVALID_GROUP_ID);
-        else
-            coordinator_calls_add(calls, *id, id, &groups[i]);
-    }
-    coordinator_calls_send(calls);
+    r->state = proto_new(&StreamsGroupDescribeResponse_DescribedGroup_type, &r->arena, in->group_ids.n);
+    coordinator_calls_send_each(calls, in->group_ids.n, add_describe_call);
 }
 
 /* ---- StreamsGroupTopologyDescriptionUpdate ---- */

@@ -390,10 +390,12 @@ static void respond_delete_records(struct scatter *s)
     request_respond(s->request);
 }
 
-static void add_delete_records_topic(struct request *r, struct scatter *s,
-                                     const struct DeleteRecordsRequest_DeleteRecordsTopic *in,
-                                     struct DeleteRecordsResponse_DeleteRecordsTopicResult *out)
+static void add_delete_records_topic(struct request *r, int32_t index, void *scatter)
 {
+    const struct DeleteRecordsRequest *request = r->in;
+    struct DeleteRecordsResponse *response = r->out;
+    const struct DeleteRecordsRequest_DeleteRecordsTopic *in = &request->topics.v[index];
+    struct DeleteRecordsResponse_DeleteRecordsTopicResult *out = &response->topics.v[index];
     struct delete_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
     struct named_topic topic = topic_resolve(r, in->name, OP_DELETE);
 
@@ -412,8 +414,13 @@ static void add_delete_records_topic(struct request *r, struct scatter *s,
             err = E_INVALID_TOPIC_EXCEPTION;
         p->out->error_code = err_wire(err);
         if (!err)
-            scatter_add(s, &p->item);
+            scatter_add(scatter, &p->item);
     }
+}
+
+static void send_deletions(void *scatter)
+{
+    scatter_send(scatter);
 }
 
 void delete_records(struct request *r)
@@ -423,7 +430,5 @@ void delete_records(struct request *r)
     struct scatter *s = scatter_new(r, delete_and_await_replicas, shard_await_remote, respond_delete_records);
 
     PROTO_ARRAY_NEW(&r->arena, DeleteRecordsResponse_DeleteRecordsTopicResult, out->topics, in->topics.n);
-    for (int32_t i = 0; i < in->topics.n; i++)
-        add_delete_records_topic(r, s, &in->topics.v[i], &out->topics.v[i]);
-    scatter_send(s);
+    request_for_each(r, in->topics.n, s, add_delete_records_topic, send_deletions);
 }

@@ -278,24 +278,29 @@ static void respond_describe_transactions(struct request *r)
     request_respond(r);
 }
 
+static void add_describe_call(struct request *r, int32_t i, void *calls)
+{
+    const struct DescribeTransactionsRequest *in = r->in;
+    struct slice *id = &in->transactional_ids.v[i];
+    struct described *d = (struct described *)r->state + i;
+
+    d->in.transactional_ids.v = id;
+    d->in.transactional_ids.n = 1;
+    proto_defaults(&DescribeTransactionsResponse_type, &d->out);
+    if (authorize(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, *id))
+        coordinator_calls_add(calls, *id, &d->in, &d->out);
+    else
+        coordinator_calls_refuse(calls, &d->in, &d->out, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+}
+
 void describe_transactions(struct request *r)
 {
     const struct DescribeTransactionsRequest *in = r->in;
-    struct described *d = arena_alloc(&r->arena, (size_t)in->transactional_ids.n * sizeof(*d));
     struct coordinator_calls *calls =
         coordinator_calls_new(r, &transaction_coordinator, respond_describe_transactions);
 
-    r->state = d;
-    for (int32_t i = 0; i < in->transactional_ids.n; i++) {
-        d[i].in.transactional_ids.v = &in->transactional_ids.v[i];
-        d[i].in.transactional_ids.n = 1;
-        proto_defaults(&DescribeTransactionsResponse_type, &d[i].out);
-        if (authorize(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, in->transactional_ids.v[i]))
-            coordinator_calls_add(calls, in->transactional_ids.v[i], &d[i].in, &d[i].out);
-        else
-            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    }
-    coordinator_calls_send(calls);
+    r->state = arena_alloc(&r->arena, (size_t)in->transactional_ids.n * sizeof(struct described));
+    coordinator_calls_send_each(calls, in->transactional_ids.n, add_describe_call);
 }
 
 /* ---- ListTransactions ---- */

@@ -214,3 +214,32 @@ TEST(user_limits, too_many_audit_lines_delay_only_their_user)
     send_group_deletions(w, EVE, 1);
     node_world_drop(w);
 }
+
+static void send_record_deletions(struct node_world *w, int n)
+{
+    struct DeleteRecordsRequest *in = node_in(w, EVE, API_DeleteRecords);
+    struct arena *a = &w->requests[EVE].arena;
+
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, n);
+    for (int i = 0; i < n; i++)
+        in->topics.v[i].name = SLICE(arena_printf(a, "t%d", i));
+    node_send(w, EVE, -1, in);
+    node_run(w, 1000);
+}
+
+/* A request that is handled in steps waits between two of them while its user has too many audit lines. The node can stop meanwhile. */
+TEST(user_limits, a_request_in_steps_waits_for_the_audit_log)
+{
+    struct node_world *w = begin(NULL);
+    const uint64_t before = count_audit_lines(w);
+
+    sim_log_behind(w->sim, 1, true);
+    send_record_deletions(w, 2 * AUDIT_USER_LINES_MAX);
+    CHECK(count_audit_lines(w) <= before + AUDIT_USER_LINES_MAX && !node_has_response(w, EVE));
+    sim_log_behind(w->sim, 1, false);
+    (void)node_wait(w, EVE, 1000);
+    CHECK_EQ(count_audit_lines(w), before + 2 * AUDIT_USER_LINES_MAX);
+    sim_log_behind(w->sim, 1, true);
+    send_record_deletions(w, 2 * AUDIT_USER_LINES_MAX);
+    node_world_drop(w);
+}

@@ -304,6 +304,8 @@ static void append_list_element(struct request *r, int32_t index, void *state)
     struct list_details *l = state;
 
     append_value(&l->details, f, NULL, (const char *)l->list->v + (size_t)index * proto_item_size(f));
+    if ((index + 1) % ELEMENTS_PER_STEP == 0) /* lines of other requests must not come inside an element */
+        details_flush(&l->details);
 }
 
 static void end_list(void *state)

@@ -35,7 +35,7 @@ static void on_step_due(struct msg *msg)
     struct net_request *q = container_of(msg, struct element_steps, next_step)->request;
 
     q->may_change = false;
-    if (!q->r.conn || q->net->stopping)
+    if (!q->r.conn)
         request_abort(&q->r);
     else if (q->r.handler->traits & AUDITED && !request_may_change(&q->r))
         audit_backlog_wait(&q->r, run_step);
@@ -60,6 +60,5 @@ void request_continue(struct net_request *q, void (*run)(struct request *r))
     c->paused = false;
     run(&q->r); /* may end the request, or pause the connection again */
     c->busy_ns += loop_spent(c->net->loop) - from;
-    c->held_back_until = loop_now(c->net->loop);
     conn_resume(c);
 }

@@ -121,7 +121,7 @@ void request_resume_connection(struct request *r, int64_t busy_ns);
 /* For a handler's first call: runs each() for the indexes below n, and then done(). The loop serves other connections after every
  * ELEMENTS_PER_STEP, so each() must keep no pointer into r->net->image. The connection's next requests wait for done(). A request without
  * a connection has only one step.
- * The request ends without done() if its connection closes, the node stops or it exceeds its memory. So each() may only use r->arena. */
+ * The request ends without done() if its connection closes or it exceeds its memory. So each() may only use r->arena. */
 enum { ELEMENTS_PER_STEP = 512 };
 typedef void (*element_fn)(struct request *r, int32_t index, void *state);
 void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state));

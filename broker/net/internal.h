@@ -82,6 +82,7 @@ void long_drop_cached(struct net *net);   /* frees the cached response */
 void long_response_unref(struct long_response *a);
 bool request_respond_if_long_array(
     struct request *r); /* true: r->out has many elements, so it is encoded in steps */
+int16_t long_first_error(const struct long_response *a);
 int long_page_count(const struct long_response *a);
 size_t long_get_page(const struct long_response *a, int i, struct part *out);
 

@@ -31,8 +31,9 @@ struct long_response {
     bool kept;
     int16_t version;
     enum err err;
-    int32_t n;  /* elements in the array */
-    size_t len; /* their size in bytes */
+    int16_t first_error; /* the first error code in its elements; 0: none */
+    int32_t n;           /* elements in the array */
+    size_t len;          /* their size in bytes */
     VECTOR(struct bytes) pages;
     int work; /* extra work in this step */
     bool open;
@@ -75,6 +76,8 @@ static void encode_piece(struct long_response *a, const struct proto_type *t, co
     size_t before = to->len;
 
     a->err = proto_encode(t, a->version, msg, to, &cuts);
+    if (!a->first_error)
+        a->first_error = cuts.error;
     if (opens && !a->err) { /* long_close() adds what follows the cut */
         ASSERT(cuts.n == 1);
         bytes_add(&a->tail, to->p + cuts.v->at, to->len - cuts.v->at);
@@ -213,6 +216,11 @@ static void cache_if_shareable(struct net *net, struct long_response *a)
     long_drop_cached(net);
     a->kept = true;
     net->response_queue.kept = a;
+}
+
+int16_t long_first_error(const struct long_response *a)
+{
+    return a->first_error;
 }
 
 int long_page_count(const struct long_response *a)

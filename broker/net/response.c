@@ -251,6 +251,8 @@ static enum err encode_response(struct net_request *q, size_t elements)
     err = proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out, &q->encoded,
                                &cuts);
     q->error = cuts.error;
+    if (!q->error && q->response)
+        q->error = long_first_error(q->response);
     request_charge(q, (int64_t)q->encoded.len);
     if (!err)
         split_into_parts(q, &cuts);

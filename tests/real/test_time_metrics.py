@@ -14,6 +14,7 @@ from harness.certificates import Authority
 from harness.node import Node
 from harness.process import run
 from harness.wait import until
+from real import messages
 from real.monitored import MonitoredCluster, add_tls_listeners, http_get, open_hanging_transaction, serve_metrics
 
 DELAY, HOUR_MS, OFFSET_COMMIT, GZIP = 0.3, 3600000, 8, 1
@@ -178,3 +179,9 @@ def test_each_listener_shows_the_first_expiry_of_its_present_chain(tmp_path):
     assert scrape(node)['weir_truststore_expiry_time_seconds{listener="A"}'] == expiry(authority.file)
     node.weir(f"configs --alter --entity-type brokers --entity-name 1 --add-config listener.name.b.ssl.keystore.location={renewed}")
     until("the new one is shown", lambda: shown() == {"A": expiry(short), "B": expiry(authority.file)}, state=shown)
+
+
+def test_an_error_in_the_list_of_a_response_is_counted(node):
+    with connect(node) as c:
+        c.exchange(messages.frame("Metadata", 4, dict(Topics=[dict(Name="missing")], AllowAutoTopicCreation=False)))
+    until("it is counted", lambda: scrape(node).get('weir_request_errors_total{api="Metadata",error="UNKNOWN_TOPIC_OR_PARTITION"}'))

@@ -273,6 +273,24 @@ TEST(moves, cancelled_uncleanly_where_the_topic_allows)
     cluster_stop(&c);
 }
 
+/* An operator who gives up a partition's only replica moves it and asks for an unclean election. That ends the reassignment. */
+TEST(moves, end_with_a_requested_unclean_election)
+{
+    static const int32_t from[] = {1}, to[] = {4};
+    struct cluster c;
+
+    start_six_brokers(&c);
+    cluster_place(&c, "u", 1, from);
+    CHECK(cluster_fence(&c, 1));
+    CHECK_EQ(reassign(&c, "u", 0, 1, to, true)->error_code, 0);
+    cluster_call(&c, decide_elect_leaders,
+                 &(struct ElectLeadersRequest){.election_type = 1, .topic_partitions.n = -1},
+                 &(struct ElectLeadersResponse){0}, 2);
+    CHECK_EQ(cluster_part(&c, "u", 0)->leader, 4);
+    CHECK_EQ(count_reassignments(&c), 0);
+    cluster_stop(&c);
+}
+
 /* Where witnesses are kept, that permission deletes no last copy, because nobody would set it aside. */
 TEST(moves, cancelling_keeps_the_only_witness)
 {

@@ -606,7 +606,7 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
     return err ? err : replay_chunk(c);
 }
 
-/* An unverified log may lack records. Loading gives the comparison some time, and begins again if that refutes the log later. */
+/* An unverified or doubted log may be wrong. Loading gives the comparison some time, and begins again if that refutes the log later. */
 static void continue_loading(struct coordinator *c)
 {
     struct partition *p = NULL;
@@ -623,7 +623,7 @@ static void continue_loading(struct coordinator *c)
         wait_for_repair(c);
     } else if (c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED) {
         pause_loading(c, LOAD_RETRY_MS);
-    } else if (!err && partition_is_hurried(p) && partition_holds_back_readers(p)) {
+    } else if (!err && partition_holds_back_coordinator(p, c->began_ns)) {
         pause_loading(c, COMPARISON_POLL_MS);
     } else if ((err = err ? err : replay_next_chunk(c, p)) != E_COLD) {
         if (err && p && log_damage(partition_log(p))->n > 0)

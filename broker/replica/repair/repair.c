@@ -505,6 +505,20 @@ bool partition_holds_back_readers(const struct partition *p)
            (d->reader == READER_NONE || !have_readers_waited_enough(d, d->hurried_ms));
 }
 
+bool partition_holds_back_coordinator(const struct partition *p, int64_t since_ns)
+{
+    const struct damaged_replica *d = p->damaged;
+
+    if (partition_is_hurried(p) && partition_holds_back_readers(p))
+        return true;
+    if (!d || !has_doubts(p) || p->rep.n == 0 ||
+        (d->backoff.failures >= AGREEMENT_ROUNDS && !d->is_contradicted))
+        return false;
+    const struct serving_loop *owner = d->repairer->ps->owner;
+    return (loop_now(owner->loop) - since_ns) / NS_PER_MS <
+           config_int(owner->config, C_log_verification_max_wait_ms);
+}
+
 bool partition_withholds_start(const struct partition *p)
 {
     const struct damaged_replica *d = p->damaged;

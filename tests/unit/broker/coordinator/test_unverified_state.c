@@ -1,4 +1,5 @@
-/* Tests coordinators whose logs have no manifest, as after an upgrade. */
+/* Tests coordinators whose logs have no manifest, as after an upgrade, or have doubted batches after a crash. */
+#include "proto/bigend.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 #define FOLDER "/data/0/__consumer_offsets-0"
@@ -125,6 +126,27 @@ TEST(unverified_state, a_coordinator_waits_for_the_comparison)
         commit_offsets(&w, "log.scrub.io.max.bytes.per.second=100");
         upgrade_with_lost_segment(&w, bad);
         CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS), OFFSET);
+        three_nodes_drop(&w);
+    }
+}
+
+/* After a crash of all nodes, one disk shows another batch in place of the last commit. No coordinator answers from that batch. */
+TEST(unverified_state, a_coordinator_waits_for_the_vote_on_doubted_batches)
+{
+    for (int bad = 0; bad < N; bad++) {
+        struct three_nodes w;
+        uint8_t batch[512];
+        size_t len;
+
+        commit_offsets(&w, "min.insync.replicas=2");
+        for (int i = 0; i < N; i++)
+            weir_node_crash(w.v[i], SIM_PROCESS);
+        CHECK_OK(
+            sim_file_read(w.sim, bad + 1, FOLDER "/00000000000000000004.log", 0, batch, sizeof(batch), &len));
+        put_be64(batch, GROUPS - 1);
+        CHECK_OK(sim_file_put(w.sim, bad + 1, FOLDER "/00000000000000000005.log", batch, len));
+        start_all(&w);
+        CHECK_EQ(fetch_offset(&w, GROUPS - 1, WAIT_MS), OFFSET);
         three_nodes_drop(&w);
     }
 }

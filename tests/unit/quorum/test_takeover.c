@@ -32,7 +32,7 @@ static void permit_run(struct loop *loop, void *arg)
 /* without: a node id, or 0. */
 static enum err permit(struct vworld *w, int i, int without)
 {
-    struct permit p = {.node = &w->nodes[i], .permission = {without > 0, {without}}};
+    struct permit p = {.node = &w->nodes[i], .permission = {.n_without = without > 0, .without = {without}}};
 
     vworld_crash(w, i, SIM_PROCESS);
     p.node->io = sim_node(w->sim, i);

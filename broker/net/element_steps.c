@@ -21,7 +21,7 @@ static void run_step(struct request *r)
         s->each(r, s->at++, s->state);
     if (allowance_exceeded(r->arena.allowance)) {
         request_respond(r);
-    } else if (s->at == s->n) {
+    } else if (s->at >= s->n) {
         s->done(s->state);
     } else {
         request_pause_connection(r);

@@ -606,7 +606,7 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
     return err ? err : replay_chunk(c);
 }
 
-/* An unverified or doubted log may be wrong. Loading gives the comparison some time, and begins again if that refutes the log later. */
+/* Loading waits a while for the comparison with the other replicas. If that finds the log wrong later, loading starts again. */
 static void continue_loading(struct coordinator *c)
 {
     struct partition *p = NULL;

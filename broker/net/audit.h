@@ -5,5 +5,6 @@ struct request;
 
 /* Logs the request's user and fields, unless authorize() has done that. Its API must be AUDITED. */
 void audit_request(const struct request *r);
-/* The same with request_for_each(), for a request whose only field is a list. */
+/* Like audit_request(), but lets the loop serve other connections meanwhile, and then calls done(). The request's only field must be
+ * a list. */
 void audit_list_request(struct request *r, void (*done)(struct request *r));

@@ -3,8 +3,8 @@
  *
  * Loop:   that of `net`.
  * Always: 1. once request_may_change() has admitted a request, all its lines are logged
- *         2. a request of an AUDITED API waits for that before its handler runs, and again before each step of request_for_each(). Its
- *            connection isn't read meanwhile
+ *         2. a request of an AUDITED API must be admitted before its handler runs, and again before each step of request_for_each().
+ *            While it waits, its connection isn't read
  *         3. inside an Envelope it is refused instead, because other users' requests follow on that connection
  *         4. a super user waits only for its own lines */
 #pragma once

@@ -144,8 +144,8 @@ struct net_request {
     size_t response_bytes;                                    /* including records and pages */
     void (*begin)(struct request *r, struct long_plan *plan); /* starts a long response */
     struct long_plan plan;
-    struct element_steps *steps;            /* request_for_each() */
-    void (*on_admitted)(struct request *r); /* audit_backlog_wait() */
+    struct element_steps *steps;            /* the progress of request_for_each() */
+    void (*on_admitted)(struct request *r); /* runs when its wait for the audit log ends */
     struct list turn;    /* in net.transfers, or in the loop's response_queue or audit_backlog */
     int64_t transferred; /* progress of its frame or its response, in bytes, at transferred_at */
     int64_t transferred_at;

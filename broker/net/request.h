@@ -118,10 +118,11 @@ void request_throttle_for_disk(struct request *r, int32_t ms);
  * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's request time quota. */
 void request_pause_connection(struct request *r);
 void request_resume_connection(struct request *r, int64_t busy_ns);
-/* For a handler's first call: runs each() for the indexes below n, and then done(). The loop serves other connections after every
- * ELEMENTS_PER_STEP, so each() must keep no pointer into r->net->image. The connection's next requests wait for done(). A request without
- * a connection has only one step.
- * The request ends without done() if its connection closes or it exceeds its memory. So each() may only use r->arena. */
+/* Calls each() for the indexes 0 to n - 1, and then done(). A handler may use it only before it has waited for anything.
+ * Loop:   it serves other connections after every ELEMENTS_PER_STEP calls. A request without a connection runs without such pauses.
+ * Memory: r->net->image can change in a pause, so each() must keep no pointer into it. What each() keeps must come from r->arena.
+ * Order:  the connection's next request isn't read until done() has returned.
+ * Ends:   if the connection closes or the request exceeds its memory limit, the request ends and done() isn't called. */
 enum { ELEMENTS_PER_STEP = 512 };
 typedef void (*element_fn)(struct request *r, int32_t index, void *state);
 void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state));

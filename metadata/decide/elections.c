@@ -37,7 +37,7 @@ static enum err elect_on_request(struct changer *c, int32_t index, int type)
     enum err err = elect_partition_leader(c, index, type == PREFERRED ? ELECT_PREFERRED : ELECT_FORCED);
     struct change ch;
 
-    /* If the new leader is all that a reassignment has waited for, no change of the ISR will come to complete that. */
+    /* The election may have put a reassignment's last missing replica into the ISR. A second change completes that reassignment. */
     if (!err && type != PREFERRED && changer_begin_change(c, index, &ch))
         (void)changer_emit_change(c, &ch);
     if (err != E_ELIGIBLE_LEADERS_NOT_AVAILABLE || !changer_begin_change(c, index, &ch))

@@ -117,7 +117,7 @@ static void set_create_error(struct request *r, enum err err)
     }
 }
 
-/* Otherwise authorize() would write all ACLs of the request into the audit log in one step. */
+/* Writes the request's ACLs into the audit log in steps. authorize() would write them all at once, and block the loop. */
 static void audit_if_allowed(struct request *r, void (*done)(struct request *r))
 {
     if (may(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME))

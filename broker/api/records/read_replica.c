@@ -17,7 +17,7 @@
 #include "log/damage/compare.h"
 #include "proto_gen.h"
 
-/* The serving loop may have to walk the headers of that many bytes of batches. */
+/* Larger reads of tiny batches block the serving loop for too long. */
 enum { READ_BYTES_MAX = 1 << 20 };
 
 struct replica_read {

@@ -52,8 +52,9 @@ enum log_reader { READER_NONE, READER_CONSUMER, READER_COORDINATOR };
 bool partition_holds_back_readers(const struct partition *p);
 void partition_hurry_comparison(struct partition *p, enum log_reader reader);
 bool partition_is_hurried(const struct partition *p);
-/* A coordinator also waits for the vote on doubted batches, because what it writes on their word can't be taken back. That wait ends if the
- * replicas that run can't decide, or log.verification.max.wait.ms after `since_ns`, on the loop's clock. */
+/* True while a coordinator must not load the log. Unlike a consumer, it also waits until doubted batches (log/damage/doubt.h) are compared,
+ * because it can't undo what it decides from a wrong batch. It stops waiting for those if the running replicas can't decide, and at the
+ * latest log.verification.max.wait.ms after `since_ns`, which is a time from loop_now(). */
 bool partition_holds_back_coordinator(const struct partition *p, int64_t since_ns);
 /* partition_doubts_start() for readers. They wait for replicas that are down, but only log.verification.max.wait.ms for a slow vote. */
 bool partition_withholds_start(const struct partition *p);

@@ -274,7 +274,7 @@ TEST(moves, cancelled_uncleanly_where_the_topic_allows)
 }
 
 /* An operator who gives up a partition's only replica moves it and asks for an unclean election. That ends the reassignment. */
-TEST(moves, end_with_a_requested_unclean_election)
+TEST(moves, an_unclean_election_completes_the_reassignment)
 {
     static const int32_t from[] = {1}, to[] = {4};
     struct cluster c;

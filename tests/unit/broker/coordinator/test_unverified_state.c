@@ -130,8 +130,8 @@ TEST(unverified_state, a_coordinator_waits_for_the_comparison)
     }
 }
 
-/* After a crash of all nodes, one disk shows another batch in place of the last commit. No coordinator answers from that batch. */
-TEST(unverified_state, a_coordinator_waits_for_the_vote_on_doubted_batches)
+/* All nodes crash, and one disk replaces the last offset commit with another valid batch. OffsetFetch still returns the right offset. */
+TEST(unverified_state, a_wrong_batch_after_a_crash_hides_no_offset)
 {
     for (int bad = 0; bad < N; bad++) {
         struct three_nodes w;

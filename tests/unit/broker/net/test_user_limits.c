@@ -228,7 +228,7 @@ static void send_record_deletions(struct node_world *w, int n)
 }
 
 /* A request that is handled in steps waits between two of them while its user has too many audit lines. The node can stop meanwhile. */
-TEST(user_limits, a_request_in_steps_waits_for_the_audit_log)
+TEST(user_limits, a_long_request_pauses_while_the_audit_log_is_behind)
 {
     struct node_world *w = begin(NULL);
     const uint64_t before = count_audit_lines(w);

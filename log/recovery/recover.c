@@ -14,18 +14,20 @@
 
 /* ---- 1. the claim ---- */
 
-/* A checkpoint saves the tip before the recovery point. So if that point covers a later segment, the disk has put the tip back. The same is
- * likely if compaction can have removed the tip's segment. */
-static bool is_tip_outdated(const struct recovery *r)
+/* A checkpoint saves the manifest and its tip before the recovery point. So if that point covers a segment beyond both, the disk has put the
+ * manifest back. The same is likely if compaction can have removed the manifest's last segment. */
+static bool is_manifest_outdated(const struct recovery *r, const struct manifest *m)
 {
-    const struct manifest_row *row = &r->from->tip.active.row;
-    const bool is_merged =
-        r->log->config->cleanup_compact && !listing_has_file(&r->listing, row->base, SEGMENT_LOG);
+    const struct manifest_tip *tip = &r->from->tip;
+    const struct manifest_row *last = &m->tip.active.row;
+    const int64_t tip_end = tip->log_id == m->tip.log_id ? tip->active.row.end : 0;
+    const bool is_merged = r->log->config->cleanup_compact && m->start < last->end &&
+                           !listing_has_file(&r->listing, last->base, SEGMENT_LOG);
 
     for (int i = 0; i < r->listing.segments.n; i++) {
         const int64_t base = r->listing.segments.v[i].base;
 
-        if (base > row->end && (base <= r->from->recovery_point || is_merged))
+        if (base > last->end && base > tip_end && (base <= r->from->recovery_point || is_merged))
             return true;
     }
     return false;
@@ -40,12 +42,12 @@ static enum err read_manifest(const struct recovery *r, struct manifest *m)
     if (err)
         return err;
     if (!uuid_eq(m->topic_id, r->log->topic_id) || m->partition != log_partition_index(r->log) ||
-        (tip->log_id == m->tip.log_id && tip->generation > m->tip.generation))
+        (tip->log_id == m->tip.log_id && tip->generation > m->tip.generation) || is_manifest_outdated(r, m))
         return E_MALFORMED;
     if (tip->generation == m->tip.generation && tip->manifest_crc == m->tip.manifest_crc &&
         tip->active.row.base == m->tip.active.row.base && tip->active.row.end >= m->tip.active.row.end) {
         m->tip = *tip;
-        return is_tip_outdated(r) ? E_MALFORMED : E_OK;
+        return E_OK;
     }
     /* A killed process may not have synced its name, and files are about to be removed on its word. */
     err = log_names_sync(r->log);

@@ -317,29 +317,37 @@ TEST(manifest, a_segment_ends_where_the_next_begins)
     run_variants(extend_closed_segment, 1);
 }
 
-static void put_back_manifest_and_tip(struct run *r, struct log_world *w)
+enum { TIP_IS_AS_OLD, TIP_IS_OLDER, TIP_IS_LOST, TIP_VARIANTS };
+
+static void put_back_manifest(struct run *r, struct log_world *w)
 {
-    static uint8_t bytes[2][FILE_MAX];
-    char paths[2][sizeof(r->path)] = {WORLD_DIR "/weir-manifest-checkpoint"};
-    size_t len[2];
+    static uint8_t tip[FILE_MAX], manifest[FILE_MAX];
+    const char *tip_path = WORLD_DIR "/" MANIFEST_CHECKPOINT;
+    char path[sizeof(r->path)];
+    size_t tip_len, len;
 
     run_checkpoint_at(r, 1);
-    (void)snprintf(paths[1], sizeof(paths[1]), "%s", run_manifest_path(r));
-    for (int i = 0; i < 2; i++)
-        CHECK_OK(sim_file_read(r->sim, 1, paths[i], 0, bytes[i], FILE_MAX, &len[i]));
+    CHECK_OK(sim_file_read(r->sim, 1, tip_path, 0, tip, FILE_MAX, &tip_len));
+    if (r->variant == TIP_IS_OLDER)
+        run_checkpoint_at(r, 10);
+    (void)snprintf(path, sizeof(path), "%s", run_manifest_path(r));
+    CHECK_OK(sim_file_read(r->sim, 1, path, 0, manifest, FILE_MAX, &len));
     run_checkpoint_at(r, BATCHES);
     CHECK_OK(sim_file_remove(r->sim, 1, run_manifest_path(r)));
-    for (int i = 0; i < 2; i++)
-        CHECK_OK(sim_file_put(r->sim, 1, paths[i], bytes[i], len[i]));
-    run_flip(r, 2, BATCH_HEAD + 1, 1);
+    CHECK_OK(sim_file_put(r->sim, 1, path, manifest, len));
+    if (r->variant == TIP_IS_LOST)
+        CHECK_OK(sim_file_remove(r->sim, 1, tip_path));
+    else
+        CHECK_OK(sim_file_put(r->sim, 1, tip_path, tip, tip_len));
+    run_flip(r, 12, BATCH_HEAD + 1, 1);
     world_kill_and_start(w);
     CHECK(log_end(w->log) == w->base[BATCHES] && !log_is_verified(w->log));
 }
 
-/* Damage doesn't end a log before its recovery point, even if the disk has put back both the manifest and its tip. */
-TEST(manifest, the_recovery_point_shows_an_outdated_tip)
+/* Damage doesn't end a log before its recovery point, even if the disk has put back the manifest, and has put back or lost its tip. */
+TEST(manifest, the_recovery_point_shows_an_outdated_manifest)
 {
-    run_variants(put_back_manifest_and_tip, 1);
+    run_variants(put_back_manifest, TIP_VARIANTS);
 }
 
 static void raise_epoch_of_empty_batch(struct run *r, struct log_world *w)

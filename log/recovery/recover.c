@@ -21,7 +21,9 @@ static bool is_manifest_outdated(const struct recovery *r, const struct manifest
     const struct manifest_tip *tip = &r->from->tip;
     const struct manifest_row *last = &m->tip.active.row;
     const int64_t tip_end = tip->log_id == m->tip.log_id ? tip->active.row.end : 0;
-    const bool is_merged = r->log->config->cleanup_compact && m->start < last->end &&
+    /* log_restart_at() saves an empty manifest before it creates that segment. */
+    const bool may_be_restarting = m->start == last->end && tip->generation != m->tip.generation;
+    const bool is_merged = r->log->config->cleanup_compact && !may_be_restarting &&
                            !listing_has_file(&r->listing, last->base, SEGMENT_LOG);
 
     for (int i = 0; i < r->listing.segments.n; i++) {

@@ -320,6 +320,7 @@ def test_a_slow_disk_fires_the_alerts_about_time(tmp_path):
           and prometheus.query('ALERTS{alertname="WeirMetadataSyncsSlow", alertstate="firing"}'))
     syncs.kill()
     writes = delay("pwrite64,pwritev,pwritev2")
+    writers += [Writes(slow, "led").start() for _ in range(2)]  # a single client may always find the thread idle
     wait_for("WeirRequestsQueue", slow)
     writes.kill()
     for writer in writers:

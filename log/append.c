@@ -67,6 +67,14 @@ static bool is_marker(const struct batch_view *v)
     return (v->attributes & BATCH_CONTROL) && v->producer_id >= 0;
 }
 
+/* One small request causes thousands of markers. But Kafka may fail to replicate a segment beyond segment.bytes. */
+static bool may_marker_roll(const struct log *log)
+{
+    enum { SEGMENT_BYTES_MIN = 2048 };
+
+    return log->shared_with_kafka && log_active(log)->size >= SEGMENT_BYTES_MIN;
+}
+
 /* Returns a segment's minimum size and age, in STEP_BYTES and STEP_MS. 0: the topic's settings apply unchanged. */
 static int64_t min_segment_steps(const struct log *log, const struct batch_view *next)
 {
@@ -77,7 +85,7 @@ static int64_t min_segment_steps(const struct log *log, const struct batch_view 
 
     if (steps > 0)
         return steps;
-    if (is_marker(next)) /* one small request causes thousands of markers */
+    if (is_marker(next) && !may_marker_roll(log))
         return 1;
     return log->producers.n >= SNAPSHOT_PRODUCERS_MANY; /* each roll writes them all to a file */
 }

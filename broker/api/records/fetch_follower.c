@@ -123,6 +123,15 @@ static bool holds_enough_files(const struct fetch_read *read)
            read->found->ranges >= io_files_max(node->io) / FILES_PART / node->serving->n;
 }
 
+/* Kafka stops copying a partition if one response has more than its segment.bytes. A delayed roll makes a segment larger than that. */
+static int64_t max_bytes_to_send(const struct fetch_read *read)
+{
+    const int32_t segment_bytes = log_settings(partition_log(read->partition))->segment_bytes;
+    const bool may_be_kafka = !read->reader->wants_digests;
+
+    return may_be_kafka && segment_bytes < read->part->max_bytes ? segment_bytes : read->part->max_bytes;
+}
+
 /* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost those records. */
 static enum err follower_read(const struct fetch_read *read)
 {
@@ -155,7 +164,7 @@ static enum err follower_read(const struct fetch_read *read)
     if (part->offset == end || holds_enough_files(read) ||
         (is_throttled && is_throttle_exceeded(read->owner)))
         return E_OK;
-    err = fetch_part_find_records(read, end, part->max_bytes);
+    err = fetch_part_find_records(read, end, max_bytes_to_send(read));
     if (err == E_CORRUPT_MESSAGE)
         partition_blocks_follower(read->owner->partitions, p, reader->replica, part->offset);
     if (part->records) {

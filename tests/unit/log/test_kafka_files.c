@@ -216,6 +216,27 @@ TEST(kafka_files, a_new_segment_has_an_index_where_kafka_has_run)
     on_disk_loop(roll_where_kafka_has_run);
 }
 
+static void end_transactions_where_kafka_has_run(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    w->transactions = true;
+    w->config.segment_bytes = 4096;
+    start_and_fill(r, 3);
+    CHECK_OK(world_stop(w));
+    CHECK_OK(sim_file_put(r->sim, 1, WORLD_DIR "/weir-from-kafka", "", 0));
+    start_and_fill(r, WORLD_BATCHES_MAX / 2);
+    for (uint32_t i = 0; i < w->log->segments_n; i++)
+        CHECK(w->log->segments[i]->size <= w->config.segment_bytes);
+    world_drop(w);
+}
+
+/* Where Kafka has run, no marker takes a segment beyond segment.bytes. Kafka may send it whole, and its follower would then stop. */
+TEST(kafka_files, a_marker_overfills_no_segment_where_kafka_has_run)
+{
+    on_disk_loop(end_transactions_where_kafka_has_run);
+}
+
 static void flip_magic_bytes(struct run *r)
 {
     for (int i = 0; i < 200; i++) {

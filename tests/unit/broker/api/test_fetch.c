@@ -300,6 +300,23 @@ TEST(fetch, a_cold_partition_does_not_hold_back_a_follower)
     three_nodes_drop(&w);
 }
 
+/* Kafka's follower gets at most segment.bytes at a time, also from a larger segment. */
+TEST(fetch, a_follower_of_kafka_gets_at_most_segment_bytes)
+{
+    struct three_nodes w;
+    struct uuid topic;
+    const struct FetchResponse *out;
+
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, 2, "retention.ms", "-1");
+    for (int i = 0; i < 10; i++)
+        three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_set(&w, "internal.segment.bytes", "500");
+    out = three_nodes_request(&w, 0, follower_in(&w, topic, 1, 0));
+    CHECK(served(out) == 1 && out->responses.v[0].partitions.v[0].records.len <= 500);
+    three_nodes_drop(&w);
+}
+
 /* As a rule, a follower's fetch doesn't end just to bring it the high watermark. */
 TEST(fetch, the_high_watermark_waits_for_the_next_response)
 {

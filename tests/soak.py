@@ -24,6 +24,8 @@ from harness.progress import FAILED, NOT_REACHED, PASSED, RECORD, Progress
 AMOUNTS = {"SEEDS": "300", "SHORT_SEEDS": "5000", "SECONDS": "120", "MINUTES": "30"}
 RANDOM_FAULTS = "tests/real/test_random_faults.py"
 MIXED_FAULTS = "tests/migration/test_mixed_faults.py"
+ROUND_TRIP = "tests/migration/test_round_trip.py"
+SWEEP = "tests/real/test_sweep.py"
 
 # build: targets of make. tests: arguments of pytest.
 Part = collections.namedtuple("Part", "variant build jobs tests")
@@ -35,16 +37,19 @@ PARTS = {
     "tsan": Part("tsan", ["tsan-build"], 2, ["tests", "-m", "tsan"]),
     "asan": Part("asan", ["asan-build"], 3, ["tests/real", "-m", "not soak and not quiet"]),
     "kafka": Part("opt", ["integration-build"], 2, ["tests", "-m", "kafka", "--ignore=tests/migration", "--ignore=tests/deploy"]),
-    "migration": Part("opt", ["integration-build"], 0, ["tests/migration", "-m", "soak", f"--ignore={MIXED_FAULTS}"]),
+    "migration": Part("opt", ["integration-build"], 0, ["tests/migration", "-m", "soak", f"--ignore={MIXED_FAULTS}",
+                                                        f"--ignore={ROUND_TRIP}"]),
+    "round_trip": Part("opt", ["integration-build"], 0, [ROUND_TRIP, "-m", "soak"]),
     "mixed": Part("opt", ["integration-build"], 0, [MIXED_FAULTS]),
     "applications": Part("opt", ["integration-build"], 2, ["tests/applications", "-m", "soak and not kafka"]),
     "deploy": Part("opt", ["integration-build", "dist"], 1, ["tests/deploy", "-m", "soak"]),
     "clang": Part("opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),  # these two build for themselves
     "arm64": Part("opt", ["requirements"], 0, ["tests/toolchain/test_arm64.py"]),
     "faults": Part("opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
+    "sweep": Part("opt", ["integration-build"], 0, [SWEEP, "-m", "soak"]),  # measures processor time: run nothing beside it
     "long": Part("opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka", "--ignore=tests/sim", "--ignore=tests/fuzz",
                                                    "--ignore=tests/applications", "--ignore=tests/deploy", "--ignore=tests/model",
-                                                   "--ignore=tests/toolchain", f"--ignore={RANDOM_FAULTS}"]),
+                                                   "--ignore=tests/toolchain", f"--ignore={RANDOM_FAULTS}", f"--ignore={SWEEP}"]),
 }
 
 

@@ -308,7 +308,7 @@ def test_a_slow_disk_fires_the_alerts_about_time(tmp_path):
     cluster = MonitoredCluster(tmp_path)
     for node in cluster.nodes:
         node.settings += ["log.durable=true", "num.serving.threads=1"]
-    prometheus = Prometheus(cluster.start(), minute=1)
+    prometheus = Prometheus(cluster.start(), minute=3)  # only the slow job can scrape a blocked thread, and a rate needs two samples
     healthy, slow, _ = sorted(cluster.nodes, key=lambda node: "\nweir_controller_active 1" in http_get(node.metrics_port, "/metrics"))
     clients.create_topic(cluster, "led", assignment=[[slow.id]])
     clients.create_topic(cluster, "followed", assignment=[[healthy.id, slow.id]])

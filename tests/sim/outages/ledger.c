@@ -297,8 +297,10 @@ static void note_tears(struct ledger *l, struct account *a, int node)
             continue;
         if (checkpoint < 0)
             checkpoint = replica_files_read(l->s, &l->scratch, node, &a->partition->name).recovery_point;
-        if (e->offset >= checkpoint)
+        if (e->offset >= checkpoint) {
             e->torn |= NODE_BIT(node);
+            a->replicas[node].torn_life = l->view->nodes[node]->lives;
+        }
     }
 }
 
@@ -390,6 +392,7 @@ static bool is_destroyed_in_new_isr(const struct ledger *l, const struct entry *
 static void change_state(struct ledger *l, struct account *a, struct partition_state now)
 {
     uint32_t joined = now.isr & ~a->state.isr, removed = find_removed(a->state, now);
+    uint32_t healed = joined & ~l->absent;
 
     review_account(l, a);
     tell(l, a, "leader %d in epoch %d, ISR %d of %d", now.leader, now.leader_epoch, digits_of(now.isr),
@@ -404,12 +407,15 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
         a->replicas[now.leader].is_overruled = false;
     }
     a->state = now;
-    for (int node = 1; node <= l->view->n; node++) /* what lay behind its tears counts from now on */
+    for (int node = 1; node <= l->view->n; node++) { /* what lay behind its tears counts from now on */
         a->replicas[node].has_changed |= (joined & NODE_BIT(node)) != 0;
+        if (a->replicas[node].torn_life == l->view->nodes[node]->lives)
+            healed &= ~(l->bad & NODE_BIT(node)); /* that process may not know of the damage */
+    }
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 
-        e->torn &= ~joined | l->bad | l->absent;
+        e->torn &= ~healed;
         add_keepers(l, a, e, joined);
         if (e->keepers && is_destroyed_in_new_isr(l, e, now))
             grant_exception(l, a, e, DESTROYED);

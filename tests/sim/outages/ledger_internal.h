@@ -40,6 +40,7 @@ struct entry {
 struct replica {
     bool has_changed;    /* since it was read */
     const char *removal; /* a file call since then that may have removed records */
+    int torn_life;       /* the last of weir_node.lives in which a fault has torn it */
     uint32_t led_isr;    /* the last ISR with which it could acknowledge records */
     bool is_overruled;   /* since then, an unclean election may have chosen a node outside that ISR */
     enum alarm alarm;    /* that is due for what it has set aside */

@@ -68,15 +68,15 @@ static bool is_marker(const struct batch_view *v)
 }
 
 /* One small request causes thousands of markers. But Kafka may fail to replicate a segment beyond segment.bytes. */
-static bool may_marker_roll(const struct log *log)
+static bool may_marker_roll(const struct log *log, int64_t bytes)
 {
     enum { SEGMENT_BYTES_MIN = 2048 };
 
-    return log->shared_with_kafka && log_active(log)->size >= SEGMENT_BYTES_MIN;
+    return log->shared_with_kafka && bytes > log->config->segment_bytes && bytes > SEGMENT_BYTES_MIN;
 }
 
 /* Returns a segment's minimum size and age, in STEP_BYTES and STEP_MS. 0: the topic's settings apply unchanged. */
-static int64_t min_segment_steps(const struct log *log, const struct batch_view *next)
+static int64_t min_segment_steps(const struct log *log, const struct batch_view *next, int64_t bytes)
 {
     const struct log_env *env = log->env;
     bool crowded = env->config.segments_max > 0 && env->segments_n >= env->config.segments_max;
@@ -85,7 +85,7 @@ static int64_t min_segment_steps(const struct log *log, const struct batch_view 
 
     if (steps > 0)
         return steps;
-    if (is_marker(next) && !may_marker_roll(log))
+    if (is_marker(next) && !may_marker_roll(log, bytes))
         return 1;
     return log->producers.n >= SNAPSHOT_PRODUCERS_MANY; /* each roll writes them all to a file */
 }
@@ -93,7 +93,7 @@ static int64_t min_segment_steps(const struct log *log, const struct batch_view 
 /* Called when the settings require a roll before the active segment grows to `bytes`. Returns false if the roll must be delayed. */
 static bool may_roll(const struct log *log, const struct batch_view *next, int64_t bytes, int64_t now_ms)
 {
-    int64_t steps = min_segment_steps(log, next), age_ms = now_ms - log->active_ms;
+    int64_t steps = min_segment_steps(log, next, bytes), age_ms = now_ms - log->active_ms;
 
     if (steps == 0 || bytes > steps * STEP_BYTES || bytes > DEFAULT_SEGMENT_BYTES ||
         age_ms >= steps * STEP_MS || age_ms >= DEFAULT_SEGMENT_MS)

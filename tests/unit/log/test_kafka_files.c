@@ -231,7 +231,7 @@ static void end_transactions_where_kafka_has_run(struct run *r)
     world_drop(w);
 }
 
-/* Where Kafka has run, no marker takes a segment beyond segment.bytes. Kafka may send it whole, and its follower would then stop. */
+/* Where Kafka has run, a marker rolls a full segment. Kafka may send a larger one whole, and its follower would then stop. */
 TEST(kafka_files, a_marker_overfills_no_segment_where_kafka_has_run)
 {
     on_disk_loop(end_transactions_where_kafka_has_run);

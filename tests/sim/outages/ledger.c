@@ -354,6 +354,8 @@ static void assess_election(struct ledger *l, struct account *a, int leader)
     uint32_t late = ledger_find_late_nodes(l, a) & ~NODE_BIT(leader);
 
     a->had_risky_election |= is_unclean || late;
+    if (is_unclean)
+        a->unclean_leader = leader;
     if (is_unclean || late)
         tell(l, a, "  that election %s be unclean; late nodes: %d", is_unclean ? "may" : "must not",
              digits_of(late));
@@ -405,6 +407,7 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
     if (now.leader > 0 && __builtin_popcount(now.isr) >= l->rules.min_isr) {
         a->replicas[now.leader].led_isr = a->last_isr = now.isr;
         a->replicas[now.leader].is_overruled = false;
+        a->unclean_leader = 0;
     }
     a->state = now;
     for (int node = 1; node <= l->view->n; node++) { /* what lay behind its tears counts from now on */
@@ -688,9 +691,9 @@ bool ledger_has_lost_transaction(const struct ledger *l, int partition)
 bool ledger_awaits_lost_disk(const struct ledger *l, int partition)
 {
     const struct account *a = &l->accounts[partition];
+    const int node = a->unclean_leader ?: depends_on_bad_disk(l, a) ? __builtin_ctz(a->last_isr) : 0;
 
-    return depends_on_bad_disk(l, a) && l->view->nodes[__builtin_ctz(a->last_isr)]->disks >
-                                            l->disks_when_whole[__builtin_ctz(a->last_isr)];
+    return node > 0 && l->view->nodes[node]->disks > l->disks_when_whole[node];
 }
 
 bool ledger_awaits_choice(const struct ledger *l, int partition)

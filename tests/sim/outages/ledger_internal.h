@@ -55,7 +55,8 @@ struct replica {
 struct account {
     struct viewed_partition *partition;
     struct partition_state state;
-    uint32_t last_isr; /* that had min.insync.replicas members */
+    uint32_t last_isr;  /* that had min.insync.replicas members */
+    int unclean_leader; /* of an election since then that may have been unclean; 0: none */
     int64_t leaderless_ns;
     VECTOR(struct entry *) entries;
     struct entry *buckets[BUCKETS]; /* by offset */

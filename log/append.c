@@ -67,7 +67,8 @@ static bool is_marker(const struct batch_view *v)
     return (v->attributes & BATCH_CONTROL) && v->producer_id >= 0;
 }
 
-/* One small request causes thousands of markers. But Kafka may fail to replicate a segment beyond segment.bytes. */
+/* Rolls by transaction markers are normally delayed, because one small request can cause thousands of markers. Where Kafka may run again,
+ * a full segment rolls at once: Kafka may fail to replicate a segment that exceeds segment.bytes. */
 static bool may_marker_roll(const struct log *log, int64_t bytes)
 {
     enum { SEGMENT_BYTES_MIN = 2048 };

@@ -28,7 +28,7 @@ def mixed_cluster(directory, version=kafka.VERSION, brokers=2, controllers=1, dy
     voters = ",".join(f"{n.id}@{n.controller_address}:{weir('storage', 'random-uuid').stdout.strip()}" for n in cluster.controllers)
     for node in cluster.brokers:
         node.switch_to(weir_program).settings.append(f"log.dirs={node.data}/a,{node.data}/b")
-    for node in cluster.controllers:  # Kafka logs an error if it needs half of its own interval for a heartbeat, as a cold JVM may
+    for node in cluster.controllers:  # a controller must handle each heartbeat within half of this, and a cold JVM is slow
         node.settings.append("broker.heartbeat.interval.ms=2000")
     for node in cluster.nodes if dynamic else []:
         node.settings += ["controller.quorum.voters", "controller.quorum.bootstrap.servers=" + ",".join(node.voters.values())]

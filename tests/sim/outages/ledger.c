@@ -413,7 +413,8 @@ static void change_state(struct ledger *l, struct account *a, struct partition_s
     for (int node = 1; node <= l->view->n; node++) { /* what lay behind its tears counts from now on */
         a->replicas[node].has_changed |= (joined & NODE_BIT(node)) != 0;
         if (a->replicas[node].torn_life == l->view->nodes[node]->lives)
-            healed &= ~(l->bad & NODE_BIT(node)); /* that process may not know of the damage */
+            healed &=
+                ~(l->bad & NODE_BIT(node)); /* without a restart, the node may not have noticed the damage */
     }
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];

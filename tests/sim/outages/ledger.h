@@ -80,8 +80,8 @@ int64_t ledger_check_fetched(struct ledger *l, int partition, const struct fetch
 /* True if an exception has applied to a record that ends or describes one of the partition's transactions. That may then stay open. */
 bool ledger_has_lost_transaction(const struct ledger *l, int partition);
 /* True if its last ISR was one node, which has since lost a log directory or its identity. A destroyed disk looks like one that isn't
- * mounted, and has the only copy of acknowledged records. So only the operator can end the wait. After an unclean election the leader
- * alone is such an ISR, whatever min.insync.replicas is. */
+ * mounted, and has the only copy of acknowledged records. So only the operator can end the wait. It is also true if the leader from an
+ * unclean election loses its disk before the ISR has min.insync.replicas members again. */
 bool ledger_awaits_lost_disk(const struct ledger *l, int partition);
 /* True if faults have left a record on one intact replica, which has no manifest and has asked the operator to choose. */
 bool ledger_awaits_choice(const struct ledger *l, int partition);

@@ -40,7 +40,7 @@ struct entry {
 struct replica {
     bool has_changed;    /* since it was read */
     const char *removal; /* a file call since then that may have removed records */
-    int torn_life;       /* the last of weir_node.lives in which a fault has torn it */
+    int torn_life;       /* how often the node had started when a fault last set entry.torn for it */
     uint32_t led_isr;    /* the last ISR with which it could acknowledge records */
     bool is_overruled;   /* since then, an unclean election may have chosen a node outside that ISR */
     enum alarm alarm;    /* that is due for what it has set aside */
@@ -55,8 +55,8 @@ struct replica {
 struct account {
     struct viewed_partition *partition;
     struct partition_state state;
-    uint32_t last_isr;  /* that had min.insync.replicas members */
-    int unclean_leader; /* of an election since then that may have been unclean; 0: none */
+    uint32_t last_isr;  /* the last ISR that had at least min.insync.replicas members */
+    int unclean_leader; /* the node that a possibly unclean election has chosen since then; 0: none */
     int64_t leaderless_ns;
     VECTOR(struct entry *) entries;
     struct entry *buckets[BUCKETS]; /* by offset */

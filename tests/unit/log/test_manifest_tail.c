@@ -344,8 +344,9 @@ static void put_back_manifest(struct run *r, struct log_world *w)
     CHECK(log_end(w->log) == w->base[BATCHES] && !log_is_verified(w->log));
 }
 
-/* Damage doesn't end a log before its recovery point, even if the disk has put back the manifest, and has put back or lost its tip. */
-TEST(manifest, the_recovery_point_shows_an_outdated_manifest)
+/* The disk brings back an old manifest, and weir-manifest-checkpoint is old or missing. Recovery still keeps all segments up to the
+ * recovery point, even those after a damaged batch. */
+TEST(manifest, an_old_manifest_does_not_shorten_the_log)
 {
     run_variants(put_back_manifest, TIP_VARIANTS);
 }

@@ -300,8 +300,8 @@ TEST(fetch, a_cold_partition_does_not_hold_back_a_follower)
     three_nodes_drop(&w);
 }
 
-/* Kafka's follower gets at most segment.bytes at a time, also from a larger segment. */
-TEST(fetch, a_follower_of_kafka_gets_at_most_segment_bytes)
+/* A follower that runs Kafka gets at most segment.bytes in one response, even if the segment is larger. */
+TEST(fetch, a_kafka_follower_gets_at_most_segment_bytes)
 {
     struct three_nodes w;
     struct uuid topic;

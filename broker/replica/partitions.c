@@ -271,6 +271,7 @@ void partition_truncate(struct partitions *ps, struct partition *p, const struct
                                  .result = result,
                                  .now_ms = io_wall_ms(ps->io),
                                  .call = call};
+    t->job.truncates_to = &t->step.offset;
     p->n_truncations++;
     store_run(ps->store, p->open, &t->job);
 }

@@ -55,6 +55,7 @@ static void end_job(struct log_job *job, enum err err)
 {
     struct open_log *o = job->open;
 
+    o->truncates_to = NULL;
     o->n_jobs++;
     store_release(o);
     job->done(job, err);
@@ -125,6 +126,9 @@ static void on_log_reserved(struct msg *call)
     struct store *st = job->store;
     const struct stored_partition *s = job->open->stored;
 
+    job->open->truncates_to = job->truncates_to;
+    if (job->truncates_to)
+        stale_rows_add_above(st, s, INT64_MAX, *job->truncates_to);
     if (stale_rows_have(st, s->dir, s))
         stale_rows_replace(st, s->dir, s, call_begin(st->owner->loop, call, begin_job));
     else

@@ -415,6 +415,8 @@ static int64_t recovery_point_to_save(const struct store *st, const struct open_
 {
     int64_t recovered = log_recovery_point(o->log), hw = st->ops->high_watermark(o->user);
 
+    if (o->truncates_to && *o->truncates_to < recovered)
+        recovered = *o->truncates_to;
     return recovered < hw ? recovered : hw;
 }
 

@@ -140,6 +140,7 @@ struct log_job {
     bool (*begin)(struct log_job *job); /* when the log is reserved; false skips `work`. May be NULL */
     enum err (*work)(struct log_job *job, struct log *log); /* in the pool */
     void (*done)(struct log_job *job, enum err err); /* may free the job. E_CANCELED: `work` was skipped */
+    const int64_t *truncates_to;                     /* NULL: `work` removes nothing from the log's end */
     struct open_log *open;                           /* set by store_run() */
     /* ---- jobs.c's own ---- */
     struct store *store;

@@ -78,14 +78,15 @@ struct open_log {
     struct log *log;
     struct log_config *own_config; /* NULL: the topic has no settings, store.defaults apply */
     bool load_failed;
-    bool reindexing;          /* reading.c changes it */
-    bool retention_postponed; /* by a reservation */
-    bool appended;            /* since the last check of maintenance.c */
-    int n_jobs;               /* store_job_begin() */
-    struct list reservations; /* the first one is granted if there are no jobs */
-    struct store_task *task;  /* tasks.c changes it; NULL: there is none */
-    struct list to_retain;    /* retention.c links it while the log waits there */
-    struct log_flush flush;   /* flush.c changes it */
+    bool reindexing;             /* reading.c changes it */
+    bool retention_postponed;    /* by a reservation */
+    bool appended;               /* since the last check of maintenance.c */
+    int n_jobs;                  /* store_job_begin() */
+    const int64_t *truncates_to; /* of the job that has reserved the log */
+    struct list reservations;    /* the first one is granted if there are no jobs */
+    struct store_task *task;     /* tasks.c changes it; NULL: there is none */
+    struct list to_retain;       /* retention.c links it while the log waits there */
+    struct log_flush flush;      /* flush.c changes it */
     struct log_write_back write_back;
     struct directory_move *move; /* directory_moves.c changes it; NULL: there is none */
 };

@@ -312,9 +312,14 @@ static bool are_replicas_of_one_size(void *w)
     return three_nodes_replica_size(w, 0, 0) == three_nodes_replica_size(w, 1, 0);
 }
 
-/* A follower that has truncated below its recovery point lowers it in the checkpoint before it appends. Kafka wouldn't recover the new
- * batches otherwise. */
-TEST(replica_log, lowers_its_recovery_point_before_it_replaces_records)
+static bool is_truncated(void *w)
+{
+    return three_nodes_replica_size(w, 0, 0) <= three_nodes_replica_size(w, 1, 0);
+}
+
+/* A follower lowers the recovery point in its checkpoint before it truncates below it. After a crash, recovery would otherwise take the
+ * remains of the old batches, or torn new ones, for synced records. */
+TEST(replica_log, lowers_its_recovery_point_before_it_truncates)
 {
     struct uuid topic;
     struct three_nodes w;
@@ -332,7 +337,7 @@ TEST(replica_log, lowers_its_recovery_point_before_it_replaces_records)
     three_nodes_run(&w, 1000);
     three_nodes_produce(&w, 1, topic, 0, 1);
     weir_node_start(w.v[0]);
-    CHECK(sim_run(w.sim, are_replicas_of_one_size, &w, 20 * NS_PER_S));
+    CHECK(sim_run(w.sim, is_truncated, &w, 20 * NS_PER_S));
     CHECK(has_recovery_point(&w, "t 0 0"));
     CHECK(sim_run(w.sim, weir_node_up, w.v[0], 20 * NS_PER_S));
     three_nodes_drop(&w);

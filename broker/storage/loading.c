@@ -195,7 +195,20 @@ static void count_loads(struct store *st, int more)
     vector_drop(st->heap, &st->await_loads);
 }
 
-/* Returns false if the job has to run again, because log.durable was set meanwhile. */
+/* A crash may have left the recovery point beyond the log's end, where it would cover new records. Kafka's checkpoints have to stay until
+ * all its logs are recovered, and adopt.c distrusts them anyway. */
+static bool lower_recovery_point(struct store *st, const struct open_log *o)
+{
+    struct stored_partition *s = o->stored;
+
+    if (s->recovery_point <= log_end(o->log) || st->dirs[s->dir].past.kafka_has_run)
+        return false;
+    s->recovery_point = log_recovery_point(o->log);
+    stale_rows_add(st, s->topic, s->index);
+    return true;
+}
+
+/* Returns false if the job has to run again: to wait for a checkpoint, or because log.durable was set meanwhile. */
 static bool end_opening(struct store *st, struct open_log *o, enum err err)
 {
     const struct stored_partition *s = o->stored;
@@ -209,7 +222,7 @@ static bool end_opening(struct store *st, struct open_log *o, enum err err)
         return true;
     }
     log_configure(o->log, settings_read(st, o));
-    if (must_sync(o->log))
+    if (lower_recovery_point(st, o) || must_sync(o->log))
         return st->stopping;
     hand_to_replica(st, o);
     return true;

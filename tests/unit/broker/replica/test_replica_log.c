@@ -1,6 +1,8 @@
 /* Tests the contents of a replica's log after truncations, power cuts and corruption. */
 #include "tests/unit/broker/support/replicated_topic.h"
 
+#define RECOVERY_POINTS "/data/0/recovery-point-offset-checkpoint"
+
 static const char *const sets[] = {"log.flush.offset.checkpoint.interval.ms=300"};
 
 /* Returns the offset of t-0 in this checkpoint file of node 0, or -1. */
@@ -19,7 +21,7 @@ static int checkpoint_of(const struct three_nodes *w, const char *path)
 
 static int recovery_point(const struct three_nodes *w)
 {
-    return checkpoint_of(w, "/data/0/recovery-point-offset-checkpoint");
+    return checkpoint_of(w, RECOVERY_POINTS);
 }
 
 /* The recovery point never passes the high watermark. Uncommitted records may be truncated and replaced before the next checkpoint, so
@@ -297,16 +299,6 @@ TEST(replica_log, a_follower_wakes_consumers)
     three_nodes_drop(&w);
 }
 
-static bool has_recovery_point(struct three_nodes *w, const char *row)
-{
-    char text[128] = "";
-    size_t len;
-
-    return !sim_file_read(w->sim, 1, "/data/0/recovery-point-offset-checkpoint", 0, text, sizeof(text) - 1,
-                          &len) &&
-           strstr(text, row);
-}
-
 static bool are_replicas_of_one_size(void *w)
 {
     return three_nodes_replica_size(w, 0, 0) == three_nodes_replica_size(w, 1, 0);
@@ -314,7 +306,9 @@ static bool are_replicas_of_one_size(void *w)
 
 static bool is_truncated(void *w)
 {
-    return three_nodes_replica_size(w, 0, 0) <= three_nodes_replica_size(w, 1, 0);
+    const int64_t size = three_nodes_replica_size(w, 0, 0); /* -1: retention has deleted the segment */
+
+    return size >= 0 && size <= three_nodes_replica_size(w, 1, 0);
 }
 
 /* A follower lowers the recovery point in its checkpoint before it truncates below it. After a crash, recovery would otherwise take the
@@ -329,7 +323,7 @@ TEST(replica_log, lowers_its_recovery_point_before_it_truncates)
     weir_node_crash(w.v[1], SIM_PROCESS);
     three_nodes_produce(&w, 0, topic, 0, 9);
     three_nodes_run(&w, 70000);
-    CHECK(has_recovery_point(&w, "t 0 9"));
+    CHECK_EQ(recovery_point(&w), 9);
     weir_node_crash(w.v[0], SIM_PROCESS);
     weir_node_start(w.v[1]);
     three_nodes_run(&w, 20000);
@@ -338,8 +332,28 @@ TEST(replica_log, lowers_its_recovery_point_before_it_truncates)
     three_nodes_produce(&w, 1, topic, 0, 1);
     weir_node_start(w.v[0]);
     CHECK(sim_run(w.sim, is_truncated, &w, 20 * NS_PER_S));
-    CHECK(has_recovery_point(&w, "t 0 0"));
+    CHECK_EQ(recovery_point(&w), 0);
     CHECK(sim_run(w.sim, weir_node_up, w.v[0], 20 * NS_PER_S));
+    three_nodes_drop(&w);
+}
+
+/* A crash can leave a recovery point beyond the log's end. It is lowered before the log is used, so it never covers new records. */
+TEST(replica_log, lowers_a_recovery_point_beyond_its_end_at_the_start)
+{
+    struct three_nodes w;
+    const char *rows = "0\n2\nt 0 9\n";
+    char text[64];
+
+    three_nodes_init_with(&w, 1, NULL, 0);
+    three_nodes_produce(&w, 0, three_nodes_topic(&w, 1, 1, "retention.ms", "-1"), 0, 1);
+    three_nodes_run(&w, 70000);
+    CHECK_EQ(recovery_point(&w), 1);
+    weir_node_crash(w.v[0], SIM_POWER);
+    snprintf(text, sizeof(text), "%s#crc32c 0 %u\n", rows, crc32c(0, rows, strlen(rows)));
+    CHECK_OK(sim_file_put(w.sim, 1, RECOVERY_POINTS, text, strlen(text)));
+    weir_node_start(w.v[0]);
+    CHECK(sim_run(w.sim, weir_node_up, w.v[0], 20 * NS_PER_S));
+    CHECK_EQ(recovery_point(&w), 1);
     three_nodes_drop(&w);
 }
 

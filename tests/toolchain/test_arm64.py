@@ -48,7 +48,8 @@ def test_unit_tests_pass(qemu):
 
 def test_unit_tests_of_real_files_and_sockets_pass(qemu):
     """All but those that install a seccomp filter, which qemu doesn't allow."""
-    need_seccomp = {"file/warming_reads_what_a_peek_has_missed", "file/peek_never_waits"}
+    need_seccomp = {"file/warming_reads_what_a_peek_has_missed", "file/peek_never_waits", "file/a_forbidden_write_back_is_no_error",
+                    "file/a_resize_to_the_same_size_truncates_nothing", "sync/goes_on_while_a_context_is_destroyed"}
     names = set(run(*qemu, BIN / "unit_uv", "-l").stdout.split())
     assert names > need_seccomp
     for name in sorted(names - need_seccomp):

@@ -90,6 +90,7 @@ class World:
         loads[0].end()
         self.replace_broker(meanwhile=lambda: (self.production.wait_progress(), delete(), create_and_fill()))
         self.production.wait_in_sync()
+        loads[1].wait_acked()  # a new leader's high watermark lags until its followers fetch, and a consumer would stop there
         end_and_check(self.cluster, loads[1])
         self.production.wait_replicas_equal()
         delete()

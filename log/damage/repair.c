@@ -175,6 +175,11 @@ static bool may_have_lost_epoch(const struct repair *r, int32_t known_epoch, int
     return log_lacks_all(view, (struct offset_range){r->offset, end});
 }
 
+static int32_t epoch_before_range(const struct repair *r)
+{
+    return epochs_at(log_epochs(r->task.view), r->range.first - 1);
+}
+
 /* Invariant 2. A log may start within its first batch. */
 static bool may_come_next(const struct repair *r, const struct batch_view *v)
 {
@@ -193,7 +198,8 @@ static bool may_come_next(const struct repair *r, const struct batch_view *v)
             ? v->leader_epoch != known_epoch
             : v->leader_epoch < epochs_latest(&r->epochs))
         return false;
-    return batch_crc_ok(v);
+    /* The epoch before the range may be the wrong one, so no records are given up because of it. */
+    return (v->leader_epoch >= epoch_before_range(r) || !range_is_empty(r->order.skip)) && batch_crc_ok(v);
 }
 
 static bool read_bytes(struct repair *r, struct file *file, int64_t at, size_t len)
@@ -279,10 +285,12 @@ static bool refutes_epochs(const struct repair *r, const struct batch_view *v)
            v->leader_epoch != epochs_at(log_epochs(r->task.view), v->base_offset);
 }
 
-/* If an undoubted batch of that source reaches into the range, the segment before it can't have ended there. */
+/* If an undoubted batch of that source reaches into the range, or has a lower epoch, the batch before the range is wrong. */
 static bool refutes_border(const struct repair *r, const struct batch_view *v)
 {
-    return r->order.method == REPAIR_COPY && !last_fresh(r) && v->base_offset < r->range.first &&
+    const bool overlaps = !last_fresh(r) && v->base_offset < r->range.first;
+
+    return r->order.method == REPAIR_COPY && (overlaps || v->leader_epoch < epoch_before_range(r)) &&
            range_is_empty(
                range_intersection(r->piece.doubted, (struct offset_range){v->base_offset, r->offset + 1})) &&
            batch_crc_ok(v);

@@ -4,8 +4,8 @@
  *     repair_prepare() ──► repair_new(), run repair_task() to its end, repair_supply() whenever repair_needs() ──► repair_finish()
  *
  * Always: 1. A pass replaces its whole range, or changes nothing. It never changes the log's start or end. But a REPAIR_COPY whose
- *            source contradicts the log's leader epochs leaves the log unverified. If it contradicts where the range begins, the
- *            offset before it is damaged in an unverified log, so that the next pass begins a segment earlier.
+ *            source contradicts the log's leader epochs leaves the log unverified. If it contradicts the batch before the range, that
+ *            batch's last offset is damaged in an unverified log, so that the next pass begins a segment earlier.
  *         2. A batch is written only if its CRC is right, and its offsets and its leader epoch continue those before it.
  *         3. Offsets stay in log_damage() until producers and .txnindex have their batches. After a crash the pass is repeated.
  *         4. A pass leaves as much of the disk free as appends do.

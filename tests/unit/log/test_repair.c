@@ -726,20 +726,19 @@ TEST(repair, unknown_epochs_return_in_one_pass)
     run(lose_the_first_epochs, 1, false);
 }
 
-static void end_a_segment_within_a_batch(struct repair_world *w)
+/* Offsets 1 and 2 get foreign batches, each in a segment of its own. Only the second is known to be damaged. */
+static void plant_segments_and_repair(struct repair_world *w, int32_t epoch)
 {
     struct log *log = w->logs[0];
     struct batch_record record = {.timestamp = w->now_ms, .value = SLICE("foreign")};
     struct batch_spec spec;
     struct bytes batch;
 
-    repair_world_put(w, (int[]){1}, 1);
-    repair_world_put(w, (int[]){2, 3}, 2);
     CHECK_OK(log_truncate(log, 1));
     batch_spec_init(&spec);
     spec.v = &record;
     spec.n = 1;
-    spec.leader_epoch = w->epoch;
+    spec.leader_epoch = epoch;
     for (spec.base_offset = 1; spec.base_offset < 3; spec.base_offset++) {
         bytes_init(&batch, io_heap(w->io));
         batch_build(NULL, &spec, &batch);
@@ -756,8 +755,28 @@ static void end_a_segment_within_a_batch(struct repair_world *w)
     repair_world_check_equal(w);
 }
 
+static void end_a_segment_within_a_batch(struct repair_world *w)
+{
+    repair_world_put(w, (int[]){1}, 1);
+    repair_world_put(w, (int[]){2, 3}, 2);
+    plant_segments_and_repair(w, w->epoch);
+}
+
 /* A segment of an unverified log ends with a foreign batch, within a right one. It is replaced together with the damaged one after it. */
 TEST(repair, a_wrong_segment_border_prevents_no_repair)
 {
     run(end_a_segment_within_a_batch, 1, false);
+}
+
+static void end_a_segment_with_a_later_epoch(struct repair_world *w)
+{
+    for (int key = 1; key <= 3; key++)
+        repair_world_put(w, &key, 1);
+    plant_segments_and_repair(w, w->epoch + 1);
+}
+
+/* A foreign batch with a late leader epoch makes the right batches after it look damaged. The repair replaces that batch too. */
+TEST(repair, replaces_a_later_epoch_before_the_damage)
+{
+    run(end_a_segment_with_a_later_epoch, 1, false);
 }

@@ -730,7 +730,7 @@ TEST(repair, unknown_epochs_return_in_one_pass)
 static void plant_segments_and_repair(struct repair_world *w, int32_t epoch)
 {
     struct log *log = w->logs[0];
-    struct batch_record record = {.timestamp = w->now_ms, .value = SLICE("foreign")};
+    struct batch_record record = {.timestamp = w->now_ms, .key = SLICE("\1"), .value = SLICE("foreign")};
     struct batch_spec spec;
     struct bytes batch;
 

@@ -199,7 +199,9 @@ static bool may_come_next(const struct repair *r, const struct batch_view *v)
             : v->leader_epoch < epochs_latest(&r->epochs))
         return false;
     /* The epoch before the range may be the wrong one, so no records are given up because of it. */
-    return (v->leader_epoch >= epoch_before_range(r) || !range_is_empty(r->order.skip)) && batch_crc_ok(v);
+    if (v->leader_epoch < epoch_before_range(r) && range_is_empty(r->order.skip))
+        return false;
+    return batch_crc_ok(v);
 }
 
 static bool read_bytes(struct repair *r, struct file *file, int64_t at, size_t len)

@@ -195,8 +195,8 @@ static void count_loads(struct store *st, int more)
     vector_drop(st->heap, &st->await_loads);
 }
 
-/* A crash may have left the recovery point beyond the log's end, where it would cover new records. Kafka's checkpoints have to stay until
- * all its logs are recovered, and adopt.c distrusts them anyway. */
+/* After a crash the saved recovery point may lie beyond the log's end, and new records below it would count as synced. Returns true if it
+ * was lowered. A directory that Kafka used last is left alone, because recovery of its other logs still needs Kafka's checkpoint files. */
 static bool lower_recovery_point(struct store *st, const struct open_log *o)
 {
     struct stored_partition *s = o->stored;

@@ -1,7 +1,8 @@
 /* Knows for which partitions the checkpoint files of a directory may have offsets that are too high: those of a deleted topic or replica, or
  * from before a truncation. Kafka believes them. It would delete the records before such a log start offset, and wouldn't recover the segments
  * before such a recovery point. So a log isn't created, and a follower doesn't append, until a checkpoint has replaced these rows.
- * weir's recovery believes the recovery point too, so that is lowered before the truncation: a crash may come at any moment.
+ * weir also relies on the recovery point after a crash. So a truncation first waits for a checkpoint that lowers it.
+ * All these waits also end if the checkpoint fails.
  * Loop:   the store's; the control loop while the broker starts.
  * Memory: the name of each such partition, until a checkpoint has replaced them all. */
 #pragma once

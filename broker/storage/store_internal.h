@@ -79,10 +79,10 @@ struct open_log {
     struct log_config *own_config; /* NULL: the topic has no settings, store.defaults apply */
     bool load_failed;
     bool reindexing;             /* reading.c changes it */
-    bool retention_postponed;    /* by a reservation */
+    bool retention_postponed;    /* until the log is no longer reserved */
     bool appended;               /* since the last check of maintenance.c */
-    int n_jobs;                  /* store_job_begin() */
-    const int64_t *truncates_to; /* of the job that has reserved the log */
+    int n_jobs;                  /* jobs between store_job_begin() and store_job_end() */
+    const int64_t *truncates_to; /* the offset of a pending truncation; NULL: there is none */
     struct list reservations;    /* the first one is granted if there are no jobs */
     struct store_task *task;     /* tasks.c changes it; NULL: there is none */
     struct list to_retain;       /* retention.c links it while the log waits there */

@@ -337,7 +337,7 @@ TEST(replica_log, lowers_its_recovery_point_before_it_truncates)
     three_nodes_drop(&w);
 }
 
-/* A crash can leave a recovery point beyond the log's end. It is lowered before the log is used, so it never covers new records. */
+/* A broker that finds a recovery point beyond a log's end lowers it while loading. Otherwise new records would count as synced. */
 TEST(replica_log, lowers_a_recovery_point_beyond_its_end_at_the_start)
 {
     struct three_nodes w;

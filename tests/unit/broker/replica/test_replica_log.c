@@ -333,6 +333,7 @@ TEST(replica_log, lowers_its_recovery_point_before_it_truncates)
     weir_node_start(w.v[0]);
     CHECK(sim_run(w.sim, is_truncated, &w, 20 * NS_PER_S));
     CHECK_EQ(recovery_point(&w), 0);
+    CHECK(sim_run(w.sim, are_replicas_of_one_size, &w, 20 * NS_PER_S));
     CHECK(sim_run(w.sim, weir_node_up, w.v[0], 20 * NS_PER_S));
     three_nodes_drop(&w);
 }

@@ -16,20 +16,26 @@ from clients import toolchain
 from clients.program import ClientProgram
 from harness import clients
 from harness.node import Node, weir
+from harness.ports import free_port
 from harness.wait import LIMIT, until
+from real import messages
 
 HERE = Path(__file__).parent
 ENDINGS = ["stopped", "killed"]
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 SESSION_MS = 300_000
+CENTURY_MS = 100 * 365 * 86_400_000
 CONFIGS = ["--user billing --add-config SCRAM-SHA-512=[password=secret]", "--user billing --add-config producer_byte_rate=1000000",
            "--user audit --add-config SCRAM-SHA-256=[password=secret]", "--user former --add-config SCRAM-SHA-256=[password=secret]",
            "--user former --delete-config SCRAM-SHA-256", "--client-defaults --add-config request_percentage=10000",
            "--ip 192.0.2.1 --add-config connection_creation_rate=10", "--broker-defaults --add-config max.connections.per.ip=1000",
-           "--broker 1 --add-config log.cleaner.threads=2", "--group billing --add-config consumer.heartbeat.interval.ms=6000"]
+           "--broker 1 --add-config log.cleaner.threads=2", "--group billing --add-config consumer.heartbeat.interval.ms=6000",
+           "--group workers --add-config share.auto.offset.reset=earliest", "--client-metrics producers --add-config interval.ms=60000"]
 ACLS = ["--add --allow-principal User:billing --consumer --topic orders --group billing",
         "--add --deny-principal User:audit --deny-host 192.0.2.1 --operation Read --topic pay --resource-pattern-type prefixed",
-        "--add --allow-principal User:former --operation Read --topic former", "--remove --force --topic former"]
+        "--add --allow-principal User:former --operation Read --topic former", "--remove --force --topic former",
+        "--add --allow-principal User:audit --allow-host 192.0.2.0/24 --operation Describe --topic orders",
+        "--add --allow-principal User:alice --operation All --topic owned --group counter"]
 # Groups that have a member, which was killed: name -> its topic and settings.
 MEMBERS = {"classic": ["prices", "group.instance.id=one", f"session.timeout.ms={SESSION_MS}"],
            "modern": ["^pri.*", "group.protocol=consumer"]}
@@ -37,9 +43,31 @@ MEMBERS = {"classic": ["prices", "group.instance.id=one", f"session.timeout.ms={
 SETTINGS = ["log.retention.ms=-1", "offsets.retention.minutes=100000000", "offsets.topic.num.partitions=2",
             "transaction.state.log.num.partitions=2", "group.initial.rebalance.delay.ms=0", "super.users=User:ANONYMOUS",
             f"group.consumer.session.timeout.ms={SESSION_MS}", f"group.consumer.max.session.timeout.ms={SESSION_MS}",
+            f"group.streams.session.timeout.ms={SESSION_MS}", f"group.streams.max.session.timeout.ms={SESSION_MS}",
+            "group.streams.initial.rebalance.delay.ms=0", "share.coordinator.state.topic.num.partitions=2",
+            "delegation.token.secret.key=secret", f"delegation.token.expiry.time.ms={CENTURY_MS}",
+            f"delegation.token.max.lifetime.ms={CENTURY_MS}", "sasl.enabled.mechanisms=PLAIN",
+            "listener.name.sasl_plaintext.plain.sasl.jaas.config="
+            'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="alice";',
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]
 # These give a small directory snapshots, several segments and compacted ones.
 WHILE_WRITING = ["metadata.log.max.record.bytes.between.snapshots=1024", "log.cleaner.backoff.ms=100", "log.segment.delete.delay.ms=0"]
+
+
+class NodeWithLogin(Node):
+    """Also has a listener at which the user alice logs in, because tokens and owners need a login."""
+
+    def __init__(self, directory, settings):
+        super().__init__(directory, settings)
+        self.login_address = f"{self.host}:{free_port()}"
+        self.flags = ["--set", f"listeners=PLAINTEXT://{self.bootstrap},SASL_PLAINTEXT://{self.login_address},CONTROLLER://{self.host}:0",
+                      "--set", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"]
+
+    def call_as_alice(self, api, version, **values):
+        with messages.Client(self.login_address, "alice") as client:
+            response = client.call(api, version, **values)
+        assert not messages.errors(response), response
+        return response
 
 
 def records_of(node, topic, partition):
@@ -59,12 +87,16 @@ def observe(node):
     seen = {f"{name}-{index}": records_of(node, name, index) for name, topic in topics.items() for index in topic.partitions}
     for command in ("topics --describe --exclude-internal", "acls --list", "cluster cluster-id", "consumer-groups --list",
                     "configs --describe --broker-defaults", "configs --describe --group billing",
-                    *(f"configs --describe --entity-type {kind}" for kind in ("users", "clients", "ips", "brokers")),
+                    *(f"configs --describe --entity-type {kind}" for kind in ("users", "clients", "ips", "brokers", "client-metrics")),
+                    "share-groups --describe --all-groups", "streams-groups --describe --members --all-groups",
                     *(f"consumer-groups --describe --members --group {name}" for name in MEMBERS)):
         seen[command] = sorted(node.weir(command).stdout.splitlines())
     group = clients.consumer(node, {"group.id": "billing"})
     seen["offsets"] = [place.offset for place in group.committed([TopicPartition("orders", i) for i in range(2)], LIMIT)]
     group.close()
+    tokens = node.call_as_alice("DescribeDelegationToken", 3, Owners=None)["Tokens"]
+    seen["tokens"] = [[token["TokenId"], token["Hmac"].hex(), token["ExpiryTimestamp"]] for token in tokens]
+    seen["owned by alice"] = sorted(json.loads(line)["name"] for line in node.weir("accounts --user alice --json").stdout.splitlines())
     return seen
 
 
@@ -93,6 +125,14 @@ def fill_groups(node):
         member.kill()
 
 
+def fill_as_alice(node):
+    node.call_as_alice("CreateDelegationToken", 3, OwnerPrincipalType=None, OwnerPrincipalName=None, MaxLifetimeMs=-1)
+    node.call_as_alice("CreateTopics", 7, Topics=[dict(Name="owned", NumPartitions=1, ReplicationFactor=1)])
+    node.call_as_alice("StreamsGroupHeartbeat", 0, GroupId="counter", MemberId="m", ProcessId="p", RebalanceTimeoutMs=SESSION_MS,
+                       Topology=dict(Subtopologies=[dict(SubtopologyId="0", SourceTopics=["owned"])]),
+                       ActiveTasks=[], StandbyTasks=[], WarmupTasks=[])
+
+
 def fill(node):
     clients.create_topic(node, "deleted")
     clients.create_topic(node, "orders", 2, config={"index.interval.bytes": "64", "segment.ms": "1"})
@@ -115,10 +155,13 @@ def fill(node):
         node.weir(f"acls {words}")
     for words in CONFIGS:
         node.weir(f"configs --alter {words}")
+    for outcome in "", "--reject", "--release":
+        node.weir(f"share-consume --topic orders --group workers --max-messages 3 {outcome}")
+    fill_as_alice(node)
 
 
 def main(directory):
-    node = Node(directory / "node", SETTINGS + WHILE_WRITING).start()
+    node = NodeWithLogin(directory / "node", SETTINGS + WHILE_WRITING).start()
     fill(node)
     node.stop()
     node.settings = SETTINGS

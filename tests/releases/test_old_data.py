@@ -13,10 +13,11 @@ pytestmark = [pytest.mark.basic, pytest.mark.parametrize("archive", sorted(path.
 @pytest.mark.parametrize("ending", data.ENDINGS)
 def test_node_serves_the_data_of_a_release_and_adds_to_it(tmp_path, archive, ending):
     shutil.unpack_archive(data.HERE / archive, tmp_path)
-    node = Node(tmp_path / "node", data.SETTINGS)
+    node = data.NodeWithLogin(tmp_path / "node", data.SETTINGS)
     (tmp_path / ending).rename(node.data)
     expected = json.loads((tmp_path / f"{ending}.json").read_text())
-    assert data.observe(node.start()) == expected
+    seen = data.observe(node.start())
+    assert seen == dict.fromkeys(seen, []) | expected  # what a release didn't have yet is empty
     node.weir("scrub")
     data.write_in_transactions(node, ["aborted", "new"])
     assert [record[3] for record in data.records_of(node, "payments", 0)] == [record[3] for record in expected["payments-0"]] + ["new"]

@@ -46,8 +46,10 @@ def package_in(sources):
 
 
 def last_release():
-    """The commit that last gave a heading of CHANGELOG.md its date. So a clone needs no tags."""
-    return run("git", "log", "-1", "--format=%H", "-G^## [0-9.]+, [0-9]", "--", "CHANGELOG.md", cwd=ROOT).stdout.strip()
+    """The release before the present version: the commit that gave the second heading of CHANGELOG.md its date. So a clone needs no
+    tags, and a release isn't upgraded to itself."""
+    heading = re.findall(r"^## .*", (ROOT / "CHANGELOG.md").read_text(), re.M)[1]
+    return run("git", "log", "-1", "--format=%H", f"-S{heading}", "--", "CHANGELOG.md", cwd=ROOT).stdout.strip()
 
 
 def old_package():

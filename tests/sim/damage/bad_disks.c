@@ -471,7 +471,7 @@ static void end_turn_if_whole(struct bad_disks *b)
         return;
     for (int node = 1; node <= b->view.n; node++)
         b->machines[node].damaged_until = MIN(b->machines[node].damaged_until, sim_now(b->s));
-    if (must_restart)
+    if (must_restart || b->view.has_exposed_partition)
         return;
     sim_note(b->s, "FAULTS are repaired: all replicas are whole");
     tally_add(TALLY_damage_turns_ended, 1);

@@ -22,9 +22,24 @@ static uint32_t set_of(struct ids ids)
     return set;
 }
 
+static bool has_exposed_partition(const struct image *image)
+{
+    struct image_topics topics = image_topics_from(image, SLICE(""));
+
+    for (const struct image_topic *t; (t = image_topics_next(&topics));) {
+        struct image_partitions partitions = image_partitions_from(t, 0);
+
+        for (const struct image_partition *p; (p = image_partitions_next(&partitions));)
+            if (partition_replicas(p).n > 1 && partition_isr(p).n < 2)
+                return true;
+    }
+    return false;
+}
+
 static void read_image(struct cluster_watch *v, const struct image *image)
 {
     v->offset = image->offset;
+    v->has_exposed_partition = has_exposed_partition(image);
     for (struct viewed_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
         const struct image_topic *topic = image_topic_by_name(image, SLICE(p->name.topic));
         const struct image_partition *now = topic ? image_partition(topic, p->name.index) : NULL;

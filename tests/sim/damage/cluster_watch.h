@@ -33,6 +33,8 @@ struct cluster_watch {
     uint32_t
         unread; /* the nodes that haven't started since their last damage, and so know nothing of files that it has added */
     int64_t offset; /* in the metadata log */
+    /* A replicated partition of any topic has fewer than two replicas in its ISR. */
+    bool has_exposed_partition;
 };
 
 void cluster_watch_init(struct cluster_watch *v, struct sim *s, struct weir_node *const *nodes, int n);

@@ -1,6 +1,7 @@
 """The sweep takes a valid request of each API in handlers.def (sweep_world.py) and changes one field at a time, as the schema lists them.
 It sends each such case to each listener that serves the API, as a user with all rights and as a user with none."""
 import copy
+import functools
 import itertools
 import math
 import os
@@ -61,6 +62,11 @@ def duplicates(place, values, elements):
     return Encoded(n, place.codec.element(place.field, element) * n)
 
 
+@functools.lru_cache(maxsize=16)
+def counting_keys(n, kind, width):
+    return list(map(NUMBERS[kind].pack, range(n))) if kind in NUMBERS else [b"%0*d" % (width, i) for i in range(n)]
+
+
 def distinct(place, values, elements, width=8):
     """Copies of the valid element in which the first name, id or index counts up. Partitions exist as far as the topic has them."""
     element, f = first_element(place, values), place.field
@@ -71,13 +77,12 @@ def distinct(place, values, elements, width=8):
     n = elements // (1 + count_elements(element))
     if key.kind in NUMBERS:
         mark = 0x5A5B5C5D
-        keys, marked = map(NUMBERS[key.kind].pack, range(n)), NUMBERS[key.kind].pack(mark)
+        marked = NUMBERS[key.kind].pack(mark)
     else:
         width = 16 if key.kind == "uuid" else width
         mark = marked = b"\xfe" * width
-        keys = (b"%0*d" % (width, i) for i in range(n))
     before, after = place.codec.element(f, {**element, key.name: mark} if f.is_struct() else mark).split(marked)
-    return Encoded(n, before + (after + before).join(keys) + after)
+    return Encoded(n, before + (after + before).join(counting_keys(n, key.kind, width)) + after)
 
 
 def extremes(kind):

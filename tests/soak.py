@@ -20,6 +20,9 @@ from harness import BUILD, ROOT
 from harness.commits import clean_commit
 from harness.progress import FAILED, NOT_REACHED, PASSED, RECORD, Progress
 
+VERSION = re.search(r"^## ([0-9.]+),", (ROOT / "CHANGELOG.md").read_text(), re.M)[1]
+# A version keeps its seeds, so the run after a mend includes the seed that has failed. `make sim FIRST=N` tries others.
+FIRST_SEED = random.Random(VERSION).randrange(10 ** 12)
 # The seeds of each scenario and of the short one, the seconds of each fuzzer, and the minutes of each test with random faults.
 AMOUNTS = {"SEEDS": "300", "SHORT_SEEDS": "5000", "SECONDS": "120", "MINUTES": "30"}
 RANDOM_FAULTS = "tests/real/test_random_faults.py"
@@ -54,17 +57,15 @@ PARTS = {
 
 
 def run_part(part, progress, commit, end):
-    first_seed = random.Random(commit).randrange(10 ** 12)
     if subprocess.call(["make", "--no-print-directory", *part.build]) == 0:
         subprocess.call([sys.executable, "-m", "pytest", "-q", "-n", str(part.jobs), "--dist=loadgroup", f"--progress={progress.path}",
                          f"--commit={commit or ''}", f"--until={end}", *part.tests],
-                        env={**os.environ, **AMOUNTS, "V": part.variant, "FIRST": str(first_seed), "CI": ""}, stdin=subprocess.DEVNULL)
+                        env={**os.environ, **AMOUNTS, "V": part.variant, "FIRST": str(FIRST_SEED), "CI": ""}, stdin=subprocess.DEVNULL)
 
 
 def record(name, commit, progress):
     counts, date = progress.counts(), datetime.date.fromtimestamp(progress.path.stat().st_mtime)
-    version = re.search(r"^## ([0-9.]+),", (ROOT / "CHANGELOG.md").read_text(), re.M)[1]
-    key = f"| {version} | {name} |"
+    key = f"| {VERSION} | {name} |"
     others = [line for line in RECORD.read_text().splitlines(keepends=True) if not line.startswith(key)]
     RECORD.write_text("".join(others) + f"{key} {commit} | {date} | {counts[PASSED]} | {counts[FAILED]} |\n")
 

@@ -7,6 +7,11 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+
+#ifndef MADV_POPULATE_WRITE /* before glibc 2.35 */
+#define MADV_POPULATE_WRITE 23
+#endif
 
 /* Bytes are counted in stripes, so that threads don't share a cache line for every allocation. A stripe may
  * go below zero when one thread frees what another allocated: only the sum means something. */
@@ -43,6 +48,19 @@ int slice_cmp(struct slice a, struct slice b)
     int c = n ? memcmp(a.p, b.p, n) : 0;
 
     return c ? c : (a.len > b.len) - (a.len < b.len);
+}
+
+/* A large new block has no pages yet. Asking for all at once takes a third less time than a page fault for each. */
+struct slice slice_copy_to(void *to, struct slice s)
+{
+    enum { LARGE_BYTES = 2 << 20, PAGE_BYTES_MAX = 64 << 10 };
+    const size_t before_page = -(uintptr_t)to % PAGE_BYTES_MAX;
+
+    if (s.len >= LARGE_BYTES) /* before Linux 5.14 this fails, which does no harm */
+        (void)madvise((uint8_t *)to + before_page, s.len - before_page, MADV_POPULATE_WRITE);
+    if (s.len)
+        memcpy(to, s.p, s.len);
+    return slice_of(to, s.len);
 }
 
 static struct whole_heap *root_heap(const struct heap *h)
@@ -240,12 +258,7 @@ char *heap_str(struct heap *h, struct slice s)
 
 struct slice heap_copy(struct heap *h, struct slice s)
 {
-    if (!s.p)
-        return SLICE_NULL;
-    void *p = heap_resize(h, NULL, s.len);
-    if (s.len)
-        memcpy(p, s.p, s.len);
-    return slice_of(p, s.len);
+    return s.p ? slice_copy_to(heap_resize(h, NULL, s.len), s) : SLICE_NULL;
 }
 
 void allowance_count(struct allowance *a, size_t bytes)
@@ -301,7 +314,7 @@ static struct arena_chunk *chunk_add(struct arena *a, size_t len)
     return c;
 }
 
-void *arena_alloc(struct arena *a, size_t len)
+static void *take_piece(struct arena *a, size_t len)
 {
     struct arena_chunk *c = a->chunks;
 
@@ -316,7 +329,14 @@ void *arena_alloc(struct arena *a, size_t len)
     c->used += aligned + GAP;
     a->used += aligned;
     ASAN_UNPOISON_MEMORY_REGION(p, len);
-    return memset(p, 0, len);
+    return p;
+}
+
+void *arena_alloc(struct arena *a, size_t len)
+{
+    void *p = take_piece(a, len);
+
+    return p ? memset(p, 0, len) : NULL;
 }
 
 /* Once the allowance is exceeded, long copies become empty. Short ones, such as names and ids, stay complete. */
@@ -330,13 +350,9 @@ static size_t allowed_copy_len(const struct arena *a, size_t len)
 struct slice arena_copy(struct arena *a, struct slice s)
 {
     s.len = allowed_copy_len(a, s.len);
-    void *p = s.p ? arena_alloc(a, s.len) : NULL;
+    void *p = s.p ? take_piece(a, s.len) : NULL;
 
-    if (!p)
-        return SLICE_NULL;
-    if (s.len)
-        memcpy(p, s.p, s.len);
-    return slice_of(p, s.len);
+    return p ? slice_copy_to(p, s) : SLICE_NULL;
 }
 
 char *arena_str(struct arena *a, struct slice s)

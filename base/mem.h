@@ -30,7 +30,8 @@ static inline bool slice_eq(struct slice a, struct slice b)
     return a.len == b.len && (a.len == 0 || memcmp(a.p, b.p, a.len) == 0);
 }
 
-int slice_cmp(struct slice a, struct slice b); /* bytewise; a prefix sorts first */
+int slice_cmp(struct slice a, struct slice b);        /* bytewise; a prefix sorts first */
+struct slice slice_copy_to(void *to, struct slice s); /* into new memory; returns the copy */
 
 struct heap;
 struct heap *heap_new(bool tracked); /* tracked: heap_drop() frees what is left; costs a lock and a header */

@@ -18,11 +18,9 @@ struct member_protocols *member_protocols_copy(struct heap *heap, const member_p
     p->n = n;
     to = (uint8_t *)(p->v + n);
     for (int32_t i = 0; i < n; i++) {
-        p->v[i].name = slice_of(memcpy(to, v[i].name.p, v[i].name.len), v[i].name.len);
+        p->v[i].name = slice_copy_to(to, v[i].name);
         to += v[i].name.len;
-        if (v[i].metadata.len > 0)
-            memcpy(to, v[i].metadata.p, v[i].metadata.len);
-        p->v[i].metadata = slice_of(to, v[i].metadata.len);
+        p->v[i].metadata = slice_copy_to(to, v[i].metadata);
         to += v[i].metadata.len;
     }
     return p;

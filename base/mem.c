@@ -1,17 +1,13 @@
 #include "mem.h"
 #include "asan.h"
 #include "check.h"
+#include "io.h"
 #include "list.h"
 #include <malloc.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
-
-#ifndef MADV_POPULATE_WRITE /* before glibc 2.35 */
-#define MADV_POPULATE_WRITE 23
-#endif
 
 /* Bytes are counted in stripes, so that threads don't share a cache line for every allocation. A stripe may
  * go below zero when one thread frees what another allocated: only the sum means something. */
@@ -50,14 +46,9 @@ int slice_cmp(struct slice a, struct slice b)
     return c ? c : (a.len > b.len) - (a.len < b.len);
 }
 
-/* A large new block has no pages yet. Asking for all at once takes a third less time than a page fault for each. */
 struct slice slice_copy_to(void *to, struct slice s)
 {
-    enum { LARGE_BYTES = 2 << 20, PAGE_BYTES_MAX = 64 << 10 };
-    const size_t before_page = -(uintptr_t)to % PAGE_BYTES_MAX;
-
-    if (s.len >= LARGE_BYTES) /* before Linux 5.14 this fails, which does no harm */
-        (void)madvise((uint8_t *)to + before_page, s.len - before_page, MADV_POPULATE_WRITE);
+    io_populate_pages(to, s.len);
     if (s.len)
         memcpy(to, s.p, s.len);
     return slice_of(to, s.len);

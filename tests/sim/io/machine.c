@@ -377,6 +377,10 @@ void io_boot_id(struct io *io, uint8_t id[16])
     memcpy(id, host_of(io->s, io->node)->boot_id, 16);
 }
 
+void io_populate_pages(void *p, size_t len)
+{
+}
+
 struct heap *io_heap(struct io *io)
 {
     return io->heap;

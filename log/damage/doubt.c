@@ -31,17 +31,29 @@ static enum err keep_contradicted(struct log *log, struct offset_range offsets, 
     return log_set_aside_if_room(log, offsets, set_aside_room);
 }
 
+/* The write that has left a foreign batch may have left the next ones too. But a later leader may have appended its batches after that
+ * write, and this may be their last copy. They stay doubted, and are compared later. A compacted log can't be replaced in part. */
+static int64_t find_suspect_end(const struct log *log, int64_t refuted_end)
+{
+    const int64_t end = log_doubted(log).end;
+    const int64_t epoch_end =
+        epochs_end_of(&log->epochs, epochs_at(&log->epochs, refuted_end - 1), log->end).end;
+
+    return !log->config->cleanup_compact && refuted_end <= epoch_end && epoch_end < end ? epoch_end : end;
+}
+
 enum err log_keep_refuted(struct log *log, struct refutation *r, int64_t set_aside_room)
 {
     struct offset_range kept = range_intersection(log_doubted(log), r->offsets);
 
     if (!range_is_empty(kept)) {
         COVER(doubted_batches_are_refuted);
-        kept.end = log_doubted(log).end;
+        kept.end = find_suspect_end(log, kept.end);
         r->offsets = range_span(r->offsets, kept);
+        kept.end = log_doubted(log).end; /* the repair may have to replace the whole log after all */
     }
     if (r->exceeds_other_log)
-        kept = r->offsets;
+        kept = range_span(kept, r->offsets);
     if (range_is_empty(kept))
         return r->has_other_batches ? keep_contradicted(log, r->offsets, set_aside_room) : E_OK;
     return log_set_aside(log, kept, r->is_outdated ? 0 : kept.end, set_aside_room);

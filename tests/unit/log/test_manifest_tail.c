@@ -417,6 +417,25 @@ TEST(manifest, a_refuted_last_copy_is_set_aside)
     run_variants(refute_end, 2);
 }
 
+static void refute_before_a_later_epoch(struct run *r, struct log_world *w)
+{
+    struct refutation refutation = {0};
+
+    run_append_until(r, 3);
+    w->terms++;
+    run_append_until(r, 6);
+    log_add_doubt(w->log, (struct offset_range){0, log_end(w->log)});
+    refutation.offsets = (struct offset_range){0, w->base[1]};
+    CHECK_OK(log_keep_refuted(w->log, &refutation, INT64_MAX));
+    CHECK_EQ(refutation.offsets.end, w->base[3]);
+}
+
+/* A refuted batch takes the doubted rest of its leader epoch with it, but not what a later leader has appended. */
+TEST(manifest, a_refutation_spares_later_epochs)
+{
+    run_variants(refute_before_a_later_epoch, 1);
+}
+
 static void contradict_first_batch(struct run *r, struct log_world *w)
 {
     run_checkpoint_at(r, 10);

@@ -223,16 +223,19 @@ void log_truncate_unsynced(struct log *log)
     log->dir->offline = true;
 }
 
-/* No manifest says which files belong to the metadata log, and a power cut may undo any rename that isn't synced. So each change of its
- * names is on disk before the next, also one that a killed process has made. That leaves a prefix of the old log, or only the new one. */
-static enum err drop_all_segments(struct log *log, int64_t now_ms)
+/* No manifest says which files belong to the metadata log, and a power cut may undo any rename that isn't synced. So the segments from
+ * `offset` on go first: without the earlier ones they would look like the new log. And all are gone before the new one is created. */
+static enum err drop_all_segments(struct log *log, int64_t offset, int64_t now_ms)
 {
-    for (;;) {
-        enum err err = log->promised && log->dir_exists ? log_names_sync(log) : E_OK;
+    const uint32_t earlier = log_count_segments_up_to(log, offset - 1);
+    enum err err;
 
-        if (err || log->segments_n == 0 || (err = segments_drop(log, log->segments_n - 1, now_ms)))
-            return err;
-    }
+    if (!log->promised || !log->dir_exists)
+        return segments_drop(log, 0, now_ms);
+    if ((err = segments_drop(log, earlier > 0 ? earlier : 1, now_ms)) || (err = log_names_sync(log)) ||
+        (err = segments_drop(log, 0, now_ms)))
+        return err;
+    return log_names_sync(log);
 }
 
 enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
@@ -249,7 +252,7 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
         return log_handle_error(log, err, "resetting a log");
     log->truncations++;
     log_forget_digests(log, (struct offset_range){0, INT64_MAX});
-    if ((err = drop_all_segments(log, now_ms)))
+    if ((err = drop_all_segments(log, offset, now_ms)))
         return fail_halfway(log, err);
     log->manifest.compacted = false;
     log->manifest.purged_below = 0;

@@ -223,8 +223,9 @@ void log_truncate_unsynced(struct log *log)
     log->dir->offline = true;
 }
 
-/* No manifest says which files belong to the metadata log, and a power cut may undo any rename that isn't synced. So the segments from
- * `offset` on go first: without the earlier ones they would look like the new log. And all are gone before the new one is created. */
+/* The metadata log has no manifest, and a power cut may undo any rename that isn't synced. So its segments are dropped in two synced steps:
+ * 1. Those that begin at `offset` or later. If only they came back, recovery would take them for the new log.
+ * 2. The others. If one of them came back beside the new segment, the two could overlap. */
 static enum err drop_all_segments(struct log *log, int64_t offset, int64_t now_ms)
 {
     const uint32_t earlier = log_count_segments_up_to(log, offset - 1);

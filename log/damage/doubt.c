@@ -31,8 +31,9 @@ static enum err keep_contradicted(struct log *log, struct offset_range offsets, 
     return log_set_aside_if_room(log, offsets, set_aside_room);
 }
 
-/* The write that has left a foreign batch may have left the next ones too. But a later leader may have appended its batches after that
- * write, and this may be their last copy. They stay doubted, and are compared later. A compacted log can't be replaced in part. */
+/* Returns the offset up to which batches are replaced along with a refuted one. The same disk fault may have written the rest of its leader
+ * epoch. Later epochs stay doubted instead, because they may be the last copy of records that were appended after that fault.
+ * A compacted log is always replaced as a whole. */
 static int64_t find_suspect_end(const struct log *log, int64_t refuted_end)
 {
     const int64_t end = log_doubted(log).end;

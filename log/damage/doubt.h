@@ -25,8 +25,10 @@ struct refutation {
     bool
         is_outdated; /* a missed purge explains the difference (clean/purges.h), so nothing suggests a loss */
 };
-/* Call it on a lent log before the offsets become damage. If some are doubted, they grow by the doubted rest of their leader epoch, or of a
- * compacted log. Sets aside all doubted batches from there on, and all the offsets if they exceed the other log. E_FULL: they have to stay. */
+/* Call it on a lent log before r->offsets are marked as damaged.
+ * If one of them is doubted, all doubted batches from there on are set aside. r->offsets is extended over those of the same leader epoch,
+ * or over all of them in a compacted log. With r->exceeds_other_log, its undoubted batches are set aside too.
+ * E_FULL: there is no room for that, so the batches must stay in the log. */
 enum err log_keep_refuted(struct log *log, struct refutation *r, int64_t set_aside_room);
 
 /* Returns where the log's epochs pass `newest_epoch`, if a bad disk explains that: no checksum covers them, and they are all in the last

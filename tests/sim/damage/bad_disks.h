@@ -1,7 +1,8 @@
 /* The injector of damage. It has one rule: ONE NODE'S DISKS MAY SUFFER ANYTHING (file_faults.def), whether it runs or not.
  *
  * Its turn ends when all replicas are whole (cluster_watch.h). If more than the bytes of their segments was hit, the node must also have
- * started again, and so have read its files. Partitions that aren't watched need only an ISR of two. Then it may be another node's turn.
+ * started again, and so have read its files. The replicas of topics that cluster_watch.h doesn't follow aren't compared, but
+ * two of each partition must be in the ISR. Then it may be another node's turn.
  * A voter that silently forgets is outside Raft's model. So unless it loses its whole disk, its metadata is damaged only when
  * no election is under way and the other voters have all its entries, and is put back only while it is down.
  *

@@ -33,7 +33,7 @@ struct cluster_watch {
     uint32_t
         unread; /* the nodes that haven't started since their last damage, and so know nothing of files that it has added */
     int64_t offset; /* in the metadata log */
-    /* A replicated partition of any topic has fewer than two replicas in its ISR. */
+    /* True if some partition with several replicas, followed or not, has fewer than two in its ISR. */
     bool has_exposed_partition;
 };
 

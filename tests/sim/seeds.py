@@ -15,7 +15,7 @@ def rows(name, columns):
     return table
 
 
-FIRST = int(os.environ.get("FIRST") or 1)  # `make soak` draws a new one for each commit
+FIRST = int(os.environ.get("FIRST") or 1)  # `make soak` has another for each version
 SEEDS = int(os.environ.get("SEEDS") or 30)
 SHORT_SEEDS = int(os.environ.get("SHORT_SEEDS") or SEEDS)  # of `outages`
 OPEN_BUGS = {(scenario, int(seed)): message for scenario, seed, message in rows("open_bugs.txt", 3)}

@@ -12,6 +12,7 @@ from harness.process import run
 
 BIN = BUILD / "arm64"
 TARGET = "aarch64-linux-gnu"
+SLICES = 20  # the unit tests take an hour of processor time under qemu, and `make soak` can continue after each slice
 
 pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.timeout(3600),
               pytest.mark.needs("mmdebstrap", f"{TARGET}-gcc", "qemu-aarch64")]
@@ -37,20 +38,28 @@ def qemu(sysroot):
     """Builds everything without a warning, and returns the command that runs a program for arm64."""
     env = {**os.environ, "PKG_CONFIG_SYSROOT_DIR": str(sysroot),
            "PKG_CONFIG_LIBDIR": f"{sysroot}/usr/lib/{TARGET}/pkgconfig:{sysroot}/usr/share/pkgconfig"}
-    run("make", "V=arm64", f"CC={TARGET}-gcc --sysroot={sysroot}", f"AR={TARGET}-ar", "WERROR=-Werror",
+    run("flock", f"{BIN}.lock", "make", "V=arm64", f"CC={TARGET}-gcc --sysroot={sysroot}", f"AR={TARGET}-ar", "WERROR=-Werror",
         "test-build", cwd=ROOT, env=env, timeout=None)
     return ["qemu-aarch64", "-cpu", "cortex-a72", "-L", sysroot]
 
 
-def test_unit_tests_pass(qemu):
-    run(*qemu, BIN / "unit", "-j", cwd=ROOT, timeout=None)
+def list_tests(qemu, program):
+    return run(*qemu, BIN / program, "-l").stdout.split()
+
+
+@pytest.mark.parametrize("first", range(SLICES))
+def test_unit_tests_pass(qemu, first):
+    names = list_tests(qemu, "unit")[first::SLICES]
+    assert names
+    for name in names:
+        run(*qemu, BIN / "unit", name, cwd=ROOT, timeout=None)
 
 
 def test_unit_tests_of_real_files_and_sockets_pass(qemu):
     """All but those that install a seccomp filter, which qemu doesn't allow."""
     need_seccomp = {"file/warming_reads_what_a_peek_has_missed", "file/peek_never_waits", "file/a_forbidden_write_back_is_no_error",
                     "file/a_resize_to_the_same_size_truncates_nothing", "sync/goes_on_while_a_context_is_destroyed"}
-    names = set(run(*qemu, BIN / "unit_uv", "-l").stdout.split())
+    names = set(list_tests(qemu, "unit_uv"))
     assert names > need_seccomp
     for name in sorted(names - need_seccomp):
         run(*qemu, BIN / "unit_uv", name, cwd=ROOT)

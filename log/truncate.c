@@ -223,20 +223,22 @@ void log_truncate_unsynced(struct log *log)
     log->dir->offline = true;
 }
 
-/* The metadata log has no manifest, and a power cut may undo any rename that isn't synced. So its segments are dropped in two synced steps:
+/* The metadata log has no manifest, and a power cut may undo any rename that isn't synced. So its segments are dropped in synced steps:
  * 1. Those that begin at `offset` or later. If only they came back, recovery would take them for the new log.
- * 2. The others. If one of them came back beside the new segment, the two could overlap. */
+ * 2. The last of the others, if it reaches `offset`. Recovery discards a log that ends earlier, also in Kafka, so a gap in it does no harm.
+ * 3. The rest. If one of them came back beside the new segment, the two could overlap. */
 static enum err drop_all_segments(struct log *log, int64_t offset, int64_t now_ms)
 {
-    const uint32_t earlier = log_count_segments_up_to(log, offset - 1);
-    enum err err;
+    const uint32_t earlier = log_count_segments_up_to(log, offset - 1) ?: 1;
+    const uint32_t kept_after_step[] = {earlier, log->end < offset ? 0 : earlier - 1, 0};
+    enum err err = E_OK;
 
     if (!log->promised || !log->dir_exists)
         return segments_drop(log, 0, now_ms);
-    if ((err = segments_drop(log, earlier > 0 ? earlier : 1, now_ms)) || (err = log_names_sync(log)) ||
-        (err = segments_drop(log, 0, now_ms)))
-        return err;
-    return log_names_sync(log);
+    for (int step = 0; !err && log->segments_n > 0; step++)
+        if (!(err = segments_drop(log, kept_after_step[step], now_ms)))
+            err = log_names_sync(log);
+    return err;
 }
 
 enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)

@@ -1,4 +1,4 @@
-/* A node whose log has diverged crashes while it installs the leader's snapshot. */
+/* A node crashes while it replaces its log with the leader's snapshot. */
 #include "log/whole_file.h"
 #include "quorum/quorum_files.h"
 #include "tests/unit/log/fault_sweep.h"
@@ -12,6 +12,7 @@ static const struct voters VOTERS = {.n = 1, .kraft_version = 1, .v[0] = {.serve
 struct installation {
     struct snapshot_id id;
     struct quorum_files files;
+    int64_t old_bytes;
 };
 
 static void load_files(struct quorum_files *files, struct io *io)
@@ -87,4 +88,33 @@ TEST(install_snapshot, a_power_cut_leaves_the_old_log_or_the_snapshot)
         CHECK(sweep_run(&(struct sweep_case){write_old_log, install, check_next_start, &i}, SIM_CRASH_POWER,
                         (uint64_t)end) > 10);
     }
+}
+
+static void write_log_up_to_snapshot(struct sweep *s)
+{
+    struct installation *i = s->arg;
+
+    write_old_log(s);
+    CHECK_EQ(log_end(i->files.log), i->id.offset);
+    i->old_bytes = log_size(i->files.log);
+}
+
+static void check_kept_log_is_whole(struct sweep *s)
+{
+    struct installation *i = s->arg;
+
+    if (!s->acted)
+        load_files(&i->files, s->io);
+    if (log_start(i->files.log) < i->id.offset)
+        CHECK_EQ(log_size(i->files.log), i->old_bytes);
+}
+
+/* A takeover's snapshot ends where the log does, so Kafka would keep that log and serve it. A power cut therefore leaves no gap in it. */
+TEST(install_snapshot, a_log_that_reaches_the_snapshot_never_gets_a_gap)
+{
+    struct installation i = {.id = {OLD_END, OLD_EPOCH}};
+    const struct sweep_case takeover = {write_log_up_to_snapshot, install, check_kept_log_is_whole, &i};
+
+    for (uint64_t seed = 1; seed <= 10; seed++)
+        CHECK(sweep_run(&takeover, SIM_CRASH_POWER, seed) > 10);
 }

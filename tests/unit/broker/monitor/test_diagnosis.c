@@ -347,6 +347,14 @@ static void disk_takes_a_replica(struct world *w)
     disk_failed(w);
     w->replicas[1].in_sync = false;
 }
+static void error_takes_a_replica(struct world *w)
+{
+    struct slice *name = arena_alloc(&w->arena, sizeof(*name));
+
+    *name = SLICE("t-0");
+    w->brokers[1].offline_replicas = (struct view_names){name, 1};
+    w->replicas[1].in_sync = false;
+}
 static void cut_refuses_writes(struct world *w)
 {
     leader_unreachable(w);
@@ -395,6 +403,11 @@ static const struct {
      "1 directory is offline: /d of broker 2",
      {"isn't in sync"},
      "from other brokers"},
+    {error_takes_a_replica,
+     VERDICT_CRITICAL,
+     "1 replica is offline because of an error in its files: t-0 on broker 2",
+     {"isn't in sync"},
+     "where they can"},
     {cut_refuses_writes,
      VERDICT_CRITICAL,
      "a follower can't fetch records: broker 2 from broker 1",

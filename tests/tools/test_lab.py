@@ -141,6 +141,13 @@ def test_roll_refuses_to_make_a_topic_unavailable(lab):
     assert lab.status("pid") == pids
 
 
+def test_roll_restarts_one_of_two_voters_only_on_request(tmp_path):
+    lab = Lab(tmp_path / "lab", 2, "--nodes", 2)
+    assert "only two voters" in lab.weir("roll --dry-run").stdout
+    assert "the quorum would be unavailable" in lab.weir("roll --exec false", code=1).stderr
+    assert "`false` exited" in lab.weir("roll --exec false --allow-unavailable", code=1).stderr
+
+
 def test_roll_refuses_a_command_that_is_the_same_for_two_nodes(lab):
     assert "would be the same for nodes" in lab.weir("roll --allow-unavailable", "--exec", "false {host}", code=1).stderr
     assert "`false 127.0.0.1` exited" in lab.weir("roll --allow-unavailable --nodes 1", "--exec", "false {host}", code=1).stderr

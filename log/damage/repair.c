@@ -191,7 +191,7 @@ static bool may_come_next(const struct repair *r, const struct batch_view *v)
     if (v->base_offset < (is_first ? 0 : r->offset) || v->last_offset < r->offset ||
         v->last_offset >= r->range.end || (v->base_offset > r->offset && !r->order.accepts_gaps))
         return false;
-    if (r->order.needs_known_epoch && r->piece.may_diverge &&
+    if (r->order.needs_known_epoch && r->piece.may_diverge && v->last_offset >= r->piece.shared_below &&
         v->leader_epoch != (known_epoch >= 0 ? known_epoch : epochs_latest(&r->epochs)))
         return false;
     if (known_epoch >= 0 && !may_have_lost_epoch(r, known_epoch, v->leader_epoch)

@@ -45,8 +45,9 @@ struct repair_order {
 struct repair_piece {
     int64_t end;
     struct offset_range doubted; /* by the source */
-    bool may_diverge; /* then a batch counts only with the leader epoch that the log expects there */
-    bool is_lacking;  /* they are damaged, deleted, or beyond its end */
+    bool may_diverge;     /* then a batch counts only with the leader epoch that the log expects there */
+    int64_t shared_below; /* the source doesn't diverge before this offset */
+    bool is_lacking;      /* they are damaged, deleted, or beyond its end */
     /* Unless it lacks them: all that it has there. Lent until the next piece is needed, or the task has ended. */
     struct slice batches;
     bool has_headers_crc; /* in place of the batches, if a verification has asked for it (compare.h) */

@@ -126,6 +126,9 @@ static void on_piece(struct replica_reader *reader)
     } else {
         r->generation = reader->generation;
         r->supplier = reader->piece.is_lacking ? r->supplier : reader->facts.id;
+        for (const struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++)
+            if (other->id == reader->facts.id)
+                reader->piece.shared_below = other->shared_below;
         repair_supply(r->pass, &reader->piece);
         store_task_resume(&r->task);
     }
@@ -206,17 +209,46 @@ static void try_next_pass(struct repair_round *r)
 
 static void ask_next_replica(struct repair_round *r);
 
+static void on_epoch_probed(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    const struct partition *p = round_partition(r);
+    struct batch_view v;
+
+    if (p && !batch_view(reader->piece.batches, &v) && v.leader_epoch >= 0 &&
+        v.leader_epoch == epochs_at(log_epochs(p->log), v.last_offset))
+        r->others[r->repair.n_others - 1].shared_below = v.last_offset + 1;
+    ask_next_replica(r);
+}
+
+/* A leader that has lowered its start knows no epochs for the offsets that it has gained. But a diverged follower that has the right epoch
+ * at the first known offset also has the right batches before it. Returns that offset; -1: there is no need to ask. */
+static int64_t find_probe_offset(const struct repair_round *r, const struct partition *p,
+                                 const struct replica_facts *other)
+{
+    const struct epochs *known = log_epochs(p->log);
+
+    if (p->rep.role != ROLE_LEADER || other->agrees || !other->has_offset || known->n == 0)
+        return -1;
+    return known->v[0].start > r->wanted ? known->v[0].start : -1;
+}
+
 static void on_replica_described(struct replica_reader *reader)
 {
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     const struct partition *p = round_partition(r);
     const struct replica *other = p ? replication_follower(&p->rep, reader->facts.id) : NULL;
+    const struct replica_query probe = {.broker = reader->facts.id,
+                                        .offset = p ? find_probe_offset(r, p, &reader->facts) : -1};
 
     reader->facts.is_stuck =
         other && p->rep.role == ROLE_LEADER && other->stuck_at > 0 && other->stuck_at == reader->facts.end;
     reader->facts.may_take_over = p && partition_may_hand_over_to(r->ps, p, reader->facts.id);
     r->others[r->repair.n_others++] = reader->facts;
-    ask_next_replica(r);
+    if (probe.offset >= 0)
+        replica_reader_send(reader, p, probe, on_epoch_probed);
+    else
+        ask_next_replica(r);
 }
 
 /* Returns true if the wanted offset needs no repair any more. */

@@ -25,11 +25,12 @@ struct replica_facts {
     bool has_answered; /* otherwise the fields below are zero */
     bool agrees;       /* it leads, or the leader has found its log to be a part of its own */
     bool is_verified, is_damaged, may_be_compacted;
-    bool has_offset;    /* the one that it was asked for */
-    bool is_stuck;      /* it can't get past its end; only its leader knows that */
-    bool may_take_over; /* from the metadata: it is in the ISR or the ELR */
-    int64_t start;      /* -1: not known */
-    int64_t end;        /* INT64_MAX: not known */
+    bool has_offset;      /* the one that it was asked for */
+    bool is_stuck;        /* it can't get past its end; only its leader knows that */
+    bool may_take_over;   /* from the metadata: it is in the ISR or the ELR */
+    int64_t start;        /* -1: not known */
+    int64_t end;          /* INT64_MAX: not known */
+    int64_t shared_below; /* it doesn't agree, but equals the leader's log before that offset; 0: not known */
     int64_t compacted_below;
     int64_t missed_purges_below; /* log/clean/purges.h */
     struct offset_range doubted; /* log/damage/doubt.h */

@@ -41,6 +41,14 @@ static void write_and_stop(struct three_nodes *w, const char *policy)
     stop_all_nodes(w);
 }
 
+static void remove_segment(struct three_nodes *w, int i, int base)
+{
+    char name[PATH_BYTES];
+
+    (void)snprintf(name, sizeof(name), FOLDER "/%020d.", base);
+    three_nodes_remove_files(w, i, name);
+}
+
 static void add_segment_size(void *sum, const char *path, bool is_dir, int64_t size)
 {
     *(int64_t *)sum += strcmp(path + strlen(path) - strlen(".log"), ".log") == 0 ? size : 0;
@@ -358,7 +366,22 @@ TEST(unverified_logs, a_slow_vote_on_the_start_stalls_no_consumer)
     three_nodes_drop(&w);
 }
 
-/* Node 0 is killed with a batch at offset 1 that only it has. The others commit theirs in epoch 1. Returns the position of both. */
+/* Node 0 leads, and is killed with n batches that only it has. The others commit as many in the next epoch. */
+static void fork_log(struct three_nodes *w, struct uuid topic, int n)
+{
+    for (int other = 2; other <= N; other++)
+        sim_partition(w->sim, 1, other, true);
+    for (int i = 0; i < n; i++)
+        three_nodes_produce(w, 0, topic, 0, 1);
+    weir_node_crash(w->v[0], SIM_PROCESS);
+    three_nodes_run(w, WAIT_MS);
+    for (int other = 2; other <= N; other++)
+        sim_partition(w->sim, 1, other, false);
+    for (int i = 0; i < n; i++, three_nodes_run(w, 2000))
+        three_nodes_produce(w, 1, topic, 0, 1);
+}
+
+/* Forks the log at offset 1, and returns the position of that batch. */
 static int64_t diverge(struct three_nodes *w)
 {
     struct uuid topic;
@@ -369,15 +392,7 @@ static int64_t diverge(struct three_nodes *w)
     three_nodes_produce(w, 0, topic, 0, 1);
     three_nodes_run(w, 2000);
     at = three_nodes_replica_size(w, 0, 0);
-    for (int other = 2; other <= N; other++)
-        sim_partition(w->sim, 1, other, true);
-    three_nodes_produce(w, 0, topic, 0, 1);
-    weir_node_crash(w->v[0], SIM_PROCESS);
-    three_nodes_run(w, WAIT_MS);
-    for (int other = 2; other <= N; other++)
-        sim_partition(w->sim, 1, other, false);
-    three_nodes_produce(w, 1, topic, 0, 1);
-    three_nodes_run(w, 1000);
+    fork_log(w, topic, 1);
     return at;
 }
 
@@ -408,6 +423,41 @@ TEST(unverified_logs, a_diverged_follower_waits_for_no_dead_replica)
     weir_node_start(w.v[2]);
     settle(&w);
     three_nodes_drop(&w);
+}
+
+/* Offsets 0, 1 and 2 have an epoch each. The leader begins at offset 3, and one follower ends after offset 0. The other has forked, and
+ * supplies the offsets in between only if it has the leader's offset 3. */
+TEST(unverified_logs, a_diverged_follower_supplies_what_precedes_a_shared_batch)
+{
+    for (int is_shared = 0; is_shared < 2; is_shared++) {
+        struct three_nodes w;
+        struct uuid topic;
+
+        three_nodes_init(&w, 1);
+        topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+        three_nodes_set(&w, "segment.ms", "1000");
+        for (int leader = 0; leader < 2; leader++, settle(&w)) {
+            three_nodes_produce(&w, leader, topic, 0, 1);
+            stop_node(&w, leader);
+            weir_node_start(w.v[leader]);
+        }
+        for (int i = 0; i < 2 * is_shared; i++, three_nodes_run(&w, 2000))
+            three_nodes_produce(&w, 0, topic, 0, 1);
+        fork_log(&w, topic, 2);
+        stop_node(&w, 2);
+        stop_node(&w, 1);
+        for (int offset = 0; offset < 3; offset++)
+            remove_segment(&w, 1, offset);
+        for (int offset = 1; offset < 6; offset++)
+            remove_segment(&w, 2, offset);
+        for (int i = 1; i < N; i++)
+            three_nodes_remove_files(&w, i, "-checkpoint");
+        start_without_manifests(&w);
+        CHECK_EQ(three_nodes_log_count(&w, 1, TR_damage_repaired), is_shared);
+        for (int i = 0; i < N && is_shared; i++)
+            CHECK(is_verified(&w, i) && stored_bytes(&w, i) == stored_bytes(&w, 1));
+        three_nodes_drop(&w);
+    }
 }
 
 /* A flipped bit gives a batch that was never committed the epoch of the leader's batch. The other replicas refute it. */
@@ -708,10 +758,7 @@ TEST(unverified_logs, the_operator_chooses_among_three_versions)
             produce_record(&w, topic, key, SLICE("v"));
         stop_all_nodes(&w);
         for (int i = 0; i < N; i++) {
-            char segment[PATH_BYTES];
-
-            (void)snprintf(segment, sizeof(segment), FOLDER "/%020d.", i + 1);
-            three_nodes_remove_files(&w, i, segment);
+            remove_segment(&w, i, i + 1);
             sizes[i] = stored_bytes(&w, i);
         }
         start_without_manifests(&w);

@@ -34,7 +34,8 @@ struct repair_order {
     bool accepts_older;          /* REPAIR_COPY: from Kafka or weir 0.1.0. The copy is doubted */
     bool accepts_diverged;       /* REPAIR_FILL: sources whose logs may not be a part of the leader's */
     int64_t loaded_end;          /* for that: the log's end as it was found on the disk */
-    /* A diverged source's batch must have the leader epoch that the log expects. Where that is unknown, the previous batch's counts. */
+    /* A diverged source's batch must have the leader epoch that the log expects. Where that is unknown, the previous batch's counts,
+     * or any before the piece's shared_below. */
     bool needs_known_epoch;
     /* REPAIR_FILL: these offsets are given up. Empty batches replace those that no source has. Other offsets that no source has
      * then stay damaged, and don't end the pass. */

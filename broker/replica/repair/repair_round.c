@@ -209,14 +209,25 @@ static void try_next_pass(struct repair_round *r)
 
 static void ask_next_replica(struct repair_round *r);
 
+/* A doubted epoch may be wrong. It counts only if the wanted batches are doubted too, so that their copy is compared again. */
+static bool proves_shared_history(const struct repair_round *r, const struct partition *p,
+                                  const struct batch_view *v)
+{
+    const struct replica_facts *other = &r->reader.facts;
+
+    if (v->leader_epoch < 0 || v->leader_epoch != epochs_at(log_epochs(p->log), v->last_offset))
+        return false;
+    return !replica_doubts(other, (struct offset_range){v->base_offset, v->last_offset + 1}) ||
+           other->doubted.first <= r->wanted;
+}
+
 static void on_epoch_probed(struct replica_reader *reader)
 {
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     const struct partition *p = round_partition(r);
     struct batch_view v;
 
-    if (p && !batch_view(reader->piece.batches, &v) && v.leader_epoch >= 0 &&
-        v.leader_epoch == epochs_at(log_epochs(p->log), v.last_offset))
+    if (p && !batch_view(reader->piece.batches, &v) && proves_shared_history(r, p, &v))
         r->others[r->repair.n_others - 1].shared_below = v.last_offset + 1;
     ask_next_replica(r);
 }

@@ -450,7 +450,7 @@ TEST(unverified_logs, a_diverged_follower_supplies_what_precedes_a_shared_batch)
             remove_segment(&w, 1, offset);
         for (int offset = 1; offset < 6; offset++)
             remove_segment(&w, 2, offset);
-        for (int i = 1; i < N; i++)
+        for (int i = 0; i < N; i++)
             three_nodes_remove_files(&w, i, "-checkpoint");
         start_without_manifests(&w);
         CHECK_EQ(three_nodes_log_count(&w, 1, TR_damage_repaired), is_shared);

@@ -1,7 +1,9 @@
 #include "broker/monitor/cluster_view.h"
 #include "broker/monitor/findings.h"
 #include "broker/registration/log_reports.h"
+#include "metadata/topic_name.h"
 #include <proto_gen.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 const char *node_program_name(enum node_program p)
@@ -62,6 +64,20 @@ const struct view_replica *view_replica(const struct view_partition *p, int32_t 
         if (p->v[i].broker == broker)
             return &p->v[i];
     return NULL;
+}
+
+bool view_replica_is_offline(const struct view *v, const struct view_partition *p, int32_t broker)
+{
+    const struct view_broker *b = view_broker(v, broker);
+    char name[TOPIC_NAME_MAX + sizeof("-2147483647")];
+
+    if (!b || b->offline_replicas.n == 0)
+        return false;
+    (void)snprintf(name, sizeof(name), "%.*s-%d", (int)p->topic.len, p->topic.p, p->id);
+    for (int i = 0; i < b->offline_replicas.n; i++)
+        if (slice_eq(b->offline_replicas.v[i], SLICE(name)))
+            return true;
+    return false;
 }
 
 int64_t view_partition_size(const struct view_partition *p)

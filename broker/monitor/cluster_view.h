@@ -136,6 +136,8 @@ struct view_partition *view_partition(const struct view *v, struct slice topic, 
 int64_t view_partition_size(
     const struct view_partition *p); /* the bytes of its largest replica; 0: unknown */
 const struct view_replica *view_replica(const struct view_partition *p, int32_t broker);
+/* True if that broker reports an error in the replica's files. It needs view_add_status(). */
+bool view_replica_is_offline(const struct view *v, const struct view_partition *p, int32_t broker);
 int view_count_in_sync(const struct view_partition *p); /* the size of its ISR */
 /* Adds what a node has reported about itself. The view points into `status` afterwards. */
 void view_add_status(struct arena *a, struct view *v, struct view_broker *b,

@@ -490,19 +490,6 @@ enum finding_id partition_problem(const struct view *v, const struct view_partit
     return is_under_replicated(in_sync - stopped, p->n, adding) ? FINDING_UNDER_REPLICATED : NO_FINDING;
 }
 
-static bool is_replica_offline(const struct examination *x, const struct view_partition *p, int32_t broker)
-{
-    const struct view_broker *b = view_broker(x->view, broker);
-
-    if (!b || b->offline_replicas.n == 0)
-        return false;
-    const char *name = arena_printf(x->arena, "%.*s-%d", (int)p->topic.len, p->topic.p, p->id);
-    for (int i = 0; i < b->offline_replicas.n; i++)
-        if (slice_eq(b->offline_replicas.v[i], SLICE(name)))
-            return true;
-    return false;
-}
-
 /* Returns why replicas of the partition are down or out of sync. If there are several causes, the first in findings.def wins. */
 static enum finding_id partition_cause(const struct examination *x, const struct view_partition *p)
 {
@@ -511,7 +498,7 @@ static enum finding_id partition_cause(const struct examination *x, const struct
     for (const struct view_replica *r = p->v; r < p->v + p->n; r++) {
         enum finding_id own = broker_cause(x, r->broker);
 
-        if (own == NO_FINDING && is_replica_offline(x, p, r->broker))
+        if (own == NO_FINDING && view_replica_is_offline(x->view, p, r->broker))
             own = FINDING_REPLICAS_OFFLINE;
         if (own == NO_FINDING && r->in_repair)
             own = FINDING_REPLICAS_IN_REPAIR;

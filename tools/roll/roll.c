@@ -75,7 +75,8 @@ bool roll_is_node_down(const struct view *v, int32_t node)
     return (b && !b->controller_only && b->fenced) || (voter && !is_voter_current(v, voter));
 }
 
-static bool quorum_allows_restart(const struct view *v, int32_t id, struct roll_step *out)
+static bool quorum_allows_restart(const struct roll *r, const struct view *v, int32_t id,
+                                  struct roll_step *out)
 {
     int voters = v->n_voters, current = 0;
 
@@ -83,12 +84,18 @@ static bool quorum_allows_restart(const struct view *v, int32_t id, struct roll_
         return true;
     for (int i = 0; i < voters; i++)
         current += v->voters[i].id != id && is_voter_current(v, &v->voters[i]);
-    if (voters < 3 ||
-        current > voters / 2) /* a quorum of one or two never has a spare voter, so don't wait */
+    if (voters == 1 || (voters == 2 && r->allows_unavailable) || current > voters / 2)
         return true;
-    snprintf(out->why, sizeof(out->why),
-             "only %d of the %d other controllers have all metadata, and the quorum needs %d without node %d",
-             current, voters - 1, voters / 2 + 1, id);
+    if (voters == 2)
+        snprintf(out->why, sizeof(out->why),
+                 "the quorum has only two voters, and no majority without node %d (--allow-unavailable "
+                 "accepts that)",
+                 id);
+    else
+        snprintf(
+            out->why, sizeof(out->why),
+            "only %d of the %d other controllers have all metadata, and the quorum needs %d without node %d",
+            current, voters - 1, voters / 2 + 1, id);
     return false;
 }
 
@@ -206,7 +213,7 @@ void roll_next(struct roll *r, const struct view *v, struct roll_step *out)
     }
     out->node = choose_next_node(r, v);
     if (!is_half_replaced(r, v, out->node) &&
-        (!quorum_allows_restart(v, out->node, out) || !partitions_allow_restart(v, out->node, out) ||
+        (!quorum_allows_restart(r, v, out->node, out) || !partitions_allow_restart(v, out->node, out) ||
          !replaced_brokers_allow_restart(r, v, out->node, out)))
         return;
     b = view_broker(v, out->node);

@@ -5,8 +5,8 @@
  * 1. Only one node restarts at a time. The active controller comes last.
  * 2. A node restarts only if the other voters are a majority that has all committed metadata, and if each of its
  *    partitions keeps min.insync.replicas in-sync replicas without it. There are two exceptions. The caller has accepted
- *    that partitions which need all their replicas (roll_makes_unavailable()) are unavailable meanwhile. And a quorum of one or
- *    two controllers needs all of them, so waiting for a majority would be in vain.
+ *    that partitions which need all their replicas (roll_makes_unavailable()) are unavailable meanwhile. And a single voter restarts
+ *    anyway. So does one of two voters if the caller allows that; otherwise the roll waits for a third, which may be joining.
  * 3. A node is back when it has caught up with the metadata after its restart. A broker has also registered again (a
  *    new broker epoch), is unfenced, which needs current metadata, and is in the ISR of all its partitions. A voter must
  *    be one again: with a new disk, it leaves the voters for a while.
@@ -34,6 +34,7 @@ struct roll {
     int64_t epoch;             /* its broker epoch before the restart */
     int64_t since_ms;          /* the time of the first view after the restart; -1: none yet */
     enum node_program program; /* what the nodes must run afterwards; unknown: any */
+    bool allows_unavailable;   /* a quorum of two voters */
     bool from_new_process;     /* the caller sets this for a view as in rule 4 */
 };
 

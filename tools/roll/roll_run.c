@@ -235,15 +235,6 @@ static bool would_any_be_unavailable(const struct run *r)
     return false;
 }
 
-/* Of two voters, neither has a majority alone. The same goes for a single voter, but that is no surprise to its operator. */
-static bool would_stop_quorum(const struct run *r)
-{
-    for (int i = 0; i < r->roll.n_left && r->view.n_voters == 2; i++)
-        if (view_voter(&r->view, r->roll.left[i]))
-            return true;
-    return false;
-}
-
 /* Prints each topic once. All partitions of a topic are next to each other in the view. */
 static void unavailable_print(struct run *r)
 {
@@ -273,7 +264,7 @@ static void unavailable_print(struct run *r)
     rows_end(rows);
 }
 
-/* Prints the order of the nodes, and what would be unavailable. */
+/* Prints the order of the nodes and the topics that would be unavailable. */
 static void plan_print(struct run *r)
 {
     struct rows *rows = &r->t->rows;
@@ -291,9 +282,6 @@ static void plan_print(struct run *r)
                     : roll_is_node_down(&r->view, order[i]) ? ", which is down"
                                                             : "");
     }
-    if (would_stop_quorum(r))
-        rows_printf(
-            rows, "The quorum has only two voters. While one of them restarts, no leader can be elected.\n");
     unavailable_print(r);
     row_end(rows);
 }
@@ -424,23 +412,25 @@ bool roll_connect(struct tool *t)
 
 void roll_run(struct tool *t, const struct roll_options *o)
 {
-    struct run r = {
-        .t = t, .o = o, .source = -1, .roll = {.restarting = -1, .since_ms = -1, .program = o->program}};
+    struct run r = {.t = t,
+                    .o = o,
+                    .source = -1,
+                    .roll = {.restarting = -1,
+                             .since_ms = -1,
+                             .program = o->program,
+                             .allows_unavailable = o->allow_unavailable}};
 
     if (!t->session && !roll_connect(t))
         return;
     if (!wait_for_first_view(&r) || !nodes_choose(&r) || !check_commands_differ(&r))
         return;
-    const char *unavailable = would_any_be_unavailable(&r) ? "topics"
-                              : would_stop_quorum(&r)      ? "the quorum"
-                                                           : NULL;
     if (o->dry_run) {
         plan_print(&r);
-    } else if (unavailable && !o->allow_unavailable) {
+    } else if (would_any_be_unavailable(&r) && !o->allow_unavailable) {
         plan_print(&r);
-        tool_fail(t,
-                  "nothing was restarted, because %s would be unavailable; --allow-unavailable accepts that",
-                  unavailable);
+        tool_fail(
+            t,
+            "nothing was restarted, because topics would be unavailable; --allow-unavailable accepts that");
     } else {
         restart_all_nodes(&r);
     }

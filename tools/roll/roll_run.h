@@ -8,7 +8,7 @@
 
 struct roll_options {
     struct ids nodes; /* the nodes to restart; none: all */
-    bool dry_run;     /* only print the order, and what would be unavailable */
+    bool dry_run;     /* only print the order, and the topics that would be unavailable */
     bool allow_unavailable;
     enum node_program program; /* what the nodes must run afterwards; unknown: any */
     int64_t timeout_ms;        /* for each step */
@@ -29,7 +29,7 @@ void roll_use_exec(struct tool *t, const char *command, struct roll_options *o);
 /* clang-format off */
 #define FLAGS_ROLL                                                                                                       \
     {"nodes", 0, FLAG_TEXT, "ID,...", NULL, NULL, "restart only these nodes"},                                           \
-    {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "print the order, and what would be unavailable"},                       \
+    {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "print the order, and the topics that would be unavailable"},            \
     {"allow-unavailable", 0, FLAG_BOOL, NULL, NULL, NULL, "restart nodes even if topics or the quorum become unavailable"}, \
     {"timeout", 0, FLAG_NUMBER, "SECONDS", "300", NULL, "stop if a node isn't back in time"}
 /* clang-format on */

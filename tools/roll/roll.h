@@ -34,7 +34,7 @@ struct roll {
     int64_t epoch;             /* its broker epoch before the restart */
     int64_t since_ms;          /* the time of the first view after the restart; -1: none yet */
     enum node_program program; /* what the nodes must run afterwards; unknown: any */
-    bool allows_unavailable;   /* a quorum of two voters */
+    bool allows_unavailable;   /* one of only two voters may restart */
     bool from_new_process;     /* the caller sets this for a view as in rule 4 */
 };
 

@@ -232,8 +232,8 @@ static void on_epoch_probed(struct replica_reader *reader)
     ask_next_replica(r);
 }
 
-/* A leader that has lowered its start knows no epochs for the offsets that it has gained. But a diverged follower that has the right epoch
- * at the first known offset also has the right batches before it. Returns that offset; -1: there is no need to ask. */
+/* Returns the offset at which the leader checks a diverged follower's epoch, or -1 if it needn't. That is the first offset whose epoch
+ * the leader knows. If both have the same epoch there, the follower can supply the earlier offsets. */
 static int64_t find_probe_offset(const struct repair_round *r, const struct partition *p,
                                  const struct replica_facts *other)
 {

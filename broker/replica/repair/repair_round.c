@@ -111,6 +111,16 @@ static void on_pass_done(struct store_task *t, enum err err)
     end_pass(r);
 }
 
+/* A source that doubts a shared batch may have its epoch wrong. The copy of all that precedes it is then doubted too. */
+static void note_shared_history(struct repair_piece *piece, const struct replica_facts *source)
+{
+    const struct offset_range shared = {0, source->shared_below};
+
+    piece->shared_below = shared.end;
+    if (replica_doubts(source, shared))
+        piece->doubted = range_span(piece->doubted, shared);
+}
+
 /* If the source was compacted between two pieces, the first may have had a value, and the second no longer its tombstone. */
 static void on_piece(struct replica_reader *reader)
 {
@@ -128,7 +138,7 @@ static void on_piece(struct replica_reader *reader)
         r->supplier = reader->piece.is_lacking ? r->supplier : reader->facts.id;
         for (const struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++)
             if (other->id == reader->facts.id)
-                reader->piece.shared_below = other->shared_below;
+                note_shared_history(&reader->piece, other);
         repair_supply(r->pass, &reader->piece);
         store_task_resume(&r->task);
     }
@@ -209,25 +219,14 @@ static void try_next_pass(struct repair_round *r)
 
 static void ask_next_replica(struct repair_round *r);
 
-/* A doubted epoch may be wrong. It counts only if the wanted batches are doubted too, so that their copy is compared again. */
-static bool proves_shared_history(const struct repair_round *r, const struct partition *p,
-                                  const struct batch_view *v)
-{
-    const struct replica_facts *other = &r->reader.facts;
-
-    if (v->leader_epoch < 0 || v->leader_epoch != epochs_at(log_epochs(p->log), v->last_offset))
-        return false;
-    return !replica_doubts(other, (struct offset_range){v->base_offset, v->last_offset + 1}) ||
-           other->doubted.first <= r->wanted;
-}
-
 static void on_epoch_probed(struct replica_reader *reader)
 {
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     const struct partition *p = round_partition(r);
     struct batch_view v;
 
-    if (p && !batch_view(reader->piece.batches, &v) && proves_shared_history(r, p, &v))
+    if (p && !batch_view(reader->piece.batches, &v) && v.leader_epoch >= 0 &&
+        v.leader_epoch == epochs_at(log_epochs(p->log), v.last_offset))
         r->others[r->repair.n_others - 1].shared_below = v.last_offset + 1;
     ask_next_replica(r);
 }

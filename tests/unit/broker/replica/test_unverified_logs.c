@@ -425,39 +425,48 @@ TEST(unverified_logs, a_diverged_follower_waits_for_no_dead_replica)
     three_nodes_drop(&w);
 }
 
+/* A follower's manifest ends after offset 0, so one that keeps it doubts the later batches. */
+static const struct {
+    bool shares_batch, keeps_manifest;
+} forked_followers[] = {{false, false}, {false, true}, {true, false}, {true, true}};
+
 /* Offsets 0, 1 and 2 have an epoch each. The leader begins at offset 3, and one follower ends after offset 0. The other has forked, and
  * supplies the offsets in between only if it has the leader's offset 3. */
-TEST(unverified_logs, a_diverged_follower_supplies_what_precedes_a_shared_batch)
+TEST_EACH(unverified_logs, a_diverged_follower_supplies_what_precedes_a_shared_batch, forked_followers)
 {
-    for (int is_shared = 0; is_shared < 2; is_shared++) {
-        struct three_nodes w;
-        struct uuid topic;
+    struct three_nodes w;
+    struct uuid topic;
 
-        three_nodes_init(&w, 1);
-        topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
-        three_nodes_set(&w, "segment.ms", "1000");
-        for (int leader = 0; leader < 2; leader++, settle(&w)) {
-            three_nodes_produce(&w, leader, topic, 0, 1);
-            stop_node(&w, leader);
-            weir_node_start(w.v[leader]);
-        }
-        for (int i = 0; i < 2 * is_shared; i++, three_nodes_run(&w, 2000))
-            three_nodes_produce(&w, 0, topic, 0, 1);
-        fork_log(&w, topic, 2);
-        stop_node(&w, 2);
-        stop_node(&w, 1);
-        for (int offset = 0; offset < 3; offset++)
-            remove_segment(&w, 1, offset);
-        for (int offset = 1; offset < 6; offset++)
-            remove_segment(&w, 2, offset);
-        for (int i = 0; i < N; i++)
-            three_nodes_remove_files(&w, i, "-checkpoint");
-        start_without_manifests(&w);
-        CHECK_EQ(three_nodes_log_count(&w, 1, TR_damage_repaired), is_shared);
-        for (int i = 0; i < N && is_shared; i++)
-            CHECK(is_verified(&w, i) && stored_bytes(&w, i) == stored_bytes(&w, 1));
-        three_nodes_drop(&w);
+    three_nodes_init_with(&w, 1, (const char *const[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    for (int leader = 0; leader < 2; leader++, settle(&w)) {
+        three_nodes_produce(&w, leader, topic, 0, 1);
+        stop_node(&w, leader);
+        weir_node_start(w.v[leader]);
     }
+    for (int i = 0; i < 2 * row->shares_batch; i++, three_nodes_run(&w, 2000))
+        three_nodes_produce(&w, 0, topic, 0, 1);
+    fork_log(&w, topic, 2);
+    stop_node(&w, 2);
+    stop_node(&w, 1);
+    for (int offset = 0; offset < 3; offset++)
+        remove_segment(&w, 1, offset);
+    for (int offset = 1; offset < 6; offset++)
+        remove_segment(&w, 2, offset);
+    if (row->keeps_manifest)
+        weir_node_start(w.v[0]);
+    else
+        start_unverified(&w, 0);
+    for (int i = 1; i < N; i++) {
+        three_nodes_remove_files(&w, i, "-checkpoint");
+        start_unverified(&w, i);
+    }
+    settle(&w);
+    CHECK_EQ(three_nodes_log_count(&w, 1, TR_damage_repaired), row->shares_batch);
+    for (int i = 0; i < N && row->shares_batch; i++)
+        CHECK(is_verified(&w, i) && stored_bytes(&w, i) == stored_bytes(&w, 1));
+    three_nodes_drop(&w);
 }
 
 /* A flipped bit gives a batch that was never committed the epoch of the leader's batch. The other replicas refute it. */

@@ -24,12 +24,6 @@ static void start(struct three_nodes *w)
     three_nodes_run(w, 2000);
 }
 
-static void stop_node(struct three_nodes *w, int i)
-{
-    weir_node_stop(w->v[i]);
-    CHECK(sim_run(w->sim, weir_node_over, w->v[i], SETTLE_MS * NS_PER_MS));
-}
-
 static const struct {
     enum { PAUSED, STOPPED, KILLED } how;
     int restarts; /* clean ones, while the partition has no leader */
@@ -46,7 +40,7 @@ TEST_EACH(log_elections, one_witness_leads_only_if_it_is_sure_of_its_log, RETURN
     if (row->how == PAUSED) {
         sim_pause(w.sim, 2, true);
     } else if (row->how == STOPPED) {
-        stop_node(&w, 1);
+        three_nodes_stop(&w, 1);
     } else {
         weir_node_crash(w.v[1], SIM_PROCESS);
     }
@@ -58,7 +52,7 @@ TEST_EACH(log_elections, one_witness_leads_only_if_it_is_sure_of_its_log, RETURN
         weir_node_start(w.v[1]);
     for (int i = 0; i < row->restarts; i++) {
         CHECK(sim_run(w.sim, weir_node_ready, w.v[1], SETTLE_MS * NS_PER_MS));
-        stop_node(&w, 1);
+        three_nodes_stop(&w, 1);
         weir_node_start(w.v[1]);
     }
     three_nodes_run(&w, SETTLE_MS);
@@ -244,7 +238,7 @@ TEST(log_elections, a_restarted_leader_commits_without_a_partition_change)
 
     start(&w);
     three_nodes_set(&w, "flush.messages", "1");
-    stop_node(&w, 0);
+    three_nodes_stop(&w, 0);
     weir_node_start(w.v[0]);
     three_nodes_run(&w, SETTLE_MS);
     CHECK(partition(&w)->leader == 2 && three_nodes_leader(&w) != 1);
@@ -282,7 +276,7 @@ TEST_EACH(log_elections, the_journal_confirms_the_epoch_of_the_last_batch, LAST_
     topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2");
     three_nodes_produce(&w, 0, topic, 0, 3);
     three_nodes_run(&w, 2000); /* the follower copies them */
-    stop_node(&w, 0);
+    three_nodes_stop(&w, 0);
     weir_node_start(w.v[0]);
     three_nodes_run(&w, SETTLE_MS);
     last_batch_at = three_nodes_replica_size(&w, 0, 0);
@@ -356,7 +350,7 @@ TEST(log_elections, a_manifest_stands_in_for_a_lost_journal)
     struct three_nodes w;
 
     (void)start_with_a_fork(&w, 2, "1");
-    stop_node(&w, 1);
+    three_nodes_stop(&w, 1);
     for (int i = 0; i < 2; i++) {
         remove_journal(&w, i);
         weir_node_start(w.v[i]);
@@ -412,7 +406,7 @@ TEST(log_elections, kafka_makes_the_stored_epoch_unknown)
     struct three_nodes w;
 
     start(&w);
-    stop_node(&w, 0);
+    three_nodes_stop(&w, 0);
     three_nodes_run(&w, SETTLE_MS);
     sim_tap_set(w.sim, register_as_kafka, NULL);
     weir_node_start(w.v[0]);

@@ -111,12 +111,6 @@ static const struct image_partition *offsets_partition(const struct three_nodes 
     return image_partition(image_topic_by_name(image, SLICE("__consumer_offsets")), 0);
 }
 
-static void stop_node(struct three_nodes *w, int i)
-{
-    weir_node_stop(w->v[i]);
-    CHECK(sim_run(w->sim, weir_node_over, w->v[i], WAIT_MS * NS_PER_MS));
-}
-
 /* Whichever replica has lost a segment, no coordinator answers without its offsets. */
 TEST(unverified_state, a_coordinator_waits_for_the_comparison)
 {
@@ -159,13 +153,13 @@ static int isolate_leader_with_lost_segment(struct three_nodes *w)
     for (int i = 0; i < N; i++) {
         if (i == leader)
             continue;
-        stop_node(w, i);
+        three_nodes_stop(w, i);
         three_nodes_remove_files(w, i, "weir-manifest");
         sim_partition_port(w->sim, i + 1, N, WEIR_NODE_PORT);
         weir_node_start(w->v[i]);
         CHECK(sim_run(w->sim, are_all_ready, w, WAIT_MS * NS_PER_MS));
     }
-    stop_node(w, leader);
+    three_nodes_stop(w, leader);
     three_nodes_remove_files(w, leader, "weir-manifest");
     CHECK_OK(sim_file_remove(w->sim, leader + 1, FOLDER "/00000000000000000002.log"));
     weir_node_start(w->v[leader]);
@@ -266,7 +260,7 @@ TEST(unverified_state, a_coordinator_waits_for_no_other_log)
     }
     start_all(&w);
     three_nodes_run(&w, WAIT_MS / 12);
-    stop_node(&w, offsets_partition(&w, 0)->leader - 1);
+    three_nodes_stop(&w, offsets_partition(&w, 0)->leader - 1);
     CHECK_EQ(fetch_offset(&w, LOST, WAIT_MS / 12), OFFSET);
     three_nodes_drop(&w);
 }
@@ -299,7 +293,7 @@ TEST(unverified_state, a_followers_comparison_obeys_the_throttle)
     struct three_nodes w;
 
     commit_offsets(&w, "log.repair.io.max.bytes.per.second=20");
-    stop_node(&w, 0);
+    three_nodes_stop(&w, 0);
     three_nodes_remove_files(&w, 0, "weir-manifest");
     three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000002.");
     weir_node_start(w.v[0]);

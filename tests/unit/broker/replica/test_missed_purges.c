@@ -73,12 +73,6 @@ static void check_no_open_transaction(struct three_nodes *w, int i)
     CHECK_EQ(out->topics.v[0].partitions.v[0].active_producers.n, 0);
 }
 
-static void stop_node(struct three_nodes *w, int i)
-{
-    weir_node_stop(w->v[i]);
-    CHECK(sim_run(w->sim, weir_node_over, w->v[i], 3 * WAIT_MS * NS_PER_MS));
-}
-
 static const struct {
     const char *deleted; /* NULL: a transaction is aborted instead */
     const char *retention_ms;
@@ -110,7 +104,7 @@ TEST_EACH(missed_purges, only_a_replica_that_differs_is_copied, absences)
     if (row->how == IS_KILLED)
         weir_node_crash(w.v[2], SIM_PROCESS);
     else
-        stop_node(&w, 2);
+        three_nodes_stop(&w, 2);
     produce(&w, topic, "later", SLICE("v"), false);
     if (row->deleted)
         produce(&w, topic, row->deleted, SLICE_NULL, false);

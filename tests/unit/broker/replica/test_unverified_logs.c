@@ -9,12 +9,6 @@
 #define SEGMENT(digit) FOLDER "/0000000000000000000" #digit ".log"
 enum { SEGMENTS = 4, WAIT_MS = 20000, PATH_BYTES = 200, SEGMENT_BYTES = 4096 };
 
-static void stop_node(struct three_nodes *w, int i)
-{
-    weir_node_stop(w->v[i]);
-    CHECK(sim_run(w->sim, weir_node_over, w->v[i], 3 * WAIT_MS * NS_PER_MS));
-}
-
 static void stop_all_nodes(struct three_nodes *w)
 {
     for (int i = 0; i < N; i++)
@@ -256,7 +250,7 @@ static struct uuid write_and_outlive(struct three_nodes *w)
     }
     weir_node_crash(w->v[1], SIM_PROCESS);
     three_nodes_run(w, WAIT_MS);
-    stop_node(w, 0);
+    three_nodes_stop(w, 0);
     return topic;
 }
 
@@ -353,9 +347,9 @@ TEST(unverified_logs, a_slow_vote_on_the_start_stalls_no_consumer)
         three_nodes_produce(&w, 0, topic, 0, 1);
         three_nodes_run(&w, 2000);
     }
-    stop_node(&w, 1);
-    stop_node(&w, 0);
-    stop_node(&w, 2);
+    three_nodes_stop(&w, 1);
+    three_nodes_stop(&w, 0);
+    three_nodes_stop(&w, 2);
     three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000000.");
     three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000001.");
     three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000002.");
@@ -413,7 +407,7 @@ TEST(unverified_logs, a_diverged_follower_waits_for_no_dead_replica)
     const int64_t at = diverge(&w);
 
     weir_node_crash(w.v[2], SIM_PROCESS);
-    stop_node(&w, 1);
+    three_nodes_stop(&w, 1);
     start_unverified(&w, 1);
     weir_node_start(w.v[0]);
     settle(&w);
@@ -442,14 +436,14 @@ TEST_EACH(unverified_logs, a_diverged_follower_supplies_what_precedes_a_shared_b
     three_nodes_set(&w, "segment.ms", "1000");
     for (int leader = 0; leader < 2; leader++, settle(&w)) {
         three_nodes_produce(&w, leader, topic, 0, 1);
-        stop_node(&w, leader);
+        three_nodes_stop(&w, leader);
         weir_node_start(w.v[leader]);
     }
     for (int i = 0; i < 2 * row->shares_batch; i++, three_nodes_run(&w, 2000))
         three_nodes_produce(&w, 0, topic, 0, 1);
     fork_log(&w, topic, 2);
-    stop_node(&w, 2);
-    stop_node(&w, 1);
+    three_nodes_stop(&w, 2);
+    three_nodes_stop(&w, 1);
     for (int offset = 0; offset < 3; offset++)
         remove_segment(&w, 1, offset);
     for (int offset = 1; offset < 6; offset++)
@@ -558,7 +552,7 @@ TEST(unverified_logs, what_arrives_before_the_scan_is_compared)
     for (int i = 0; i < 2; i++)
         three_nodes_produce(&w, 0, topic, 0, 15);
     three_nodes_run(&w, 1000);
-    stop_node(&w, 2);
+    three_nodes_stop(&w, 2);
     three_nodes_produce(&w, 0, topic, 0, 1);
     start_unverified(&w, 2);
     three_nodes_run(&w, WAIT_MS / 4);
@@ -685,7 +679,7 @@ TEST(unverified_logs, a_deleted_key_does_not_return)
         produce_record(&w, topic, "deleted", SLICE("v"));
         produce_record(&w, topic, "deleted", SLICE_NULL);
         produce_record(&w, topic, "kept", SLICE("v"));
-        stop_node(&w, 2);
+        three_nodes_stop(&w, 2);
         three_nodes_set(&w, "cleanup.policy", "compact");
         for (int i = 0; i < 3; i++)
             produce_record(&w, topic, "later", SLICE("v"));
@@ -712,7 +706,7 @@ TEST(unverified_logs, an_interrupted_compaction_is_no_damage)
     produce_record(&w, topic, "kept", SLICE("v"));
     for (int i = 0; i < 3; i++)
         produce_record(&w, topic, "changed", SLICE("v"));
-    stop_node(&w, 2);
+    three_nodes_stop(&w, 2);
     CHECK_OK(sim_file_remove(w.sim, 3, SEGMENT(1)));
     three_nodes_remove_files(&w, 2, FOLDER "/00000000000000000001.");
     start_unverified(&w, 2);
@@ -738,7 +732,7 @@ TEST(unverified_logs, a_slow_comparison_does_not_hold_compaction_up)
         three_nodes_produce(&w, 0, topic, 0, 10);
         three_nodes_run(&w, 2000);
     }
-    stop_node(&w, 2);
+    three_nodes_stop(&w, 2);
     size = stored_bytes(&w, 2);
     three_nodes_set(&w, "cleanup.policy", "compact");
     three_nodes_run(&w, WAIT_MS);
@@ -796,7 +790,7 @@ TEST(unverified_logs, a_follower_serves_no_consumer_before_it_agrees)
     three_nodes_init(&w, 1);
     topic = three_nodes_topic(&w, 1, N, "retention.ms", "-1");
     three_nodes_produce(&w, 0, topic, 0, 1);
-    stop_node(&w, 0);
+    three_nodes_stop(&w, 0);
     sim_partition_port(w.sim, 1, N, WEIR_NODE_PORT);
     start_unverified(&w, 0);
     settle(&w);

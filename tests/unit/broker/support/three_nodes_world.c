@@ -63,6 +63,12 @@ void three_nodes_run(struct three_nodes *w, int64_t ms)
     (void)sim_run(w->sim, NULL, NULL, ms * NS_PER_MS);
 }
 
+void three_nodes_stop(struct three_nodes *w, int i)
+{
+    weir_node_stop(w->v[i]);
+    CHECK(sim_run(w->sim, weir_node_over, w->v[i], 20000 * NS_PER_MS));
+}
+
 int64_t three_nodes_log_count(const struct three_nodes *w, int i, enum trace_id id)
 {
     return (int64_t)trace_count(io_trace(w->v[i]->io), id);

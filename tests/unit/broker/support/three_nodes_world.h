@@ -36,6 +36,8 @@ void three_nodes_client_begin(struct loop *loop, void *arg);
 void three_nodes_client_dial(struct loop *loop, void *arg);
 void three_nodes_dial(struct three_nodes *w);
 void three_nodes_run(struct three_nodes *w, int64_t ms);
+/* Shuts node i down, and waits until it has ended. */
+void three_nodes_stop(struct three_nodes *w, int i);
 /* How often node i has logged that event. */
 int64_t three_nodes_log_count(const struct three_nodes *w, int i, enum trace_id id);
 /* The index of the quorum's leader; -1: there is none. */

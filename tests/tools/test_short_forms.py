@@ -26,10 +26,8 @@ def test_a_topic_is_created_written_read_and_deleted_by_words(node):
 
 def test_the_commands_that_a_new_node_suggests_work(node):
     node.wait_for_output("Ctrl-C here")
-    create, produce, consume = (line.split() for line in re.findall(r"\./weir (.*)", node.output()))
-    run(WEIR, *create)
-    run(WEIR, *produce, input="first\n")
-    assert run(WEIR, *consume, "--max-messages", 1).stdout == "first\n"
+    create, produce, consume = re.findall(r"(?m)^  (.* hello .*)", node.output())
+    assert run("sh", "-c", f"{create} && {produce} && {consume} --max-messages 1", cwd=node.dir).stdout.endswith("\na first record\n")
 
 
 def test_groups_are_listed_described_and_deleted_by_words(node):

@@ -8,6 +8,7 @@
 #include "tools/client/scram_users.h"
 #include "tools/node/exit_with.h"
 #include "tools/node/storage.h"
+#include <errno.h>
 
 /* clang-format off */
 const struct flag flags_server[] = {
@@ -47,6 +48,7 @@ static void print_getting_started(struct server *s, unsigned port)
     const bool is_default = !client && port == NODE_PORT && !has_other_default;
     const char *flags = is_default ? "" : arena_printf(&t->arena, " -b %s", to);
     const char *page = config_str(s->config, C_metrics_listener);
+    const char *program = t->as_script ? "weir" : program_invocation_name;
 
     rows_printf(&t->rows, "weir is ready at %s. ", at);
     if (client)
@@ -57,11 +59,11 @@ static void print_getting_started(struct server *s, unsigned port)
                     client);
     rows_printf(&t->rows,
                 "In another terminal:\n\n"
-                "  ./weir topics create hello --partitions 3%s\n"
-                "  echo 'a first record' | ./weir produce hello%s\n"
-                "  ./weir consume hello --from-beginning%s\n\n"
+                "  %s topics create hello --partitions 3%s\n"
+                "  echo 'a first record' | %s produce hello%s\n"
+                "  %s consume hello --from-beginning%s\n\n"
                 "The last command keeps waiting for new records, until you press Ctrl-C there.\n",
-                flags, flags, flags);
+                program, flags, program, flags, program, flags);
     if (*page)
         rows_printf(&t->rows, "The status page is at http://%s%s\n", *page == ':' ? "127.0.0.1" : "", page);
     rows_printf(&t->rows, "Ctrl-C here stops the node; what it stores stays in %s.\n",

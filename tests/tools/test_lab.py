@@ -144,6 +144,7 @@ def test_roll_refuses_to_make_a_topic_unavailable(lab):
 def test_roll_restarts_one_of_two_voters_only_on_request(tmp_path):
     lab = Lab(tmp_path / "lab", 2, "--nodes", 2)
     until("both nodes vote", lambda: sum(node["role"] != "observer" for node in lab.json("metadata-quorum describe")["nodes"]) == 2)
+    assert "only two voters" in lab.weir("roll --dry-run").stdout
     assert "only two voters" in lab.weir("roll --exec false --timeout 1", code=1).stderr
     assert "`false` exited" in lab.weir("roll --exec false --allow-unavailable", code=1).stderr
 

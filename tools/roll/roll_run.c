@@ -282,6 +282,9 @@ static void plan_print(struct run *r)
                     : roll_is_node_down(&r->view, order[i]) ? ", which is down"
                                                             : "");
     }
+    if (r->view.n_voters == 2)
+        rows_printf(rows, "The quorum has only two voters, and no majority while one of them restarts. "
+                          "The roll waits for a third, unless --allow-unavailable is given.\n");
     unavailable_print(r);
     row_end(rows);
 }

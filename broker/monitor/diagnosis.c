@@ -556,7 +556,7 @@ static void affected_add(struct examination *x, struct affected *to, const struc
     to->last_topic = p->topic;
     if (p->leader < 0 && to->compared.n < NAMED_MAX && has_reported_log(p))
         *vector_add(x->arena, &to->compared) = p;
-    for (int i = 0; i < p->n; i++)
+    for (int i = 0; i < p->n && p->n > 1; i++) /* a single replica waits for no other */
         to->has_witness |= p->v[i].eligible && broker_cause(x, p->v[i].broker) == NO_FINDING &&
                            is_broker_up(x->view, p->v[i].broker);
     for (int i = 0; i < p->n && to->problem == FINDING_LEADER_AWAITED; i++) {

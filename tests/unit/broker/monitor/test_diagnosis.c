@@ -448,6 +448,18 @@ TEST(diagnosis, advises_waiting_while_an_eligible_replica_runs)
     heap_drop(w->heap);
 }
 
+/* If the only replica's broker runs and doesn't lead, its log directory is missing. No timeout changes that. */
+TEST(diagnosis, advises_no_waiting_for_a_single_replica)
+{
+    struct world *w = world_new();
+
+    no_leader(w);
+    w->partition.n = 1;
+    w->replicas[0].eligible = true;
+    CHECK(!strstr(diagnose(&w->arena, &w->view, "").v[0].next, "wait"));
+    heap_drop(w->heap);
+}
+
 /* `weir status` reports a disk's usage as a warning, and then as critical, exactly from the defined percentages on. */
 TEST(diagnosis, disk_severity_follows_the_thresholds)
 {

@@ -274,6 +274,12 @@ void storage_write_snapshot(struct storage *s, const struct image *image, const 
     loop_call(s->env->control, s->loop, &s->snapshot_call, write_next_snapshot_part, on_snapshot_done);
 }
 
+/* Space or file descriptors are short, or the earlier pieces are gone. Any other error means that the directory has failed. */
+static bool may_succeed_with_next_fetch(enum err err)
+{
+    return err == E_FULL || err == E_FILES || err == E_OFFSET_OUT_OF_RANGE;
+}
+
 static void write_fetched_snapshot_piece(struct msg *msg)
 {
     struct storage_piece *p = container_of(msg, struct storage_piece, call);
@@ -282,6 +288,10 @@ static void write_fetched_snapshot_piece(struct msg *msg)
     struct voters voters;
 
     p->err = metadata_snapshot_part_write(s->env->io, s->files.path, p->id, p->at, p->size, p->bytes);
+    if (p->err && !may_succeed_with_next_fetch(p->err)) {
+        (void)!quorum_files_record_error(&s->files, p->err, "writing a fetched snapshot");
+        report_failure(s);
+    }
     if (!p->err && p->last)
         p->err = quorum_files_load_snapshot(&s->files, p->id, true, &image, &voters);
     if (image)

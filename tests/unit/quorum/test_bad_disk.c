@@ -383,6 +383,34 @@ TEST(bad_disk, a_voter_stops_before_it_sends_a_foreign_batch)
     vworld_drop(&w);
 }
 
+static bool is_fetching_snapshot(struct vworld *w, void *node)
+{
+    return trace_count(io_trace(((struct vnode *)node)->io), TR_quorum_install) > 0;
+}
+
+/* An observer that needs a snapshot writes nothing else, so no other error would stop it. */
+TEST(bad_disk, a_node_stops_if_it_cannot_store_a_fetched_snapshot)
+{
+    struct vworld w;
+
+    vworld_init_fixed(&w, 3, 1);
+    struct vnode *victim = &w.nodes[OBSERVER];
+
+    for (int i = 1; i < OBSERVER; i++) {
+        w.nodes[i].settings.snapshot_bytes = 2000;
+        w.nodes[i].settings.retention_bytes = 0;
+        vworld_start(&w, i);
+    }
+    vworld_write(&w, 300);
+    vworld_start(&w, victim->id);
+    CHECK(vworld_until(&w, is_fetching_snapshot, victim));
+    CHECK_OK(sim_file_remove(w.sim, victim->id, LOG_DIR));
+    CHECK(vworld_until(&w, has_failed, victim));
+    CHECK_EQ(victim->failed, E_NOENT);
+    vworld_crash(&w, victim->id, SIM_PROCESS);
+    vworld_drop(&w);
+}
+
 static const struct foreign_row {
     int node, from_end;
 } foreign_rows[] = {{1, 1}, {1, 20}, {OBSERVER, 1}};

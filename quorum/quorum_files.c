@@ -598,6 +598,7 @@ static enum err prune_after_snapshot(struct quorum_files *d)
     err = metadata_snapshot_prune(d->io, d->path, METADATA_SNAPSHOT_KEPT, &oldest);
     if (!err && oldest > 0)
         err = log_apply_retention(d->log, now_ms, oldest, &removed);
+    stored_batches_forget_deleted(&d->stored, log_start(d->log));
     (void)log_env_run_due(d->env, now_ms);
     return err;
 }

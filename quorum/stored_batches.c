@@ -52,6 +52,16 @@ void stored_batches_forget_old(struct stored_batches *s, int64_t snapshot)
     s->n_saved = 0;
 }
 
+void stored_batches_forget_deleted(struct stored_batches *s, int64_t log_start)
+{
+    const int deleted = count_rows_below(s, log_start);
+
+    if (deleted <= s->n / 2) /* not worth rewriting the file */
+        return;
+    vector_remove(s, 0, deleted);
+    s->n_saved = 0;
+}
+
 bool stored_batches_has(const struct stored_batches *s, int64_t offset)
 {
     return s->n > 0 && s->v[0].offsets.first <= offset && offset < s->v[s->n - 1].offsets.end;

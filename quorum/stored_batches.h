@@ -41,6 +41,8 @@ void stored_batches_drop(struct stored_batches *s);
 /* The batches replace those from their offset on. After a gap they replace all. */
 void stored_batches_add(struct stored_batches *s, struct slice batches);
 void stored_batches_forget_old(struct stored_batches *s, int64_t snapshot);
+/* Forgets the batches before `log_start`, once they are more than half of the list. */
+void stored_batches_forget_deleted(struct stored_batches *s, int64_t log_start);
 bool stored_batches_has(const struct stored_batches *s, int64_t offset);
 /* Returns the length of the whole batches at the start of `batches` that are those from `offset` on. Their reader checks the CRCs. */
 size_t stored_batches_confirm(const struct stored_batches *s, int64_t offset, struct slice batches);

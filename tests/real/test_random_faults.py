@@ -48,7 +48,7 @@ SETTINGS = [
     # What takes minutes or days by default happens within seconds.
     "log.scrub.interval.ms=3000", "log.flush.offset.checkpoint.interval.ms=2000", "log.cleaner.backoff.ms=2000",
     "log.retention.check.interval.ms=5000", "log.segment.delete.delay.ms=1000", "leader.imbalance.check.interval.seconds=3",
-    *FREQUENT_SNAPSHOTS,
+    *FREQUENT_SNAPSHOTS, "metadata.log.segment.ms=30000",  # each batch of the metadata log takes memory until its segment is deleted
     # Longer than any round. A replica that is away for longer misses tombstones, as in Kafka.
     "log.cleaner.delete.retention.ms=90000"]
 

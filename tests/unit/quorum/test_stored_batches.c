@@ -58,3 +58,27 @@ TEST(stored_batches, old_batches_are_forgotten)
 {
     run(forget_old_rows);
 }
+
+static void forget_deleted_rows(struct loop *loop, void *io)
+{
+    enum { BATCHES = 1000, IN_LOG = 10 };
+    struct stored_batches s = {.io = io};
+
+    CHECK_OK(dir_make(io, "/meta"));
+    for (int i = 0; i < BATCHES; i++) {
+        const int start = i < IN_LOG ? 0 : i + 1 - IN_LOG;
+
+        *vector_add(io_heap(io), &s) = (struct stored_batches_row){.offsets = {i, i + 1}};
+        stored_batches_forget_deleted(&s, start);
+        CHECK(stored_batches_has(&s, start) && stored_batches_has(&s, i));
+        CHECK(s.n <= 2 * IN_LOG);
+        CHECK_OK(stored_batches_save(&s, "/meta", false));
+        CHECK_EQ(s.n_saved, s.n);
+    }
+}
+
+/* The list doesn't grow while retention keeps the log short, and still has all batches of the log. */
+TEST(stored_batches, deleted_batches_are_forgotten)
+{
+    run(forget_deleted_rows);
+}

@@ -99,6 +99,13 @@ int64_t inode_size(const struct inode *ino)
     return ino->live.size;
 }
 
+int64_t inode_skip_hole(const struct inode *ino, int64_t at)
+{
+    while (at < ino->live.size && !ino->live.v[at / DISK_PAGE])
+        at += DISK_PAGE - at % DISK_PAGE;
+    return at;
+}
+
 size_t inode_read(const struct inode *ino, int64_t at, void *to, size_t len)
 {
     const struct pages *p = &ino->live;

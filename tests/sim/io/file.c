@@ -335,11 +335,10 @@ enum err file_resize(struct file *f, int64_t size)
     return call_end(f->io, outcome, outcome.err);
 }
 
-/* Like a file system that doesn't know its holes. */
 enum err file_skip_hole(struct file *f, int64_t at, int64_t *out)
 {
-    *out = at;
-    return at < inode_size(f->ino) ? E_OK : E_EOF;
+    *out = inode_skip_hole(f->ino, at);
+    return *out < inode_size(f->ino) ? E_OK : E_EOF;
 }
 
 enum err file_warm(struct file *f, int64_t at, size_t len)

@@ -2,6 +2,7 @@
 #include "base/cover.h"
 #include "base/text.h"
 #include "log/log_internal.h"
+#include "log/recovery/torn.h"
 #include "log/whole_file.h"
 #include <stdlib.h>
 
@@ -99,22 +100,34 @@ static enum err set_range_aside(struct log *log, const struct log_range *range, 
     return err;
 }
 
+/* Leaves out the unused space of a preallocated file, which would take real space in the copy. While the log is being opened, only zeros
+ * show where that begins. The copy then gets some of them, because the last batch may end with zeros. */
+static enum err find_end_of_copy(const struct segment *s, struct file *file, int64_t at, int64_t *end)
+{
+    int64_t limit = s->preallocated ? s->size : INT64_MAX, unused;
+    enum err err = file_size(file, end);
+
+    if (!err && s->log->opening && !(err = tail_find_unused(s->log, file, at, *end, &unused)))
+        limit = unused > at ? unused + UNUSED_BYTES_MIN : at;
+    if (!err && *end > limit)
+        *end = limit;
+    return err;
+}
+
 /* A damaged segment's file may be missing, or too short. */
 enum err segment_set_aside(struct segment *s, int64_t at, int64_t first_offset, bool is_committed)
 {
     struct log_range range = {.at = at, .base_offset = first_offset};
     char *path = segment_path(s, SEGMENT_LOG, s->suffix);
-    int64_t size;
+    int64_t end;
     enum err err = file_open(s->log->env->io, path, 0, &range.file);
 
     heap_free(s->log->env->heap, path);
     if (err)
         return err == E_NOENT ? E_OK : err;
-    err = file_size(range.file, &size);
-    if (s->preallocated && size > s->size)
-        size = s->size;
-    if (!err && at < size) {
-        range.len = (size_t)(size - at);
+    err = find_end_of_copy(s, range.file, at, &end);
+    if (!err && at < end) {
+        range.len = (size_t)(end - at);
         err = set_range_aside(s->log, &range, is_committed);
     }
     log_range_drop(&range);

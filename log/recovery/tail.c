@@ -69,18 +69,6 @@ static enum err keep_rest(const struct recovery *r, struct segment *s, enum tail
     return set_rest_aside(r, s, true);
 }
 
-/* Lowers *size to what a preallocated file has used. The file keeps some zeros for the copy, because the last batch may end with them. */
-static enum err trim_unused_space(const struct segment *s, struct file *file, int64_t *size)
-{
-    int64_t used;
-    enum err err = tail_find_unused(s->log->env->heap, file, s->row.size, &used);
-
-    if (!err && used + UNUSED_BYTES_MIN < *size)
-        err = file_resize(file, used + UNUSED_BYTES_MIN);
-    *size = used < *size ? used : *size;
-    return err;
-}
-
 /* Syncs at once, or a power cut could bring the old bytes back after new ones. */
 enum err recovery_cut_segment(struct recovery *r, struct segment *s)
 {
@@ -93,8 +81,7 @@ enum err recovery_cut_segment(struct recovery *r, struct segment *s)
         err = file_size(file, &size);
     if (size <= s->row.size)
         return err;
-    if (r->log->config->preallocate && !r->log->promised)
-        err = trim_unused_space(s, file, &size);
+    err = tail_find_unused(r->log, file, s->row.size, size, &size);
     if (!err && size > s->row.size &&
         !(err = tail_classify(r->log->env->heap, file, s->row.size, size, &tail)))
         err = keep_rest(r, s, tail, size - s->row.size);

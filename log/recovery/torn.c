@@ -1,5 +1,6 @@
 #include "log/recovery/torn.h"
 #include "base/check.h"
+#include "log/log_internal.h"
 #include "log/old_format.h"
 #include "proto/batch.h"
 
@@ -87,7 +88,7 @@ enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t si
     return err;
 }
 
-enum err tail_find_unused(struct heap *h, struct file *file, int64_t at, int64_t *out)
+static enum err find_final_zeros(struct heap *h, struct file *file, int64_t at, int64_t *out)
 {
     uint8_t *buf = heap_alloc(h, UNUSED_BYTES_MIN);
     size_t got;
@@ -106,4 +107,26 @@ enum err tail_find_unused(struct heap *h, struct file *file, int64_t at, int64_t
     }
     heap_free(h, buf);
     return err == E_EOF ? E_OK : err;
+}
+
+/* The setting may have been turned off since the file was created. Then the long hole at the file's end shows it. Zeros that were
+ * written don't: they may be damage. */
+static bool is_preallocated(const struct log *log, struct file *file, int64_t size)
+{
+    int64_t data;
+
+    if (log->promised)
+        return false;
+    return log->config->preallocate ||
+           (size >= UNUSED_BYTES_MIN && file_skip_hole(file, size - UNUSED_BYTES_MIN, &data) == E_EOF);
+}
+
+enum err tail_find_unused(const struct log *log, struct file *file, int64_t at, int64_t size, int64_t *out)
+{
+    int64_t zeros = size;
+    enum err err =
+        is_preallocated(log, file, size) ? find_final_zeros(log->env->heap, file, at, &zeros) : E_OK;
+
+    *out = zeros < size ? zeros : size;
+    return err;
 }

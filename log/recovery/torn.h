@@ -8,6 +8,8 @@
 #pragma once
 #include "base/io.h"
 
+struct log;
+
 enum { TORN_READ_BYTES = 8 << 20, UNUSED_BYTES_MIN = 256 << 10 };
 
 enum tail {
@@ -17,5 +19,6 @@ enum tail {
 };
 /* The bad batch is at position `at` of a file with `size` bytes. */
 enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out);
-/* Finds where the unused space of a preallocated file begins: at `at` or at a later sector, from which on it has only zeros. */
-enum err tail_find_unused(struct heap *h, struct file *file, int64_t at, int64_t *out);
+/* Finds where the unused space of a preallocated file begins: at `at` or at a later sector, from which on it has only zeros. For any
+ * other file the result is its `size`. */
+enum err tail_find_unused(const struct log *log, struct file *file, int64_t at, int64_t size, int64_t *out);

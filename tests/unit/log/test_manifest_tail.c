@@ -56,6 +56,53 @@ TEST(manifest, a_hole_is_not_taken_for_preallocated_space)
     run_variants(zero_preallocated_header, 3);
 }
 
+enum { PREALLOCATED_BYTES = 16 << 20 };
+
+static void preallocate_segments(struct log_world *w)
+{
+    w->config.preallocate = true;
+    w->config.segment_bytes = PREALLOCATED_BYTES;
+}
+
+static void turn_preallocation_off(struct run *r, struct log_world *w)
+{
+    preallocate_segments(w);
+    if (r->variant)
+        run_checkpoint_at(r, 1);
+    run_append_until(r, 3);
+    w->config.preallocate = false;
+    world_kill_and_start(w);
+    world_check_whole(w, true);
+    CHECK(!world_has_set_aside(w, SET_ASIDE_COMMITTED) && !world_has_set_aside(w, SET_ASIDE_UNCONFIRMED));
+}
+
+/* The unused space of a preallocated file is no damage, even if `preallocate` was turned off before the kill. */
+TEST(manifest, preallocated_space_outlasts_its_setting)
+{
+    run_variants(turn_preallocation_off, 2);
+}
+
+static void damage_batch_before_unused_space(struct run *r, struct log_world *w)
+{
+    preallocate_segments(w);
+    run_checkpoint_at(r, 1);
+    run_append_until(r, 3);
+    if (r->variant / 2)
+        CHECK_OK(log_roll(w->log, log_end(w->log), io_wall_ms(w->io)));
+    run_append_until(r, 5);
+    run_flip(r, 2, BATCH_HEAD + 1, 1);
+    w->config.preallocate = r->variant % 2;
+    world_kill_and_start(w);
+    CHECK(world_has_set_aside(w, SET_ASIDE_COMMITTED));
+    CHECK(sim_disk_used(r->sim, 1) < PREALLOCATED_BYTES / 16);
+}
+
+/* Records are set aside without the unused space behind them, both from a damaged segment and from the next one. */
+TEST(manifest, preallocated_space_is_not_set_aside)
+{
+    run_variants(damage_batch_before_unused_space, 4);
+}
+
 /* Any client can set a delete horizon, so only missing records show compaction. */
 TEST(manifest, a_delete_horizon_is_no_sign_of_compaction)
 {

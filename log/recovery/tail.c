@@ -72,19 +72,24 @@ static enum err keep_rest(const struct recovery *r, struct segment *s, enum tail
 /* Syncs at once, or a power cut could bring the old bytes back after new ones. */
 enum err recovery_cut_segment(struct recovery *r, struct segment *s)
 {
+    const struct log *log = r->log;
     struct file *file;
     enum tail tail;
-    int64_t size = 0;
+    int64_t size = 0, used;
     enum err err = segment_file(s, SEGMENT_LOG, &file);
 
     if (!err)
         err = file_size(file, &size);
     if (size <= s->row.size)
         return err;
-    err = tail_find_unused(r->log, file, s->row.size, size, &size);
-    if (!err && size > s->row.size &&
-        !(err = tail_classify(r->log->env->heap, file, s->row.size, size, &tail)))
-        err = keep_rest(r, s, tail, size - s->row.size);
+    if ((err = tail_find_unused(log, file, s->row.size, size, &used)))
+        return err;
+    if (used > s->row.size) {
+        if (!(err = tail_classify(log->env->heap, file, s->row.size, used, &tail)))
+            err = keep_rest(r, s, tail, used - s->row.size);
+    } else if (!log->config->preallocate) { /* lost writes can leave a hole too, so the operator is told */
+        TRACE(log->env->io, log_tail_truncated, log->name, (long long)s->row.end, (long long)(size - used));
+    }
     if (!err)
         err = file_resize(file, s->row.size);
     return err ? err : file_sync(&file, 1);

@@ -58,25 +58,29 @@ TEST(manifest, a_hole_is_not_taken_for_preallocated_space)
 
 enum { PREALLOCATED_BYTES = 16 << 20 };
 
-static void preallocate_segments(struct log_world *w)
+static void append_to_preallocated_file(struct run *r, bool has_checkpoint)
 {
-    w->config.preallocate = true;
-    w->config.segment_bytes = PREALLOCATED_BYTES;
+    r->w.config.preallocate = true;
+    r->w.config.segment_bytes = PREALLOCATED_BYTES;
+    if (has_checkpoint) {
+        run_checkpoint_at(r, 1); /* this trims the first segment */
+        CHECK_OK(log_roll_durably(r->w.log));
+    }
+    run_append_until(r, 3);
+    CHECK_EQ(sim_file_size(r->sim, 1, run_path_of(r, r->segment[2], ".log")), PREALLOCATED_BYTES);
 }
 
 static void turn_preallocation_off(struct run *r, struct log_world *w)
 {
-    preallocate_segments(w);
-    if (r->variant)
-        run_checkpoint_at(r, 1);
-    run_append_until(r, 3);
+    append_to_preallocated_file(r, r->variant);
     w->config.preallocate = false;
     world_kill_and_start(w);
     world_check_whole(w, true);
     CHECK(!world_has_set_aside(w, SET_ASIDE_COMMITTED) && !world_has_set_aside(w, SET_ASIDE_UNCONFIRMED));
+    CHECK_EQ(trace_count(io_trace(w->io), TR_log_tail_truncated), 1);
 }
 
-/* The unused space of a preallocated file is no damage, even if `preallocate` was turned off before the kill. */
+/* The unused space of a preallocated file causes only a warning if `preallocate` was turned off before the kill. */
 TEST(manifest, preallocated_space_outlasts_its_setting)
 {
     run_variants(turn_preallocation_off, 2);
@@ -84,9 +88,7 @@ TEST(manifest, preallocated_space_outlasts_its_setting)
 
 static void damage_batch_before_unused_space(struct run *r, struct log_world *w)
 {
-    preallocate_segments(w);
-    run_checkpoint_at(r, 1);
-    run_append_until(r, 3);
+    append_to_preallocated_file(r, true);
     if (r->variant / 2)
         CHECK_OK(log_roll(w->log, log_end(w->log), io_wall_ms(w->io)));
     run_append_until(r, 5);

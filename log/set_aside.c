@@ -100,8 +100,8 @@ static enum err set_range_aside(struct log *log, const struct log_range *range, 
     return err;
 }
 
-/* Leaves out the unused space of a preallocated file, which would take real space in the copy. While the log is being opened, the end
- * of the last batch is unknown. That batch may end with zeros, so the copy includes the first UNUSED_BYTES_MIN of the final zeros. */
+/* The copy ends before the unused space of a preallocated file, because copying those zeros could fill the disk. Recovery can't tell
+ * them from zeros at the end of the last batch, so it copies up to UNUSED_BYTES_MIN of them. */
 static enum err find_end_of_copy(const struct segment *s, struct file *file, int64_t at, int64_t *end)
 {
     int64_t limit = s->preallocated ? s->size : INT64_MAX, unused;

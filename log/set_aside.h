@@ -37,6 +37,6 @@ enum err log_set_aside(struct log *log, struct offset_range offsets, int64_t com
                        int64_t max_bytes);
 /* Like log_set_aside(), but the copies count as unconfirmed. If they don't fit, it copies nothing and returns E_OK. */
 enum err log_set_aside_if_room(struct log *log, struct offset_range offsets, int64_t max_bytes);
-/* Copies a .log file from position `at` to its end, whatever it has there, except for space that is known to be unused. An
- * error is for log_handle_error(). */
+/* Copies the rest of a .log file from position `at`, including damaged bytes. It skips preallocated space that is known to be unused.
+ * Pass an error to log_handle_error(). */
 enum err segment_set_aside(struct segment *s, int64_t at, int64_t first_offset, bool is_committed);

@@ -87,7 +87,8 @@ enum err recovery_cut_segment(struct recovery *r, struct segment *s)
     if (used > s->row.size) {
         if (!(err = tail_classify(log->env->heap, file, s->row.size, used, &tail)))
             err = keep_rest(r, s, tail, used - s->row.size);
-    } else if (!log->config->preallocate) { /* lost writes can leave a hole too, so the operator is told */
+    } else if (!log->config->preallocate) {
+        /* Either `preallocate` was on earlier, or the disk has lost writes. The two look alike, so warn. */
         TRACE(log->env->io, log_tail_truncated, log->name, (long long)s->row.end, (long long)(size - used));
     }
     if (!err)

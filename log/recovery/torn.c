@@ -69,7 +69,7 @@ static enum tail classify_bytes(struct heap *h, struct slice rest, int64_t at)
     return v.count > 0 && has_all_records(h, rest, v) ? TAIL_DAMAGED : TAIL_CUT_SHORT;
 }
 
-/* Reads the header, and more only if the header isn't all zeros. */
+/* If the batch header is all zeros, the rest of the file isn't read. */
 enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out)
 {
     size_t len = size - at < TORN_READ_BYTES ? (size_t)(size - at) : TORN_READ_BYTES, got;
@@ -109,7 +109,8 @@ static enum err find_final_zeros(struct heap *h, struct file *file, int64_t at, 
     return err == E_EOF ? E_OK : err;
 }
 
-/* The setting may have been turned off since the file was created. So a file also counts as preallocated if it ends with a long hole. */
+/* `preallocate` may have been turned off since the file was created. So a sparse file also counts as preallocated if its last
+ * UNUSED_BYTES_MIN bytes were never written. */
 static bool is_preallocated(const struct log *log, struct file *file, int64_t size)
 {
     int64_t data;

@@ -19,6 +19,6 @@ enum tail {
 };
 /* The bad batch is at position `at` of a file with `size` bytes. */
 enum err tail_classify(struct heap *h, struct file *file, int64_t at, int64_t size, enum tail *out);
-/* Finds where the unused space of a preallocated file begins: at `at` or at a later sector, from which on it has only zeros. For any
- * other file the result is its `size`. */
+/* Sets *out to the position where a preallocated file's trailing zeros begin, rounded up to a sector. It is `at` if only zeros
+ * follow `at`, and `size` if the file isn't preallocated. */
 enum err tail_find_unused(const struct log *log, struct file *file, int64_t at, int64_t size, int64_t *out);

@@ -38,7 +38,8 @@ bool inode_is_dir(const struct inode *ino);
 int inode_names(const struct inode *dir);
 const char *inode_name(const struct inode *dir, int i, struct inode **out); /* in name order */
 int64_t inode_size(const struct inode *ino);
-int64_t inode_skip_hole(const struct inode *ino, int64_t at);                 /* may be beyond the end */
+/* Like lseek() with SEEK_DATA. If no data follows `at`, the result is at least the file's size. */
+int64_t inode_skip_hole(const struct inode *ino, int64_t at);
 size_t inode_read(const struct inode *ino, int64_t at, void *to, size_t len); /* short at the end */
 size_t inode_write(struct disk *d, struct inode *ino, int64_t at,
                    struct slice bytes); /* short: the disk is full */

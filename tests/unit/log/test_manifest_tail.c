@@ -63,7 +63,7 @@ static void append_to_preallocated_file(struct run *r, bool has_checkpoint)
     r->w.config.preallocate = true;
     r->w.config.segment_bytes = PREALLOCATED_BYTES;
     if (has_checkpoint) {
-        run_checkpoint_at(r, 1); /* this trims the first segment */
+        run_checkpoint_at(r, 1); /* truncates the unused space, so a new segment is needed */
         CHECK_OK(log_roll_durably(r->w.log));
     }
     run_append_until(r, 3);
@@ -80,8 +80,8 @@ static void turn_preallocation_off(struct run *r, struct log_world *w)
     CHECK_EQ(trace_count(io_trace(w->io), TR_log_tail_truncated), 1);
 }
 
-/* The unused space of a preallocated file causes only a warning if `preallocate` was turned off before the kill. */
-TEST(manifest, preallocated_space_outlasts_its_setting)
+/* `preallocate` is turned off, and the broker is killed. Recovery keeps all records, sets nothing aside, and warns once. */
+TEST(manifest, turning_preallocate_off_is_not_taken_for_damage)
 {
     run_variants(turn_preallocation_off, 2);
 }
@@ -99,7 +99,7 @@ static void damage_batch_before_unused_space(struct run *r, struct log_world *w)
     CHECK(sim_disk_used(r->sim, 1) < PREALLOCATED_BYTES / 16);
 }
 
-/* Records are set aside without the unused space behind them, both from a damaged segment and from the next one. */
+/* When recovery sets a damaged segment or a later one aside, it leaves out the unused space. */
 TEST(manifest, preallocated_space_is_not_set_aside)
 {
     run_variants(damage_batch_before_unused_space, 4);

@@ -195,14 +195,14 @@ static void update_followers(struct replication *r, struct heap *h, const struct
     r->n = s->n;
 }
 
-/* Returns true if the role or the leader epoch changed. */
+/* Another leader counts as a new epoch, because an image may keep the number (metadata/image.h). */
 bool replication_apply_state(struct replication *r, struct heap *h, const struct replication_state *s,
                              int64_t now_ms)
 {
     enum partition_role role = s->leader == r->self              ? ROLE_LEADER
                                : s->leader >= 0 && s->is_replica ? ROLE_FOLLOWER
                                                                  : ROLE_NONE;
-    bool new_epoch = s->leader_epoch != r->leader_epoch;
+    bool new_epoch = s->leader_epoch != r->leader_epoch || s->leader != r->leader;
     bool changed = new_epoch || role != r->role;
 
     if (s->leader_epoch < r->leader_epoch || s->partition_epoch < r->partition_epoch)

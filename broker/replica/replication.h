@@ -92,7 +92,7 @@ struct replication_state {
     int n;                          /* the number of other replicas */
     const struct replica *replicas; /* of each: id, in_isr, witness, active, image_epoch */
 };
-/* Applies new metadata, unless it is older than the known state. Returns true if the role or the leader epoch has changed. */
+/* Applies new metadata, unless it is older than the known state. Returns true if the role, the leader or its epoch has changed. */
 bool replication_apply_state(struct replication *r, struct heap *h, const struct replication_state *s,
                              int64_t now_ms);
 /* The log grew, was flushed, or (a follower's) was truncated, and ends at `end`. true: the high watermark rose. */

@@ -487,3 +487,16 @@ TEST(replication, a_leader_that_gave_way_does_not_hold_back_the_high_watermark)
     CHECK_EQ(w.r.hw, 20);
     fixture_drop(&w);
 }
+
+/* A follower turns to a new leader even if a faulty controller hasn't raised the leader epoch. */
+TEST(replication, a_new_leader_counts_even_in_the_same_epoch)
+{
+    struct fixture w;
+
+    fixture_init(&w);
+    w.state.leader = 2;
+    apply_image(&w);
+    w.state.leader = 3;
+    CHECK(replication_apply_state(&w.r, w.heap, &w.state, w.now_ms));
+    fixture_drop(&w);
+}

@@ -74,6 +74,8 @@ static void link_open(struct sock *sock)
 
     l->open = true;
     l->lost = false;
+    if (!l->net->stopping)
+        (void)qnet_send(l->net, l->to, QNET_HELLO, SLICE_NULL, SLICE("hello"));
 }
 
 static struct slice link_buffer(struct sock *sock)

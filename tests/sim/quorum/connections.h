@@ -9,6 +9,7 @@
 #include "tests/sim/sim.h"
 
 enum { QNET_VOTERS = 8 };
+enum { QNET_HELLO = 0 }; /* the kind of a connection's first frame, like RaftHello between real controllers */
 struct qnet;
 
 struct qlink {

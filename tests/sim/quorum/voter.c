@@ -248,6 +248,8 @@ static void on_received(void *arg, int from, const struct uuid *directory, int k
     if (!n->quorum || n->stopping)
         return;
     hello(n, from, directory); /* also from an observer */
+    if (kind == QNET_HELLO)
+        return;
     switch ((enum qkind)kind) {
     case QKIND_RAFT:
         quorum_deliver(n->quorum, from, body);
@@ -260,6 +262,7 @@ static void on_received(void *arg, int from, const struct uuid *directory, int k
         on_snapshot_piece(n, from, body);
         return;
     case QKIND_FETCH:
+        quorum_note_directory(n->quorum, from, directory, DIRECTORY_FROM_FETCH);
         qobserver_serve_fetch(n, from, body);
         return;
     case QKIND_FETCHED:

@@ -361,6 +361,49 @@ TEST(raft_voters, a_disk_that_returns_gets_its_vote_back)
     voting_drop(&w);
 }
 
+static bool has_removed_old_disk(void *arg)
+{
+    const struct voting *w = arg;
+
+    return log_count(w->v[0], TR_voter_disk_removed) + log_count(w->v[1], TR_voter_disk_removed) > 0;
+}
+
+static bool has_given_up_new_disk(void *arg)
+{
+    const struct voting *w = arg;
+
+    return log_count(w->v[0], TR_voter_late) + log_count(w->v[1], TR_voter_late) > 0;
+}
+
+/* A fixed voter with a new disk gets its vote back, even if all others restart, and so forget that disk, while it is only an observer. */
+TEST(raft_voters, a_replacement_survives_a_restart_of_all_other_voters)
+{
+    const char *voters = "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093";
+    struct voting w = {.sim = sim_new(1)};
+
+    w.client = sim_node(w.sim, CLIENT);
+    for (int i = 0; i < N; i++) {
+        w.v[i] = weir_node_new(w.sim, i + 1, 1, &voters, 1);
+        weir_node_start(w.v[i]);
+    }
+    CHECK(sim_run(w.sim, weir_node_ready, w.v[2], 20000 * NS_PER_MS));
+    weir_node_crash(w.v[2], SIM_PROCESS);
+    weir_node_new_disk(w.v[2]);
+    weir_node_start(w.v[2]);
+    CHECK(sim_run(w.sim, has_removed_old_disk, &w, 20000 * NS_PER_MS));
+    for (int id = 1; id <= 2; id++)
+        sim_partition(w.sim, id, 3, true);
+    CHECK(sim_run(w.sim, has_given_up_new_disk, &w, 120000 * NS_PER_MS));
+    CHECK(wait_for_quorum(&w, 1, 2, false) && wait_for_quorum(&w, 2, 2, false));
+    for (int i = 0; i < 2; i++) {
+        weir_node_crash(w.v[i], SIM_PROCESS);
+        weir_node_start(w.v[i]);
+    }
+    sim_heal(w.sim);
+    CHECK(wait_for_quorum(&w, 3, 3, false));
+    voting_drop(&w);
+}
+
 static bool has_said_that_it_waits(void *node)
 {
     return log_count(node, TR_metadata_awaited) > 0;

@@ -12,7 +12,7 @@
 name: weir
 
 x-container: &container
-  image: weir:0.2.0
+  image: weir:0.3.0
   pull_policy: never # weir1 builds it for all
   restart: unless-stopped
   read_only: true

@@ -52,7 +52,7 @@ class GroupMember(load.Worker):
 
 
 class BusyCluster:
-    def __init__(self, machines, package):
+    def __init__(self, machines, package, format_flags=()):
         self.machines, self.seen = machines, set()
         machines.install(package)
         voters = ",".join(f"{i}@{name}:9093" for i, name in enumerate(NAMES, 1))
@@ -64,7 +64,8 @@ class BusyCluster:
                                  "min.insync.replicas=2", "transaction.state.log.min.isr=2", "group.initial.rebalance.delay.ms=0",
                                  *new_levels.SETTINGS)
             machine.sh(f"""install -d -o weir -g weir -m 750 /var/lib/weir &&
-                runuser -u weir -- weir format -t {CLUSTER_ID} -c {SETTINGS} && systemctl enable --now --no-block weir""")
+                runuser -u weir -- weir format -t {CLUSTER_ID} -c {SETTINGS} {' '.join(format_flags)} &&
+                systemctl enable --now --no-block weir""")
         machines.wait_serving()
         for topic in "plain", "transactional":
             clients.create_topic(machines, topic, load.PARTITIONS, replicas=3)
@@ -123,7 +124,7 @@ class BusyCluster:
 
 def test_last_release_is_upgraded_and_can_be_brought_back(old_package, machines, package):
     """After a second upgrade, the cluster raises the new feature levels and uses them."""
-    cluster = BusyCluster(machines, old_package)
+    cluster = BusyCluster(machines, old_package, new_levels.OLD_FLAGS)
     for version in package, old_package, package:
         cluster.change_to(version)
     new_levels.raise_and_use(machines)

@@ -1,4 +1,4 @@
-"""Raises the feature levels that are new since the last release, as the manual says, and uses what they switch on."""
+"""Raises the feature levels that 0.2.0 has brought, as the manual says, and uses what they switch on."""
 import json
 
 from harness import clients, wire
@@ -9,6 +9,7 @@ from real.messages import errors, frame, response
 SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
 OLD = {"metadata.version": 30, "share.version": 0, "streams.version": 0, "weir.version": 0}
 NEW = {"metadata.version": 33, "share.version": 2, "streams.version": 1, "weir.version": 1}
+OLD_FLAGS = [f"--feature={name}={level}" for name, level in OLD.items()]  # for `weir format`
 ADD_RANGE = "acls --add --allow-principal User:a --allow-host 10.0.0.0/8 --operation Read --topic jobs"
 UNSUPPORTED_VERSION = 35
 
@@ -31,7 +32,7 @@ def join_streams_group(address):
 
 
 def raise_and_use(brokers):
-    """The brokers run the present version with SETTINGS, and have the levels of the last release."""
+    """The brokers run the present version with SETTINGS, and have the OLD levels."""
     nodes = brokers.bootstrap.split(",")
     first = nodes[0]
     assert levels(first) == OLD

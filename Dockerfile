@@ -15,6 +15,9 @@ COPY proto proto
 COPY log log
 COPY metadata metadata
 COPY quorum quorum
+COPY config config
+COPY net net
+COPY cluster cluster
 COPY broker broker
 COPY tools tools
 RUN make -j"$(nproc)" install DESTDIR=/installed PREFIX=/usr LDFLAGS=-s

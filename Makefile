@@ -55,7 +55,7 @@ SQL_LIBS := $(call pkg_config,--libs sqlite3)
 # Sources: what lies in a product folder is built; nothing else needs to know. A folder may be missing, because each step
 # of the Dockerfile has only those that it needs.
 sources = $(sort $(shell find $(1) -name '*.c' 2>/dev/null))
-LIB_SRC := $(call sources,base proto log metadata quorum broker tools \
+LIB_SRC := $(call sources,base proto log metadata quorum config net cluster broker tools \
 	! -path 'base/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*')
 UV_SRC := $(sort $(wildcard base/io_uv*.c))
 SIM_SRC := $(call sources,tests/sim tests/wire ! -path tests/sim/main.c)
@@ -95,6 +95,7 @@ $(B)/%.o: %.c $(GEN_STAMP)
 # The tools compute with numbers that come from brokers. An absurd number may give an absurd result, but no undefined behaviour.
 $(B)/tools/%.o: ALL_CFLAGS += -fwrapv
 $(B)/broker/monitor/page.o: $(wildcard broker/monitor/page.*)
+$(B)/net/http/page_css.o: net/http/page.css
 $(B)/tools/ui/files.o: $(wildcard tools/ui/page/*)
 $(B)/build/gen/%.o: $(GEN)/%.c $(GEN_STAMP)
 	@mkdir -p $(@D)
@@ -109,7 +110,7 @@ $(B)/weir-console $(B)/relocatable/weir-console: $(call obj,$(CONSOLE_SRC) $(UV_
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(CONSOLE_LIBS) $(LIBS)
 $(B)/unit: $(call obj,$(UNIT_SRC) $(SIM_SRC) tests/check.c) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
-# tests/unit/broker/config/setting_reads.c sees the calls of these functions.
+# tests/unit/config/setting_reads.c sees the calls of these functions.
 WRAPPED := config_int config_bool config_double config_str config_list config_listener_value config_resource_value image_config
 $(B)/unit: LIBS += $(SQL_LIBS) $(WRAPPED:%=-Wl,--wrap=%)
 $(B)/unit_uv: $(call obj,$(UNIT_UV_SRC) $(UV_SRC) tests/check.c) $(LIB)

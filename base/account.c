@@ -181,3 +181,13 @@ struct slice user_or_address(struct slice user, const uint8_t ip[16])
 {
     return !user.p || slice_eq(user, SLICE(ANONYMOUS_USER)) ? slice_of(ip, 16) : user;
 }
+
+const char *stored_kind_name(int kind)
+{
+    static const char *const names[STORED_KINDS] = {[ACCOUNT_GROUPS] = "groups",
+                                                    [ACCOUNT_TRANSACTIONS] = "transactions",
+                                                    [ACCOUNT_SHARE_FETCHES] = "share sessions",
+                                                    [ACCOUNT_METADATA] = "metadata"};
+
+    return kind >= 0 && kind < STORED_KINDS ? names[kind] : "other state";
+}

@@ -28,6 +28,9 @@ enum account_kind {
     ACCOUNT_KINDS
 };
 
+enum { STORED_KINDS = ACCOUNT_METADATA + 1 }; /* the first of enum account_kind */
+const char *stored_kind_name(int kind);       /* such as "groups"; any number is fine */
+
 struct account;
 struct accounts;
 struct io;

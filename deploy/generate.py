@@ -58,7 +58,7 @@ If the reader of a pipe has seen enough, as `head` has, a command ends silently 
 
 SETTINGS_HEAD = """# Settings
 
-<!-- `make docs` writes this page from broker/config/config.def. -->
+<!-- `make docs` writes this page from config/config.def. -->
 
 Names and meanings are Apache Kafka's, unless a setting says "weir only". `weir settings WORD` prints those that
 have WORD in their names. The manual says [how to change a setting](manual.md#change-a-setting).

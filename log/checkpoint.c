@@ -1,6 +1,6 @@
 #include "log/checkpoint.h"
 #include "base/codec.h"
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

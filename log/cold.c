@@ -1,7 +1,7 @@
 #include "log/cold.h"
 #include "base/check.h"
+#include "base/whole_file.h"
 #include "log/log_internal.h"
-#include "log/whole_file.h"
 
 enum { LOG_AHEAD = 256 << 10, INDEX_WINDOW = 4 << 20 };
 enum {

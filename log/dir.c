@@ -1,8 +1,8 @@
 #include "log/dir.h"
 #include "base/properties.h"
 #include "base/text.h"
+#include "base/whole_file.h"
 #include "log/checkpoint.h"
-#include "log/whole_file.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 #include "log/epoch_journal.h"
 #include "base/cover.h"
 #include "base/map.h"
+#include "base/whole_file.h"
 #include "log/reserve.h"
-#include "log/whole_file.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
 

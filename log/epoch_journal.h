@@ -1,5 +1,5 @@
 /* The files in which a node keeps, for each of its replicas, the last epochs of the leader that it has followed
- * (broker/replica/followed_epoch.c). One write and one sync store the entries of any number of partitions.
+ * (broker/data/replica/followed_epoch.c). One write and one sync store the entries of any number of partitions.
  *
  * <metadata directory>/weir-epoch-journal.0 and .1; numbers are big-endian
  *     version 2 (0), generation 8, blocks, and then any bytes

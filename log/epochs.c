@@ -1,6 +1,6 @@
 #include "log/epochs.h"
 #include "base/check.h"
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 
 enum { EPOCHS_FILE_MAX = 16 << 20 };
 

@@ -83,7 +83,7 @@ struct follow_step {
 
 struct follow_step follow_decide(const struct follow_replica *replica, const struct follow_answer *answer);
 
-/* ---- the entry by which a replica remembers its leader's epochs (broker/replica/followed_epoch.c) ---- */
+/* ---- the entry by which a replica remembers its leader's epochs (broker/data/replica/followed_epoch.c) ---- */
 
 /* For a log that agrees with the leader's, and has all records of earlier epochs. The entry also serves if it is cut down to `kept_end`. */
 void follow_make_entry(struct log_claim log, int32_t leader_epoch, int64_t kept_end, struct epochs *out);

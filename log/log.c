@@ -13,9 +13,9 @@
  *  8. A log without segments has no bytes, and its directory need not exist. */
 #include "log/log.h"
 #include "base/check.h"
+#include "base/whole_file.h"
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
-#include "log/whole_file.h"
 
 void log_config_init(struct log_config *c)
 {

@@ -1,11 +1,11 @@
 #include "log/manifest.h"
 #include "base/check.h"
 #include "base/cover.h"
+#include "base/whole_file.h"
 #include "log/damage/doubt.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/task.h"
-#include "log/whole_file.h"
 #include "proto/bigend.h"
 
 /* ---- rows ---- */

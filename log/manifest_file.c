@@ -1,7 +1,7 @@
 #include "log/manifest_file.h"
 #include "base/text.h"
+#include "base/whole_file.h"
 #include "log/log_internal.h"
-#include "log/whole_file.h"
 #include "proto/bigend.h"
 #include <inttypes.h>
 

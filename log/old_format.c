@@ -2,10 +2,10 @@
  *
  *     offset 8, length of the rest 4, CRC 4, format 1, attributes 1, in format 1 a timestamp 8, length 4 and key, length 4 and value */
 #include "log/old_format.h"
+#include "base/whole_file.h"
 #include "log/checkpoint.h"
 #include "log/dir.h"
 #include "log/epochs.h"
-#include "log/whole_file.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
 

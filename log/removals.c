@@ -1,6 +1,6 @@
 #include "log/removals.h"
+#include "base/whole_file.h"
 #include "log/log_internal.h"
-#include "log/whole_file.h"
 
 struct removal {
     struct list link;

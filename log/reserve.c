@@ -1,6 +1,6 @@
 #include "log/reserve.h"
 #include "base/trace.h"
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 
 enum { BLOCK = 1 << 16, BLOCKS = LOG_RESERVE_BYTES / BLOCK, SECTOR = 512 };
 

@@ -1,9 +1,9 @@
 #include "log/set_aside.h"
 #include "base/cover.h"
 #include "base/text.h"
+#include "base/whole_file.h"
 #include "log/log_internal.h"
 #include "log/recovery/torn.h"
-#include "log/whole_file.h"
 #include <stdlib.h>
 
 #define PREFIX "weir-set-aside"

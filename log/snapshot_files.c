@@ -1,7 +1,7 @@
 #include "log/snapshot_files.h"
 #include "base/check.h"
 #include "base/codec.h"
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 #include "proto/bigend.h"
 #include <stdio.h>
 

@@ -4,11 +4,11 @@
  * Segments are renamed newest first, which leaves Kafka no gap either. */
 #include "base/check.h"
 #include "base/cover.h"
+#include "base/whole_file.h"
 #include "log/aborted.h"
 #include "log/damage/doubt.h"
 #include "log/log_internal.h"
 #include "log/recovery/reader.h"
-#include "log/whole_file.h"
 #include <stdio.h>
 
 enum err segment_mark_deleted(struct segment *s)

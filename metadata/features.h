@@ -14,7 +14,7 @@
  *
  * A new format of the files weir-quorum-state or weir-log-end needs a new weir.version too.
  *
- * A node stops if the cluster has a level that the node doesn't support (broker/registration/registration.c). */
+ * A node stops if the cluster has a level that the node doesn't support (broker/control/registration/registration.c). */
 #pragma once
 #include "base/mem.h"
 

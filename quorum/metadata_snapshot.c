@@ -1,7 +1,7 @@
 #include "quorum/metadata_snapshot.h"
 #include "base/check.h"
 #include "base/trace.h"
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 #include "proto/batch.h"
 #include "quorum/stamp.h"
 #include <inttypes.h>

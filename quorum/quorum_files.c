@@ -13,9 +13,9 @@
 #include "base/check.h"
 #include "base/codec.h"
 #include "base/trace.h"
+#include "base/whole_file.h"
 #include "log/dir.h"
 #include "log/reserve.h"
-#include "log/whole_file.h"
 #include "quorum/quorum_state.h"
 #include "quorum/stamp.h"
 #include <inttypes.h>

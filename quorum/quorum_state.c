@@ -1,7 +1,7 @@
 #include "quorum/quorum_state.h"
 #include "base/codec.h"
 #include "base/text.h"
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 #include <stdio.h>
 
 #define FIELDS             "{\"version\":1,\"epoch\":%d,\"votedServerId\":%d,\"removedIndex\":%lld,\"founder\":%d"

@@ -5,7 +5,7 @@
  * The running CRC-32C begins with the format's version as its value, and covers the other fields of all rows so far. The list ends before
  * the first row where it is wrong. So rows are overwritten in place, and the file is never truncated. */
 #include "quorum/stored_batches.h"
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 #include "proto/bigend.h"
 
 enum { FORMAT_VERSION = 1, COUNT_AT = 8, EPOCH_AT = 12, CRC_AT = 16, RUNNING_CRC_AT = 20, ROW_BYTES = 24 };

@@ -1,5 +1,5 @@
 #include "quorum/takeover.h"
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 #include <stdio.h>
 
 enum {

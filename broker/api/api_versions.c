@@ -6,9 +6,9 @@
  * below 4 fail on a feature whose minimum is 0, so their response omits such features. The response's header always
  * has version 0, because the client doesn't know our versions yet. */
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
-#include "broker/net/net.h"
+#include "broker/control/controller/control.h"
 #include "broker/peer/leader_apis.h"
+#include "broker/request/net.h"
 #include <proto_gen.h>
 
 static bool is_letter_or_digit(uint8_t c)

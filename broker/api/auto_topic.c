@@ -2,9 +2,9 @@
 #include "base/check.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
-#include "broker/net/client_log.h"
+#include "broker/control/controller/control.h"
 #include "broker/peer/leader_apis.h"
+#include "broker/request/client_log.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
 

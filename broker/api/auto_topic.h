@@ -10,7 +10,7 @@
  *         topic can't be created, the log says why. */
 #pragma once
 #include "base/err.h"
-#include "broker/net/request.h"
+#include "broker/request/request.h"
 
 struct CreateTopicsRequest_CreatableTopic;
 struct auto_topics;

@@ -8,7 +8,7 @@
 #include "base/unpacker.h"
 #include "broker/api/handlers.h"
 #include "broker/monitor/monitor.h"
-#include "broker/telemetry/telemetry.h"
+#include "broker/services/telemetry/telemetry.h"
 #include <proto_gen.h>
 
 struct telemetry_call {

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/ip.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "broker/node/node.h"
 #include "metadata/features.h"
 #include "proto_gen.h"

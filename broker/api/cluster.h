@@ -3,7 +3,7 @@
  * Memory: a view comes from the request's arena and uses the loop's image. It is valid for one callback, or
  *         as long as a long response holds that image. */
 #pragma once
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "metadata/image.h"
 
 struct node_view {

@@ -3,9 +3,9 @@
 #include "broker/api/auto_topic.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/coordinator/coordinator.h"
-#include "broker/net/long_response.h"
-#include "broker/share_state/share_entry.h"
+#include "broker/request/long_response.h"
+#include "broker/services/coordinator/coordinator.h"
+#include "broker/services/share_state/share_entry.h"
 #include "proto_gen.h"
 
 enum key_type { KEY_GROUP, KEY_TRANSACTION, KEY_SHARE };

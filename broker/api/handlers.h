@@ -1,6 +1,6 @@
-/* The handler functions, declared from handlers.def. broker/net/request.h says what a handler may do. */
+/* The handler functions, declared from handlers.def. broker/request/request.h says what a handler may do. */
 #pragma once
-#include "broker/net/request.h"
+#include "broker/request/request.h"
 
 #define X(name, min, max, on, traits, function) void function(struct request *r);
 #include "broker/api/handlers.def"

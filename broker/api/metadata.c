@@ -1,5 +1,5 @@
 /* Handles Metadata requests: brokers, with their addresses on the request's listener, and topics. Topics are
- * encoded in steps, and equal requests for all topics share the encoded list (net/long_response.h). If a broker
+ * encoded in steps, and equal requests for all topics share the encoded list (request/long_response.h). If a broker
  * has just died, the response waits for the election of new leaders (node/lost_brokers.h). */
 #include "base/check.h"
 #include "base/map.h"
@@ -7,9 +7,9 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/net/long_response.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/node/node.h"
+#include "broker/request/long_response.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
 

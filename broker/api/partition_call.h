@@ -2,8 +2,8 @@
  * client may access it and that this broker leads it. */
 #pragma once
 #include "base/map.h"
-#include "broker/net/request.h"
-#include "broker/replica/scatter.h"
+#include "broker/data/replica/scatter.h"
+#include "broker/request/request.h"
 #include "metadata/topic_name.h"
 
 /* A topic that a request names, in the loop's image. */

@@ -1,5 +1,5 @@
 #include "topic_rules.h"
-#include "broker/config/topic_config.h"
+#include "config/topic_config.h"
 
 void topic_rules_init(struct topic_rules_cache *c, struct heap *h, uint64_t seed)
 {

@@ -1,5 +1,5 @@
 #include "broker/monitor/backlog.h"
-#include "broker/replica/partitions.h"
+#include "broker/data/replica/partitions.h"
 
 void backlog_numbers_add(struct backlog_numbers *b, struct serving_loop *owner,
                          const struct stored_summary *replica)

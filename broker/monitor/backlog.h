@@ -1,6 +1,6 @@
 /* What is unfinished in a broker's replicas: compactions and transactions. Only loaded replicas count. */
 #pragma once
-#include "broker/storage/store.h"
+#include "broker/data/storage/store.h"
 
 struct backlog_numbers {
     int64_t compaction_bytes;

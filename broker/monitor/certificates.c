@@ -1,7 +1,7 @@
 #include "broker/monitor/certificates.h"
-#include "broker/net/net.h"
-#include "broker/peer/client_security.h"
 #include "broker/peer/dial.h"
+#include "broker/request/net.h"
+#include "net/client/client_security.h"
 
 static void add_listener(struct certificates *all, struct arena *arena, const char *listener,
                          const struct tls_context *tls)

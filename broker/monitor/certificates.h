@@ -1,8 +1,8 @@
 /* When the certificates expire that a node uses for new connections. */
 #pragma once
 #include "base/vector.h"
-#include "broker/net/tls.h"
 #include "broker/node/node.h"
+#include "net/tls.h"
 
 struct certificate_numbers {
     const char *listener;

@@ -1,5 +1,5 @@
 #include "broker/monitor/cluster_health.h"
-#include "broker/monitor/findings.h"
+#include "cluster/findings.h"
 
 bool is_registered_as_kafka(const struct image *image, int32_t node)
 {

@@ -1,6 +1,6 @@
 #include "broker/monitor/damage.h"
-#include "broker/replica/partitions.h"
-#include "broker/replica/repair/repair.h"
+#include "broker/data/replica/partitions.h"
+#include "broker/data/replica/repair/repair.h"
 #include "log/manifest.h"
 
 void damage_numbers_add(struct damage_numbers *d, struct slice topic, const struct partition *p)

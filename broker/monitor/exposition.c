@@ -1,6 +1,6 @@
 #include "broker/monitor/exposition.h"
+#include "base/prometheus.h"
 #include "base/version.h"
-#include "broker/metrics/prometheus.h"
 #include "proto/wire.h"
 #include "proto_gen.h"
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 #include "broker/monitor/group_lag.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "broker/coordinator/coordinator.h"
-#include "broker/group/group.h"
+#include "broker/services/coordinator/coordinator.h"
+#include "broker/services/group/group.h"
 
 enum {
     PIECE_OFFSETS = 1000,

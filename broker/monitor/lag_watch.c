@@ -1,6 +1,6 @@
 #include "broker/monitor/lag_watch.h"
 #include "base/call.h"
-#include "broker/monitor/findings.h"
+#include "cluster/findings.h"
 #include <proto_gen.h>
 
 /* Of one group in one topic. */

@@ -3,14 +3,14 @@
 #include "base/check.h"
 #include "base/ip.h"
 #include "base/text.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"
-#include "broker/monitor/http.h"
 #include "broker/monitor/lag_watch.h"
 #include "broker/monitor/node_report.h"
 #include "broker/monitor/page.h"
 #include "broker/monitor/status.h"
+#include "net/http/server.h"
 #include <proto_gen.h>
 #include <strings.h>
 

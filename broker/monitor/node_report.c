@@ -2,11 +2,11 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "base/version.h"
-#include "broker/controller/control.h"
-#include "broker/coordinator/coordinator.h"
+#include "broker/control/controller/control.h"
+#include "broker/control/registration/log_reports.h"
 #include "broker/monitor/status.h"
-#include "broker/net/net.h"
-#include "broker/registration/log_reports.h"
+#include "broker/request/net.h"
+#include "broker/services/coordinator/coordinator.h"
 #include "log/epoch_journal.h"
 
 void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in)

@@ -1,5 +1,5 @@
 /* What a node reports about itself, as the response to NodeStatus: to `weir status`, and to the status pages of all nodes, its own
- * included. cluster_view.h reads it. */
+ * included. view.h reads it. */
 #pragma once
 #include "broker/monitor/collect.h"
 #include "broker/monitor/group_details.h"

@@ -1,14 +1,14 @@
 /* The numbers of one node at one moment, collected from its loops. metrics.def turns them into metrics, and
  * status.c into the status page. Memory: all of it, names included, belongs to the collection (collect.h). */
 #pragma once
-#include "broker/metrics/net_counts.h"
+#include "broker/control/registration/ailment_reports.h"
 #include "broker/monitor/backlog.h"
 #include "broker/monitor/certificates.h"
 #include "broker/monitor/damage.h"
 #include "broker/node/state_users.h"
-#include "broker/registration/ailment_reports.h"
-#include "broker/share/share_counts.h"
-#include "broker/telemetry/telemetry.h"
+#include "broker/request/net_counts.h"
+#include "broker/services/share/share_counts.h"
+#include "broker/services/telemetry/telemetry.h"
 #include "metadata/image.h"
 #include "quorum/quorum.h"
 

@@ -2,5 +2,4 @@
 #include "base/include_file.h"
 
 INCLUDE_FILE(page_html, "broker/monitor/page.html")
-INCLUDE_FILE(page_css, "broker/monitor/page.css")
 INCLUDE_FILE(page_js, "broker/monitor/page.js")

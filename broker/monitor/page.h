@@ -1,7 +1,6 @@
-/* The status page: page.html, page.css and page.js, as they are in this folder. The build puts them into the program. */
+/* The status page: page.html and page.js, as they are in this folder. The build puts them into the program. */
 #pragma once
-#include "base/mem.h"
+#include "net/http/page_css.h"
 
 struct slice page_html(void);
-struct slice page_css(void);
 struct slice page_js(void);

@@ -1,9 +1,9 @@
 #include "broker/monitor/page_view.h"
 #include "base/text.h"
-#include "broker/config/topic_config.h"
 #include "broker/monitor/cluster_health.h"
-#include "broker/monitor/diagnosis.h"
 #include "broker/peer/dial.h"
+#include "cluster/diagnosis.h"
+#include "config/topic_config.h"
 #include <proto_gen.h>
 
 enum { PROTOCOL_PLAINTEXT = 0 }; /* of struct endpoint */

@@ -1,8 +1,8 @@
 /* Builds the view that the status page diagnoses, from this node's metadata and the reports of all nodes. Pure.
  * Memory: from the arena; the view also points into the image and the reports. */
 #pragma once
-#include "broker/monitor/cluster_view.h"
 #include "broker/monitor/numbers.h"
+#include "cluster/view.h"
 
 /* A node's response to NodeStatus. */
 struct node_response {

@@ -1,9 +1,9 @@
 #include "broker/monitor/status.h"
 #include "base/version.h"
-#include "broker/config/topic_config.h"
-#include "broker/coordinator/coordinator.h"
-#include "broker/monitor/diagnosis.h"
 #include "broker/monitor/share_survey.h"
+#include "broker/services/coordinator/coordinator.h"
+#include "cluster/diagnosis.h"
+#include "config/topic_config.h"
 #include <proto_gen.h>
 #include <stdlib.h>
 

@@ -10,7 +10,7 @@
  *   monitor   NET loop: the status page and /metrics                       (monitor/)
  *   pool      DISK loops, started on demand: everything that may block or takes long (base/pool.h). Its queues:
  *               of each log directory   syncs, reads, opening logs, background work     (storage/store.h)
- *               of each loop            lookups, TLS handshakes, logins                 (node/host_lookup.h, net/internal.h)
+ *               of each loop            lookups, TLS handshakes, logins                 (net/host_lookup.h, request/internal.h)
  *               of the node             long work on records                            (base/unpacker.h)
  *                                       writing the epoch journal                       (storage/epoch_writer.h)
  *                                       reloading certificates and limits               (server/reload.c)
@@ -28,11 +28,11 @@
 #pragma once
 #include "base/io.h"
 #include "base/map.h"
-#include "broker/config/config.h"
 #include "broker/node/fenced_brokers.h"
-#include "broker/node/host_lookup.h"
 #include "broker/node/state_memory.h"
+#include "config/config.h"
 #include "metadata/image.h"
+#include "net/host_lookup.h"
 #include <stdatomic.h>
 
 struct accounts;
@@ -116,8 +116,8 @@ struct net_loop {
     const struct image *image;
     const struct config *config;
     struct api_ranges controller;   /* what the active controller supports: peer/leader_apis.h */
-    struct net *net;                /* connections and their requests (net/net.h) */
-    struct pool_queue dialing;      /* for the connections that it opens (node/host_lookup.h) */
+    struct net *net;                /* connections and their requests (request/net.h) */
+    struct pool_queue dialing;      /* for the connections that it opens (net/host_lookup.h) */
     struct list broker_connections; /* connections of brokers: controller/controller_tasks.c */
     struct fenced_brokers fenced;
     struct fetch_sessions *sessions;
@@ -172,7 +172,7 @@ struct node {
     struct unpacker *unpacker; /* base/unpacker.h; NULL if `serving` is */
 
     /* shared by the control plane and the data plane */
-    struct net_shared *net_shared;          /* net/net.h: listeners, limits and the table of APIs */
+    struct net_shared *net_shared;          /* request/net.h: listeners, limits and the table of APIs */
     const struct authorizer *authorizer;    /* security/authorize.h; NULL: everything is allowed */
     struct accounts *accounts;              /* base/account.h */
     struct quotas *quotas;                  /* security/quotas.h */

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "base/vector.h"
-#include "broker/config/rows.h"
+#include "config/rows.h"
 #include <stdio.h>
 
 /* An idle loop is woken for new images at most this often. That is safe because a request is posted after any image that it needs. Only

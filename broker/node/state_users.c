@@ -1,17 +1,9 @@
 #include "broker/node/state_users.h"
 
-static const struct {
-    const char *name;
-    enum state_kind limit;
-} KINDS[STORED_KINDS] = {[ACCOUNT_GROUPS] = {"groups", STATE_GROUPS},
-                         [ACCOUNT_TRANSACTIONS] = {"transactions", STATE_TRANSACTIONS},
-                         [ACCOUNT_SHARE_FETCHES] = {"share sessions", STATE_SHARE_FETCHES},
-                         [ACCOUNT_METADATA] = {"metadata", STATE_METADATA}};
-
-const char *stored_kind_name(int kind)
-{
-    return kind >= 0 && kind < STORED_KINDS ? KINDS[kind].name : "other state";
-}
+static const enum state_kind LIMITS[STORED_KINDS] = {[ACCOUNT_GROUPS] = STATE_GROUPS,
+                                                     [ACCOUNT_TRANSACTIONS] = STATE_TRANSACTIONS,
+                                                     [ACCOUNT_SHARE_FETCHES] = STATE_SHARE_FETCHES,
+                                                     [ACCOUNT_METADATA] = STATE_METADATA};
 
 struct collection {
     struct arena *arena;
@@ -51,7 +43,7 @@ void state_use_read(const struct node *node, const struct image *image, struct a
     const struct state_entries entries = state_entries(node, image, a);
 
     for (int kind = 0; kind < STORED_KINDS; kind++)
-        out[kind] = (struct state_use){.max = state_memory_max(node->io, KINDS[kind].limit)};
+        out[kind] = (struct state_use){.max = state_memory_max(node->io, LIMITS[kind])};
     if (!config_is_controller(node->config))
         out[ACCOUNT_METADATA].max = node->state_memory.metadata_max;
     for (int i = 0; i < entries.n; i++) {

@@ -6,9 +6,6 @@
 #include "base/vector.h"
 #include "broker/node/node.h"
 
-enum { STORED_KINDS = ACCOUNT_METADATA + 1 }; /* the first of enum account_kind */
-const char *stored_kind_name(int kind);       /* such as "groups"; any number is fine */
-
 struct state_entry {
     struct slice user; /* null: the common account */
     enum account_kind kind;

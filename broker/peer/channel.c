@@ -2,6 +2,7 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "base/version.h"
+#include "broker/request/request.h"
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -44,8 +45,13 @@ static void client_open(struct channel *ch)
         .ended_arg = ch->o.ended_arg};
     enum err err;
 
-    if (ch->o.to == DIAL_BROKERS && (net->net || node->serving)) /* the monitor's loop runs no handlers */
-        o.local = net->net ? net : node->serving->v[0]->net;
+    if (ch->o.to == DIAL_BROKERS && (net->net || node->serving)) {
+        struct net_loop *server =
+            net->net ? net : node->serving->v[0]->net; /* the monitor's loop runs no handlers */
+
+        o.local = (struct local_server){
+            .node = node->id, .loop = server->loop, .run = request_run_local, .server = server};
+    }
     err = client_new(&o, &ch->client);
     ASSERT(!err); /* only a bootstrap list can be invalid, and there is none */
     if (ch->o.to == DIAL_BROKERS && net->serving)

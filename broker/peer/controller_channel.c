@@ -1,9 +1,9 @@
 #include "broker/peer/controller_channel.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "broker/peer/backoff.h"
 #include "broker/peer/leader_apis.h"
 #include "broker/peer/user_channels.h"
+#include "net/backoff.h"
 
 struct controller_channel {
     struct node *node;

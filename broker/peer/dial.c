@@ -1,8 +1,8 @@
 #include "broker/peer/dial.h"
 #include "base/check.h"
 #include "base/trace.h"
-#include "broker/net/listener_security.h"
-#include "broker/peer/client_security.h"
+#include "broker/request/listener_security.h"
+#include "net/client/client_security.h"
 #include <stdio.h>
 
 enum err dial_read_credentials(const struct node *node, const struct config *c, enum dial_to to, char *why,

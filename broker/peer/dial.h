@@ -2,7 +2,7 @@
  * Loop: any, unless a function names one. */
 #pragma once
 #include "broker/node/node.h"
-#include "broker/peer/client.h"
+#include "net/client/client.h"
 
 enum { DIAL_HOST_MAX = 255, DIAL_TEXT_MAX = DIAL_HOST_MAX + 16 };
 

@@ -1,7 +1,7 @@
 #include "broker/peer/leader_apis.h"
-#include "broker/net/net.h"
-#include "broker/net/request.h"
 #include "broker/node/node.h"
+#include "broker/request/net.h"
+#include "broker/request/request.h"
 #include "proto_gen.h"
 
 struct entry {

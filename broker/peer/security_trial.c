@@ -1,6 +1,6 @@
 #include "broker/peer/security_trial.h"
-#include "broker/net/listener_security.h"
-#include "broker/peer/client_security.h"
+#include "broker/request/listener_security.h"
+#include "net/client/client_security.h"
 #include <stdio.h>
 
 enum { HANDSHAKE_FLIGHTS_MAX = 8, REASON_MAX = 400 };

@@ -16,7 +16,7 @@
  * Loop:   the connection's, but auth_exchange_step() runs in the pool. Time is an argument.
  * Memory: an exchange and its tokens are on the heap until it ends. */
 #pragma once
-#include "broker/security/sasl.h"
+#include "net/sasl/sasl.h"
 
 enum auth_state { AUTH_READY, AUTH_HELLO, AUTH_TOKENS, AUTH_FAILED };
 

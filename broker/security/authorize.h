@@ -2,7 +2,7 @@
  * authorizer.class.name there is no authorizer, and everybody may do everything. Any loop. */
 #pragma once
 #include "base/io.h"
-#include "broker/config/config.h"
+#include "config/config.h"
 #include "metadata/acl.h"
 
 extern const struct principal principal_anonymous;

@@ -8,7 +8,7 @@
  * Memory: constant. If all METERS are in use, the further clients of a user share a spare one, which a hash of the user selects.
  * Always: a client may use up the quota of quota.window.num - 1 windows at once. After that, it gets its quota on average. */
 #pragma once
-#include "broker/config/config.h"
+#include "config/config.h"
 #include "metadata/quota.h"
 
 /* What a marker, or a call to a share coordinator, counts against QUOTA_REQUESTS for each partition. That work is done later and on other

@@ -3,10 +3,10 @@
 #include "base/account.h"
 #include "base/call.h"
 #include "broker/api/handlers.h"
-#include "broker/monitor/http.h"
 #include "broker/peer/channel.h"
-#include "broker/peer/client_security.h"
 #include "broker/server/server_internal.h"
+#include "net/client/client_security.h"
+#include "net/http/server.h"
 #include <stdio.h>
 
 enum { POLL_MS = 300, RESPONSE_TIMEOUT_MS = 2000, QUIET_MS = 1000, REMIND_MS = 10000, START_MORE_S = 60 };

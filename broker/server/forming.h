@@ -18,7 +18,7 @@
  * Loop:   two loops and a pool of its own. `done` runs on one of them, a DISK loop, after the last connection has closed.
  * Memory: the settings are lent until `done`. */
 #pragma once
-#include "broker/config/config.h"
+#include "config/config.h"
 
 /* How a node whose directories are all empty gets its cluster id. */
 enum forming_way {

@@ -1,7 +1,7 @@
 #include "base/check.h"
 #include "base/ip.h"
-#include "broker/config/rows.h"
 #include "broker/server/forming.h"
+#include "config/rows.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>

@@ -2,8 +2,9 @@
 #include "base/check.h"
 #include "base/ip.h"
 #include "base/properties.h"
-#include "broker/config/rows.h"
+#include "base/whole_file.h"
 #include "broker/peer/dial.h"
+#include "config/rows.h"
 #include "log/dir.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -48,7 +49,7 @@ static bool settings_file_read(struct presets_builder *f, const char *path)
     struct bytes text;
 
     bytes_init(&text, io_heap(f->io));
-    enum err err = config_read_file(f->io, path, &text);
+    enum err err = whole_file_read(f->io, path, SIZE_MAX, &text);
     if (err)
         set_error(f, "%s can't be read: %s", path, err_text(err));
     else if ((wrong = properties_parse(f->arena, bytes_slice(&text), &f->given)))

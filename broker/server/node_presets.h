@@ -3,8 +3,8 @@
  * Loop:   the main thread, before any loop; it may ask a name server.
  * Memory: from the arena. */
 #pragma once
-#include "broker/config/config.h"
 #include "broker/server/secured.h"
+#include "config/config.h"
 
 enum { NODE_PORT = 9092 }; /* for clients */
 

@@ -1,6 +1,6 @@
 /* Registers this node with its cluster, and asks for a controlled shutdown before a broker stops. */
-#include "broker/controller/controller_tasks.h"
-#include "broker/registration/log_reports.h"
+#include "broker/control/controller/controller_tasks.h"
+#include "broker/control/registration/log_reports.h"
 #include "broker/server/server_internal.h"
 
 static uint16_t advertised_port_of(const struct listener_open *o)

@@ -5,8 +5,8 @@
  *
  * New connections use the new certificates; existing ones keep the old. If the new certificates can't be used, the old ones stay in use and
  * a warning says why. So they do if the node could connect to itself with the old ones, as to another node, and can't with the new ones. */
-#include "broker/net/listener_security.h"
 #include "broker/peer/security_trial.h"
+#include "broker/request/listener_security.h"
 #include "broker/server/server_internal.h"
 
 #define CHECK_NS (30 * NS_PER_S)

@@ -1,8 +1,8 @@
 #include "broker/server/secured.h"
 #include "base/crypto.h"
-#include "broker/config/rows.h"
+#include "base/whole_file.h"
+#include "config/rows.h"
 #include "log/dir.h"
-#include "log/whole_file.h"
 #include <stdio.h>
 
 enum { FILE_MAX = 64 * 1024, PASSWORD_BYTES = 16 };

@@ -1,7 +1,7 @@
 /* Creates a node from its settings, starts it and stops it in order (node.h). */
 #pragma once
-#include "broker/config/config.h"
 #include "broker/node/node.h"
+#include "config/config.h"
 
 struct server_options {
     const struct config *config; /* checked; lent until the node has stopped */

@@ -11,12 +11,12 @@
 #include "broker/api/handlers.h"
 #include "broker/api/transactions/init_producer_id.h"
 #include "broker/node/lost_brokers.h"
-#include "broker/peer/client_security.h"
 #include "broker/peer/dial.h"
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
-#include "broker/telemetry/telemetry.h"
+#include "broker/services/telemetry/telemetry.h"
+#include "net/client/client_security.h"
 #include <stdio.h>
 
 #define COPY_METADATA_ADVICE                                                                                 \

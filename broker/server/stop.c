@@ -5,14 +5,14 @@
  * connections. */
 #include "base/pool.h"
 #include "broker/api/records/fetch_session.h"
-#include "broker/coordinator/coordinator.h"
-#include "broker/coordinator/share_state_calls.h"
-#include "broker/coordinator/transaction_check.h"
-#include "broker/peer/client_security.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
-#include "broker/share/shares.h"
+#include "broker/services/coordinator/coordinator.h"
+#include "broker/services/coordinator/share_state_calls.h"
+#include "broker/services/coordinator/transaction_check.h"
+#include "broker/services/share/shares.h"
 #include "metadata/election/witnesses.h"
+#include "net/client/client_security.h"
 #include <stdio.h>
 
 enum { STOP_GRACE_NS = 2 * NS_PER_S }; /* for responses that are still due on a connection */

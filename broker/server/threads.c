@@ -5,14 +5,14 @@
 #include "broker/api/records/fetch_session.h"
 #include "broker/api/topic_rules.h"
 #include "broker/api/transactions/init_producer_id.h"
-#include "broker/coordinator/coordinator.h"
-#include "broker/coordinator/share_state_calls.h"
-#include "broker/coordinator/transaction_check.h"
+#include "broker/control/registration/log_reports.h"
 #include "broker/peer/channel.h"
-#include "broker/registration/log_reports.h"
 #include "broker/server/server_internal.h"
-#include "broker/share/shares.h"
-#include "broker/telemetry/telemetry.h"
+#include "broker/services/coordinator/coordinator.h"
+#include "broker/services/coordinator/share_state_calls.h"
+#include "broker/services/coordinator/transaction_check.h"
+#include "broker/services/share/shares.h"
+#include "broker/services/telemetry/telemetry.h"
 #include <stdio.h>
 
 enum { FETCH_EVICTION_MS = 120000 };

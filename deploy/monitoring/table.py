@@ -1,11 +1,11 @@
-"""Makes docs/metrics.md of broker/monitor/metrics.def, and alerts.yml of broker/monitor/findings.def, for ../generate.py."""
+"""Makes docs/metrics.md of broker/monitor/metrics.def, and alerts.yml of cluster/findings.def, for ../generate.py."""
 import json
 import os
 import re
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 TABLE = os.path.join(HERE, "../../broker/monitor/metrics.def")
-FINDINGS = os.path.join(HERE, "../../broker/monitor/findings.def")
+FINDINGS = os.path.join(HERE, "../../cluster/findings.def")
 STRINGS = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
 LABELS = {"NODE": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
           "VOTER": "node", "FOLLOWER": "broker", "LEADER": "broker", "LOST": "topic, partition, offsets", "TOPIC": "topic",

@@ -1,11 +1,11 @@
 #include "log/clean/swap.h"
 #include "base/check.h"
 #include "base/cover.h"
+#include "base/whole_file.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/recovery/reader.h"
 #include "log/snapshot_files.h"
-#include "log/whole_file.h"
 #include <stdio.h>
 
 enum { NAME_MAX_ = 64 };

@@ -1,4 +1,5 @@
 #include "log/damage/scrub.h"
+#include "base/whole_file.h"
 #include "log/aborted.h"
 #include "log/damage/abort_check.h"
 #include "log/damage/damage.h"
@@ -6,7 +7,6 @@
 #include "log/damage/scan.h"
 #include "log/log_internal.h"
 #include "log/recovery/recovery.h"
-#include "log/whole_file.h"
 
 enum { SCRUB_AHEAD = 256 << 10 };
 

@@ -1,6 +1,6 @@
 /* Reads a partition's directory when its log is opened, and removes the files that don't belong to the log. */
+#include "base/whole_file.h"
 #include "log/recovery/recovery.h"
-#include "log/whole_file.h"
 #include <inttypes.h>
 #include <stdlib.h>
 

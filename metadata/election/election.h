@@ -25,6 +25,8 @@
 #include "metadata/ailments.h"
 
 enum { SUMMARY_EPOCHS_MAX = 16, SUMMARY_DAMAGE_MAX = 4 };
+/* In one heartbeat, and in one status. With their epochs and damage, they must stay within a client's limit of elements. */
+enum { LOG_REPORTS_MAX = 1000 };
 enum { LOADING_TIMEOUTS = 6 };
 
 /* A replica's log while its partition has no leader. Nothing appends to it or truncates it then. */

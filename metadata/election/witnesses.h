@@ -5,7 +5,7 @@
  *     the bad one. Being elected isn't enough, unless no other witness is left: the stored epoch may be older than the records' commit.
  *     A new partition begins with its ISR. If that is only the leader, all replicas are witnesses: none has missed a record yet.
  *  2. It stays one when the controller takes it out of the ISR, because the leader may have died with it. The leader commits nothing that a
- *     witness lacks (broker/replica/replication.h).
+ *     witness lacks (broker/data/replica/replication.h).
  *  3. When a leader proposes an ISR of min.insync.replicas or more, only its members stay witnesses. After an unclean election only the
  *     leader does. A replica that is removed, unregistered or copied anew is no witness any more.
  *  4. The witnesses are the ISR, the ELR and LastKnownElr together, but without a leader that a non-empty LastKnownElr leaves out. So the

@@ -24,7 +24,7 @@ request
             PartitionMaxBytes   int32             0+
             ReplicaDirectoryId  uuid              17+   tag=0 ignorable
             HighWatermark       int64             18+   tag=1 default=9223372036854775807 ignorable
-            # weir's own: FetchOffset acknowledges nothing yet (broker/replica/followed_epoch.c).
+            # weir's own: FetchOffset acknowledges nothing yet (broker/data/replica/followed_epoch.c).
             OwesEpoch           bool              12+   tag=0x7000
     ForgottenTopicsData         []ForgottenTopic  7+
         Topic                   string            7-12  ignorable entity=topicName

@@ -2,7 +2,7 @@ api InitializeShareGroupState key=83 versions=0 flexible=0+ listeners=broker
 
 request
     GroupId              string                 0+
-    # weir's own: the user who pays for the states (broker/step/owner.h).
+    # weir's own: the user who pays for the states (broker/services/step/owner.h).
     Owner                bytes?                 0+  tag=0x7000 default=null
     Topics               []InitializeStateData  0+
         TopicId          uuid                   0+

@@ -1,4 +1,4 @@
-# One page of what a user owns in the cluster. Kind is enum owned_kind of broker/step/owned_items.h. A null User is the common account.
+# One page of what a user owns in the cluster. Kind is enum owned_kind of broker/services/step/owned_items.h. A null User is the common account.
 # The first Cursor is empty. Each next one sorts after it, and is empty at the end.
 # With NOT_COORDINATOR, the broker NodeId has the page. If a coordinator moves between two pages, some items come twice.
 # LastUsedMs is the wall clock, OWNED_IN_USE or OWNED_USE_UNKNOWN. Hidden counts the items that the client may not describe.

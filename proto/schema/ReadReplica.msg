@@ -1,4 +1,4 @@
-# A broker whose replica is damaged or unverified reads batches from another replica, leader or follower: see broker/replica/repair/repair.h.
+# A broker whose replica is damaged or unverified reads batches from another replica, leader or follower: see broker/data/replica/repair/repair.h.
 # The response describes the offsets from Offset to EndOffset. broker/api/records/read_replica.c has the meaning of the fields.
 api ReadReplica key=28676 versions=0 flexible=0+ listeners=broker
 

@@ -1,5 +1,5 @@
 # Removes groups or transactional ids at their coordinator, if User still owns them and nobody has used them after IdleSinceMs.
-# User and Kind are as in ListOwned. Results has an error code for each name: see struct owned_removal in broker/step/owned_items.h.
+# User and Kind are as in ListOwned. Results has an error code for each name: see struct owned_removal in broker/services/step/owned_items.h.
 api RemoveOwned key=28684 versions=0 flexible=0+ listeners=broker
 
 request

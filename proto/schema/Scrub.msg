@@ -1,5 +1,5 @@
 # `weir scrub` has a broker look for damage in its logs, polls it for the results, and has a leader give up lost records.
-# Action and Outcome are the enums of broker/api/admin/scrub.h. A null Topic, and a Partition or LastOffset of -1, select all.
+# Action and Outcome are the enums of proto/scrub_codes.h. A null Topic, and a Partition or LastOffset of -1, select all.
 api Scrub key=28677 versions=0 flexible=0+ listeners=broker
 
 request

@@ -1,5 +1,5 @@
 /* A single voter with a blocking interface, for benchmarks. The quorum and the controller run on a control loop, as in
- * broker/controller/control.c, but without a broker. The benchmark runs in its own thread and waits for each call.
+ * broker/control/controller/control.c, but without a broker. The benchmark runs in its own thread and waits for each call.
  *
  * It records the wall time of callbacks that stall the control loop for 2 ms or more (trace event loop_stalled). It also records the CPU
  * time of the controller's turns, which other load on the machine doesn't affect. */

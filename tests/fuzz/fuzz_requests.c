@@ -11,7 +11,7 @@
  * report says where the memory was allocated.
  * FUZZ_CANARY: fails when a member of a classic group gets an assignment. */
 #include "broker/api/handlers.h"
-#include "broker/controller/control_internal.h"
+#include "broker/control/controller/control_internal.h"
 #include "leader.h"
 #include "metadata/image_check.h"
 #include "tests/sim/clients/connection.h"

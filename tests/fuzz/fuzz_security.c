@@ -3,13 +3,13 @@
  *     input   one byte that selects the parser, then the bytes to parse
  *
  * FUZZ_CANARY: a server that fails on a SCRAM message that names a user and a nonce. */
-#include "broker/net/http.h"
-#include "broker/net/tls_internal.h"
-#include "broker/security/jaas.h"
-#include "broker/security/jwt.h"
-#include "broker/security/name_rules.h"
-#include "broker/security/sasl.h"
 #include "fuzz.h"
+#include "net/http/response.h"
+#include "net/jaas.h"
+#include "net/sasl/jwt.h"
+#include "net/sasl/name_rules.h"
+#include "net/sasl/sasl.h"
+#include "net/tls_internal.h"
 #include "tests/unit/broker/support/stores.h"
 
 enum {

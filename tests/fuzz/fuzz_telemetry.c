@@ -5,7 +5,7 @@
  * FUZZ_CANARY: a reader that assumes that the labels of a sample are short. */
 #include "base/text.h"
 #include "base/utf8.h"
-#include "broker/telemetry/series.h"
+#include "broker/services/telemetry/series.h"
 #include "fuzz.h"
 #include "tests/wire/otlp.h"
 #include <limits.h>

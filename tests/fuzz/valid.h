@@ -6,7 +6,7 @@
  *
  * A new API needs nothing here. The fuzzer gets deeper into it if the tables have usual values for its fields. */
 #pragma once
-#include "broker/config/rows.h"
+#include "config/rows.h"
 #include "fuzz.h"
 #include "proto/field.h"
 #include "proto/stored_record.h"

@@ -14,7 +14,7 @@
  * Left out: known damage within a log, compaction, retention, unclean elections, a single witness that has stopped cleanly, offline
  * directories, and a change of min.insync.replicas. A record is just its epoch, so no disk forges one under the epoch of another.
  * A manifest vouches for all of a log or none of it. No epoch journal is blocked, so no leader admits a successor without having stored its
- * epoch (broker/replica/replication.h). That leaves the same state as a bad disk that stores the epoch and is put back. */
+ * epoch (broker/data/replica/replication.h). That leaves the same state as a bad disk that stores the epoch and is put back. */
 
 #define KILLS        0 /* nothing */
 #define SHORT_LOG    1 /* broker 0 loses any number of its last records */
@@ -100,7 +100,7 @@ inline make_report(b) {
     reported_epoch[b] = (reported_log[b] -> followed[b] : 0)
 }
 
-/* Rule 5 of broker/replica/followed_epoch.c. */
+/* Rule 5 of broker/data/replica/followed_epoch.c. */
 #define PROVES_LATER_EPOCH(b) (LAST_EPOCH(disk[b]) > (HAS(from_kafka, b) -> upgrade_epoch : followed[b]) && \
                                (b != 0 || !is_doubted || RULE == NO_DOUBT))
 

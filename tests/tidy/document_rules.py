@@ -5,7 +5,7 @@ import re
 import shlex
 
 from harness import documents
-from tidy.rules import read
+from tidy.rules import PRODUCT, read
 
 SOURCE_ENDINGS = "c|h|py|def|md|mk|msg|proto|java|go|js"
 
@@ -81,7 +81,7 @@ def check_named_metrics(root, files):
 
 def check_quoted_messages(root, files):
     """What the troubleshooting page has in double quotes is a part of a message, so that a reader's search finds it."""
-    code = "".join(read(root, p) for p in files if re.match(r"(base|broker|log|metadata|quorum|tools)/.*\.(c|def)$", p))
+    code = "".join(read(root, p) for p in files if p.split("/")[0] in PRODUCT and p.endswith((".c", ".def")))
     messages = re.sub(r'"\s+"', "", code)
     for quote in re.findall(r'"([^"]+)"', documents.split(read(root, "docs/troubleshooting.md"))[0]):
         if " ".join(quote.split()) not in messages:

@@ -6,27 +6,28 @@ import tempfile
 
 FUNCTION_MAX, FILE_MAX = 70, 800
 
-# A folder includes from itself and from those named here.
-LAYERS = {"base": [], "proto": ["base"], "log": ["base", "proto"], "metadata": ["base", "proto"],
-          "quorum": ["base", "proto", "log", "metadata"], "broker": ["base", "proto", "log", "metadata", "quorum"],
-          "tools": ["base", "proto", "log", "metadata", "quorum", "broker"],
-          "tests": ["base", "proto", "log", "metadata", "quorum", "broker", "tools"]}
-# broker/ has two wings on one ground floor. A folder includes from itself and from those before it, but
-# neither wing includes the other.
-BROKER_PARTS = {
-    "ground floor": "config metrics node security net peer".split(),
-    "control plane": "voters liveness controller registration".split(),
-    "data plane": "storage replica step group share_state transaction coordinator share".split(),
-    "top floor": "telemetry monitor api server".split(),
+# The parts of each folder, from the lowest to the highest. A part includes only from itself and from those before it. Parts that are joined
+# by | stand side by side: neither includes the other. A dot stands for the files that lie directly in the folder.
+ORDER = {
+    "": "base proto log|metadata quorum|config|net|cluster broker tools tests|deploy",
+    "net": ". sasl client|http",
+    "broker": "node security request peer control data services monitor api server",
+    "broker/control": "voters liveness controller registration",
+    "broker/data": "storage replica",
+    "broker/services": "step group share_state transaction coordinator share telemetry",
+    "tools": "cli client node admin groups reassign health roll dump metadata migrate lab sql ui console .",
+    "tools/sql": "common syntax tables continuous writing .",
 }
-BROKER_ORDER = [folder for folders in BROKER_PARTS.values() for folder in folders]
-BROKER_PART_OF = {folder: part for part, folders in BROKER_PARTS.items() for folder in folders}
+# What the order would allow, but these files may not include: why.
+WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane includes nothing of the control plane"),
+         (r"tools/(?!node/|lab/|migrate/).*", r"broker/.*", "only the commands that set up a node include the broker"),
+         (r"tools/(node|lab|migrate)/.*", r"broker/(?!server/).*", "a command includes only broker/server"),
+         (r"(net|cluster)/.*", r"log/.*", "the network and the view of a cluster know no log"),
+         (r"cluster/.*", r"base/(io|call|pool|trace)\.h", "cluster/ is pure")]
+PURE = ("base", "proto", "log", "metadata", "quorum", "config", "net", "cluster", "broker")
+PRODUCT = (*PURE, "tools")
 # Folders in which a struct's fields may be marked as one file's own.
-OWNED = ("quorum", "broker/replica", "broker/replica/repair", "broker/storage")
-# The same inside tools/. The files directly in tools/ stand above all of them.
-TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata migrate lab sql ui console".split()
-SQL_ORDER = "common syntax tables continuous writing engine".split()
-PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
+OWNED = ("quorum", "broker/data/replica", "broker/data/replica/repair", "broker/data/storage")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 
 # Headers that one place alone includes.
@@ -34,11 +35,11 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
          (r"raft\.h|raft/.*", r"quorum/.*"),
          (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|xxhash\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/codec\w*\.c"),
          (r"pcre2\.h", r"base/regex\.c"),
-         (r"jansson\.h", r"broker/security/jwt\.c|tools/.*"),
+         (r"jansson\.h", r"net/sasl/jwt\.c|tools/.*"),
          (r"protobuf-c/.*", r"proto/protobuf\.h"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
-         (r"otlp\.pb-c\.h", r"broker/telemetry/payload\.c"),
-         (r"openssl/.*", r"broker/net/tls\w*\.[ch]|base/crypto\w*\.c|deploy/dist/relocate\.c"),
+         (r"otlp\.pb-c\.h", r"broker/services/telemetry/payload\.c"),
+         (r"openssl/.*", r"net/tls\w*\.[ch]|base/crypto\w*\.c|deploy/dist/relocate\.c"),
          (r"gssapi/.*|krb5.*", r"base/io_uv_kerberos\.c"),
          (r"librdkafka/.*|histedit\.h", r"tools/console/program/.*"),
          (r"sqlite3\.h", r"tools/sql/.*"),
@@ -60,9 +61,9 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
               (r"base/regex", r"pcre2_\w+"),
               (r"proto/protobuf|build/gen/\w+\.pb-c", r"protobuf_c_\w+"),
               (r"base/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1)_\w+|HMAC|i2d_\w+"),
-              (r"broker/net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS\d+|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
+              (r"net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS\d+|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"(a2i|OSSL|X509at|PBE2?PARAM|PBKDF2PARAM)_\w+"),
-              (r"broker/security/jwt", r"json_(loadb|delete|(object|array|string|number)_\w+)"),
+              (r"net/sasl/jwt", r"json_(loadb|delete|(object|array|string|number)_\w+)"),
               (r"quorum/\w+", r"raft_\w+")]
 # base/io_uv* may do everything, but for what libuv would do behind our back.
 BANNED_UV = re.compile(r"uv_(fs_\w+|queue_work|read_start|write2?|try_write2?|tcp_\w+|pipe_\w+|udp_\w+|getaddrinfo|"
@@ -96,50 +97,32 @@ def includes(root, path):
     return re.findall(r'#\s*include\s*[<"]([^>"]+)[>"]', read(root, path))
 
 
-def check_directions(root, files):
-    for p in sources(files):
-        folder = p.split("/")[0]
-        for name in includes(root, p) if folder in LAYERS else []:
-            to = GENERATED.get(name) or (name.split("/")[0] if "/" in name else None)
-            if to in LAYERS and to != folder and to not in LAYERS[folder]:
-                yield f"{p} includes {name}: {folder} stands below {to}"
+def places(path):
+    """Maps each folder of ORDER that contains the file to its part there, and to that part's rank. None: it has no rank."""
+    *folders, _ = path.split("/")
+    parts = {"/".join(folders[:depth]): part for depth, part in enumerate([*folders, "."])}
+    return {folder: (part, next((n for n, names in enumerate(ORDER[folder].split()) if part in names.split("|")), None))
+            for folder, part in parts.items() if folder in ORDER}
 
 
-def check_broker_order(root, files):
+def check_order(root, files):
     for p in sources(files):
-        if not p.startswith("broker/"):
-            continue
-        folder = p.split("/")[1]
-        if folder not in BROKER_ORDER:
-            yield f"{p} lies in no folder of BROKER_PARTS"
+        own = places(p)
+        if any(rank is None for _, rank in own.values()):
+            yield f"{p} lies in no folder of ORDER"
             continue
         for name in includes(root, p):
-            to = name.split("/")[1] if name.startswith("broker/") else None
-            if to not in BROKER_ORDER:
-                continue
-            part, other = BROKER_PART_OF[folder], BROKER_PART_OF[to]
-            if {part, other} == {"control plane", "data plane"}:
-                yield f"{p} includes {name}: the {part} includes nothing of the {other}"
-            elif BROKER_ORDER.index(to) > BROKER_ORDER.index(folder):
-                yield f"{p} includes {name}: broker/{folder} stands below broker/{to}"
+            for folder, (part, rank) in places(f"{GENERATED[name]}/{name}" if name in GENERATED else name).items():
+                if folder in own and rank is not None and part != own[folder][0] and rank >= own[folder][1]:
+                    yield f"{p} includes {name}: {os.path.join(folder, own[folder][0])} doesn't stand above {os.path.join(folder, part)}"
 
 
-def check_tools_order(root, files):
+def check_walls(root, files):
     for p in sources(files):
-        if not p.startswith("tools/") or p.count("/") == 1:
-            continue
-        folder = p.split("/")[1]
-        if folder not in TOOLS_ORDER:
-            yield f"{p} lies in no folder of TOOLS_ORDER"
-            continue
-        for name in includes(root, p):
-            to = name.split("/")[1] if name.startswith("tools/") else None
-            if to in TOOLS_ORDER and TOOLS_ORDER.index(to) > TOOLS_ORDER.index(folder):
-                yield f"{p} includes {name}: tools/{folder} stands below tools/{to}"
-            elif folder == to == "sql":
-                own, other = (os.path.splitext(path.split("/")[2])[0] for path in (p, name))
-                if SQL_ORDER.index(other) > SQL_ORDER.index(own):
-                    yield f"{p} includes {name}: tools/sql/{own} stands below tools/sql/{other}"
+        for place, header, why in WALLS:
+            for name in includes(root, p) if re.fullmatch(place, p) else []:
+                if re.fullmatch(header, name):
+                    yield f"{p} includes {name}: {why}"
 
 
 # Commands build rows and don't ask whether they become JSON or text (tools/cli/rows.h). These files do: why.
@@ -178,7 +161,7 @@ def check_node_calls(root, files):
         for name in sorted(set(re.findall(r"\bclient_(?:new|close|place|send\w*|disconnect\w*)(?=\()", text))):
             yield f"{p} calls {name}: call a node through broker/peer/channel.h"
         if re.search(r"_(MS|NS) <<|_(ms|ns) (\*= 2|<<=)|\b(\w+_(?:ms|ns)) = [^;]*(\b2 \* [\w.>-]*\b\4\b|\b\4 \* 2\b)", text):
-            yield f"{p} has a back-off of its own: use broker/peer/backoff.h"
+            yield f"{p} has a back-off of its own: use net/backoff.h"
 
 
 def check_loop_calls(root, files):
@@ -265,7 +248,7 @@ def check_dead(root, files):
         if "/recorded/" in p and not has_test(root, files, p):
             yield f"{p} is the recording of no test"
         if ending == ".c":
-            alive = folder in LAYERS and folder != "tests" or re.match(r"tests/(unit|unit_uv|wire|sim|fuzz)/", p)
+            alive = folder in PRODUCT or re.match(r"tests/(unit|unit_uv|wire|sim|fuzz)/", p)
         elif ending in (".h", ".def", ".inc"):
             alive = any(p.split("/", n)[-1] in included for n in range(p.count("/") + 1))
         elif ending in (".py", ".sh", ".java", ".go", ".js"):
@@ -318,7 +301,7 @@ PRECOMPILED = ("base/trace.h", "proto_gen.h", "stdio.h", "stdlib.h", "string.h")
 
 def check_ignored(root, files):
     """An `enum err` that nobody looks at: clang knows the attribute on the type (base/err.h), gcc doesn't."""
-    wanted = [p for p in files if p.endswith(".c") and p.split("/")[0] in (*PURE, "tools")]
+    wanted = [p for p in files if p.endswith(".c") and p.split("/")[0] in PRODUCT]
     clang = ["clang", "-std=gnu11", "-D_GNU_SOURCE", "-I.", "-isystem", "build/gen", "-isystem", "build/raft-0.22.1/include",
              "-Wno-everything"]
     with tempfile.TemporaryDirectory() as directory:
@@ -336,8 +319,8 @@ def check_ignored(root, files):
 
 def check_settings(root, files):
     """A row of config.def that says WORKS is read: by its number, or as the topic's setting that it stands in for."""
-    table = read(root, "broker/config/config.def")
-    code = "".join(read(root, p) for p in files if re.match(r"(broker|log|metadata|quorum|tools)/.*\.[ch]$", p))
+    table = read(root, "config/config.def")
+    code = "".join(read(root, p) for p in sources(files) if p.split("/")[0] in PRODUCT)
     code = re.sub(r"\bTOPIC_INT\((\w+)\)", r"T_\1", code)
     used = set(re.findall(r"\b[CTG]_[a-z0-9_]+", code))
     used |= {by for of, by in re.findall(r"^SYNONYM\((\w+), (\w+),", table, re.M) if of in used}

@@ -7,38 +7,39 @@ from tidy import rules
 ERR = "enum __attribute__((warn_unused_result)) err { E_OK };\nenum err f(void);\n"
 LONG = "int f(void)\n{\n" + "    g();\n" * 70 + "}\n"
 
+
+def including(path, header):
+    return {path: f'#include "{header}"\n'}
+
+
 # rule, files, what must be found: a part of each problem, in any order
 CASES = [
-    (rules.check_settings, {"broker/config/config.def": 'BROKER(a, "a", INT, "1", LOW, READ_ONLY, ANY, WORKS, "A.")\n'
+    (rules.check_settings, {"config/config.def": 'BROKER(a, "a", INT, "1", LOW, READ_ONLY, ANY, WORKS, "A.")\n'
                                                  'BROKER(b, "b", INT, "1", LOW, READ_ONLY, ANY, WORKS, "B.")\n'
                                                  'BROKER(c, "c", INT, "1", LOW, READ_ONLY, ANY, IDLE("x"), NULL)\n'
                                                  'BROKER(d, "d", INT, "1", LOW, READ_ONLY, ANY, WORKS, "D.")\n'
                                                  'TOPIC(d, "d", INT, "1", LOW, DYNAMIC, ANY, WORKS, "D.")\n'
                                                  'SYNONYM(T_d, C_d, 1)\n',
                             "broker/x.c": "x = config_int(c, C_a) + TOPIC_INT(d);\n"}, ["b is said to work"]),
-    (rules.check_directions, {"base/a.c": '#include "proto/wire.h"\n'}, ["base stands below proto"]),
-    (rules.check_directions, {"log/a.c": '#include "metadata/image.h"\n'}, ["log stands below metadata"]),
-    (rules.check_directions, {"quorum/a.c": '#include "broker/node/node.h"\n'}, ["quorum stands below broker"]),
-    (rules.check_directions, {"base/a.c": "#include <proto_gen.h>\n"}, ["base stands below proto"]),
-    (rules.check_directions, {"broker/a.c": '#include "tests/check.h"\n'}, ["broker stands below tests"]),
-    (rules.check_directions, {"broker/a.c": '#include "base/mem.h"\n#include "broker/x.h"\n#include <proto_gen.h>\n',
-                              "tests/a.c": '#include "broker/x.h"\n'}, []),
-    (rules.check_broker_order, {"broker/net/a.c": '#include "broker/api/x.h"\n'}, ["broker/net stands below broker/api"]),
-    (rules.check_broker_order, {"broker/replica/a.c": '#include "broker/registration/x.h"\n'},
-     ["the data plane includes nothing of the control plane"]),
-    (rules.check_broker_order, {"broker/controller/a.c": '#include "broker/storage/x.h"\n'},
-     ["the control plane includes nothing of the data plane"]),
-    (rules.check_broker_order, {"broker/storage/a.c": '#include "broker/replica/x.h"\n#include "broker/node/x.h"\n'},
-     ["broker/storage stands below broker/replica"]),
-    (rules.check_broker_order, {"broker/server/a.c": '#include "broker/replica/x.h"\n#include "broker/voters/x.h"\n'}, []),
-    (rules.check_owners, {"broker/replica/x.h": "struct x {\n    /* ---- a.c's own ---- */\n    int one;\n};\n",
-                          "broker/replica/a.c": "p->a.one = 1;\n", "broker/replica/b.c": "p->a.one = 2;\n"},
-     ["broker/replica/b.c uses one"]),
-    (rules.check_broker_order, {"broker/a.c": ""}, ["broker/a.c lies in no folder"]),
-    (rules.check_broker_order, {"broker/api/a.c": '#include "broker/api/x.h"\n#include "broker/net/x.h"\n'}, []),
-    (rules.check_tools_order, {"tools/client/a.c": '#include "tools/admin/x.h"\n', "tools/new/a.c": "",
-                               "tools/lab/a.c": '#include "tools/roll/x.h"\n', "tools/a.c": '#include "tools/lab/x.h"\n'},
-     ["tools/client stands below tools/admin", "tools/new/a.c lies in no folder"]),
+    *((rules.check_order, including(path, header), ["doesn't stand above"]) for path, header in [
+        ("base/a.c", "proto/wire.h"), ("base/a.c", "proto_gen.h"), ("log/a.c", "metadata/a.h"), ("metadata/a.c", "log/a.h"),
+        ("net/a.c", "broker/node/a.h"), ("net/a.c", "config/a.h"), ("net/a.c", "net/http/a.h"), ("cluster/a.c", "net/a.h"),
+        ("broker/api/a.c", "tests/a.h"), ("broker/request/a.c", "broker/api/a.h"), ("broker/control/voters/a.c", "broker/data/storage/a.h"),
+        ("broker/data/storage/a.c", "broker/data/replica/a.h"), ("tools/client/a.c", "tools/admin/a.h"),
+        ("tools/sql/syntax/a.c", "tools/sql/engine.h")]),
+    *((rules.check_order, including(path, header), []) for path, header in [
+        ("broker/api/a.c", "proto_gen.h"), ("broker/api/a.c", "broker/api/b.h"), ("broker/server/a.c", "broker/control/voters/a.h"),
+        ("tools/a.c", "tools/lab/a.h"), ("tests/a.c", "broker/api/a.h"), ("base/a.c", "sys/stat.h")]),
+    (rules.check_order, {"broker/a.c": "", "tools/new/a.c": ""}, ["broker/a.c lies in no folder", "tools/new/a.c lies in no folder"]),
+    (rules.check_walls, including("broker/services/group/a.c", "broker/control/voters/a.h"), ["nothing of the control plane"]),
+    (rules.check_walls, including("tools/health/a.c", "broker/server/a.h"), ["only the commands that set up a node"]),
+    (rules.check_walls, including("tools/node/a.c", "broker/node/a.h"), ["only broker/server"]),
+    (rules.check_walls, including("tools/node/a.c", "broker/server/a.h"), []),
+    (rules.check_walls, including("net/a.c", "log/log.h"), ["know no log"]),
+    (rules.check_walls, including("cluster/a.c", "base/io.h"), ["is pure"]),
+    (rules.check_owners, {"broker/data/replica/x.h": "struct x {\n    /* ---- a.c's own ---- */\n    int one;\n};\n",
+                          "broker/data/replica/a.c": "p->a.one = 1;\n", "broker/data/replica/b.c": "p->a.one = 2;\n"},
+     ["broker/data/replica/b.c uses one"]),
     (rules.check_node_calls, {"broker/api/a.c": "client_new(&o, &c);\nliveness_client_new(n);\n", "broker/peer/a.c": "client_new(&o, &c);\n",
                               "tools/a.c": "client_close(c, f, 0);\n"}, ["broker/api/a.c calls client_new"]),
     (rules.check_node_calls, {"broker/api/a.c": "ms = RETRY_MS << tries;\n", "broker/api/b.c": "s->wait_ms = 2 * s->wait_ms;\n",
@@ -63,7 +64,7 @@ CASES = [
     (rules.check_seams, {"tools/a.c": "#include <librdkafka/rdkafka.h>\n"}, ["librdkafka"]),
     (rules.check_seams, {"log/a.c": "#include <pthread.h>\n"}, ["pthread.h"]),
     (rules.check_seams, {"base/io_uv_x.c": "#include <uv.h>\n", "base/codec.c": "#include <zstd.h>\n",
-                         "broker/net/tls.c": "#include <openssl/ssl.h>\n", "tests/a.c": "#include <pthread.h>\n"}, []),
+                         "net/tls.c": "#include <openssl/ssl.h>\n", "tests/a.c": "#include <pthread.h>\n"}, []),
     (rules.check_words, {"base/a.c": "/* TODO */\n"}, ["leaves work"]),
     (rules.check_words, {"base/a.c": "__attribute__((no_sanitize(\"thread\")))\n"}, ["sanitizer"]),
     (rules.check_words, {"README.md": "see /home/somebody/x\n"}, ["one machine"]),

@@ -1,6 +1,6 @@
 #include "base/call.h"
 #include "broker/api/handlers.h"
-#include "broker/net/net.h"
+#include "broker/request/net.h"
 #include "world.h"
 #include <arpa/inet.h>
 #include <pthread.h>

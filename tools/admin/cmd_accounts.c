@@ -1,10 +1,11 @@
 /* `weir accounts`: lists users by the memory of their state, shows what one of them owns, and removes what is idle.
  * Items are handled a page at a time, so their number and their names need little memory here and on the brokers. */
+#include "base/account.h"
 #include "base/map.h"
 #include "base/text.h"
-#include "broker/monitor/findings.h"
-#include "broker/node/state_users.h"
-#include "broker/step/owned_items.h"
+#include "base/units.h"
+#include "cluster/findings.h"
+#include "proto/owned_codes.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/screen.h"

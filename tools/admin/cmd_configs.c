@@ -1,6 +1,6 @@
 /* `weir configs`: shows and changes the settings of topics, brokers, loggers, client metrics and groups. */
 #include "tools/admin/cmd_configs.h"
-#include "broker/config/rows.h"
+#include "config/rows.h"
 #include "metadata/image.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

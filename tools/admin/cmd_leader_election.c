@@ -3,7 +3,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/partitions_file.h"
 #include "tools/cli/screen.h"
-#include "tools/client/view.h"
+#include "tools/client/view_reader.h"
 #include <strings.h>
 
 /* clang-format off */

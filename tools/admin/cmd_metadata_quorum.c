@@ -3,7 +3,7 @@
 #include "tools/admin/cmd_cluster.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
-#include "tools/client/view.h"
+#include "tools/client/view_reader.h"
 #include "tools/node/storage.h"
 #include <ctype.h>
 

@@ -1,5 +1,5 @@
 #include "tools/cli/partitions_file.h"
-#include "broker/config/config.h"
+#include "base/whole_file.h"
 #include <jansson.h>
 
 static void parse_partition_entry(struct tool *t, const char *path, json_t *row, bool with_offset,
@@ -51,7 +51,7 @@ bool partitions_file_read(struct tool *t, const char *path, bool with_offset, st
 
     *out = (struct named_partitions){0};
     bytes_init(&text, t->heap);
-    enum err err = config_read_file(t->io, path, &text);
+    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
     if (err)
         tool_fail(t, "%s can't be read: %s", path, err_text(err));
     else

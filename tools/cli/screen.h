@@ -32,6 +32,3 @@ bool screen_confirm(struct tool *t, enum confirm confirm, const char *fmt, ...)
 void screen_progress(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void screen_progress_end(struct tool *t);
 void screen_clear(struct tool *t); /* clears the screen; the next output begins at its top */
-
-const char *text_of_bytes(struct arena *a, int64_t bytes);      /* "1.5 GB" */
-const char *text_of_duration(struct arena *a, int64_t seconds); /* "2 h 5 min" */

@@ -4,8 +4,9 @@
 #include "base/text.h"
 #include "base/time.h"
 #include "base/utf8.h"
-#include "broker/config/config.h"
-#include "broker/peer/client_security.h"
+#include "base/whole_file.h"
+#include "config/config.h"
+#include "net/client/client_security.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/connect_advice.h"
 #include <fcntl.h>
@@ -131,7 +132,7 @@ bool tool_read_properties(struct tool *t, const char *path, struct properties *o
     struct bytes text;
 
     bytes_init(&text, t->heap);
-    enum err err = config_read_file(t->io, path, &text);
+    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
     if (err)
         tool_fail(t, "%s can't be read: %s", path, err_text(err));
     else if ((fault = properties_parse(&t->arena, bytes_slice(&text), out)))

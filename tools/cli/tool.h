@@ -5,7 +5,7 @@
  * Ends:   with one of exit_codes.h. */
 #pragma once
 #include "base/io.h"
-#include "broker/peer/client.h"
+#include "net/client/client.h"
 #include "proto_gen.h"
 #include "tools/cli/exit_codes.h"
 #include "tools/cli/flags.h"

@@ -1,5 +1,5 @@
 #include "tools/client/http_get.h"
-#include "broker/net/http.h"
+#include "net/http/response.h"
 #include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>

@@ -1,4 +1,4 @@
-/* Fetches one page from a web server and waits for it. broker/net/http.h has the protocol; this is only a blocking socket.
+/* Fetches one page from a web server and waits for it. net/http/response.h has the protocol; this is only a blocking socket.
  * Loop: the main thread. */
 #pragma once
 #include "base/mem.h"

@@ -2,7 +2,7 @@
  *
  *     sasl_ssl://a.example:9092/bootstrap: Connect to ipv4#10.0.0.1:9092 failed: Connection refused (after 0ms in state CONNECT) */
 #pragma once
-#include "broker/peer/connect_error.h"
+#include "net/client/connect_error.h"
 
 /* The callback that checks certificates logs OpenSSL's verdict as a number after this text. */
 #define CONNECT_LOG_VERDICT "weir's verdict: "

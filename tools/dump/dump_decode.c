@@ -1,7 +1,7 @@
 /* Decodes keys and values for `weir dump`: control records, coordinators' records, metadata records. */
 #include "base/utf8.h"
-#include "broker/transaction/transaction.h"
 #include "proto/bigend.h"
+#include "proto/transaction_status.h"
 #include "tools/dump/dump.h"
 #include <inttypes.h>
 

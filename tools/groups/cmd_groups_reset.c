@@ -1,5 +1,5 @@
 /* --reset-offsets: first works out all new offsets, then, with --execute, commits them. */
-#include "broker/config/config.h"
+#include "base/whole_file.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/screen.h"
@@ -424,7 +424,7 @@ static void read_offsets_file(struct tool *t, struct reset *r)
     struct bytes text;
 
     bytes_init(&text, t->heap);
-    enum err err = config_read_file(t->io, path, &text);
+    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
     char *rest = arena_str(&t->arena, bytes_slice(&text)), *line;
     bytes_drop(&text);
     if (err)

@@ -1,8 +1,9 @@
 /* `weir report`: writes an archive for a bug report. It contains the state of the cluster and the last log lines of each node that
  * responds. A node sends those since its start. For the cluster's nodes on this machine, the archive also has what their log file or the
  * journal holds, so it works for a node that doesn't respond and has the lines before a restart. */
-#include "broker/config/config.h"
-#include "broker/monitor/diagnosis.h"
+#include "base/units.h"
+#include "cluster/diagnosis.h"
+#include "config/config.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/http_get.h"

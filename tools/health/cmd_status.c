@@ -1,7 +1,8 @@
 /* `weir status`: shows the problems of a cluster on one screen: the worst cause first, with its effects and what to do. */
+#include "base/account.h"
 #include "base/text.h"
-#include "broker/monitor/diagnosis.h"
-#include "broker/node/state_users.h"
+#include "base/units.h"
+#include "cluster/diagnosis.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/health/survey.h"

@@ -1,5 +1,5 @@
 #include "tools/health/survey.h"
-#include "broker/api/admin/scrub.h"
+#include "proto/scrub_codes.h"
 #include "tools/reassign/moves.h"
 
 enum {

@@ -1,5 +1,6 @@
 /* `weir metadata shell`: browses the cluster's metadata like a file system. This file runs one command from the
  * command line, or a script. Without either it starts weir-console, which reads commands from standard input. */
+#include "base/whole_file.h"
 #include "tools/metadata/cmd_metadata.h"
 #include "tools/metadata/shell_program.h"
 
@@ -52,7 +53,7 @@ static void run_script(struct tool *t, struct meta_shell *s, const char *path)
     char *rest, *line;
 
     bytes_init(&text, t->heap);
-    enum err err = config_read_file(t->io, path, &text);
+    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
     if (err)
         tool_fail(t, "%s can't be read: %s", path, err_text(err));
     rest = arena_str(&t->arena, bytes_slice(&text));

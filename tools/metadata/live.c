@@ -1,6 +1,6 @@
 #include "tools/metadata/live.h"
 #include "base/check.h"
-#include "broker/voters/metadata_messages.h"
+#include "quorum/metadata_messages.h"
 #include <inttypes.h>
 
 /* ---- one request ---- */

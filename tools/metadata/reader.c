@@ -1,5 +1,5 @@
 #include "tools/metadata/reader.h"
-#include "broker/config/config.h"
+#include "config/config.h"
 #include "proto/bigend.h"
 #include "tools/dump/dump.h"
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /* Opens the image that the metadata shell shows, for `weir metadata shell` and for the line editor of weir-console. */
 #pragma once
-#include "broker/config/config.h"
+#include "config/config.h"
 #include "tools/metadata/cmd_metadata.h"
 #include "tools/metadata/shell.h"
 

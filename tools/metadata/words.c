@@ -1,5 +1,5 @@
 #include "tools/metadata/words.h"
-#include "broker/config/config.h"
+#include "config/config.h"
 #include "metadata/states.h"
 #include "proto/wire.h"
 #include "tools/metadata/point.h"

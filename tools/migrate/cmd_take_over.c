@@ -1,7 +1,7 @@
 /* `weir migrate take-over`: permits weir to take over the metadata log of a stopped Kafka controller (quorum/takeover.h). */
 #include "base/text.h"
 #include "base/trace.h"
-#include "broker/voters/formatted.h"
+#include "quorum/formatted.h"
 #include "quorum/takeover.h"
 #include "tools/cli/commands.h"
 #include "tools/node/storage.h"

@@ -4,7 +4,7 @@
  * Memory: a migration comes from the arena of the session.
  * Errors: a function that returns false has reported an error. */
 #pragma once
-#include "tools/client/view.h"
+#include "tools/client/view_reader.h"
 #include "tools/migrate/obstacles.h"
 
 /* Asks each node what it runs. Needs no quorum. With --bootstrap-controller, asks only the controllers at those addresses. */

@@ -1,9 +1,9 @@
 #include "base/text.h"
 #include "base/time.h"
-#include "broker/peer/client_security.h"
+#include "cluster/roll.h"
+#include "net/client/client_security.h"
 #include "tools/health/survey.h"
 #include "tools/migrate/inspect.h"
-#include "tools/roll/roll.h"
 
 enum { NODES_MAX = 1024, LISTING_TIMEOUT_S = 60 };
 

@@ -12,7 +12,7 @@
  *
  * Memory: from the arena. */
 #pragma once
-#include "broker/monitor/cluster_view.h"
+#include "cluster/view.h"
 #include "proto_gen.h"
 
 struct roll_options;

@@ -1,12 +1,12 @@
 #include "tools/migrate/obstacles.h"
-#include "broker/config/rows.h"
-#include "broker/liveness/liveness_verdict.h"
-#include "broker/security/jaas.h"
+#include "cluster/roll.h"
+#include "config/rows.h"
 #include "metadata/features.h"
 #include "metadata/topic_name.h"
-#include "tools/roll/roll.h"
+#include "net/jaas.h"
 #include <ctype.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 enum {
     FETCH_OF_KAFKA_3_9 = 17, /* nodes of weir need this version from each other */

@@ -1,10 +1,10 @@
 /* Decides what stands in the way of replacing Kafka by weir, and what to do about it. No I/O, no clock.
- * Settings are judged by their rows in broker/config/config.def, as a node judges them.
+ * Settings are judged by their rows in config/config.def, as a node judges them.
  *
  * Memory: from o->arena.
  * Always: no text has the value of a setting that may be secret. An obstacle that several nodes or topics have is listed once. */
 #pragma once
-#include "broker/config/config.h"
+#include "config/config.h"
 #include "tools/migrate/migration.h"
 
 enum obstacle_level {

@@ -1,8 +1,8 @@
 /* `weir storage format`, also `weir format`: prepares the directories of a node, and names the first voters of the
  * quorum. */
-#include "broker/controller/initial_features.h"
 #include "log/dir.h"
 #include "metadata/features.h"
+#include "quorum/initial_features.h"
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"
 #include "tools/node/storage.h"

@@ -1,9 +1,9 @@
 /* `weir server`: runs a node. Its settings come from a file, or follow from --cluster or --join. Without any of these, it is a
  * single node on 127.0.0.1. Empty log directories are formatted first, but with a file only if --format is given. */
-#include "broker/controller/initial_features.h"
 #include "broker/server/forming.h"
 #include "broker/server/server.h"
 #include "log/dir.h"
+#include "quorum/initial_features.h"
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"
 #include "tools/node/exit_with.h"

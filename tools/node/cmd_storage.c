@@ -1,5 +1,6 @@
 /* `weir storage`: info about the directories of a node, version-mapping, feature-dependencies and random-uuid.
  * `format` is in cmd_format.c. This file also loads the settings file for other commands. */
+#include "base/whole_file.h"
 #include "log/dir.h"
 #include "metadata/features.h"
 #include "quorum/quorum.h"
@@ -13,7 +14,7 @@
 
 static enum err read_file_for_config(void *arg, const char *path, struct bytes *to)
 {
-    return config_read_file(((struct tool *)arg)->io, path, to);
+    return whole_file_read(((struct tool *)arg)->io, path, SIZE_MAX, to);
 }
 
 static const char *getenv_for_config(void *arg, const char *name)

@@ -1,8 +1,9 @@
 #include "tools/node/local_nodes.h"
 #include "base/text.h"
-#include "broker/config/config.h"
-#include "broker/config/rows.h"
+#include "base/whole_file.h"
 #include "broker/server/node_presets.h"
+#include "config/config.h"
+#include "config/rows.h"
 #include "log/dir.h"
 #include <dirent.h>
 #include <limits.h>
@@ -54,7 +55,7 @@ static void file_settings_read(struct tool *t, struct local_node *p, const char 
     struct bytes text;
 
     bytes_init(&text, t->heap);
-    if (!config_read_file(t->io, path, &text))
+    if (!whole_file_read(t->io, path, SIZE_MAX, &text))
         properties_parse(&t->arena, bytes_slice(&text), &of_file);
     bytes_drop(&text);
     const char *id = properties_get(&of_file, "node.id"), *roles = properties_get(&of_file, "process.roles");

@@ -1,10 +1,10 @@
 /* Settings and log directories of a node, for the commands that format or start one.
  * Loop:   the main thread, before any loop. */
 #pragma once
-#include "broker/config/config.h"
 #include "broker/server/node_presets.h"
-#include "broker/voters/formatted.h"
+#include "config/config.h"
 #include "metadata/controller.h"
+#include "quorum/formatted.h"
 #include "tools/cli/tool.h"
 
 /* Lets config_load() read real files and environment variables, and print its warnings to stderr. */

@@ -2,7 +2,7 @@
  * IPv6 address needs brackets.
  * Loop: any. Memory: allocates nothing. */
 #pragma once
-#include "broker/voters/formatted.h"
+#include "quorum/formatted.h"
 
 enum { VOTER_LIST_WHY_MAX = 160 };
 /* false: `why` says what is wrong, in Kafka's words if Kafka has the same check. */

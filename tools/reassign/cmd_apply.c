@@ -1,6 +1,6 @@
 /* `weir apply`: changes the topics of a cluster so that they match a file. It shows all changes and lets the cluster validate
  * them before it makes the first one. With --export it prints the file that matches the cluster. */
-#include "broker/config/config.h"
+#include "base/whole_file.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/declared.h"
@@ -361,7 +361,7 @@ static void apply_file(struct tool *t, const char *path)
     const char *why;
 
     bytes_init(&text, t->heap);
-    enum err err = config_read_file(t->io, path, &text);
+    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
     if (err)
         tool_fail(t, "%s can't be read: %s", path, err_text(err));
     else if (!declared_parse(&t->arena, bytes_slice(&text), &s.want, &why))

@@ -1,9 +1,10 @@
 /* `weir drain`: moves all replicas off a broker, so that it can be removed. The cluster stores the progress, as the broker's
  * cordoned.log.dirs and the moves in progress. So if the command is interrupted, running it again continues. */
+#include "base/units.h"
+#include "cluster/plan.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/moves.h"
-#include "tools/reassign/plan.h"
 #include <stdlib.h>
 
 /* clang-format off */

@@ -1,7 +1,7 @@
 /* Shared by the files of `weir reassign-partitions`. */
 #pragma once
+#include "cluster/plan.h"
 #include "tools/reassign/moves.h"
-#include "tools/reassign/plan.h"
 
 const char *partitions_text(struct tool *t, const struct assignments *s); /* "t-0,t-1" */
 const char *assignments_text(struct tool *t,

@@ -1,6 +1,7 @@
 /* `weir reassign-partitions`: moves replicas to other brokers and directories. A file has the new assignment, or
  * --balance or --replication-factor plans it. The brokers copy the replicas, so the moves continue if this command ends or is killed. */
-#include "broker/config/config.h"
+#include "base/units.h"
+#include "base/whole_file.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/cmd_reassign.h"
@@ -42,7 +43,7 @@ static bool read_whole_file(struct tool *t, const char *path, struct slice *out)
     struct bytes text;
 
     bytes_init(&text, t->heap);
-    enum err err = config_read_file(t->io, path, &text);
+    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
     *out = arena_copy(&t->arena, bytes_slice(&text));
     bytes_drop(&text);
     if (err)

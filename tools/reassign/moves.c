@@ -1,5 +1,6 @@
 #include "tools/reassign/moves.h"
 #include "base/time.h"
+#include "base/units.h"
 #include "tools/cli/screen.h"
 #include <inttypes.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
  * Memory: arguments must be allocated from t->arena, because moves_wait_until_done() calls session_reset_arena().
  * Errors: each function returns false if it has reported an error. */
 #pragma once
-#include "tools/client/view.h"
-#include "tools/reassign/assignment.h"
+#include "tools/client/view_reader.h"
+#include "tools/reassign/assignment_text.h"
 
 /* A new value for a setting of a topic or broker. A null value resets the setting to its default. */
 struct setting_change {

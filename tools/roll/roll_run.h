@@ -4,7 +4,8 @@
  * Loop:   the main thread.
  * Errors: tool_fail(). */
 #pragma once
-#include "tools/roll/roll.h"
+#include "cluster/roll.h"
+#include "tools/client/view_reader.h"
 
 struct roll_options {
     struct ids nodes; /* the nodes to restart; none: all */

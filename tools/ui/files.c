@@ -1,7 +1,7 @@
 #include "tools/ui/files.h"
 #include "base/include_file.h"
 #include "base/text.h"
-#include "broker/monitor/page.h"
+#include "net/http/page_css.h"
 
 #define TYPE_html "text/html"
 #define TYPE_css  "text/css"

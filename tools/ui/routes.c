@@ -2,8 +2,8 @@
 #include "base/crypto.h"
 #include "base/json.h"
 #include "base/text.h"
-#include "broker/monitor/http.h"
 #include "metadata/topic_name.h"
+#include "net/http/server.h"
 #include "tools/ui/files.h"
 
 /* A parameter of a request becomes the command's flag of the same name. The command checks numbers and dates. */

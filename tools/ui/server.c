@@ -11,7 +11,7 @@
 #include "tools/ui/server.h"
 #include "base/check.h"
 #include "base/json.h"
-#include "broker/monitor/http.h"
+#include "net/http/server.h"
 #include "tools/roll/processes.h"
 #include <arpa/inet.h>
 #include <errno.h>

@@ -5,9 +5,9 @@
 #include "base/text.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/coordinator/calls.h"
 #include "broker/node/state_users.h"
-#include "broker/step/owned_items.h"
+#include "broker/services/coordinator/calls.h"
+#include "broker/services/step/owned_items.h"
 #include "metadata/topic_name.h"
 #include "proto/bigend.h"
 

@@ -2,9 +2,9 @@
  * them (metadata/decide/acls.c). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
-#include "broker/net/audit.h"
-#include "broker/net/long_response.h"
+#include "broker/control/controller/control.h"
+#include "broker/request/audit.h"
+#include "broker/request/long_response.h"
 #include "proto_gen.h"
 
 #define NO_AUTHORIZER SLICE("No Authorizer is configured.")

@@ -3,7 +3,7 @@
  * response has each topic and partition once, and the last directory that is named for a partition counts. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/storage/move_requests.h"
+#include "broker/data/storage/move_requests.h"
 #include "proto_gen.h"
 
 enum { NAME_MAX_BYTES = 255, SUFFIX_BYTES = 40, DIR_UNKNOWN = -1 };

@@ -3,7 +3,7 @@
 #include "base/ip.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "metadata/quota.h"
 #include "proto_gen.h"
 

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "broker/peer/security_trial.h"
 #include "metadata/list_value.h"
 #include <proto_gen.h>

@@ -1,9 +1,9 @@
 /* Handles DescribeConfigs and ListConfigResources from the image and the loop's settings. Responses are encoded in steps, so that
- * the loop can serve other requests in between (net/long_response.h). */
+ * the loop can serve other requests in between (request/long_response.h). */
 #include "base/trace.h"
 #include "broker/api/handlers.h"
-#include "broker/net/long_response.h"
 #include "broker/node/node.h"
+#include "broker/request/long_response.h"
 #include "metadata/topic_name.h"
 #include <proto_gen.h>
 #include <stdio.h>

@@ -1,10 +1,10 @@
 /* DescribeTopicPartitions: topics sorted by name, with a limited number of partitions in each response. A
- * cursor says where the next response starts. The response is encoded in steps (net/long_response.h). */
+ * cursor says where the next response starts. The response is encoded in steps (request/long_response.h). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/net/long_response.h"
 #include "broker/node/node.h"
+#include "broker/request/long_response.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
 #include <stdlib.h>

@@ -7,7 +7,7 @@
  * request's timeout, the response is REQUEST_TIMED_OUT, and the version is raised later. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "proto_gen.h"
 
 enum { UPGRADE_RETRY_MS = 5 };

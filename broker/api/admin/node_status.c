@@ -1,7 +1,7 @@
 /* NodeStatus: returns what this node knows about itself (monitor/node_report.h), for `weir status` or another node's status page. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "broker/monitor/monitor.h"
 #include "broker/monitor/node_report.h"
 #include "metadata/topic_name.h"

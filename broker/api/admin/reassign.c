@@ -2,7 +2,7 @@
  * (metadata/decide/elections.c, metadata/decide/reassign.c). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "proto_gen.h"
 
 /* Version 0 has no top-level error; each partition gets it. */

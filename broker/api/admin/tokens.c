@@ -1,8 +1,8 @@
 /* Delegation tokens (metadata/token.h): the controller creates, renews and expires them, and each node describes them. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/net/audit.h"
-#include "broker/net/long_response.h"
+#include "broker/request/audit.h"
+#include "broker/request/long_response.h"
 #include "metadata/mentions.h"
 #include "metadata/token.h"
 

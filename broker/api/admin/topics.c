@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
 

@@ -5,8 +5,8 @@
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/coordinator/calls.h"
-#include "broker/group/group.h"
+#include "broker/services/coordinator/calls.h"
+#include "broker/services/group/group.h"
 #include "proto_gen.h"
 
 /* ---- DescribeGroups ---- */

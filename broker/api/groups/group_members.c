@@ -5,7 +5,7 @@
 #include "broker/api/groups/group_members.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/coordinator/calls.h"
+#include "broker/services/coordinator/calls.h"
 #include "metadata/features.h"
 #include "proto_gen.h"
 

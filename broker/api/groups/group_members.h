@@ -1,6 +1,6 @@
 /* What the handlers of groups have in common. */
 #pragma once
-#include "broker/net/request.h"
+#include "broker/request/request.h"
 
 /* True if the new group protocol (KIP-848) is on. group.version and group.coordinator.rebalance.protocols decide that. */
 bool is_consumer_protocol_enabled(const struct request *r);

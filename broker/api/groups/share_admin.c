@@ -4,9 +4,9 @@
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/coordinator/calls.h"
-#include "broker/net/audit.h"
-#include "broker/net/long_response.h"
+#include "broker/request/audit.h"
+#include "broker/request/long_response.h"
+#include "broker/services/coordinator/calls.h"
 #include "proto_gen.h"
 
 static enum err check_group(const struct request *r, enum acl_operation op, struct slice group)

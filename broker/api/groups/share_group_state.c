@@ -2,8 +2,8 @@
  * of brokers to the share coordinator. Each partition becomes one call. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/coordinator/calls.h"
-#include "broker/share_state/share_entry.h"
+#include "broker/services/coordinator/calls.h"
+#include "broker/services/share_state/share_entry.h"
 
 enum {
     GROUP_BYTES_MAX = 2 << 20

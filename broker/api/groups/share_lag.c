@@ -6,10 +6,10 @@
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/coordinator/calls.h"
-#include "broker/coordinator/share_state_series.h"
 #include "broker/peer/end_offsets.h"
 #include "broker/security/quotas.h"
+#include "broker/services/coordinator/calls.h"
+#include "broker/services/coordinator/share_state_series.h"
 #include "proto_gen.h"
 
 typedef struct DescribeShareGroupOffsetsRequest_DescribeShareGroupOffsetsRequestTopic requested_topic;

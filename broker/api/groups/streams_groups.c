@@ -4,9 +4,9 @@
 #include "broker/api/cluster.h"
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"
-#include "broker/coordinator/calls.h"
-#include "broker/group/streams/streams_heartbeat.h"
-#include "broker/net/long_response.h"
+#include "broker/request/long_response.h"
+#include "broker/services/coordinator/calls.h"
+#include "broker/services/group/streams/streams_heartbeat.h"
 
 enum {
     DESCRIPTION_NOT_STORED = 1, /* a TopologyDescriptionStatus */

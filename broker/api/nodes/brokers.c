@@ -3,8 +3,8 @@
  * controller/controller_tasks.h adds the brokers' connections, sessions and metadata offsets to the input. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
-#include "broker/controller/controller_tasks.h"
+#include "broker/control/controller/control.h"
+#include "broker/control/controller/controller_tasks.h"
 #include "proto_gen.h"
 
 /* Defines a function that sets the top-level error_code, which all of these responses have. */

@@ -3,12 +3,12 @@
  * voters/metadata_fetch_server.h. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
+#include "broker/control/voters/metadata_fetch_server.h"
+#include "broker/control/voters/raft_transport.h"
 #include "broker/peer/dial.h"
-#include "broker/voters/metadata_fetch_server.h"
-#include "broker/voters/metadata_messages.h"
-#include "broker/voters/raft_transport.h"
 #include "proto_gen.h"
+#include "quorum/metadata_messages.h"
 
 enum { VERSION_MIN = 12 }; /* the first whose response can name the leader, a snapshot or a diverging epoch */
 

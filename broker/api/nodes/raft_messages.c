@@ -10,11 +10,11 @@
 #include "base/call.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
-#include "broker/net/client_log.h"
-#include "broker/voters/metadata_messages.h"
-#include "broker/voters/raft_transport_internal.h"
+#include "broker/control/controller/control.h"
+#include "broker/control/voters/raft_transport_internal.h"
+#include "broker/request/client_log.h"
 #include "metadata/topic_name.h"
+#include "quorum/metadata_messages.h"
 
 static bool is_cluster_action_authorized(const struct request *r)
 {

@@ -17,8 +17,8 @@
 #include "base/text.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
-#include "broker/voters/raft_transport.h"
+#include "broker/control/controller/control.h"
+#include "broker/control/voters/raft_transport.h"
 #include "proto_gen.h"
 #include <stdio.h>
 #include <strings.h>

@@ -1,6 +1,6 @@
 /* A consumer's fetch. It reads committed records of the topics that it may read, from the leader or a follower, within its quota. */
 #include "broker/api/records/fetch_part.h"
-#include "broker/replica/repair/repair.h"
+#include "broker/data/replica/repair/repair.h"
 #include "broker/security/quotas.h"
 #include "log/manifest.h"
 

@@ -4,9 +4,9 @@
  * for the high watermark alone would double the number of fetches. It is sent only if consumers may depend on it. */
 #include "broker/api/handlers.h"
 #include "broker/api/records/fetch_part.h"
+#include "broker/data/replica/repair/repair.h"
+#include "broker/data/storage/throttle.h"
 #include "broker/node/lost_brokers.h"
-#include "broker/replica/repair/repair.h"
-#include "broker/storage/throttle.h"
 #include "log/clean/purges.h"
 
 /* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */

@@ -1,7 +1,7 @@
 #include "broker/api/records/fetch_part.h"
-#include "broker/replica/leader_batches.h"
-#include "broker/replica/read_checks.h"
-#include "broker/replica/repair/repair.h"
+#include "broker/data/replica/leader_batches.h"
+#include "broker/data/replica/read_checks.h"
+#include "broker/data/replica/repair/repair.h"
 #include "log/damage/gaps.h"
 
 bool fetch_selects_replicas(const struct serving_loop *owner)

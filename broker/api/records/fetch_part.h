@@ -1,9 +1,9 @@
 /* One partition of a fetch, and the two kinds of readers: consumers (fetch_consumer.c) and followers (fetch_follower.c).
  * Loop: fetch_set.h says when a part belongs to the request's loop, and when to its partition's. */
 #pragma once
-#include "broker/net/held_files.h"
-#include "broker/net/request.h"
-#include "broker/replica/watchers.h"
+#include "broker/data/replica/watchers.h"
+#include "broker/request/held_files.h"
+#include "broker/request/request.h"
 #include "proto_gen.h"
 
 /* The records that a read has found. */

@@ -1,8 +1,8 @@
 #include "broker/api/records/fetch_response.h"
 #include "broker/api/records/fetch_tls.h"
 #include "broker/api/records/new_leaders.h"
-#include "broker/metrics/net_counts.h"
-#include "broker/net/net.h"
+#include "broker/request/net.h"
+#include "broker/request/net_counts.h"
 #include "log/digests.h"
 
 /* ---- max.bytes ---- */

@@ -1,7 +1,7 @@
 #include "broker/api/records/fetch_set.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "broker/storage/store.h"
+#include "broker/data/storage/store.h"
 
 enum {
     STEP_PARTS = 500, /* a pass reads this many parts in one callback */

@@ -1,5 +1,5 @@
 #include "broker/api/records/fetch_tls.h"
-#include "broker/replica/read_checks.h"
+#include "broker/data/replica/read_checks.h"
 #include "proto/batch_stream.h"
 
 struct sent_records {

@@ -2,10 +2,10 @@
  * loop that owns some of its partitions. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/replica/partitions.h"
-#include "broker/replica/timestamp_search.h"
+#include "broker/data/replica/partitions.h"
+#include "broker/data/replica/timestamp_search.h"
 
-#include "broker/replica/repair/repair.h"
+#include "broker/data/replica/repair/repair.h"
 #include "proto_gen.h"
 
 /* Every replica compares the epochs first, so the client learns whose metadata is out of date. */

@@ -22,8 +22,8 @@
 #include "broker/api/records/new_leaders.h"
 #include "broker/api/records/produce_batches.h"
 #include "broker/api/topic_rules.h"
-#include "broker/coordinator/transaction_check.h"
-#include "broker/replica/partitions.h"
+#include "broker/data/replica/partitions.h"
+#include "broker/services/coordinator/transaction_check.h"
 #include "metadata/quota.h"
 #include "proto_gen.h"
 

@@ -9,7 +9,7 @@
  * Order:  `done` is called once: inside produce_batches_check(), or later. It doesn't end the request. */
 #pragma once
 #include "base/unpacker.h"
-#include "broker/net/request.h"
+#include "broker/request/request.h"
 #include "proto/batch.h"
 
 struct produce_batch {

@@ -10,10 +10,10 @@
  * weir 0.1.0 doesn't send AcceptsUncommitted. It gets only the batches below this replica's high watermark or below its own, and needs
  * CompactedBelow. OFFSET_NOT_AVAILABLE: the offset isn't committed, or this follower hasn't compared its log with the leader's yet. */
 #include "broker/api/handlers.h"
-#include "broker/replica/partitions.h"
-#include "broker/replica/repair/repair.h"
-#include "broker/replica/scatter.h"
-#include "broker/storage/store.h"
+#include "broker/data/replica/partitions.h"
+#include "broker/data/replica/repair/repair.h"
+#include "broker/data/replica/scatter.h"
+#include "broker/data/storage/store.h"
 #include "log/damage/compare.h"
 #include "proto_gen.h"
 

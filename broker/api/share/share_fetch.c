@@ -3,9 +3,9 @@
 #include "broker/api/records/fetch_part.h"
 #include "broker/api/records/new_leaders.h"
 #include "broker/api/share/share_request.h"
-#include "broker/metrics/net_counts.h"
-#include "broker/net/net.h"
-#include "broker/share/share_settings.h"
+#include "broker/request/net.h"
+#include "broker/request/net_counts.h"
+#include "broker/services/share/share_settings.h"
 #include "metadata/quota.h"
 
 enum acquire_mode { ACQUIRE_WHOLE_BATCHES, ACQUIRE_RECORD_LIMIT };

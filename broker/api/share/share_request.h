@@ -7,9 +7,9 @@
  * The loops acquire records in turns, because all take from one budget. The first partition changes with each request, so that none starves.
  * Loop: the request's. Memory: the request's arena. */
 #pragma once
-#include "broker/replica/scatter.h"
-#include "broker/share/share_session.h"
-#include "broker/share/share_visit.h"
+#include "broker/data/replica/scatter.h"
+#include "broker/services/share/share_session.h"
+#include "broker/services/share/share_visit.h"
 
 struct share_part {
     struct scatter_item item; /* with an error if it was refused on the request's loop */

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "broker/api/handlers.h"
 #include "broker/api/transactions/transactions.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "proto_gen.h"
 
 /* A loop's block of producer ids. Requests queue in `waiting` while the next block is allocated. The limits on requests bound the

@@ -5,7 +5,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/coordinator/coordinator.h"
+#include "broker/services/coordinator/coordinator.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 

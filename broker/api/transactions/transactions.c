@@ -9,10 +9,10 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/api/transactions/init_producer_id.h"
-#include "broker/coordinator/calls.h"
 #include "broker/security/quotas.h"
-#include "broker/step/java_hash.h"
-#include "broker/transaction/transaction.h"
+#include "broker/services/coordinator/calls.h"
+#include "broker/services/step/java_hash.h"
+#include "broker/services/transaction/transaction.h"
 #include "proto_gen.h"
 
 /* ---- InitProducerId and EndTxn, which may need a new producer id ---- */

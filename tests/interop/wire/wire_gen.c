@@ -1,7 +1,7 @@
 /* Our side of the comparison with Kafka's message classes.
  *   wire_gen make SEED ROUNDS   writes lines: message, version, hex, JSON (with tabs between), of random values
  *   wire_gen check FILE         reads lines: message, version, hex; each must come back byte for byte */
-#include "broker/net/request.h"
+#include "broker/request/request.h"
 #include "proto_gen.h"
 #include "tests/wire/random.h"
 #include <stdlib.h>

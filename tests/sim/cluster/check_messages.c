@@ -1,5 +1,5 @@
 #include "check_messages.h"
-#include "broker/liveness/liveness_verdict.h"
+#include "broker/control/liveness/liveness_verdict.h"
 #include "proto/bigend.h"
 #include "proto/wire.h"
 #include "proto_gen.h"

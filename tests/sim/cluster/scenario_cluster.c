@@ -153,7 +153,7 @@ static bool all_down(void *arg)
 }
 
 /* Ends random faults for good. At settled_ns their effects are over, too: delayed data has arrived, and closed
- * connections are open again. A broker reconnects after 2 s at most (broker/liveness/liveness_client.h), and a
+ * connections are open again. A broker reconnects after 2 s at most (broker/control/liveness/liveness_client.h), and a
  * kernel retries after 1 s. */
 static void calm(struct world *w)
 {

@@ -1,6 +1,6 @@
 #include "cluster_watch.h"
 #include "base/check.h"
-#include "broker/controller/control_internal.h"
+#include "broker/control/controller/control_internal.h"
 #include "log/manifest_file.h"
 #include "log/marker.h"
 #include "stored_files.h"

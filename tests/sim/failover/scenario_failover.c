@@ -3,7 +3,7 @@
  * be in sync again. In between, a client adds one record to every partition, and reads all records back.
  *
  * There are no other faults: `replicas` has those. This scenario shows what depends on the size of a cluster. */
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "failover.h"
 #include "proto/batch.h"
 #include "tests/sim/clients/caller.h"

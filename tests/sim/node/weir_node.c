@@ -1,6 +1,6 @@
 #include "tests/sim/node/weir_node.h"
 #include "base/check.h"
-#include "broker/controller/control_internal.h"
+#include "broker/control/controller/control_internal.h"
 #include "log/dir.h"
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 #include "workload.h"
-#include "broker/api/admin/scrub.h"
+#include "proto/scrub_codes.h"
 #include "tests/sim/clients/caller.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>

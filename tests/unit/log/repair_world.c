@@ -1,5 +1,5 @@
 #include "tests/unit/log/repair_world.h"
-#include "broker/replica/repair/repair_rules.h"
+#include "broker/data/replica/repair/repair_rules.h"
 #include "log/clean/clean.h"
 #include "log/log_internal.h"
 #include "log/marker.h"

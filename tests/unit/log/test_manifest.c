@@ -1,7 +1,7 @@
 /* Opening a log against its manifest, whatever has become of its files. test_missing.c has lost segments, and test_log_faults.c crashes. */
+#include "base/whole_file.h"
 #include "log/damage/damage.h"
 #include "log/damage/scrub.h"
-#include "log/whole_file.h"
 #include "tests/unit/log/manifest_world.h"
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Opening a log that has batches beyond its manifest. */
+#include "base/whole_file.h"
 #include "log/damage/doubt.h"
 #include "log/damage/scrub.h"
-#include "log/whole_file.h"
 #include "tests/unit/log/manifest_world.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* A node that runs a quorum of one voter and nothing else of a broker, and a model of what the quorum reported. Like
- * broker/controller/control.c, it makes an image for each commit. */
+ * broker/control/controller/control.c, it makes an image for each commit. */
 #pragma once
 #include "metadata/batches.h"
 #include "quorum/quorum.h"

@@ -1,5 +1,5 @@
 /* A node crashes while it replaces its log with the leader's snapshot. */
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 #include "quorum/quorum_files.h"
 #include "tests/unit/log/fault_sweep.h"
 

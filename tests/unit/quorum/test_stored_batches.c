@@ -1,5 +1,5 @@
 /* The file that lists the batches of the metadata log. */
-#include "log/whole_file.h"
+#include "base/whole_file.h"
 #include "quorum/stored_batches.h"
 #include "tests/unit/quorum/quorum_world.h"
 

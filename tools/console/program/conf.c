@@ -1,6 +1,6 @@
 /* Translates Kafka's client settings into those of librdkafka. */
 #include "base/text.h"
-#include "broker/config/config.h"
+#include "config/config.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>
 

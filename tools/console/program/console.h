@@ -3,7 +3,7 @@
  * Memory: from c->arena, until the process ends.
  * Ends:   a command returns its exit code. */
 #pragma once
-#include "broker/peer/connect_error.h"
+#include "net/client/connect_error.h"
 #include "tools/cli/exit_codes.h"
 #include "tools/cli/flags.h"
 #include "tools/cli/lists.h"

@@ -1,7 +1,7 @@
 #include "base/trace.h"
-#include "tests/unit/broker/config/config_world.h"
 #include "tests/unit/broker/support/net_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
+#include "tests/unit/config/config_world.h"
 #include <time.h>
 
 /* A node with a topic, a broker and some dynamic settings, and one connection to it. */

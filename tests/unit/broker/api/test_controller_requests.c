@@ -2,8 +2,8 @@
  * tested in tests/unit/metadata. */
 #include "base/account.h"
 #include "base/trace.h"
-#include "broker/net/audit_backlog.h"
 #include "broker/node/node.h"
+#include "broker/request/audit_backlog.h"
 #include "broker/security/authorize.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>

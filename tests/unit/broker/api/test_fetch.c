@@ -1,6 +1,6 @@
 /* Tests what a Fetch waits for, and what it leaves alone. */
 #include "broker/api/records/fetch_session.h"
-#include "broker/storage/store_internal.h"
+#include "broker/data/storage/store_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

@@ -1,6 +1,6 @@
 #include "broker/api/handlers.h"
-#include "tests/unit/broker/config/config_world.h"
 #include "tests/unit/broker/support/net_world.h"
+#include "tests/unit/config/config_world.h"
 
 /* A cluster of three brokers: 1 is healthy, 2 is fenced, and 3 lacks the client's listener. Topic "a" has three partitions, led by
  * broker 1, broker 3 and no broker. "b" has one partition in a lost directory. "__consumer_offsets" has one partition. */

@@ -1,5 +1,5 @@
 /* Tests which records a consumer with isolation.level=read_committed gets, and when. */
-#include "broker/storage/store_internal.h"
+#include "broker/data/storage/store_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 
 struct fixture {

@@ -2,13 +2,13 @@
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"
 #include "broker/monitor/group_details.h"
-#include "broker/monitor/http.h"
 #include "broker/monitor/lag_watch.h"
 #include "broker/monitor/status.h"
 #include "broker/monitor/system.h"
 #include "broker/node/ailment.h"
-#include "tests/unit/broker/config/settings_world.h"
-#include "tests/unit/broker/share/share_world.h"
+#include "net/http/server.h"
+#include "tests/unit/broker/services/share/share_world.h"
+#include "tests/unit/config/settings_world.h"
 #include <proto_gen.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
-/* Users pay for their groups and transactional ids (broker/step/owner.h), and none can take the room of the others (base/growth.h). */
-#include "tests/unit/broker/group/group_client.h"
+/* Users pay for their groups and transactional ids (broker/services/step/owner.h), and none can take the room of the others (base/growth.h). */
+#include "tests/unit/broker/services/group/group_client.h"
+#include "tests/unit/broker/services/transaction/transaction_world.h"
 #include "tests/unit/broker/support/node_world.h"
-#include "tests/unit/broker/transaction/transaction_world.h"
 
 enum { LIMIT = 1 << 20 };
 

@@ -1,11 +1,11 @@
 /* Clients can build large groups and transactions with many cheap requests. The step that follows must not take quadratic time. */
 #include "base/map.h"
-#include "broker/coordinator/marker_sender.h"
-#include "broker/coordinator/topic_search.h"
-#include "broker/group/assignor.h"
-#include "broker/transaction/transaction_internal.h"
+#include "broker/services/coordinator/marker_sender.h"
+#include "broker/services/coordinator/topic_search.h"
+#include "broker/services/group/assignor.h"
+#include "broker/services/transaction/transaction_internal.h"
 #include "proto/bigend.h"
-#include "tests/unit/broker/group/group_world.h"
+#include "tests/unit/broker/services/group/group_world.h"
 #include <time.h>
 
 static struct slice name_of(struct arena *a, const char *prefix, int i)

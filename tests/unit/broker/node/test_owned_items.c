@@ -1,7 +1,7 @@
-/* The coordinators list what a user owns, and remove only what is idle (broker/step/owned_items.h). */
-#include "broker/step/owned_items.h"
-#include "tests/unit/broker/group/group_world.h"
-#include "tests/unit/broker/transaction/transaction_world.h"
+/* The coordinators list what a user owns, and remove only what is idle (broker/services/step/owned_items.h). */
+#include "broker/services/step/owned_items.h"
+#include "tests/unit/broker/services/group/group_world.h"
+#include "tests/unit/broker/services/transaction/transaction_world.h"
 
 static void start_as_eve(struct group_world *w)
 {

@@ -1,6 +1,6 @@
 /* A metadata image reaches every loop before any response that depends on it. */
 #include "broker/api/handlers.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
 #include "broker/node/node.h"
 #include "metadata/decide/decide.h"
 #include "tests/unit/broker/support/node_world.h"

@@ -1,6 +1,6 @@
 /* Groups, transactional ids and metadata stay within their memory limits (base/growth.h), and existing ones keep working. */
 #include "base/trace.h"
-#include "tests/unit/broker/group/group_client.h"
+#include "tests/unit/broker/services/group/group_client.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/metadata/meta_world.h"
 

@@ -2,11 +2,11 @@
  * controllers. */
 #include "base/call.h"
 #include "broker/api/handlers.h"
-#include "broker/net/net.h"
 #include "broker/peer/controller_channel.h"
 #include "broker/peer/leader_apis.h"
-#include "tests/unit/broker/config/config_world.h"
+#include "broker/request/net.h"
 #include "tests/unit/broker/support/net_world.h"
+#include "tests/unit/config/config_world.h"
 
 enum { SELF = 3, LEADER = 5, OTHER = 6, DEAD = 7, SILENT = 8, ACCEPTED = 41 };
 

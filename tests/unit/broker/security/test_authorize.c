@@ -1,9 +1,9 @@
 /* Authorization, tested through the protocol: every API is sent to a node whose authorizer denies everything. */
-#include "broker/api/admin/scrub.h"
 #include "broker/api/handlers.h"
-#include "broker/net/net.h"
 #include "broker/node/node.h"
-#include "broker/share_state/share_entry.h"
+#include "broker/request/net.h"
+#include "broker/services/share_state/share_entry.h"
+#include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct authorizer refuses = {.super_users = NULL};

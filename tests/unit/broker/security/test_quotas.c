@@ -1,7 +1,7 @@
 /* Client quotas in a whole node: each client keeps to its rate, and the others aren't slowed down. */
 #include "broker/security/quotas.h"
 #include "metadata/quota.h"
-#include "tests/unit/broker/share/share_world.h"
+#include "tests/unit/broker/services/share/share_world.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdlib.h>
 

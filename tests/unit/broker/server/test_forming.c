@@ -1,6 +1,6 @@
 #include "broker/server/forming.h"
 #include "tests/sim/sim.h"
-#include "tests/unit/broker/config/config_world.h"
+#include "tests/unit/config/config_world.h"
 #include <string.h>
 
 #define SILENT(n)                                                                                            \

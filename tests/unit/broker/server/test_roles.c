@@ -1,10 +1,10 @@
 /* Nodes with one role: a controller without a broker, the metadata log that it serves, and brokers outside
  * the quorum. */
 #include "base/trace.h"
-#include "broker/controller/control.h"
+#include "broker/control/controller/control.h"
+#include "broker/control/voters/metadata_fetch_server.h"
 #include "broker/server/server_internal.h"
-#include "broker/voters/metadata_fetch_server.h"
-#include "broker/voters/metadata_messages.h"
+#include "quorum/metadata_messages.h"
 #include "tests/check.h"
 #include "tests/sim/clients/connection.h"
 #include "tests/sim/node/weir_node.h"

@@ -1,6 +1,6 @@
 /* Makes certificates while a test runs. The simulator's clock begins in January 2026. */
 #pragma once
-#include "broker/net/tls.h"
+#include "net/tls.h"
 
 struct certificate {
     char *certificate; /* PEM */

@@ -1,10 +1,10 @@
 /* A simulated node that has only its network layer, and raw connections to it that send and receive plain bytes. */
 #pragma once
-#include "broker/net/internal.h"
-#include "broker/net/net.h"
+#include "broker/request/internal.h"
+#include "broker/request/net.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
-#include "tests/unit/broker/config/config_world.h"
+#include "tests/unit/config/config_world.h"
 #include <proto_gen.h>
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 #include "node_world.h"
-#include "broker/api/admin/scrub.h"
+#include "proto/scrub_codes.h"
 #include <stdio.h>
 #include <stdlib.h>
 

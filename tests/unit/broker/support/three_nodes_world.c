@@ -1,6 +1,6 @@
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "base/trace.h"
-#include "broker/voters/formatted.h"
+#include "quorum/formatted.h"
 #include <stdio.h>
 
 enum { OURS = 3, MORE_MAX = 8 }; /* settings */

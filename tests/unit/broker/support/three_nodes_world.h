@@ -1,8 +1,8 @@
 /* A simulated cluster of three voters, each with its metadata in /meta, and a client connection to each. The node with index i (0 to 2)
  * has the node id i + 1. */
 #pragma once
-#include "broker/controller/control.h"
-#include "broker/controller/control_internal.h"
+#include "broker/control/controller/control.h"
+#include "broker/control/controller/control_internal.h"
 #include "tests/check.h"
 #include "tests/sim/clients/connection.h"
 #include "tests/sim/node/weir_node.h"

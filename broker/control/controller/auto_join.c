@@ -1,0 +1,184 @@
+#include "broker/control/controller/auto_join.h"
+#include "base/check.h"
+#include "base/trace.h"
+#include "broker/control/controller/control.h"
+#include "proto_gen.h"
+
+enum { CALL_MS = 5000 };
+
+struct auto_join {
+    struct node *node;
+    struct loop *control;
+    struct controller_channel *channel;
+    struct uuid directory_id;
+    struct timer timer;
+    struct controller_call call;
+    struct arena arena;
+    bool in_flight, stopped;
+    bool is_expected; /* the settings name it as a voter, or it was one with another directory */
+    bool has_voted;   /* since this process has started */
+};
+
+static void check_later(struct auto_join *j)
+{
+    timer_set(j->control, &j->timer, loop_now(j->control) + JOIN_RETRY_MS * NS_PER_MS);
+}
+
+/* ---- responses of the controller ---- */
+
+static enum err read_add_response(struct controller_call *c)
+{
+    const struct AddRaftVoterResponse *out = c->out;
+    enum err err = err_of_wire(out->error_code);
+
+    return err == E_NOT_LEADER_OR_FOLLOWER ? E_NOT_CONTROLLER : err;
+}
+
+static enum err read_remove_response(struct controller_call *c)
+{
+    const struct RemoveRaftVoterResponse *out = c->out;
+    enum err err = err_of_wire(out->error_code);
+
+    return err == E_NOT_LEADER_OR_FOLLOWER ? E_NOT_CONTROLLER : err;
+}
+
+static const struct AddRaftVoterRequest *add_voter_request(struct auto_join *j)
+{
+    struct AddRaftVoterRequest *in = proto_new(&AddRaftVoterRequest_type, &j->arena, 1);
+    int n;
+    const struct config_listener *all = config_listeners(j->node->config, &n);
+
+    in->cluster_id = SLICE(j->node->cluster_id);
+    in->timeout_ms = CALL_MS;
+    in->voter_id = j->node->id;
+    in->voter_directory_id = j->directory_id;
+    in->ack_when_committed = false;
+    PROTO_ARRAY_NEW(&j->arena, AddRaftVoterRequest_Listener, in->listeners, n);
+    in->listeners.n = 0;
+    for (int i = 0; i < n; i++) {
+        const struct config_listener *l = &all[i];
+
+        if (!l->controller)
+            continue;
+        in->listeners.v[in->listeners.n++] =
+            (struct AddRaftVoterRequest_Listener){.name = SLICE(l->name),
+                                                  .host = SLICE(config_advertised_host(j->node->config, l)),
+                                                  .port = l->advertised_port ? l->advertised_port : l->port};
+    }
+    return in;
+}
+
+static const struct RemoveRaftVoterRequest *remove_voter_request(struct auto_join *j,
+                                                                 const struct uuid *directory_id)
+{
+    struct RemoveRaftVoterRequest *in = proto_new(&RemoveRaftVoterRequest_type, &j->arena, 1);
+
+    in->cluster_id = SLICE(j->node->cluster_id);
+    in->voter_id = j->node->id;
+    in->voter_directory_id = *directory_id;
+    return in;
+}
+
+static void on_response(struct controller_call *c)
+{
+    struct auto_join *j = c->arg;
+
+    j->in_flight = false;
+    if (j->stopped)
+        return;
+    if (c->err)
+        TRACE(j->node->io, quorum_join_failed, err_text(c->err));
+    check_later(j);
+}
+
+/* ---- when to send a request ---- */
+
+bool is_voter_in_settings(const struct node *node)
+{
+    int n;
+    const struct config_voter *voters = config_voters(node->config, &n);
+
+    for (int i = 0; i < n; i++)
+        if (voters[i].id == node->id)
+            return true;
+    return false;
+}
+
+bool auto_join_wants_vote(const struct auto_join *j, const struct quorum_view *v)
+{
+    return !v->removed || (j->is_expected && !j->has_voted);
+}
+
+/* voter: the index of the voter that has this node's id; -1: none. */
+static bool should_join(struct auto_join *j, const struct quorum_view *v, int voter)
+{
+    if (v->kraft_version == 0 || v->n_voters == 0 || v->leader < 0 || v->failed)
+        return false;
+    if (voter >= 0 && uuid_eq(v->progress[voter].directory_id, j->directory_id)) {
+        j->has_voted |= v->progress[voter].votes;
+        return false;
+    }
+    j->is_expected |= voter >= 0;
+    return v->observes && auto_join_wants_vote(j, v);
+}
+
+static void join_if_needed(struct timer *timer)
+{
+    struct auto_join *j = container_of(timer, struct auto_join, timer);
+    const struct quorum_view v = control_quorum_view(j->node->control);
+    const int old = quorum_view_voter(&v, j->node->id);
+
+    if (j->in_flight)
+        return;
+    if (!should_join(j, &v, old)) {
+        check_later(j);
+        return;
+    }
+    arena_reset(&j->arena);
+    j->in_flight = true;
+    j->call = (struct controller_call){
+        .api_key = old < 0 ? API_AddRaftVoter : API_RemoveRaftVoter,
+        .in = old < 0 ? (const void *)add_voter_request(j)
+                      : (const void *)remove_voter_request(j, &v.progress[old].directory_id),
+        .arena = &j->arena,
+        .timeout_ms = CALL_MS,
+        .read = old < 0 ? read_add_response : read_remove_response,
+        .done = on_response,
+        .arg = j};
+    TRACE(j->node->io, quorum_joins,
+          old < 0 ? "asks to join the voters" : "asks to remove its old directory from the voters");
+    controller_channel_send(j->channel, &j->call);
+}
+
+/* ---- start and stop ---- */
+
+struct auto_join *auto_join_new(struct node *node, struct loop *control, struct controller_channel *channel,
+                                const struct uuid *directory_id)
+{
+    struct auto_join *j = heap_alloc(node->heap, sizeof(*j));
+
+    j->node = node;
+    j->control = control;
+    j->channel = channel;
+    j->directory_id = *directory_id;
+    j->is_expected = is_voter_in_settings(node);
+    j->timer.fire = join_if_needed;
+    arena_init(&j->arena, node->heap, SIZE_MAX);
+    check_later(j);
+    return j;
+}
+
+void auto_join_stop(struct auto_join *j)
+{
+    j->stopped = true;
+    timer_stop(&j->timer);
+}
+
+void auto_join_drop(struct auto_join *j)
+{
+    if (!j)
+        return;
+    ASSERT(!j->in_flight);
+    arena_drop(&j->arena);
+    heap_free(j->node->heap, j);
+}

@@ -1,0 +1,290 @@
+#include "base/utf8.h"
+#include "broker/control/controller/control_internal.h"
+#include "broker/request/net.h"
+#include "proto/field.h"
+
+/* Requests to the active controller, from clients and from this node itself. If this node is the active
+ * controller, they are decided here. If not, they are forwarded to it. */
+
+enum {
+    CALL_WAIT_MS = 30000,
+    RECORD_COST_BYTES = 64, /* reading this many bytes of a request costs as much as one record */
+};
+
+static void deliver_call_result(struct msg *msg)
+{
+    struct control_call *c = container_of(msg, struct control_call, msg);
+
+    if (c->request && c->err == E_NOT_CONTROLLER)
+        c->request->not_controller = true;
+    if (c->request) {
+        c->request->visible_from = c->visible_from;
+        request_enter_phase(c->request, TIME_LOCAL);
+    }
+    c->done(c); /* may free c */
+}
+
+static void call_respond(struct control_call *call)
+{
+    if (call->request && call->err == E_NOT_CONTROLLER)
+        call->request->abandoned = call->node->control->ending;
+    if (!wait_for_image(call))
+        loop_return(&call->msg); /* the call may be freed from now on */
+}
+
+void control_send_responses(struct control *c)
+{
+    list_each_safe (it, &c->decided) {
+        list_remove(it);
+        call_respond(container_of(it, struct control_call, ctl.link));
+    }
+}
+
+static void call_submit(struct control_call *call);
+
+/* A call counts as a client's if brokers forward its API, even if a node made the call itself. */
+static bool is_client_call(const struct control_call *call)
+{
+    return call->handler->traits & FORWARDED;
+}
+
+/* The forwarded call has ended. If this node has become the active controller meanwhile, it decides the call itself. */
+static void on_forwarded_call_done(struct controller_call *forwarded)
+{
+    struct control_call *call = container_of(forwarded, struct control_call, forwarded);
+
+    call->err = forwarded->err;
+    call->repeated |= forwarded->failures > 0;
+    if (forwarded->here)
+        call_submit(call);
+    else
+        call_respond(call);
+}
+
+/* This node isn't the active controller, or not any more (call->err): send the call to another node. */
+static void call_forward(struct control_call *call)
+{
+    struct control *c = call->node->control;
+
+    timer_stop(&call->timer);
+    if (c->ending || !forward_allowed(call)) {
+        call_respond(call);
+        return;
+    }
+    forward_call(call);
+    call->forwarded.done = on_forwarded_call_done;
+    call->forwarded.timeout_ms = (call->deadline - loop_now(c->loop)) / NS_PER_MS;
+    controller_channel_send(is_client_call(call) ? c->forwarding : c->channel, &call->forwarded);
+}
+
+/* ---- deciding ---- */
+
+static void on_leadership_confirmed(struct quorum_confirm *confirm, enum err err)
+{
+    struct control_call *call = container_of(confirm, struct control_call, confirm);
+
+    call->err = err;
+    if (err)
+        call_forward(call);
+    else
+        call_respond(call);
+}
+
+void control_call_end(struct control_call *call, enum err err)
+{
+    call->err = err;
+    if (err == E_NOT_CONTROLLER)
+        call_forward(call);
+    else
+        call_respond(call);
+}
+
+/* Returns the first metadata offset that reflects the response, or 0 if any does. A client's request that changed nothing still needs
+ * the current offset, because it may be a retry of a request that did. */
+static int64_t first_visible_offset(const struct control_call *call)
+{
+    if (call->ctl.changed)
+        return call->ctl.after;
+    return is_client_call(call) ? ctl_image(call->node->control->ctl)->offset : 0;
+}
+
+/* A decision that wrote no records could come from a controller that has lost its leadership. So a majority must confirm the leadership
+ * before the response is sent. */
+static void on_call_decided(struct ctl_request *r, enum err err)
+{
+    struct control_call *call = container_of(r, struct control_call, ctl);
+    struct control *c = call->node->control;
+
+    timer_stop(&call->timer);
+    call->err = err;
+    call->visible_from = err ? 0 : first_visible_offset(call);
+    if (!err)
+        controller_tasks_after_decision(c->tasks, call);
+    if (err == E_NOT_CONTROLLER) {
+        call_forward(call);
+    } else if (!err && call->here && (!call->wants || call->wants(call))) {
+        call->here(call);
+    } else if (c->committing) {
+        list_add(&c->decided, &r->link);
+    } else if (!err && c->n_voters > 1) {
+        call->confirm.done = on_leadership_confirmed;
+        quorum_confirm(c->quorum, &call->confirm);
+    } else {
+        call_respond(call);
+    }
+}
+
+/* Submits the calls that were held while the disk was nearly full. With an error, forwards them instead. */
+void control_release_held(struct control *c, enum err err)
+{
+    list_each_safe (it, &c->held) {
+        struct control_call *call = container_of(it, struct control_call, ctl.link);
+
+        list_remove(it);
+        call->held = false;
+        if (!err) {
+            control_submit(c, &call->ctl);
+            continue;
+        }
+        call->err = err;
+        call_forward(call);
+    }
+}
+
+/* A call can't time out once some of its records were submitted. It completes when all of them have committed. */
+static void on_call_timeout(struct timer *timer)
+{
+    struct control_call *call = container_of(timer, struct control_call, timer);
+
+    if (call->held)
+        list_remove(&call->ctl.link);
+    else if (!ctl_cancel(call->node->control->ctl, &call->ctl))
+        return;
+    call->held = false;
+    call->err = E_REQUEST_TIMED_OUT;
+    call_respond(call);
+}
+
+static void call_submit(struct control_call *call)
+{
+    struct control *c = call->node->control;
+
+    /* While this node stops, its connections to the other voters end: nothing that begins now would commit. */
+    if (c->ending && c->n_voters > 1) {
+        control_call_end(call, E_NOT_CONTROLLER);
+        return;
+    }
+    timer_set(c->loop, &call->timer, call->deadline);
+    call->ctl = (struct ctl_request){.decide = call->decide,
+                                     .in = call->in,
+                                     .out = call->out,
+                                     .version = call->version,
+                                     .user = call->user,
+                                     .arena = call->arena,
+                                     .of_client = is_client_call(call),
+                                     .done = on_call_decided};
+    if (call->request) {
+        call->ctl.cost = (int)(call->request->frame.len / RECORD_COST_BYTES);
+        call->ctl.client = &call->quota_client;
+        call->ctl.quota_permissive =
+            call->handler != call->request->handler; /* another request, such as Metadata, creates a topic */
+    }
+    if (c->leads)
+        controller_tasks_before_decision(c->tasks, call);
+    call->held = c->on_reserve && c->leads && !c->ending && !(call->handler->traits & ON_FULL_DISK);
+    if (call->held)
+        list_add(&c->held, &call->ctl.link);
+    else
+        control_submit(c, &call->ctl);
+}
+
+static void call_start(struct msg *msg)
+{
+    struct control_call *call = container_of(msg, struct control_call, msg);
+
+    call->timer = (struct timer){.fire = on_call_timeout};
+    call->deadline = loop_now(call->node->control->loop) +
+                     (call->timeout_ms > 0 ? call->timeout_ms : CALL_WAIT_MS) * NS_PER_MS;
+    call_submit(call);
+}
+
+/* Without logins no owners are stored, so the records are exactly Kafka's. A name that no string can hold shares the common account. */
+static struct ctl_user user_of_call(const struct control_call *c)
+{
+    struct account *account =
+        c->request ? account_ref(request_account(c->request)) : account_open(c->node->accounts, SLICE_NULL);
+    struct ctl_user user = {.rank = account_rank(account)};
+    struct slice name = account_user(account);
+
+    if (user.rank != USER_SOLE && name.len > 0 && name.len <= PROTO_STRING_MAX && utf8_ok(name))
+        user.name = name;
+    account_unref(account); /* the request keeps the name alive */
+    return user;
+}
+
+void control_start_call(struct control_call *c)
+{
+    c->user = user_of_call(c);
+    c->handler = net_handler(c->node->net_shared, c->api_key);
+    if (c->request) {
+        request_enter_phase(c->request, TIME_REMOTE);
+        c->peer = *c->request->peer;
+        c->principal = *c->request->principal;
+        c->quota_client = (struct quota_client){c->principal.name, c->request->client_id};
+        if (c->request->time_left_ms > 0 && (c->timeout_ms <= 0 || c->timeout_ms > c->request->time_left_ms))
+            c->timeout_ms = c->request->time_left_ms;
+    }
+    c->err = allowance_exceeded(c->arena->allowance) ? E_NOMEM
+             : forward_version_known(c)              ? E_OK
+                                                     : E_UNSUPPORTED_VERSION;
+    if (c->err)
+        loop_post(c->back, &c->msg, deliver_call_result);
+    else
+        loop_call(c->back, c->node->control->loop, &c->msg, call_start, deliver_call_result);
+}
+
+struct control_call control_call_for_request(struct request *r, ctl_decide_fn decide, const void *in,
+                                             void (*done)(struct control_call *c), void *arg)
+{
+    return (struct control_call){.node = r->net->node,
+                                 .back = r->net->loop,
+                                 .request = request_is_local(r) ? NULL : r, /* the broker acts as itself */
+                                 .api_key = r->handler->key,
+                                 .decide = decide,
+                                 .in = in,
+                                 .out = r->out,
+                                 .version = r->version,
+                                 .arena = &r->arena,
+                                 .done = done,
+                                 .arg = arg};
+}
+
+struct decided {
+    struct control_call call;
+    void (*failed)(struct request *r, enum err err);
+};
+
+static void on_request_decided(struct control_call *c)
+{
+    struct request *r = c->arg;
+
+    if (c->err)
+        container_of(c, struct decided, call)->failed(r, c->err);
+    request_respond(r);
+}
+
+void control_decide_with_input(struct request *r, ctl_decide_fn decide, const void *in,
+                               void (*failed)(struct request *r, enum err err))
+{
+    struct decided *d = arena_alloc(&r->arena, sizeof(*d));
+
+    d->failed = failed;
+    d->call = control_call_for_request(r, decide, in, on_request_decided, r);
+    d->call.sent = r->in;
+    control_start_call(&d->call);
+}
+
+void control_decide(struct request *r, ctl_decide_fn decide, void (*failed)(struct request *r, enum err err))
+{
+    control_decide_with_input(r, decide, r->in, failed);
+}

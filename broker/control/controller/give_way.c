@@ -1,0 +1,147 @@
+#include "broker/control/controller/give_way.h"
+#include "base/check.h"
+#include "base/trace.h"
+
+enum {
+    GATHER_MS = 200,
+    /* The followers of an unreachable leader notice that at different times. If the first one left the ISR at once, the leader might have
+     * nobody to hand over to when the others report. */
+    GATHER_CUTS_MS = 1000
+};
+
+struct give_way {
+    struct node *node;
+    struct loop *loop;
+    struct controller_tasks_ops ops;
+    struct ailments *ailments;
+    const struct image *image; /* NULL before the first one */
+    bool active;
+    int64_t due_ns; /* of the next decision; INT64_MAX: none is needed */
+    struct timer decide, reports_overdue;
+};
+
+/* A decision doesn't wait until the previous one has committed. If this node's disk hangs, its records still reach the next controller. */
+struct decision {
+    struct node *node;
+    struct ctl_request ctl;
+    struct arena arena;
+    struct gave_way out;
+};
+
+static const char *const REASONS[] = {
+    [HEALTH_GOOD] = "was being reassigned",
+    [HEALTH_DAMAGED] = "has a damaged replica",
+    [HEALTH_BLOCKING] = "has a damaged replica that a follower can't copy",
+    [HEALTH_CUT_OFF] = "is cut off from other brokers",
+    [HEALTH_UNWRITABLE] =
+        "has a log directory that is full or hangs, has an offline replica, or doesn't report its state"};
+
+static void decide_within(struct give_way *g, int64_t ms)
+{
+    int64_t due_ns = loop_now(g->loop) + ms * NS_PER_MS;
+
+    if (!g->active || due_ns >= g->due_ns)
+        return;
+    g->due_ns = due_ns;
+    timer_set(g->loop, &g->decide, due_ns);
+}
+
+static void on_decided(struct ctl_request *r, enum err err)
+{
+    struct decision *d = container_of(r, struct decision, ctl);
+    const struct gave_way *out = &d->out;
+
+    if (!err && out->leaders + out->isrs > 0)
+        TRACE(d->node->io, replicas_gave_way, out->leaders, out->isrs, out->broker, REASONS[out->health]);
+    arena_drop(&d->arena);
+    heap_free(d->node->heap, d);
+}
+
+static void on_decision_due(struct timer *timer)
+{
+    struct give_way *g = container_of(timer, struct give_way, decide);
+    struct decision *d = heap_alloc(g->node->heap, sizeof(*d));
+
+    g->due_ns = INT64_MAX;
+    d->node = g->node;
+    d->ctl = (struct ctl_request){
+        .decide = decide_give_way, .out = &d->out, .arena = &d->arena, .done = on_decided};
+    arena_init(&d->arena, g->node->heap, SIZE_MAX);
+    g->ops.submit(g->ops.arg, &d->ctl);
+}
+
+static void on_reports_overdue(struct timer *timer)
+{
+    struct give_way *g = container_of(timer, struct give_way, reports_overdue);
+
+    ailments_set_overdue(g->ailments);
+    if (ailments_any(g->ailments))
+        decide_within(g, GATHER_MS);
+}
+
+/* ---- events ---- */
+
+void give_way_set_image(struct give_way *g, const struct image *image)
+{
+    g->image = image;
+    if (g->active && ailments_set_image(g->ailments, image) && ailments_any(g->ailments))
+        decide_within(g, GATHER_MS);
+}
+
+void give_way_set_active(struct give_way *g, bool active)
+{
+    const int64_t timeout_ms = config_int(g->node->config, C_log_dir_hang_timeout_ms);
+
+    g->active = active;
+    g->due_ns = INT64_MAX;
+    timer_stop(&g->decide);
+    if (active)
+        timer_set(g->loop, &g->reports_overdue, loop_now(g->loop) + timeout_ms * NS_PER_MS);
+    else
+        timer_stop(&g->reports_overdue);
+    ailments_clear(g->ailments);
+    if (g->image)
+        give_way_set_image(g, g->image);
+}
+
+void give_way_on_heartbeat(struct give_way *g, const struct BrokerHeartbeatRequest *beat)
+{
+    enum ailments_news news = ailments_note(g->ailments, beat);
+
+    if (news != NEWS_NONE)
+        decide_within(g, news == NEWS_OF_REPLICAS ? GATHER_MS : GATHER_CUTS_MS);
+}
+
+void give_way_on_settings_changed(struct give_way *g)
+{
+    if (ailments_any(g->ailments))
+        decide_within(g, GATHER_MS);
+}
+
+/* ---- start and end ---- */
+
+struct give_way *give_way_new(struct node *node, struct loop *control, const struct controller_tasks_ops *ops)
+{
+    struct give_way *g = heap_alloc(node->heap, sizeof(*g));
+
+    *g = (struct give_way){.node = node,
+                           .loop = control,
+                           .ops = *ops,
+                           .ailments = ailments_new(node->heap),
+                           .due_ns = INT64_MAX,
+                           .decide.fire = on_decision_due,
+                           .reports_overdue.fire = on_reports_overdue};
+    return g;
+}
+
+void give_way_drop(struct give_way *g)
+{
+    ASSERT(!g->active);
+    ailments_drop(g->ailments);
+    heap_free(g->node->heap, g);
+}
+
+const struct ailments *give_way_ailments(const struct give_way *g)
+{
+    return g->ailments;
+}

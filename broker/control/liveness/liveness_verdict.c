@@ -1,0 +1,36 @@
+#include "broker/control/liveness/liveness_verdict.h"
+
+int64_t liveness_session_ms(const struct liveness_evidence *l, const struct liveness_rules *rules)
+{
+    int64_t missed_ms = (int64_t)LIVENESS_MISSED_MAX * l->interval_ms;
+
+    if (l->interval_ms <= 0 || missed_ms > rules->session_ms)
+        return rules->session_ms;
+    return missed_ms > rules->session_min_ms ? missed_ms : rules->session_min_ms;
+}
+
+struct liveness_result liveness_evaluate(const struct liveness_evidence *l,
+                                         const struct liveness_rules *rules, int64_t now_ms)
+{
+    int64_t session_ms = liveness_session_ms(l, rules), session_ends = l->heard_ms + session_ms;
+    bool closed = l->closed_ms >= 0 && l->closed_ms >= l->heard_ms;
+
+    if (closed && l->refused_ms >= l->closed_ms)
+        return (struct liveness_result){.verdict = LIVENESS_DEAD,
+                                        .why = "its connections closed and its listener refuses"};
+    if (now_ms >= session_ends)
+        return (struct liveness_result){
+            .verdict = LIVENESS_DEAD,
+            .why = session_ms < rules->session_ms
+                       ? "its session has timed out, sooner than in Kafka; see broker.session.timeout.ms"
+                       : "its session has timed out"};
+    if (now_ms - l->full_ms >= session_ms && now_ms - l->full_ms >= LIVENESS_FAST_ONLY_MS)
+        return (struct liveness_result){.verdict = LIVENESS_DEAD,
+                                        .why = "its process runs, but no longer reports its state"};
+    if (closed && now_ms - l->closed_ms < rules->grace_ms)
+        return (struct liveness_result){.verdict = LIVENESS_SUSPECTED,
+                                        .check_at_ms = now_ms + LIVENESS_PROBE_MS < session_ends
+                                                           ? now_ms + LIVENESS_PROBE_MS
+                                                           : session_ends};
+    return (struct liveness_result){.verdict = LIVENESS_ALIVE, .check_at_ms = session_ends};
+}

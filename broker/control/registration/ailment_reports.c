@@ -1,0 +1,279 @@
+#include "broker/control/registration/ailment_reports.h"
+#include "base/trace.h"
+#include "base/vector.h"
+#include "metadata/ailments.h"
+#include "proto_gen.h"
+
+struct unreachable_leader {
+    int32_t id;
+    int n_loops; /* that can't fetch from it */
+};
+
+struct ailment_reports {
+    struct io *io;
+    struct heap *heap;
+    struct loop *loop;
+    VECTOR(struct directory_health) directories;
+    VECTOR(struct unreachable_leader) leaders;
+    VECTOR(struct set_aside_report) set_aside;
+    struct map damaged;    /* partition id → struct damage_report, oldest first */
+    struct map unverified; /* likewise */
+    struct map offline;    /* partition_id → struct offline_report */
+    void (*changed)(void *arg);
+    void *arg;
+};
+
+/* ---- receiving ---- */
+
+static void set_directory(struct ailment_reports *a, const struct directory_health *health)
+{
+    for (int i = 0; i < a->directories.n; i++)
+        if (uuid_eq(a->directories.v[i].dir, health->dir))
+            vector_remove(&a->directories, i, 1);
+    if (health->full || health->hanging || health->blocked)
+        *vector_add(a->heap, &a->directories) = *health;
+}
+
+static void set_leader(struct ailment_reports *a, const struct leader_health *health)
+{
+    int i = 0;
+
+    while (i < a->leaders.n && a->leaders.v[i].id != health->id)
+        i++;
+    if (i == a->leaders.n) {
+        vector_add(a->heap, &a->leaders)->id = health->id;
+        TRACE(a->io, leader_unreachable, health->id);
+    }
+    a->leaders.v[i].n_loops += health->unreachable ? 1 : -1;
+    if (a->leaders.v[i].n_loops == 0) {
+        vector_remove(&a->leaders, i, 1);
+        TRACE(a->io, leader_reachable, health->id);
+    }
+}
+
+static void note_set_aside(struct ailment_reports *a, const struct set_aside_report *now)
+{
+    int i = 0;
+
+    while (i < a->set_aside.n && a->set_aside.v[i].dir != now->dir)
+        i++;
+    if (i == a->set_aside.n)
+        (void)vector_add(a->heap, &a->set_aside);
+    heap_free(a->heap, a->set_aside.v[i].partitions);
+    a->set_aside.v[i] = *now;
+}
+
+static void list_replica(struct ailment_reports *a, struct map *list, const struct damage_report *now,
+                         bool belongs)
+{
+    struct damage_report *known = map_get(list, partition_id_key(&now->partition));
+
+    if (!belongs) {
+        heap_free(a->heap, map_remove(list, partition_id_key(&now->partition)));
+    } else if (known) {
+        known->damage = now->damage;
+    } else {
+        known = heap_alloc(a->heap, sizeof(*known));
+        *known = *now;
+        map_put(list, partition_id_key(&known->partition), known);
+    }
+}
+
+/* Returns false if the next periodic heartbeat is early enough: after an upgrade, thousands of replicas are verified one by one. */
+static bool set_replica(struct ailment_reports *a, const struct damage_report *now)
+{
+    const uint32_t n_damaged = a->damaged.count;
+
+    list_replica(a, &a->damaged, now, now->damage >= REPLICA_DAMAGED);
+    list_replica(a, &a->unverified, now, now->damage == REPLICA_UNVERIFIED);
+    return now->damage != REPLICA_WHOLE || a->damaged.count != n_damaged || a->unverified.count == 0;
+}
+
+static void free_offline(struct ailment_reports *a, struct offline_report *r)
+{
+    if (r)
+        heap_free(a->heap, r->name.p);
+    heap_free(a->heap, r);
+}
+
+static void set_offline(struct ailment_reports *a, const struct offline_report *now)
+{
+    struct offline_report *kept;
+
+    free_offline(a, map_remove(&a->offline, partition_id_key(&now->partition)));
+    if (!now->name.p)
+        return;
+    kept = heap_alloc(a->heap, sizeof(*kept));
+    *kept = *now;
+    map_put(&a->offline, partition_id_key(&kept->partition), kept);
+}
+
+static void report_receive(struct msg *msg)
+{
+    struct ailment_report *r = container_of(msg, struct ailment_report, report.call);
+    struct ailment_reports *a = r->report.receiver;
+    bool is_urgent = true;
+
+    switch (r->about) {
+    case ABOUT_DIRECTORY:
+        set_directory(a, &r->directory);
+        break;
+    case ABOUT_LEADER:
+        set_leader(a, &r->leader);
+        break;
+    case ABOUT_REPLICA:
+        is_urgent = set_replica(a, &r->replica);
+        break;
+    case ABOUT_OFFLINE:
+        set_offline(a, &r->offline);
+        break;
+    case ABOUT_SET_ASIDE:
+        note_set_aside(a, &r->set_aside);
+        is_urgent = false;
+        break;
+    }
+    heap_free(a->heap, r);
+    if (is_urgent)
+        a->changed(a->arg);
+}
+
+/* ---- reading ---- */
+
+bool ailment_reports_any(const struct ailment_reports *a)
+{
+    return a->directories.n > 0 || a->leaders.n > 0 || a->damaged.count > 0 || a->unverified.count > 0 ||
+           a->offline.count > 0;
+}
+
+static void fill_directories(const struct ailment_reports *a, struct arena *arena,
+                             struct BrokerHeartbeatRequest *out)
+{
+    out->full_log_dirs.v = arena_alloc(arena, (size_t)a->directories.n * sizeof(struct uuid));
+    out->hanging_log_dirs.v = arena_alloc(arena, (size_t)a->directories.n * sizeof(struct uuid));
+    for (int i = 0; i < a->directories.n; i++) {
+        const struct directory_health *d = &a->directories.v[i];
+
+        if (d->full)
+            out->full_log_dirs.v[out->full_log_dirs.n++] = d->dir;
+        if (d->hanging || d->blocked)
+            out->hanging_log_dirs.v[out->hanging_log_dirs.n++] = d->dir;
+    }
+}
+
+static int32_t *copy_leader_ids(const struct ailment_reports *a, struct arena *arena)
+{
+    int32_t *ids = arena_alloc(arena, (size_t)a->leaders.n * sizeof(*ids));
+
+    for (int i = 0; i < a->leaders.n; i++)
+        ids[i] = a->leaders.v[i].id;
+    return ids;
+}
+
+static void fill_replicas(const struct ailment_reports *a, struct arena *arena,
+                          struct BrokerHeartbeatRequest *out)
+{
+    VECTOR(struct BrokerHeartbeatRequest_DamagedReplica) all = {0};
+
+    map_each (struct offline_report, r, &a->offline)
+        if (all.n < DAMAGED_REPLICAS_MAX)
+            *vector_add(arena, &all) = (struct BrokerHeartbeatRequest_DamagedReplica){
+                .topic_id = r->partition.topic_id, .partition_index = r->partition.index, .offline = true};
+    map_each (struct damage_report, r, &a->damaged)
+        if (all.n < DAMAGED_REPLICAS_MAX && !map_get(&a->offline, partition_id_key(&r->partition)))
+            *vector_add(arena, &all) = (struct BrokerHeartbeatRequest_DamagedReplica){
+                .topic_id = r->partition.topic_id,
+                .partition_index = r->partition.index,
+                .blocks_follower = r->damage == REPLICA_BLOCKS_FOLLOWER};
+    out->damaged_replicas.v = all.v;
+    out->damaged_replicas.n = all.n;
+}
+
+static void fill_unverified(const struct ailment_reports *a, struct arena *arena,
+                            struct BrokerHeartbeatRequest *out)
+{
+    int n =
+        a->unverified.count < UNVERIFIED_REPLICAS_MAX ? (int)a->unverified.count : UNVERIFIED_REPLICAS_MAX;
+    uint32_t at = 0;
+
+    PROTO_ARRAY_NEW(arena, BrokerHeartbeatRequest_UnverifiedReplica, out->unverified_replicas, n);
+    for (int i = 0; i < n; i++) {
+        const struct damage_report *r = map_next(&a->unverified, &at);
+
+        out->unverified_replicas.v[i].topic_id = r->partition.topic_id;
+        out->unverified_replicas.v[i].partition_index = r->partition.index;
+    }
+}
+
+void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
+                          struct BrokerHeartbeatRequest *out)
+{
+    if (!ailment_reports_any(a))
+        return;
+    fill_directories(a, arena, out);
+    fill_replicas(a, arena, out);
+    fill_unverified(a, arena, out);
+    out->unreachable_leaders.v = copy_leader_ids(a, arena);
+    out->unreachable_leaders.n = a->leaders.n;
+}
+
+struct ailment_summary ailment_reports_summary(const struct ailment_reports *a, struct arena *arena)
+{
+    struct directory_health *dirs = arena_alloc(arena, (size_t)a->directories.n * sizeof(*dirs));
+    const char *set_aside = "";
+    VECTOR(struct slice) offline = {0};
+
+    map_each (struct offline_report, r, &a->offline)
+        if (offline.n < DAMAGED_REPLICAS_MAX)
+            *vector_add(arena, &offline) = arena_copy(arena, r->name);
+    for (int i = 0; i < a->set_aside.n; i++)
+        set_aside = arena_printf(arena, "%s%s", set_aside, a->set_aside.v[i].partitions);
+    for (int i = 0; i < a->directories.n; i++)
+        dirs[i] = a->directories.v[i];
+    return (struct ailment_summary){.dirs = dirs,
+                                    .n_dirs = a->directories.n,
+                                    .offline_replicas = offline.v,
+                                    .n_offline_replicas = offline.n,
+                                    .set_aside = SLICE(set_aside),
+                                    .unreachable_leaders = {copy_leader_ids(a, arena), a->leaders.n}};
+}
+
+/* ---- beginning and end ---- */
+
+struct ailment_reports *ailment_reports_new(struct node *node, struct loop *control,
+                                            void (*changed)(void *arg), void *arg)
+{
+    struct ailment_reports *a = heap_alloc(node->heap, sizeof(*a));
+    uint64_t seed;
+
+    *a = (struct ailment_reports){
+        .io = node->io, .heap = node->heap, .loop = control, .changed = changed, .arg = arg};
+    io_random(node->io, &seed, sizeof(seed));
+    map_init(&a->offline, a->heap, seed);
+    map_init(&a->damaged, a->heap, seed);
+    map_init(&a->unverified, a->heap, seed);
+    return a;
+}
+
+struct report_inbox ailment_reports_inbox(struct ailment_reports *a)
+{
+    return (struct report_inbox){.loop = a->loop, .receive = report_receive, .receiver = a};
+}
+
+void ailment_reports_drop(struct ailment_reports *a)
+{
+    map_each (struct damage_report, r, &a->damaged)
+        heap_free(a->heap, r);
+    map_each (struct damage_report, r, &a->unverified)
+        heap_free(a->heap, r);
+    for (int i = 0; i < a->set_aside.n; i++)
+        heap_free(a->heap, a->set_aside.v[i].partitions);
+    vector_drop(a->heap, &a->set_aside);
+    map_each (struct offline_report, r, &a->offline)
+        free_offline(a, r);
+    map_drop(&a->offline);
+    map_drop(&a->damaged);
+    map_drop(&a->unverified);
+    vector_drop(a->heap, &a->directories);
+    vector_drop(a->heap, &a->leaders);
+    heap_free(a->heap, a);
+}

@@ -1,0 +1,545 @@
+/* Fetches the metadata log for observers (nodes that don't vote), and snapshots for observers and voters.
+ *
+ *     control loop ─► choose a voter ─► Fetch ─┬─ response ─────────────────────────────► control loop
+ *                         ▲                    └─ no response, or refused: skip that voter for a while
+ *                         └── at once, or by timer when all voters are skipped ◄──┘
+ *
+ * 1. struct log_fetch belongs to one loop at a time: to net[0] during a fetch, else to the control loop.
+ * 2. If the control loop requests an offset again after a response with records, those records were damaged.
+ *    Then another voter is asked.
+ * 3. The leader is preferred unless it is skipped. When a request to it fails, another voter is asked at once.
+ * 4. A voter is skipped if for LEADERLESS_MS it has known no leader and sent no new records. It may be cut off
+ *    from the other voters, or removed from the quorum without knowing it.
+ * 5. Of Apache Kafka's voters only the leader serves, and only requests that name its epoch. Each refusal has leader and epoch.
+ * 6. Kafka also sends batches that haven't committed. They are dropped, and requested again after a short back-off. They aren't kept
+ *    until the high watermark passes them, because the next leader may replace them.
+ * 7. A controller doesn't follow Kafka's voters: the two kinds can't form one quorum. */
+#include "broker/control/voters/metadata_fetch_client.h"
+#include "base/call.h"
+#include "base/check.h"
+#include "base/trace.h"
+#include "broker/control/voters/raft_transport.h"
+#include "broker/peer/channel.h"
+#include "metadata/batches.h"
+#include "net/backoff.h"
+#include "proto_gen.h"
+#include "quorum/metadata_messages.h"
+
+enum {
+    SOURCES_MAX = 64,
+    SOURCE_SKIP_MS = 1000,
+    LEADERLESS_MS = 3000, /* longer than an election takes */
+    COMMIT_POLL_MAX_MS = 100,
+    VERSION_MIN = 17
+};
+
+enum { SOURCE_REPLACED = -1 };
+struct source {
+    int32_t node; /* -2, -3, …: a bootstrap server, whose node id is unknown; or SOURCE_REPLACED */
+    char *at;     /* host:port */
+    int64_t skip_until;
+    enum { RUNS_UNKNOWN, RUNS_WEIR, RUNS_KAFKA } runs; /* as of its last response */
+    int32_t epoch; /* what requests to it name as the leader's epoch; -1 unless it runs Kafka */
+};
+
+struct log_fetch {
+    struct msg msg;
+    int64_t offset;
+    int32_t epoch;
+    struct node_call call;
+    struct arena arena;
+    struct quorum_fetched result;
+    bool awaits_commit; /* the response has only batches that haven't committed */
+};
+
+struct snapshot_fetch {
+    struct msg msg;
+    struct metadata_fetch_client *fetch_client;
+    int32_t from;
+    struct snapshot_id id;
+    int64_t at;
+    struct node_call call;
+    struct arena arena;
+    enum err err;
+    int64_t size;
+    struct slice bytes;
+};
+
+struct metadata_fetch_client {
+    struct node *node;
+    struct net_loop *first; /* net[0]; the array of all loops belongs to the control loop and may move */
+    struct loop *control, *net;
+    struct uuid directory_id;
+    struct raft_transport *transport;
+    struct metadata_fetch_ops ops;
+    bool stopping; /* set and read by the control loop */
+    struct log_fetch log_fetch;
+    /* ---- net[0] ---- */
+    struct channel *log_channel;
+    struct channel *snapshot_channel; /* its calls take longer */
+    struct source sources[SOURCES_MAX];
+    int n;
+    int at;                 /* index of the voter that was asked last */
+    int logged;             /* the voter last named in a log line; -1: none */
+    int32_t leader;         /* as the last response said; -1: none */
+    int64_t timeouts;       /* since the last good response */
+    struct backoff backoff; /* when all voters are skipped */
+    struct backoff repeat;  /* before the same voter is asked again (rules 5 and 6) */
+    /* when the current voter began to report no leader; 0: it knows one, or sent records */
+    int64_t leaderless_since;
+    int64_t useful_offset; /* the offset at which the last response had records; -1: it had none */
+    bool ending;
+    struct msg stop;
+    struct msg *stopped;
+};
+
+/* ---- which voter to ask ---- */
+
+static int source_index(const struct metadata_fetch_client *f, int32_t node)
+{
+    for (int i = 0; i < f->n; i++)
+        if (f->sources[i].node == node)
+            return i;
+    return -1;
+}
+
+static void source_add(struct metadata_fetch_client *f, int32_t node, const char *at)
+{
+    if (f->n < SOURCES_MAX)
+        f->sources[f->n++] =
+            (struct source){.node = node, .at = heap_str(f->node->heap, SLICE(at)), .epoch = -1};
+}
+
+/* Ignores addresses that aren't a single host. */
+static bool host_is_plain(struct slice host)
+{
+    for (size_t i = 0; i < host.len; i++)
+        if (host.p[i] <= ' ' || strchr(",[]", host.p[i]))
+            return false;
+    return host.len > 0 && host.len <= DIAL_HOST_MAX;
+}
+
+/* Notes where a controller listens. An address that was known before is replaced. */
+static void source_set_address(struct metadata_fetch_client *f, int32_t node, struct slice host, int32_t port)
+{
+    char at[DIAL_TEXT_MAX];
+    int known = source_index(f, node);
+
+    if (node < 0 || node == f->node->id || port <= 0 || port > UINT16_MAX || !host_is_plain(host) ||
+        f->n == SOURCES_MAX)
+        return;
+    dial_format_address(at, host, (uint16_t)port);
+    if (known >= 0 && strcmp(f->sources[known].at, at) == 0)
+        return;
+    if (known >= 0)
+        f->sources[known].node = SOURCE_REPLACED;
+    source_add(f, node, at);
+}
+
+/* Adds the controllers that the transport and the image know. */
+static void add_sources_from_metadata(struct metadata_fetch_client *f)
+{
+    struct config_list names = config_list(f->node->config, C_controller_listener_names);
+    const struct image *image = f->first->image;
+    struct controller_address known[RAFT_PEERS_MAX];
+    const struct image_controller *c;
+    int n;
+
+    if (config_voters(f->node->config, &n) && n > 0)
+        return;
+    n = f->transport ? raft_transport_addresses(f->transport, known) : 0;
+    for (int i = 0; i < n; i++)
+        source_set_address(f, known[i].node, known[i].host, known[i].port);
+    if (!image || f->transport || names.n == 0)
+        return;
+    for (struct image_controllers it = image_controllers_all(image); (c = image_controllers_next(&it));)
+        for (int i = 0; i < c->reg.n_endpoints; i++)
+            if (slice_eq(c->reg.endpoints[i].name, SLICE(names.v[0])))
+                source_set_address(f, c->reg.id, c->reg.endpoints[i].host, c->reg.endpoints[i].port);
+}
+
+static void add_sources_from_settings(struct metadata_fetch_client *f)
+{
+    const struct config *c = f->node->config;
+    struct config_list servers = config_list(c, C_controller_quorum_bootstrap_servers);
+    int n;
+    const struct config_voter *v = config_voters(c, &n);
+    char at[DIAL_TEXT_MAX];
+
+    for (int i = 0; i < n; i++) {
+        if (v[i].id == f->node->id)
+            continue;
+        dial_format_address(at, SLICE(v[i].host), v[i].port);
+        source_add(f, v[i].id, at);
+    }
+    for (int i = 0; i < servers.n && n == 0; i++)
+        source_add(f, -2 - i, servers.v[i]);
+}
+
+/* Prefers the leader, then the voter that responded last, then the next one. -1: all are skipped. */
+static int source_choose(const struct metadata_fetch_client *f)
+{
+    int64_t now = loop_now(f->net);
+    int leader = f->leader >= 0 ? source_index(f, f->leader) : -1;
+
+    if (leader >= 0 && f->sources[leader].skip_until <= now)
+        return leader;
+    for (int i = 0; i < f->n; i++) {
+        int at = (f->at + i) % f->n;
+
+        if (f->sources[at].skip_until <= now && f->sources[at].node != SOURCE_REPLACED)
+            return at;
+    }
+    return -1;
+}
+
+/* ---- fetching the log ---- */
+
+static void fetch_done(struct node_call *call);
+static void fetch_send(struct metadata_fetch_client *f);
+
+static void fetch_deliver(struct msg *msg)
+{
+    struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, log_fetch.msg);
+
+    if (!f->stopping)
+        f->ops.fetched(f->ops.arg, &f->log_fetch.result); /* may start the next fetch */
+}
+
+static struct metadata_reader own_reader_identity(const struct metadata_fetch_client *f)
+{
+    return (struct metadata_reader){
+        .cluster_id = SLICE(f->node->cluster_id), .node = f->node->id, .directory_id = f->directory_id};
+}
+
+static const struct FetchRequest *build_fetch_request(struct metadata_fetch_client *f)
+{
+    struct log_fetch *q = &f->log_fetch;
+    struct metadata_reader me = own_reader_identity(f);
+    struct FetchRequest *in =
+        metadata_fetch_request(&q->arena, &me, q->offset, q->epoch,
+                               (int32_t)config_int(f->node->config, C_controller_quorum_fetch_max_bytes));
+
+    in->max_wait_ms = METADATA_FETCH_WAIT_MS;
+    in->topics.v[0].partitions.v[0].current_leader_epoch = f->sources[f->at].epoch;
+    return in;
+}
+
+static void on_retry(struct timer *timer)
+{
+    fetch_send(container_of(timer, struct metadata_fetch_client, backoff.timer));
+}
+
+static void on_repeat(struct timer *timer)
+{
+    fetch_send(container_of(timer, struct metadata_fetch_client, repeat.timer));
+}
+
+/* Each of weir's voters serves fetches, so the timeout is short. Of Kafka's only the leader does, so it gets more time. So does a voter
+ * whose program is still unknown after a failure, and any voter after two timeouts in a row: they may all be far away. */
+static int64_t fetch_timeout_ms(const struct metadata_fetch_client *f, const struct source *s)
+{
+    bool is_weir = s->runs == RUNS_WEIR || (s->runs == RUNS_UNKNOWN && f->backoff.failures == 0);
+
+    if (is_weir && f->timeouts < 2)
+        return METADATA_FETCH_CALL_MS;
+    return METADATA_FETCH_WAIT_MS + config_int(f->node->config, C_controller_quorum_request_timeout_ms);
+}
+
+static void fetch_send(struct metadata_fetch_client *f)
+{
+    struct log_fetch *q = &f->log_fetch;
+    int at = source_choose(f);
+
+    if (at < 0) { /* all of them are skipped */
+        add_sources_from_metadata(f);
+        for (int i = 0; i < f->n; i++)
+            f->sources[i].skip_until = 0;
+        backoff_wait(&f->backoff, f->net);
+        return;
+    }
+    f->at = at;
+    arena_reset(&q->arena);
+    q->call = (struct node_call){.to = to_address(f->sources[at].at),
+                                 .api_key = API_Fetch,
+                                 .version_min = VERSION_MIN,
+                                 .in = build_fetch_request(f),
+                                 .arena = &q->arena,
+                                 .timeout_ms = fetch_timeout_ms(f, &f->sources[at]),
+                                 .done = fetch_done};
+    /* A response always has one complete batch, even beyond max_bytes. A batch larger than BATCHES_MEMORY_MAX couldn't be replayed. */
+    q->call.records_max =
+        (size_t)config_int(f->node->config, C_controller_quorum_fetch_max_bytes) + BATCHES_MEMORY_MAX;
+    channel_send(f->log_channel, &q->call);
+}
+
+static void source_skip(struct metadata_fetch_client *f)
+{
+    f->logged = -1;
+    f->leaderless_since = 0;
+    f->sources[f->at].skip_until = loop_now(f->net) + SOURCE_SKIP_MS * NS_PER_MS;
+    f->at = (f->at + 1) % f->n;
+}
+
+static void retry_with_next_source(struct metadata_fetch_client *f, enum err why)
+{
+    struct source *s = &f->sources[f->at];
+    bool redirects = s->runs == RUNS_KAFKA && why == E_NOT_LEADER_OR_FOLLOWER && f->leader >= 0;
+
+    f->timeouts += why == E_TIMEOUT;
+    if (why == E_REFUSED)
+        s->runs = RUNS_UNKNOWN;
+    if (!redirects && (f->logged == f->at || f->backoff.failures == 0))
+        TRACE(f->node->io, metadata_fetch_lost, s->at,
+              why == E_EOF ? "it has closed the connection, as it does while it starts or stops"
+              : why == E_INCONSISTENT_VOTER_SET
+                  ? "it runs Apache Kafka, whose quorum a controller of weir can't join"
+                  : err_text(why));
+    source_skip(f);
+    fetch_send(f);
+}
+
+/* Learns the leader, and its address if that is new. */
+static void leader_learn(struct metadata_fetch_client *f, int32_t leader, const struct FetchResponse *out)
+{
+    f->leader = leader;
+    for (int i = 0; i < out->node_endpoints.n; i++) {
+        const struct FetchResponse_NodeEndpoint *e = &out->node_endpoints.v[i];
+
+        if (e->node_id == leader && source_index(f, leader) < 0)
+            source_set_address(f, leader, e->host, e->port);
+    }
+}
+
+/* Reads the response for the metadata partition. After an error another voter is asked. */
+static enum err response_read(struct metadata_fetch_client *f, const struct FetchResponse *out)
+{
+    struct log_fetch *q = &f->log_fetch;
+    const struct FetchResponse_PartitionData *p;
+    struct source *s = &f->sources[f->at];
+    const struct ApiVersionsResponse *has = node_call_versions(&q->call);
+    const bool is_kafka = has && !peer_is_weir(has);
+    enum err err = metadata_fetch_read(out, &p);
+
+    if (!has) /* the connection has ended since the response */
+        return E_RESET;
+    s->runs = is_kafka ? RUNS_KAFKA : RUNS_WEIR;
+    if (is_kafka && f->transport)
+        return E_INCONSISTENT_VOTER_SET;
+    if (!p)
+        return err;
+    s->epoch = is_kafka ? p->current_leader.leader_epoch : -1;
+    if (p->current_leader.leader_epoch >= 0)
+        leader_learn(f, p->current_leader.leader_id, out);
+    if (err && err != E_OFFSET_OUT_OF_RANGE)
+        return err;
+    q->result = (struct quorum_fetched){
+        .offset = q->offset,
+        .node = s->node,
+        .from_kafka = is_kafka,
+        .err = err,
+        .diverges = p->diverging_epoch.end_offset >= 0,
+        .leader = p->current_leader.leader_id,
+        .epoch = p->current_leader.leader_epoch,
+        .committed = p->high_watermark,
+        .snapshot = {p->snapshot_id.end_offset, p->snapshot_id.epoch},
+        .batches = is_kafka ? metadata_fetch_committed(p) : p->records,
+    };
+    q->awaits_commit = p->records.len > 0 && q->result.batches.len == 0;
+    return E_OK;
+}
+
+static void skip_source_if_leaderless(struct metadata_fetch_client *f)
+{
+    int64_t now = loop_now(f->net);
+
+    if (f->leader >= 0 || f->useful_offset >= 0)
+        f->leaderless_since = 0;
+    else if (f->leaderless_since == 0)
+        f->leaderless_since = now;
+    else if (now - f->leaderless_since >= LEADERLESS_MS * NS_PER_MS)
+        source_skip(f);
+}
+
+static void fetch_done(struct node_call *call)
+{
+    struct metadata_fetch_client *f = container_of(call, struct metadata_fetch_client, log_fetch.call);
+    const int32_t sent_epoch = f->sources[f->at].epoch;
+    enum err err = call->err ? call->err : response_read(f, call->out);
+
+    if (f->ending)
+        return;
+    if (err ? f->sources[f->at].epoch != sent_epoch : f->log_fetch.awaits_commit) {
+        backoff_wait(&f->repeat, f->net);
+        return;
+    }
+    backoff_reset(&f->repeat);
+    if (err) {
+        retry_with_next_source(f, err);
+        return;
+    }
+    backoff_reset(&f->backoff);
+    f->timeouts = 0;
+    if (f->logged != f->at)
+        TRACE(f->node->io, metadata_fetch_from, f->sources[f->at].at);
+    f->logged = f->at;
+    f->useful_offset = f->log_fetch.result.batches.len > 0 || f->log_fetch.result.snapshot.offset >= 0
+                           ? f->log_fetch.offset
+                           : -1;
+    skip_source_if_leaderless(f);
+    loop_return(&f->log_fetch.msg);
+}
+
+static void start_log_fetch(struct msg *msg)
+{
+    struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, log_fetch.msg);
+
+    /* The same offset is requested again, so the last voter's records were damaged: fetch from another one. */
+    if (f->useful_offset == f->log_fetch.offset)
+        source_skip(f);
+    fetch_send(f);
+}
+
+void metadata_fetch_log(struct metadata_fetch_client *f, int64_t offset, int32_t epoch)
+{
+    if (f->stopping)
+        return;
+    f->log_fetch.offset = offset;
+    f->log_fetch.epoch = epoch;
+    loop_call(f->control, f->net, &f->log_fetch.msg, start_log_fetch, fetch_deliver);
+}
+
+/* ---- pieces of a snapshot ---- */
+
+static void snapshot_deliver(struct msg *msg)
+{
+    struct snapshot_fetch *p = container_of(msg, struct snapshot_fetch, msg);
+    struct metadata_fetch_client *f = p->fetch_client;
+
+    if (!f->stopping)
+        f->ops.piece(f->ops.arg, p->id, p->at, p->size, p->bytes, p->err);
+    arena_drop(&p->arena);
+    heap_free(f->node->heap, p);
+}
+
+static void snapshot_return(struct snapshot_fetch *p, enum err err)
+{
+    p->err = err;
+    loop_return(&p->msg);
+}
+
+static void snapshot_done(struct node_call *call)
+{
+    struct snapshot_fetch *p = container_of(call, struct snapshot_fetch, call);
+
+    snapshot_return(p, call->err ? call->err
+                                 : snapshot_piece_read(call->out, p->id, p->at, &p->size, &p->bytes));
+}
+
+static void start_snapshot_fetch(struct msg *msg)
+{
+    struct snapshot_fetch *p = container_of(msg, struct snapshot_fetch, msg);
+    struct metadata_fetch_client *f = p->fetch_client;
+    struct metadata_reader me = own_reader_identity(f);
+    int32_t max_bytes = (int32_t)config_int(f->node->config, C_controller_quorum_fetch_snapshot_max_bytes);
+    int at = source_index(f, p->from);
+    struct FetchSnapshotRequest *in = snapshot_fetch_request(&p->arena, &me, p->id, p->at, max_bytes);
+
+    if (at < 0) {
+        add_sources_from_metadata(f);
+        at = source_index(f, p->from);
+    }
+    if (at < 0) {
+        snapshot_return(p, E_BROKER_NOT_AVAILABLE);
+        return;
+    }
+    in->topics.v[0].partitions.v[0].current_leader_epoch = f->sources[at].epoch;
+    p->call = (struct node_call){.to = to_address(f->sources[at].at),
+                                 .api_key = API_FetchSnapshot,
+                                 .in = in,
+                                 .arena = &p->arena,
+                                 .timeout_ms = SNAPSHOT_FETCH_CALL_MS,
+                                 .records_max = (size_t)max_bytes,
+                                 .done = snapshot_done};
+    channel_send(f->snapshot_channel, &p->call);
+}
+
+void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, struct snapshot_id id, int64_t at)
+{
+    struct snapshot_fetch *p;
+
+    if (f->stopping)
+        return;
+    p = heap_alloc(f->node->heap, sizeof(*p));
+    p->fetch_client = f;
+    p->from = from;
+    p->id = id;
+    p->at = at;
+    arena_init(&p->arena, f->node->heap, SIZE_MAX);
+    loop_call(f->control, f->net, &p->msg, start_snapshot_fetch, snapshot_deliver);
+}
+
+/* ---- start and stop ---- */
+
+struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, struct loop *control,
+                                                          const struct uuid *directory_id,
+                                                          struct raft_transport *transport,
+                                                          const struct metadata_fetch_ops *ops)
+{
+    struct metadata_fetch_client *f = heap_alloc(node->heap, sizeof(*f));
+    const struct channel_options o = {.home = node->net[0]->loop,
+                                      .net = node->net[0],
+                                      .to = DIAL_CONTROLLERS,
+                                      .timeout_ms = METADATA_FETCH_CALL_MS};
+
+    f->node = node;
+    f->control = control;
+    f->first = node->net[0];
+    f->net = f->first->loop;
+    f->directory_id = *directory_id;
+    f->transport = transport;
+    f->ops = *ops;
+    f->leader = f->logged = -1;
+    f->useful_offset = -1;
+    f->log_channel = channel_new(&o, "metadata-fetch");
+    f->snapshot_channel = channel_new(&o, "metadata-fetch");
+    backoff_init(&f->backoff, on_retry);
+    backoff_init(&f->repeat, on_repeat);
+    f->repeat.max_ms = COMMIT_POLL_MAX_MS;
+    arena_init(&f->log_fetch.arena, node->heap, SIZE_MAX);
+    add_sources_from_settings(f);
+    return f;
+}
+
+/* Runs on the control loop after all messages of net[0]. */
+static void fetch_client_free(struct msg *msg)
+{
+    struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, stop);
+    struct msg *stopped = f->stopped;
+
+    for (int i = 0; i < f->n; i++)
+        heap_free(f->node->heap, f->sources[i].at);
+    arena_drop(&f->log_fetch.arena);
+    heap_free(f->node->heap, f);
+    loop_return(stopped);
+}
+
+static void stop_on_net_loop(struct msg *call)
+{
+    struct metadata_fetch_client *f = container_of(call, struct metadata_fetch_client, stop);
+    struct call_group *g = call_group_new(f->node->heap, f->net, call);
+
+    f->ending = true;
+    backoff_reset(&f->repeat);
+    backoff_reset(&f->backoff);
+    channel_stop(f->log_channel, call_group_add(g, NULL));
+    channel_stop(f->snapshot_channel, call_group_add(g, NULL));
+    call_group_close(g);
+}
+
+void metadata_fetch_client_stop(struct metadata_fetch_client *f, struct msg *call)
+{
+    f->stopping = true;
+    f->stopped = call;
+    loop_call(f->control, f->net, &f->stop, stop_on_net_loop, fetch_client_free);
+}

@@ -1,0 +1,135 @@
+/* Takes a leader's records from the append to the high watermark:
+ *
+ *     partition_append() ─► a flush, if one is due ─► partition_advance_hw() ─┬► partition_hw_rose()
+ *                 a follower's next fetch ─► partition_on_follower_fetch() ───┘   (isr.c)
+ *
+ * The pool does the flush (storage/flush.h). replication.h decides how far the high watermark rises. */
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/repair/repair.h"
+#include "broker/data/storage/write_back.h"
+#include "log/digests.h"
+
+/* ---- the append ---- */
+
+/* How long producers retry a batch by default: librdkafka's delivery.timeout.ms. Java's is shorter. */
+enum { PRODUCER_RETRY_MS = 300000 };
+
+/* A log that was loaded with damage doesn't know its producers' batches there, and would miss a duplicate or a gap. So a producer waits
+ * for the repair, or for a better leader, unless it has a batch after the damage. A repair may take days if a broker is down. So a
+ * producer's first batch waits only as long as it may be a retry. */
+static bool may_lack_sequence(const struct partitions *ps, const struct partition *p,
+                              const struct log_append *a)
+{
+    const struct ranges *damage = log_damage(p->log);
+    const struct producer *known;
+    struct batch_view v;
+
+    if (damage->n == 0 || !log_producers_incomplete(p->log) ||
+        partition_repair_state(p) == REPAIR_IMPOSSIBLE || batch_head(a->bytes, &v) || v.producer_id < 0 ||
+        v.base_sequence < 0)
+        return false;
+    if (v.base_sequence == 0 && partition_damage_age_ms(ps, p) >= PRODUCER_RETRY_MS)
+        return false;
+    known = producers_get(log_producers(p->log), v.producer_id);
+    return !known || producer_last_offset(known) < damage->v[damage->n - 1].first;
+}
+
+enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a)
+{
+    enum err err = partition_check_prepared(ps, p);
+
+    if (!err && may_lack_sequence(ps, p, a))
+        err = E_KAFKA_STORAGE_ERROR;
+    /* Requests wait for descriptors in scatter.c, but a transaction's first batch is appended later. Its producer retries. */
+    if (!err && a->origin == LOG_FROM_CLIENT && store_lacks_files(ps->store, p->open, 0))
+        err = E_NOT_ENOUGH_REPLICAS;
+    a->leader_epoch = p->rep.leader_epoch;
+    a->has_followers = p->rep.n > 0;
+    if (!err)
+        err = log_append(p->log, a);
+    if (err == E_FULL && log_directory(p->log)->full)
+        isr_resign(ps, p);
+    if (err)
+        return err;
+    if (!a->duplicate) {
+        verifications_appended(ps, p, a);
+        p->commit.received.bytes += a->bytes.len;
+        p->commit.received.records += (uint64_t)(a->last_offset - a->base_offset + 1);
+    }
+    watchers_wake_followers(p);
+    if (a->flush_due)
+        partition_flush(ps, p, NULL);
+    partition_advance_hw(ps, p);
+    store_appended(ps->store, p->open);
+    return E_OK;
+}
+
+int32_t partition_pause_ms(const struct partition *p, size_t appended)
+{
+    return write_back_pause_ms(p->open, appended);
+}
+
+bool partition_floods_disk(const struct partition *p)
+{
+    return write_back_is_flooded_by(p->open);
+}
+
+struct received partition_received(const struct partition *p)
+{
+    return p->commit.received;
+}
+
+enum err partition_delete_records(struct partitions *ps, struct partition *p, int64_t offset)
+{
+    enum err err = store_delete_records(ps->store, p->open, offset);
+
+    if (!err)
+        partition_note_deleted(p, offset);
+    isr_release_witnesses(ps, p); /* one that is down would keep the records */
+    return err;
+}
+
+void partition_flush(struct partitions *ps, struct partition *p, struct msg *call)
+{
+    store_flush(ps->store, p->open, call);
+}
+
+/* ---- the high watermark ---- */
+
+bool partition_awaits_first_flush(const struct partition *p)
+{
+    return log_settings(p->log)->durable && p->rep.hw > log_synced(p->log);
+}
+
+/* Checks invariants 1 and 2 of partitions.h. */
+static bool invariants_hold(const struct partition *p)
+{
+    return p->rep.hw <= log_end(p->log) && (p->rep.role != ROLE_LEADER || log_start(p->log) <= p->rep.hw) &&
+           !partition_awaits_first_flush(p);
+}
+
+/* A leader holds back the records that wait for a flush. If a setting has just made older records wait too, the high watermark stays. */
+void partition_advance_hw(struct partitions *ps, struct partition *p)
+{
+    bool leads = p->rep.role == ROLE_LEADER;
+    bool held_back = leads ? log_flush_due(p->log) : log_settings(p->log)->durable;
+    int64_t to = held_back ? log_synced(p->log) : log_end(p->log);
+    bool not_synced = leads && to < p->rep.end;
+
+    if (not_synced)
+        to = p->rep.end;
+    followed_epoch_check_leader(ps, p);
+    if (replication_set_log_end(&p->rep, to, partitions_now_ms(ps)))
+        partition_hw_rose(ps, p);
+    isr_check_witnesses(ps, p);
+    ASSERT(not_synced || invariants_hold(p));
+}
+
+void partition_hw_rose(struct partitions *ps, struct partition *p)
+{
+    (void)partition_last_stable(p); /* makes the log forget the transactions whose markers are replicated */
+    log_forget_digests(p->log, (struct offset_range){0, p->rep.hw});
+    watchers_wake_all(p);
+    store_offsets_changed(ps->store);
+    waits_hw_rose(p);
+}

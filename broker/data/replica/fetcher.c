@@ -1,0 +1,796 @@
+#include "broker/data/replica/fetcher.h"
+#include "base/call.h"
+#include "broker/data/replica/fetch_memory.h"
+#include "broker/data/replica/leader_watch.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/storage/throttle.h"
+#include "broker/node/lost_brokers.h"
+#include "broker/peer/channel.h"
+#include "log/digests.h"
+#include "net/backoff.h"
+#include "proto_gen.h"
+
+enum {
+    FRESH_WAIT_MS = 10, /* max_wait_ms for newly followed partitions, so later ones hardly wait */
+    JOB_WAIT_MS = 10,   /* how long a stream delays its next request for jobs in the pool */
+    VERSION_MIN = 17,   /* topics by id, the follower's epoch */
+    NO_SESSION = -1,
+    THROTTLE_POLL_MS = 100, /* how often a stream that waits checks whether the rate has changed */
+    THROTTLE_PARTS = 4,     /* a throttled request asks for 1/4 of the rate's bytes per second */
+    LARGE_BATCH_SHARE = 4,  /* a batch above its topic's limit may take 1/4 of the memory */
+    /* The memory that one partition takes in a response, without its records. */
+    PARTITION_BYTES =
+        2 * (sizeof(struct FetchResponse_FetchableTopicResponse) + sizeof(struct FetchResponse_PartitionData))
+};
+
+enum stream_kind { STREAM_STEADY, STREAM_FRESH, STREAM_LAGGING, STREAM_THROTTLED, STREAM_KINDS };
+
+struct fetch_stream {
+    struct leader *leader;
+    struct partitions *ps;
+    enum stream_kind kind;
+    /* Its partitions, by following.link. */
+    struct list changed;   /* they go into the next request */
+    struct list unchanged; /* the session has them as they are */
+    struct list working;   /* the next request waits for their jobs */
+    struct timer job_wait; /* ends that wait */
+    /* The session at the leader. */
+    int32_t session;                       /* 0: none */
+    int32_t session_epoch;                 /* of the current or next request; 0: it names all partitions */
+    int32_t batch_max;                     /* the largest max.message.bytes of its partitions */
+    VECTOR(struct partition_id) forgotten; /* have left the stream since the last request */
+    /* The request and its response, which is kept until nothing is `working`. */
+    bool busy; /* the request is on its way */
+    /* After a request has failed. Its timer also serves the other waits before a request. */
+    struct backoff backoff;
+    struct arena arena;
+    struct fetch_buffer buffer;
+    struct node_call call;
+    /* For the leader's watch. */
+    bool failed;       /* the last request got no response, and no check has found the next one waiting */
+    uint64_t received; /* channel_bytes_received() at the last check */
+};
+
+struct leader {
+    struct list link;
+    int32_t id;
+    struct fetch_stream streams[STREAM_KINDS];
+    struct leader_watch watch;
+};
+
+struct fetchers {
+    struct partitions *ps;
+    struct channel *channels[STREAM_KINDS]; /* NULL: no stream of that kind has sent a request yet */
+    struct channel *probes;                 /* of the leaders' watches */
+    struct fetch_pool in_sync, catching_up;
+    struct list leaders;
+    struct timer check; /* of the leaders; runs while anything is fetched or a watch is active */
+    bool stopping;
+};
+
+/* Work in the pool, or a call to the leader, that must end before the partition is fetched again. */
+struct follower_job {
+    struct msg call;
+    struct partitions *ps;
+    struct partition *partition; /* NULL: it was forgotten meanwhile */
+    struct follower_work work;
+    const struct FetchResponse_PartitionData
+        *response; /* that needs the work; valid while the stream waits */
+    int32_t leader_epoch;
+    int64_t began;
+};
+
+static void stream_continue(struct fetch_stream *s);
+static void on_job_ended(struct msg *call);
+static void schedule_check(struct fetchers *f);
+static struct channel *get_or_open_channel(const struct fetch_stream *s);
+
+/* ---- joining and leaving streams ---- */
+
+static struct partition *first_partition(const struct list *list)
+{
+    return list_first(list, struct partition, following.link);
+}
+
+static void move_to_end(struct list *list, struct partition *p)
+{
+    list_remove(&p->following.link);
+    list_add(list, &p->following.link);
+}
+
+static bool has_partitions(const struct fetch_stream *s)
+{
+    return !list_empty(&s->changed) || !list_empty(&s->unchanged) || !list_empty(&s->working);
+}
+
+static void stream_wait(struct fetch_stream *s, int64_t ns)
+{
+    struct loop *loop = s->ps->owner->loop;
+
+    timer_set(loop, &s->backoff.timer, loop_now(loop) + ns);
+}
+
+static void leave_stream(struct partition *p)
+{
+    struct following *f = &p->following;
+
+    if (f->stream && f->stream->kind == STREAM_STEADY)
+        *vector_add(f->stream->ps->heap, &f->stream->forgotten) = p->id;
+    list_remove(&f->link);
+    f->stream = NULL;
+    f->sent_offset = -1;
+    f->ready = false;
+}
+
+static void join_stream(struct fetch_stream *s, struct partition *p)
+{
+    ASSERT(s->leader == p->following.leader && !p->following.job);
+    leave_stream(p);
+    list_add(&s->changed, &p->following.link);
+    p->following.stream = s;
+}
+
+static bool is_catching_up(const struct fetch_stream *s)
+{
+    return s->kind == STREAM_LAGGING || s->kind == STREAM_THROTTLED;
+}
+
+static struct fetch_stream *entry_stream(const struct partition *p)
+{
+    struct fetch_stream *streams = p->following.leader->streams;
+
+    if (follower_lags(p) && p->throttled_follower)
+        return &streams[STREAM_THROTTLED];
+    return &streams[follower_lags(p) && !p->rep.in_isr ? STREAM_LAGGING : STREAM_FRESH];
+}
+
+/* The stream sends at the end of the loop's turn, so that partitions that resume together share a request. */
+static void resume_fetching(struct partition *p)
+{
+    struct fetch_stream *s = entry_stream(p);
+
+    join_stream(s, p);
+    if (!s->busy && !backoff_is_waiting(&s->backoff))
+        stream_wait(s, 0);
+}
+
+static void on_retry_due(struct timer *t)
+{
+    resume_fetching(container_of(t, struct partition, following.retry));
+}
+
+/* True for errors that mean that a new leader or topic hasn't reached both brokers yet. */
+static bool is_stale_metadata_error(enum err err)
+{
+    return err == E_NOT_LEADER_OR_FOLLOWER || err == E_UNKNOWN_LEADER_EPOCH || err == E_FENCED_LEADER_EPOCH ||
+           err == E_UNKNOWN_TOPIC_ID || err == E_UNKNOWN_TOPIC_OR_PARTITION ||
+           err == E_REPLICA_NOT_AVAILABLE || err == E_INCONSISTENT_TOPIC_ID;
+}
+
+static void back_off(struct partitions *ps, struct partition *p, enum err err)
+{
+    struct following *f = &p->following;
+    int64_t ms =
+        backoff_ms(f->failures, BACKOFF_FIRST_MS, config_int(ps->owner->config, C_replica_fetch_backoff_ms));
+
+    if (!is_stale_metadata_error(err) && err != E_FULL) /* a full directory is logged once, by itself */
+        TRACE(ps->io, follower_failed, log_name(p->log), p->rep.leader, err_text(err));
+    if (err == E_FULL && log_directory(p->log)->full)
+        isr_resign(ps, p);
+    leave_stream(p);
+    f->failures += f->failures < INT8_MAX;
+    f->retry.fire = on_retry_due;
+    timer_set(ps->owner->loop, &f->retry, loop_now(ps->owner->loop) + ms * NS_PER_MS);
+}
+
+/* Decides where a partition goes on after a response or a job with that result. */
+static void place_partition(struct partitions *ps, struct partition *p, enum err err)
+{
+    const struct following *f = &p->following;
+
+    if (!f->leader || f->job)
+        return;
+    if (err)
+        back_off(ps, p, err);
+    else if (!f->stream || (is_catching_up(entry_stream(p)) && f->stream != entry_stream(p)))
+        resume_fetching(p);
+}
+
+/* The steady stream takes the partitions that are ready. One that the session is about to forget needs another response first, because
+ * a request can't both forget a partition and add it. */
+static void take_ready_partitions(struct fetch_stream *steady)
+{
+    struct fetch_stream *fresh = &steady->leader->streams[STREAM_FRESH];
+
+    if (!has_partitions(steady)) {
+        steady->session_epoch = 0;
+        vector_drop(steady->ps->heap, &steady->forgotten);
+    }
+    for (int i = 0; i < steady->forgotten.n; i++) {
+        struct partition *p = partition_find_loaded(steady->ps, &steady->forgotten.v[i]);
+
+        if (p && p->following.stream == fresh)
+            p->following.ready = false;
+    }
+    list_each_safe (it, &fresh->changed) {
+        struct partition *p = container_of(it, struct partition, following.link);
+
+        if (p->following.ready)
+            join_stream(steady, p);
+    }
+}
+
+/* Partitions leave the lagging or throttled stream when they have caught up, or when the settings have changed. */
+static void release_caught_up(struct fetch_stream *s)
+{
+    list_each_safe (it, &s->changed) {
+        struct partition *p = container_of(it, struct partition, following.link);
+
+        if (entry_stream(p) != s)
+            resume_fetching(p);
+    }
+}
+
+/* ---- jobs ---- */
+
+static void job_start(struct partitions *ps, struct partition *p, struct follower_work work,
+                      const struct FetchResponse_PartitionData *response)
+{
+    struct follower_job *job = heap_alloc(ps->heap, sizeof(*job));
+
+    ASSERT(p->following.stream && !p->following.job);
+    *job = (struct follower_job){.ps = ps,
+                                 .partition = p,
+                                 .work = work,
+                                 .response = response,
+                                 .leader_epoch = p->rep.leader_epoch,
+                                 .began = loop_now(ps->owner->loop)};
+    p->following.job = job;
+    if (p->following.slow)
+        leave_stream(p);
+    else
+        move_to_end(&p->following.stream->working, p);
+    follower_work_start(ps, p, &job->work, get_or_open_channel(&p->following.leader->streams[STREAM_FRESH]),
+                        call_begin(ps->owner->loop, &job->call, on_job_ended));
+}
+
+static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
+                                   const struct FetchResponse_PartitionData *in)
+{
+    struct follower_work work;
+    enum err err = follower_apply(ps, p, in, &work);
+
+    if (err || !p->following.stream) /* its directory may have failed meanwhile */
+        return err;
+    if (work.kind == WORK_NONE || work.kind == WORK_FLUSH || work.kind == WORK_PAUSE) {
+        p->following.ready = true;
+        p->following.failures = 0;
+    }
+    if (work.kind != WORK_NONE)
+        job_start(ps, p, work, in);
+    return E_OK;
+}
+
+/* Keeps invariant 2 of fetcher.h, whatever has left records unsynced: an error, a time as leader, a restart or a new setting. */
+static void start_due_flushes(struct fetch_stream *s)
+{
+    struct partition *p;
+    struct list unchecked;
+
+    list_init(&unchecked);
+    list_take(&unchecked, &s->changed);
+    while ((p = first_partition(&unchecked))) {
+        move_to_end(&s->changed, p);
+        if (log_flush_due(p->log))
+            job_start(s->ps, p, (struct follower_work){.kind = WORK_FLUSH}, NULL);
+    }
+}
+
+static void on_job_wait_ended(struct timer *t)
+{
+    struct fetch_stream *s = container_of(t, struct fetch_stream, job_wait);
+    struct partition *p;
+
+    while ((p = first_partition(&s->working)))
+        leave_stream(p);
+    stream_continue(s);
+}
+
+static enum err continue_after_job(const struct follower_job *job)
+{
+    struct partition *p = job->partition;
+    enum err err;
+
+    if (!p->following.leader || job->leader_epoch != p->rep.leader_epoch)
+        return E_OK;
+    err = follower_work_end(job->ps, p, &job->work);
+    if (err || !job->work.precedes_append || !p->following.stream)
+        return err;
+    return apply_or_start_job(job->ps, p, job->response);
+}
+
+static void on_job_ended(struct msg *call)
+{
+    struct follower_job *job = container_of(call, struct follower_job, call);
+    struct partitions *ps = job->ps;
+    struct partition *p = job->partition;
+
+    if (p) {
+        struct fetch_stream *s = p->following.stream;
+
+        p->following.job = NULL;
+        p->following.slow = loop_now(ps->owner->loop) - job->began >= JOB_WAIT_MS * NS_PER_MS;
+        if (s)
+            move_to_end(&s->changed, p);
+        place_partition(ps, p, continue_after_job(job));
+        if (s && list_empty(&s->working))
+            stream_continue(s);
+    }
+    heap_free(ps->heap, job);
+}
+
+/* ---- responses ---- */
+
+static struct throttle_rate follower_rate(const struct fetch_stream *s)
+{
+    return throttle_rate(s->ps->owner->config, C_follower_replication_throttled_rate);
+}
+
+static void charge_throttle(const struct fetch_stream *s, struct slice records)
+{
+    const struct serving_loop *owner = s->ps->owner;
+    struct throttle_rate rate = follower_rate(s);
+
+    throttle_add(&owner->node->throttles->follower, &rate, (int64_t)records.len, loop_now(owner->loop));
+}
+
+static void on_partition_response(struct fetch_stream *s, const struct uuid *topic,
+                                  const struct FetchResponse_PartitionData *in)
+{
+    struct partition *p = partition_find_loaded(s->ps, &(struct partition_id){*topic, in->partition_index});
+
+    if (s->kind == STREAM_THROTTLED)
+        charge_throttle(s, in->records);
+    if (!p || p->following.stream != s)
+        return;
+    if (p->following.job) /* the response names it twice */
+        return;
+    /* Without a session, those that got records go last, so that all are served in turn. */
+    if (s->session_epoch > 0 || in->records.len > 0)
+        move_to_end(&s->changed, p);
+    if (p->following.sent_offset == follower_fetch_offset(p))
+        place_partition(s->ps, p, apply_or_start_job(s->ps, p, in));
+}
+
+static void track_leader_connection(const struct fetch_stream *s, enum err err)
+{
+    const struct serving_loop *owner = s->ps->owner;
+
+    if (err == E_EOF || err == E_RESET)
+        lost_brokers_add(owner->node->lost_brokers, s->leader->id, loop_now(owner->loop));
+    else if (!err)
+        lost_brokers_remove(owner->node->lost_brokers, s->leader->id);
+}
+
+static void apply_response(struct fetch_stream *s, const struct FetchResponse *out)
+{
+    bool has_session = s->kind == STREAM_STEADY && out->session_id && s->session_epoch < INT32_MAX;
+
+    s->session = s->kind == STREAM_STEADY ? out->session_id : 0;
+    s->session_epoch = has_session ? s->session_epoch + 1 : 0;
+    if (!has_session) /* the leader's cache of sessions may be full */
+        list_take(&s->changed, &s->unchanged);
+    for (int i = 0; i < out->responses.n; i++)
+        for (int j = 0; j < out->responses.v[i].partitions.n; j++)
+            on_partition_response(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
+}
+
+static void release_response(struct fetch_stream *s)
+{
+    arena_reset(&s->arena);
+    fetch_buffer_release(&s->buffer);
+}
+
+static void on_response(struct node_call *call)
+{
+    struct fetch_stream *s = container_of(call, struct fetch_stream, call);
+    const struct FetchResponse *out = call->out;
+
+    track_leader_connection(s, call->err);
+    if (s->ps->fetchers->stopping) {
+        fetch_buffer_drop(&s->buffer);
+        return;
+    }
+    s->failed = !out && call->err != E_CANCELED && call->err != E_MESSAGE_TOO_LARGE &&
+                !fetch_buffer_is_waiting(&s->buffer);
+    if (call->err == E_MESSAGE_TOO_LARGE)
+        TRACE(s->ps->io, follower_response_too_large, s->leader->id, (long long)call->records_max);
+    if (out && !out->error_code) {
+        apply_response(s, out);
+        backoff_reset(&s->backoff);
+    } else {
+        if (!out || s->session_epoch == 0) /* else the leader has only lost the session */
+            backoff_wait(&s->backoff, s->ps->owner->loop);
+        s->session_epoch = 0;
+        release_response(s);
+    }
+    s->busy = false;
+    stream_continue(s);
+}
+
+/* ---- requests ---- */
+
+static void fill_partition(struct fetch_stream *s, struct partition *p,
+                           struct FetchRequest_FetchPartition *out)
+{
+    ASSERT(p->following.stream == s && !p->following.job);                  /* invariant 1 */
+    ASSERT(!log_flush_due(p->log));                                         /* invariant 2 */
+    ASSERT(p->rep.role == ROLE_FOLLOWER && p->rep.leader == s->leader->id); /* invariant 3 */
+    out->partition = p->id.index;
+    out->current_leader_epoch = p->rep.leader_epoch;
+    out->fetch_offset = p->following.sent_offset = follower_fetch_offset(p);
+    out->last_fetched_epoch = follower_last_epoch(p);
+    out->log_start_offset = log_start(p->log);
+    out->partition_max_bytes = (int32_t)config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
+    out->high_watermark = p->rep.hw;
+    out->owes_epoch = partition_owes_epoch(p, p->rep.leader_epoch);
+    if (log_settings(p->log)->max_message_bytes > s->batch_max)
+        s->batch_max = log_settings(p->log)->max_message_bytes;
+}
+
+/* Adjacent partitions of a topic share its entry. The order stays, because the leader serves the partitions in that order. */
+static void add_changed_partitions(struct fetch_stream *s, struct FetchRequest *in)
+{
+    struct FetchRequest_FetchPartition *slot;
+    struct FetchRequest_FetchTopic *t = NULL;
+    int n = 0;
+
+    list_each (it, &s->changed)
+        n++;
+    slot = proto_new(&FetchRequest_FetchPartition_type, &s->arena, n);
+    in->topics.v = proto_new(&FetchRequest_FetchTopic_type, &s->arena, n);
+    list_each (it, &s->changed) {
+        struct partition *p = container_of(it, struct partition, following.link);
+
+        if (!t || !uuid_eq(t->topic_id, p->id.topic_id)) {
+            t = &in->topics.v[in->topics.n++];
+            t->topic_id = p->id.topic_id;
+            t->partitions.v = slot;
+        }
+        fill_partition(s, p, slot++);
+        t->partitions.n++;
+    }
+}
+
+static void add_forgotten_partitions(struct fetch_stream *s, struct FetchRequest *in)
+{
+    int32_t *slot = arena_alloc(&s->arena, (size_t)s->forgotten.n * sizeof(*slot));
+    struct FetchRequest_ForgottenTopic *t = NULL;
+
+    in->forgotten_topics_data.v = proto_new(&FetchRequest_ForgottenTopic_type, &s->arena, s->forgotten.n);
+    for (int i = 0; i < s->forgotten.n; i++) {
+        const struct partition_id *id = &s->forgotten.v[i];
+
+        if (!t || !uuid_eq(t->topic_id, id->topic_id)) {
+            t = &in->forgotten_topics_data.v[in->forgotten_topics_data.n++];
+            t->topic_id = id->topic_id;
+            t->partitions.v = slot;
+        }
+        *slot++ = id->index;
+        t->partitions.n++;
+    }
+}
+
+/* A throttled stream asks for small responses, so that its records arrive evenly. */
+static int32_t response_bytes_max(const struct fetch_stream *s)
+{
+    int64_t max = config_int(s->ps->owner->config, C_replica_fetch_response_max_bytes);
+    int64_t part = s->kind == STREAM_THROTTLED ? follower_rate(s).bytes / THROTTLE_PARTS : max;
+
+    return fetch_pool_limit(s->buffer.pool, part < max ? part : max);
+}
+
+/* Before its first response, a partition is only assumed to lag. If it doesn't, it shouldn't wait for records in the lagging stream. */
+static int32_t wait_ms(const struct fetch_stream *s)
+{
+    if (s->kind == STREAM_FRESH)
+        return FRESH_WAIT_MS;
+    if (s->kind == STREAM_LAGGING)
+        list_each (it, &s->changed)
+            if (!container_of(it, struct following, link)->ready)
+                return FRESH_WAIT_MS;
+    return (int32_t)config_int(s->ps->owner->config, C_replica_fetch_wait_max_ms);
+}
+
+static struct FetchRequest *build_request(struct fetch_stream *s)
+{
+    const struct serving_loop *owner = s->ps->owner;
+    const struct image_broker *self = image_broker(owner->image, owner->node->id);
+    struct FetchRequest *in = proto_new(&FetchRequest_type, &s->arena, 1);
+
+    in->replica_state.replica_id = owner->node->id;
+    in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
+    in->max_wait_ms = wait_ms(s);
+    in->min_bytes = fetch_pool_limit(s->buffer.pool, config_int(owner->config, C_replica_fetch_min_bytes));
+    in->max_bytes = response_bytes_max(s);
+    in->wants_digests = true;
+    in->session_id = s->session;
+    in->session_epoch = s->kind == STREAM_STEADY ? s->session_epoch : NO_SESSION;
+    if (s->session_epoch == 0)
+        s->batch_max = 0;
+    else if (s->forgotten.n > 0)
+        add_forgotten_partitions(s, in);
+    add_changed_partitions(s, in);
+    vector_drop(s->ps->heap, &s->forgotten);
+    if (s->kind == STREAM_STEADY)
+        list_take(&s->unchanged, &s->changed);
+    return in;
+}
+
+static struct channel *open_channel(const struct serving_loop *owner, bool transient)
+{
+    const struct channel_options o = {.home = owner->loop,
+                                      .net = owner->net,
+                                      .to = DIAL_BROKERS,
+                                      .timeout_ms =
+                                          config_int(owner->node->config, C_replica_socket_timeout_ms),
+                                      .transient = transient};
+
+    return channel_new(&o, "broker-%d-fetcher-%d", owner->node->id, owner->index);
+}
+
+static struct channel *get_or_open_channel(const struct fetch_stream *s)
+{
+    struct channel **channel = &s->ps->fetchers->channels[s->kind];
+
+    if (!*channel)
+        *channel = open_channel(s->ps->owner, false);
+    return *channel;
+}
+
+static void send_request(struct fetch_stream *s)
+{
+    const struct FetchRequest *in = build_request(s);
+
+    ASSERT(!s->busy && list_empty(&s->working));
+    s->call = (struct node_call){.to = to_node(s->leader->id),
+                                 .api_key = API_Fetch,
+                                 .version_min = VERSION_MIN,
+                                 .in = in,
+                                 .arena = &s->arena,
+                                 .buffer = &s->buffer.response,
+                                 .response_more = (size_t)s->ps->n_loaded * PARTITION_BYTES,
+                                 .done = on_response};
+    /* The leader sends its first batch whole, even if that is more than was asked for. */
+    s->call.records_max = (size_t)in->max_bytes + (size_t)s->batch_max;
+    s->call.records_max += s->call.records_max / BATCH_HEAD * DIGEST_BYTES;
+    s->call.records_max += (size_t)io_memory_max(s->ps->io) / LARGE_BATCH_SHARE;
+    s->busy = true;
+    channel_send(get_or_open_channel(s), &s->call);
+    schedule_check(s->ps->fetchers);
+}
+
+/* Returns true if the rate is used up. A timer continues the stream then. */
+static bool wait_if_throttled(struct fetch_stream *s)
+{
+    const struct serving_loop *owner = s->ps->owner;
+    struct throttle_rate rate = follower_rate(s);
+    int64_t ns = throttle_wait(&owner->node->throttles->follower, &rate, loop_now(owner->loop));
+
+    if (ns > 0)
+        stream_wait(s, ns < THROTTLE_POLL_MS * NS_PER_MS ? ns : THROTTLE_POLL_MS * NS_PER_MS);
+    return ns > 0;
+}
+
+/* Returns true if jobs are running. The last one's end, or a timer, continues the stream then. */
+static bool wait_for_jobs(struct fetch_stream *s)
+{
+    struct loop *loop = s->ps->owner->loop;
+
+    if (list_empty(&s->working))
+        timer_stop(&s->job_wait);
+    else if (list_empty(&s->job_wait.link))
+        timer_set(loop, &s->job_wait, loop_now(loop) + JOB_WAIT_MS * NS_PER_MS);
+    return !list_empty(&s->working);
+}
+
+/* Sends the stream's next request, unless it has to wait for something. Whatever ends that wait calls this again. */
+static void stream_continue(struct fetch_stream *s)
+{
+    if (s->busy || backoff_is_waiting(&s->backoff))
+        return;
+    if (s->kind == STREAM_STEADY)
+        take_ready_partitions(s);
+    if (s->session_epoch == 0)
+        list_take(&s->changed, &s->unchanged);
+    start_due_flushes(s);
+    if (wait_for_jobs(s))
+        return;
+    release_response(s);
+    if (s->kind == STREAM_FRESH)
+        stream_continue(&s->leader->streams[STREAM_STEADY]);
+    if (is_catching_up(s))
+        release_caught_up(s);
+    if (!has_partitions(s)) {
+        arena_drop(&s->arena);
+        fetch_buffer_drop(&s->buffer);
+        return;
+    }
+    if (s->kind == STREAM_THROTTLED && wait_if_throttled(s))
+        return;
+    send_request(s);
+}
+
+static void on_wait_ended(struct timer *t)
+{
+    stream_continue(container_of(t, struct fetch_stream, backoff.timer));
+}
+
+/* ---- checking that the leaders answer ---- */
+
+static enum fetch_progress take_progress(struct fetch_stream *s)
+{
+    const struct channel *channel = s->ps->fetchers->channels[s->kind];
+    uint64_t before = s->received;
+    bool failed = s->failed && has_partitions(s);
+
+    s->received = channel ? channel_bytes_received(channel, s->leader->id) : 0;
+    s->failed = failed && !s->busy;
+    if (failed)
+        return FETCH_FAILING;
+    if (s->received != before || fetch_buffer_is_waiting(&s->buffer))
+        return FETCH_ANSWERED;
+    return s->busy ? FETCH_WAITING : FETCH_IDLE;
+}
+
+/* Returns true if the leader needs further checks. */
+static bool check_leader(struct fetchers *f, struct leader *l)
+{
+    enum fetch_progress of_stream[STREAM_KINDS], progress = FETCH_IDLE;
+
+    for (int kind = 0; kind < STREAM_KINDS; kind++) {
+        of_stream[kind] = take_progress(&l->streams[kind]);
+        if (fetch_buffer_must_give_way(&l->streams[kind].buffer, of_stream[kind] == FETCH_WAITING))
+            channel_cancel(f->channels[kind], l->id);
+        progress = of_stream[kind] > progress ? of_stream[kind] : progress;
+    }
+    if (leader_watch_check(&l->watch, progress, f->probes))
+        for (int kind = 0; kind < STREAM_KINDS; kind++)
+            if (of_stream[kind] == FETCH_WAITING)
+                channel_cancel(f->channels[kind], l->id);
+    return progress != FETCH_IDLE || leader_watch_is_active(&l->watch);
+}
+
+static void on_check_due(struct timer *t)
+{
+    struct fetchers *f = container_of(t, struct fetchers, check);
+
+    list_each (it, &f->leaders)
+        if (check_leader(f, container_of(it, struct leader, link)))
+            schedule_check(f);
+}
+
+static void schedule_check(struct fetchers *f)
+{
+    struct loop *loop = f->ps->owner->loop;
+
+    if (list_empty(&f->check.link))
+        timer_set(loop, &f->check, loop_now(loop) + LEADER_CHECK_MS * NS_PER_MS);
+}
+
+/* ---- the partitions to follow ---- */
+
+static struct leader *find_or_add_leader(struct fetchers *f, int32_t id)
+{
+    struct leader *l;
+
+    list_each (it, &f->leaders) {
+        l = container_of(it, struct leader, link);
+        if (l->id == id)
+            return l;
+    }
+    l = heap_alloc(f->ps->heap, sizeof(*l));
+    l->id = id;
+    leader_watch_init(&l->watch, f->ps->owner, id);
+    for (int kind = 0; kind < STREAM_KINDS; kind++) {
+        struct fetch_stream *s = &l->streams[kind];
+
+        *s =
+            (struct fetch_stream){.leader = l, .ps = f->ps, .kind = kind, .job_wait.fire = on_job_wait_ended};
+        list_init(&s->changed);
+        list_init(&s->unchanged);
+        list_init(&s->working);
+        list_init(&s->job_wait.link);
+        backoff_init(&s->backoff, on_wait_ended);
+        s->backoff.max_ms = config_int(f->ps->owner->config, C_replica_fetch_backoff_ms);
+        arena_init(&s->arena, f->ps->heap, SIZE_MAX);
+        fetch_buffer_init(&s->buffer, is_catching_up(s) ? &f->catching_up : &f->in_sync);
+    }
+    list_add(&f->leaders, &l->link);
+    return l;
+}
+
+/* A job goes on, and the partition isn't fetched from any leader until it has ended. */
+static void stop_following(struct partition *p)
+{
+    leave_stream(p);
+    timer_stop(&p->following.retry);
+    p->following.leader = NULL;
+}
+
+void fetchers_update(struct fetchers *f, struct partition *p)
+{
+    stop_following(p);
+    if (p->rep.role != ROLE_FOLLOWER || f->stopping || log_is_offline(p->log))
+        return;
+    p->following.leader = find_or_add_leader(f, p->rep.leader);
+    p->following.failures = 0;
+    follower_begin_epoch(p);
+    if (p->following.job)
+        return;
+    backoff_reset(&entry_stream(p)->backoff); /* the leader may be back */
+    resume_fetching(p);
+}
+
+void fetchers_forget(struct partition *p)
+{
+    stop_following(p);
+    if (p->following.job)
+        p->following.job->partition = NULL;
+    p->following.job = NULL;
+}
+
+/* ---- start and stop ---- */
+
+struct fetchers *fetchers_new(struct partitions *ps)
+{
+    struct fetchers *f = heap_alloc(ps->heap, sizeof(*f));
+
+    f->ps = ps;
+    f->probes = open_channel(ps->owner, true);
+    fetch_pool_init(&f->in_sync, ps->owner);
+    fetch_pool_init(&f->catching_up, ps->owner);
+    f->check.fire = on_check_due;
+    list_init(&f->check.link);
+    list_init(&f->leaders);
+    return f;
+}
+
+void fetchers_stop(struct fetchers *f, struct msg *call)
+{
+    struct call_group *g = call_group_new(f->ps->heap, f->ps->owner->loop, call);
+
+    f->stopping = true;
+    timer_stop(&f->check);
+    channel_stop(f->probes, call_group_add(g, NULL));
+    list_each_safe (it, &f->ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
+        fetchers_forget(p);
+    }
+    for (int kind = 0; kind < STREAM_KINDS; kind++) {
+        list_each (it, &f->leaders) {
+            struct fetch_stream *s = &container_of(it, struct leader, link)->streams[kind];
+
+            backoff_reset(&s->backoff);
+            timer_stop(&s->job_wait);
+        }
+        channel_stop(f->channels[kind], call_group_add(g, NULL));
+    }
+    call_group_close(g);
+}
+
+void fetchers_drop(struct fetchers *f)
+{
+    list_each_safe (it, &f->leaders) {
+        struct leader *l = container_of(it, struct leader, link);
+
+        for (int kind = 0; kind < STREAM_KINDS; kind++) {
+            arena_drop(&l->streams[kind].arena);
+            fetch_buffer_drop(&l->streams[kind].buffer);
+            vector_drop(f->ps->heap, &l->streams[kind].forgotten);
+        }
+        heap_free(f->ps->heap, l);
+    }
+    heap_free(f->ps->heap, f);
+}

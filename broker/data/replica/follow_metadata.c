@@ -1,0 +1,284 @@
+/* Applies a new metadata image to the partitions of one serving loop: deleted topics, replicas that were added
+ * or moved away, leaders, ISRs, and settings. */
+#include "broker/data/replica/partitions_internal.h"
+#include "config/topic_config.h"
+#include "log/damage/doubt.h"
+
+static struct partition *find_loaded_partition(struct partitions *ps, const struct image_topic *topic,
+                                               int32_t index)
+{
+    struct partition_id id = partition_id_of(topic, index);
+
+    return partition_find_loaded(ps, &id);
+}
+
+const struct image_partition *partition_in_image(const struct partitions *ps, const struct partition *p)
+{
+    const struct image_topic *t = image_topic_by_id(ps->owner->image, p->id.topic_id);
+
+    return t ? image_partition(t, p->id.index) : NULL;
+}
+
+/* ---- before an elected replica leads ---- */
+
+struct epoch_cut {
+    struct msg call;
+    struct heap *heap;
+    enum err err;
+};
+
+static void on_epochs_cut(struct msg *call)
+{
+    struct epoch_cut *cut = container_of(call, struct epoch_cut, call);
+
+    heap_free(cut->heap, cut);
+}
+
+/* A leader's log has no later epoch than its own: no follower could copy such batches, and the election hasn't counted them. Returns true
+ * if the replica has to wait for their truncation. That needs space, so the lag timer repeats it (isr.c). */
+static bool cut_made_up_epochs(struct partitions *ps, struct partition *p, int32_t leader_epoch)
+{
+    const int64_t end = log_end(p->log), from = log_made_up_from(p->log, leader_epoch);
+    const struct follow_step step = {
+        .action = FOLLOW_TRUNCATE, .offset = from, .sets_aside = true, .committed_end = end};
+    struct epoch_cut *cut;
+
+    if (from == end || from < partition_followed_epoch(p).end)
+        return false;
+    if (p->has_tried_cut)
+        return true;
+    p->has_tried_cut = true;
+    isr_start_lag_timer(ps);
+    cut = heap_alloc(ps->heap, sizeof(*cut));
+    cut->heap = ps->heap;
+    partition_truncate(ps, p, &step, &cut->err, call_begin(ps->owner->loop, &cut->call, on_epochs_cut));
+    return true;
+}
+
+/* ---- role, epochs, ISR ---- */
+
+static int64_t min_isr_setting(const struct partitions *ps, struct slice topic)
+{
+    return topic_min_isr(ps->owner->config, ps->owner->image, topic, ps->heap);
+}
+
+/* False until this process is registered in the image. Before that, the image shows what the last process led. */
+static bool is_registered(const struct partitions *ps)
+{
+    const struct node *n = ps->owner->node;
+    const struct image_broker *self = image_broker(ps->owner->image, n->id);
+
+    return self && uuid_eq(self->reg.incarnation, n->incarnation);
+}
+
+void partition_apply_metadata(struct partitions *ps, struct partition *p)
+{
+    const struct image *image = ps->owner->image;
+    const struct image_topic *topic = image_topic_by_id(image, p->id.topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, p->id.index) : NULL;
+    const int32_t self = ps->owner->node->id;
+    struct replica others[REPLICAS_MAX];
+    struct replication_state s;
+    bool led = p->rep.role == ROLE_LEADER;
+    int64_t hw = p->rep.hw;
+
+    if (!ip) /* it is about to be deleted */
+        return;
+    if (p->n_truncations > 0) /* the end of the truncation calls this again */
+        return;
+    if (ip->leader == self && p->rep.role == ROLE_NONE && p->rep.n > 0 && is_registered(ps) &&
+        cut_made_up_epochs(ps, p, ip->leader_epoch))
+        return;
+    s = (struct replication_state){.leader = ip->leader,
+                                   .leader_epoch = ip->leader_epoch,
+                                   .partition_epoch = ip->partition_epoch,
+                                   .log_end = log_end(p->log),
+                                   .owes_epoch = partition_owes_epoch(p, ip->leader_epoch),
+                                   .in_isr = ids_has(partition_isr(ip), self) && is_registered(ps),
+                                   .replicas = others};
+    for (int i = 0; i < ip->n_replicas && s.n < REPLICAS_MAX; i++) {
+        const int32_t id = partition_replicas(ip).v[i];
+        const struct image_broker *b = image_broker(image, id);
+
+        s.is_replica |= id == self;
+        if (id != self)
+            others[s.n++] = (struct replica){.id = id,
+                                             .in_isr = ids_has(partition_isr(ip), id),
+                                             .witness = ids_has(partition_last_elr(ip), id),
+                                             .active = b && !b->reg.fenced && !b->reg.in_controlled_shutdown,
+                                             .image_epoch = b ? b->reg.epoch : -1};
+    }
+    s.min_isr = s.n > 0 ? (int32_t)min_isr_setting(ps, topic->name) : 1;
+    if (replication_apply_state(&p->rep, ps->heap, &s, partitions_now_ms(ps))) {
+        if (led && p->rep.role != ROLE_LEADER)
+            waits_end(p, E_NOT_LEADER_OR_FOLLOWER);
+        verifications_end(p, E_NOT_LEADER_OR_FOLLOWER); /* another leader may have written the marker */
+        watchers_wake_all(p);                           /* waiting fetches look at the new epoch */
+        fetchers_update(ps->fetchers, p);
+    }
+    repair_retry(ps, p);
+    if (p->rep.hw != hw)
+        partition_hw_rose(ps, p);
+    waits_isr_changed(p);
+    if (p->rep.role == ROLE_LEADER && p->rep.n > 0) {
+        watchers_wake_followers(p); /* a follower that has left the ISR may join with its next fetch */
+        isr_start_lag_timer(ps);
+    }
+    followed_epoch_check_leader(ps, p);
+    isr_check_witnesses(ps, p);
+    p->was_in_sync |= s.in_isr;
+    leaderless_check(ps, topic, ip);
+}
+
+/* A single replica is loaded when it is used. Others are loaded at once: a member of the ISR must know its end from memory. */
+static void apply_replica_change(struct partitions *ps, const struct image_topic *topic,
+                                 const struct image_partition *ip, bool is_new)
+{
+    const int32_t self = ps->owner->node->id, index = partition_index(ip);
+    struct partition *p = find_loaded_partition(ps, topic, index);
+
+    if (ps->follow_metadata.has_image)
+        store_report_dir(ps->store, topic, ip);
+    if (ps->follow_metadata.has_image && is_new && ip->leader == self)
+        store_place_new(ps->store, topic, index);
+    if (p)
+        partition_apply_metadata(ps, p);
+    else if (ip->leader < 0)
+        leaderless_check(ps, topic, ip);
+    else if (ip->n_replicas > 1)
+        store_load_later(ps->store, topic, index);
+}
+
+/* `why` is the error for the requests that wait. Unless `is_certain`, the directory is left to the operator. */
+static void remove_replica(struct partitions *ps, const struct image_topic *topic, int32_t index,
+                           enum err why, bool is_certain)
+{
+    struct partition *p = find_loaded_partition(ps, topic, index);
+
+    if (p)
+        partition_unload(ps, p, why);
+    if (is_certain && !ps->follow_metadata.maybe_from_backup)
+        store_delete(ps->store, topic, index);
+    else
+        store_set_aside(ps->store, topic, index);
+}
+
+static void delete_if_gone(void *arg, const struct image_topic *topic, const struct image_partition *before,
+                           const struct image_partition *after)
+{
+    if (!after)
+        remove_replica(arg, topic, partition_index(before), E_UNKNOWN_TOPIC_OR_PARTITION, true);
+}
+
+/* If a replica was reassigned to another broker while this broker was down, its directory is renamed to -stray, as in Kafka. It isn't
+ * deleted: the metadata may be from a backup, and lack a later reassignment back to this broker. */
+static void on_partition_changed(void *arg, const struct image_topic *topic,
+                                 const struct image_partition *before, const struct image_partition *after)
+{
+    struct partitions *ps = arg;
+
+    if (!after || partition_loop(ps->owner->node, topic->name, partition_index(after)) != ps->owner)
+        return;
+    if (ids_has(partition_replicas(after), ps->owner->node->id))
+        apply_replica_change(ps, topic, after, !before);
+    else
+        remove_replica(ps, topic, partition_index(after), E_NOT_LEADER_OR_FOLLOWER,
+                       ps->follow_metadata.registered);
+}
+
+/* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led here.
+ * This process counts as in sync only once it has registered, and that needn't change its partitions. */
+static void on_broker_changed(void *arg, const struct image_broker *before, const struct image_broker *after)
+{
+    struct partitions *ps = arg;
+    const int32_t id = (before ? before : after)->reg.id;
+    const bool has_registered =
+        id == ps->owner->node->id && !ps->follow_metadata.registered && is_registered(ps);
+
+    list_each_safe (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
+        if (has_registered || replication_follower(&p->rep, id))
+            partition_apply_metadata(ps, p);
+    }
+}
+
+/* ---- settings ---- */
+
+/* If log.durable was turned on just now, everything that clients can already read is synced, too. */
+static void partition_reconfigure(struct partitions *ps, struct partition *p, struct slice topic)
+{
+    partition_configure(ps, p, topic);
+    if (log_flush_due(p->log))
+        partition_flush(ps, p, NULL);
+    partition_apply_metadata(ps, p); /* min.insync.replicas may have changed */
+    partition_advance_hw(ps, p);
+}
+
+/* Partitions that aren't loaded read their settings when they are. */
+static void reconfigure_topic(struct partitions *ps, const struct image_topic *topic)
+{
+    for (int32_t i = 0; i < (int32_t)topic->partitions.count; i++) {
+        struct partition *p = find_loaded_partition(ps, topic, i);
+        if (p)
+            partition_reconfigure(ps, p, topic->name);
+    }
+}
+
+struct configs_walk {
+    struct partitions *ps;
+    /* A topic's settings come one after the other, and are applied together. */
+    const struct image_topic *last;
+};
+
+static void on_config_changed(void *arg, const struct image_config *before, const struct image_config *after)
+{
+    struct configs_walk *w = arg;
+    const struct image_config *c = before ? before : after;
+    const struct image_topic *topic;
+
+    if (c->type != CONFIG_TOPIC)
+        return;
+    topic = image_topic_by_name(w->ps->owner->image, c->resource);
+    if (topic && topic != w->last)
+        reconfigure_topic(w->ps, topic);
+    w->last = topic;
+}
+
+static void apply_new_defaults(struct partitions *ps)
+{
+    store_configure_defaults(ps->store);
+    list_each_safe (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
+        const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
+        if (topic)
+            partition_reconfigure(ps, p, topic->name);
+    }
+}
+
+/* ---- a new image ---- */
+
+void partitions_on_new_image(struct partitions *ps, const struct published *old, const struct published *now)
+{
+    struct image_diff ops = {.broker = on_broker_changed, .partition = on_partition_changed, .arg = ps};
+
+    ps->follow_metadata.maybe_from_backup = old && old->possible_restores != now->possible_restores;
+    if (!old || old->config != now->config)
+        apply_new_defaults(ps);
+    /* A topic may have been deleted and created again: its old partitions must leave the store first. */
+    image_diff(old ? old->image : NULL, now->image,
+               &(struct image_diff){.partition = delete_if_gone, .arg = ps});
+    image_diff(old ? old->image : NULL, now->image, &ops);
+    if (old)
+        image_diff(
+            old->image, now->image,
+            &(struct image_diff){.config = on_config_changed, .arg = &(struct configs_walk){.ps = ps}});
+    ps->follow_metadata.has_image = true;
+    ps->follow_metadata.registered |= is_registered(ps);
+}
+
+bool partitions_registered(const struct partitions *ps)
+{
+    return ps->follow_metadata.registered;
+}

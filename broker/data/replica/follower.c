@@ -1,0 +1,377 @@
+#include "base/cover.h"
+#include "broker/data/replica/leader_batches.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/storage/write_back.h"
+#include "broker/peer/channel.h"
+#include "log/clean/purges.h"
+#include "log/damage/doubt.h"
+#include "log/digests.h"
+#include "log/old_format.h"
+#include "proto_gen.h"
+
+void follower_begin_epoch(struct partition *p)
+{
+    p->follower =
+        (struct partition_follower){.leader_hw = -1, .leader_start = -1, .asked_start = -1, .lags = true};
+}
+
+/* Returns -1 if the next fetch is no probe. */
+static int64_t probe_offset(const struct partition *p)
+{
+    if (p->follower.has_probed || p->follower.agrees || p->rep.in_isr)
+        return -1;
+    return followed_epoch_probe_end(p);
+}
+
+/* After the probe, that is the log's end, unless an empty log was restarted at a batch that begins before the leader's start. */
+int64_t follower_fetch_offset(const struct partition *p)
+{
+    if (probe_offset(p) >= 0)
+        return probe_offset(p);
+    return log_end(p->log) > p->follower.leader_start ? log_end(p->log) : p->follower.leader_start;
+}
+
+int32_t follower_last_epoch(const struct partition *p)
+{
+    const struct epochs *epochs = log_epochs(p->log);
+
+    return probe_offset(p) >= 0 ? epochs_at(epochs, probe_offset(p) - 1) : epochs_latest(epochs);
+}
+
+bool follower_lags(const struct partition *p)
+{
+    return p->follower.lags;
+}
+
+bool follower_agrees_with_leader(const struct partition *p)
+{
+    return p->follower.agrees;
+}
+
+/* ---- responses ---- */
+
+static void note_agreement(struct partitions *ps, struct partition *p)
+{
+    const bool is_new = !p->follower.agrees;
+
+    p->follower.agrees = true;
+    if (is_new)
+        repair_retry(ps, p);
+}
+
+/* Kafka and weir 0.1.0 send no digests. */
+static struct slice confirmed_records(const struct FetchResponse_PartitionData *in)
+{
+    return in->digests.p ? digests_confirm(in->digests, in->records) : in->records;
+}
+
+/* The response has no error, or OFFSET_OUT_OF_RANGE. */
+static struct follow_answer read_answer(const struct partition *p,
+                                        const struct FetchResponse_PartitionData *in)
+{
+    struct follow_answer a = {.verdict = FOLLOW_MATCHES,
+                              .leader_epoch = p->rep.leader_epoch,
+                              .start =
+                                  in->log_start_offset >= 0 ? in->log_start_offset : p->follower.asked_start,
+                              .diverging = {in->diverging_epoch.epoch, in->diverging_epoch.end_offset}};
+    struct batch_view first = {0};
+
+    if (in->error_code)
+        a.verdict = FOLLOW_OUT_OF_RANGE;
+    else if (a.diverging.epoch >= 0)
+        a.verdict = FOLLOW_DIVERGES;
+    else if (!batch_view(confirmed_records(in), &first) &&
+             (first.base_offset >= log_end(p->log) || batch_crc_ok(&first)))
+        a.batch = (struct offset_range){first.base_offset,
+                                        first.last_offset + 1}; /* an append checks the CRC itself */
+    a.is_batch_doubted = in->doubted_from >= 0 && in->doubted_from < a.batch.end && first.count > 0;
+    return a;
+}
+
+static int32_t find_unclean_epoch(const struct partitions *ps, const struct partition *p)
+{
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, p->id.index) : NULL;
+
+    return ip ? ip->unclean_epoch : 0;
+}
+
+static struct follow_step decide(const struct partitions *ps, const struct partition *p,
+                                 const struct follow_answer *answer)
+{
+    const struct follow_replica replica = {
+        .log = log_claim(p->log),
+        .hw = p->rep.hw,
+        .vouched_end = log_is_verified(p->log) ? partition_followed_epoch(p).end : log_start(p->log),
+        .unclean_epoch = p->rep.in_isr ? 0 : find_unclean_epoch(ps, p),
+        .in_isr = p->rep.in_isr,
+        .is_compacted = log_settings(p->log)->cleanup_compact};
+
+    return follow_decide(&replica, answer);
+}
+
+static struct follower_work plan_truncation(struct partitions *ps, struct partition *p,
+                                            const struct follow_answer *answer, struct follow_step step)
+{
+    const bool aligns_start = answer->verdict == FOLLOW_MATCHES && log_start(p->log) == log_end(p->log);
+
+    if (aligns_start)
+        return (struct follower_work){.kind = WORK_TRUNCATE, .step = step, .precedes_append = true};
+    if (step.action == FOLLOW_TRUNCATE)
+        TRACE(ps->io, follower_truncates, log_name(p->log), (long long)step.offset,
+              (long long)log_end(p->log), p->rep.leader);
+    else
+        TRACE(ps->io, follower_restarts, log_name(p->log), (long long)step.offset, (long long)log_end(p->log),
+              p->rep.leader);
+    follower_begin_epoch(p);
+    return (struct follower_work){.kind = WORK_TRUNCATE, .step = step};
+}
+
+/* Precedes the append of `batches`. Kafka and weir 0.1.0 don't say what they have purged, so the follower only warns its own followers. */
+static void note_purges(struct partitions *ps, struct partition *p,
+                        const struct FetchResponse_PartitionData *in, struct slice batches)
+{
+    int64_t gaps_end = 0;
+    struct batch_view v;
+
+    if (!log_settings(p->log)->cleanup_compact || (in->digests.p && !in->may_be_purged))
+        return;
+    for (int64_t end = log_end(p->log); !batch_next(&batches, &v); end = v.last_offset + 1)
+        if (batch_shows_gap(&v, end))
+            gaps_end = v.last_offset + 1;
+    log_note_purges(p->log, gaps_end);
+    if (gaps_end <= log_end(p->log) || !in->may_be_purged || log_start(p->log) == log_end(p->log))
+        return;
+    COVER(follower_may_have_missed_a_purge);
+    partition_note_deleted(p, partition_confirmed_start(p));
+    log_note_missed_purges(p->log, gaps_end);
+    repair_check(ps, p, false);
+}
+
+static enum err append_records(struct partitions *ps, struct partition *p,
+                               const struct FetchResponse_PartitionData *in, struct follower_work *work)
+{
+    const struct follower_position at = {.end = follower_fetch_offset(p),
+                                         .last_epoch = epochs_latest(log_epochs(p->log)),
+                                         .leader_epoch = p->rep.leader_epoch,
+                                         .leader_hw = p->follower.leader_hw};
+    struct log_append a = {.bytes = batches_from_leader(confirmed_records(in), &at),
+                           .origin = LOG_FROM_LEADER,
+                           .now_ms = io_wall_ms(ps->io),
+                           .base_offset = -1};
+    enum err err;
+
+    note_purges(ps, p, in, a.bytes);
+    err = a.bytes.len > 0 ? log_append(p->log, &a) : E_CORRUPT_MESSAGE;
+    if (in->doubted_from >= 0 && a.base_offset >= 0) {
+        COVER(follower_copies_doubted_batches);
+        log_add_doubt(p->log, (struct offset_range){in->doubted_from, log_end(p->log)});
+        repair_check(ps, p, false);
+    }
+    partition_advance_hw(ps, p); /* even after an error: earlier batches stay appended */
+    if (a.base_offset >= 0) {
+        ps->follower.replicated_bytes += a.bytes.len;
+        store_appended(ps->store, p->open);
+    }
+    if (err == E_CORRUPT_MESSAGE)
+        repair_alert_leader(ps, p);
+    if (!err && a.flush_due)
+        work->kind = WORK_FLUSH;
+    else if (!err && (work->pause_ms = partition_pause_ms(p, a.bytes.len)) > 0)
+        work->kind = WORK_PAUSE;
+    return err;
+}
+
+/* Takes over the leader's high watermark and log start, as far as this log reaches. With log.durable it reaches further after a flush,
+ * and a fetch session doesn't repeat them. */
+static enum err follow_leader_offsets(struct partitions *ps, struct partition *p)
+{
+    struct follow_step step;
+
+    if (replication_follow_leader_hw(&p->rep, p->follower.leader_hw))
+        partition_hw_rose(ps, p); /* consumers may read from a follower */
+    step =
+        decide(ps, p, &(struct follow_answer){.verdict = FOLLOW_MATCHES, .start = p->follower.leader_start});
+    return step.action == FOLLOW_RAISE_START ? log_start_set(p->log, step.offset, p->rep.hw) : E_OK;
+}
+
+/* The logs match, and nothing has to be removed. */
+static enum err apply_records(struct partitions *ps, struct partition *p,
+                              const struct FetchResponse_PartitionData *in, bool may_append,
+                              struct follower_work *work)
+{
+    enum err err = E_OK;
+
+    if (is_old_format(in->records))
+        return E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
+    if (in->records.len > 0 && !may_append) {
+        repair_alert_leader(ps, p);
+        return E_CORRUPT_MESSAGE;
+    }
+    if (may_append && !partition_is_ready(ps, &p->id, FOR_APPENDING)) {
+        *work = (struct follower_work){.kind = WORK_PREPARE, .precedes_append = true};
+        return E_OK;
+    }
+    if (may_append &&
+        (store_lacks_files(ps->store, p->open, 0) || write_back_holds_log(p->open, in->records.len)))
+        return E_FULL; /* they are fetched again after a back-off */
+    if (may_append && (err = append_records(ps, p, in, work)))
+        return err;
+    p->follower.lags = p->follower.leader_hw > log_end(p->log);
+    return follow_leader_offsets(ps, p);
+}
+
+/* This precedes the append, because the leader hasn't compared the epochs of the new batches yet. Kafka and weir 0.1.0 don't say where their
+ * epoch begins, but its first batch does. */
+static bool must_store_epoch(const struct partition *p, const struct FetchResponse_PartitionData *in)
+{
+    return partition_owes_epoch(p, p->rep.leader_epoch) &&
+           (in->has_reached_epoch || epochs_latest(log_epochs(p->log)) == p->rep.leader_epoch);
+}
+
+/* If the offset is out of range, the leader has deleted all before it. */
+static bool passes_probe(const struct FetchResponse_PartitionData *in, enum err err)
+{
+    return err ? err == E_CORRUPT_MESSAGE || err == E_OFFSET_OUT_OF_RANGE : in->diverging_epoch.epoch < 0;
+}
+
+enum err follower_apply(struct partitions *ps, struct partition *p,
+                        const struct FetchResponse_PartitionData *in, struct follower_work *work)
+{
+    const int64_t offset = follower_fetch_offset(p);
+    const enum err err = in->error_code ? err_of_wire(in->error_code) : E_OK;
+    struct follow_answer answer;
+    struct follow_step step;
+
+    ASSERT(p->rep.role == ROLE_FOLLOWER && p->n_truncations == 0);
+    *work = (struct follower_work){.kind = WORK_NONE};
+    if (probe_offset(p) >= 0 && passes_probe(in, err)) {
+        COVER(follower_probes_before_doubted_epochs);
+        p->follower.has_probed = true;
+        return E_OK;
+    }
+    if (err == E_CORRUPT_MESSAGE) /* the leader compares the logs before it reads */
+        note_agreement(ps, p);
+    if (err && err != E_OFFSET_OUT_OF_RANGE)
+        return err;
+    answer = read_answer(p, in);
+    step = decide(ps, p, &answer);
+    p->follower.asked_start = -1;
+    if (answer.verdict == FOLLOW_MATCHES) {
+        p->follower.leader_hw = in->high_watermark;
+        p->follower.leader_start = answer.start < offset ? answer.start : offset;
+    }
+    if (step.action == FOLLOW_TRUNCATE || step.action == FOLLOW_RESTART) {
+        *work = plan_truncation(ps, p, &answer, step);
+        return E_OK;
+    }
+    if (step.action == FOLLOW_ASK_START) {
+        work->kind = WORK_ASK_START;
+        return E_OK;
+    }
+    if (answer.verdict != FOLLOW_MATCHES)
+        return E_OFFSET_OUT_OF_RANGE;
+    note_agreement(ps, p);
+    if (must_store_epoch(p, in)) {
+        *work = (struct follower_work){.kind = WORK_STORE_EPOCH, .precedes_append = true};
+        return E_OK;
+    }
+    return apply_records(ps, p, in, step.action == FOLLOW_APPEND, work);
+}
+
+uint64_t partitions_replicated_bytes(const struct partitions *ps)
+{
+    return ps->follower.replicated_bytes;
+}
+
+/* ---- asking for the leader's log start offset ---- */
+
+struct start_query {
+    struct node_call call;
+    struct heap *heap;
+    struct arena arena;
+    struct follower_work *work;
+    struct msg *done;
+};
+
+static void on_start_listed(struct node_call *call)
+{
+    struct start_query *q = container_of(call, struct start_query, call);
+    const struct ListOffsetsResponse *out = call->out;
+
+    q->work->err = call->err ? call->err : E_OFFSET_OUT_OF_RANGE;
+    if (out && out->topics.n == 1 && out->topics.v[0].partitions.n == 1) {
+        const struct ListOffsetsResponse_ListOffsetsPartitionResponse *found = out->topics.v[0].partitions.v;
+
+        q->work->start = found->offset;
+        if (found->error_code)
+            q->work->err = err_of_wire(found->error_code);
+        else if (found->offset >= 0)
+            q->work->err = E_OK;
+    }
+    loop_return(q->done);
+    arena_drop(&q->arena);
+    heap_free(q->heap, q);
+}
+
+static void ask_for_start(struct partitions *ps, const struct partition *p, struct follower_work *work,
+                          struct channel *to_leader, struct msg *done)
+{
+    enum { EARLIEST = -2, VERSION_WITH_EPOCH = 4 };
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
+    struct start_query *q = heap_alloc(ps->heap, sizeof(*q));
+    struct ListOffsetsRequest_ListOffsetsPartition *asked;
+    struct ListOffsetsRequest *in;
+
+    *q = (struct start_query){.heap = ps->heap, .work = work, .done = done};
+    arena_init(&q->arena, ps->heap, SIZE_MAX);
+    in = proto_new(&ListOffsetsRequest_type, &q->arena, 1);
+    in->replica_id = p->rep.self;
+    PROTO_ARRAY_NEW(&q->arena, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&q->arena, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].name = arena_copy(&q->arena, topic->name);
+    asked = in->topics.v[0].partitions.v;
+    asked->partition_index = p->id.index;
+    asked->current_leader_epoch = p->rep.leader_epoch;
+    asked->timestamp = EARLIEST;
+    q->call = (struct node_call){.to = to_node(p->rep.leader),
+                                 .api_key = API_ListOffsets,
+                                 .version_min = VERSION_WITH_EPOCH,
+                                 .in = in,
+                                 .arena = &q->arena,
+                                 .done = on_start_listed};
+    channel_send(to_leader, &q->call);
+}
+
+/* ---- work ---- */
+
+void follower_work_start(struct partitions *ps, struct partition *p, struct follower_work *work,
+                         struct channel *to_leader, struct msg *call)
+{
+    if (work->kind == WORK_ASK_START)
+        ask_for_start(ps, p, work, to_leader, call);
+    else if (work->kind == WORK_PREPARE)
+        partition_prepare(ps, &p->id, FOR_APPENDING, call);
+    else if (work->kind == WORK_FLUSH)
+        partition_flush(ps, p, call);
+    else if (work->kind == WORK_PAUSE)
+        write_back_pause(ps->store, work->pause_ms, call);
+    else if (work->kind == WORK_STORE_EPOCH)
+        followed_epoch_store(ps, p, call);
+    else
+        partition_truncate(ps, p, &work->step, &work->err, call);
+}
+
+enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work)
+{
+    if (work->kind == WORK_ASK_START) {
+        p->follower.asked_start = work->err ? -1 : work->start;
+        return work->err;
+    }
+    if (work->kind == WORK_TRUNCATE && work->err)
+        return work->err;
+    if ((work->kind == WORK_PREPARE && !partition_is_ready(ps, &p->id, FOR_APPENDING)) ||
+        (work->kind == WORK_FLUSH && log_flush_due(p->log)))
+        return log_directory(p->log)->full ? E_FULL : E_KAFKA_STORAGE_ERROR;
+    return follow_leader_offsets(ps, p);
+}

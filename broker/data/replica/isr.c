@@ -1,0 +1,258 @@
+/* A leader notes how far each follower has fetched, and proposes another ISR to the controller when one lags or has caught up.
+ * replication.h has the rules. */
+#include "base/cover.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/node/reports.h"
+
+enum { LOGGED_MAX = 20 }; /* shrinks, and expansions, that a loop logs one by one between two ticks */
+
+/* ---- proposing ---- */
+
+static void on_proposal_returned(struct msg *call);
+
+/* Sends the proposed ISR to the controller, or else the current one. */
+static void send_isr(struct partitions *ps, const struct partition *p, bool proposed)
+{
+    struct isr_change *c = heap_alloc(ps->heap, sizeof(*c) + (size_t)(p->rep.n + 1) * sizeof(c->isr[0]));
+
+    c->sender = ps->owner;
+    c->partition = p->id;
+    c->leader_epoch = p->rep.leader_epoch;
+    c->partition_epoch = p->rep.partition_epoch;
+    c->isr[c->n++] = (struct isr_member){.id = p->rep.self, .epoch = -1};
+    for (const struct replica *f = p->rep.followers; f < p->rep.followers + p->rep.n; f++)
+        if (proposed ? f->proposed : f->in_isr)
+            c->isr[c->n++] = (struct isr_member){.id = f->id, .epoch = proposed ? f->broker_epoch : -1};
+    report_isr_change(c, on_proposal_returned);
+}
+
+static void release_witnesses(struct partitions *ps, struct partition *p, const struct isr_change *accepted)
+{
+    for (struct replica *f = p->rep.followers; f < p->rep.followers + p->rep.n; f++) {
+        bool is_member = false;
+
+        for (int i = 0; i < accepted->n; i++)
+            is_member |= accepted->isr[i].id == f->id;
+        if (!is_member)
+            replication_release_witness(&p->rep, f, accepted->n);
+    }
+    partition_advance_hw(ps, p);
+}
+
+/* A late copy of a refused proposal could still add a follower that has fallen behind since. So the high watermark goes on waiting for that
+ * follower, and the leader sends its current ISR. That raises the partition epoch, which makes every copy invalid. */
+static void on_proposal_returned(struct msg *call)
+{
+    struct isr_change *c = container_of(call, struct isr_change, report.call);
+    struct partitions *ps = c->sender->partitions;
+    struct partition *p = partition_find_loaded(ps, &c->partition);
+    bool is_current =
+        p && p->rep.leader_epoch == c->leader_epoch && p->rep.partition_epoch == c->partition_epoch;
+
+    if (p && p->rep.leader_epoch == c->leader_epoch && c->accepted && replication_awaits_release(&p->rep))
+        release_witnesses(ps, p, c);
+    if (is_current && c->refused && !c->repeated) {
+        COVER(proposed_isr_is_refused);
+        replication_on_proposal_refused(&p->rep, partitions_now_ms(ps));
+        partition_advance_hw(ps, p);
+    } else if (is_current && c->refused && !ps->stopping) {
+        COVER(repeated_proposal_is_withdrawn);
+        send_isr(ps, p, false);
+    }
+    heap_free(ps->heap, c);
+}
+
+/* A broker that restarts joins the ISRs of thousands of partitions at once. One that ails is refused again and again. */
+static void log_proposal(struct partitions *ps, const struct partition *p)
+{
+    int old_size = replication_isr_size(&p->rep), size = 1, *count;
+
+    for (int i = 0; i < p->rep.n; i++)
+        size += p->rep.followers[i].proposed;
+    count = size < old_size ? &ps->isr.shrinks : &ps->isr.expansions;
+    if (!replication_repeats_proposal(&p->rep) && ++*count <= LOGGED_MAX)
+        TRACE(ps->io, isr_proposed, log_name(p->log), size, old_size);
+    else
+        TRACE(ps->io, isr_proposed_quietly, log_name(p->log), size, old_size);
+}
+
+/* Nobody can fetch from a leader that is offline. Its followers stay in the ISR, so that one of them can take over. */
+static void propose_if_due(struct partitions *ps, struct partition *p)
+{
+    p->rep.cannot_store_epoch = store_is_journal_blocked(ps->store);
+    if (ps->stopping || log_is_offline(p->log) || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
+        return;
+    log_proposal(ps, p);
+    send_isr(ps, p, true);
+}
+
+void isr_admit_followers(struct partitions *ps, struct partition *p)
+{
+    for (const struct replica *f = p->rep.followers; f < p->rep.followers + p->rep.n; f++)
+        if (!f->in_isr && f->end >= 0)
+            propose_if_due(ps, p);
+}
+
+/* ---- witnesses outside the ISR ---- */
+
+enum { IDLE_RELEASE_MS = 1000 };
+
+void isr_release_witnesses(struct partitions *ps, struct partition *p)
+{
+    if (replication_awaits_release(&p->rep))
+        propose_if_due(ps, p);
+}
+
+void isr_check_witnesses(struct partitions *ps, struct partition *p)
+{
+    if (!replication_awaits_release(&p->rep) || ps->stopping)
+        return;
+    if (p->rep.hw < log_end(p->log))
+        propose_if_due(ps, p);
+    if (!ps->isr.is_release_due)
+        timer_set(ps->owner->loop, &ps->isr.release, loop_now(ps->owner->loop) + IDLE_RELEASE_MS * NS_PER_MS);
+    ps->isr.is_release_due = true;
+}
+
+static void release_all_witnesses(struct timer *t)
+{
+    struct partitions *ps = container_of(t, struct partitions, isr.release);
+
+    ps->isr.is_release_due = false;
+    list_each (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
+        isr_release_witnesses(ps, p);
+        isr_check_witnesses(ps, p); /* after a refusal, it may be too early */
+    }
+}
+
+/* ---- resigning ---- */
+
+/* If all disks are full, the replicas pass the leadership around. Each does so at most this often. */
+enum { LEADER_RESIGNS_EVERY_MS = 30000 };
+
+/* A leader needs one successor. A follower stays if the ISR would become too small: the high watermark would stand still, so the leader
+ * would add it again at once. */
+void isr_resign(struct partitions *ps, struct partition *p)
+{
+    const struct image_partition *ip = partition_in_image(ps, p);
+    const bool leads = p->rep.role == ROLE_LEADER;
+    struct partition_resignation *r = &p->resignation;
+
+    if (ps->stopping || !ip || ip->partition_epoch < r->next_epoch ||
+        !ids_has(partition_isr(ip), p->rep.self))
+        return;
+    if (partition_isr(ip).n - 1 < (leads ? 1 : p->rep.min_isr) ||
+        (leads && partitions_now_ms(ps) < r->next_leader_ms))
+        return;
+    r->next_epoch = (int64_t)ip->partition_epoch + 1;
+    if (leads)
+        r->next_leader_ms = partitions_now_ms(ps) + LEADER_RESIGNS_EVERY_MS;
+    report_resignation(ps->owner->node, p->id, store_dir_id(ps->store, p->open));
+}
+
+/* ---- the timer that finds followers that have stopped fetching ---- */
+
+static void check_lagging_followers(struct timer *t)
+{
+    struct partitions *ps = container_of(t, struct partitions, isr.timer);
+    bool leads = false;
+
+    list_each_safe (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
+        if (p->has_tried_cut) {
+            p->has_tried_cut = false;
+            partition_apply_metadata(ps, p);
+            leads |= p->has_tried_cut;
+        }
+        if (p->rep.role != ROLE_LEADER || p->rep.n == 0)
+            continue;
+        leads = true;
+        partition_advance_hw(ps, p); /* a follower that was about to join may have stopped */
+        propose_if_due(ps, p);
+    }
+    if (ps->isr.shrinks > LOGGED_MAX || ps->isr.expansions > LOGGED_MAX)
+        TRACE(ps->io, isr_proposed_many, ps->isr.shrinks, ps->isr.expansions, LOGGED_MAX);
+    ps->isr.shrinks = ps->isr.expansions = 0;
+    ps->isr.ticking = false;
+    if (leads)
+        isr_start_lag_timer(ps);
+}
+
+void isr_init(struct partitions *ps)
+{
+    list_init(&ps->isr.timer.link);
+    ps->isr.timer.fire = check_lagging_followers;
+    ps->isr.release.fire = release_all_witnesses;
+}
+
+void isr_start_lag_timer(struct partitions *ps)
+{
+    int64_t lag_ms = config_int(ps->owner->config, C_replica_lag_time_max_ms);
+
+    if (ps->isr.ticking || ps->stopping)
+        return;
+    ps->isr.ticking = true;
+    timer_set(ps->owner->loop, &ps->isr.timer, loop_now(ps->owner->loop) + lag_ms / 2 * NS_PER_MS);
+}
+
+void isr_stop(struct partitions *ps)
+{
+    timer_stop(&ps->isr.timer);
+    timer_stop(&ps->isr.release);
+}
+
+/* ---- a fetch ---- */
+
+enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p, int32_t replica,
+                                     int64_t broker_epoch, int64_t log_start, int64_t offset)
+{
+    struct replica *f = replication_follower(&p->rep, replica);
+
+    if (!f || broker_epoch < f->image_epoch)
+        return E_NOT_LEADER_OR_FOLLOWER;
+    /* A later fetch on another connection may have overtaken this one. Its session must then report its offset again. */
+    if (offset < f->end) {
+        COVER(fetch_offset_goes_back);
+        watchers_wake_followers(p);
+    }
+    if (f->fetches_owed == 1) /* a consumer may wait for partition_confirm_end() */
+        watchers_wake_all(p);
+    if (replication_on_follower_fetch(&p->rep, f, broker_epoch, log_start, offset, partitions_now_ms(ps)))
+        partition_hw_rose(ps, p);
+    waits_follower_fetched(p);
+    if (!f->in_isr)
+        propose_if_due(ps, p);
+    return E_OK;
+}
+
+bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset)
+{
+    if (replication_confirm_end(&p->rep, offset, partitions_now_ms(ps)))
+        return true;
+    COVER(consumer_waits_for_a_confirmed_end);
+    watchers_wake_followers(p);
+    return false;
+}
+
+int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,
+                                  int64_t offset)
+{
+    const struct image *image = ps->owner->image;
+    const struct image_broker *self = image_broker(image, p->rep.self);
+    const struct replica *best = NULL;
+
+    if (self && slice_eq(self->reg.rack, rack))
+        return p->rep.self;
+    for (int i = 0; i < p->rep.n; i++) {
+        const struct replica *f = &p->rep.followers[i];
+        const struct image_broker *b = image_broker(image, f->id);
+
+        if (b && f->in_isr && f->active && f->start >= 0 && f->start <= offset && f->end >= offset &&
+            slice_eq(b->reg.rack, rack) && (!best || f->end > best->end))
+            best = f;
+    }
+    return best ? best->id : p->rep.self;
+}

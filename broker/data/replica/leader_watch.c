@@ -1,0 +1,74 @@
+#include "broker/data/replica/leader_watch.h"
+#include "base/version.h"
+#include "broker/node/reports.h"
+#include "proto_gen.h"
+
+enum {
+    PROBE_TIMEOUT_MS = 1500,                 /* enough for TCP to send a lost SYN again */
+    UNREACHABLE_MS = 2000 + LEADER_CHECK_MS, /* of silence, beyond replica.fetch.wait.max.ms */
+};
+
+static void on_probe_done(struct node_call *call)
+{
+    struct leader_watch *w = container_of(call, struct leader_watch, probe);
+
+    w->probing = false;
+    w->probe_answered = !call->err;
+    arena_drop(&w->arena);
+}
+
+static void send_probe(struct leader_watch *w, struct channel *probes)
+{
+    struct ApiVersionsRequest *in;
+
+    arena_init(&w->arena, w->owner->node->heap, SIZE_MAX);
+    in = proto_new(&ApiVersionsRequest_type, &w->arena, 1);
+    in->client_software_name = SLICE("weir");
+    in->client_software_version = SLICE(WEIR_VERSION_TEXT);
+    w->probe = (struct node_call){.to = to_node(w->leader),
+                                  .api_key = API_ApiVersions,
+                                  .in = in,
+                                  .arena = &w->arena,
+                                  .timeout_ms = PROBE_TIMEOUT_MS,
+                                  .done = on_probe_done};
+    w->probing = true;
+    channel_send(probes, &w->probe);
+}
+
+static void observe(struct leader_watch *w, bool unreachable)
+{
+    if (ailment_observe(&w->unreachable, unreachable, loop_now(w->owner->loop) / NS_PER_MS))
+        report_leader_health(w->owner->node, (struct leader_health){w->leader, unreachable});
+}
+
+/* A fenced broker owes no answer: the controller knows already that it is gone. */
+static bool is_answer_due(const struct leader_watch *w, enum fetch_progress progress)
+{
+    const struct image_broker *b = image_broker(w->owner->image, w->leader);
+
+    return b && !b->reg.fenced && (progress != FETCH_IDLE || w->unreachable.present);
+}
+
+bool leader_watch_check(struct leader_watch *w, enum fetch_progress progress, struct channel *probes)
+{
+    const int64_t wait_ms = config_int(w->owner->config, C_replica_fetch_wait_max_ms);
+    bool was_unreachable = w->silent_ms >= wait_ms + UNREACHABLE_MS;
+    bool answered = progress == FETCH_ANSWERED || (w->probe_answered && progress != FETCH_FAILING);
+
+    w->probe_answered = false;
+    w->silent_ms = answered || !is_answer_due(w, progress) ? 0 : w->silent_ms + LEADER_CHECK_MS;
+    observe(w, w->silent_ms >= wait_ms + UNREACHABLE_MS);
+    if (w->silent_ms > wait_ms && progress != FETCH_FAILING && !w->probing)
+        send_probe(w, probes);
+    return was_unreachable && w->silent_ms == 0;
+}
+
+bool leader_watch_is_active(const struct leader_watch *w)
+{
+    return w->unreachable.present;
+}
+
+void leader_watch_init(struct leader_watch *w, struct serving_loop *owner, int32_t leader)
+{
+    *w = (struct leader_watch){.owner = owner, .leader = leader};
+}

@@ -1,0 +1,134 @@
+/* Reports the logs of partitions without a leader, so that the controller can compare them (metadata/election/election.h).
+ *
+ * 1. A log is reported when it is loaded, and the replica has taken on the leader epoch without a leader. So its end can't change before
+ *    the next epoch, in which the report no longer counts.
+ * 2. Reports are repeated until there is a leader. That also brings the news of damage and repairs, and retries a load that has failed. */
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/node/reports.h"
+#include "log/damage/gaps.h"
+#include "log/manifest.h"
+#include "metadata/election/reported_logs.h"
+
+enum { REPEAT_MS = 2000 };
+
+/* An unverified log may have its end from the name of an empty file. So the offsets after its last batch count as damaged. */
+static void summarize_damage(const struct partitions *ps, const struct log *log, struct log_summary *out)
+{
+    struct ranges damage = {0};
+
+    ranges_add_all(&damage, ps->heap, log_damage(log));
+    if (!out->verified && !range_is_empty(log_final_gap(log)))
+        ranges_add(&damage, ps->heap, log_final_gap(log));
+    for (int i = 0; i < damage.n && out->n_damage < SUMMARY_DAMAGE_MAX; i++)
+        if (damage.v[i].end >= out->hw)
+            out->damage[out->n_damage++] = (struct summary_range){damage.v[i].first, damage.v[i].end};
+    vector_drop(ps->heap, &damage);
+}
+
+static void summarize(const struct partitions *ps, const struct partition *p, struct log_summary *out)
+{
+    const struct epochs *epochs = log_epochs(p->log);
+    int n = log_start(p->log) < log_end(p->log) && log_size(p->log) > 0 ? epochs->n : 0;
+
+    out->start = log_start(p->log);
+    followed_epoch_summarize(p, out);
+    out->hw = p->rep.hw;
+    out->end = log_end(p->log);
+    out->verified = log_is_verified(p->log);
+    out->damaged = log_damage(p->log)->n > 0;
+    out->durable = log_settings(p->log)->durable;
+    out->was_in_sync = p->was_in_sync;
+    out->stopped_cleanly = store_was_closed_cleanly(ps->store, p->open);
+    while (n > 0 && epochs->v[n - 1].start >= out->end) /* Kafka also lists epochs without records */
+        n--;
+    for (int i = summary_first_row(n); i < n; i++)
+        out->epochs[out->n_epochs++] = (struct summary_epoch){epochs->v[i].epoch, epochs->v[i].start};
+    summarize_damage(ps, p->log, out);
+}
+
+static void report_if_settled(struct partitions *ps, const struct image_topic *topic,
+                              const struct image_partition *ip)
+{
+    const struct partition_id id = partition_id_of(topic, partition_index(ip));
+    const struct partition *p = partition_find_loaded(ps, &id);
+    struct log_summary log = {.topic = id.topic_id, .index = id.index, .leader_epoch = ip->leader_epoch};
+
+    if (!partition_awaits_comparison(ps->owner->image, ip))
+        return;
+    log.offline = store_has_failed(ps->store, topic, id.index);
+    if (log.offline) {
+        report_log(ps->owner->node, id, &log);
+    } else if (p && p->rep.role == ROLE_NONE && p->n_truncations == 0 && !log_is_lent(p->log)) {
+        summarize(ps, p, &log);
+        report_log(ps->owner->node, id, &log);
+    }
+    if (!p)
+        store_load_later(ps->store, topic, id.index);
+}
+
+static bool lacks_leader(const struct partitions *ps, const struct image_partition *ip)
+{
+    return ip && ip->leader < 0 && ip->n_replicas > 1 && ids_has(partition_replicas(ip), ps->owner->node->id);
+}
+
+static void schedule_repeat(struct partitions *ps)
+{
+    timer_set(ps->owner->loop, &ps->leaderless.repeat, loop_now(ps->owner->loop) + REPEAT_MS * NS_PER_MS);
+}
+
+static void repeat_reports(struct timer *timer)
+{
+    struct partitions *ps = container_of(timer, struct partitions, leaderless.repeat);
+
+    map_each (struct partition_id, id, &ps->leaderless.ids) {
+        const struct image_topic *topic = image_topic_by_id(ps->owner->image, id->topic_id);
+        const struct image_partition *ip = topic ? image_partition(topic, id->index) : NULL;
+
+        if (lacks_leader(ps, ip)) {
+            report_if_settled(ps, topic, ip);
+        } else {
+            report_log(ps->owner->node, *id, NULL);
+            heap_free(ps->heap, map_remove(&ps->leaderless.ids, partition_id_key(id)));
+        }
+    }
+    if (ps->leaderless.ids.count > 0)
+        schedule_repeat(ps);
+}
+
+void leaderless_check(struct partitions *ps, const struct image_topic *topic,
+                      const struct image_partition *ip)
+{
+    const struct partition_id id = partition_id_of(topic, partition_index(ip));
+
+    if (ps->stopping || !lacks_leader(ps, ip))
+        return;
+    if (ps->leaderless.ids.count == 0)
+        schedule_repeat(ps);
+    if (!map_get(&ps->leaderless.ids, partition_id_key(&id))) {
+        struct partition_id *kept = heap_alloc(ps->heap, sizeof(*kept));
+
+        *kept = id;
+        map_put(&ps->leaderless.ids, partition_id_key(kept), kept);
+    }
+    report_if_settled(ps, topic, ip);
+}
+
+/* ---- start and stop ---- */
+
+void leaderless_init(struct partitions *ps, uint64_t seed)
+{
+    map_init(&ps->leaderless.ids, ps->heap, seed);
+    ps->leaderless.repeat.fire = repeat_reports;
+}
+
+void leaderless_stop(struct partitions *ps)
+{
+    timer_stop(&ps->leaderless.repeat);
+}
+
+void leaderless_drop(struct partitions *ps)
+{
+    map_each (struct partition_id, id, &ps->leaderless.ids)
+        heap_free(ps->heap, id);
+    map_drop(&ps->leaderless.ids);
+}

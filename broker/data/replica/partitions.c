@@ -1,0 +1,485 @@
+/* Finds, loads and closes the partitions of one serving loop. */
+#include "broker/data/replica/partitions_internal.h"
+#include "config/topic_config.h"
+#include "log/manifest.h"
+#include "log/set_aside.h"
+
+/* ---- the table of loaded partitions ---- */
+
+/* A request may name thousands of partitions of one topic. So each topic has an array, and the last topic is remembered. */
+struct loaded_topic {
+    struct uuid id;
+    int n_loaded;
+    VECTOR(struct partition *) slots; /* NULL: that partition isn't loaded */
+};
+
+/* Of n neighbouring partitions, each of the n loops has one. */
+static uint32_t slot_of(const struct partitions *ps, int32_t index)
+{
+    return (uint32_t)index / (uint32_t)ps->owner->node->serving->n;
+}
+
+static struct loaded_topic *find_topic(struct partitions *ps, const struct uuid *id)
+{
+    if (!ps->last_topic || !uuid_eq(ps->last_topic->id, *id))
+        ps->last_topic = map_get(&ps->topics, slice_of(id, sizeof(*id)));
+    return ps->last_topic;
+}
+
+struct partition *partition_find_loaded(struct partitions *ps, const struct partition_id *id)
+{
+    const struct loaded_topic *t = find_topic(ps, &id->topic_id);
+    uint32_t slot = slot_of(ps, id->index);
+    struct partition *p = t && slot < (uint32_t)t->slots.n ? t->slots.v[slot] : NULL;
+
+    return p && p->id.index == id->index ? p : NULL;
+}
+
+static void table_add(struct partitions *ps, struct partition *p)
+{
+    struct loaded_topic *t = find_topic(ps, &p->id.topic_id);
+    uint32_t slot = slot_of(ps, p->id.index);
+
+    if (!t) {
+        t = heap_alloc(ps->heap, sizeof(*t));
+        t->id = p->id.topic_id;
+        map_put(&ps->topics, slice_of(&t->id, sizeof(t->id)), t);
+    }
+    while ((uint32_t)t->slots.n <= slot)
+        *vector_add(ps->heap, &t->slots) = NULL;
+    ASSERT(!t->slots.v[slot]);
+    t->slots.v[slot] = p;
+    t->n_loaded++;
+    list_add(&ps->loaded, &p->link);
+    ps->n_loaded++;
+}
+
+static void table_remove(struct partitions *ps, struct partition *p)
+{
+    struct loaded_topic *t = find_topic(ps, &p->id.topic_id);
+
+    list_remove(&p->link);
+    ps->n_loaded--;
+    t->slots.v[slot_of(ps, p->id.index)] = NULL;
+    if (--t->n_loaded > 0)
+        return;
+    map_remove(&ps->topics, slice_of(&t->id, sizeof(t->id)));
+    vector_drop(ps->heap, &t->slots);
+    heap_free(ps->heap, t);
+    ps->last_topic = NULL;
+}
+
+/* ---- loading ---- */
+
+static void read_throttle_settings(const struct partitions *ps, struct partition *p, struct slice topic)
+{
+    const struct image *image = ps->owner->image;
+    int32_t self = ps->owner->node->id;
+
+    p->throttled_leader =
+        topic_is_replica_throttled(image, topic, "leader.replication.throttled.replicas", p->id.index, self);
+    p->throttled_follower = topic_is_replica_throttled(
+        image, topic, "follower.replication.throttled.replicas", p->id.index, self);
+}
+
+void partition_configure(struct partitions *ps, struct partition *p, struct slice topic)
+{
+    read_throttle_settings(ps, p, topic);
+    store_configure(ps->store, p->open);
+}
+
+static void on_loaded(struct serving_loop *owner, struct open_log *o, const struct partition_id *id)
+{
+    struct partitions *ps = owner->partitions;
+    const struct image_topic *topic = image_topic_by_id(owner->image, id->topic_id);
+    struct partition *p = heap_alloc(ps->heap, sizeof(*p));
+
+    open_log_set_user(o, p);
+    p->id = *id;
+    p->open = o;
+    p->log = open_log_current(p->open);
+    p->from_disk = (struct offset_range){log_start(p->log), log_end(p->log)};
+    read_throttle_settings(ps, p, topic->name);
+    replication_init(
+        &p->rep, ps->owner->node->id, log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log),
+        open_log_checkpointed_hw(p->open), (int32_t)config_int(ps->owner->config, C_replica_lag_time_max_ms));
+    if (p->rep.hw < log_start(p->log))
+        p->rep.hw = log_start(p->log);
+    followed_epoch_load(ps, p);
+    waits_init_partition(p);
+    watchers_init_partition(p);
+    verifications_init_partition(p);
+    list_init(&p->following.link);
+    table_add(ps, p);
+    partition_apply_metadata(ps, p);
+    repair_check(ps, p, false);
+}
+
+/* The fetches that are woken don't find the partition any more. */
+void partition_unload(struct partitions *ps, struct partition *p, enum err err)
+{
+    waits_end(p, err);
+    watchers_wake_all(p);
+    table_remove(ps, p);
+    fetchers_forget(p);
+    repair_forget(ps, p);
+    followed_epoch_drop(p);
+    replication_drop(&p->rep, ps->heap);
+    heap_free(ps->heap, p);
+}
+
+/* ---- finding ---- */
+
+/* Returns the topic if the image has a replica of the partition on this broker. */
+static const struct image_topic *topic_of_replica(const struct partitions *ps, const struct partition_id *id)
+{
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, id->topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, id->index) : NULL;
+
+    return ip && ids_has(partition_replicas(ip), ps->owner->node->id) ? topic : NULL;
+}
+
+/* Loads a partition that this broker leads, if that takes no job. The result is the error for the case that *out stays NULL. */
+static enum err find_unloaded(struct partitions *ps, const struct partition_id *id, struct partition **out)
+{
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, id->topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, id->index) : NULL;
+
+    if (!ip)
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
+    if (partition_check_leader(ip, ps->owner->node->id))
+        return E_NOT_LEADER_OR_FOLLOWER;
+    if (ip->leader == ps->owner->node->id && store_try_load(ps->store, topic, id->index))
+        *out = partition_find_loaded(ps, id);
+    return store_has_failed(ps->store, topic, id->index) ? E_KAFKA_STORAGE_ERROR : E_NOT_LEADER_OR_FOLLOWER;
+}
+
+enum err partition_find(struct partitions *ps, const struct partition_id *id, struct partition **out)
+{
+    enum err err = (*out = partition_find_loaded(ps, id)) ? E_OK : find_unloaded(ps, id, out);
+
+    if (!*out)
+        return err;
+    if (log_is_offline((*out)->log))
+        return E_KAFKA_STORAGE_ERROR;
+    return (*out)->rep.role == ROLE_LEADER ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
+}
+
+enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out)
+{
+    enum err err = partition_find(ps, id, out);
+
+    return err == E_NOT_LEADER_OR_FOLLOWER && *out && (*out)->rep.role == ROLE_FOLLOWER ? E_OK : err;
+}
+
+/* ---- work in the pool ---- */
+
+bool partition_is_ready(struct partitions *ps, const struct partition_id *id, enum partition_use use)
+{
+    const struct partition *p = partition_find_loaded(ps, id);
+
+    if (!p) {
+        const struct image_topic *topic = topic_of_replica(ps, id);
+
+        if (topic && !store_try_load(ps->store, topic, id->index))
+            return false;
+        p = partition_find_loaded(ps, id);
+    }
+    if (!p || log_is_offline(p->log))
+        return true;
+    return p->n_truncations == 0 && !log_is_lent(p->log) &&
+           (use == FOR_READING ? !open_log_is_reindexing(p->open) : log_is_prepared(p->log));
+}
+
+void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
+                       struct msg *call)
+{
+    const struct image_topic *topic = partition_is_ready(ps, id, use) ? NULL : topic_of_replica(ps, id);
+
+    if (topic)
+        store_prepare(ps->store, topic, id->index, use, call);
+    else if (call)
+        loop_return(call);
+}
+
+enum err partition_check_prepared(struct partitions *ps, struct partition *p)
+{
+    if (log_is_prepared(p->log))
+        return E_OK;
+    if (log_is_offline(p->log) || log_is_lent(p->log))
+        return E_KAFKA_STORAGE_ERROR;
+    partition_prepare(ps, &p->id, FOR_APPENDING, NULL);
+    return E_FULL;
+}
+
+struct truncation_job {
+    struct log_job job;
+    struct partitions *ps;
+    struct follow_step step;
+    int64_t set_aside_room;
+    int64_t now_ms;
+    enum err *result;
+    struct msg *call;
+};
+
+static enum err truncate_log(struct log_job *job, struct log *log)
+{
+    const struct truncation_job *t = container_of(job, struct truncation_job, job);
+    const bool restarts = t->step.action == FOLLOW_RESTART;
+    /* Retention may have moved the start meanwhile. */
+    const int64_t from = restarts || t->step.offset < log_start(log) ? log_start(log) : t->step.offset;
+    enum err err = E_OK;
+
+    if (t->step.sets_aside)
+        err = log_set_aside(log, (struct offset_range){from, log_end(log)}, t->step.committed_end,
+                            t->set_aside_room);
+    if (!err)
+        err = restarts ? log_restart_at(log, t->step.offset, t->now_ms) : log_truncate(log, from);
+    return err ? err : log_prepare_appends(log);
+}
+
+static void on_truncated(struct log_job *job, enum err err)
+{
+    struct truncation_job *t = container_of(job, struct truncation_job, job);
+    struct partition *p = open_log_user(job->open);
+
+    *t->result = err;
+    if (p) {
+        p->n_truncations--;
+        if (p->from_disk.end > log_end(p->log))
+            p->from_disk.end = log_end(p->log);
+        store_truncated(t->ps->store, p->open, t->call);
+        if (replication_follow_leader_hw(&p->rep, log_start(p->log))) /* it may lead from now on */
+            partition_hw_rose(t->ps, p);
+        partition_apply_metadata(t->ps, p);
+    } else {
+        loop_return(t->call);
+    }
+    heap_free(t->ps->heap, t);
+}
+
+void partition_truncate(struct partitions *ps, struct partition *p, const struct follow_step *step,
+                        enum err *result, struct msg *call)
+{
+    struct truncation_job *t = heap_alloc(ps->heap, sizeof(*t));
+
+    ASSERT(p->rep.role != ROLE_LEADER);
+    *t = (struct truncation_job){.job = {.queue = DIR_OPEN, .work = truncate_log, .done = on_truncated},
+                                 .ps = ps,
+                                 .step = *step,
+                                 .set_aside_room = store_set_aside_room(ps->store, p->open),
+                                 .result = result,
+                                 .now_ms = io_wall_ms(ps->io),
+                                 .call = call};
+    t->job.truncates_to = &t->step.offset;
+    p->n_truncations++;
+    store_run(ps->store, p->open, &t->job);
+}
+
+/* ---- a partition's state ---- */
+
+const struct partition_id *partition_id(const struct partition *p)
+{
+    return &p->id;
+}
+
+struct log *partition_log(const struct partition *p)
+{
+    return p->log;
+}
+
+const struct replication *partition_replication(const struct partition *p)
+{
+    return &p->rep;
+}
+
+struct store_dir *partition_dir(const struct partitions *ps, const struct partition *p)
+{
+    return store_dir_of(ps->store, p->open);
+}
+
+int64_t partition_hw(const struct partition *p)
+{
+    return p->rep.hw;
+}
+
+int64_t partition_last_stable(const struct partition *p)
+{
+    return log_last_stable(p->log, p->rep.hw);
+}
+
+bool partition_leader_throttled(const struct partition *p)
+{
+    return p->throttled_leader;
+}
+
+enum err partition_epoch_check(const struct partition *p, int32_t current_leader_epoch)
+{
+    if (current_leader_epoch == -1 || current_leader_epoch == p->rep.leader_epoch)
+        return E_OK;
+    return current_leader_epoch < p->rep.leader_epoch ? E_FENCED_LEADER_EPOCH : E_UNKNOWN_LEADER_EPOCH;
+}
+
+struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch)
+{
+    if (epoch < -1) /* Kafka returns such an epoch unchanged */
+        return (struct epoch_end){.epoch = epoch, .end = log_start(p->log)};
+    return follow_epoch_end(log_claim(p->log), p->rep.leader_epoch, epoch);
+}
+
+void partition_note_deleted(struct partition *p, int64_t offset)
+{
+    if (offset > p->deleted_below)
+        p->deleted_below = offset;
+}
+
+/* A start that has changed since the load was set on purpose. */
+int64_t partition_confirmed_start(const struct partition *p)
+{
+    const int64_t start = log_start(p->log);
+
+    if (log_is_verified(p->log) || start != p->from_disk.first)
+        return start;
+    return p->deleted_below < start ? p->deleted_below : start;
+}
+
+bool partition_doubts_start(const struct partition *p)
+{
+    return p->rep.n > 0 && partition_confirmed_start(p) < log_start(p->log);
+}
+
+/* A member of the ISR is never kept waiting: it differs from its leader only in records that weren't committed. */
+struct follow_answer partition_answer_follower(const struct partition *p, int32_t replica, int64_t offset,
+                                               int32_t last_epoch)
+{
+    struct follow_source source = {.log = log_claim(p->log),
+                                   .leader_epoch = p->rep.leader_epoch,
+                                   .confirmed_start = partition_confirmed_start(p),
+                                   .unverified_end = -1};
+
+    if (partition_holds_back_followers(p)) {
+        const struct replica *f = replication_follower(&p->rep, replica);
+
+        if (!f || !f->in_isr)
+            source.unverified_end = p->from_disk.end;
+    }
+    return follow_answer(&source, offset, last_epoch);
+}
+
+/* ---- callbacks of the store ---- */
+
+static void on_closing(struct serving_loop *owner, struct partition *p)
+{
+    partition_unload(owner->partitions, p, E_NOT_LEADER_OR_FOLLOWER);
+}
+
+static void on_log_replaced(struct partition *p)
+{
+    p->log = open_log_current(p->open);
+}
+
+static void on_log_synced(struct serving_loop *owner, struct partition *p)
+{
+    partition_advance_hw(owner->partitions, p);
+    watchers_wake_all(p);
+    repair_check(owner->partitions, p, false);
+}
+
+static void on_log_damaged(struct serving_loop *owner, struct partition *p)
+{
+    repair_check(owner->partitions, p, true);
+}
+
+static void on_log_failed(struct partition *p)
+{
+    waits_end(p, E_KAFKA_STORAGE_ERROR);
+    fetchers_forget(p);
+    watchers_wake_all(p);
+}
+
+static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
+{
+    list_each_safe (it, &owner->partitions->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
+        if (log_directory(p->log) == dir)
+            on_log_failed(p);
+    }
+}
+
+static const struct store_ops STORE_OPS = {.loaded = on_loaded,
+                                           .closing = on_closing,
+                                           .high_watermark = partition_hw,
+                                           .log_replaced = on_log_replaced,
+                                           .log_synced = on_log_synced,
+                                           .log_damaged = on_log_damaged,
+                                           .log_failed = on_log_failed,
+                                           .dir_failed = on_dir_failed};
+
+/* ---- start and stop ---- */
+
+struct partitions *partitions_new(struct serving_loop *owner)
+{
+    struct partitions *ps = heap_alloc(owner->node->heap, sizeof(*ps));
+    uint64_t seed;
+
+    ps->owner = owner;
+    ps->io = owner->node->io;
+    ps->heap = owner->node->heap;
+    ps->store = owner->store;
+    store_set_ops(ps->store, &STORE_OPS);
+    io_random(ps->io, &seed, sizeof(seed));
+    list_init(&ps->loaded);
+    map_init(&ps->topics, ps->heap, seed);
+    turns_init(&ps->scatter.steps, ps->heap);
+    turns_init(&ps->scatter.held, ps->heap);
+    waits_init(ps);
+    isr_init(ps);
+    leaderless_init(ps, seed);
+    verifications_init(ps, seed);
+    ps->fetchers = fetchers_new(ps);
+    ps->repairer = repairer_new(ps);
+    return ps;
+}
+
+static void end_all_waits(struct partitions *ps)
+{
+    list_each_safe (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
+        waits_end(p, E_NOT_LEADER_OR_FOLLOWER);
+    }
+}
+
+void partitions_stop_replication(struct partitions *ps, struct msg *call)
+{
+    struct call_group *g = call_group_new(ps->heap, ps->owner->loop, call);
+
+    ps->stopping = true;
+    leaderless_stop(ps);
+    end_all_waits(ps);
+    fetchers_stop(ps->fetchers, call_group_add(g, NULL));
+    repairer_stop(ps->repairer, call_group_add(g, NULL));
+    call_group_close(g);
+}
+
+void partitions_close(struct partitions *ps, struct msg *call)
+{
+    ASSERT(ps->stopping);
+    end_all_waits(ps);
+    waits_stop(ps);
+    isr_stop(ps);
+    store_close(ps->store, call);
+}
+
+void partitions_drop(struct partitions *ps)
+{
+    ASSERT(ps->n_loaded == 0);
+    map_drop(&ps->topics);
+    turns_drop(&ps->scatter.steps);
+    turns_drop(&ps->scatter.held);
+    leaderless_drop(ps);
+    fetchers_drop(ps->fetchers);
+    repairer_drop(ps->repairer);
+    heap_free(ps->heap, ps);
+}

@@ -1,0 +1,649 @@
+#include "broker/data/replica/repair/repair.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/repair/repair_round.h"
+#include "broker/node/reports.h"
+#include "log/clean/clean.h"
+#include "log/clean/purges.h"
+#include "log/damage/doubt.h"
+#include "log/damage/scrub.h"
+#include "log/manifest.h"
+#include "net/backoff.h"
+
+enum {
+    RETRY_FIRST_MS = 50,
+    RETRY_MAX_MS = 30000,
+    SILENCE_MS = 30000, /* how long readers wait for replicas whose requests time out */
+    WITHHOLD_MS = 3000,
+    /* A leader that blocks a follower is elected again if it may have the last copy of later records. It then stays for this long. */
+    REELECTED_MS = 30000,
+    /* After a costly round, the back-off may grow to this multiple of the round's duration. */
+    COSTLY_ROUND_FACTOR = 10
+};
+
+/* A replica that is damaged or unverified, has doubted batches, or whose leader is damaged. */
+struct damaged_replica {
+    struct repairer *repairer;
+    struct partition *partition;
+    struct list due;             /* in a queue, unless it waits for `backoff` or for its scan */
+    struct round_queue *running; /* the one that has its round; or NULL */
+    bool is_due_again;           /* after that round */
+    struct backoff backoff;
+    struct round_options next;
+    int64_t found_ms;
+    int64_t deposed_ms;         /* when this damage has last cost it the leadership; 0: never */
+    int64_t withholds_until_ms; /* 0: it has withheld nothing yet */
+    int64_t waiting_since_ms;   /* for log.verification.timeout.ms */
+    bool is_waiting;
+    enum log_reader reader; /* who has hurried the comparison */
+    int64_t hurried_ms;
+    int64_t due_ms;       /* since when its round is queued or runs */
+    bool is_contradicted; /* as in struct round_result */
+    enum standing standing;
+    bool may_be_followed;  /* although it is unverified: partition_holds_back_followers() */
+    int64_t contested_end; /* of the last comparison */
+    enum repair_state state;
+    enum replica_damage reported;
+    enum repair_obstacle logged;
+};
+
+/* Each runs one round at a time, and a round may take hours. So there is one for each kind of work that waits for a round. */
+enum queue_kind {
+    QUEUE_REPAIRS,
+    QUEUE_COORDINATORS,
+    QUEUE_CONSUMERS,
+    QUEUE_STARTS,
+    QUEUE_SOON, /* doubted batches and compacted logs, for which followers and compaction may wait */
+    QUEUE_BACKGROUND,
+    QUEUES
+};
+
+struct round_queue {
+    struct repairer *repairer;
+    struct list due;
+    struct msg step;
+    struct msg *stopped;
+    bool is_busy;
+    struct damaged_replica *replica; /* of the round; NULL: its partition is gone */
+    int64_t began;                   /* loop time */
+    struct repair_round round;
+};
+
+struct repairer {
+    struct partitions *ps;
+    struct round_queue queues[QUEUES];
+    bool is_stopping;
+    uint64_t n_found; /* partitions_damage_found() */
+};
+
+static void update_replica(struct damaged_replica *d);
+
+static bool is_damaged(const struct partition *p)
+{
+    return log_damage(p->log)->n > 0;
+}
+
+static bool has_doubts(const struct partition *p)
+{
+    return !range_is_empty(log_doubted(p->log));
+}
+
+static bool is_reelected(const struct damaged_replica *d)
+{
+    return d->deposed_ms > 0 && d->partition->rep.role == ROLE_LEADER;
+}
+
+static bool needs_round(const struct damaged_replica *d)
+{
+    const struct log *log = d->partition->log;
+
+    return is_damaged(d->partition) || d->next.alerts_leader ||
+           (log_is_verified(log) ? has_doubts(d->partition)
+                                 : log_is_scanned(log) || partition_doubts_start(d->partition) ||
+                                       partition_is_hurried(d->partition));
+}
+
+static enum queue_kind choose_queue(const struct damaged_replica *d)
+{
+    const struct partition *p = d->partition;
+
+    if (is_damaged(p) || d->next.alerts_leader)
+        return QUEUE_REPAIRS;
+    if (partition_is_hurried(p))
+        return d->reader == READER_COORDINATOR ? QUEUE_COORDINATORS : QUEUE_CONSUMERS;
+    if (partition_doubts_start(p) && (!log_is_scanned(p->log) || d->backoff.failures < AGREEMENT_ROUNDS))
+        return QUEUE_STARTS;
+    return log_is_verified(p->log) || log_settings(p->log)->cleanup_compact ? QUEUE_SOON : QUEUE_BACKGROUND;
+}
+
+/* The scan takes a segment's row from the disk, even for what was appended since the load. */
+static void note_scanned_end(struct damaged_replica *d)
+{
+    const struct log *log = d->partition->log;
+
+    if (log_is_verified(log) || !log_is_scanned(log))
+        d->next.scanned_end = -1;
+    else if (d->next.scanned_end < 0)
+        d->next.scanned_end = log_end(log);
+}
+
+int64_t partition_unverified_end(const struct partition *p)
+{
+    const int64_t end = p->damaged ? p->damaged->next.scanned_end : -1;
+
+    return end < 0 ? p->from_disk.end : end < log_end(p->log) ? end : log_end(p->log);
+}
+
+/* ---- rounds ---- */
+
+/* The time runs only while rounds could succeed, and change nothing. */
+static void note_waiting(struct damaged_replica *d, const struct round_result *result)
+{
+    if (!d->is_waiting)
+        d->waiting_since_ms = partitions_now_ms(d->repairer->ps);
+    d->is_waiting =
+        d->partition->rep.role != ROLE_NONE && log_is_scanned(d->partition->log) && !result->has_progressed;
+}
+
+bool repair_has_timed_out(const struct partitions *ps, int64_t since_ms)
+{
+    return partitions_now_ms(ps) - since_ms >= config_int(ps->owner->config, C_log_verification_timeout_ms);
+}
+
+static bool has_timed_out(const struct damaged_replica *d)
+{
+    return d->is_waiting && d->backoff.failures >= AGREEMENT_ROUNDS &&
+           repair_has_timed_out(d->repairer->ps, d->waiting_since_ms);
+}
+
+static void begin_round(struct msg *step)
+{
+    struct round_queue *q = container_of(step, struct round_queue, step);
+    struct damaged_replica *d = list_first(&q->due, struct damaged_replica, due);
+    const enum queue_kind kind = (enum queue_kind)(q - q->repairer->queues);
+    struct round_options options;
+
+    q->is_busy = d && !q->stopped;
+    if (q->stopped)
+        loop_return(q->stopped);
+    if (!q->is_busy)
+        return;
+    list_remove(&d->due);
+    d->running = q;
+    d->is_due_again = false;
+    q->replica = d;
+    q->began = loop_now(q->repairer->ps->owner->loop);
+    note_scanned_end(d);
+    options = d->next;
+    options.doubted = log_doubted(d->partition->log);
+    options.n_failed = d->backoff.failures;
+    options.is_reelected = is_reelected(d);
+    options.has_timed_out = has_timed_out(d);
+    options.is_hurried = kind == QUEUE_COORDINATORS || kind == QUEUE_CONSUMERS;
+    options.compares_records = kind != QUEUE_REPAIRS && kind != QUEUE_STARTS;
+    d->next.alerts_leader = false;
+    d->next.is_retry = true;
+    repair_round_begin(&q->round, d->partition, &options);
+}
+
+static void log_failure(struct damaged_replica *d, enum repair_state state, enum repair_obstacle obstacle)
+{
+    const struct log *log = d->partition->log;
+    const struct offset_range first = ranges_next(log_damage(log), 0);
+    struct io *io = d->repairer->ps->io;
+
+    if (state == REPAIR_IMPOSSIBLE && d->state != state)
+        TRACE(io, damage_unrepairable, log_name(log), (long long)first.first, (long long)first.end - 1);
+    if (state == REPAIR_IMPOSSIBLE || !obstacle || obstacle == d->logged)
+        return;
+    d->logged = obstacle;
+    if (obstacle == OBSTACLE_DISPUTED)
+        TRACE(io, log_disputed, log_name(log));
+    else if (obstacle == OBSTACLE_UNDECIDED)
+        TRACE(io, log_not_confirmed, log_name(log));
+    else
+        TRACE(io, damage_not_repaired, log_name(log),
+              obstacle == OBSTACLE_NO_SPACE ? "the disk has no room for the new segments"
+                                            : "it needs a replica that runs, is verified and has no damage");
+}
+
+/* A comparison is stuck only when the other replicas have had time to answer. */
+static void note_standing(struct damaged_replica *d, const struct round_result *result)
+{
+    const bool had_time =
+        d->backoff.failures >= AGREEMENT_ROUNDS ||
+        (d->reader != READER_NONE && partitions_now_ms(d->repairer->ps) - d->hurried_ms >= SILENCE_MS);
+
+    if (result->standing == STANDING_RIGHT)
+        d->standing = STANDING_RIGHT;
+    else if (result->was_costly && d->standing != STANDING_RIGHT && !d->is_due_again)
+        d->standing = had_time ? result->standing : STANDING_OPEN;
+}
+
+static void set_contradicted(struct damaged_replica *d, bool is_contradicted)
+{
+    d->repairer->ps->owner->node->contradicted_replicas += is_contradicted - d->is_contradicted;
+    d->is_contradicted = is_contradicted;
+}
+
+static void note_result(struct repairer *rr, struct damaged_replica *d, const struct round_result *result)
+{
+    struct loop *loop = rr->ps->owner->loop;
+    const int64_t pause_ms =
+        result->was_costly ? (loop_now(loop) - d->running->began) / NS_PER_MS * COSTLY_ROUND_FACTOR : 0;
+    enum repair_state state = result->may_succeed_later ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
+
+    if (!is_damaged(d->partition))
+        state = REPAIR_NONE;
+    else if (d->is_due_again && d->state == REPAIR_RUNNING) /* more was found meanwhile */
+        state = REPAIR_RUNNING;
+    log_failure(d, state, result->obstacle);
+    d->state = state;
+    d->next.is_retry &= !result->was_interrupted;
+    d->next.needs_all_replicas |= result->needs_all_replicas;
+    d->next.holds_compaction = result->was_rewritten;
+    if (result->equal_below > d->next.equal_below && !is_damaged(d->partition))
+        d->next.equal_below = result->equal_below;
+    if (result->copied_below > 0)
+        d->next.copied_below = result->copied_below;
+    if (result->was_judged || is_damaged(d->partition))
+        set_contradicted(d, result->is_contradicted);
+    note_standing(d, result);
+    note_waiting(d, result);
+    if (result->was_compared)
+        d->contested_end = result->contested_end;
+    d->may_be_followed |= result->was_compared;
+    if (result->has_progressed)
+        backoff_reset(&d->backoff);
+    d->backoff.max_ms = pause_ms > RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS;
+    if (!d->is_due_again && needs_round(d))
+        backoff_wait(&d->backoff, loop);
+}
+
+static void on_round_ended(struct repair_round *round)
+{
+    struct round_queue *q = container_of(round, struct round_queue, round);
+    struct damaged_replica *d = q->replica;
+
+    q->replica = NULL;
+    if (d) {
+        note_result(q->repairer, d, &round->result);
+        d->running = NULL;
+        update_replica(d);
+    }
+    loop_post(q->repairer->ps->owner->loop, &q->step, begin_round);
+}
+
+static void schedule_round(struct damaged_replica *d)
+{
+    struct repairer *rr = d->repairer;
+    struct round_queue *q = &rr->queues[choose_queue(d)];
+
+    timer_stop(&d->backoff.timer);
+    d->is_due_again = true;
+    if (rr->is_stopping || d->running || !needs_round(d))
+        return;
+    if (list_empty(&d->due))
+        d->due_ms = partitions_now_ms(rr->ps);
+    list_remove(&d->due);
+    list_add(&q->due, &d->due);
+    if (!q->is_busy)
+        loop_post(rr->ps->owner->loop, &q->step, begin_round);
+    q->is_busy = true;
+}
+
+static void on_backoff_ended(struct timer *t)
+{
+    schedule_round(container_of(t, struct damaged_replica, backoff.timer));
+}
+
+/* ---- replicas ---- */
+
+static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct partition *p)
+{
+    struct damaged_replica *d = p->damaged;
+
+    if (d)
+        return d;
+    d = p->damaged = heap_alloc(ps->heap, sizeof(*d));
+    *d = (struct damaged_replica){.repairer = ps->repairer, .partition = p, .next.scanned_end = -1};
+    list_init(&d->due);
+    backoff_init(&d->backoff, on_backoff_ended);
+    d->backoff.first_ms = RETRY_FIRST_MS;
+    return d;
+}
+
+static void report(struct damaged_replica *d, enum replica_damage damage)
+{
+    if (d->reported != damage && !d->repairer->is_stopping)
+        report_replica_damage(d->repairer->ps->owner->node, d->partition->id, damage);
+    d->reported = damage;
+}
+
+void repair_forget(struct partitions *ps, struct partition *p)
+{
+    struct damaged_replica *d = p->damaged;
+
+    if (!d)
+        return;
+    if (d->running) {
+        repair_round_forget_partition(&d->running->round);
+        d->running->replica = NULL;
+    }
+    report(d, REPLICA_WHOLE);
+    set_contradicted(d, false);
+    list_remove(&d->due);
+    backoff_reset(&d->backoff);
+    heap_free(ps->heap, d);
+    p->damaged = NULL;
+}
+
+/* Reports the replica's state, and frees the struct if there is nothing left to do. */
+static void update_replica(struct damaged_replica *d)
+{
+    struct partition *p = d->partition;
+
+    note_scanned_end(d);
+    if (!ranges_overlap(log_damage(p->log), d->next.skip)) /* the permission doesn't hold for later damage */
+        d->next.skip = (struct offset_range){0};
+    if (!is_damaged(p)) {
+        d->state = REPAIR_NONE;
+        d->deposed_ms = 0;
+        report(d, log_is_verified(p->log) ? REPLICA_WHOLE : REPLICA_UNVERIFIED);
+    } else if (d->reported != REPLICA_BLOCKS_FOLLOWER || p->rep.role != ROLE_LEADER) {
+        if (d->reported == REPLICA_BLOCKS_FOLLOWER)
+            d->deposed_ms = partitions_now_ms(d->repairer->ps);
+        report(d, REPLICA_DAMAGED);
+    }
+    if (d->running)
+        return;
+    if (d->reported == REPLICA_WHOLE && !needs_round(d))
+        repair_forget(d->repairer->ps, p);
+    else if (list_empty(&d->due) && !backoff_is_waiting(&d->backoff)) /* its scan may have ended */
+        schedule_round(d);
+}
+
+static void reopen_for_readers(struct damaged_replica *d)
+{
+    d->standing = STANDING_OPEN;
+    d->reader = READER_NONE;
+}
+
+void repair_retry(struct partitions *ps, struct partition *p)
+{
+    struct damaged_replica *d = p->damaged;
+
+    if (!d)
+        return;
+    d->next.is_retry = d->next.needs_all_replicas = false;
+    if (d->standing == STANDING_STUCK) /* a replica may have returned */
+        reopen_for_readers(d);
+    backoff_reset(&d->backoff);
+    schedule_round(d);
+    update_replica(d);
+}
+
+void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
+{
+    struct damaged_replica *d =
+        is_damaged(p) || has_doubts(p) || !log_is_verified(p->log) ? find_or_add_replica(ps, p) : p->damaged;
+
+    if (is_damaged(p) && (has_grown || d->state == REPAIR_NONE)) {
+        d->found_ms = d->state == REPAIR_NONE ? partitions_now_ms(ps) : d->found_ms;
+        d->state = REPAIR_RUNNING;
+        d->may_be_followed = d->is_waiting = false;
+        d->next.equal_below = 0;
+        reopen_for_readers(d);
+        ps->repairer->n_found++;
+        repair_retry(ps, p);
+    } else if (d) {
+        update_replica(d);
+    }
+}
+
+bool partition_holds_back_followers(const struct partition *p)
+{
+    return !log_is_verified(p->log) && !(p->damaged && p->damaged->may_be_followed);
+}
+
+bool partition_withholds_gap(const struct partition *p, int64_t offset)
+{
+    return !log_is_verified(p->log) && log_is_between_segments(p->log, offset) &&
+           (partition_holds_back_followers(p) || offset < p->damaged->contested_end);
+}
+
+void repair_alert_leader(struct partitions *ps, struct partition *p)
+{
+    find_or_add_replica(ps, p)->next.alerts_leader = true;
+    schedule_round(p->damaged);
+}
+
+bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica)
+{
+    const struct image_partition *ip = partition_in_image(ps, p);
+
+    return ip && (ids_has(partition_isr(ip), replica) || ids_has(partition_elr(ip), replica));
+}
+
+void partition_blocks_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t offset)
+{
+    if (!p->damaged || offset < p->rep.hw)
+        return;
+    if (is_reelected(p->damaged) && partitions_now_ms(ps) - p->damaged->deposed_ms < REELECTED_MS &&
+        !partition_may_hand_over_to(ps, p, follower))
+        return;
+    if (p->damaged->reported == REPLICA_DAMAGED)
+        report(p->damaged, REPLICA_BLOCKS_FOLLOWER);
+    if (p->damaged->reported == REPLICA_BLOCKS_FOLLOWER)
+        isr_resign(ps, p);
+}
+
+enum repair_state partition_repair_state(const struct partition *p)
+{
+    if (!is_damaged(p))
+        return REPAIR_NONE;
+    if (p->rep.n == 0 && p->rep.role == ROLE_LEADER)
+        return REPAIR_IMPOSSIBLE;
+    return p->damaged && p->damaged->state != REPAIR_NONE ? p->damaged->state : REPAIR_RUNNING;
+}
+
+/* Uncommitted damage stops read_committed consumers too. But the next leader may truncate it. */
+enum err partition_error_for_consumer(const struct partition *p, enum err err)
+{
+    if (err != E_CORRUPT_MESSAGE)
+        return err;
+    if (partition_repair_state(p) == REPAIR_IMPOSSIBLE && log_damage(p->log)->v[0].first < p->rep.hw)
+        return err;
+    return E_KAFKA_STORAGE_ERROR;
+}
+
+int64_t partition_damage_age_ms(const struct partitions *ps, const struct partition *p)
+{
+    return p->damaged ? partitions_now_ms(ps) - p->damaged->found_ms : 0;
+}
+
+uint64_t partitions_damage_found(const struct partitions *ps)
+{
+    return ps->repairer->n_found;
+}
+
+enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range)
+{
+    if (!ranges_overlap(log_damage(p->log), range))
+        return E_INVALID_REQUEST;
+    if (partition_repair_state(p) == REPAIR_RUNNING)
+        return E_BUSY;
+    find_or_add_replica(ps, p)->next.skip = range;
+    repair_retry(ps, p);
+    return E_OK;
+}
+
+/* ---- readers ---- */
+
+static bool concerns_readers(const struct partition *p)
+{
+    const struct damaged_replica *d = p->damaged;
+
+    if (!d || log_is_verified(p->log) || p->rep.n == 0 || d->standing == STANDING_RIGHT)
+        return false;
+    return d->reader == READER_NONE || !repair_has_timed_out(d->repairer->ps, d->hurried_ms);
+}
+
+/* That a comparison takes long is no sign of damage. */
+static bool have_readers_waited_enough(const struct damaged_replica *d, int64_t since_ms)
+{
+    const struct partitions *ps = d->repairer->ps;
+
+    return !d->is_contradicted && !is_damaged(d->partition) &&
+           partitions_now_ms(ps) - since_ms >= config_int(ps->owner->config, C_log_verification_max_wait_ms);
+}
+
+bool partition_holds_back_readers(const struct partition *p)
+{
+    const struct damaged_replica *d = p->damaged;
+
+    return concerns_readers(p) && d->standing == STANDING_OPEN &&
+           (d->reader == READER_NONE || !have_readers_waited_enough(d, d->hurried_ms));
+}
+
+bool partition_holds_back_coordinator(const struct partition *p, int64_t since_ns)
+{
+    const struct damaged_replica *d = p->damaged;
+
+    if (partition_is_hurried(p) && partition_holds_back_readers(p))
+        return true;
+    if (!d || !has_doubts(p) || p->rep.n == 0 ||
+        (d->backoff.failures >= AGREEMENT_ROUNDS && !d->is_contradicted))
+        return false;
+    const struct serving_loop *owner = d->repairer->ps->owner;
+    return (loop_now(owner->loop) - since_ns) / NS_PER_MS <
+           config_int(owner->config, C_log_verification_max_wait_ms);
+}
+
+bool partition_withholds_start(const struct partition *p)
+{
+    const struct damaged_replica *d = p->damaged;
+    const bool is_vote_pending =
+        d && (d->running || !list_empty(&d->due)) && d->backoff.failures < AGREEMENT_ROUNDS;
+
+    return partition_doubts_start(p) && !(is_vote_pending && have_readers_waited_enough(d, d->due_ms));
+}
+
+bool partition_is_hurried(const struct partition *p)
+{
+    return concerns_readers(p) && p->damaged->reader != READER_NONE;
+}
+
+void partition_hurry_comparison(struct partition *p, enum log_reader reader)
+{
+    struct damaged_replica *d = p->damaged;
+
+    if (!concerns_readers(p) || d->reader >= reader || is_damaged(p))
+        return;
+    d->reader = reader;
+    d->hurried_ms = partitions_now_ms(d->repairer->ps);
+    schedule_round(d);
+}
+
+bool partition_may_be_refuted(const struct partition *p)
+{
+    return p->damaged != NULL;
+}
+
+uint32_t partition_refutations(const struct partition *p)
+{
+    return p->n_refutations;
+}
+
+/* ---- a replica as the source ---- */
+
+int64_t partition_doubted_from(const struct partition *p, int64_t offset, const struct log_range *range)
+{
+    const struct offset_range doubted =
+        range_intersection(log_doubted(p->log), (struct offset_range){offset, INT64_MAX});
+
+    if (range->is_unchecked || (!log_is_verified(p->log) && offset < partition_unverified_end(p)))
+        return offset;
+    return range_is_empty(doubted) ? -1 : doubted.first;
+}
+
+bool partition_withholds_doubted(const struct partitions *ps, struct partition *p)
+{
+    struct damaged_replica *d = p->damaged;
+
+    if (d && d->withholds_until_ms == 0)
+        d->withholds_until_ms = partitions_now_ms(ps) + WITHHOLD_MS;
+    return d && partitions_now_ms(ps) < d->withholds_until_ms;
+}
+
+/* A leader outside the ISR is a new process, whose image still shows what the last one led. */
+bool partition_agrees_with_leader(const struct partition *p)
+{
+    return (p->rep.role == ROLE_LEADER && p->rep.in_isr) ||
+           (p->rep.role == ROLE_FOLLOWER && follower_agrees_with_leader(p));
+}
+
+/* An unverified log doesn't know its past. */
+struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p)
+{
+    const struct log *log = p->log;
+    const bool has_compaction =
+        log_settings(log)->cleanup_compact || store_compacted_below(ps->store, p->open) > 0;
+
+    return (struct replica_facts){.id = p->rep.self,
+                                  .has_answered = true,
+                                  .agrees = partition_agrees_with_leader(p),
+                                  .is_verified = log_is_verified(log),
+                                  .is_damaged = is_damaged(p),
+                                  .doubted = log_doubted(log),
+                                  .missed_purges_below = log_missed_purges_below(log),
+                                  .may_be_compacted =
+                                      log_was_compacted(log) || (!log_is_verified(log) && has_compaction),
+                                  .start = log_start(log),
+                                  .end = log_end(log)};
+}
+
+int64_t partition_compacted_below(const struct partitions *ps, const struct partition *p)
+{
+    return clean_known_offset(p->log, store_compacted_below(ps->store, p->open));
+}
+
+void partition_hold_compaction(struct partitions *ps, struct partition *p)
+{
+    store_hold_compaction(ps->store, p->open, RETRY_MAX_MS + REPLICA_READ_TIMEOUT_MS);
+}
+
+/* ---- start and stop ---- */
+
+struct repairer *repairer_new(struct partitions *ps)
+{
+    struct repairer *rr = heap_alloc(ps->heap, sizeof(*rr));
+
+    rr->ps = ps;
+    for (struct round_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
+        q->repairer = rr;
+        list_init(&q->due);
+        repair_round_init(&q->round, ps, on_round_ended);
+    }
+    return rr;
+}
+
+void repairer_stop(struct repairer *rr, struct msg *call)
+{
+    struct call_group *g = call_group_new(rr->ps->heap, rr->ps->owner->loop, call);
+
+    rr->is_stopping = true;
+    list_each (it, &rr->ps->loaded)
+        repair_forget(rr->ps, container_of(it, struct partition, link));
+    for (struct round_queue *q = rr->queues; q < rr->queues + QUEUES; q++) {
+        q->stopped = call_group_add(g, NULL);
+        if (!q->is_busy)
+            loop_return(q->stopped);
+        repair_round_stop(&q->round, call_group_add(g, NULL));
+    }
+    call_group_close(g);
+}
+
+void repairer_drop(struct repairer *rr)
+{
+    heap_free(rr->ps->heap, rr);
+}

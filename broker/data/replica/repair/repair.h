@@ -1,0 +1,101 @@
+/* Repairs the damaged replicas of one serving loop, and verifies the unverified ones when the scrubber has scanned them. Both states are
+ * reported to the controller, which then prefers other leaders.
+ *
+ *     repair.c           which replica has the next round, and what is reported
+ *     repair_round.h     one round
+ *     repair_rules.h     its decisions, and why they are safe
+ *     comparison.h       the part of a round that verifies, with comparison_rules.h
+ *     replica_reader.h   its requests to the other replicas
+ *
+ * A round that doesn't succeed is repeated after a back-off, or at once when the partition's metadata changes or more damage is found.
+ *
+ * Loop:   the partitions'.
+ * Memory: a small struct for each such replica, and a round for each of six queues. */
+#pragma once
+#include "base/io.h"
+#include "broker/data/replica/repair/repair_rules.h"
+
+struct partition;
+struct partitions;
+struct repairer;
+
+enum repair_state {
+    REPAIR_NONE,    /* the replica isn't damaged */
+    REPAIR_RUNNING, /* or it waits for its turn */
+    REPAIR_WAITING, /* the last round has failed, or couldn't ask every replica; it is repeated */
+    REPAIR_IMPOSSIBLE, /* every other replica has answered, and together they can't replace the damaged segments */
+};
+
+/* log_damage() has the offsets. */
+enum repair_state partition_repair_state(const struct partition *p);
+/* Turns the error of a read into the one for a consumer. Clients retry after E_KAFKA_STORAGE_ERROR, and find the next leader.
+ * E_CORRUPT_MESSAGE reaches the application, so they get it only if committed records are damaged, and no repair is possible. */
+enum err partition_error_for_consumer(const struct partition *p, enum err err);
+/* How often a replica's damage has begun or grown. */
+uint64_t partitions_damage_found(const struct partitions *ps);
+/* Gives up the damaged offsets within `range` on a leader. The repair asks the other replicas once more, and then puts empty batches in
+ * place of those that are still damaged. In a compacted log it now takes another replica's batches even if a deleted key could come back.
+ * The repair has ended when log_damage() no longer has these offsets.
+ * E_INVALID_REQUEST  none of these offsets is damaged
+ * E_BUSY             the state is REPAIR_RUNNING */
+enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range);
+/* A follower's fetch has met damage at that offset. */
+void partition_blocks_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t offset);
+
+/* ---- for those who read an unverified log ---- */
+
+enum log_reader { READER_NONE, READER_CONSUMER, READER_COORDINATOR };
+
+/* True while no reader should rely on the log being complete: until it is confirmed, or the replicas that run can't decide. A reader calls
+ * the second function, which lets the comparison go first for log.verification.timeout.ms. Readers wait that long only if a replica has
+ * contradicted the log, and otherwise for log.verification.max.wait.ms. */
+bool partition_holds_back_readers(const struct partition *p);
+void partition_hurry_comparison(struct partition *p, enum log_reader reader);
+bool partition_is_hurried(const struct partition *p);
+/* True while a coordinator must not load the log. Unlike a consumer, it also waits until doubted batches (log/damage/doubt.h) are compared,
+ * because it can't undo what it decides from a wrong batch. It stops waiting for those if the running replicas can't decide, and at the
+ * latest log.verification.max.wait.ms after `since_ns`, which is a time from loop_now(). */
+bool partition_holds_back_coordinator(const struct partition *p, int64_t since_ns);
+/* partition_doubts_start() for readers. They wait for replicas that are down, but only log.verification.max.wait.ms for a slow vote. */
+bool partition_withholds_start(const struct partition *p);
+/* How often the other replicas have refuted the log. What was read before that may be wrong or incomplete. */
+uint32_t partition_refutations(const struct partition *p);
+bool partition_may_be_refuted(const struct partition *p);
+
+/* ---- for a replica that is the source ---- */
+
+/* True while followers must neither truncate to this log nor copy its gaps: it is unverified, and the replicas that run have yet to judge
+ * it. Those that are down aren't awaited for this, because the partition may need its followers to take writes. */
+bool partition_holds_back_followers(const struct partition *p);
+/* True if a follower must not pass over a gap at `offset`: as above, or another replica may have records there. That one goes on, and is
+ * compared when it has caught up. */
+bool partition_withholds_gap(const struct partition *p, int64_t offset);
+/* A follower's read from `offset` has found `range`. Returns the offset from which it has to doubt its copy (log/damage/doubt.h), or -1. */
+int64_t partition_doubted_from(const struct partition *p, int64_t offset, const struct log_range *range);
+/* True for a few seconds from the first call on. A comparison or a repair usually ends in that time, so that no follower copies wrong
+ * batches. It can't be awaited, because it may need that follower, or a replica that is down. */
+bool partition_withholds_doubted(const struct partitions *ps, struct partition *p);
+/* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
+bool partition_agrees_with_leader(const struct partition *p);
+struct replica_facts partition_facts(const struct partitions *ps, const struct partition *p);
+int64_t partition_compacted_below(const struct partitions *ps, const struct partition *p);
+void partition_hold_compaction(struct partitions *ps, struct partition *p); /* for longer than a back-off */
+
+/* ---- for the other files of replica/ ---- */
+
+int64_t partition_damage_age_ms(const struct partitions *ps,
+                                const struct partition *p); /* since it was found */
+/* True if the replica is in the ISR or the ELR. What it lacks is uncommitted, so it can replace a leader that blocks it. */
+bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica);
+/* Below it, the rows of an unverified log were made from what its disk showed. */
+int64_t partition_unverified_end(const struct partition *p);
+bool repair_has_timed_out(const struct partitions *ps, int64_t since_ms); /* log.verification.timeout.ms */
+struct repairer *repairer_new(struct partitions *ps);
+/* Call it when log_damage() has grown or may have changed, when log_doubted() has grown, and when the log was loaded or scanned. */
+void repair_check(struct partitions *ps, struct partition *p, bool has_grown);
+void repair_retry(struct partitions *ps, struct partition *p); /* its metadata has changed */
+/* The leader has sent a batch with a wrong CRC. It checks the batch, and so finds its damage. */
+void repair_alert_leader(struct partitions *ps, struct partition *p);
+void repair_forget(struct partitions *ps, struct partition *p); /* before the partition is freed */
+void repairer_stop(struct repairer *rr, struct msg *call);
+void repairer_drop(struct repairer *rr);

@@ -1,0 +1,394 @@
+#include "broker/data/replica/repair/repair_round.h"
+#include "base/cover.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/storage/throttle.h"
+#include "log/damage/scrub.h"
+#include "log/manifest.h"
+#include "log/set_aside.h"
+
+enum { PIECE_BYTES = 1 << 20 };
+
+static void repair_next_segment(struct repair_round *r, int64_t from);
+static void try_next_pass(struct repair_round *r);
+
+static void end_round(struct repair_round *r)
+{
+    r->partition = NULL;
+    log_compare_drop(&r->comparison.compare);
+    replica_reader_release(&r->reader);
+    r->done(r);
+}
+
+void round_postpone(struct repair_round *r)
+{
+    r->result.may_succeed_later = r->result.was_interrupted = true;
+    end_round(r);
+}
+
+struct partition *round_partition(const struct repair_round *r)
+{
+    struct partition *p = r->partition;
+
+    if (!p || log_is_lent(p->log) || log_is_offline(p->log))
+        return NULL;
+    return p->rep.leader_epoch == r->leader_epoch && log_truncations(p->log) == r->truncations ? p : NULL;
+}
+
+void round_start_task(struct repair_round *r, struct store_task task)
+{
+    r->task = task;
+    r->is_task_running = true;
+    store_task_start(r->ps->store, r->partition->open, &r->task);
+}
+
+/* ---- a pass ---- */
+
+static enum err finish_log(struct log_job *job, struct log *log)
+{
+    return repair_finish(container_of(job, struct repair_round, job)->pass, log);
+}
+
+static void log_success(const struct repair_round *r, const struct log *log)
+{
+    const struct offset_range skip = r->order.skip, offsets = r->order.offsets;
+    const int64_t damage_end = r->repair.damage_end < offsets.end ? r->repair.damage_end : offsets.end;
+
+    if (repair_has_skipped(r->pass) && range_is_empty(r->repair.skip))
+        TRACE(r->ps->io, doubted_offsets_skipped, log_name(log), (long long)skip.first,
+              (long long)skip.end - 1);
+    else if (repair_has_skipped(r->pass))
+        TRACE(r->ps->io, damage_skipped, log_name(log), (long long)skip.first, (long long)skip.end - 1);
+    else
+        TRACE(r->ps->io, damage_repaired, log_name(log), (long long)r->wanted, (long long)damage_end - 1,
+              r->supplier);
+}
+
+static void on_log_finished(struct log_job *job, enum err err)
+{
+    struct repair_round *r = container_of(job, struct repair_round, job);
+
+    if (!err && r->partition)
+        log_success(r, r->partition->log);
+    if (!err && r->order.method == REPAIR_COPY && r->order.accepts_gaps)
+        r->result.copied_below = r->order.offsets.end;
+    r->result.has_progressed |= !err;
+    r->result.may_succeed_later = true; /* finishing reads the log, and may have found more damage */
+    repair_drop(r->pass);
+    repair_next_segment(r, r->order.offsets.end);
+}
+
+static void fail_pass(struct repair_round *r, enum repair_outcome outcome)
+{
+    if (outcome == OUTCOME_NO_SPACE)
+        r->result.obstacle = OBSTACLE_NO_SPACE;
+    r->result.was_costly |= outcome != OUTCOME_INTERRUPTED;
+    repair_note_failure(&r->attempts, outcome);
+    r->result.was_interrupted |= r->attempts.was_interrupted;
+    try_next_pass(r);
+}
+
+/* What the pass has swapped in counts even if the leader has changed since. */
+static void end_pass(struct repair_round *r)
+{
+    const enum repair_outcome outcome = repair_outcome(r->pass);
+
+    if (r->is_task_running || r->reader.is_reading)
+        return;
+    if (outcome == OUTCOME_INSTALLED && r->partition) {
+        r->job = (struct log_job){.queue = DIR_OPEN, .work = finish_log, .done = on_log_finished};
+        store_run(r->ps->store, r->partition->open, &r->job);
+        return;
+    }
+    repair_drop(r->pass);
+    fail_pass(r, r->partition ? outcome : OUTCOME_INTERRUPTED);
+}
+
+static void on_pass_done(struct store_task *t, enum err err)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+
+    r->is_task_running = false;
+    end_pass(r);
+}
+
+/* A source that doubts a shared batch may have its epoch wrong. The copy of all that precedes it is then doubted too. */
+static void note_shared_history(struct repair_piece *piece, const struct replica_facts *source)
+{
+    const struct offset_range shared = {0, source->shared_below};
+
+    piece->shared_below = shared.end;
+    if (replica_doubts(source, shared))
+        piece->doubted = range_span(piece->doubted, shared);
+}
+
+/* If the source was compacted between two pieces, the first may have had a value, and the second no longer its tombstone. */
+static void on_piece(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+
+    if (!r->is_task_running) {
+        end_pass(r);
+    } else if (!round_partition(r) || store_task_is_canceled(&r->task) ||
+               !repair_may_use_source(&r->order, &reader->facts) ||
+               (r->order.method == REPAIR_COPY && r->generation >= 0 &&
+                reader->generation != r->generation)) {
+        store_task_cancel(r->job.open);
+    } else {
+        r->generation = reader->generation;
+        r->supplier = reader->piece.is_lacking ? r->supplier : reader->facts.id;
+        for (const struct replica_facts *other = r->others; other < r->others + r->repair.n_others; other++)
+            if (other->id == reader->facts.id)
+                note_shared_history(&reader->piece, other);
+        repair_supply(r->pass, &reader->piece);
+        store_task_resume(&r->task);
+    }
+}
+
+/* The task pauses for the throttle, and until its piece has arrived. */
+static int64_t pause_pass(struct store_task *t)
+{
+    struct repair_round *r = container_of(t, struct repair_round, task);
+    const struct serving_loop *owner = r->ps->owner;
+    const struct throttle_rate rate = throttle_rate(owner->config, C_log_repair_io_max_bytes_per_second);
+    struct throttle *throttle = &owner->node->throttles->repairs;
+    struct replica_query query = {.max_bytes = PIECE_BYTES,
+                                  .holds_compaction = r->order.method == REPAIR_COPY};
+    int64_t wait_ns;
+    int source;
+
+    throttle_add(throttle, &rate, repair_bytes_written(r->pass) - r->throttled_bytes, loop_now(owner->loop));
+    r->throttled_bytes = repair_bytes_written(r->pass);
+    wait_ns = repair_outcome(r->pass) == OUTCOME_INSTALLED
+                  ? 0
+                  : throttle_wait(throttle, &rate, loop_now(owner->loop));
+    if (!repair_needs(r->pass, &source, &query.offset))
+        return wait_ns;
+    query.broker = r->sources[source];
+    if (!r->reader.is_reading)
+        replica_reader_send(&r->reader, r->partition, query, on_piece);
+    return INT64_MAX;
+}
+
+/* What is skipped without the operator's word is set aside: after a power cut, it may have the last copy of a record. */
+static enum err prepare_log(struct log_job *job, struct log *log)
+{
+    const struct repair_round *r = container_of(job, struct repair_round, job);
+    enum err err = repair_prepare(log, &r->order);
+
+    if (err || range_is_empty(r->order.skip) || !range_is_empty(r->repair.skip))
+        return err;
+    return log_set_aside(log, r->order.skip, 0, r->set_aside_room);
+}
+
+/* The job's reservation has ended any other task. If another has begun already, the next round tries again. */
+static void on_log_prepared(struct log_job *job, enum err err)
+{
+    struct repair_round *r = container_of(job, struct repair_round, job);
+    struct partition *p = round_partition(r);
+
+    if (err || !p || !store_task_may_start(p->open)) {
+        fail_pass(r, err == E_FULL ? OUTCOME_NO_SPACE : OUTCOME_INTERRUPTED);
+        return;
+    }
+    r->pass = repair_new(p->log, &r->order);
+    r->supplier = p->rep.self;
+    r->generation = -1;
+    r->throttled_bytes = 0;
+    round_start_task(
+        r, (struct store_task){.task = repair_task(r->pass), .pause_ns = pause_pass, .done = on_pass_done});
+}
+
+static void try_next_pass(struct repair_round *r)
+{
+    struct partition *p = round_partition(r);
+
+    if (p && repair_choose(&r->repair, &r->attempts, &r->order, r->sources)) {
+        r->order.loaded_end = p->from_disk.end;
+        r->set_aside_room = store_set_aside_room(r->ps->store, p->open);
+        r->job = (struct log_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
+        store_run(r->ps->store, p->open, &r->job);
+        return;
+    }
+    r->result.may_succeed_later |= repair_may_succeed_later(&r->repair, &r->attempts);
+    if (p && r->repair.own.is_damaged && r->options.n_failed >= AGREEMENT_ROUNDS && !r->result.obstacle)
+        r->result.obstacle = OBSTACLE_NO_SOURCE;
+    repair_next_segment(r, r->repair.offsets.end);
+}
+
+/* ---- asking the others what they have ---- */
+
+static void ask_next_replica(struct repair_round *r);
+
+static void on_epoch_probed(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    const struct partition *p = round_partition(r);
+    struct batch_view v;
+
+    if (p && !batch_view(reader->piece.batches, &v) && v.leader_epoch >= 0 &&
+        v.leader_epoch == epochs_at(log_epochs(p->log), v.last_offset))
+        r->others[r->repair.n_others - 1].shared_below = v.last_offset + 1;
+    ask_next_replica(r);
+}
+
+/* Returns the offset at which the leader checks a diverged follower's epoch, or -1 if it needn't. That is the first offset whose epoch
+ * the leader knows. If both have the same epoch there, the follower can supply the earlier offsets. */
+static int64_t find_probe_offset(const struct repair_round *r, const struct partition *p,
+                                 const struct replica_facts *other)
+{
+    const struct epochs *known = log_epochs(p->log);
+
+    if (p->rep.role != ROLE_LEADER || other->agrees || !other->has_offset || known->n == 0)
+        return -1;
+    return known->v[0].start > r->wanted ? known->v[0].start : -1;
+}
+
+static void on_replica_described(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    const struct partition *p = round_partition(r);
+    const struct replica *other = p ? replication_follower(&p->rep, reader->facts.id) : NULL;
+    const struct replica_query probe = {.broker = reader->facts.id,
+                                        .offset = p ? find_probe_offset(r, p, &reader->facts) : -1};
+
+    reader->facts.is_stuck =
+        other && p->rep.role == ROLE_LEADER && other->stuck_at > 0 && other->stuck_at == reader->facts.end;
+    reader->facts.may_take_over = p && partition_may_hand_over_to(r->ps, p, reader->facts.id);
+    r->others[r->repair.n_others++] = reader->facts;
+    if (probe.offset >= 0)
+        replica_reader_send(reader, p, probe, on_epoch_probed);
+    else
+        ask_next_replica(r);
+}
+
+/* Returns true if the wanted offset needs no repair any more. */
+static bool delete_as_others_have(struct repair_round *r, struct partition *p)
+{
+    const int64_t end = repair_find_deleted_end(&r->repair);
+
+    if (end <= r->wanted || partition_delete_records(r->ps, p, end))
+        return false;
+    TRACE(r->ps->io, damage_deleted, log_name(p->log), (long long)end);
+    r->result.has_progressed = true;
+    return true;
+}
+
+static void ask_next_replica(struct repair_round *r)
+{
+    struct partition *p = round_partition(r);
+
+    while (p && r->repair.n_others < p->rep.n) {
+        const struct replica *other = &p->rep.followers[r->repair.n_others];
+
+        if (other->active) {
+            replica_reader_send(&r->reader, p,
+                                (struct replica_query){.broker = other->id, .offset = r->wanted},
+                                on_replica_described);
+            return;
+        }
+        r->others[r->repair.n_others++] = (struct replica_facts){.id = other->id};
+    }
+    if (p && p->rep.role == ROLE_LEADER && delete_as_others_have(r, p)) {
+        round_postpone(r);
+        return;
+    }
+    /* If none vouches for the whole segment, one may do so for its first damage. */
+    repair_rank_sources(r->others, r->repair.n_others, (struct offset_range){r->wanted, r->wanted + 1});
+    repair_rank_sources(r->others, r->repair.n_others, r->repair.offsets);
+    try_next_pass(r);
+}
+
+static void begin_repair(struct repair_round *r, struct offset_range offsets, int64_t wanted)
+{
+    const struct partition *p = r->partition;
+    const struct ranges *damage = log_damage(p->log);
+    const struct offset_range skip = {r->options.skip.first > wanted ? r->options.skip.first : wanted,
+                                      r->options.skip.end < offsets.end ? r->options.skip.end : offsets.end};
+
+    r->repair = (struct repair_case){.own = partition_facts(r->ps, p),
+                                     .others = r->others,
+                                     .leader = p->rep.leader,
+                                     .lags = p->rep.role != ROLE_LEADER && follower_lags(p),
+                                     .hw = p->rep.hw,
+                                     .offsets = offsets,
+                                     .damage_end = damage->n > 0 ? damage->v[damage->n - 1].end : offsets.end,
+                                     .skip = ranges_overlap(damage, skip) ? skip : (struct offset_range){0},
+                                     .awaits_agreement = r->options.n_failed < AGREEMENT_ROUNDS,
+                                     .is_reelected = r->options.is_reelected,
+                                     .is_retry = r->options.is_retry};
+    r->wanted = wanted;
+    r->attempts = (struct repair_attempts){0};
+    ask_next_replica(r);
+}
+
+static void find_damaged_segment(struct msg *step)
+{
+    struct repair_round *r = container_of(step, struct repair_round, step);
+    const struct partition *p = round_partition(r);
+    int64_t first;
+
+    if (!p) {
+        round_postpone(r);
+        return;
+    }
+    first = ranges_next(log_damage(p->log), r->wanted).first;
+    first = first > r->wanted ? first : r->wanted;
+    if (first < log_end(p->log))
+        begin_repair(r, repair_pass_offsets(p->log, first), first);
+    else
+        end_round(r);
+}
+
+static void repair_next_segment(struct repair_round *r, int64_t from)
+{
+    r->wanted = from;
+    loop_post(r->ps->owner->loop, &r->step, find_damaged_segment);
+}
+
+/* ---- the round ---- */
+
+static void examine_log(struct replica_reader *reader)
+{
+    struct repair_round *r = container_of(reader, struct repair_round, reader);
+    struct partition *p = round_partition(r);
+
+    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || !range_is_empty(r->options.doubted)))
+        comparison_begin(r);
+    else
+        repair_next_segment(r, 0);
+}
+
+void repair_round_begin(struct repair_round *r, struct partition *p, const struct round_options *options)
+{
+    ASSERT(!r->partition && !r->is_task_running);
+    r->result = (struct round_result){0};
+    r->partition = p;
+    r->options = *options;
+    r->leader_epoch = p->rep.leader_epoch;
+    r->truncations = log_truncations(p->log);
+    if (options->alerts_leader && p->rep.role == ROLE_FOLLOWER)
+        replica_reader_send(&r->reader, p,
+                            (struct replica_query){.broker = p->rep.leader, .offset = log_end(p->log)},
+                            examine_log);
+    else
+        examine_log(&r->reader);
+}
+
+void repair_round_forget_partition(struct repair_round *r)
+{
+    if (r->is_task_running)
+        store_task_cancel(r->partition->open);
+    r->partition = NULL;
+}
+
+void repair_round_init(struct repair_round *r, struct partitions *ps, void (*done)(struct repair_round *r))
+{
+    *r = (struct repair_round){.ps = ps, .done = done};
+    replica_reader_init(&r->reader, ps);
+}
+
+void repair_round_stop(struct repair_round *r, struct msg *call)
+{
+    ASSERT(!r->partition);
+    replica_reader_stop(&r->reader, call);
+}

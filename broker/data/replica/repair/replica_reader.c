@@ -1,0 +1,190 @@
+#include "broker/data/replica/repair/replica_reader.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "proto_gen.h"
+
+enum {
+    LARGE_BATCH_SHARE = 4,   /* a response may take 1/4 of the memory, because its first batch comes whole */
+    FETCH_WITH_TOPIC_ID = 13 /* a version */
+};
+
+static void end_read(struct replica_reader *r)
+{
+    r->facts.id = r->call.to.node;
+    r->facts.has_offset = !r->piece.is_lacking;
+    r->piece.may_diverge = !r->facts.agrees;
+    r->piece.doubted = r->facts.doubted;
+    r->is_reading = false;
+    r->done(r);
+}
+
+/* For Kafka and weir 0.1.0, which don't describe their replica. */
+static void assume_facts(struct replica_reader *r, bool agrees)
+{
+    r->facts = (struct replica_facts){.has_answered = true,
+                                      .agrees = agrees,
+                                      .may_be_compacted = r->is_topic_compacted,
+                                      .start = -1,
+                                      .end = INT64_MAX};
+}
+
+/* ---- Kafka ---- */
+
+/* Kafka sends what its disk has, so the batches are checked here. */
+static void take_fetched(struct replica_reader *r, const struct FetchResponse_PartitionData *part)
+{
+    struct slice rest = part->records;
+    struct batch_view v;
+
+    if (part->error_code == err_wire(E_OFFSET_OUT_OF_RANGE))
+        assume_facts(r, r->is_eligible);
+    if (part->error_code || batch_view(rest, &v) || v.last_offset < r->in->offset ||
+        v.last_offset >= part->high_watermark)
+        return;
+    assume_facts(r, r->is_eligible);
+    r->facts.start = part->log_start_offset;
+    r->piece = (struct repair_piece){.end = v.last_offset + 1, .batches = slice_of(rest.p, 0)};
+    while (!batch_next(&rest, &v) && v.last_offset >= r->piece.end - 1 && batch_crc_ok(&v)) {
+        r->piece.batches.len += v.len;
+        r->piece.end = v.last_offset + 1;
+    }
+    r->piece.is_lacking = r->facts.is_damaged = r->piece.batches.len == 0;
+}
+
+static void on_fetched(struct node_call *call)
+{
+    struct replica_reader *r = container_of(call, struct replica_reader, call);
+    const struct FetchResponse *out = call->out;
+
+    if (!call->err && !out->error_code && out->responses.n == 1 && out->responses.v[0].partitions.n == 1)
+        take_fetched(r, out->responses.v[0].partitions.v);
+    end_read(r);
+}
+
+static void fetch_from_kafka(struct replica_reader *r)
+{
+    struct FetchRequest *in = proto_new(&FetchRequest_type, &r->arena, 1);
+    struct FetchRequest_FetchPartition *part;
+
+    PROTO_ARRAY_NEW(&r->arena, FetchRequest_FetchTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&r->arena, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].topic_id = r->in->topic_id;
+    part = in->topics.v[0].partitions.v;
+    part->partition = r->in->partition;
+    part->current_leader_epoch = r->in->leader_epoch;
+    part->fetch_offset = r->in->offset;
+    part->partition_max_bytes = r->in->max_bytes;
+    r->call = (struct node_call){.to = r->call.to,
+                                 .api_key = API_Fetch,
+                                 .version_min = FETCH_WITH_TOPIC_ID,
+                                 .in = in,
+                                 .arena = &r->arena,
+                                 .records_max = r->call.records_max,
+                                 .done = on_fetched};
+    channel_send(r->channel, &r->call);
+}
+
+/* ---- weir ---- */
+
+static void take_response(struct replica_reader *r, const struct ReadReplicaResponse *out)
+{
+    r->generation = out->generation;
+    r->piece = (struct repair_piece){.end = out->end_offset,
+                                     .is_lacking = out->is_lacking,
+                                     .batches = out->records,
+                                     .has_headers_crc = out->headers_crc >= 0,
+                                     .headers_crc = (uint32_t)out->headers_crc};
+    if (out->log_start_offset < 0) { /* 0.1.0 sends batches only if it agrees */
+        assume_facts(r, !out->is_lacking || r->is_eligible);
+        if (r->in->offset == 0 && out->end_offset < INT64_MAX)
+            r->facts.start = out->is_lacking ? out->end_offset : 0;
+        return;
+    }
+    r->facts = (struct replica_facts){.has_answered = true,
+                                      .agrees = out->agrees_with_leader,
+                                      .is_verified = out->is_verified,
+                                      .doubted = {out->doubted_first, out->doubted_end},
+                                      .is_damaged = out->is_damaged,
+                                      .may_be_compacted = out->may_be_compacted,
+                                      .start = out->log_start_offset,
+                                      .end = out->log_end_offset,
+                                      .missed_purges_below = out->missed_purges_below,
+                                      .compacted_below = out->compacted_below};
+}
+
+static void on_response(struct node_call *call)
+{
+    struct replica_reader *r = container_of(call, struct replica_reader, call);
+    const struct ReadReplicaResponse *out = call->out;
+
+    if (call->err == E_UNSUPPORTED_VERSION && r->channel) {
+        fetch_from_kafka(r);
+        return;
+    }
+    if (!call->err && !out->error_code && out->end_offset > r->in->offset)
+        take_response(r, out);
+    end_read(r);
+}
+
+void replica_reader_send(struct replica_reader *r, const struct partition *p, struct replica_query query,
+                         void (*done)(struct replica_reader *r))
+{
+    const struct serving_loop *owner = r->ps->owner;
+    const struct image_partition *ip = partition_in_image(r->ps, p);
+    struct ReadReplicaRequest *in;
+
+    ASSERT(!r->is_reading);
+    if (!r->channel) {
+        const struct channel_options o = {.home = owner->loop,
+                                          .net = owner->net,
+                                          .to = DIAL_BROKERS,
+                                          .timeout_ms = REPLICA_READ_TIMEOUT_MS};
+
+        r->channel = channel_new(&o, "broker-%d-repair-%d", owner->node->id, owner->index);
+    }
+    /* Below the high watermark, the log of a member of the ISR or the ELR equals the leader's. */
+    r->is_eligible =
+        ip && (ids_has(partition_isr(ip), query.broker) || ids_has(partition_elr(ip), query.broker));
+    r->is_topic_compacted = log_settings(p->log)->cleanup_compact;
+    arena_reset(&r->arena);
+    r->in = in = proto_new(&ReadReplicaRequest_type, &r->arena, 1);
+    in->topic_id = p->id.topic_id;
+    in->partition = p->id.index;
+    in->leader_epoch = p->rep.leader_epoch;
+    in->high_watermark = r->is_eligible && partition_agrees_with_leader(p) ? p->rep.hw : -1;
+    in->offset = query.offset;
+    in->max_bytes = query.max_bytes;
+    in->hold_compaction = query.holds_compaction;
+    in->headers_end = query.headers_end;
+    in->accepts_uncommitted = true;
+    r->call = (struct node_call){.to = to_node(query.broker),
+                                 .api_key = API_ReadReplica,
+                                 .in = in,
+                                 .arena = &r->arena,
+                                 .records_max = (size_t)io_memory_max(r->ps->io) / LARGE_BATCH_SHARE,
+                                 .only_to_weir = true,
+                                 .done = on_response};
+    r->facts = (struct replica_facts){0};
+    r->piece = (struct repair_piece){.end = INT64_MAX, .is_lacking = true};
+    r->generation = 0;
+    r->done = done;
+    r->is_reading = true;
+    channel_send(r->channel, &r->call);
+}
+
+void replica_reader_init(struct replica_reader *r, struct partitions *ps)
+{
+    *r = (struct replica_reader){.ps = ps};
+    arena_init(&r->arena, ps->heap, SIZE_MAX);
+}
+
+void replica_reader_release(struct replica_reader *r)
+{
+    ASSERT(!r->is_reading);
+    arena_drop(&r->arena);
+}
+
+void replica_reader_stop(struct replica_reader *r, struct msg *call)
+{
+    channel_stop(r->channel, call);
+    r->channel = NULL;
+}

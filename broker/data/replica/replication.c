@@ -1,0 +1,377 @@
+#include "broker/data/replica/replication.h"
+#include "base/check.h"
+#include "base/cover.h"
+#include "net/backoff.h"
+
+enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000, DOUBTED_LAG_SHARE = 100 };
+enum { CONFIRMING_FETCHES = 2, CONFIRMATION_MS = 5000 };
+
+void replication_init(struct replication *r, int32_t self, int64_t end, int64_t hw, int32_t lag_max_ms)
+{
+    *r = (struct replication){.self = self,
+                              .leader = -1,
+                              .leader_epoch = -1,
+                              .partition_epoch = -1,
+                              .end = end,
+                              .hw = hw < end ? hw : end,
+                              .min_isr = 1,
+                              .lag_max_ms = lag_max_ms};
+}
+
+void replication_drop(struct replication *r, struct heap *h)
+{
+    heap_free(h, r->followers);
+    r->followers = NULL;
+    r->n = 0;
+}
+
+/* ---- queries ---- */
+
+struct replica *replication_follower(const struct replication *r, int32_t id)
+{
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].id == id)
+            return &r->followers[i];
+    return NULL;
+}
+
+int replication_isr_size(const struct replication *r)
+{
+    int n = 1;
+
+    for (int i = 0; i < r->n; i++)
+        n += r->followers[i].in_isr;
+    return n;
+}
+
+int64_t replication_low_watermark(const struct replication *r, int64_t log_start)
+{
+    int64_t low = log_start;
+
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].active && r->followers[i].start < low)
+            low = r->followers[i].start;
+    return low;
+}
+
+int64_t replication_unacknowledged_offset(const struct replication *r, int64_t offset)
+{
+    const int64_t harmless = r->hw < r->epoch_start ? r->hw : r->epoch_start - 1;
+
+    return offset < harmless ? offset : harmless;
+}
+
+/* The follower must not have restarted since it fetched: it may have lost records. */
+static bool may_join_isr(const struct replica *f)
+{
+    return f->active && f->broker_epoch >= 0 && f->broker_epoch == f->image_epoch;
+}
+
+static bool is_caught_up(const struct replication *r, const struct replica *f, int64_t now_ms)
+{
+    return f->end == r->end || now_ms - f->caught_up_ms <= r->lag_max_ms;
+}
+
+/* Rule 8. */
+static bool is_witness_outside_isr(const struct replica *f)
+{
+    return f->witness && !f->in_isr && !f->released;
+}
+
+bool replication_awaits_release(const struct replication *r)
+{
+    for (int i = 0; i < r->n; i++)
+        if (is_witness_outside_isr(&r->followers[i]))
+            return r->role == ROLE_LEADER && replication_enough(r);
+    return false;
+}
+
+/* ---- the high watermark ---- */
+
+/* Rule 6. */
+static bool is_doubted(const struct replica *f, int64_t now_ms)
+{
+    return f->doubted_ms > 0 && now_ms - f->caught_up_ms >= (now_ms - f->doubted_ms) / DOUBTED_LAG_SHARE;
+}
+
+/* A follower that is about to join the ISR counts, too. Otherwise the high watermark of a busy leader would always be ahead
+ * of it, and it could never join. */
+static bool hw_waits_for(const struct replication *r, const struct replica *f, int64_t now_ms)
+{
+    return f->in_isr || f->proposed || is_witness_outside_isr(f) ||
+           (may_join_isr(f) && !is_doubted(f, now_ms) && is_caught_up(r, f, now_ms));
+}
+
+bool replication_commits_alone(const struct replication *r, int64_t now_ms)
+{
+    for (int i = 0; i < r->n; i++)
+        if (hw_waits_for(r, &r->followers[i], now_ms))
+            return false;
+    return r->role == ROLE_LEADER && replication_enough(r) && !r->owes_epoch;
+}
+
+/* Returns true if the high watermark rose. */
+static bool hw_advance(struct replication *r, int64_t now_ms)
+{
+    int64_t to = r->end;
+
+    if (r->role != ROLE_LEADER || !replication_enough(r))
+        return false;
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].end < to && hw_waits_for(r, &r->followers[i], now_ms))
+            to = r->followers[i].end;
+    if (to <= r->hw || r->owes_epoch)
+        return false;
+    r->hw = to;
+    return true;
+}
+
+/* ---- events ---- */
+
+/* Rule 6 counts from the end of the back-off, so that the high watermark waits only for a follower that can be proposed. The follower's
+ * last fetch is forgotten, because an ailing follower may not fetch again for a long time. */
+static void doubt_follower(struct replica *f, int64_t from_ms)
+{
+    f->doubted_ms = from_ms;
+    f->broker_epoch = -1;
+}
+
+/* Applies what the image says about a follower. */
+static void update_follower(const struct replication *r, struct replica *f, const struct replica *now,
+                            int64_t now_ms)
+{
+    bool removed_by_controller = f->in_isr && f->proposed && !now->in_isr;
+
+    if (f->in_isr != now->in_isr || f->active != now->active || f->image_epoch != now->image_epoch) {
+        f->doubted_ms = f->retry_ms = 0;
+        f->refusals = 0;
+    }
+    /* A restarted follower has to catch up again: its disk may be full now. */
+    if (f->image_epoch != now->image_epoch && !now->in_isr) {
+        if (f->end >= 0)
+            COVER(restarted_follower_catches_up_again);
+        f->caught_up_ms = INT64_MIN / 2;
+        f->leader_end = INT64_MAX;
+    }
+    if (removed_by_controller && now->active) {
+        COVER(controller_removes_a_running_follower);
+        doubt_follower(f, now_ms + REFUSED_BACKOFF_MS);
+    }
+    f->in_isr = now->in_isr;
+    f->witness = now->witness;
+    f->active = now->active;
+    f->image_epoch = now->image_epoch;
+    if (!r->proposing)
+        f->proposed = now->in_isr;
+}
+
+/* Keeps the followers' state within a leader epoch. New followers that are in the ISR count as caught up, which gives them
+ * replica.lag.time.max.ms to begin fetching. Who was in the ISR is kept beyond the epoch, so rule 6 covers a leader that gave way. */
+static void update_followers(struct replication *r, struct heap *h, const struct replication_state *s,
+                             bool new_epoch, int64_t now_ms)
+{
+    struct replica *v = heap_alloc(h, (size_t)(s->n + 1) * sizeof(*v));
+
+    for (int i = 0; i < s->n; i++) {
+        const struct replica *now = &s->replicas[i];
+        const struct replica *known = replication_follower(r, now->id);
+        const bool was_in_isr = known && known->in_isr;
+
+        v[i] = known && !new_epoch ? *known
+                                   : (struct replica){.id = now->id,
+                                                      .in_isr = was_in_isr,
+                                                      .proposed = was_in_isr,
+                                                      .broker_epoch = -1,
+                                                      .end = -1,
+                                                      .start = -1,
+                                                      .leader_end = INT64_MAX,
+                                                      .caught_up_ms = now->in_isr ? now_ms : INT64_MIN / 2};
+        update_follower(r, &v[i], now, now_ms);
+        if (s->partition_epoch > r->partition_epoch) /* min.insync.replicas may need it now */
+            v[i].retry_ms = 0;
+    }
+    heap_free(h, r->followers);
+    r->followers = v;
+    r->n = s->n;
+}
+
+/* Another leader counts as a new epoch, because an image may keep the number (metadata/image.h). */
+bool replication_apply_state(struct replication *r, struct heap *h, const struct replication_state *s,
+                             int64_t now_ms)
+{
+    enum partition_role role = s->leader == r->self              ? ROLE_LEADER
+                               : s->leader >= 0 && s->is_replica ? ROLE_FOLLOWER
+                                                                 : ROLE_NONE;
+    bool new_epoch = s->leader_epoch != r->leader_epoch || s->leader != r->leader;
+    bool changed = new_epoch || role != r->role;
+
+    if (s->leader_epoch < r->leader_epoch || s->partition_epoch < r->partition_epoch)
+        return false;
+    if (new_epoch || s->partition_epoch > r->partition_epoch) {
+        r->proposing = false;
+        r->release_retry_ms = 0;
+    }
+    update_followers(r, h, s, new_epoch, now_ms);
+    if (role == ROLE_LEADER && new_epoch)
+        r->epoch_start = s->log_end;
+    if (new_epoch)
+        r->end_asked = INT64_MAX;
+    r->in_isr = s->in_isr;
+    r->owes_epoch = s->owes_epoch && role == ROLE_LEADER && s->n > 0;
+    r->role = role;
+    r->leader = s->leader;
+    r->leader_epoch = s->leader_epoch;
+    r->partition_epoch = s->partition_epoch;
+    r->min_isr = s->min_isr < s->n + 1 ? s->min_isr : s->n + 1;
+    (void)hw_advance(r, now_ms);
+    return changed;
+}
+
+void replication_on_epoch_stored(struct replication *r)
+{
+    r->owes_epoch = false;
+}
+
+/* Returns true if the high watermark rose. */
+bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms)
+{
+    ASSERT(end >= r->end || r->role != ROLE_LEADER);
+    r->end = end;
+    if (r->hw > end) { /* after an unclean election a follower may have had more than the new leader */
+        COVER(high_watermark_falls_with_the_end);
+        r->hw = end;
+    }
+    return hw_advance(r, now_ms);
+}
+
+/* Returns true if the high watermark rose. */
+bool replication_on_follower_fetch(struct replication *r, struct replica *f, int64_t broker_epoch,
+                                   int64_t log_start, int64_t offset, int64_t now_ms)
+{
+    ASSERT(r->role == ROLE_LEADER);
+    if (offset >= r->end)
+        f->caught_up_ms = now_ms;
+    else if (offset >= f->leader_end && f->fetched_ms > f->caught_up_ms)
+        f->caught_up_ms = f->fetched_ms;
+    f->broker_epoch = broker_epoch;
+    f->start = log_start;
+    f->end = offset;
+    f->leader_end = r->end;
+    f->fetched_ms = now_ms;
+    f->fetches_owed -= f->fetches_owed > 0;
+    return hw_advance(r, now_ms);
+}
+
+/* Returns true if the high watermark rose. */
+bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw)
+{
+    int64_t to = leader_hw < r->end ? leader_hw : r->end;
+
+    ASSERT(r->role != ROLE_LEADER);
+    if (to <= r->hw)
+        return false;
+    r->hw = to;
+    return true;
+}
+
+/* ---- the end of the log ---- */
+
+static bool awaits_fetches(const struct replication *r)
+{
+    for (int i = 0; i < r->n; i++)
+        if ((r->followers[i].in_isr || r->followers[i].proposed) && r->followers[i].fetches_owed > 0)
+            return true;
+    return false;
+}
+
+bool replication_confirm_end(struct replication *r, int64_t offset, int64_t now_ms)
+{
+    ASSERT(r->role == ROLE_LEADER);
+    if (offset < r->end_asked || now_ms - r->end_asked_ms > CONFIRMATION_MS) {
+        r->end_asked = offset;
+        r->end_asked_ms = now_ms;
+        for (int i = 0; i < r->n; i++)
+            r->followers[i].fetches_owed = CONFIRMING_FETCHES;
+    }
+    return replication_enough(r) && !awaits_fetches(r);
+}
+
+/* ---- the ISR ---- */
+
+static bool belongs_in_isr(const struct replication *r, const struct replica *f, int64_t now_ms)
+{
+    if (f->in_isr)
+        return is_caught_up(r, f, now_ms);
+    return may_join_isr(f) && f->end >= r->hw && f->end >= r->epoch_start;
+}
+
+/* Rule 8. */
+static bool is_release_due(const struct replication *r, int64_t now_ms)
+{
+    if (replication_awaits_release(r))
+        return now_ms >= r->release_retry_ms;
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].witness && r->followers[i].released)
+            return replication_enough(r) && now_ms - r->proposed_ms >= r->lag_max_ms / 2;
+    return false;
+}
+
+/* Rule 3. */
+static bool awaits_stored_epoch(const struct replication *r, int64_t now_ms)
+{
+    for (int i = 0; i < r->n && r->cannot_store_epoch; i++) {
+        const struct replica *f = &r->followers[i];
+
+        if (!f->in_isr && now_ms >= f->retry_ms && belongs_in_isr(r, f, now_ms))
+            return false;
+    }
+    return r->owes_epoch;
+}
+
+/* Returns true if a new ISR is to be sent to the controller. */
+bool replication_propose_isr(struct replication *r, int64_t now_ms)
+{
+    if (r->role != ROLE_LEADER || r->proposing || awaits_stored_epoch(r, now_ms))
+        return false;
+    for (int i = 0; i < r->n; i++) {
+        struct replica *f = &r->followers[i];
+
+        f->proposed = now_ms < f->retry_ms ? f->in_isr : belongs_in_isr(r, f, now_ms);
+        r->proposing |= f->proposed != f->in_isr;
+        f->released &= !f->proposed;
+    }
+    r->proposing |= is_release_due(r, now_ms);
+    if (r->proposing)
+        r->proposed_ms = now_ms;
+    return r->proposing;
+}
+
+void replication_release_witness(struct replication *r, struct replica *f, int size)
+{
+    f->released |= size >= r->min_isr && !f->in_isr && !f->proposed;
+}
+
+bool replication_repeats_proposal(const struct replication *r)
+{
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].proposed != r->followers[i].in_isr && r->followers[i].refusals == 0)
+            return false;
+    return true;
+}
+
+void replication_on_proposal_refused(struct replication *r, int64_t now_ms)
+{
+    r->proposing = false;
+    r->release_retry_ms = now_ms + REFUSED_BACKOFF_MS;
+    for (int i = 0; i < r->n; i++) {
+        struct replica *f = &r->followers[i];
+
+        if (f->proposed == f->in_isr)
+            continue;
+        r->release_retry_ms = 0; /* this change may have been the reason */
+        f->proposed = f->in_isr;
+        f->retry_ms = now_ms + backoff_ms(f->refusals++, REFUSED_BACKOFF_MS, REFUSED_BACKOFF_MAX_MS);
+        if (!f->in_isr)
+            doubt_follower(f, f->retry_ms);
+    }
+}

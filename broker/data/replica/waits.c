@@ -1,0 +1,132 @@
+/* The requests that wait for a partition's followers: until the high watermark has passed their records (acks=all, coordinators),
+ * or until all replicas have deleted records (DeleteRecords). One timer serves all partitions of the loop. */
+#include "broker/data/replica/partitions_internal.h"
+
+static void wait_end(struct hw_wait *w, enum err err)
+{
+    list_remove(&w->link);
+    list_remove(&w->all);
+    w->done(w, err); /* may free w */
+}
+
+/* ---- timeouts ---- */
+
+/* Ends the waits that have timed out, and sets the timer to the earliest deadline of the others. */
+static void waits_expire(struct timer *t)
+{
+    struct partitions *ps = container_of(t, struct partitions, waits.timer);
+    int64_t now = loop_now(ps->owner->loop), next = INT64_MAX;
+    struct list expired;
+
+    list_init(&expired);
+    list_each_safe (it, &ps->waits.all) {
+        struct hw_wait *w = container_of(it, struct hw_wait, all);
+
+        if (w->deadline > now) {
+            next = w->deadline < next ? w->deadline : next;
+            continue;
+        }
+        list_remove(it);
+        list_add(&expired, it);
+    }
+    ps->waits.timer_due = next;
+    if (next != INT64_MAX)
+        timer_set(ps->owner->loop, t, next);
+    while (!list_empty(&expired))
+        wait_end(list_first(&expired, struct hw_wait, all), E_REQUEST_TIMED_OUT);
+}
+
+static void timeout_start(struct partitions *ps, struct hw_wait *w)
+{
+    if (ps->stopping) /* nothing commits any more */
+        w->deadline = loop_now(ps->owner->loop);
+    list_add(&ps->waits.all, &w->all);
+    if (w->deadline < ps->waits.timer_due) {
+        ps->waits.timer_due = w->deadline;
+        timer_set(ps->owner->loop, &ps->waits.timer, w->deadline);
+    }
+}
+
+/* ---- for the high watermark ---- */
+
+void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw_wait *w)
+{
+    ASSERT(p->rep.role == ROLE_LEADER);
+    /* The retry of an older batch goes to the end, too. Sorting would take long, because a request may have thousands. */
+    list_add(&p->waits.for_hw, &w->link);
+    timeout_start(ps, w);
+}
+
+void waits_hw_rose(struct partition *p)
+{
+    struct hw_wait *w;
+
+    while ((w = list_first(&p->waits.for_hw, struct hw_wait, link)) && w->last_offset < p->rep.hw)
+        wait_end(w, replication_enough(&p->rep) ? E_OK : E_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
+}
+
+void waits_isr_changed(struct partition *p)
+{
+    if (replication_enough(&p->rep))
+        return;
+    list_each_safe (it, &p->waits.for_hw) {
+        struct hw_wait *w = container_of(it, struct hw_wait, link);
+
+        if (w->ends_below_min_isr)
+            wait_end(w, E_NOT_ENOUGH_REPLICAS_AFTER_APPEND);
+    }
+}
+
+/* ---- for a deletion of records ---- */
+
+void partition_wait_deleted(struct partitions *ps, struct partition *p, struct hw_wait *w)
+{
+    list_add(&p->waits.for_deletion, &w->link);
+    timeout_start(ps, w);
+    watchers_wake_all(p); /* so that the followers get the new log start at once */
+}
+
+void waits_follower_fetched(struct partition *p)
+{
+    int64_t low;
+
+    if (list_empty(&p->waits.for_deletion))
+        return;
+    low = replication_low_watermark(&p->rep, log_start(p->log));
+    list_each_safe (it, &p->waits.for_deletion) {
+        struct hw_wait *w = container_of(it, struct hw_wait, link);
+
+        if (w->last_offset <= low)
+            wait_end(w, E_OK);
+    }
+}
+
+/* ---- beginning and end ---- */
+
+void waits_init(struct partitions *ps)
+{
+    list_init(&ps->waits.all);
+    list_init(&ps->waits.timer.link);
+    ps->waits.timer.fire = waits_expire;
+    ps->waits.timer_due = INT64_MAX;
+}
+
+void waits_init_partition(struct partition *p)
+{
+    list_init(&p->waits.for_hw);
+    list_init(&p->waits.for_deletion);
+}
+
+void waits_end(struct partition *p, enum err err)
+{
+    verifications_end(p, err); /* first: its requests may begin to wait for the high watermark */
+    while (!list_empty(&p->waits.for_hw))
+        wait_end(list_first(&p->waits.for_hw, struct hw_wait, link), err);
+    while (!list_empty(&p->waits.for_deletion))
+        wait_end(list_first(&p->waits.for_deletion, struct hw_wait, link), err);
+}
+
+void waits_stop(struct partitions *ps)
+{
+    timer_stop(&ps->waits.timer);
+}

@@ -1,0 +1,379 @@
+#include "broker/data/storage/store_internal.h"
+
+enum {
+    SEARCH_STEP = 1024, /* open logs that one step looks at */
+    SYNC_STEP = 64,     /* logs that share a sync */
+    ROWS_STEP = 256,    /* partitions whose rows one step adds */
+    METADATA_DIR = -1   /* a directory that has only the metadata log: just its reserve is updated */
+};
+
+struct checkpointer {
+    struct node *node;
+    struct serving_loop *first;
+    struct log_dirs *dirs;
+    struct pool_queue metadata_queue;
+    atomic_bool stopping;
+    int n;
+    struct dir_checkpoint *v;
+};
+
+/* The fields from `sync` on belong to the loop or the thread that has the call. */
+struct dir_checkpoint {
+    struct checkpointer *all;
+    int dir; /* index in log.dirs, or METADATA_DIR */
+    const char *path;
+    struct pool_queue *queue;
+    struct timer timer;
+    bool running;
+    int64_t due;       /* when the next regular checkpoint begins; 0: none is scheduled */
+    bool is_started;   /* by checkpointer_start() */
+    bool is_requested; /* by checkpointer_request() */
+    atomic_bool is_request_posted;
+    struct msg request;
+    bool is_kafkas; /* log_dir_take_from_kafka() is due */
+    struct msg *started, *stopped;
+
+    struct sync_job sync;       /* sync.job.call is the call */
+    struct serving_loop *owner; /* the loop that is visited */
+    uint32_t at;                /* position in that loop's partitions */
+    bool changed;               /* the files have to be written */
+    bool saved;                 /* they have the rows that were last added */
+    struct dir_rows rows;
+    enum err err;
+};
+
+static struct dir_checkpoint *checkpoint_of(struct msg *call)
+{
+    return container_of(call, struct dir_checkpoint, sync.job.call);
+}
+
+static void rows_init(struct dir_rows *rows, struct heap *heap)
+{
+    for (int i = 0; i < ROWS_KINDS; i++)
+        checkpoint_init(&rows->files[i], heap, 0);
+    bytes_init(&rows->tips, heap);
+}
+
+static void rows_drop(struct dir_rows *rows)
+{
+    for (int i = 0; i < ROWS_KINDS; i++)
+        checkpoint_drop(&rows->files[i]);
+    bytes_drop(&rows->tips);
+}
+
+static enum err rows_save(struct dir_checkpoint *d)
+{
+    enum err err = d->is_kafkas ? log_dir_take_from_kafka(d->all->node->io, d->path) : E_OK;
+
+    d->is_kafkas = err != E_OK;
+    if (!err)
+        err = manifest_checkpoint_save(d->all->node->io, d->path, bytes_slice(&d->rows.tips));
+    for (int i = 0; i < ROWS_KINDS && !err; i++)
+        err = checkpoint_save(&d->rows.files[i], d->all->node->io, d->path, checkpoint_names[i]);
+    return err;
+}
+
+/* Takes the call to the next loop for `visit`. After the last one, it goes to the first for `then`. */
+static void visit_next_loop(struct dir_checkpoint *d, msg_fn visit, msg_fn then)
+{
+    const struct serving_loops *serving = d->all->node->serving;
+    int next = d->owner->index + 1;
+
+    d->at = 0;
+    d->owner = serving->v[next % serving->n];
+    loop_post(d->owner->loop, &d->sync.job.call, next < serving->n ? visit : then);
+}
+
+/* ---- on the first serving loop: the end ---- */
+
+static void mark_recovered(struct pool_job *job)
+{
+    struct dir_checkpoint *d = checkpoint_of(&job->call);
+    enum err err = log_dirs_mark_recovered(d->all->dirs, d->dir);
+
+    if (err)
+        TRACE(d->all->node->io, checkpoint_failed, d->path, err_text(err));
+}
+
+static void on_marked_recovered(struct msg *call);
+
+static void schedule_next(struct dir_checkpoint *d)
+{
+    const struct serving_loop *first = d->all->first;
+    int64_t ms = config_int(first->config, C_log_flush_offset_checkpoint_interval_ms);
+    int64_t starts_ms = config_int(first->config, C_log_flush_start_offset_checkpoint_interval_ms);
+
+    timer_stop(&d->timer);
+    d->running = d->started != NULL;
+    if (d->is_started && !d->due)
+        d->due = loop_now(first->loop) + (starts_ms < ms ? starts_ms : ms) * NS_PER_MS;
+    if (d->started)
+        pool_call(first->loop, d->queue, &d->sync.job, mark_recovered, on_marked_recovered);
+    else if (d->stopped)
+        loop_return(d->stopped);
+    else if (d->is_requested || d->due)
+        timer_set(first->loop, &d->timer, d->is_requested ? loop_now(first->loop) : d->due);
+}
+
+static void on_marked_recovered(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    loop_return(d->started);
+    d->started = NULL;
+    schedule_next(d);
+}
+
+/* ---- 4. tell the loops ---- */
+
+static void on_loops_told(struct msg *call)
+{
+    schedule_next(checkpoint_of(call));
+}
+
+static void tell_loops(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    if (!d->changed) {
+        schedule_next(d);
+        return;
+    }
+    stale_rows_end_checkpoint(&d->owner->store->dirs[d->dir].stale_rows, !d->err);
+    visit_next_loop(d, tell_loops, on_loops_told);
+}
+
+/* If a checkpoint can't be written, the directory has failed. If the disk is only full, the next checkpoint tries again. */
+static void on_files_written(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+    struct store *st = d->all->first->store;
+
+    d->saved = !d->err;
+    if (d->err == E_FULL || d->err == E_FILES)
+        TRACE(st->io, checkpoint_failed, d->path, err_text(d->err));
+    else if (d->err)
+        log_dir_fail(st->env, st->dirs[d->dir].log_dir, d->err, "saving checkpoints");
+    tell_loops(call);
+}
+
+/* ---- 3. write the files ---- */
+
+static void write_files(struct pool_job *job)
+{
+    struct dir_checkpoint *d = checkpoint_of(&job->call);
+
+    /* Open files go on working in a directory that was emptied or unmounted, so nothing else would notice that. */
+    if (d->dir != METADATA_DIR && log_meta_is_missing(d->all->node->io, d->path)) {
+        d->err = E_NOENT;
+    } else {
+        log_dirs_update_reserve(d->all->node, d->path);
+        d->err = d->changed ? rows_save(d) : E_OK;
+    }
+    rows_drop(&d->rows);
+}
+
+static void begin_writing(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+    struct checkpointer *c = d->all;
+
+    if (d->stopped || (d->dir != METADATA_DIR && store_dir_is_offline(c->first->store, d->dir))) {
+        rows_drop(&d->rows);
+        d->err = E_CANCELED;
+        tell_loops(call);
+    } else {
+        pool_call(c->first->loop, d->queue, &d->sync.job, write_files, on_files_written);
+    }
+}
+
+/* ---- 2. add the rows ---- */
+
+static void add_rows(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    if (!atomic_load(&d->all->stopping) &&
+        store_add_rows(d->owner->store, d->dir, d->saved, &d->rows, &d->at, ROWS_STEP))
+        loop_post(d->owner->loop, call, add_rows);
+    else
+        visit_next_loop(d, add_rows, begin_writing);
+}
+
+static void on_all_synced(struct msg *call)
+{
+    if (checkpoint_of(call)->changed)
+        add_rows(call);
+    else
+        begin_writing(call);
+}
+
+/* ---- 1. sync the logs ---- */
+
+static void sync_next_logs(struct msg *call);
+static void sync_if_changed(struct msg *call);
+
+static void run_sync(struct pool_job *job)
+{
+    struct log_sync *sync = container_of(job, struct sync_job, job)->sync;
+
+    log_sync_write_back(sync);
+    sync_job_run(job);
+}
+
+static void on_logs_synced(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    sync_job_end(d->owner->store, &d->sync, NULL);
+    sync_next_logs(call);
+}
+
+/* A log can't be truncated or deleted during its sync. So a log that takes long is the last one of its job. */
+static void sync_next_logs(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+    struct store *st = d->owner->store;
+    bool wanted = !atomic_load(&d->all->stopping) && !store_dir_is_offline(st, d->dir);
+    struct open_log *o = NULL;
+
+    for (int i = 0; wanted && i < SEARCH_STEP && d->sync.logs.n < SYNC_STEP; i++) {
+        if (!(o = store_next_open(st, &d->at)))
+            break;
+        if (o->stored->dir == d->dir && log_needs_sync(o->log, LOG_SYNC_ALL) &&
+            sync_job_add(st, &d->sync, o, LOG_SYNC_ALL) && log_has_much_to_sync(o->log))
+            break;
+    }
+    if (d->sync.logs.n > 0)
+        pool_call(d->owner->loop, d->queue, &d->sync.job, run_sync, on_logs_synced);
+    else if (o)
+        loop_post(d->owner->loop, call, sync_next_logs);
+    else
+        visit_next_loop(d, sync_if_changed, on_all_synced);
+}
+
+static void sync_if_changed(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    if (store_begin_checkpoint(d->owner->store, d->dir)) {
+        d->changed = true;
+        sync_next_logs(call);
+    } else {
+        visit_next_loop(d, sync_if_changed, on_all_synced);
+    }
+}
+
+/* ---- on the first serving loop: the beginning ---- */
+
+static void begin_checkpoint(struct timer *t)
+{
+    struct dir_checkpoint *d = container_of(t, struct dir_checkpoint, timer);
+    const bool is_regular = d->due && d->due <= loop_now(d->all->first->loop);
+
+    if (is_regular)
+        d->due = 0;
+    d->running = true;
+    d->owner = d->all->first;
+    d->changed = !d->saved || d->is_requested;
+    d->is_requested = false;
+    rows_init(&d->rows, d->all->node->heap);
+    if (d->dir == METADATA_DIR)
+        begin_writing(&d->sync.job.call);
+    else if (is_regular)
+        sync_if_changed(&d->sync.job.call);
+    else
+        add_rows(&d->sync.job.call);
+}
+
+void checkpointer_start(struct checkpointer *c, struct msg *call)
+{
+    struct call_group *g = call_group_new(c->node->heap, c->first->loop, call);
+
+    for (int i = 0; i < c->n && !atomic_load(&c->stopping); i++) {
+        struct dir_checkpoint *d = &c->v[i];
+
+        d->is_started = true;
+        if (d->dir != METADATA_DIR && log_dirs_must_recover(c->dirs))
+            d->started = call_group_add(g, NULL);
+        if (!d->running)
+            schedule_next(d);
+    }
+    call_group_close(g);
+}
+
+static void on_request(struct msg *msg)
+{
+    struct dir_checkpoint *d = container_of(msg, struct dir_checkpoint, request);
+
+    atomic_store(&d->is_request_posted, false);
+    d->is_requested = true;
+    if (!d->running && !atomic_load(&d->all->stopping))
+        schedule_next(d);
+}
+
+void checkpointer_request(struct checkpointer *c, int dir)
+{
+    if (!atomic_exchange(&c->v[dir].is_request_posted, true))
+        loop_post(c->first->loop, &c->v[dir].request, on_request);
+}
+
+void checkpointer_stop(struct checkpointer *c, struct msg *call)
+{
+    struct call_group *g = call_group_new(c->node->heap, c->first->loop, call);
+
+    atomic_store(&c->stopping, true);
+    for (int i = 0; i < c->n; i++) {
+        timer_stop(&c->v[i].timer);
+        if (c->v[i].running)
+            c->v[i].stopped = call_group_add(g, NULL);
+    }
+    call_group_close(g);
+}
+
+/* ---- on the control loop ---- */
+
+static void add_directory(struct checkpointer *c, int dir, const char *path, struct pool_queue *queue)
+{
+    struct dir_checkpoint *d = &c->v[c->n++];
+
+    *d = (struct dir_checkpoint){
+        .all = c, .dir = dir, .path = path, .queue = queue, .timer.fire = begin_checkpoint, .saved = true};
+    d->is_kafkas = dir != METADATA_DIR && c->dirs->dirs[dir].past.kafka_has_run;
+    list_init(&d->timer.link);
+}
+
+struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *dirs)
+{
+    struct checkpointer *c = heap_alloc(node->heap, sizeof(*c));
+
+    c->node = node;
+    c->first = node->serving->v[0];
+    c->dirs = dirs;
+    c->v = heap_alloc(node->heap, (size_t)(dirs->n + 1) * sizeof(*c->v));
+    for (int i = 0; i < dirs->n; i++)
+        add_directory(c, i, dirs->dirs[i].path, &c->first->store->dirs[i].queues[DIR_BACKGROUND]);
+    pool_queue_init(&c->metadata_queue, node->pool, 1);
+    if (dirs->metadata.lock)
+        add_directory(c, METADATA_DIR, dirs->metadata.path, &c->metadata_queue);
+    return c;
+}
+
+enum err checkpointer_write_last(struct checkpointer *c, int dir)
+{
+    struct dir_checkpoint *d = &c->v[dir];
+    enum err err;
+
+    rows_init(&d->rows, c->node->heap);
+    for (int i = 0; i < c->node->serving->n; i++)
+        (void)store_add_rows(c->node->serving->v[i]->store, dir, false, &d->rows, &(uint32_t){0}, INT32_MAX);
+    err = rows_save(d);
+    rows_drop(&d->rows);
+    return err;
+}
+
+void checkpointer_drop(struct checkpointer *c)
+{
+    heap_free(c->node->heap, c->v);
+    heap_free(c->node->heap, c);
+}

@@ -1,0 +1,354 @@
+#include "broker/data/storage/dir_watch.h"
+#include "base/trace.h"
+#include "broker/data/storage/store.h"
+#include "broker/node/ailment.h"
+#include "broker/node/reports.h"
+#include "log/reserve.h"
+
+enum {
+    CHECK_MS = 500,
+    /* A directory with less room at the start would refuse a batch of the default max.message.bytes. */
+    START_MARGIN_BYTES = 1 << 20,
+    /* A full directory has room again with 1/32 of its disk, within these bounds. The lower one includes writing the reserve again. */
+    MARGIN_SHARE = 32,
+    MARGIN_BYTES_MIN = 2 * LOG_RESERVE_BYTES,
+    MARGIN_BYTES_MAX = 256 << 20,
+};
+
+enum dir_ailment { FULL, HANGING, DIR_AILMENTS };
+
+/* For the log. */
+static const struct {
+    const char *symptom, *remedy, *recovery;
+} WORDS[DIR_AILMENTS] = {[FULL] = {"is full", "free some space", "has enough free space"},
+                         [HANGING] = {"hangs", "check its disk", "responds promptly"}};
+
+/* A call whose duration is counted in checks. */
+struct timed_call {
+    bool running;
+    int64_t waited_ms; /* of the current call, or else of the last one */
+};
+
+struct watched_dir {
+    struct dir_watch *watch;
+    const struct locked_dir *dir;
+    struct pool_queue *queues;
+    uint32_t jobs_ended[DIR_WORK_KINDS]; /* at the last check */
+    int64_t reads_stalled_ms;
+    struct ailment ailments[DIR_AILMENTS];
+    atomic_bool ails; /* one of them is present */
+
+    atomic_bool refusal_posted;
+    struct msg refusal;
+
+    struct pool_queue probe_queue;
+    struct pool_job probe_job;
+    struct timed_call probe;
+    bool has_room; /* the probe's result */
+};
+
+struct watched_journal {
+    const struct epoch_writer *writer;
+    const char *dir;
+    uint64_t awaited; /* at the last check */
+    int64_t waited_ms;
+    struct ailment blocked;
+    atomic_bool is_overdue;
+};
+
+struct dir_watch {
+    struct node *node;
+    struct loop *loop;
+    int64_t timeout_ms;
+    struct timer timer;
+    struct msg ping_call; /* returns when every serving loop has run */
+    struct timed_call ping;
+    struct ailment blocked;
+    struct watched_journal journal;
+    struct msg *stopped; /* the call of dir_watch_stop() */
+    int n_calls;         /* pings and probes in progress */
+    int n;
+    struct watched_dir v[];
+};
+
+static bool observe(const struct dir_watch *w, struct ailment *a, bool symptom)
+{
+    return ailment_observe(a, symptom, loop_now(w->loop) / NS_PER_MS);
+}
+
+static void report(const struct watched_dir *d)
+{
+    const struct watched_journal *j = &d->watch->journal;
+    const bool blocked = d->watch->blocked.present || j->blocked.present;
+
+    report_directory_health(
+        d->watch->node, (struct directory_health){.dir = d->dir->meta.directory_id,
+                                                  .path = d->dir->path,
+                                                  .full = d->ailments[FULL].present,
+                                                  .hanging = d->ailments[HANGING].present,
+                                                  .blocked = blocked,
+                                                  .blocked_journal_dir = j->blocked.present ? j->dir : NULL});
+}
+
+static void observe_dir(struct watched_dir *d, enum dir_ailment kind, bool symptom)
+{
+    struct io *io = d->watch->node->io;
+
+    if (!observe(d->watch, &d->ailments[kind], symptom))
+        return;
+    if (symptom)
+        TRACE(io, log_dir_gives_way, d->dir->path, WORDS[kind].symptom, WORDS[kind].remedy);
+    else
+        TRACE(io, log_dir_recovered, d->dir->path, WORDS[kind].recovery);
+    atomic_store(&d->ails, d->ailments[FULL].present || d->ailments[HANGING].present);
+    report(d);
+}
+
+/* Returns NULL if the directory was offline at the start. */
+static struct watched_dir *find_dir(struct dir_watch *w, const char *path)
+{
+    for (int i = 0; i < w->n; i++)
+        if (strcmp(w->v[i].dir->path, path) == 0)
+            return &w->v[i];
+    return NULL;
+}
+
+bool dir_watch_is_ailing(struct dir_watch *w, const char *path)
+{
+    struct watched_dir *d = find_dir(w, path);
+
+    return d && atomic_load(&d->ails);
+}
+
+/* ---- timed calls ---- */
+
+static void timed_call_begin(struct dir_watch *w, struct timed_call *c)
+{
+    *c = (struct timed_call){.running = true};
+    w->n_calls++;
+}
+
+static void timed_call_end(struct dir_watch *w, struct timed_call *c)
+{
+    c->running = false;
+    if (--w->n_calls == 0 && w->stopped)
+        loop_return(w->stopped);
+}
+
+/* Counts one more check of a running call. Returns true if it has reached the timeout. */
+static bool timed_call_is_overdue(const struct dir_watch *w, struct timed_call *c)
+{
+    c->waited_ms += CHECK_MS;
+    return c->waited_ms >= w->timeout_ms;
+}
+
+/* To recover, a call has to stay well below the timeout. */
+static bool timed_call_was_prompt(const struct dir_watch *w, const struct timed_call *c)
+{
+    return c->waited_ms <= w->timeout_ms / 2;
+}
+
+/* ---- full ---- */
+
+static int64_t margin_bytes(int64_t disk_bytes)
+{
+    int64_t share = disk_bytes / MARGIN_SHARE;
+
+    return share < MARGIN_BYTES_MIN ? MARGIN_BYTES_MIN : share > MARGIN_BYTES_MAX ? MARGIN_BYTES_MAX : share;
+}
+
+/* Returns the bytes that appends may still use. As for an append, unknown space counts as enough. */
+static int64_t room_bytes(const struct watched_dir *d, int64_t *disk_bytes)
+{
+    int64_t bytes_free;
+
+    *disk_bytes = 0;
+    if (path_space(d->watch->node->io, d->dir->path, &bytes_free, disk_bytes))
+        return INT64_MAX;
+    return bytes_free - LOG_KEEP_FREE_BYTES;
+}
+
+static void on_refusal(struct msg *msg)
+{
+    struct watched_dir *d = container_of(msg, struct watched_dir, refusal);
+
+    atomic_store(&d->refusal_posted, false);
+    observe_dir(d, FULL, true);
+}
+
+void dir_watch_note_full(struct dir_watch *w, const char *path)
+{
+    struct watched_dir *d = find_dir(w, path);
+
+    if (d && !atomic_exchange(&d->refusal_posted, true))
+        loop_post(w->loop, &d->refusal, on_refusal);
+}
+
+/* ---- hanging ---- */
+
+static void run_probe(struct pool_job *job)
+{
+    struct watched_dir *d = container_of(job, struct watched_dir, probe_job);
+    int64_t disk_bytes, room = room_bytes(d, &disk_bytes);
+
+    d->has_room = room >= margin_bytes(disk_bytes);
+    log_reserve_touch(d->watch->node->io, d->dir->path);
+}
+
+static void on_probe_done(struct msg *call)
+{
+    struct watched_dir *d = container_of(call, struct watched_dir, probe_job.call);
+
+    if (d->ailments[FULL].present)
+        observe_dir(d, FULL, !d->has_room);
+    if (d->ailments[HANGING].present)
+        observe_dir(d, HANGING, !timed_call_was_prompt(d->watch, &d->probe));
+    timed_call_end(d->watch, &d->probe);
+}
+
+/* True if the queue is running jobs, and none has ended since the last call. */
+static bool is_queue_stalled(struct watched_dir *d, enum dir_work kind)
+{
+    struct pool_progress progress = pool_queue_progress(&d->queues[kind]);
+    bool stalled = progress.running && progress.ended == d->jobs_ended[kind];
+
+    d->jobs_ended[kind] = progress.ended;
+    return stalled;
+}
+
+static void check_dir(struct watched_dir *d, bool loop_stalled)
+{
+    struct dir_watch *w = d->watch;
+    bool needs_probe = loop_stalled || atomic_load(&d->ails);
+
+    for (int kind = 0; kind < DIR_WORK_KINDS; kind++) {
+        bool stalled = is_queue_stalled(d, kind);
+
+        if (kind == DIR_READ)
+            d->reads_stalled_ms = stalled ? d->reads_stalled_ms + CHECK_MS : 0;
+        needs_probe |= stalled;
+    }
+    if ((d->probe.running && timed_call_is_overdue(w, &d->probe)) || d->reads_stalled_ms > w->timeout_ms)
+        observe_dir(d, HANGING, true);
+    if (needs_probe && !d->probe.running) {
+        timed_call_begin(w, &d->probe);
+        pool_call(w->loop, &d->probe_queue, &d->probe_job, run_probe, on_probe_done);
+    }
+}
+
+/* ---- blocked ---- */
+
+static void observe_loops(struct dir_watch *w, bool blocked)
+{
+    if (!observe(w, &w->blocked, blocked))
+        return;
+    if (blocked)
+        TRACE(w->node->io, serving_loop_blocked, (long long)w->timeout_ms);
+    else
+        TRACE(w->node->io, serving_loops_recovered);
+    for (int i = 0; i < w->n; i++)
+        report(&w->v[i]);
+}
+
+static void on_loops_responded(struct msg *call)
+{
+    struct dir_watch *w = container_of(call, struct dir_watch, ping_call);
+
+    if (w->blocked.present)
+        observe_loops(w, !timed_call_was_prompt(w, &w->ping));
+    timed_call_end(w, &w->ping);
+}
+
+static void ping_loops(struct dir_watch *w)
+{
+    const struct serving_loops *serving = w->node->serving;
+    struct call_group *g =
+        call_group_new(w->node->heap, w->loop, call_begin(w->loop, &w->ping_call, on_loops_responded));
+
+    timed_call_begin(w, &w->ping);
+    for (int i = 0; i < serving->n; i++)
+        loop_post(serving->v[i]->loop, call_group_add(g, NULL), loop_return);
+    call_group_close(g);
+}
+
+static void check_journal(struct dir_watch *w)
+{
+    struct watched_journal *j = &w->journal;
+    const uint64_t awaited = epoch_writer_awaited(j->writer);
+
+    j->waited_ms = awaited != 0 && awaited == j->awaited ? j->waited_ms + CHECK_MS : 0;
+    j->awaited = awaited;
+    atomic_store(&j->is_overdue, j->waited_ms >= w->timeout_ms);
+    if (!observe(w, &j->blocked, atomic_load(&j->is_overdue)))
+        return;
+    if (j->blocked.present)
+        TRACE(w->node->io, epoch_journal_blocked, j->dir, (long long)w->timeout_ms);
+    else
+        TRACE(w->node->io, epoch_journal_recovered, j->dir);
+    for (int i = 0; i < w->n; i++)
+        report(&w->v[i]);
+}
+
+bool dir_watch_is_journal_blocked(const struct dir_watch *w)
+{
+    return atomic_load(&w->journal.is_overdue);
+}
+
+static void on_check_due(struct timer *timer)
+{
+    struct dir_watch *w = container_of(timer, struct dir_watch, timer);
+    bool loop_stalled = w->ping.running;
+
+    if (!loop_stalled)
+        ping_loops(w);
+    else if (timed_call_is_overdue(w, &w->ping))
+        observe_loops(w, true);
+    for (int i = 0; i < w->n; i++)
+        check_dir(&w->v[i], loop_stalled);
+    check_journal(w);
+    dir_watch_start(w);
+}
+
+/* ---- start and stop ---- */
+
+struct dir_watch *dir_watch_new(struct node *node, struct loop *control, const struct log_dirs *dirs,
+                                struct pool_queue *queues, const struct epoch_writer *epoch_writer)
+{
+    struct dir_watch *w = heap_alloc(node->heap, sizeof(*w) + (size_t)dirs->n * sizeof(*w->v));
+
+    *w = (struct dir_watch){.node = node,
+                            .loop = control,
+                            .timeout_ms = config_int(node->config, C_log_dir_hang_timeout_ms),
+                            .journal = {.writer = epoch_writer, .dir = dirs->metadata.path},
+                            .timer.fire = on_check_due};
+    for (int i = 0; i < dirs->n; i++) {
+        struct watched_dir *d = &w->v[w->n];
+        int64_t disk_bytes;
+
+        if (dirs->dirs[i].offline)
+            continue;
+        w->n++;
+        *d = (struct watched_dir){.watch = w, .dir = &dirs->dirs[i], .queues = &queues[i * DIR_WORK_KINDS]};
+        pool_queue_init(&d->probe_queue, node->pool, 1);
+        observe_dir(d, FULL, room_bytes(d, &disk_bytes) < START_MARGIN_BYTES);
+    }
+    return w;
+}
+
+void dir_watch_start(struct dir_watch *w)
+{
+    timer_set(w->loop, &w->timer, loop_now(w->loop) + CHECK_MS * NS_PER_MS);
+}
+
+void dir_watch_stop(struct dir_watch *w, struct msg *call)
+{
+    timer_stop(&w->timer);
+    w->stopped = call;
+    if (w->n_calls == 0)
+        loop_return(call);
+}
+
+void dir_watch_drop(struct dir_watch *w)
+{
+    heap_free(w->node->heap, w);
+}

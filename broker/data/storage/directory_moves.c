@@ -1,0 +1,800 @@
+/* The phases of a move, and the job that ends each:
+ *
+ *     OPENING ─open_copy─► COPYING ─make_placeholder─► PREPARED ─► RESERVED ─rename_copy─► RENAMED ─switch_logs─► SWITCHED
+ *                                                          ▲           │                      │
+ *                                                          └───────────┴── the disk is full, or the copy doesn't catch up
+ *
+ * In each phase from COPYING to RENAMED the copy first catches up with the replica. In RESERVED and RENAMED the move has reserved the
+ * replica's log, which keeps syncs, truncation, retention and compaction away from it, but no append and no read.
+ *
+ * 1. A move does one thing at a time, and then calls end_step(). A cancellation and the stop take effect there.
+ * 2. A piece is read by a job of the old directory, and appended by a job of the new one, to which the copy is lent.
+ * 3. The replica's log is never lent. A piece is discarded if a truncation may have run while it was read.
+ * 4. A move waits while its replica is damaged or unverified. After damage it starts over: the repair may change what was copied.
+ * 5. The new disk may be the bad one. So the copy is read back once it has caught up, and a copy that lacks anything starts over.
+ *    So does one from an earlier run, unless its manifest confirms all of it. */
+#include "base/whole_file.h"
+#include "broker/data/storage/store_internal.h"
+#include "broker/data/storage/throttle.h"
+#include "broker/node/reports.h"
+#include "log/clean/purges.h"
+#include "log/damage/doubt.h"
+#include "log/damage/scan.h"
+#include "log/digests.h"
+#include "log/follow.h"
+
+enum {
+    MOVE_BYTES = 1 << 20,
+    SYNC_BYTES = 16 << 20,
+    RESERVED_PIECES_MAX = 256,
+    RETRY_NS = NS_PER_S,     /* on a full disk; also the longest pause, as the rate may be raised */
+    LENT_NS = 10 * NS_PER_MS /* while another job has the replica's log */
+};
+
+enum phase { OPENING, COPYING, PREPARED, RESERVED, RENAMED, SWITCHED };
+
+struct directory_move;
+typedef enum err (*move_work_fn)(struct directory_move *m, struct log *lent);
+typedef void (*move_done_fn)(struct directory_move *m, enum err err);
+
+struct directory_move {
+    struct list link; /* in its target */
+    struct target *target;
+    struct store *store;
+    struct open_log *source;   /* NULL: the partition is gone */
+    struct open_log *reserved; /* the same, from the request for `reservation` until its release */
+    struct log_reservation reservation;
+    struct list requests; /* that wait */
+    struct msg *ended;    /* of directory_move_forget(); NULL: nobody waits */
+    enum phase phase;
+    bool busy;
+    bool canceled;
+    bool waits;           /* rule 4 */
+    bool starts_over;     /* the replica or the copy was found damaged */
+    bool caught_up;       /* in this phase, a piece has reached what was the replica's end */
+    int reserved_pieces;  /* copied under this reservation */
+    uint32_t truncations; /* log_truncations() of the replica when the copy last agreed with it */
+    struct log *log;      /* the copy; from SWITCHED on, the old log */
+    struct log_config config;
+    /* The rest is the pool's during a job. */
+    struct pool_job job;
+    move_work_fn work;
+    move_done_fn done;
+    struct log_env *fork;
+    struct log *lent;
+    enum err err;
+    char *name;        /* of the replica */
+    char *placeholder; /* its path; NULL: there is none yet */
+    int64_t offset;    /* to truncate at, or the replica's end when the piece was chosen */
+    struct log_range range;
+    struct bytes piece, digests;
+    int64_t unsynced; /* bytes */
+    int64_t checked;  /* the copy was read back up to this offset; INT64_MAX: to its end */
+};
+
+/* The moves into one log directory. */
+struct target {
+    struct directory_moves *all;
+    int dir;
+    struct list moves;
+    struct directory_move *turn; /* the one that copies now; may be NULL */
+    struct timer timer;
+    bool pausing;
+};
+
+struct directory_moves {
+    struct store *store;
+    int n_moves;
+    struct msg *stopped;
+    struct target targets[]; /* as log.dirs */
+};
+
+static void give_turn(struct target *t);
+static void end_step(struct directory_move *m, enum err err);
+
+static void count_down(struct directory_moves *all)
+{
+    if (--all->n_moves == 0 && all->stopped)
+        loop_return(all->stopped);
+}
+
+static void answer(struct move_request *r, enum err err)
+{
+    r->err = err;
+    loop_return(r->call);
+}
+
+/* ---- jobs that have m->log to themselves ---- */
+
+static void work_on_log(struct pool_job *job)
+{
+    struct directory_move *m = container_of(job, struct directory_move, job);
+
+    m->err = m->work(m, m->lent);
+}
+
+static void on_job_done(struct msg *call)
+{
+    struct directory_move *m = container_of(call, struct directory_move, job.call);
+
+    log_env_join(m->fork);
+    retention_files_renamed(m->store->retention);
+    m->done(m, m->err);
+}
+
+static void run_job(struct directory_move *m, move_work_fn work, move_done_fn done)
+{
+    struct store *st = m->store;
+    struct store_dir *dir = st->dirs;
+
+    while (dir->log_dir != log_directory(m->log))
+        dir++;
+    m->busy = true;
+    m->work = work;
+    m->done = done;
+    m->fork = log_env_fork(st->env);
+    m->lent = log_lend(m->log, m->fork);
+    pool_call(st->owner->loop, &dir->queues[m->phase == OPENING ? DIR_OPEN : DIR_BACKGROUND], &m->job,
+              work_on_log, on_job_done);
+}
+
+static enum err open_copy(struct directory_move *m, struct log *copy)
+{
+    const struct log_dir_last_run *past = &m->store->dirs[m->target->dir].past;
+    struct log_start from = {
+        .start = -1,
+        .past = {.clean = true, .same_boot = true, .kafka_has_ever_run = past->kafka_has_ever_run}};
+    enum err err = log_load(copy, &from);
+
+    m->starts_over = !err && (!log_is_verified(copy) || !range_is_empty(log_doubted(copy)));
+    if (!err)
+        err = log_skip_to(copy, log_end(copy), io_wall_ms(m->store->io)); /* creates its directory */
+    return err ? err : log_sync_name(copy);
+}
+
+static enum err realign_copy(struct directory_move *m, struct log *copy)
+{
+    enum err err = m->starts_over ? log_restart_at(copy, m->offset, io_wall_ms(m->store->io))
+                                  : log_truncate(copy, m->offset);
+
+    if (m->starts_over && !err)
+        log_set_verified(copy);
+    m->starts_over &= err != E_OK;
+    return err;
+}
+
+static enum err check_copy(struct directory_move *m, struct log *copy)
+{
+    return log_check_segment(copy, &m->checked);
+}
+
+/* Nothing of a copy is set aside, because the replica has set it aside itself. */
+static struct follow_step decide(const struct log *copy, struct follow_answer answer)
+{
+    return follow_decide(&(struct follow_replica){.log = log_claim(copy)}, &answer);
+}
+
+/* An empty piece: the offsets up to the replica's end have no records any more. */
+static enum err append_piece(struct directory_move *m, struct log *copy)
+{
+    struct log_append a = {.bytes = digests_confirm(bytes_slice(&m->digests), bytes_slice(&m->piece)),
+                           .origin = LOG_FROM_LEADER,
+                           .now_ms = io_wall_ms(m->store->io)};
+    const struct follow_step step = decide(
+        copy, (struct follow_answer){.start = -1, .batch = {m->range.base_offset, m->range.first_end}});
+    enum err err = E_OK;
+
+    if (m->piece.len == 0)
+        return log_skip_to(copy, m->offset, a.now_ms);
+    if (step.action == FOLLOW_RESTART) /* the replica starts within this batch */
+        err = log_restart_at(copy, step.offset, a.now_ms);
+    if (!err)
+        err = log_prepare_appends(copy);
+    if (!err)
+        err = log_append(copy, &a);
+    m->unsynced += (int64_t)a.bytes.len;
+    if (err || m->unsynced < SYNC_BYTES || m->phase == RENAMED)
+        return err;
+    m->unsynced = 0;
+    return log_sync(&copy, 1, LOG_SYNC_ALL);
+}
+
+static enum err make_placeholder(struct directory_move *m, struct log *copy)
+{
+    struct store *st = m->store;
+    enum err err = log_sync(&copy, 1, LOG_SYNC_ALL);
+
+    if (err)
+        return err;
+    if (!m->placeholder) {
+        char *name = log_dir_unique_name(st->io, m->name, "-future");
+
+        m->placeholder = path_join(st->heap, log_directory(copy)->path, name);
+        heap_free(st->heap, name);
+    }
+    err = dir_make(st->io, m->placeholder);
+    return err && err != E_EXISTS ? err : log_sync_name(copy);
+}
+
+static bool has_final_name(const struct directory_move *m, const struct log *copy)
+{
+    return strcmp(log_name(copy), m->name) == 0;
+}
+
+static enum err rename_copy(struct directory_move *m, struct log *copy)
+{
+    enum err err = log_prepare_appends(copy);
+
+    if (!err)
+        err = log_sync(&copy, 1, LOG_SYNC_ALL);
+    if (!err && !has_final_name(m, copy))
+        err = log_rename(copy, m->name);
+    return err ? err : log_sync_name(copy);
+}
+
+static enum err sync_old_name(struct directory_move *m, struct log *old)
+{
+    return log_sync_name(old);
+}
+
+/* If this fails, the next start finds the placeholder. */
+static void remove_placeholder(struct directory_move *m)
+{
+    struct store *st = m->store;
+
+    if (!m->placeholder || path_remove(st->io, m->placeholder) ||
+        dir_sync(st->io, store_dir_path(st, m->target->dir)))
+        return;
+    heap_free(st->heap, m->placeholder);
+    m->placeholder = NULL;
+}
+
+/* If this fails, the next start finds the copy. */
+static enum err delete_copy(struct directory_move *m, struct log *copy)
+{
+    enum err err = log_delete(copy, io_wall_ms(m->store->io));
+
+    if (!err)
+        remove_placeholder(m);
+    return err;
+}
+
+static enum err close_copy(struct directory_move *m, struct log *copy)
+{
+    if (!has_final_name(m, copy))
+        remove_placeholder(m);
+    return log_close(copy);
+}
+
+/* ---- the end of a move ---- */
+
+static void release_source(struct directory_move *m)
+{
+    if (m->reserved)
+        store_release(m->reserved);
+    m->reserved = NULL;
+    if (m->phase == RESERVED || m->phase == RENAMED)
+        m->phase = PREPARED;
+}
+
+static void answer_requests(struct directory_move *m, enum err err)
+{
+    list_each_safe (it, &m->requests) {
+        struct move_request *r = container_of(it, struct move_request, link);
+
+        if (!r->after_end) {
+            list_remove(it);
+            answer(r, err);
+        }
+    }
+}
+
+/* m->log is closed, deleted or given up. */
+static void move_free(struct directory_move *m, enum err err)
+{
+    struct store *st = m->store;
+    struct target *t = m->target;
+
+    /* The next start sorts out what is left as it does after a crash. */
+    if (m->placeholder || (err && !m->canceled))
+        st->dirs[t->dir].close_failed = true;
+    release_source(m);
+    bytes_drop(&m->digests);
+    if (m->log)
+        log_abandon(m->log);
+    if (m->source)
+        m->source->move = NULL;
+    if (m->ended)
+        loop_return(m->ended);
+    if (t->turn == m)
+        t->turn = NULL;
+    list_remove(&m->link);
+    list_each_safe (it, &m->requests) {
+        list_remove(it);
+        directory_move_start(container_of(it, struct move_request, link), m->source);
+    }
+    heap_free(st->heap, m->name);
+    heap_free(st->heap, m->placeholder);
+    heap_free(st->heap, m);
+    give_turn(t);
+    count_down(t->all);
+}
+
+static void remove_placeholder_at_last(struct pool_job *job)
+{
+    remove_placeholder(container_of(job, struct directory_move, job));
+}
+
+static void on_placeholder_removed(struct msg *call)
+{
+    move_free(container_of(call, struct directory_move, job.call), E_OK);
+}
+
+/* If the old directory has failed, the old log may come back. Then the replica's syncs wait until the placeholder is gone, too. */
+static void on_old_name_synced(struct directory_move *m, enum err err)
+{
+    struct store *st = m->store;
+    struct open_log *o = m->source;
+
+    if (err == E_FULL && !m->target->all->stopped) {
+        end_step(m, err);
+        return;
+    }
+    if (err) {
+        TRACE(st->io, partition_not_deleted, (int)strlen(m->name), m->name, err_text(err));
+    } else {
+        log_discard(m->log, io_wall_ms(st->io));
+        m->log = NULL;
+        retention_files_renamed(st->retention);
+        release_source(m);
+    }
+    if (o)
+        report_directory_chosen(st->owner->node, (struct partition_id){o->topic_id, o->stored->index},
+                                store_dir_id(st, o));
+    pool_call(st->owner->loop, &st->dirs[m->target->dir].queues[DIR_BACKGROUND], &m->job,
+              remove_placeholder_at_last, on_placeholder_removed);
+}
+
+/* ---- one piece ---- */
+
+static struct throttle_rate move_rate(const struct store *st)
+{
+    return throttle_rate(st->owner->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
+}
+
+/* Finds the replica's records from the copy's end on. */
+static enum err find_piece(struct directory_move *m, int64_t max_bytes)
+{
+    struct log_limits limits = {.up_to = log_end(m->source->log),
+                                .max_bytes = (size_t)max_bytes,
+                                .min_one = true,
+                                .checks_header = true,
+                                .digests = &m->digests};
+
+    m->offset = limits.up_to;
+    return log_read(m->source->log, log_end(m->log), &limits, &m->range);
+}
+
+static bool is_source_unchanged(const struct directory_move *m)
+{
+    return m->source && !log_is_lent(m->source->log) && log_truncations(m->source->log) == m->truncations;
+}
+
+static void end_piece(struct directory_move *m, enum err err)
+{
+    struct throttle_rate rate = move_rate(m->store);
+
+    throttle_add(&m->store->owner->node->throttles->directories, &rate, (int64_t)m->piece.len,
+                 loop_now(m->store->owner->loop));
+    bytes_drop(&m->piece);
+    bytes_drop(&m->digests);
+    m->caught_up = log_end(m->log) >= m->offset;
+    if (err == E_CORRUPT_MESSAGE && is_source_unchanged(m) && log_end(m->log) < m->range.first_end)
+        log_note_bad_batch(m->source->log, &m->range); /* a later one is the first of the next piece */
+    end_step(m, err);
+}
+
+/* m->err is the result of find_piece(). */
+static void read_piece(struct pool_job *job)
+{
+    struct directory_move *m = container_of(job, struct directory_move, job);
+    struct log_range *r = &m->range;
+    enum err err = E_OK;
+
+    if (m->err == E_COLD)
+        err = file_warm(r->file, r->at, r->len);
+    else if (r->len > 0)
+        err = file_read(r->file, r->at, bytes_more(&m->piece, r->len), r->len, &m->piece.len);
+    if (!err && !m->err && m->piece.len < r->first_len && r->len > 0)
+        err = E_CORRUPT_MESSAGE;
+    m->err = err ? err : m->err;
+    log_range_drop(r);
+}
+
+static void on_piece_read(struct msg *call)
+{
+    struct directory_move *m = container_of(call, struct directory_move, job.call);
+
+    if (!is_source_unchanged(m) || m->err == E_COLD)
+        end_piece(m, E_OK);
+    else if (m->err)
+        end_piece(m, m->err);
+    else
+        run_job(m, append_piece, end_piece);
+}
+
+static void copy_next_piece(struct directory_move *m)
+{
+    struct store *st = m->store;
+    /* A throttled move copies small pieces, so that the load on the disks is even. */
+    int64_t bytes = m->reserved ? MOVE_BYTES : move_rate(st).bytes / 4;
+
+    m->reserved_pieces++;
+    m->err = find_piece(m, bytes < MOVE_BYTES ? bytes : MOVE_BYTES);
+    if (m->err && m->err != E_COLD)
+        end_step(m, m->err);
+    else
+        pool_call(st->owner->loop, store_queue(st, m->source, DIR_BACKGROUND), &m->job, read_piece,
+                  on_piece_read);
+}
+
+/* ---- the switch, on the loop ---- */
+
+/* Copies what was appended since the last piece. E_COLD: that isn't one piece in the page cache, so the pool has to go on. */
+static enum err copy_rest(struct directory_move *m)
+{
+    struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = io_wall_ms(m->store->io)};
+    struct log_range *r = &m->range;
+    enum err err;
+
+    if (log_end(m->log) == log_end(m->source->log))
+        return E_OK;
+    err = find_piece(m, MOVE_BYTES);
+    if (!err && r->len > 0 && r->len < MOVE_BYTES && r->base_offset == log_end(m->log))
+        err = file_peek(r->file, r->at, bytes_more(&m->piece, r->len), r->len, &m->piece.len);
+    a.bytes = digests_confirm(bytes_slice(&m->digests), bytes_slice(&m->piece));
+    if (!err && a.bytes.len > 0)
+        err = log_append(m->log, &a);
+    log_range_drop(r);
+    bytes_drop(&m->piece);
+    return err == E_CORRUPT_MESSAGE || (!err && log_end(m->log) < log_end(m->source->log)) ? E_COLD : err;
+}
+
+/* The old log is renamed before the copy takes its first append, so a killed process loses nothing. */
+static enum err switch_logs(struct directory_move *m)
+{
+    struct store *st = m->store;
+    struct open_log *o = m->source;
+    struct log *old = o->log;
+    char *name = log_dir_unique_name(st->io, m->name, "-delete");
+    enum err err = copy_rest(m);
+
+    if (!err)
+        err = log_inherit_claim(m->log, old);
+    if (!err)
+        err = log_is_offline(m->log) ? E_KAFKA_STORAGE_ERROR : log_rename(old, name);
+    heap_free(st->heap, name);
+    if (err)
+        return err;
+    log_configure(m->log, log_settings(old));
+    log_configure(old, &m->config);
+    store_replace_log(st, o, m->log, m->target->dir);
+    m->log = old;
+    m->phase = SWITCHED;
+    TRACE(st->io, replica_moved, m->name, store_dir_path(st, m->target->dir));
+    st->ops->log_synced(st->owner, o->user);
+    return E_OK;
+}
+
+/* ---- steps ---- */
+
+static void enter_next_phase(struct directory_move *m, enum err err)
+{
+    if (!err)
+        m->phase++;
+    m->caught_up = false;
+    end_step(m, err);
+}
+
+static void on_source_reserved(struct msg *call)
+{
+    struct directory_move *m = container_of(call, struct directory_move, job.call);
+
+    m->reserved_pieces = 0;
+    enter_next_phase(m, E_OK);
+}
+
+/* Starts a job if the copy has to remove records. Until the replica is truncated, only their offsets need to be compared. */
+static bool start_realigning(struct directory_move *m)
+{
+    const struct log *log = m->source->log;
+    const struct follow_source source = {.log = log_claim(log),
+                                         .leader_epoch = INT32_MAX,
+                                         .confirmed_start = log_start(log),
+                                         .unverified_end = -1};
+    const int32_t last_epoch =
+        m->truncations == log_truncations(log) ? -1 : epochs_latest(log_epochs(m->log));
+    const struct follow_step step = decide(m->log, follow_answer(&source, log_end(m->log), last_epoch));
+
+    if (!m->starts_over && !log_may_continue_copy(m->log, log)) {
+        COVER(copy_of_a_move_lacks_records);
+        TRACE(m->store->io, replica_move_starts_over, m->name, store_dir_path(m->store, m->target->dir));
+        m->starts_over = true;
+    }
+    if (step.action == FOLLOW_NOTHING && !m->starts_over) {
+        log_note_original(m->log, log);
+        m->truncations = log_truncations(log);
+        return false;
+    }
+    m->starts_over |= step.action != FOLLOW_TRUNCATE;
+    m->caught_up = false;
+    m->offset = m->starts_over ? log_start(log) : step.offset;
+    m->checked = m->checked < m->offset ? m->checked : m->offset;
+    release_source(m);
+    run_job(m, realign_copy, end_step);
+    return true;
+}
+
+/* The copy has caught up. */
+static void end_phase(struct directory_move *m)
+{
+    enum err err;
+
+    switch (m->phase) {
+    case COPYING:
+        run_job(m, make_placeholder, enter_next_phase);
+        break;
+    case PREPARED:
+        m->reserved = m->source;
+        store_reserve(m->source, &m->reservation,
+                      call_begin(m->store->owner->loop, &m->job.call, on_source_reserved));
+        break;
+    case RESERVED:
+        if ((err = log_inherit_claim(m->log, m->source->log)))
+            end_step(m, err);
+        else
+            run_job(m, rename_copy, enter_next_phase);
+        break;
+    default:
+        err = switch_logs(m);
+        m->caught_up = false;
+        end_step(m, err == E_COLD ? E_OK : err);
+    }
+}
+
+static bool awaits_repair(struct directory_move *m)
+{
+    const struct log *log = m->phase != SWITCHED && m->source ? m->source->log : NULL;
+    const bool is_damaged = log && log_damage(log)->n > 0,
+               waits = is_damaged || (log && !log_is_verified(log));
+
+    if (is_damaged && !m->waits)
+        TRACE(m->store->io, replica_move_awaits_repair, m->name, store_dir_path(m->store, m->target->dir));
+    else if (waits && !m->waits)
+        TRACE(m->store->io, replica_move_awaits_check, m->name, store_dir_path(m->store, m->target->dir));
+    m->starts_over |= is_damaged;
+    m->waits = waits;
+    return waits;
+}
+
+static void begin_step(struct directory_move *m)
+{
+    const struct log *log = m->source ? m->source->log : NULL;
+
+    m->busy = true;
+    if (m->phase == SWITCHED) {
+        run_job(m, sync_old_name, on_old_name_synced);
+        return;
+    }
+    m->config = *log_settings(log);
+    if (log_is_offline(log) || log_is_offline(m->log))
+        end_step(m, E_KAFKA_STORAGE_ERROR);
+    else if (log_is_lent(log) || awaits_repair(m))
+        end_step(m, E_BUSY);
+    else if (start_realigning(m))
+        return;
+    else if (!m->caught_up && log_end(m->log) < log_end(log))
+        copy_next_piece(m);
+    else if (m->checked < INT64_MAX)
+        run_job(m, check_copy, end_step);
+    else
+        end_phase(m);
+}
+
+static void pause_target(struct target *t, int64_t ns)
+{
+    struct loop *loop = t->all->store->owner->loop;
+
+    t->pausing = true;
+    timer_set(loop, &t->timer, loop_now(loop) + (ns < RETRY_NS ? ns : RETRY_NS));
+}
+
+/* A move that has reserved its replica keeps the turn, and isn't throttled. */
+static void give_turn(struct target *t)
+{
+    struct store *st = t->all->store;
+    struct throttle_rate rate = move_rate(st);
+    int64_t wait = throttle_wait(&st->owner->node->throttles->directories, &rate, loop_now(st->owner->loop));
+    bool any_waits = false;
+
+    if (t->pausing || (t->turn && t->turn->busy))
+        return;
+    list_each (it, &t->moves) {
+        struct directory_move *m = container_of(it, struct directory_move, link);
+
+        if (t->turn)
+            break;
+        if (!m->busy && awaits_repair(m))
+            any_waits = true;
+        else if (!m->busy)
+            t->turn = m;
+    }
+    if (!t->turn && any_waits)
+        pause_target(t, RETRY_NS);
+    if (!t->turn)
+        return;
+    if (wait > 0 && !t->turn->reserved)
+        pause_target(t, wait);
+    else
+        begin_step(t->turn);
+}
+
+static void on_pause_ended(struct timer *timer)
+{
+    struct target *t = container_of(timer, struct target, timer);
+
+    t->pausing = false;
+    give_turn(t);
+}
+
+/* Deletes or closes the copy if the move is canceled or the broker stops. A stop waits for a move that has reserved its replica. */
+static void end_if_unwanted(struct directory_move *m)
+{
+    if (m->busy || m->phase == SWITCHED || !(m->canceled || (m->target->all->stopped && !m->reserved)))
+        return;
+    release_source(m);
+    if (m->target->turn == m)
+        m->target->turn = NULL;
+    run_job(m, m->canceled ? delete_copy : close_copy, move_free);
+}
+
+/* If the disk is full or a batch is damaged, the move is tried again later. After any other error, the replica stays in its directory. */
+static void end_step(struct directory_move *m, enum err err)
+{
+    struct target *t = m->target;
+    struct store *st = m->store;
+    bool retry = (err == E_FULL || err == E_BUSY || err == E_CORRUPT_MESSAGE) && m->phase != OPENING;
+
+    m->busy = false;
+    answer_requests(m, err);
+    if (err && !retry && !m->canceled) {
+        TRACE(st->io, replica_not_moved, m->name, store_dir_path(st, t->dir), err_text(err));
+        m->canceled = true;
+    }
+    if (m->phase != SWITCHED && (err || m->reserved_pieces > RESERVED_PIECES_MAX))
+        release_source(m);
+    if (t->turn == m && !m->reserved) {
+        t->turn = NULL;
+        list_remove(&m->link);
+        list_add(&t->moves, &m->link);
+    }
+    end_if_unwanted(m);
+    if (!t->turn || t->turn == m) /* by the timer, so that steps without a job don't nest */
+        pause_target(t, !retry ? 0 : err == E_FULL ? RETRY_NS : LENT_NS);
+}
+
+static void cancel_move(struct directory_move *m)
+{
+    m->canceled = true;
+    end_if_unwanted(m);
+}
+
+/* ---- a move begins ---- */
+
+static void on_stale_rows_replaced(struct msg *call)
+{
+    run_job(container_of(call, struct directory_move, job.call), open_copy, enter_next_phase);
+}
+
+/* `name` is that of an intact copy, or NULL. */
+static void move_begin(struct store *st, struct open_log *o, int dir, const char *name)
+{
+    struct directory_move *m = heap_alloc(st->heap, sizeof(*m));
+    char *fresh = name ? NULL : log_dir_unique_name(st->io, (const char *)o->stored->name.p, "-future");
+
+    *m = (struct directory_move){.target = &st->moves->targets[dir],
+                                 .store = st,
+                                 .source = o,
+                                 .truncations = log_truncations(o->log) - 1,
+                                 .config = *log_settings(o->log),
+                                 .name = heap_str(st->heap, o->stored->name)};
+    m->log = log_new_like(o->log, st->dirs[dir].log_dir, name ? name : fresh, &m->config);
+    heap_free(st->heap, fresh);
+    m->piece = m->digests = (struct bytes){.heap = st->heap};
+    list_init(&m->requests);
+    list_add(&m->target->moves, &m->link);
+    o->move = m;
+    st->moves->n_moves++;
+    m->busy = true;
+    stale_rows_replace(st, dir, o->stored, call_begin(st->owner->loop, &m->job.call, on_stale_rows_replaced));
+}
+
+void directory_move_start(struct move_request *r, struct open_log *o)
+{
+    struct store *st = r->store;
+    struct directory_move *m = o ? o->move : NULL;
+
+    if (!o || st->moves->stopped || store_dir_is_offline(st, r->dir)) {
+        answer(r, E_KAFKA_STORAGE_ERROR);
+        return;
+    }
+    r->after_end = m && (m->target->dir != r->dir || m->canceled);
+    if (!r->after_end && (m ? m->phase != OPENING : o->stored->dir == r->dir)) {
+        answer(r, E_OK);
+        return;
+    }
+    if (!m)
+        move_begin(st, o, r->dir, r->copy_name);
+    else if (r->after_end && m->phase != SWITCHED)
+        cancel_move(m);
+    list_add(&o->move->requests, &r->link);
+}
+
+/* ---- for the store ---- */
+
+void directory_move_forget(struct open_log *o, struct msg *call)
+{
+    struct directory_move *m = o->move;
+
+    if (m && (m->phase >= RESERVED || has_final_name(m, m->log)))
+        m->ended = call;
+    else
+        loop_return(call);
+    if (!m)
+        return;
+    o->move = NULL;
+    m->source = NULL;
+    cancel_move(m);
+}
+
+void directory_move_describe(const struct open_log *o, struct replica_location *out)
+{
+    const struct directory_move *m = o->move;
+
+    if (!m || m->canceled || m->phase == SWITCHED)
+        return;
+    out->future_dir = m->target->dir;
+    out->future_size = log_size(m->log);
+    out->future_lag = log_end(o->log) - log_end(m->log);
+}
+
+struct directory_moves *directory_moves_new(struct store *st)
+{
+    struct directory_moves *all =
+        heap_alloc(st->heap, sizeof(*all) + (size_t)st->n_dirs * sizeof(*all->targets));
+
+    all->store = st;
+    for (int i = 0; i < st->n_dirs; i++) {
+        struct target *t = &all->targets[i];
+
+        *t = (struct target){.all = all, .dir = i, .timer.fire = on_pause_ended};
+        list_init(&t->moves);
+        list_init(&t->timer.link);
+    }
+    return all;
+}
+
+void directory_moves_stop(struct directory_moves *all, struct msg *call)
+{
+    all->stopped = call;
+    all->n_moves++;
+    for (int i = 0; i < all->store->n_dirs; i++)
+        list_each (it, &all->targets[i].moves)
+            end_if_unwanted(container_of(it, struct directory_move, link));
+    count_down(all);
+}
+
+void directory_moves_drop(struct directory_moves *all)
+{
+    heap_free(all->store->heap, all);
+}

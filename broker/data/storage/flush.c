@@ -1,0 +1,318 @@
+#include "broker/data/storage/store_internal.h"
+
+struct flusher {
+    struct store *store;
+    struct loop *loop;
+    struct dir_flush *dirs; /* as log.dirs */
+    int n_busy;
+    struct list timed; /* log_flush.timed */
+    struct timer timer;
+    int64_t timer_due_ms; /* wall clock; INT64_MAX: not set */
+    struct msg *stopped;
+    bool stopping;
+};
+
+struct dir_flush {
+    struct flusher *flusher;
+    struct list due; /* log_flush.due */
+    bool busy;       /* a sync is about to begin, or is running */
+    struct sync_job sync;
+    int n_files;                     /* that stay open for this sync and the due ones */
+    VECTOR(struct msg *) file_waits; /* only while it is busy */
+};
+
+struct flush_wait {
+    struct list link;
+    int64_t end; /* of the log when the call came */
+    struct msg *call;
+};
+
+/* ---- one sync ---- */
+
+bool sync_job_add(struct store *st, struct sync_job *j, struct open_log *o, enum log_sync_how how)
+{
+    if (!store_job_begin(o))
+        return false;
+    if (j->logs.n == 0)
+        j->sync = log_sync_begin(st->io, how);
+    j->how = how;
+    *vector_add(st->heap, &j->logs) = o;
+    log_sync_add(j->sync, o->log);
+    return true;
+}
+
+void sync_job_run(struct pool_job *job)
+{
+    struct sync_job *j = container_of(job, struct sync_job, job);
+    const int64_t began = loop_clock(job->loop);
+
+    log_sync_run(j->sync);
+    j->took_ns = loop_clock(job->loop) - began;
+}
+
+const struct dir_syncs *store_dir_syncs(const struct store *st, int dir)
+{
+    return &st->dirs[dir].syncs;
+}
+
+void sync_job_end(struct store *st, struct sync_job *j, void (*each)(struct open_log *o, enum err err))
+{
+    struct dir_syncs *syncs = &st->dirs[j->logs.v[0]->stored->dir].syncs;
+    enum err err = log_sync_end(j->sync);
+
+    histogram_add(j->how == LOG_SYNC_DATA ? &syncs->flushes : &syncs->checkpoints, j->took_ns);
+    if (err)
+        TRACE(st->io, sync_failed, j->logs.n);
+    for (int i = 0; i < j->logs.n; i++) {
+        if (each)
+            each(j->logs.v[i], open_log_own_error(j->logs.v[i], err));
+        store_job_end(j->logs.v[i]);
+    }
+    vector_drop(st->heap, &j->logs);
+}
+
+/* ---- descriptors ---- */
+
+/* Follows each change of `due` and `running`. */
+static void count_files(struct open_log *o)
+{
+    struct log_flush *l = &o->flush;
+
+    l->flusher->dirs[l->files_dir].n_files -= l->n_files;
+    l->n_files = 0;
+    if (!l->running && list_empty(&l->due))
+        return;
+    l->n_files = log_files_awaiting_sync(o->log);
+    l->files_dir = o->stored->dir;
+    l->flusher->dirs[l->files_dir].n_files += l->n_files;
+}
+
+bool store_is_flushing(const struct store *st)
+{
+    return st->flusher->n_busy > 0;
+}
+
+bool store_lacks_files(const struct store *st, const struct open_log *o, int spare)
+{
+    const struct dir_flush *d = &st->flusher->dirs[o->stored->dir];
+
+    return d->busy && log_settings(o->log)->durable && d->n_files + spare > store_files_max(st) / st->n_dirs;
+}
+
+void store_await_files(struct store *st, const struct open_log *o, struct msg *call)
+{
+    struct dir_flush *d = &st->flusher->dirs[o->stored->dir];
+
+    ASSERT(d->busy);
+    *vector_add(st->heap, &d->file_waits) = call;
+}
+
+/* ---- the group commit ---- */
+
+static void begin_sync(struct msg *msg);
+
+static void return_waits_up_to(struct open_log *o, int64_t end)
+{
+    struct flush_wait *w;
+
+    while ((w = list_first(&o->flush.waits, struct flush_wait, link)) && w->end <= end) {
+        list_remove(&w->link);
+        loop_return(w->call);
+        heap_free(o->flush.flusher->store->heap, w);
+    }
+}
+
+static void add_to_next_sync(struct open_log *o)
+{
+    struct flusher *f = o->flush.flusher;
+    struct dir_flush *d = &f->dirs[o->stored->dir];
+
+    list_remove(&o->flush.timed);
+    if (f->stopping) { /* closing the log syncs it */
+        return_waits_up_to(o, INT64_MAX);
+        return;
+    }
+    if (list_empty(&o->flush.due))
+        list_add(&d->due, &o->flush.due);
+    count_files(o);
+    if (d->busy)
+        return;
+    d->busy = true;
+    f->n_busy++;
+    loop_post(f->loop, &d->sync.job.call, begin_sync); /* after the appends that are queued now */
+}
+
+/* A call that came during the sync, and needs more than it has covered, has made the log due again. */
+static void on_log_synced(struct open_log *o, enum err err)
+{
+    struct store *st = o->flush.flusher->store;
+    const int64_t covered = log_synced(o->log);
+    bool complete = covered == log_end(o->log);
+
+    o->flush.running = false;
+    count_files(o);
+    if (o->user)
+        st->ops->log_synced(st->owner, o->user);
+    return_waits_up_to(o, complete || list_empty(&o->flush.due) ? INT64_MAX : covered);
+    if (!err)
+        flush_schedule(o);
+}
+
+static void continue_or_rest(struct dir_flush *d)
+{
+    struct flusher *f = d->flusher;
+
+    for (int i = 0; i < d->file_waits.n; i++)
+        loop_return(d->file_waits.v[i]);
+    vector_drop(f->store->heap, &d->file_waits);
+    if (!list_empty(&d->due)) {
+        loop_post(f->loop, &d->sync.job.call, begin_sync);
+        return;
+    }
+    d->busy = false;
+    if (--f->n_busy == 0 && f->stopping)
+        loop_return(f->stopped);
+}
+
+static void end_sync(struct msg *call)
+{
+    struct dir_flush *d = container_of(call, struct dir_flush, sync.job.call);
+
+    sync_job_end(d->flusher->store, &d->sync, on_log_synced);
+    continue_or_rest(d);
+}
+
+static void begin_sync(struct msg *msg)
+{
+    struct dir_flush *d = container_of(msg, struct dir_flush, sync.job.call);
+    struct flusher *f = d->flusher;
+    struct open_log *o;
+
+    for (int i = 0; i < SYNC_MAX && (o = list_first(&d->due, struct open_log, flush.due)); i++) {
+        list_remove(&o->flush.due);
+        if (d != &f->dirs[o->stored->dir]) /* it has moved */
+            add_to_next_sync(o);
+        else if (log_synced(o->log) == log_end(o->log)) /* by an earlier sync */
+            on_log_synced(o, E_OK);
+        else if (sync_job_add(f->store, &d->sync, o, LOG_SYNC_DATA))
+            o->flush.running = true;
+        else
+            o->flush.postponed = true;
+        count_files(o);
+    }
+    if (d->sync.logs.n > 0)
+        pool_call(f->loop, store_queue(f->store, d->sync.logs.v[0], DIR_SYNC), &d->sync.job, sync_job_run,
+                  end_sync);
+    else
+        continue_or_rest(d);
+}
+
+void store_flush(struct store *st, struct open_log *o, struct msg *call)
+{
+    if (call) {
+        struct flush_wait *w = heap_alloc(st->heap, sizeof(*w));
+
+        w->end = log_end(o->log);
+        w->call = call;
+        list_add(&o->flush.waits, &w->link);
+    }
+    add_to_next_sync(o);
+}
+
+void flush_resume(struct open_log *o)
+{
+    if (o->flush.postponed)
+        add_to_next_sync(o);
+    o->flush.postponed = false;
+}
+
+/* ---- flush.ms ---- */
+
+void flush_schedule(struct open_log *o)
+{
+    enum { WAIT_MAX_MS = 3600000 }; /* then the timer is set again */
+    struct flusher *f = o->flush.flusher;
+    int64_t due_ms = log_sync_due(o->log), in_ms;
+
+    if (due_ms == INT64_MAX || f->stopping || o->flush.running || !list_empty(&o->flush.due))
+        return;
+    in_ms = due_ms - io_wall_ms(f->store->io);
+    if (in_ms <= 0) {
+        add_to_next_sync(o);
+        return;
+    }
+    if (list_empty(&o->flush.timed))
+        list_add(&f->timed, &o->flush.timed);
+    if (due_ms < f->timer_due_ms) {
+        f->timer_due_ms = due_ms;
+        timer_set(f->loop, &f->timer,
+                  loop_now(f->loop) + (in_ms < WAIT_MAX_MS ? in_ms : WAIT_MAX_MS) * NS_PER_MS);
+    }
+}
+
+static void flush_expired_logs(struct timer *t)
+{
+    struct flusher *f = container_of(t, struct flusher, timer);
+    struct list waiting;
+
+    list_init(&waiting);
+    list_take(&waiting, &f->timed);
+    f->timer_due_ms = INT64_MAX;
+    list_each_safe (it, &waiting) {
+        list_remove(it);
+        flush_schedule(container_of(it, struct open_log, flush.timed));
+    }
+}
+
+/* ---- beginning and end ---- */
+
+void flush_init_log(struct flusher *f, struct open_log *o)
+{
+    o->flush.flusher = f;
+    list_init(&o->flush.due);
+    list_init(&o->flush.timed);
+    list_init(&o->flush.waits);
+}
+
+void flush_forget(struct open_log *o)
+{
+    list_remove(&o->flush.due);
+    list_remove(&o->flush.timed);
+    count_files(o);
+    o->flush.postponed = false;
+    return_waits_up_to(o, INT64_MAX);
+}
+
+struct flusher *flusher_new(struct store *st)
+{
+    struct flusher *f = heap_alloc(st->heap, sizeof(*f));
+
+    f->store = st;
+    f->loop = st->owner->loop;
+    f->dirs = heap_alloc(st->heap, (size_t)st->n_dirs * sizeof(*f->dirs));
+    for (int i = 0; i < st->n_dirs; i++) {
+        f->dirs[i].flusher = f;
+        list_init(&f->dirs[i].due);
+    }
+    list_init(&f->timed);
+    list_init(&f->timer.link);
+    f->timer.fire = flush_expired_logs;
+    f->timer_due_ms = INT64_MAX;
+    return f;
+}
+
+void flusher_stop(struct flusher *f, struct msg *call)
+{
+    f->stopping = true;
+    f->stopped = call;
+    timer_stop(&f->timer);
+    if (f->n_busy == 0)
+        loop_return(call);
+}
+
+void flusher_drop(struct flusher *f)
+{
+    ASSERT(f->n_busy == 0);
+    heap_free(f->store->heap, f->dirs);
+    heap_free(f->store->heap, f);
+}

@@ -1,0 +1,735 @@
+#include "broker/data/storage/log_dirs.h"
+#include "base/vector.h"
+#include "broker/data/storage/store_internal.h"
+#include "broker/node/reports.h"
+#include "log/old_format.h"
+#include "log/removals.h"
+#include "log/reserve.h"
+#include "metadata/topic_name.h"
+#include <stdio.h>
+
+#define DAMAGED_META_ADVICE                                                                                  \
+    "Restore the file. Or remove it, and run `weir format --ignore-formatted` with the --cluster-id of the " \
+    "other nodes"
+
+static enum err refuse(struct log_dirs *all, enum err err, const char *path, const char *text)
+{
+    snprintf(all->why, sizeof(all->why), "%s: %s", path, text);
+    return err;
+}
+
+struct old_formats {
+    int n, format;
+    char first[PARTITION_NAME_SIZE];
+};
+
+static void count_old_format(void *arg, const char *partition, int format)
+{
+    struct old_formats *found = arg;
+
+    if (found->n++ > 0)
+        return;
+    found->format = format;
+    snprintf(found->first, sizeof(found->first), "%s", partition);
+}
+
+static enum err refuse_old_formats(struct log_dirs *all, const char *path)
+{
+    struct old_formats found = {0};
+    enum err err = log_dir_find_old_formats(all->io, path, count_old_format, &found);
+
+    if (found.n == 0)
+        return err;
+    snprintf(all->why, sizeof(all->why),
+             "%s: %s has messages in format %d (partitions with old formats: %d). %s", path, found.first,
+             found.format, found.n, OLD_FORMAT_ADVICE);
+    return E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
+}
+
+/* err: the result of locking the directory, or of checking that it could be locked. */
+static enum err read_dir(struct log_dirs *all, struct locked_dir *d, enum err err)
+{
+    if (err == E_BUSY)
+        return refuse(all, err, d->path, "another process uses this directory");
+    if (err == E_NOENT)
+        return refuse(all, err, d->path, "no such directory; `weir format` makes and formats it");
+    if (err)
+        return err;
+    err = log_meta_read(all->io, d->path, &d->meta);
+    if (err == E_NOENT)
+        return refuse(
+            all, err, d->path,
+            "not formatted (no meta.properties); mount its disk, or run `weir format` if the disk is new");
+    if (err == E_MALFORMED)
+        return refuse(all, err, d->path,
+                      "meta.properties is damaged: a line is missing or wrong. " DAMAGED_META_ADVICE);
+    if (!err)
+        err = log_dir_last_run_read(all->io, d->path, &d->past);
+    return err || !d->past.kafka_has_run ? err : refuse_old_formats(all, d->path);
+}
+
+static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
+{
+    return read_dir(all, d, log_dir_lock(all->io, d->path, &d->lock));
+}
+
+static enum err check_dir_identity(struct log_dirs *all, const struct locked_dir *d, int32_t node_id)
+{
+    if (d->meta.node_id != node_id) {
+        snprintf(all->why, sizeof(all->why),
+                 "%s: meta.properties says node.id=%d, the settings say %d. Correct the one that is wrong",
+                 d->path, d->meta.node_id, node_id);
+        return E_INVALID_CONFIG;
+    }
+    if (strcmp(d->meta.cluster_id, all->metadata.meta.cluster_id) != 0) {
+        snprintf(all->why, sizeof(all->why),
+                 "%s: belongs to cluster %s, %s to cluster %s. Mount the right disk, or correct its "
+                 "meta.properties",
+                 d->path, d->meta.cluster_id, all->metadata.path, all->metadata.meta.cluster_id);
+        return E_INCONSISTENT_CLUSTER_ID;
+    }
+    return E_OK;
+}
+
+/* The metadata names a replica's directory by this id. */
+static enum err check_ids_are_unique(struct log_dirs *all)
+{
+    for (const struct locked_dir *a = all->dirs; a < all->dirs + all->n; a++)
+        for (const struct locked_dir *b = all->dirs; b < a; b++)
+            if (!a->offline && !b->offline && uuid_eq(a->meta.directory_id, b->meta.directory_id)) {
+                snprintf(all->why, sizeof(all->why),
+                         "%s and %s have the same directory.id. Remove the meta.properties that is a copy, "
+                         "and run `weir format --ignore-formatted`",
+                         b->path, a->path);
+                return E_INVALID_CONFIG;
+            }
+    return E_OK;
+}
+
+/* A disk failure only takes the directory offline. An error that the operator must correct (all->why) prevents the start. */
+static enum err dir_open(struct log_dirs *all, struct locked_dir *d)
+{
+    enum err err = lock_and_read_dir(all, d);
+
+    if (!err || all->why[0])
+        return err;
+    d->offline = true;
+    TRACE(all->io, log_dir_failed, d->path, err_text(err),
+          err == E_READ_ONLY ? "starting. " SERVICE_WRITES_ADVICE : "starting");
+    return E_OK;
+}
+
+static enum err open_metadata_dir(struct log_dirs *all, const struct config *config)
+{
+    const char *path = config_metadata_dir(config);
+    enum err err;
+
+    for (int i = 0; i < all->n; i++)
+        if (strcmp(all->dirs[i].path, path) == 0) {
+            all->metadata = all->dirs[i];
+            all->metadata.lock = NULL;
+            return all->dirs[i].offline
+                       ? refuse(all, E_KAFKA_STORAGE_ERROR, path, "the metadata log can't be read")
+                       : E_OK;
+        }
+    all->metadata.path = path;
+    err = lock_and_read_dir(all, &all->metadata);
+    return err && !all->why[0] ? refuse(all, err, path, "can't be read") : err;
+}
+
+enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config *config)
+{
+    struct config_list dirs = config_log_dirs(config);
+    enum err err = E_OK;
+
+    *all = (struct log_dirs){.io = io, .heap = io_heap(io), .n = dirs.n};
+    all->dirs = heap_alloc(all->heap, (size_t)dirs.n * sizeof(*all->dirs));
+    for (int i = 0; i < dirs.n && !err; i++) {
+        all->dirs[i].path = dirs.v[i];
+        err = dir_open(all, &all->dirs[i]);
+    }
+    if (!err)
+        err = open_metadata_dir(all, config);
+    if (!err)
+        err = check_dir_identity(all, &all->metadata, (int32_t)config_int(config, C_node_id));
+    for (int i = 0; i < all->n && !err; i++)
+        if (!all->dirs[i].offline)
+            err = check_dir_identity(all, &all->dirs[i], (int32_t)config_int(config, C_node_id));
+    if (!err)
+        err = check_ids_are_unique(all);
+    if (err)
+        log_dirs_drop(all);
+    return err;
+}
+
+static enum err refuse_unwritable(struct log_dirs *all, enum err err, const char *path, const char *obstacle)
+{
+    snprintf(all->why, sizeof(all->why), "%s: this user can't write to %s: %s", path,
+             strcmp(path, obstacle) == 0 ? "it" : obstacle,
+             err == E_EXISTS ? "it isn't a directory" : err_text(err));
+    return err;
+}
+
+/* The first directory that is formatted stands in for the metadata directory, because formatting would take its cluster id. */
+static enum err check_dir(struct log_dirs *all, const char *path, int32_t node_id, bool formats,
+                          struct arena *a)
+{
+    struct locked_dir d = {.path = path};
+    const bool is_new = formats && log_meta_read(all->io, path, &d.meta) == E_NOENT;
+    const char *obstacle;
+    enum err err = is_new ? log_dir_check_make(all->io, path, a, &obstacle)
+                          : log_dir_check_writable(all->io, path, a, &obstacle);
+
+    if (err && (is_new || err != E_NOENT))
+        return refuse_unwritable(all, err, path, obstacle);
+    if (is_new)
+        return E_OK;
+    err = read_dir(all, &d, err);
+    if (err)
+        return all->why[0] ? err
+                           : refuse(all, err, path, arena_printf(a, "can't be read: %s", err_text(err)));
+    if (!all->metadata.path)
+        all->metadata = d;
+    all->dirs[all->n++] = d;
+    return check_dir_identity(all, &d, node_id);
+}
+
+enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config *config, bool formats)
+{
+    const struct config_list dirs = config_log_dirs(config);
+    const int32_t node_id = (int32_t)config_int(config, C_node_id);
+    const char *metadata = config_metadata_dir(config);
+    struct arena a;
+    enum err err;
+
+    *all = (struct log_dirs){.io = io, .heap = io_heap(io)};
+    arena_init(&a, all->heap, SIZE_MAX);
+    all->dirs = arena_alloc(&a, (size_t)(dirs.n + 1) * sizeof(*all->dirs));
+    err = check_dir(all, metadata, node_id, formats, &a);
+    for (int i = 0; i < dirs.n && !err; i++)
+        if (strcmp(dirs.v[i], metadata) != 0)
+            err = check_dir(all, dirs.v[i], node_id, formats, &a);
+    if (!err)
+        err = check_ids_are_unique(all);
+    all->dirs = NULL;
+    all->n = 0;
+    if (all->metadata.path != metadata)
+        all->metadata.path = NULL;
+    arena_drop(&a);
+    return err;
+}
+
+void log_dirs_update_reserve(struct node *node, const char *path)
+{
+    bool disk_full;
+    enum err err = log_reserve_update(node->io, path, &node->reserve_releases, &disk_full);
+
+    if (err)
+        TRACE(node->io, log_reserve_failed, path, err_text(err));
+}
+
+void log_dirs_update_reserves(struct node *node, const struct log_dirs *all)
+{
+    for (int i = 0; i < all->n; i++)
+        if (!all->dirs[i].offline)
+            log_dirs_update_reserve(node, all->dirs[i].path);
+    if (all->metadata.lock) /* a directory of its own */
+        log_dirs_update_reserve(node, all->metadata.path);
+}
+
+static bool had_power_cut(const struct locked_dir *d)
+{
+    return !d->past.clean && !d->past.same_boot;
+}
+
+enum err log_dirs_mark_running(struct log_dirs *all)
+{
+    for (int i = 0; i < all->n; i++) {
+        const struct locked_dir *d = &all->dirs[i];
+        enum err err =
+            d->offline || had_power_cut(d) ? E_OK : log_dir_mark_running(all->io, d->path, &d->past);
+
+        if (err)
+            return refuse(all, err, d->path, err_text(err));
+    }
+    return E_OK;
+}
+
+int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered)
+{
+    for (int i = 0; registered && i < all->n; i++) {
+        const struct log_dir_last_run *past = &all->dirs[i].past;
+        bool last = past->broker_epoch == registered->reg.epoch ||
+                    uuid_eq(past->incarnation, registered->reg.incarnation);
+        if (all->dirs[i].offline || (past->clean ? !last : !past->same_boot))
+            return -1;
+    }
+    return registered ? registered->reg.epoch : -1;
+}
+
+bool log_dirs_must_recover(const struct log_dirs *all)
+{
+    for (int i = 0; i < all->n; i++)
+        if (!all->dirs[i].offline && had_power_cut(&all->dirs[i]))
+            return true;
+    return false;
+}
+
+enum err log_dirs_mark_recovered(const struct log_dirs *all, int dir)
+{
+    const struct locked_dir *d = &all->dirs[dir];
+
+    return d->offline || !had_power_cut(d) ? E_OK : log_dir_mark_running(all->io, d->path, &d->past);
+}
+
+/* ---- topics that were deleted while this node was down ---- */
+
+/* The ids decide. The names only save the start from reading the partition.metadata of every partition. */
+struct deleted_topics {
+    struct arena arena;
+    struct map ids, names;
+};
+
+static void set_add(struct deleted_topics *d, struct map *set, struct slice key)
+{
+    if (!map_get(set, key))
+        map_put(set, arena_copy(&d->arena, key), d);
+}
+
+void log_dirs_note_deleted(struct log_dirs *all, const struct image_topic *topic)
+{
+    struct deleted_topics *d = all->deleted;
+
+    if (!d) {
+        uint64_t seed;
+
+        d = all->deleted = heap_alloc(all->heap, sizeof(*d));
+        io_random(all->io, &seed, sizeof(seed));
+        arena_init(&d->arena, all->heap, SIZE_MAX);
+        map_init(&d->ids, all->heap, seed);
+        map_init(&d->names, all->heap, seed);
+    }
+    set_add(d, &d->ids, slice_of(&topic->id, sizeof(topic->id)));
+    set_add(d, &d->names, topic->name);
+}
+
+static void forget_deleted_topics(struct log_dirs *all)
+{
+    if (!all->deleted)
+        return;
+    map_drop(&all->deleted->ids);
+    map_drop(&all->deleted->names);
+    arena_drop(&all->deleted->arena);
+    heap_free(all->heap, all->deleted);
+    all->deleted = NULL;
+}
+
+struct deletion {
+    const struct log_dirs *all;
+    const struct image *image;
+    const char *path;
+    int n;
+    char first[PARTITION_NAME_SIZE];
+};
+
+/* A directory that was set aside stays, because the operator may have decided to keep it. */
+static void mark_if_deleted(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                            int32_t index)
+{
+    struct deletion *d = arg;
+    const struct deleted_topics *deleted = d->all->deleted;
+    char partition[PARTITION_NAME_SIZE];
+    struct uuid id;
+    enum err err;
+
+    if ((kind != LOG_DIR_LIVE && kind != LOG_DIR_FUTURE) || !map_get(&deleted->names, topic) ||
+        log_dir_topic_id(d->all->io, d->path, name, &id) ||
+        !map_get(&deleted->ids, slice_of(&id, sizeof(id))) || image_topic_by_id(d->image, id))
+        return;
+    partition_dir_name(topic, index, partition);
+    err = log_dir_mark_deleted_unsynced(d->all->io, d->path, name, partition);
+    if (err)
+        TRACE(d->all->io, leftover_not_removed, d->path, name, err_text(err));
+    else if (d->n++ == 0)
+        partition_dir_name(topic, index, d->first);
+}
+
+/* Renames their directories to -delete. That is durable before a new topic uses one of the names. */
+static enum err mark_deleted_topics(const struct log_dirs *all, const struct image *image, const char *path)
+{
+    struct deletion d = {.all = all, .image = image, .path = path};
+    enum err err = all->deleted ? log_dir_list(all->io, path, mark_if_deleted, &d) : E_OK;
+
+    if (err || d.n == 0)
+        return err;
+    TRACE(all->io, partitions_deleted_meanwhile, path, d.n, d.first);
+    return dir_sync(all->io, path);
+}
+
+/* ---- finding the partitions in the directories ---- */
+
+/* A partition that was found in another directory than the metadata says. */
+struct misplaced {
+    const char *name;
+    const struct image_topic *topic;
+    int32_t index;
+    int dir;
+    bool arriving; /* a move has a placeholder beside it, so any other log of the partition is preferred */
+    int64_t rows[ROWS_KINDS];
+};
+
+struct search {
+    struct log_dirs *log_dirs;
+    struct node *node;
+    const struct image *image;
+    struct arena arena;
+    VECTOR(struct misplaced) misplaced;
+    struct checkpoint *rows; /* ROWS_KINDS of each directory */
+    /* of one directory */
+    int dir;
+    int n_found, n_unknown;
+    const char *unknown; /* the first */
+};
+
+static struct store *store_for_partition(const struct search *s, struct slice topic, int32_t index)
+{
+    return partition_loop(s->node, topic, index)->store;
+}
+
+static struct misplaced *add_misplaced(struct search *s, const char *name, const struct image_topic *topic,
+                                       int32_t index, const int64_t rows[ROWS_KINDS])
+{
+    struct misplaced *e = vector_add(&s->arena, &s->misplaced);
+
+    *e = (struct misplaced){
+        .name = arena_str(&s->arena, SLICE(name)), .topic = topic, .index = index, .dir = s->dir};
+    memcpy(e->rows, rows, sizeof(e->rows));
+    return e;
+}
+
+/* Gets a partition's rows in the checkpoint files of a directory; -1: none. */
+static void get_rows(const struct search *s, int dir, const struct image_topic *t, int32_t index,
+                     int64_t rows[ROWS_KINDS])
+{
+    const struct log_dir_last_run *past = &s->log_dirs->dirs[dir].past;
+
+    for (int i = 0; i < ROWS_KINDS; i++)
+        rows[i] = checkpoint_get(&s->rows[dir * ROWS_KINDS + i], t->name, index);
+    for (int i = 0; i < ROWS_TOPICS; i++)
+        if (rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id) &&
+            !(past->kafka_checkpoints & 1 << i))
+            rows[i] = -1; /* the row belongs to a deleted topic */
+    if (past->kafka_has_run)
+        rows[ROWS_TOPICS] = -1;
+}
+
+static void on_copy_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                          int32_t index)
+{
+    const struct search *s = arg;
+
+    if (kind == LOG_DIR_FUTURE)
+        found_copies_add(store_for_partition(s, topic, index)->found_copies, s->dir, name);
+}
+
+static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                         int32_t index)
+{
+    struct search *s = arg;
+    const struct image_topic *t;
+    const struct image_partition *p;
+    int64_t rows[ROWS_KINDS];
+    struct store *st;
+    bool arriving;
+
+    st = store_for_partition(s, topic, index);
+    if (kind == LOG_DIR_DELETE)
+        log_removals_add_found(st->env, st->dirs[s->dir].log_dir, name);
+    if (s->log_dirs->n == 1)
+        on_copy_found(s, name, kind, topic, index);
+    if (kind != LOG_DIR_LIVE || slice_eq(topic, SLICE(METADATA_TOPIC)))
+        return;
+    t = image_topic_by_name(s->image, topic);
+    p = t ? image_partition(t, index) : NULL;
+    if (!p) {
+        store_add_unclaimed(st, SLICE(name));
+        if (s->n_unknown++ == 0)
+            s->unknown = arena_str(&s->arena, SLICE(name));
+        return;
+    }
+    get_rows(s, s->dir, t, index, rows);
+    s->n_found++;
+    arriving = found_copies_have(st->found_copies, s->dir, name);
+    if (arriving || store_dir_in_metadata(st, p) != s->dir || !store_add_found(st, s->dir, name, rows))
+        add_misplaced(s, name, t, index, rows)->arriving = arriving;
+}
+
+/* Handles a partition in another directory than the metadata says: an operator moved it, or the last process couldn't report it. Its
+ * directory is reported now. If the partition also exists in the expected directory, this one is an interrupted move or an old copy,
+ * and is renamed so that it is never served. */
+static void adopt_misplaced(const struct search *s, const struct misplaced *e)
+{
+    const struct locked_dir *dir = &s->log_dirs->dirs[e->dir];
+    struct store *st = store_for_partition(s, e->topic->name, e->index);
+    struct uuid id;
+
+    if (!log_dir_topic_id(st->io, dir->path, e->name, &id) && !uuid_eq(id, e->topic->id)) {
+        TRACE(st->io, partitions_unknown, dir->path, 1, e->name);
+        store_add_unclaimed(st, SLICE(e->name));
+    } else if (store_add_found(st, e->dir, e->name, e->rows)) {
+        if (ids_has(partition_replicas(image_partition(e->topic, e->index)), s->node->id))
+            report_directory_chosen(s->node, partition_id_of(e->topic, e->index), dir->meta.directory_id);
+    } else if (!found_copies_take_back(st->found_copies, e->dir, e->name)) {
+        enum err err = log_dir_mark_stray(st->io, dir->path, e->name);
+
+        TRACE(st->io, partition_duplicate, dir->path, e->name, err_text(err));
+    }
+}
+
+static void checkpoints_open(struct search *s)
+{
+    const struct log_dirs *all = s->log_dirs;
+
+    s->rows = heap_alloc(all->heap, (size_t)all->n * ROWS_KINDS * sizeof(*s->rows));
+    for (int i = 0; i < all->n * ROWS_KINDS; i++) {
+        const struct locked_dir *dir = &all->dirs[i / ROWS_KINDS];
+        const char *name = checkpoint_names[i % ROWS_KINDS];
+        enum err err;
+
+        checkpoint_init(&s->rows[i], all->heap, 0);
+        err = dir->offline ? E_OK : checkpoint_load(&s->rows[i], all->io, dir->path, name);
+        if (err)
+            TRACE(all->io, checkpoint_unreadable, dir->path, name, err_text(err));
+        for (int k = 0; k < s->node->serving->n && s->rows[i].rows.count > 0; k++)
+            store_offsets_changed(s->node->serving->v[k]->store);
+    }
+}
+
+static void on_tip_found(void *arg, struct uuid topic_id, int32_t index, const struct manifest_tip *tip)
+{
+    const struct search *s = arg;
+    const struct image_topic *t = image_topic_by_id(s->image, topic_id);
+    struct stored_partition *p =
+        t ? store_find(store_for_partition(s, t->name, index), t->name, index) : NULL;
+
+    if (p && p->dir == s->dir)
+        p->tip = *tip;
+}
+
+static void load_tips(struct search *s)
+{
+    for (s->dir = 0; s->dir < s->log_dirs->n; s->dir++) {
+        const struct locked_dir *dir = &s->log_dirs->dirs[s->dir];
+        enum err err =
+            dir->offline ? E_OK : manifest_checkpoint_load(s->log_dirs->io, dir->path, on_tip_found, s);
+
+        if (err)
+            TRACE(s->log_dirs->io, checkpoint_unreadable, dir->path, MANIFEST_CHECKPOINT, err_text(err));
+    }
+}
+
+/* Finds the rows that no partition has taken. kind: ROWS_START or ROWS_RECOVERY. */
+static void find_stale_rows(const struct search *s, int kind)
+{
+    for (int dir = 0; dir < s->log_dirs->n; dir++)
+        map_each (struct checkpoint_row, row, &s->rows[dir * ROWS_KINDS + kind].rows) {
+            const struct slice topic = slice_of(row->key, row->topic_len);
+            struct store *st = store_for_partition(s, topic, row->partition);
+            const struct stored_partition *p = store_find(st, topic, row->partition);
+
+            if (row->offset > 0 && (!p || row->offset > (kind == ROWS_START ? p->start : p->recovery_point)))
+                stale_rows_add(st, topic, row->partition);
+        }
+}
+
+static void checkpoints_drop(struct search *s)
+{
+    for (int i = 0; i < s->log_dirs->n * ROWS_KINDS; i++)
+        checkpoint_drop(&s->rows[i]);
+    heap_free(s->log_dirs->heap, s->rows);
+}
+
+/* The directory couldn't be listed completely, so partitions may be missing. It counts as one that can't be read. */
+static void mark_unreadable(struct search *s, enum err err)
+{
+    s->log_dirs->dirs[s->dir].offline = true;
+    TRACE(s->log_dirs->io, log_dir_failed, s->log_dirs->dirs[s->dir].path, err_text(err), "listing");
+    for (int i = 0; i < s->node->serving->n; i++)
+        store_mark_dir_unlisted(s->node->serving->v[i]->store, s->dir);
+}
+
+static void find_partitions_in_dir(struct search *s)
+{
+    struct log_dirs *all = s->log_dirs;
+    const char *path = all->dirs[s->dir].path;
+    enum err err;
+
+    s->n_found = s->n_unknown = 0;
+    err = mark_deleted_topics(all, s->image, path);
+    if (!err && all->n > 1)
+        err = log_dir_list(all->io, path, on_copy_found, s); /* before the logs beside them */
+    if (!err)
+        err = log_dir_list(all->io, path, on_dir_found, s);
+    if (err)
+        mark_unreadable(s, err);
+    if (s->n_unknown > 0)
+        TRACE(all->io, partitions_unknown, path, s->n_unknown, s->unknown);
+    if (!err && had_power_cut(&all->dirs[s->dir])) {
+        if (s->n_found > 0)
+            TRACE(all->io, recovery_begins, path, s->n_found);
+        all->scanning |= s->n_found > 0;
+    }
+}
+
+/* ---- directories that are gone ---- */
+
+struct missing_dir {
+    struct uuid id;
+    int n;
+    char first[PARTITION_NAME_SIZE];
+};
+enum { MISSING_MAX = 16 };
+
+/* True if the partition is offline because its directory isn't in log.dirs. If another broker leads it, it is copied from there. */
+static bool is_missing(const struct search *s, const struct image_topic *t, const struct image_partition *p)
+{
+    const struct store *st = store_for_partition(s, t->name, partition_index(p));
+
+    return !partition_check_leader(p, s->node->id) && store_dir_in_metadata(st, p) == DIR_MISSING &&
+           !store_find(st, t->name, partition_index(p));
+}
+
+static void count_missing_partition(struct missing_dir v[MISSING_MAX], int *n, struct uuid id,
+                                    struct slice topic, int32_t index)
+{
+    int i = 0;
+
+    while (i < *n && !uuid_eq(v[i].id, id))
+        i++;
+    if (i == MISSING_MAX)
+        return;
+    if (i == *n) {
+        v[(*n)++] = (struct missing_dir){.id = id};
+        partition_dir_name(topic, index, v[i].first);
+    }
+    v[i].n++;
+}
+
+/* Adds a replica that has a recovery point in a checkpoint, and no directory anywhere. Its load takes the records for lost. After a crash the
+ * row may be that of a deleted replica, which has been assigned to this broker again. That one isn't in sync yet. */
+static void add_if_lost(const struct search *s, const struct image_topic *t, const struct image_partition *p)
+{
+    const int32_t self = s->node->id, index = partition_index(p);
+    struct store *st = store_for_partition(s, t->name, index);
+    bool may_lead = p->leader < 0 || p->leader == self || ids_has(partition_isr(p), self) ||
+                    ids_has(partition_elr(p), self);
+    char name[PARTITION_NAME_SIZE];
+    int64_t rows[ROWS_KINDS];
+
+    if (!ids_has(partition_replicas(p), self) || store_find(st, t->name, index))
+        return;
+    partition_dir_name(t->name, index, name);
+    for (int dir = 0, named = store_dir_in_metadata(st, p); dir < s->log_dirs->n; dir++) {
+        if ((named != dir && named != DIR_NOT_NAMED) || !(may_lead || s->log_dirs->dirs[dir].past.clean))
+            continue;
+        get_rows(s, dir, t, index, rows);
+        if (rows[ROWS_RECOVERY] > 0 && rows[ROWS_TOPICS] >= 0 && store_add_found(st, dir, name, rows))
+            return;
+    }
+}
+
+/* Finds the partitions whose own directory is gone, and logs the log directories that are. */
+static void find_missing_dirs(struct search *s)
+{
+    struct image_topics topics = image_topics_from(s->image, SLICE_NULL);
+    struct missing_dir missing[MISSING_MAX];
+    const struct image_topic *t;
+    char id[UUID_TEXT_LEN + 1];
+    int n = 0;
+
+    while ((t = image_topics_next(&topics))) {
+        struct image_partitions w = image_partitions_from(t, 0);
+        const struct image_partition *p;
+
+        while ((p = image_partitions_next(&w))) {
+            add_if_lost(s, t, p);
+            if (is_missing(s, t, p))
+                count_missing_partition(missing, &n, partition_dir_of(p, s->node->id), t->name,
+                                        partition_index(p));
+        }
+    }
+    for (int i = 0; i < n; i++) {
+        uuid_text(missing[i].id, id);
+        TRACE(s->log_dirs->io, log_dir_missing, id, missing[i].n, missing[i].first);
+    }
+}
+
+void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const struct image *image)
+{
+    struct search s = {.log_dirs = all, .node = node, .image = image};
+    bool all_read = true;
+
+    arena_init(&s.arena, all->heap, SIZE_MAX);
+    checkpoints_open(&s);
+    for (s.dir = 0; s.dir < all->n; s.dir++) {
+        if (!all->dirs[s.dir].offline)
+            find_partitions_in_dir(&s);
+        all_read &= !all->dirs[s.dir].offline;
+    }
+    forget_deleted_topics(all);
+    for (int arriving = 0; arriving < 2; arriving++)
+        for (int i = 0; i < s.misplaced.n; i++)
+            if (s.misplaced.v[i].arriving == arriving)
+                adopt_misplaced(&s, &s.misplaced.v[i]);
+    if (all_read) /* else it may be the directory that can't be read, which was logged */
+        find_missing_dirs(&s);
+    load_tips(&s);
+    find_stale_rows(&s, ROWS_START);
+    find_stale_rows(&s, ROWS_RECOVERY);
+    checkpoints_drop(&s);
+    arena_drop(&s.arena);
+}
+
+enum { NAME_SIZE = 256 };
+
+static void record_first_partition(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                                   int32_t index)
+{
+    char *first = arg;
+
+    if (!first[0] && kind == LOG_DIR_LIVE && !slice_eq(topic, SLICE(METADATA_TOPIC)))
+        snprintf(first, NAME_SIZE, "%s", name);
+}
+
+enum err log_dirs_match_metadata(struct log_dirs *all, const struct image *image)
+{
+    char first[NAME_SIZE] = "";
+
+    if (image->brokers.count > 0 || image->topics.count > 0)
+        return E_OK;
+    for (int i = 0; i < all->n; i++) {
+        if (all->dirs[i].offline || log_dir_list(all->io, all->dirs[i].path, record_first_partition, first) ||
+            !first[0])
+            continue;
+        snprintf(all->why, sizeof(all->why),
+                 "%s holds partitions (%s), but the metadata log in %s is new: put its __cluster_metadata-0 "
+                 "back, or, to begin without these partitions, move them away",
+                 all->dirs[i].path, first, all->metadata.path);
+        return E_INCONSISTENT_CLUSTER_ID;
+    }
+    return E_OK;
+}
+
+void log_dirs_drop(struct log_dirs *all)
+{
+    forget_deleted_topics(all);
+    for (int i = 0; i < all->n; i++)
+        if (all->dirs[i].lock)
+            file_unref(all->dirs[i].lock);
+    if (all->metadata.lock)
+        file_unref(all->metadata.lock);
+    all->metadata.lock = NULL; /* after a failed start, this is called twice */
+    heap_free(all->heap, all->dirs);
+    all->dirs = NULL;
+    all->n = 0;
+}

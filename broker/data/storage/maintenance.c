@@ -1,0 +1,113 @@
+#include "broker/data/storage/store_internal.h"
+
+enum {
+    STEP_NS = 5 * NS_PER_MS,
+    STEP_PARTITIONS = 50,
+    FIRST_CHECK_MS = 30000 /* Kafka's initial delay */
+};
+
+struct maintenance {
+    struct store *store;
+    struct loop *loop;
+    struct timer next_check;
+    struct timer idle_files;
+    bool checking; /* `step` is on its way */
+    struct msg step;
+    uint32_t at;
+    struct msg *stopped;
+};
+
+static void set_timer_in(const struct maintenance *m, struct timer *t, int64_t ms)
+{
+    const int64_t most = INT64_MAX / NS_PER_MS / 2;
+
+    timer_set(m->loop, t, loop_now(m->loop) + (ms < most ? ms : most) * NS_PER_MS);
+}
+
+static void close_idle_files(struct timer *t)
+{
+    struct maintenance *m = container_of(t, struct maintenance, idle_files);
+    int64_t now_ms = io_wall_ms(m->store->io), next_ms = log_env_close_idle(m->store->env, now_ms);
+
+    if (next_ms != INT64_MAX)
+        set_timer_in(m, t, next_ms - now_ms);
+}
+
+static void check_partition(struct store *st, struct stored_partition *s)
+{
+    struct open_log *o = s->open;
+
+    s->retention_due = store_load_files_later(st, s);
+    if (!o || log_is_lent(o->log) || store_is_offline(st, s))
+        return;
+    retention_check(st->retention, o);
+    log_producers_expire(o->log, io_wall_ms(st->io));
+    if (!o->appended)
+        (void)!log_release_files(o->log); /* a failed directory is reported by itself */
+    o->appended = false;
+}
+
+static void check_next_partitions(struct msg *msg)
+{
+    struct maintenance *m = container_of(msg, struct maintenance, step);
+    int64_t until = loop_spent(m->loop) + STEP_NS;
+    struct stored_partition *s = NULL;
+
+    if (m->stopped) {
+        loop_return(m->stopped);
+        return;
+    }
+    for (int i = 0; i < STEP_PARTITIONS && (s = map_next(&m->store->partitions, &m->at)); i++) {
+        check_partition(m->store, s);
+        if (loop_spent(m->loop) > until)
+            break;
+    }
+    if (s) {
+        loop_post(m->loop, msg, check_next_partitions);
+        return;
+    }
+    m->checking = false;
+    set_timer_in(m, &m->next_check, config_int(m->store->owner->config, C_log_retention_check_interval_ms));
+    close_idle_files(&m->idle_files);
+}
+
+static void begin_check(struct timer *t)
+{
+    struct maintenance *m = container_of(t, struct maintenance, next_check);
+
+    m->checking = true;
+    m->at = 0;
+    loop_post(m->loop, &m->step, check_next_partitions);
+}
+
+struct maintenance *maintenance_new(struct store *st)
+{
+    struct maintenance *m = heap_alloc(st->heap, sizeof(*m));
+
+    *m = (struct maintenance){.store = st,
+                              .loop = st->owner->loop,
+                              .next_check.fire = begin_check,
+                              .idle_files.fire = close_idle_files};
+    list_init(&m->next_check.link);
+    list_init(&m->idle_files.link);
+    return m;
+}
+
+void maintenance_start(struct maintenance *m)
+{
+    set_timer_in(m, &m->next_check, FIRST_CHECK_MS);
+}
+
+void maintenance_stop(struct maintenance *m, struct msg *call)
+{
+    m->stopped = call;
+    timer_stop(&m->next_check);
+    timer_stop(&m->idle_files);
+    if (!m->checking)
+        loop_return(call);
+}
+
+void maintenance_drop(struct maintenance *m)
+{
+    heap_free(m->store->heap, m);
+}

@@ -1,0 +1,231 @@
+/* The logs of one serving loop: the directory of each partition, and the logs that are open.
+ * The replicas (broker/data/replica) have logs loaded, append to them and read them. The store does the rest in the background: flush.ms,
+ * retention, compaction, moves between directories, and checkpoints.
+ *
+ * Loop:   the serving loop that owns the partitions.
+ * Memory: a partition that wasn't used since the start costs its name and three offsets. An open log that nobody uses costs
+ *         some hundred bytes and no file descriptor.
+ * Always: an open log stays open until store_close(), store_delete() or store_set_aside(). Its struct stays valid until its jobs have
+ *         ended and its reservations are released. */
+#pragma once
+#include "base/histogram.h"
+#include "base/pool.h"
+#include "broker/node/partition_id.h"
+#include "log/log.h"
+
+enum { SYNC_MAX = 1024 /* the most logs that one flush syncs */ };
+
+struct store;
+struct open_log;
+struct partition; /* the user of an open log; the store only passes it back */
+
+/* Callbacks from the store to the replicas. */
+struct store_ops {
+    void (*loaded)(struct serving_loop *owner, struct open_log *o,
+                   const struct partition_id *id);                    /* sets its user */
+    void (*closing)(struct serving_loop *owner, struct partition *p); /* store_close() takes its log away */
+    int64_t (*high_watermark)(const struct partition *p);
+    void (*log_replaced)(struct partition *p); /* by its copy in another directory */
+    void (*log_synced)(struct serving_loop *owner, struct partition *p);  /* or changed by store_run() */
+    void (*log_damaged)(struct serving_loop *owner, struct partition *p); /* as log_env_config.damaged */
+    void (*log_failed)(struct partition *p);                              /* as log_env_config.log_failed */
+    void (*dir_failed)(struct serving_loop *owner, const struct log_dir *dir);
+};
+void store_set_ops(struct store *st, const struct store_ops *ops);
+
+/* ---- loading (loading.c) ---- */
+
+/* The pool reads a partition's files, and scans them if the last process didn't close the log. Then ops.loaded runs. For a partition that
+ * has no files it runs at once, inside these calls. */
+
+/* Loads the partition if that takes no job. Returns false if it does; true also if it is offline. */
+bool store_try_load(struct store *st, const struct image_topic *topic, int32_t index);
+/* Loads it for a request, and creates its files FOR_APPENDING. Returns `call`, which may be NULL, whether that has worked or not. */
+void store_prepare(struct store *st, const struct image_topic *topic, int32_t index, enum partition_use use,
+                   struct msg *call);
+/* Loads it in the background, num.recovery.threads.per.data.dir at a time. Returns false if there is nothing to wait for. */
+bool store_load_later(struct store *st, const struct image_topic *topic, int32_t index);
+void store_await_loads(struct store *st,
+                       struct msg *call); /* returns `call` when no partition is being loaded */
+/* True if the partition's directory has failed or is missing, or its log or its last load has failed. */
+bool store_has_failed(struct store *st, const struct image_topic *topic, int32_t index);
+
+/* ---- open logs ---- */
+
+void open_log_set_user(struct open_log *o, struct partition *user);
+struct partition *open_log_user(const struct open_log *o); /* NULL: the partition is gone */
+struct log *open_log_current(const struct open_log *o);    /* valid until ops.log_replaced */
+int64_t open_log_checkpointed_hw(const struct open_log *o);
+/* True if the last process has stopped cleanly in the log's directory, and didn't doubt its logs. */
+bool store_was_closed_cleanly(const struct store *st, const struct open_log *o);
+struct uuid store_dir_id(const struct store *st, const struct open_log *o);
+
+/* Reads the settings for topics without their own. Each open log needs store_configure() afterwards. */
+void store_configure_defaults(struct store *st);
+void store_configure(struct store *st, struct open_log *o); /* the topic's settings may have changed */
+void store_appended(struct store *st, struct open_log *o);
+/* Has the pool sync the records that the log has now (flush.h). Returns `call`, which may be NULL, when they are on disk, or the sync has
+ * failed, or the log is gone. */
+void store_flush(struct store *st, struct open_log *o, struct msg *call);
+bool store_is_flushing(const struct store *st);
+/* With log.durable, an append keeps a file open until its flush. Returns true if the log's directory has fewer than `spare` descriptors
+ * left for that. Only then may store_await_files() be called, which returns `call` after the next flush there. */
+bool store_lacks_files(const struct store *st, const struct open_log *o, int spare);
+void store_await_files(struct store *st, const struct open_log *o, struct msg *call);
+/* Returns `call` when the checkpoint files have no offset beyond what is left of the log (stale_rows.h). */
+void store_truncated(struct store *st, struct open_log *o, struct msg *call);
+int64_t store_set_aside_room(const struct store *st, const struct open_log *o); /* for log_set_aside() */
+void store_offsets_changed(
+    struct store *st); /* a high watermark has changed, so the next checkpoint must be written */
+/* Moves the log's start up to `offset`, and has the segments before it deleted soon. */
+enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
+int64_t store_compacted_below(const struct store *st,
+                              const struct open_log *o);                      /* -1: it never was compacted */
+void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms); /* none begins for so long */
+/* Syncs and closes all logs, and waits for the deletions. After log_storage_stop(). */
+void store_close(struct store *st, struct msg *call);
+
+/* ---- the node's epoch journal (epoch_writer.h) ---- */
+
+struct epochs_write {
+    struct msg call;
+    struct partition_id id;
+    struct epochs epochs;
+    bool is_stored; /* the result; false: the node stops */
+    /* ---- epoch_writer.c's own ---- */
+    struct epoch_writer *writer;
+    struct list link;
+    int64_t image_offset;
+};
+/* Replaces the partition's entry; then `done` gets write->call. Writes end in the order in which they began. */
+void store_write_epochs(struct store *st, struct epochs_write *write, msg_fn done);
+bool store_is_journal_blocked(const struct store *st); /* dir_watch.h */
+/* Adds the epochs of the entry that the partition had when the node started, if any. */
+void store_find_epochs(const struct store *st, const struct partition_id *id, struct epochs *out);
+
+/* ---- work in the pool ---- */
+
+/* Each log directory has a queue for each kind of work, which all loops share. So a slow disk delays no other directory, and slow syncs
+ * delay no reads. */
+enum dir_work {
+    DIR_SYNC,       /* syncs that a request waits for */
+    DIR_READ,       /* reads that a request waits for */
+    DIR_OPEN,       /* loading a log for a request, truncating one, and rebuilding its indexes */
+    DIR_CREATE,     /* creating the files of a new log, which takes a sync only where Kafka has run */
+    DIR_BACKLOG,    /* loading the logs that no request waits for */
+    DIR_WRITE_BACK, /* write_back.h */
+    DIR_BACKGROUND, /* checkpoints, deletions, compaction, moves */
+    DIR_WORK_KINDS
+};
+struct pool_queue *store_queue(const struct store *st, const struct open_log *o, enum dir_work kind);
+
+/* Several jobs of the pool may use a log's files while its loop appends and reads. Work that would disturb them, such as deleting or
+ * truncating the log, reserves it first. A reservation is granted when the jobs have ended and the earlier reservations are released.
+ * It cancels retention and compaction of the log (tasks.h). */
+bool store_job_begin(struct open_log *o); /* false: the log is reserved, or is about to be */
+void store_job_end(struct open_log *o);
+struct log_reservation {
+    struct list link;
+    struct msg *call;
+};
+void store_reserve(struct open_log *o, struct log_reservation *r,
+                   struct msg *call); /* returns `call` when it is granted */
+void store_release(struct open_log *o);
+
+/* A job that has a log to itself, and may make any call of log.h except those that free it. store_run() reserves the log, lends it to the
+ * pool (log.h, "lending"), takes it back, releases it, and calls `done`. Meanwhile the partition isn't ready, so its requests wait.
+ * A log whose files haven't been read yet is loaded first. The job is skipped if the partition was deleted before its turn. */
+struct log_job {
+    enum dir_work queue;
+    bool (*begin)(struct log_job *job); /* when the log is reserved; false skips `work`. May be NULL */
+    enum err (*work)(struct log_job *job, struct log *log); /* in the pool */
+    void (*done)(struct log_job *job, enum err err); /* may free the job. E_CANCELED: `work` was skipped */
+    const int64_t *truncates_to;                     /* NULL: `work` removes nothing from the log's end */
+    struct open_log *open;                           /* set by store_run() */
+    /* ---- jobs.c's own ---- */
+    struct store *store;
+    struct log_reservation reservation;
+    struct pool_job pool;
+    struct log_env *fork;
+    struct log *lent;
+    struct log_start from;
+    bool was_stray; /* its directory was another topic's, and was renamed */
+    enum err err;
+};
+void store_run(struct store *st, struct open_log *o, struct log_job *job);
+
+/* ---- reading (reading.c) ---- */
+
+struct store_dir; /* a log directory, as one store sees it; it lives as long as the store */
+struct store_dir *store_dir_of(const struct store *st, const struct open_log *o);
+
+struct warm_job {
+    struct pool_job pool;
+    const atomic_bool *canceled; /* if this is set before the job's turn, nothing is read. May be NULL */
+    enum err err;                /* the result: E_OK, E_CANCELED, or E_KAFKA_STORAGE_ERROR */
+    enum err (*read)(
+        struct warm_job *job); /* reads `range` in the pool, if the caller needs the bytes. May be NULL */
+    struct log_range range;
+    struct store_dir *dir;
+};
+/* Has the pool load a range of a log into the page cache; then `done` gets job->pool.call. On any serving loop. The caller may drop its
+ * range at once. */
+void store_warm(struct loop *here, struct store_dir *dir, const struct log_range *range, struct warm_job *job,
+                msg_fn done);
+/* A read that finds a wrong index returns E_BUSY, and the pool rebuilds the index. This is true until the pool has finished.
+ * store_prepare() waits for that. */
+bool open_log_is_reindexing(const struct open_log *o);
+
+/* ---- creating and deleting partitions ---- */
+
+/* Chooses the directory of a partition that has just been created, and reports it to the controller. */
+void store_place_new(struct store *st, const struct image_topic *topic, int32_t index);
+/* Reports the directory of a replica if it is fixed already and the image doesn't name it: AlterReplicaLogDirs has chosen it, or
+ * the replica's files are still there. */
+void store_report_dir(struct store *st, const struct image_topic *topic, const struct image_partition *ip);
+/* Deletes a partition, open or not, if it is here. The pool renames its directory, and removes it later. A new partition of the same name
+ * may be used at once: its load waits until the rename is durable. */
+void store_delete(struct store *st, const struct image_topic *topic, int32_t index);
+/* Like store_delete(), but the renamed directory is left to the operator. */
+void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index);
+
+/* ---- for DescribeLogDirs and the monitor; `dir` is an index in log.dirs ---- */
+
+bool store_dir_is_offline(const struct store *st, int dir);
+
+struct replica_location {
+    int dir;
+    int64_t size;
+    int future_dir; /* to which it is being moved; -1: none */
+    int64_t future_size;
+    int64_t future_lag; /* in offsets */
+};
+/* The size of a replica that has files is known once it is loaded. If this returns true, call store_await_loads(). */
+bool store_load_for_locate(struct store *st, const struct image_topic *topic, int32_t index);
+/* Returns false if the replica is offline or not loaded. One that was never used has no files yet, and size 0. */
+bool store_locate(struct store *st, const struct image_topic *topic, int32_t index,
+                  struct replica_location *out);
+
+struct stored_summary {
+    struct slice topic;
+    int32_t index;
+    const struct partition *user; /* NULL: it isn't loaded, and has the offsets below */
+    int64_t start, hw;
+    const struct open_log *open; /* if it has a `user` */
+};
+/* Iterates over all partitions. Begin with *at = 0. Partitions may be added or removed between calls. Returns false at the end. */
+bool store_next(const struct store *st, uint32_t *at, struct stored_summary *out);
+const struct log_env *store_env(const struct store *st); /* for its counters */
+
+/* The syncs of this loop's logs in one directory. */
+struct dir_syncs {
+    struct histogram flushes, checkpoints;
+};
+const struct dir_syncs *store_dir_syncs(const struct store *st, int dir);
+
+struct compaction_backlog {
+    int64_t bytes;    /* the dirty part of the log, if its compaction is due */
+    int64_t delay_ms; /* since the first call that found it due */
+    bool has_failed;  /* it isn't tried again before the next start */
+};
+struct compaction_backlog store_compaction_backlog(struct store *st, const struct open_log *o);

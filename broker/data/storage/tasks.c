@@ -1,0 +1,92 @@
+#include "broker/data/storage/store_internal.h"
+
+enum {
+    PAUSE_MIN_NS = NS_PER_MS /* a shorter one isn't worth a timer */,
+    PAUSE_MAX_NS = NS_PER_S /* the rate may be raised */
+};
+
+static void advance_task(struct msg *call);
+
+static void work_on_task(struct pool_job *job)
+{
+    log_task_work(container_of(job, struct store_task, job)->task);
+}
+
+static void start_work(struct timer *pause)
+{
+    struct store_task *t = container_of(pause, struct store_task, pause);
+    struct loop *loop = t->store->owner->loop;
+    int64_t ns = t->pause_ns ? t->pause_ns(t) : 0;
+
+    t->pausing = ns >= PAUSE_MIN_NS;
+    if (t->pausing)
+        timer_set(loop, pause, loop_now(loop) + (ns < PAUSE_MAX_NS ? ns : PAUSE_MAX_NS));
+    else
+        pool_call(loop, store_queue(t->store, t->open, DIR_BACKGROUND), &t->job, work_on_task, advance_task);
+}
+
+static void advance_task(struct msg *call)
+{
+    struct store_task *t = container_of(call, struct store_task, job.call);
+    struct store *st = t->store;
+    struct open_log *o = t->open;
+    int64_t start = log_start(o->log), synced = log_synced(o->log);
+    enum err err = log_task_advance(t->task, io_wall_ms(st->io));
+
+    st->dirty |= log_start(o->log) != start || log_needs_sync(o->log, LOG_SYNC_ALL) ||
+                 log_manifest_tip(o->log)->generation != o->stored->tip.generation;
+    if (log_synced(o->log) != synced && o->user)
+        st->ops->log_synced(st->owner, o->user);
+    if (err == E_BUSY) {
+        start_work(&t->pause);
+    } else {
+        o->task = NULL;
+        t->done(t, err);
+        store_job_end(o);
+    }
+    retention_continue(st->retention,
+                       o->stored->dir); /* it may have waited for this task, or have files to remove now */
+}
+
+bool store_task_may_start(const struct open_log *o)
+{
+    return !o->task && list_empty(&o->reservations);
+}
+
+void store_task_start(struct store *st, struct open_log *o, struct store_task *t)
+{
+    bool begun = !o->task && store_job_begin(o);
+
+    ASSERT(begun);
+    o->task = t;
+    t->store = st;
+    t->open = o;
+    t->pausing = false;
+    t->pause.fire = start_work;
+    list_init(&t->pause.link);
+    loop_post(st->owner->loop, &t->job.call, advance_task);
+}
+
+void store_task_cancel(struct open_log *o)
+{
+    struct store_task *t = o->task;
+
+    if (!t)
+        return;
+    log_task_cancel(t->task);
+    t->pause_ns = NULL;
+    store_task_resume(t);
+}
+
+bool store_task_is_canceled(const struct store_task *t)
+{
+    return log_task_is_canceled(t->task);
+}
+
+void store_task_resume(struct store_task *t)
+{
+    if (t->pausing) {
+        timer_stop(&t->pause);
+        start_work(&t->pause);
+    }
+}

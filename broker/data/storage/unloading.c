@@ -1,0 +1,334 @@
+/* Deletes partitions, sets them aside, and closes their logs at the stop. All three go the same way:
+ *
+ *     reserve the log ─► wait in its directory's `unloading` ─► one job for many logs, which share its syncs ─► free the log
+ *
+ * 1. A partition that is removed leaves the store at once. Its struct lives on with the log, for the jobs that still use it.
+ * 2. No job runs on a new log of that name before the removal is durable. So two logs never use one directory, and a power cut never
+ *    brings the old directory back in place of the new one.
+ * 3. A directory that outlives its partition, because of an error or a crash, is recognized by its topic id (loading.c). */
+#include "broker/data/storage/store_internal.h"
+
+enum {
+    REMOVALS_PER_JOB = 1024,
+    CLOSING_JOBS = 4, /* at a time, for each loop and directory */
+    /* Descriptors for each log that is being closed. It needs fewer, which leaves some for the logs that are still open. */
+    FILES_PER_CLOSING = 16,
+};
+
+enum ending { DELETE, SET_ASIDE, CLOSE };
+
+struct unload {
+    struct list link; /* store_dir.unloading, then unload_job.logs */
+    struct store *store;
+    struct open_log *open;
+    enum ending ending;
+    bool was_open;              /* a replica has used it; if the log isn't loaded, it has no files */
+    struct open_log *successor; /* a new log of the same name, which waits; may be NULL */
+    struct log_reservation reservation;
+    struct msg reserved;
+    struct log *lent;
+    enum err err;
+};
+
+struct unload_job {
+    struct pool_job pool;
+    struct store_dir *dir;
+    struct io *io;
+    struct log_env *fork;
+    struct list logs; /* struct unload */
+};
+
+/* ---- directories that no partition has ---- */
+
+void store_add_unclaimed(struct store *st, struct slice name)
+{
+    if (!map_get(&st->unclaimed, name)) {
+        char *copy = heap_str(st->heap, name);
+
+        map_put(&st->unclaimed, SLICE(copy), copy);
+    }
+}
+
+bool store_may_have_directory(const struct store *st, struct slice name)
+{
+    return map_get(&st->unclaimed, name) || map_get(&st->removals, name);
+}
+
+void store_follow_removal(struct store *st, struct open_log *o)
+{
+    struct unload *u = map_get(&st->removals, o->stored->name);
+
+    if (u && store_job_begin(o)) {
+        COVER(new_log_waits_for_the_removal_of_its_name);
+        u->successor = o;
+    }
+}
+
+/* ---- in the pool ---- */
+
+static enum err delete_log(struct io *io, const struct stored_partition *s, struct log *log)
+{
+    enum err err = log_delete_unsynced(log, io_wall_ms(io));
+
+    if (!err)
+        TRACE(io, partition_deleted, stored_name(s));
+    else if (err != E_MALFORMED)
+        TRACE(io, partition_not_deleted, (int)s->name.len, stored_name(s), err_text(err));
+    return err;
+}
+
+static enum err set_log_aside(struct io *io, const struct stored_partition *s, struct log *log)
+{
+    struct log_dir *dir = log_directory(log);
+    enum err err;
+
+    log_abandon(log);
+    err = log_dir_mark_stray_unsynced(io, dir->path, stored_name(s));
+    dir->deletions_unsynced |= !err;
+    if (err)
+        TRACE(io, partition_not_set_aside, dir->path, stored_name(s), err_text(err));
+    else
+        TRACE(io, partition_set_aside, dir->path, stored_name(s), dir->path, stored_name(s));
+    return err;
+}
+
+static void unload_logs(struct pool_job *pool)
+{
+    struct unload_job *job = container_of(pool, struct unload_job, pool);
+    struct log *closing[FINISH_MAX];
+    int n = 0;
+    enum err err;
+
+    list_each (it, &job->logs) {
+        struct unload *u = container_of(it, struct unload, link);
+
+        if (u->ending == CLOSE)
+            closing[n++] = u->lent;
+        else
+            u->err = (u->ending == DELETE ? delete_log : set_log_aside)(job->io, u->open->stored, u->lent);
+    }
+    log_deletions_sync(job->fork);
+    err = log_finish(closing, n);
+    list_each (it, &job->logs) {
+        struct unload *u = container_of(it, struct unload, link);
+
+        if (u->ending == CLOSE)
+            u->err = err;
+    }
+    while (n > 0)
+        (void)!log_release_files(closing[--n]);
+}
+
+/* ---- on the loop ---- */
+
+static void record_closed(struct store *st, const struct unload *u)
+{
+    struct stored_partition *s = u->open->stored;
+    int64_t recovered = log_recovery_point(u->open->log);
+
+    if (u->was_open) {
+        s->start = log_start(u->open->log);
+        s->recovery_point = recovered < s->hw ? recovered : s->hw;
+        s->tip = *log_manifest_tip(u->open->log);
+        s->may_have_gaps = log_has_gap_between_segments(u->open->log);
+        s->closed = true;
+    }
+    st->dirs[s->dir].close_failed |= u->err || log_has_failed(u->open->log);
+    if (open_log_own_error(u->open, u->err))
+        TRACE(st->io, partition_not_closed, (int)s->name.len, stored_name(s), err_text(u->err));
+}
+
+static void record_removed(struct store *st, const struct unload *u)
+{
+    struct stored_partition *s = u->open->stored;
+
+    if (u->err)
+        store_add_unclaimed(st, s->name);
+    else if (u->ending == SET_ASIDE && !st->stopping)
+        set_aside_files_note_added(st->set_aside, st->dirs[s->dir].log_dir->path);
+    if (map_get(&st->removals, s->name) == u)
+        map_remove(&st->removals, s->name);
+    if (u->successor)
+        store_job_end(u->successor);
+    heap_free(st->heap, s);
+}
+
+static void return_if_closed(struct store *st)
+{
+    if (st->closed && st->n_unloading == 0)
+        loop_return(st->closed);
+}
+
+static void end_unload(struct unload *u)
+{
+    struct store *st = u->store;
+    struct open_log *o = u->open;
+
+    ASSERT(!o->move);
+    if (u->ending == CLOSE)
+        record_closed(st, u);
+    else
+        record_removed(st, u);
+    retention_forget(o);
+    flush_forget(o);
+    write_back_forget(o);
+    log_abandon(o->log);
+    heap_free(st->heap, o->own_config);
+    heap_free(st->heap, o);
+    heap_free(st->heap, u);
+    st->n_unloading--;
+    return_if_closed(st);
+}
+
+static int logs_per_job(const struct store *st)
+{
+    int n =
+        io_files_max(st->io) / FILES_PER_CLOSING / CLOSING_JOBS / st->n_dirs / st->owner->node->serving->n;
+
+    return !st->closed ? REMOVALS_PER_JOB : n < 1 ? 1 : n < FINISH_MAX ? n : FINISH_MAX;
+}
+
+static void on_job_done(struct msg *call);
+
+static void start_jobs(struct msg *msg)
+{
+    struct store_dir *dir = container_of(msg, struct store_dir, start_unloading);
+    struct store *st = dir->store;
+
+    dir->unloading_posted = false;
+    while (!list_empty(&dir->unloading) && dir->n_unload_jobs < (st->closed ? CLOSING_JOBS : 1)) {
+        struct unload_job *job = heap_alloc(st->heap, sizeof(*job));
+
+        *job = (struct unload_job){.dir = dir, .io = st->io, .fork = log_env_fork(st->env)};
+        list_init(&job->logs);
+        for (int n = logs_per_job(st); n > 0 && !list_empty(&dir->unloading); n--) {
+            struct unload *u = list_first(&dir->unloading, struct unload, link);
+
+            list_remove(&u->link);
+            list_add(&job->logs, &u->link);
+            u->lent = log_lend(u->open->log, job->fork);
+        }
+        dir->n_unload_jobs++;
+        pool_call(st->owner->loop, &dir->queues[DIR_SYNC], &job->pool, unload_logs, on_job_done);
+    }
+}
+
+/* The jobs start after the messages that are queued now, which may bring more logs. */
+static void schedule_jobs(struct store_dir *dir)
+{
+    if (dir->unloading_posted || list_empty(&dir->unloading))
+        return;
+    dir->unloading_posted = true;
+    loop_post(dir->store->owner->loop, &dir->start_unloading, start_jobs);
+}
+
+static void on_job_done(struct msg *call)
+{
+    struct unload_job *job = container_of(call, struct unload_job, pool.call);
+    struct store *st = job->dir->store;
+
+    log_env_join(job->fork);
+    retention_files_renamed(st->retention);
+    list_each_safe (it, &job->logs)
+        end_unload(container_of(it, struct unload, link));
+    job->dir->n_unload_jobs--;
+    schedule_jobs(job->dir);
+    heap_free(st->heap, job);
+}
+
+/* A log is taken from its replica only now, because the jobs before this one may have loaded it or moved its high watermark. */
+static void take_for_closing(struct store *st, struct unload *u)
+{
+    struct open_log *o = u->open;
+    struct stored_partition *s = o->stored;
+
+    u->was_open = s->open != NULL;
+    if (u->was_open) {
+        s->hw = st->ops->high_watermark(o->user);
+        st->ops->closing(st->owner, o->user);
+    }
+    s->open = s->opening = NULL;
+    o->user = NULL;
+}
+
+static void on_log_reserved(struct msg *call)
+{
+    struct unload *u = container_of(call, struct unload, reserved);
+    struct store_dir *dir = &u->store->dirs[u->open->stored->dir];
+
+    /* This reservation must be the log's last one, so it goes behind any that were made since. */
+    if (u->open->reservations.prev != &u->reservation.link) {
+        store_release(u->open);
+        store_reserve(u->open, &u->reservation, call);
+        return;
+    }
+    if (u->ending == CLOSE)
+        take_for_closing(u->store, u);
+    if (!log_is_loaded(u->open->log) && (u->was_open || u->ending == CLOSE)) {
+        end_unload(u);
+        return;
+    }
+    list_add(&dir->unloading, &u->link);
+    schedule_jobs(dir);
+}
+
+static struct unload *unload(struct store *st, struct open_log *o, enum ending ending)
+{
+    struct unload *u = heap_alloc(st->heap, sizeof(*u));
+    struct call_group *g;
+
+    *u = (struct unload){.store = st, .open = o, .ending = ending, .was_open = o->stored->open != NULL};
+    st->n_unloading++;
+    g = call_group_new(st->heap, st->owner->loop, call_begin(st->owner->loop, &u->reserved, on_log_reserved));
+    directory_move_forget(o, call_group_add(g, NULL));
+    store_reserve(o, &u->reservation, call_group_add(g, NULL));
+    call_group_close(g);
+    return u;
+}
+
+static void remove_partition(struct store *st, const struct image_topic *topic, int32_t index,
+                             enum ending ending)
+{
+    struct stored_partition *s = store_find(st, topic->name, index);
+    struct open_log *o;
+
+    if (!s || st->closed) /* the next start sees to it */
+        return;
+    o = s->open ? s->open : s->opening;
+    if (!o && s->fresh) {
+        store_forget(st, s);
+        heap_free(st->heap, s);
+        return;
+    }
+    if (!o)
+        o = open_log_new(st, s, topic);
+    cleaner_forget(st->cleaner, s);
+    retention_forget(o);
+    flush_forget(o);
+    write_back_forget(o);
+    map_put(&st->removals, s->name, unload(st, o, ending));
+    o->user = NULL;
+    store_forget(st, s);
+}
+
+void store_delete(struct store *st, const struct image_topic *topic, int32_t index)
+{
+    remove_partition(st, topic, index, DELETE);
+    if (!st->stopping && index == 0 && !image_topic_by_id(st->owner->image, topic->id))
+        set_aside_files_note_deleted_topic(st->set_aside);
+}
+
+void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index)
+{
+    remove_partition(st, topic, index, SET_ASIDE);
+}
+
+void store_close(struct store *st, struct msg *call)
+{
+    ASSERT(st->stopping);
+    st->closed = call;
+    map_each (struct stored_partition, s, &st->partitions)
+        if (s->open || s->opening)
+            unload(st, s->open ? s->open : s->opening, CLOSE);
+    return_if_closed(st);
+}

@@ -1,8 +1,0 @@
-/* Reads the JAAS file that KAFKA_OPTS names. security/jaas.h parses it.
- * Loop: a DISK loop or the main thread. Memory: from the arena. */
-#pragma once
-#include "base/io.h"
-#include "broker/security/jaas.h"
-
-/* java_options: KAFKA_OPTS, or NULL. As in Kafka, a file that can't be read is an error only when a login needs it. */
-struct jaas_file jaas_file_read(struct io *io, const char *java_options, struct arena *a);

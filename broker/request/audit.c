@@ -1,0 +1,338 @@
+/* The audit log: denied operations, and every change that was allowed.
+ *
+ *   denied: User:eve from 192.0.2.7: DELETE TOPIC payroll (DeleteTopics)
+ *   request: User:ann from 192.0.2.8: AlterConfigs resources=[{resourceType=TOPIC resourceName=orders configs=[{name=… value=…}]}]
+ *   allowed: User:ann from 192.0.2.8: ALTER_CONFIGS TOPIC orders (AlterConfigs)
+ *
+ * 1. Each allowed change gets a line, whatever the log level, and none is dropped. audit_backlog.h slows the user instead.
+ *    Without an authorizer there is no audit log.
+ * 2. The request's fields are logged before its first allowed change. They are taken from the schema, so a new API needs nothing here.
+ *    Fields of bytes and the values of secret settings are never written.
+ * 3. Lines about refusals are rate-limited for each address (client_log.h).
+ * 4. The controller logs a forwarded change too, because any holder of CLUSTER_ACTION can send an Envelope. The user inside is only what
+ *    the sender claims, so a line for the Envelope names the sender first. */
+#include "broker/request/audit.h"
+#include "broker/request/internal.h"
+#include "proto/field.h"
+#include "proto_gen.h"
+#include <stdio.h>
+
+enum { WHO_MAX = CLIENT_NAME_MAX + 64, DETAILS_LINE_MAX = 560 };
+
+static const char *principal_and_ip_text(const struct request *r)
+{
+    struct net_request *q = container_of(r, struct net_request, r);
+    char ip[IP_TEXT_MAX], name[CLIENT_NAME_MAX];
+
+    if (q->who)
+        return q->who;
+    ip_text(r->peer->ip, ip);
+    q->who = arena_alloc(&q->r.arena, WHO_MAX);
+    (void)snprintf(q->who, WHO_MAX, "%.*s:%s from %s", (int)r->principal->type.len, r->principal->type.p,
+                   client_name_text(name, r->principal->name), ip);
+    return q->who;
+}
+
+/* ---- The request's fields ---- */
+
+struct details {
+    struct io *io;
+    const struct request *r;
+    enum config_resource resource; /* whose settings follow */
+    struct slice name;             /* the last field "name": the setting that a "value" belongs to */
+    size_t len;
+    char line[DETAILS_LINE_MAX];
+};
+
+static void details_flush(struct details *d)
+{
+    TRACE_ALWAYS(d->io, audit_details, principal_and_ip_text(d->r), proto_api(d->r->handler->key)->name,
+                 (int)d->len, d->line);
+    audit_backlog_add_line(d->r);
+    d->len = 0;
+}
+
+static bool is_bracket(char c, const char pair[2])
+{
+    return c == pair[0] || c == pair[1];
+}
+
+/* Adds `text` or `field=text`, with a space before it unless it is next to a bracket. A full line is continued in the next one. */
+static void append_detail(struct details *d, const char *field, const char *text)
+{
+    size_t field_len = field ? strlen(field) : 0, text_len = strlen(text);
+
+    if (d->len + field_len + text_len + 2 > sizeof(d->line))
+        details_flush(d);
+    if (d->len > 0 && !is_bracket(d->line[d->len - 1], "[{") && !is_bracket(text[0], "]}"))
+        d->line[d->len++] = ' ';
+    if (field) {
+        memcpy(d->line + d->len, field, field_len);
+        d->len += field_len;
+        d->line[d->len++] = '=';
+    }
+    memcpy(d->line + d->len, text, text_len);
+    d->len += text_len;
+}
+
+/* These two run several times for each field of a request, and the first letter saves most calls. */
+static bool is_named(const char *field, const char *name)
+{
+    return field[0] == name[0] && strcmp(field, name) == 0;
+}
+
+static bool starts_with(const char *text, const char *with)
+{
+    return text[0] == with[0] && strncmp(text, with, strlen(with)) == 0;
+}
+
+/* The word for a code in the requests for ACLs and settings; NULL: there is none. */
+static const char *code_name(struct details *d, const char *field, int code)
+{
+    static const char *const resources[] = {[CONFIG_TOPIC] = "TOPIC",
+                                            [CONFIG_BROKER] = "BROKER",
+                                            [CONFIG_BROKER_LOGGER] = "BROKER_LOGGER",
+                                            [CONFIG_CLIENT_METRICS] = "CLIENT_METRICS",
+                                            [CONFIG_GROUP] = "GROUP"};
+    static const char *const operations[] = {"SET", "DELETE", "APPEND", "SUBTRACT"};
+    int16_t key = d->r->handler->key;
+
+    if (key == API_CreateAcls || key == API_DeleteAcls)
+        return starts_with(field, "resourceType")     ? acl_resource_name(code)
+               : starts_with(field, "operation")      ? acl_operation_name(code)
+               : starts_with(field, "permissionType") ? acl_permission_name(code)
+                                                      : acl_pattern_name(code);
+    if (starts_with(field, "configOperation"))
+        return code >= 0 && code < 4 ? operations[code] : NULL;
+    if (!starts_with(field, "resourceType"))
+        return NULL;
+    const char *name = code >= 0 && code <= CONFIG_GROUP ? resources[code] : NULL;
+    d->resource = name ? (enum config_resource)code : CONFIG_BROKER; /* BROKER hides unknown settings */
+    return name;
+}
+
+static const char *string_text(struct details *d, const char *field, struct slice s, char to[CLIENT_NAME_MAX])
+{
+    if (is_named(field, "name"))
+        d->name = s;
+    if (is_named(field, "value"))
+        s = config_value_for_log(d->resource, d->name, s);
+    return s.p ? client_name_text(to, s) : "null";
+}
+
+/* Most quotas are whole numbers, for which %g takes several times as long. */
+static const char *double_text(double v, char to[CLIENT_NAME_MAX])
+{
+    if (v >= 1 && v < 1e15 && v == (double)(int64_t)v)
+        (void)snprintf(to, CLIENT_NAME_MAX, "%" PRId64, (int64_t)v);
+    else
+        (void)snprintf(to, CLIENT_NAME_MAX, "%.15g", v);
+    return to;
+}
+
+/* NULL: the value isn't written. */
+static const char *value_text(struct details *d, const struct proto_field *f, const void *at,
+                              char to[CLIENT_NAME_MAX])
+{
+    const char *word;
+    int64_t number;
+
+    switch (f->kind) {
+    case PROTO_STRING:
+        return string_text(d, f->name, *(const struct slice *)at, to);
+    case PROTO_BOOL:
+        return *(const bool *)at ? "true" : "false";
+    case PROTO_UUID:
+        uuid_text(*(const struct uuid *)at, to);
+        return to;
+    case PROTO_FLOAT64:
+        return double_text(*(const double *)at, to);
+    case PROTO_INT8:
+        number = *(const int8_t *)at;
+        word = code_name(d, f->name, (int)number);
+        if (word)
+            return word;
+        break;
+    case PROTO_INT16:
+        number = *(const int16_t *)at;
+        break;
+    case PROTO_UINT16:
+        number = *(const uint16_t *)at;
+        break;
+    case PROTO_INT32:
+        number = *(const int32_t *)at;
+        break;
+    case PROTO_INT64:
+        number = *(const int64_t *)at;
+        break;
+    default:
+        return NULL;
+    }
+    (void)snprintf(to, CLIENT_NAME_MAX, "%" PRId64, number);
+    return to;
+}
+
+static void append_fields(struct details *d, const struct proto_type *type, const void *message);
+
+/* label: NULL for an element of an array. */
+static void append_value(struct details *d, const struct proto_field *f, const char *label, const void *at)
+{
+    char buffer[CLIENT_NAME_MAX];
+    const char *text = value_text(d, f, at, buffer);
+
+    if (text)
+        append_detail(d, label, text);
+    if (f->kind != PROTO_STRUCT || (f->flags & PROTO_POINTER))
+        return;
+    append_detail(d, label, "{");
+    append_fields(d, f->sub, at);
+    append_detail(d, NULL, "}");
+}
+
+static void append_fields(struct details *d, const struct proto_type *type, const void *message)
+{
+    for (const struct proto_field *f = type->fields; f < type->fields + type->n_fields; f++) {
+        const void *at = (const char *)message + f->offset;
+        const struct proto_array *array = at;
+
+        if (!proto_in(f->versions, d->r->version) || is_named(f->name, "timeoutMs"))
+            continue;
+        if (!(f->flags & PROTO_ARRAY)) {
+            append_value(d, f, f->name, at);
+        } else if (array->n < 0) {
+            append_detail(d, f->name, "null");
+        } else if (array->n > 0) {
+            append_detail(d, f->name, "[");
+            for (int32_t i = 0; i < array->n; i++)
+                append_value(d, f, NULL, (const char *)array->v + (size_t)i * proto_item_size(f));
+            append_detail(d, NULL, "]");
+        }
+    }
+}
+
+static void log_request_details(const struct request *r)
+{
+    struct details d = {.io = r->net->node->io, .r = r, .resource = CONFIG_TOPIC};
+
+    append_fields(&d, r->handler->in, r->in);
+    details_flush(&d);
+    container_of(r, struct net_request, r)->details_logged = true;
+}
+
+/* ---- Decisions ---- */
+
+static bool is_change(const struct request *r, enum acl_operation op)
+{
+    bool only_reads = r->handler->key == API_DescribeCluster || r->handler->key == API_NodeLog;
+
+    return !only_reads && (op == OP_CREATE || op == OP_DELETE || op == OP_ALTER || op == OP_ALTER_CONFIGS ||
+                           op == OP_CREATE_TOKENS);
+}
+
+/* False if the resource's name describes the change completely: a deletion by name, or a topic that is created automatically. */
+static bool has_details(const struct request *r, enum acl_operation op, enum acl_resource type)
+{
+    int16_t key = r->handler->key;
+
+    return key != API_Envelope && key != API_DeleteGroups && (key != API_DeleteTopics || type != RES_TOPIC) &&
+           (op != OP_CREATE || key == API_CreateTopics);
+}
+
+/* The user of `payer` pays for the line. */
+static void log_change(const struct request *r, const struct request *payer, enum acl_operation op,
+                       enum acl_resource type, struct slice name)
+{
+    struct net_request *q = container_of(r, struct net_request, r);
+    struct io *io = r->net->node->io;
+    uint64_t hash = map_hash((uint64_t)r->received_at + (op << 8 | type), name);
+    char text[CLIENT_NAME_MAX];
+
+    if (hash == q->last_logged) /* handlers authorize the topic once per partition */
+        return;
+    if (q->outer_request)
+        log_change(q->outer_request, r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
+    if (!q->details_logged && has_details(r, op, type))
+        log_request_details(r);
+    TRACE_ALWAYS(io, audit_allowed, principal_and_ip_text(r), acl_operation_name((int)op),
+                 acl_resource_name((int)type), client_name_text(text, name),
+                 proto_api(r->handler->key)->name);
+    q->last_logged = hash;
+    audit_backlog_add_line(payer);
+}
+
+bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
+           struct slice name)
+{
+    char text[CLIENT_NAME_MAX];
+
+    if (!r->net->node->authorizer || (allowed && !is_change(r, op)))
+        return allowed;
+    if (allowed && request_may_change(r)) {
+        log_change(r, r, op, type, name);
+        return true;
+    }
+    if (!allowed && client_log_admits(r->net->net, r->peer, TR_audit_denied)) {
+        TRACE(r->net->node->io, audit_denied, principal_and_ip_text(r), acl_operation_name((int)op),
+              acl_resource_name((int)type), client_name_text(text, name), proto_api(r->handler->key)->name);
+    }
+    return false;
+}
+
+void audit_request(const struct request *r)
+{
+    const struct net_request *q = container_of(r, struct net_request, r);
+
+    if (!r->net->node->authorizer || q->details_logged)
+        return;
+    if (q->outer_request)
+        log_change(q->outer_request, r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
+    log_request_details(r);
+}
+
+/* ---- A long list of changes ---- */
+
+struct list_details {
+    struct details details;
+    struct request *request;
+    const struct proto_array *list;
+    void (*done)(struct request *r);
+};
+
+static void append_list_element(struct request *r, int32_t index, void *state)
+{
+    const struct proto_field *f = r->handler->in->fields;
+    struct list_details *l = state;
+
+    append_value(&l->details, f, NULL, (const char *)l->list->v + (size_t)index * proto_item_size(f));
+    if ((index + 1) % ELEMENTS_PER_STEP == 0) /* lines of other requests must not come inside an element */
+        details_flush(&l->details);
+}
+
+static void end_list(void *state)
+{
+    struct list_details *l = state;
+
+    append_detail(&l->details, NULL, "]");
+    details_flush(&l->details);
+    container_of(l->request, struct net_request, r)->details_logged = true;
+    l->done(l->request);
+}
+
+void audit_list_request(struct request *r, void (*done)(struct request *r))
+{
+    const struct proto_field *f = r->handler->in->fields;
+
+    ASSERT(r->handler->in->n_fields == 1 && f->flags & PROTO_ARRAY);
+    if (!r->net->node->authorizer || !r->conn) {
+        audit_request(r);
+        done(r);
+        return;
+    }
+    struct list_details *l = arena_alloc(&r->arena, sizeof(*l));
+    *l = (struct list_details){.details = {.io = r->net->node->io, .r = r, .resource = CONFIG_TOPIC},
+                               .request = r,
+                               .list = (const void *)((const char *)r->in + f->offset),
+                               .done = done};
+    append_detail(&l->details, f->name, "[");
+    request_for_each(r, l->list->n, l, append_list_element, end_list);
+}

@@ -1,0 +1,68 @@
+/* Checks with the node's authorizer what a request may do, and counts the use of client quotas. */
+#include "broker/request/internal.h"
+#include "broker/security/quotas.h"
+
+static struct acl_question make_acl_question(const struct request *r, enum acl_operation op,
+                                             enum acl_resource type, struct slice name)
+{
+    return (struct acl_question){
+        .who = *r->principal, .ip = r->peer->ip, .operation = op, .type = type, .name = name};
+}
+
+/* NULL: the request is allowed everything. */
+static const struct authorizer *authorizer_for_request(const struct request *r)
+{
+    return request_is_local(r) ? NULL : r->net->node->authorizer;
+}
+
+bool may(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name)
+{
+    const struct authorizer *a = authorizer_for_request(r);
+    struct acl_question q;
+
+    if (!a)
+        return true;
+    q = make_acl_question(r, op, type, name);
+    return authorizer_allows(a, r->net->image, &q);
+}
+
+bool may_some(const struct request *r, enum acl_operation op, enum acl_resource type)
+{
+    const struct authorizer *a = authorizer_for_request(r);
+    struct acl_question q = make_acl_question(r, op, type, SLICE_NULL);
+
+    return !a || authorizer_allows_some(a, r->net->image, &q);
+}
+
+bool authorize(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name)
+{
+    return audit(r, may(r, op, type, name), op, type, name);
+}
+
+bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, struct slice topic)
+{
+    bool allowed = may(r, op, RES_CLUSTER, CLUSTER_NAME) || may(r, op, RES_TOPIC, topic);
+
+    return audit(r, allowed, op, RES_TOPIC, topic);
+}
+
+void request_use_quota(struct request *r, const char *name, int64_t amount)
+{
+    const struct quota_client c = {r->principal->name, r->client_id};
+    struct node *node = r->net->node;
+    int32_t ms;
+
+    if (!node->quotas || r->net->image->quotas.count == 0)
+        return;
+    ms = quotas_use(node->quotas, r->net->image, &c, name, (double)amount, QUOTA_COUNT,
+                    loop_now(r->net->loop));
+    if (ms > r->throttle_ms)
+        r->throttle_ms = ms;
+}
+
+void request_exempt_from_quota(struct request *r)
+{
+    r->throttle_ms = 0;
+    if (r->conn)
+        r->conn->exempt = true;
+}

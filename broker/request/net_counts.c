@@ -1,0 +1,105 @@
+#include "broker/request/net_counts.h"
+#include "base/check.h"
+
+void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed)
+{
+    *c = (struct net_counts){.heap = heap};
+    map_init(&c->topics, heap, seed);
+}
+
+void net_counts_drop(struct net_counts *c)
+{
+    map_each (struct topic_reads, t, &c->topics)
+        heap_free(c->heap, t);
+    map_drop(&c->topics);
+    vector_drop(c->heap, &c->apis);
+    vector_drop(c->heap, &c->errors);
+}
+
+/* Kafka's API keys come first, then weir's own, which begin at 0x7000, then the kinds of Fetch. */
+static uint8_t *api_slot(struct net_counts *c, int16_t key, enum fetch_origin origin)
+{
+    int at = key < 0x7000 ? key : 128 + key - 0x7000;
+
+    ASSERT(at >= 0 && at < API_KEYS_MAX);
+    return &c->api_at[origin == NO_FETCH ? at : API_KEYS_MAX + (int)origin - 1];
+}
+
+struct api_counts *net_counts_api(struct net_counts *c, int16_t key, enum fetch_origin origin)
+{
+    uint8_t *at = api_slot(c, key, origin);
+
+    if (*at == 0) {
+        *vector_add(c->heap, &c->apis) = (struct api_counts){.key = key, .origin = origin};
+        *at = (uint8_t)c->apis.n;
+    }
+    return &c->apis.v[*at - 1];
+}
+
+void api_counts_add(struct api_counts *a, const struct stopwatch *stopped, int32_t throttle_ms)
+{
+    int64_t total = 0;
+
+#pragma GCC unroll 8
+    for (int i = 0; i < REQUEST_PHASES; i++) {
+        histogram_add(&a->phases[i], stopped->ns[i]);
+        total += stopped->ns[i];
+    }
+    histogram_add(&a->total, total);
+    a->requests++;
+    a->throttle_ms += (uint64_t)throttle_ms;
+}
+
+void api_counts_merge(struct api_counts *to, const struct api_counts *from)
+{
+    for (int i = 0; i < REQUEST_PHASES; i++)
+        histogram_merge(&to->phases[i], &from->phases[i]);
+    histogram_merge(&to->total, &from->total);
+    to->requests += from->requests;
+    to->throttle_ms += from->throttle_ms;
+}
+
+static struct error_counts *find_or_add_error_counts(struct net_counts *c, int16_t key, int16_t code)
+{
+    for (int i = 0; i < c->errors.n; i++)
+        if (c->errors.v[i].key == key && c->errors.v[i].code == code)
+            return &c->errors.v[i];
+    if (c->errors.n < ERROR_ROWS_MAX)
+        *vector_add(c->heap, &c->errors) = (struct error_counts){.key = key, .code = code};
+    return &c->errors.v[c->errors.n - 1];
+}
+
+void net_counts_add_error(struct net_counts *c, int16_t key, int16_t code)
+{
+    find_or_add_error_counts(c, key, code)->n++;
+}
+
+/* Checks two existing rows whenever a row is added, and frees those of deleted topics. So such rows don't pile up, and no call takes
+ * long. */
+static void forget_deleted_topics(struct net_counts *c, const struct image *image)
+{
+    for (int i = 0; i < 2; i++) {
+        struct topic_reads *t = map_next(&c->topics, &c->looked_at);
+
+        if (!t)
+            c->looked_at = 0;
+        else if (!image_topic_by_id(image, t->topic_id))
+            heap_free(c->heap, map_remove(&c->topics, slice_of(&t->topic_id, sizeof(t->topic_id))));
+    }
+}
+
+void net_counts_add_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
+                         size_t bytes, bool follower)
+{
+    struct topic_reads *t = map_get(&c->topics, slice_of(topic_id, sizeof(*topic_id)));
+
+    if (bytes == 0)
+        return;
+    if (!t) {
+        forget_deleted_topics(c, image);
+        t = heap_alloc(c->heap, sizeof(*t));
+        t->topic_id = *topic_id;
+        (void)map_put(&c->topics, slice_of(&t->topic_id, sizeof(t->topic_id)), t);
+    }
+    *(follower ? &t->by_followers : &t->by_consumers) += bytes;
+}

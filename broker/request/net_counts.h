@@ -1,0 +1,59 @@
+/* The request metrics of one loop: numbers of requests, latencies and errors.
+ * Loop:   that loop. The monitor reads by a message to it (monitor/collect.h), so these are plain numbers.
+ * Memory: one row for each API, error and topic that has occurred. Rows of deleted topics are removed as new
+ *         ones are added. */
+#pragma once
+#include "base/histogram.h"
+#include "base/map.h"
+#include "base/vector.h"
+#include "broker/request/stopwatch.h"
+#include "metadata/image.h"
+
+/* Fetch is counted for each kind of reader, as if these were different APIs. */
+enum fetch_origin { NO_FETCH, FETCH_OF_CONSUMER, FETCH_OF_FOLLOWER, FETCH_OF_METADATA };
+
+struct api_counts {
+    int16_t key;
+    enum fetch_origin origin;
+    uint64_t requests;
+    uint64_t throttle_ms;
+    struct histogram total, phases[REQUEST_PHASES];
+};
+
+/* Responses whose first error code is `code`. If there are more than ERROR_ROWS_MAX kinds, the last row also counts the rest. */
+struct error_counts {
+    int16_t key;
+    int16_t code;
+    uint64_t n;
+};
+
+/* Bytes of records that were read from a topic. */
+struct topic_reads {
+    struct uuid topic_id;
+    uint64_t by_consumers;
+    uint64_t by_followers;
+};
+
+enum { API_KEYS_MAX = 160, API_ROWS_MAX = API_KEYS_MAX + FETCH_OF_METADATA, ERROR_ROWS_MAX = 256 };
+struct net_counts {
+    struct heap *heap;
+    VECTOR(struct api_counts) apis; /* in order of appearance */
+    uint8_t api_at[API_ROWS_MAX];   /* by API key: its index in `apis` plus one */
+    VECTOR(struct error_counts) errors;
+    struct map topics;  /* id → struct topic_reads */
+    uint32_t looked_at; /* cursor in `topics`, for finding deleted topics */
+    uint64_t received_bytes;
+    uint64_t sent_bytes;
+    uint64_t connections; /* since the start */
+};
+
+void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed);
+void net_counts_drop(struct net_counts *c);
+/* The row of an API, which is added if it is new. It is valid until the next call. */
+struct api_counts *net_counts_api(struct net_counts *c, int16_t key, enum fetch_origin origin);
+void api_counts_add(struct api_counts *a, const struct stopwatch *stopped, int32_t throttle_ms);
+void api_counts_merge(struct api_counts *to, const struct api_counts *from);
+void net_counts_add_error(struct net_counts *c, int16_t key, int16_t code);
+/* image: the newest metadata of this loop. */
+void net_counts_add_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
+                         size_t bytes, bool follower);

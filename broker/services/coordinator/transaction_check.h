@@ -1,0 +1,67 @@
+/* Checks with a transaction's coordinator before the producer writes to a partition. Clients of
+ * transaction.version 1 add partitions to the transaction themselves, so the coordinator only verifies
+ * them. For clients of version 2 the coordinator adds them.
+ *
+ *     partition_verify() ─► transaction_check_start() ─► AddPartitionsToTxn ─► coordinator
+ *     done() ◄─ partition_verified() ◄────────────────── response ◄────────────────┘
+ *
+ * The coordinator is the leader of the transactional id's partition of __transaction_state. If the producer's
+ * last transaction is still ending, the coordinator waits for that. It returns CONCURRENT_TRANSACTIONS if
+ * that takes too long. Kafka's coordinator returns that error at once, so the check is retried, for up to
+ * add.partitions.to.txn.retry.backoff.max.ms. On each channel (peer/user_channels.h), a Kafka broker gets one request at a time,
+ * and any other a limited number. The checks that come meanwhile share the next request, and their users take turns.
+ *
+ * Loop:   the serving loop of the partitions. The loop of a chain's first check sends the request, on its own connection.
+ * Memory: a check is lent until `done`, with all that it points to.
+ * Order:  `done` runs once for each check, after partition_verified() has got the result for each of its
+ *         partitions. It never runs inside transaction_check_start().
+ * Errors: partition_verified() gets the coordinator's error for the partition. All partitions get the same
+ *         error if the whole request failed: E_COORDINATOR_NOT_AVAILABLE (there is no coordinator),
+ *         E_NETWORK_EXCEPTION (no response), E_NOT_COORDINATOR, E_COORDINATOR_LOAD_IN_PROGRESS. For a fenced
+ *         producer the error is E_INVALID_PRODUCER_EPOCH. Clients don't expect all of these: the caller
+ *         translates them as Kafka does for its API. */
+#pragma once
+#include "broker/data/replica/verification.h"
+#include "broker/peer/channel.h"
+
+struct AddPartitionsToTxnResponse;
+struct transaction_checks;
+
+struct transaction_check_partition {
+    struct slice topic;
+    struct partition_id id;
+    uint64_t verify_id; /* as partition_verify() has set it */
+    enum err err;       /* the result */
+};
+
+struct transaction_check {
+    uint64_t user; /* request_user_hash() */
+    struct slice transactional_id;
+    int64_t producer_id;
+    int16_t producer_epoch;
+    bool add; /* add the partitions to the transaction; false: only verify them */
+    /* The client's version doesn't know TRANSACTION_ABORTABLE (Produce below 11, TxnOffsetCommit below 4). It
+     * gets INVALID_TXN_STATE instead. */
+    bool old_client;
+    struct transaction_check_partition *partitions; /* grouped by topic */
+    int32_t partitions_n;
+    struct serving_loop *owner; /* the loop that owns the partitions */
+    void (*done)(struct transaction_check *c);
+    /* The same transaction's partitions on another serving loop. One request covers the whole chain. */
+    struct transaction_check *next;
+    /* private */
+    struct list link;
+    int64_t retry_ns, retry_until_ns;
+    struct msg msg;
+};
+
+void transaction_check_start(struct transaction_check *first);
+/* Sets `err` of all partitions in the chain from the coordinator's response. `a` is for temporary memory. */
+void transaction_check_read(struct transaction_check *first, const struct AddPartitionsToTxnResponse *out,
+                            struct arena *a);
+
+/* One for each loop. */
+struct transaction_checks *transaction_checks_new(struct net_loop *net);
+/* Fails all current and future checks with E_NETWORK_EXCEPTION, then returns `call`. */
+void transaction_checks_stop(struct transaction_checks *cs, struct msg *call);
+void transaction_checks_drop(struct transaction_checks *cs);

@@ -1,0 +1,200 @@
+#include "broker/services/group/membership.h"
+
+/* The records of a consumer group (KIP-848): the five of membership.h, and one for each regular expression. */
+
+/* ---- Writing ---- */
+
+void consumer_record_group(struct step *s, struct slice group, int32_t epoch, int64_t topics_hash)
+{
+    struct ConsumerGroupMetadataKey key = {.group_id = group};
+    struct ConsumerGroupMetadataValue value = {.epoch = epoch, .metadata_hash = topics_hash};
+
+    group_record_add(s, CONSUMER_GROUP_RECORD, &key, 0, &value);
+}
+
+void consumer_record_member(struct step *s, struct slice group, const struct consumer *m)
+{
+    struct ConsumerGroupMemberMetadataKey key = {.group_id = group, .member_id = m->id};
+    struct ConsumerGroupMemberMetadataValue_ClassicMemberMetadata classic;
+    struct ConsumerGroupMemberMetadataValue value;
+
+    proto_defaults(&ConsumerGroupMemberMetadataValue_type, &value);
+    value.instance_id = m->instance_id;
+    value.rack_id = m->rack_id;
+    value.client_id = m->client_id;
+    value.client_host = m->client_host;
+    value.subscribed_topic_names.v = m->own.v;
+    value.subscribed_topic_names.n = m->own.n;
+    value.subscribed_topic_regex = m->regex.p ? m->regex : SLICE(""); /* Kafka never has null here */
+    value.rebalance_timeout_ms = m->rebalance_timeout_ms;
+    value.server_assignor = m->assignor;
+    if (m->classic) {
+        classic.session_timeout_ms = m->classic_session_ms;
+        PROTO_ARRAY_NEW(&s->fx->arena, ConsumerGroupMemberMetadataValue_ClassicProtocol,
+                        classic.supported_protocols, m->classic->n);
+        for (int32_t i = 0; i < m->classic->n; i++) {
+            classic.supported_protocols.v[i].name = m->classic->v[i].name;
+            classic.supported_protocols.v[i].metadata = m->classic->v[i].metadata;
+        }
+        value.classic_member_metadata = &classic;
+    }
+    group_record_add(s, CONSUMER_MEMBER_RECORD, &key, 0, &value);
+}
+
+void consumer_record_target(struct step *s, struct slice group, struct slice member, struct assignment target)
+{
+    struct ConsumerGroupTargetAssignmentMemberKey key = {.group_id = group, .member_id = member};
+    struct ConsumerGroupTargetAssignmentMemberValue value;
+
+    ASSIGNMENT_TO_TOPICS(&s->fx->arena, target, ConsumerGroupTargetAssignmentMemberValue_TopicPartition,
+                         value.topic_partitions);
+    group_record_add(s, CONSUMER_TARGET_RECORD, &key, 0, &value);
+}
+
+typedef struct ConsumerGroupCurrentMemberAssignmentValue_TopicPartitions current_topic;
+
+static current_topic *encode_current_assignment(struct arena *a, struct assignment has, int32_t *n)
+{
+    current_topic *v;
+
+    *n = assignment_count_topics(has);
+    v = proto_new(&ConsumerGroupCurrentMemberAssignmentValue_TopicPartitions_type, a, *n);
+    for (int32_t i = 0; i < *n; i++) {
+        struct assignment topic = assignment_next_topic(&has);
+        v[i].topic_id = topic.v[0].topic_id;
+        v[i].partitions.v = partition_numbers(a, topic);
+        v[i].assignment_epochs.v = partition_epochs(a, topic);
+        v[i].partitions.n = v[i].assignment_epochs.n = topic.n;
+    }
+    return v;
+}
+
+void consumer_record_current(struct step *s, struct slice group, const struct consumer *m)
+{
+    struct ConsumerGroupCurrentMemberAssignmentKey key = {.group_id = group, .member_id = m->id};
+    struct ConsumerGroupCurrentMemberAssignmentValue value;
+    struct arena *a = &s->fx->arena;
+
+    proto_defaults(&ConsumerGroupCurrentMemberAssignmentValue_type, &value);
+    value.member_epoch = m->epoch;
+    value.previous_member_epoch = m->previous_epoch;
+    value.state = (int8_t)m->state;
+    value.assigned_partitions.v = encode_current_assignment(a, m->assigned, &value.assigned_partitions.n);
+    value.partitions_pending_revocation.v =
+        encode_current_assignment(a, m->revoking, &value.partitions_pending_revocation.n);
+    group_record_add(s, CONSUMER_CURRENT_RECORD, &key, 0, &value);
+}
+
+void consumer_record_end(struct step *s, const struct group *g)
+{
+    struct ConsumerGroupPartitionMetadataKey key = {.group_id = g->id};
+
+    patterns_record_unused(s, g->id, g->consumer, NULL, 0, NULL);
+    group_record_add(s, CONSUMER_TOPICS_RECORD, &key, 0, NULL); /* or Kafka would revive the group from it */
+    membership_record_end(s, g);
+}
+
+/* ---- Replay ---- */
+
+static void replay_classic_metadata(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+                                    const struct ConsumerGroupMemberMetadataValue_ClassicMemberMetadata *v)
+{
+    int32_t n = v->supported_protocols.n;
+    member_protocol *protocols = arena_alloc(&gs->scratch, (size_t)n * sizeof(protocols[0]));
+
+    for (int32_t i = 0; i < n; i++)
+        protocols[i] = (member_protocol){.name = v->supported_protocols.v[i].name,
+                                         .metadata = v->supported_protocols.v[i].metadata};
+    m->classic = member_protocols_copy(cg->heap, protocols, n);
+    votes_add(&cg->votes, m->classic);
+    m->classic_session_ms = v->session_timeout_ms;
+}
+
+static void replay_member(struct groups *gs, struct consumer_group *cg, struct slice id,
+                          const struct ConsumerGroupMemberMetadataValue *v)
+{
+    struct consumer *m = membership_find_or_add(cg, id);
+
+    heap_free(cg->heap, m->own.v);
+    m->own = topic_names_copy(cg->heap, v->subscribed_topic_names.v, v->subscribed_topic_names.n);
+    subscribers_remove(cg, m);
+    membership_set_text(cg, &m->regex, v->subscribed_topic_regex);
+    subscribers_add(cg, m);
+    consumer_refresh_topics(gs, cg, m, NULL);
+    membership_set_instance_id(cg, m, v->instance_id);
+    membership_set_text(cg, &m->rack_id, v->rack_id);
+    membership_set_text(cg, &m->client_id, v->client_id);
+    membership_set_text(cg, &m->client_host, v->client_host);
+    membership_set_text(cg, &m->assignor, v->server_assignor);
+    m->rebalance_timeout_ms = v->rebalance_timeout_ms;
+    votes_remove(&cg->votes, m->classic);
+    heap_free(cg->heap, m->classic);
+    m->classic = NULL;
+    if (v->classic_member_metadata && v->classic_member_metadata->supported_protocols.n > 0)
+        replay_classic_metadata(gs, cg, m, v->classic_member_metadata);
+}
+
+/* Converts a stored assignment. Old records have no per-partition epochs, so the member's epoch is used. */
+static struct assignment decode_current_assignment(struct arena *a, const current_topic *v, int32_t n,
+                                                   int32_t epoch)
+{
+    struct assignment to = {0};
+    int32_t sum = 0;
+
+    for (int32_t i = 0; i < n; i++)
+        sum += v[i].partitions.n;
+    to.v = arena_alloc(a, (size_t)sum * sizeof(to.v[0]));
+    for (int32_t i = 0; i < n; i++)
+        for (int32_t j = 0; j < v[i].partitions.n; j++)
+            to.v[to.n++] = (struct assigned){
+                .topic_id = v[i].topic_id,
+                .partition = v[i].partitions.v[j],
+                .epoch = v[i].assignment_epochs.n == v[i].partitions.n ? v[i].assignment_epochs.v[j]
+                         : epoch > 0                                   ? epoch
+                                                                       : 0,
+            };
+    return assignment_normalize(to);
+}
+
+static void replay_current_assignment(struct groups *gs, struct consumer_group *cg, struct slice id,
+                                      const struct ConsumerGroupCurrentMemberAssignmentValue *v)
+{
+    struct consumer *m = membership_find_or_add(cg, id);
+
+    m->epoch = v->member_epoch;
+    m->previous_epoch = v->previous_member_epoch;
+    m->state = (enum consumer_state)v->state;
+    membership_set_current(cg, m,
+                           decode_current_assignment(&gs->scratch, v->assigned_partitions.v,
+                                                     v->assigned_partitions.n, v->member_epoch),
+                           decode_current_assignment(&gs->scratch, v->partitions_pending_revocation.v,
+                                                     v->partitions_pending_revocation.n, v->member_epoch));
+}
+
+static void replay_target(struct groups *gs, struct consumer_group *cg, struct slice id,
+                          const struct ConsumerGroupTargetAssignmentMemberValue *v)
+{
+    struct assignment target;
+
+    ASSIGNMENT_FROM_TOPICS(&gs->scratch, v->topic_partitions, &target);
+    membership_set_target(cg, membership_find_or_add(cg, id), target);
+}
+
+void consumer_apply(struct groups *gs, struct consumer_group *cg, int16_t record, struct slice name,
+                    const void *value)
+{
+    if (record == CONSUMER_GROUP_RECORD) {
+        const struct ConsumerGroupMetadataValue *v = value;
+
+        cg->epoch = v->epoch;
+        cg->topics_hash = v->metadata_hash;
+    } else if (record == CONSUMER_PATTERN_RECORD) {
+        patterns_replay(gs, cg, name, value);
+    } else if (record == CONSUMER_MEMBER_RECORD) {
+        replay_member(gs, cg, name, value);
+    } else if (record == CONSUMER_TARGET_RECORD) {
+        replay_target(gs, cg, name, value);
+    } else {
+        replay_current_assignment(gs, cg, name, value);
+    }
+}

@@ -1,0 +1,180 @@
+#include "broker/services/group/membership.h"
+
+/* Members join, leave and time out in the same way in consumer groups, share groups and streams groups. */
+
+/* ---- The group ---- */
+
+struct group_timing group_timing(const struct groups *gs, enum group_protocol protocol, struct slice group)
+{
+    struct group_timing timing = gs->config.timing[protocol];
+
+    if (gs->config.timing_of)
+        gs->config.timing_of(gs->config.arg, protocol, group, &timing);
+    return timing;
+}
+
+/* True if the assignment interval has passed. `since` is negative if the previous coordinator's clock was ahead. */
+bool membership_may_assign(const struct step *s, const struct consumer_group *cg, int32_t interval_ms)
+{
+    int64_t since = cg ? s->now.wall_ms - cg->assignment_ms : 0;
+
+    return !cg || cg->assignment_ms == 0 || interval_ms == 0 || since < 0 || since >= interval_ms;
+}
+
+bool membership_is_empty(const struct group *g)
+{
+    return g->consumer->members.count == 0;
+}
+
+const char *membership_state(const struct group *g)
+{
+    const struct consumer_group *cg = g->consumer;
+
+    if (cg->members.count == 0)
+        return "Empty";
+    if (cg->epoch > cg->assignment_epoch)
+        return "Assigning";
+    map_each (struct consumer, m, &cg->members)
+        if (m->state != CONSUMER_STABLE || m->epoch != cg->assignment_epoch)
+            return "Reconciling";
+    return "Stable";
+}
+
+struct slice membership_not_found(const struct step *s, struct arena *a, const struct group_type *type,
+                                  struct slice group)
+{
+    if (group_find(s->gs, group))
+        return SLICE(arena_printf(a, "Group %.*s is not a %s group.", (int)group.len, (const char *)group.p,
+                                  type->name));
+    return SLICE(arena_printf(a, "Group %.*s not found.", (int)group.len, (const char *)group.p));
+}
+
+/* ---- Joining and leaving ---- */
+
+static bool is_epoch_valid(const struct consumer *m, int32_t epoch)
+{
+    return epoch <= 0 || epoch == m->epoch || (epoch < m->epoch && epoch == m->previous_epoch);
+}
+
+struct refusal membership_find(const struct consumer_group *cg, struct member_claim claim,
+                               struct consumer **out)
+{
+    struct consumer *m = !cg                   ? NULL
+                         : claim.instance_id.p ? map_get(&cg->static_members, claim.instance_id)
+                                               : map_get(&cg->members, claim.id);
+
+    *out = m;
+    if (!m)
+        return claim.epoch == 0 ? NO_REFUSAL
+                                : (struct refusal){E_UNKNOWN_MEMBER_ID, "The group has no such member."};
+    if (slice_eq(m->id, claim.id) && (claim.epoch != 0 || !claim.instance_id.p))
+        return is_epoch_valid(m, claim.epoch) ? NO_REFUSAL : MEMBER_FENCED;
+    if (claim.epoch != 0)
+        return (struct refusal){E_FENCED_INSTANCE_ID, "Another member has this InstanceId."};
+    if (m->epoch != CONSUMER_LEFT_TEMPORARILY)
+        return (struct refusal){E_UNRELEASED_INSTANCE_ID, "The member that has this InstanceId hasn't left."};
+    return NO_REFUSAL;
+}
+
+void membership_init_member(struct step *s, const struct group_type *type, struct slice group,
+                            const struct consumer *old, struct slice id, struct consumer *m)
+{
+    m->id = id;
+    m->epoch = m->previous_epoch = 0;
+    if (!old || slice_eq(old->id, id))
+        return;
+    membership_record_removal(s, type, group, old->id);
+    type->membership->record_member(s, group, m);
+    type->membership->record_target(s, group, id, m->target);
+    type->membership->record_current(s, group, m);
+}
+
+void membership_leave(struct step *s, struct group *g, struct consumer *m, int32_t epoch)
+{
+    if (epoch == CONSUMER_LEFT_TEMPORARILY) {
+        struct consumer away = *m;
+        away.epoch = CONSUMER_LEFT_TEMPORARILY;
+        away.revoking = (struct assignment){0};
+        away.assigned.v = arena_alloc(&s->fx->arena, (size_t)m->assigned.n * sizeof(away.assigned.v[0]));
+        for (int32_t i = 0; i < m->assigned.n; i++)
+            away.assigned.v[i] = (struct assigned){.topic_id = m->assigned.v[i].topic_id,
+                                                   .partition = m->assigned.v[i].partition};
+        g->consumer->type->record_current(s, g->id, &away);
+    } else {
+        g->consumer->type->remove(s, g, &m, 1);
+    }
+}
+
+/* ---- Sessions ---- */
+
+void membership_start_rebalance_timeout(struct step *s, struct group *g, struct consumer *m)
+{
+    if (m->rebalance_due == NEVER)
+        m->rebalance_due = s->now.ms + m->rebalance_timeout_ms;
+    group_wake_no_later_than(s->gs, g, m->rebalance_due);
+}
+
+void membership_renew_session(struct step *s, struct group *g, struct consumer *m)
+{
+    m->deadline =
+        s->now.ms + (m->classic ? m->classic_session_ms
+                                : group_timing(s->gs, g->consumer->type->protocol, g->id).session_timeout_ms);
+    group_wake_no_later_than(s->gs, g, m->deadline);
+    if (!m->classic && m->state == CONSUMER_UNREVOKED)
+        membership_start_rebalance_timeout(s, g, m);
+}
+
+void membership_tick(struct step *s, struct group *g)
+{
+    struct consumer_group *cg = g->consumer;
+    struct consumer **gone = arena_alloc(&s->fx->arena, cg->members.count * sizeof(gone[0]));
+    int32_t n = 0;
+
+    map_each (struct consumer, m, &cg->members) {
+        if (m->deadline <= s->now.ms || m->rebalance_due <= s->now.ms) {
+            gone[n++] = m;
+            /* the time of a retry if the records can't be appended */
+            m->deadline =
+                s->now.ms + group_timing(s->gs, g->consumer->type->protocol, g->id).session_timeout_ms;
+            m->rebalance_due = NEVER;
+        }
+        group_wake_no_later_than(s->gs, g, m->deadline);
+        group_wake_no_later_than(s->gs, g, m->rebalance_due);
+    }
+    if (n > 0)
+        cg->type->remove(s, g, gone, n);
+}
+
+void membership_loaded(struct step *s, struct group *g)
+{
+    map_each (struct consumer, m, &g->consumer->members) {
+        m->commit_order = commit_order_unknown(s);
+        membership_renew_session(s, g, m);
+    }
+}
+
+void membership_start_session(struct step *s, struct slice group, struct slice member)
+{
+    if (s->fx->records.n == 0)
+        return;
+    s->gs->unfinished.session_group = group;
+    s->gs->unfinished.session_member = arena_copy(&s->fx->arena, member);
+}
+
+void membership_appended(struct step *s, enum err err)
+{
+    const struct unfinished *left = &s->gs->unfinished;
+    struct group *g = !err && left->session_group.p ? group_find(s->gs, left->session_group) : NULL;
+    struct consumer *m;
+
+    if (!g || !g->type->membership)
+        return;
+    if (left->upgraded)
+        membership_loaded(s, g);
+    m = map_get(&g->consumer->members, left->session_member);
+    if (!m)
+        return;
+    membership_renew_session(s, g, m);
+    if (m->classic) /* it has joined, and must send SyncGroup in time */
+        membership_start_rebalance_timeout(s, g, m);
+}

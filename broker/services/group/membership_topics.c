@@ -1,0 +1,184 @@
+#include "broker/services/group/membership.h"
+#include <stdlib.h>
+
+/* The topics that the members of a group subscribe to: notices when they change, and prepares them for an assignor. */
+
+/* ---- Hashes ---- */
+
+static const struct image_topic *find_topic(const struct step *s, struct slice name)
+{
+    return group_topic_by_name(s->gs, name);
+}
+
+int64_t topics_hash(const struct step *s, struct consumer_group *cg, struct consumer *const *gone,
+                    int32_t gone_n, const struct consumer *m)
+{
+    const struct image_topic *t;
+    VECTOR(const struct image_topic *) topics = {0};
+
+    for (int32_t i = 0; i < gone_n; i++) {
+        struct topic_list *l = gone[i]->list;
+
+        if (l && ++l->leaving == l->members)
+            for (int32_t j = 0; j < l->topics.n; j++)
+                ((struct subscribed_topic *)map_get(&cg->topics, l->topics.v[j]))->leaving++;
+    }
+    for (int32_t i = 0; i < gone_n; i++)
+        if (gone[i]->list)
+            gone[i]->list->leaving = 0;
+    if (cg)
+        map_each (struct subscribed_topic, sub, &cg->topics) {
+            t = sub->lists > sub->leaving ? find_topic(s, sub->name) : NULL;
+            sub->leaving = 0;
+            if (t && !(m && topic_names_has(&m->topics, sub->name)))
+                *vector_add(&s->fx->arena, &topics) = t;
+        }
+    for (int32_t i = 0; m && i < m->topics.n; i++) {
+        t = find_topic(s, m->topics.v[i]);
+        if (t)
+            *vector_add(&s->fx->arena, &topics) = t;
+    }
+    return metadata_hash(s->gs, cg, topics.v, topics.n);
+}
+
+bool membership_needs_epoch(const struct step *s, struct consumer_group *cg, struct consumer *old,
+                            const struct consumer *m, bool changed, int64_t *hash)
+{
+    if (!changed && cg && cg->images == s->gs->images)
+        return false;
+    *hash = topics_hash(s, cg, &old, old != NULL, m);
+    if (changed || !cg || *hash != cg->topics_hash)
+        return true;
+    cg->images = s->gs->images;
+    return false;
+}
+
+/* ---- Topics that exist ---- */
+
+struct assignment assignment_existing(const struct step *s, struct assignment all)
+{
+    struct assignment some = assignment_alloc(&s->fx->arena, all.n);
+
+    while (all.n > 0) {
+        struct assignment topic = assignment_next_topic(&all);
+        const struct image_topic *t = group_topic_by_id(s->gs, topic.v[0].topic_id);
+
+        for (int32_t i = 0; t && i < topic.n && topic.v[i].partition < (int32_t)t->partitions.count; i++)
+            some.v[some.n++] = topic.v[i];
+    }
+    return some;
+}
+
+static int uuid_order(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct uuid));
+}
+
+struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, int32_t *n)
+{
+    struct uuid *ids = arena_alloc(&s->fx->arena, (size_t)names->n * sizeof(ids[0]));
+
+    *n = 0;
+    for (int32_t i = 0; i < names->n; i++) {
+        const struct image_topic *t = find_topic(s, names->v[i]);
+        if (t)
+            ids[(*n)++] = t->id;
+    }
+    qsort(ids, (size_t)*n, sizeof(ids[0]), uuid_order);
+    return ids;
+}
+
+/* ---- The input and the result of an assignor ---- */
+
+static int topic_order(const void *a, const void *b)
+{
+    return uuid_order(&((const struct assignor_topic *)a)->id, &((const struct assignor_topic *)b)->id);
+}
+
+static int index_order(const void *a, const void *b)
+{
+    return *(const int32_t *)a - *(const int32_t *)b;
+}
+
+/* For each member, finds the index of the first member with the same list of topics, which may be the member itself. */
+static int32_t *first_with_list(const struct step *s, struct consumer *const *members, int32_t n)
+{
+    int32_t *first = arena_alloc(&s->fx->arena, (size_t)n * sizeof(first[0]));
+    struct map seen; /* address of a list's names → its first member's entry in `first` */
+
+    map_init(&seen, s->gs->heap, s->gs->seed);
+    for (int32_t i = 0; i < n; i++) {
+        struct slice address = slice_of(&members[i]->topics.v, sizeof(members[i]->topics.v));
+        const int32_t *earlier = members[i]->topics.n > 0 ? map_get(&seen, address) : NULL;
+
+        first[i] = earlier ? *earlier : i;
+        if (!earlier && members[i]->topics.n > 0)
+            (void)map_put(&seen, address, &first[i]);
+    }
+    map_drop(&seen);
+    return first;
+}
+
+/* Fills in the topics that exist, and which of them each member subscribes to. */
+static void fill_task_topics(const struct step *s, struct consumer *const *members, struct assignor_task *t)
+{
+    struct map index; /* name → its entry in t->topics */
+    struct arena *a = t->arena;
+    const int32_t *first = first_with_list(s, members, t->members_n);
+    const struct image_topic *it;
+
+    map_init(&index, s->gs->heap, s->gs->seed);
+    for (int32_t i = 0; i < t->members_n; i++)
+        for (int32_t j = 0; first[i] == i && j < members[i]->topics.n; j++)
+            if (!map_get(&index, members[i]->topics.v[j]) && (it = find_topic(s, members[i]->topics.v[j])))
+                (void)map_put(&index, it->name, (void *)it);
+    t->topics = arena_alloc(a, index.count * sizeof(t->topics[0]));
+    map_each (const struct image_topic, topic, &index)
+        t->topics[t->topics_n++] =
+            (struct assignor_topic){.id = topic->id, .partitions = (int32_t)topic->partitions.count};
+    qsort(t->topics, (size_t)t->topics_n, sizeof(t->topics[0]), topic_order);
+    for (int32_t i = 0; i < t->topics_n; i++)
+        (void)map_put(&index, group_topic_by_id(s->gs, t->topics[i].id)->name, &t->topics[i]);
+    for (int32_t i = 0; i < t->members_n; i++) {
+        struct assignor_member *to = &t->members[i];
+
+        if (first[i] == i) {
+            int32_t *mine = arena_alloc(a, (size_t)members[i]->topics.n * sizeof(mine[0]));
+            for (int32_t j = 0; j < members[i]->topics.n; j++) {
+                const struct assignor_topic *topic = map_get(&index, members[i]->topics.v[j]);
+                if (topic)
+                    mine[to->topics_n++] = (int32_t)(topic - t->topics);
+            }
+            qsort(mine, (size_t)to->topics_n, sizeof(mine[0]), index_order);
+            to->topics = mine;
+        }
+        to->topics = t->members[first[i]].topics;
+        to->topics_n = t->members[first[i]].topics_n;
+        for (int32_t j = 0; j < to->topics_n; j++)
+            t->topics[to->topics[j]].subscribers++;
+    }
+    map_drop(&index);
+}
+
+struct assignor_task membership_assignor_task(const struct step *s, struct consumer *const *members,
+                                              int32_t n)
+{
+    struct assignor_task task = {.arena = &s->fx->arena, .members_n = n};
+
+    task.members = arena_alloc(task.arena, (size_t)n * sizeof(task.members[0]));
+    for (int32_t i = 0; i < n; i++)
+        task.members[i] = (struct assignor_member){
+            .id = members[i]->id, .instance_id = members[i]->instance_id, .before = members[i]->target};
+    fill_task_topics(s, members, &task);
+    return task;
+}
+
+void membership_record_targets(struct step *s, const struct group_type *type, struct slice group,
+                               struct consumer *const *members, const struct assignor_task *task,
+                               int32_t epoch)
+{
+    for (int32_t i = 0; i < task->members_n; i++)
+        if (!members[i]->has_target || !assignment_same(members[i]->target, task->members[i].after))
+            type->membership->record_target(s, group, members[i]->id, task->members[i].after);
+    membership_record_target_epoch(s, type, group, epoch, s->now.wall_ms);
+}

@@ -1,0 +1,551 @@
+#include "base/check.h"
+#include "broker/services/group/membership.h"
+#include "proto/bigend.h"
+
+/* A group changes from the classic protocol to the new one (KIP-848), or back, while its members consume.
+ *
+ *     classic group ── a member of the new protocol joins ──► consumer group
+ *     consumer group ── the last member of the new protocol leaves ──► classic group
+ *
+ * In between, the consumer group has members of both protocols. The classic members use their old requests:
+ *
+ *  - JoinGroup reports which partitions the member owns and which topics it subscribes to.
+ *  - SyncGroup returns the member's assignment.
+ *  - Heartbeat returns REBALANCE_IN_PROGRESS when the member must rejoin.
+ *
+ * No classic member is the group's leader, because the coordinator computes all assignments. */
+
+/* ---- Subscriptions and assignments of classic consumers ---- */
+
+enum { PROTOCOL_VERSION_MAX = 3 };
+
+static bool read_subscription(struct arena *a, struct slice metadata,
+                              struct ConsumerProtocolSubscription *out)
+{
+    int version = metadata.len < 2 ? -1 : (int16_t)get_be16(metadata.p);
+    size_t used;
+
+    return version >= 0 &&
+           !proto_decode_from_client(&ConsumerProtocolSubscription_type,
+                                     version < PROTOCOL_VERSION_MAX ? version : PROTOCOL_VERSION_MAX,
+                                     slice_of(metadata.p + 2, metadata.len - 2), a, NESTED_ELEMENTS_MAX, out,
+                                     &used);
+}
+
+/* Parses a classic assignment. Returns false if it is malformed, or has user data of a custom assignor, which would be lost. */
+static bool read_assignment(const struct step *s, struct slice bytes, int32_t epoch, struct assignment *out)
+{
+    struct arena *a = &s->fx->arena;
+    struct ConsumerProtocolAssignment in;
+    int32_t n = 0;
+    size_t used;
+
+    *out = (struct assignment){0};
+    if (bytes.len == 0)
+        return true;
+    if (bytes.len < 2 ||
+        proto_decode_from_client(&ConsumerProtocolAssignment_type, 0, slice_of(bytes.p + 2, bytes.len - 2), a,
+                                 NESTED_ELEMENTS_MAX, &in, &used) ||
+        in.user_data.len > 0)
+        return false;
+    for (int32_t i = 0; i < in.assigned_partitions.n; i++)
+        n += in.assigned_partitions.v[i].partitions.n;
+    out->v = arena_alloc(a, (size_t)n * sizeof(out->v[0]));
+    for (int32_t i = 0; i < in.assigned_partitions.n; i++) {
+        const struct image_topic *t = group_topic_by_name(s->gs, in.assigned_partitions.v[i].topic);
+        for (int32_t j = 0; t && j < in.assigned_partitions.v[i].partitions.n; j++)
+            out->v[out->n++] = (struct assigned){
+                .topic_id = t->id, .partition = in.assigned_partitions.v[i].partitions.v[j], .epoch = epoch};
+    }
+    *out = assignment_normalize(*out);
+    return true;
+}
+
+/* Encodes an assignment for a classic member, in the version of that member's subscription. */
+static struct slice write_assignment(const struct step *s, struct arena *a, struct assignment has,
+                                     struct slice metadata)
+{
+    int version = metadata.len < 2 ? 0 : (int16_t)get_be16(metadata.p);
+    struct ConsumerProtocolAssignment out;
+    struct slice copy;
+    struct bytes b;
+    int32_t n = 0;
+
+    version = version < 0 ? 0 : version < PROTOCOL_VERSION_MAX ? version : PROTOCOL_VERSION_MAX;
+    proto_defaults(&ConsumerProtocolAssignment_type, &out);
+    PROTO_ARRAY_NEW(a, ConsumerProtocolAssignment_TopicPartition, out.assigned_partitions,
+                    assignment_count_topics(has));
+    while (has.n > 0) {
+        struct assignment topic = assignment_next_topic(&has);
+        const struct image_topic *t = group_topic_by_id(s->gs, topic.v[0].topic_id);
+        struct ConsumerProtocolAssignment_TopicPartition *to = &out.assigned_partitions.v[n];
+        if (!t)
+            continue;
+        to->topic = t->name;
+        to->partitions.v = partition_numbers(a, topic);
+        to->partitions.n = topic.n;
+        n++;
+    }
+    out.assigned_partitions.n = n;
+    bytes_init(&b, s->gs->heap);
+    put_be16(bytes_more(&b, 2), (uint16_t)version);
+    ASSERT(!proto_encode(&ConsumerProtocolAssignment_type, version, &out, &b, NULL));
+    copy = arena_copy(a, bytes_slice(&b));
+    bytes_drop(&b);
+    return copy;
+}
+
+/* ---- To the new protocol ---- */
+
+bool migration_may_upgrade(const struct groups *gs, const struct group *g)
+{
+    return gs->config.upgrade && g->type == &classic_type && g->classic.members.count > 0 &&
+           slice_eq(g->classic.protocol_type, SLICE("consumer")) &&
+           g->classic.members.count <= (uint32_t)gs->config.consumer_max_size;
+}
+
+static bool to_consumer_member(struct step *s, const struct group *g, struct slice protocol,
+                               const struct member *m, struct consumer *to)
+{
+    struct ConsumerProtocolSubscription sub;
+
+    if (!read_subscription(&s->fx->arena, group_member_metadata(m, protocol), &sub))
+        return false;
+    *to = (struct consumer){.id = m->id,
+                            .instance_id = m->instance_id,
+                            .rack_id = sub.rack_id,
+                            .client_id = m->client_id,
+                            .client_host = m->client_host,
+                            .own = topic_names_sorted(&s->fx->arena, sub.topics.v, sub.topics.n),
+                            .classic = m->protocols,
+                            .classic_session_ms = m->session_timeout_ms,
+                            .rebalance_timeout_ms = m->rebalance_timeout_ms,
+                            .epoch = g->classic.generation,
+                            .previous_epoch = g->classic.generation,
+                            .state = CONSUMER_STABLE};
+    return read_assignment(s, m->assignment, g->classic.generation, &to->assigned);
+}
+
+/* Adds the records that convert a classic group. The members keep their partitions and their generation. Returns false if a subscription
+ * or an assignment can't be read, or if there are too many topics for a consumer group. */
+static bool record_upgrade(struct step *s, struct group *g)
+{
+    struct slice protocol = group_choose_protocol(g);
+    size_t weight = 0, subscriptions = 0;
+    struct map lists;
+    bool ok = true;
+
+    map_init(&lists, s->gs->heap, s->gs->seed);
+    map_each (struct member, m, &g->classic.members) {
+        struct consumer c;
+        ok = to_consumer_member(s, g, protocol, m, &c);
+        if (ok) {
+            weight +=
+                map_put(&lists, topic_names_key(&s->fx->arena, &c.own), m) ? 0 : topic_names_weight(&c.own);
+            subscriptions += (size_t)c.own.n;
+            ok = limits_allow_topics(NULL, weight, subscriptions);
+        }
+        if (!ok)
+            break;
+        consumer_record_member(s, g->id, &c);
+        consumer_record_target(s, g->id, c.id, c.assigned);
+        consumer_record_current(s, g->id, &c);
+    }
+    map_drop(&lists);
+    if (!ok)
+        return false;
+    /* the joining member then starts the next epoch */
+    consumer_record_group(s, g->id, g->classic.generation, 0);
+    membership_record_target_epoch(s, &consumer_type, g->id, g->classic.generation, 0);
+    return true;
+}
+
+/* A classic group's leader may give a partition to several members. Kafka can't load a consumer group like that. */
+static bool has_shared_partition(const struct consumer_group *cg)
+{
+    map_each (struct held_partition, h, &cg->held)
+        if (h->members > 1)
+            return true;
+    return false;
+}
+
+void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
+{
+    struct step_effects *fx = s->fx;
+    struct groups *converted; /* a temporary copy with the records applied, for the joining member */
+    struct consumer_group *cg;
+    int32_t first;
+
+    classic_record_end(s, g);
+    first = fx->records.n;
+    if (!record_upgrade(s, g)) {
+        fx->records.n = 0;
+        group_refuse(r, E_GROUP_ID_NOT_FOUND);
+        group_respond(s, r);
+        return;
+    }
+    converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
+    for (int32_t i = first; i < fx->records.n; i++)
+        ASSERT(!groups_replay(converted, fx->records.v[i].key, fx->records.v[i].value, SLICE_NULL));
+    cg = group_find(converted, g->id)->consumer;
+    if (has_shared_partition(cg)) {
+        group_refuse(r, E_GROUP_ID_NOT_FOUND);
+        group_respond(s, r);
+    } else {
+        consumer_decide_heartbeat(s, NULL, cg, r);
+    }
+    s->gs->unfinished.upgraded = s->gs->unfinished.session_member.p != NULL;
+    if (s->gs->unfinished.upgraded)
+        classic_refuse_waiting(s, g, E_REBALANCE_IN_PROGRESS); /* members that wait must join again */
+    else
+        fx->records.n = 0; /* the heartbeat was refused */
+    groups_close(converted, E_NOT_COORDINATOR, fx);
+}
+
+/* ---- Back to the classic protocol ---- */
+
+/* A stored record may give a member the instance id of another one. A classic group can't have both. */
+static bool may_be_classic(const struct consumer_group *cg, const struct consumer *m)
+{
+    return m->classic && (!m->instance_id.p || map_get(&cg->static_members, m->instance_id) == m);
+}
+
+static bool may_downgrade(const struct groups *gs, const struct consumer_group *cg,
+                          struct consumer *const *gone, int32_t n)
+{
+    uint32_t left = cg->members.count - (uint32_t)n, classic = 0;
+
+    if (!gs->config.downgrade || left == 0 || left > cg->votes.members ||
+        left > (uint32_t)gs->config.max_size)
+        return false;
+    map_each (struct consumer, m, &cg->members)
+        classic += may_be_classic(cg, m);
+    for (int32_t i = 0; i < n; i++)
+        classic -= may_be_classic(cg, gone[i]);
+    return classic == left;
+}
+
+static struct member *to_classic_member(struct group *g, const struct consumer *c)
+{
+    struct member *m = group_member_new(g, c->id, c->instance_id, c->client_id, c->client_host);
+
+    group_member_protocols_set(g, m, c->classic->v, c->classic->n);
+    m->session_timeout_ms = c->classic_session_ms;
+    m->rebalance_timeout_ms = c->rebalance_timeout_ms;
+    return m;
+}
+
+/* The classic group starts with a rebalance, because a member has left. Its record already has the next generation, without assignments.
+ * So if the coordinator crashes meanwhile, all members must rejoin before any gets a partition. */
+bool migration_downgrade(struct step *s, struct group *g, struct consumer *const *gone, int32_t n)
+{
+    struct consumer_group *cg = g->consumer;
+    struct groups *converted;
+    struct group *to;
+    struct map leaving;
+
+    if (!may_downgrade(s->gs, cg, gone, n))
+        return false;
+    converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
+    to = group_new(converted, g->id, s->now.wall_ms);
+    group_set_owner(converted, to, group_next_owner(s, g->id));
+    to->classic.state = GROUP_STABLE;
+    to->classic.generation = group_next_epoch(cg->epoch);
+    to->classic.protocol_type = heap_copy(to->heap, SLICE("consumer"));
+    map_init(&leaving, s->gs->heap, s->gs->seed);
+    for (int32_t i = 0; i < n; i++)
+        (void)map_put(&leaving, gone[i]->id, gone[i]);
+    map_each (struct consumer, c, &cg->members)
+        if (!map_get(&leaving, c->id))
+            group_member_add(to, to_classic_member(to, c));
+    map_drop(&leaving);
+    to->classic.protocol = heap_copy(to->heap, group_choose_protocol(to));
+    if (!to->classic.protocol.p) {
+        groups_close(converted, E_NOT_COORDINATOR, s->fx);
+        return false;
+    }
+    map_each (struct consumer, c, &cg->members)
+        membership_record_removal(s, &consumer_type, g->id, c->id);
+    patterns_record_unused(s, g->id, cg, gone, n, NULL);
+    consumer_record_end(s, g);
+    classic_record_group(s, to, true);
+    to->classic.generation = cg->epoch;
+    map_each (struct member, m, &to->classic.members) {
+        const struct consumer *c = map_get(&cg->members, m->id);
+        group_member_assign(to, m,
+                            write_assignment(s, &s->fx->arena, assignment_with_revoking(&s->fx->arena, c),
+                                             c->classic->v[0].metadata));
+    }
+    s->gs->unfinished.downgraded = converted;
+    return true;
+}
+
+void migration_finish_downgrade(struct step *s, enum err err)
+{
+    struct groups *converted = s->gs->unfinished.downgraded;
+    uint32_t first = 0;
+    struct group *g = map_next(&converted->by_id, &first), *had = group_find(s->gs, g->id);
+
+    s->gs->unfinished.downgraded = NULL;
+    if (!err) {
+        map_remove(&converted->by_id, g->id);
+        if (had) { /* it has offsets */
+            offsets_move(had, g);
+            group_drop(s->gs, had);
+        }
+        (void)map_put(&s->gs->by_id, g->id, g);
+        classic_on_stored(g);
+        classic_loaded(s, g);
+        classic_rebalance(s, g);
+    }
+    groups_close(converted, E_NOT_COORDINATOR, s->fx);
+}
+
+/* ---- Classic members in a consumer group ---- */
+
+/* True if all other classic members support one of the request's protocols. This keeps a later downgrade possible. */
+static bool protocols_compatible(struct consumer_group *cg, const struct JoinGroupRequest *in,
+                                 const struct consumer *old)
+{
+    const struct member_protocols *had = old ? old->classic : NULL;
+    bool agree;
+
+    votes_remove(&cg->votes, had);
+    agree = votes_agree(&cg->votes, in->protocols.v, in->protocols.n);
+    votes_add(&cg->votes, had);
+    return agree && slice_eq(in->protocol_type, SLICE("consumer"));
+}
+
+static enum err find_static_member(const struct consumer_group *cg, struct slice id, struct slice instance_id,
+                                   struct consumer **out)
+{
+    *out = map_get(&cg->static_members, instance_id);
+    if (!*out)
+        return E_UNKNOWN_MEMBER_ID;
+    return slice_eq((*out)->id, id) ? E_OK : E_FENCED_INSTANCE_ID;
+}
+
+/* Finds a member that uses the classic protocol. */
+static enum err find_classic_member(const struct consumer_group *cg, struct slice id,
+                                    struct slice instance_id, struct consumer **out)
+{
+    enum err err = instance_id.p ? find_static_member(cg, id, instance_id, out) : E_OK;
+
+    if (!instance_id.p)
+        *out = map_get(&cg->members, id);
+    return err ? err : *out && (*out)->classic ? E_OK : E_UNKNOWN_MEMBER_ID;
+}
+
+/* Translates a JoinGroup into a ConsumerGroupHeartbeat. */
+static void join_to_heartbeat(const struct step *s, const struct step_request *r,
+                              const struct ConsumerProtocolSubscription *sub,
+                              struct ConsumerGroupHeartbeatRequest *to)
+{
+    const struct JoinGroupRequest *in = r->in;
+
+    proto_defaults(&ConsumerGroupHeartbeatRequest_type, to);
+    to->instance_id = in->group_instance_id;
+    to->rack_id = sub->rack_id;
+    to->rebalance_timeout_ms = r->version == 0 ? in->session_timeout_ms : in->rebalance_timeout_ms;
+    to->subscribed_topic_names.v = sub->topics.v;
+    to->subscribed_topic_names.n = sub->topics.n;
+    to->subscribed_topic_regex = SLICE("");
+    PROTO_ARRAY_NEW(&s->fx->arena, ConsumerGroupHeartbeatRequest_TopicPartitions, to->topic_partitions,
+                    sub->owned_partitions.n);
+    for (int32_t i = 0; i < sub->owned_partitions.n; i++) {
+        const struct image_topic *t = group_topic_by_name(s->gs, sub->owned_partitions.v[i].topic);
+        if (!t)
+            continue;
+        to->topic_partitions.v[i].topic_id = t->id;
+        to->topic_partitions.v[i].partitions.v = sub->owned_partitions.v[i].partitions.v;
+        to->topic_partitions.v[i].partitions.n = sub->owned_partitions.v[i].partitions.n;
+    }
+}
+
+static struct member_protocols *shallow_copy_protocols(struct arena *a, const struct JoinGroupRequest *in)
+{
+    struct member_protocols *p = arena_alloc(a, sizeof(*p) + (size_t)in->protocols.n * sizeof(p->v[0]));
+
+    p->n = in->protocols.n;
+    memcpy(p->v, in->protocols.v, (size_t)p->n * sizeof(p->v[0]));
+    return p;
+}
+
+static void join_classic_member(struct step *s, struct group *g, struct consumer *old, struct slice id,
+                                const struct ConsumerProtocolSubscription *sub, struct step_request *r)
+{
+    const struct JoinGroupRequest *in = r->in;
+    struct JoinGroupResponse *out = r->out;
+    struct consumer m = {.state = CONSUMER_STABLE};
+    struct ConsumerGroupHeartbeatRequest beat;
+    struct step_request as = *r;
+    bool force_record = !old || !old->classic || old->classic_session_ms != in->session_timeout_ms ||
+                        !member_protocols_same(old->classic, in->protocols.v, in->protocols.n);
+
+    if (old)
+        m = *old;
+    m.classic = shallow_copy_protocols(&s->fx->arena, in);
+    m.classic_session_ms = in->session_timeout_ms;
+    if (!old || !slice_eq(old->id, id))
+        membership_init_member(s, &consumer_type, g->id, old, id, &m);
+    join_to_heartbeat(s, r, sub, &beat);
+    as.in = &beat;
+    consumer_update_and_reconcile(s, in->group_id, g->consumer, old, &as, &m, force_record);
+    out->generation_id = m.epoch;
+    out->protocol_type = SLICE("consumer");
+    out->protocol_name = arena_copy(r->arena, in->protocols.v[0].name);
+    out->member_id = arena_copy(r->arena, id);
+    if (s->fx->records.n == 0) {
+        membership_renew_session(s, g, old);
+        membership_start_rebalance_timeout(s, g, old);
+    }
+    s->gs->unfinished.session_group = in->group_id;
+    s->gs->unfinished.session_member = arena_copy(&s->fx->arena, id);
+    group_respond_committed(s, r);
+}
+
+void mixed_join(struct step *s, struct group *g, struct step_request *r)
+{
+    const struct JoinGroupRequest *in = r->in;
+    struct consumer_group *cg = g->consumer;
+    struct ConsumerProtocolSubscription sub;
+    char *text = arena_alloc(r->arena, UUID_TEXT_LEN + 1);
+    bool unknown = in->member_id.len == 0;
+    struct consumer *old = NULL;
+    enum err err = E_OK;
+    struct slice id;
+
+    uuid_text(r->random, text);
+    id = unknown ? SLICE(text) : in->member_id;
+    if (!in->group_instance_id.p)
+        old = map_get(&cg->members, id);
+    else if (unknown)
+        old = map_get(&cg->static_members, in->group_instance_id); /* a static member has restarted */
+    else
+        err = find_static_member(cg, id, in->group_instance_id, &old);
+    if (!err && !old && cg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
+        err = E_GROUP_MAX_SIZE_REACHED;
+    if (!err && ((!s->gs->config.upgrade && !s->gs->config.downgrade) || !protocols_compatible(cg, in, old)))
+        err = E_INCONSISTENT_GROUP_PROTOCOL;
+    if (!err && unknown && !in->group_instance_id.p && r->version >= 4)
+        err = E_MEMBER_ID_REQUIRED;
+    if (!err && !read_subscription(&s->fx->arena, in->protocols.v[0].metadata, &sub))
+        err = E_INCONSISTENT_GROUP_PROTOCOL;
+    if (err)
+        classic_join_refuse(s, r, err == E_MEMBER_ID_REQUIRED ? id : SLICE(""), err);
+    else
+        join_classic_member(s, g, old, id, &sub, r);
+}
+
+static enum err sync_check(struct step *s, struct group *g, const struct step_request *r,
+                           struct consumer **out)
+{
+    const struct SyncGroupRequest *in = r->in;
+    enum err err = find_classic_member(g->consumer, in->member_id, in->group_instance_id, out);
+
+    if (err)
+        return err;
+    if (in->generation_id != (*out)->epoch)
+        return E_ILLEGAL_GENERATION;
+    if ((r->version >= 5 && (!in->protocol_type.p || !in->protocol_name.p)) ||
+        (in->protocol_type.p && !slice_eq(in->protocol_type, SLICE("consumer"))) ||
+        (in->protocol_name.p && !slice_eq(in->protocol_name, (*out)->classic->v[0].name)))
+        return E_INCONSISTENT_GROUP_PROTOCOL;
+    if (g->consumer->assignment_epoch <= (*out)->epoch || (*out)->state == CONSUMER_UNREVOKED)
+        return E_OK;
+    membership_start_rebalance_timeout(s, g, *out);
+    return E_REBALANCE_IN_PROGRESS;
+}
+
+void mixed_sync(struct step *s, struct group *g, struct step_request *r)
+{
+    const struct SyncGroupRequest *in = r->in;
+    struct SyncGroupResponse *out = r->out;
+    struct consumer *m;
+    enum err err = sync_check(s, g, r, &m);
+
+    out->error_code = err_wire(err);
+    if (!err) {
+        m->rebalance_due = NEVER;
+        membership_renew_session(s, g, m);
+        out->protocol_type = arena_copy(r->arena, in->protocol_type);
+        out->protocol_name = arena_copy(r->arena, in->protocol_name);
+        out->assignment = write_assignment(s, r->arena, m->assigned, m->classic->v[0].metadata);
+    }
+    group_respond_committed(s, r);
+}
+
+/* True if other members still hold a partition of m's target. */
+static bool waits_for_others(const struct consumer_group *cg, const struct consumer *m)
+{
+    for (int32_t i = 0; i < m->target.n; i++)
+        if (!assignment_find(m->assigned, m->target.v[i].topic_id, m->target.v[i].partition) &&
+            consumer_partition_is_held(cg, &m->target.v[i]))
+            return true;
+    return false;
+}
+
+void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
+{
+    const struct HeartbeatRequest *in = r->in;
+    const struct consumer_group *cg = g->consumer;
+    struct consumer *m;
+    enum err err = find_classic_member(cg, in->member_id, in->group_instance_id, &m);
+
+    if (!err && in->generation_id != m->epoch)
+        err = E_ILLEGAL_GENERATION;
+    if (!err) {
+        membership_renew_session(s, g, m);
+        if (m->epoch < cg->assignment_epoch || m->state == CONSUMER_UNREVOKED ||
+            (m->state == CONSUMER_UNRELEASED && !waits_for_others(cg, m))) {
+            membership_start_rebalance_timeout(s, g, m);
+            err = E_REBALANCE_IN_PROGRESS;
+        }
+    }
+    ((struct HeartbeatResponse *)r->out)->error_code = err_wire(err);
+    group_respond(s, r);
+}
+
+/* An admin removes a static member by its instance id alone, whatever its protocol. */
+static enum err add_leaving_member(const struct consumer_group *cg, struct slice id, struct slice instance_id,
+                                   struct map *gone)
+{
+    struct consumer *m =
+        instance_id.p ? map_get(&cg->static_members, instance_id) : map_get(&cg->members, id);
+
+    if (!m || map_get(gone, m->id))
+        return E_UNKNOWN_MEMBER_ID;
+    if (instance_id.p && id.len > 0 && !slice_eq(m->id, id))
+        return E_FENCED_INSTANCE_ID;
+    (void)map_put(gone, m->id, m);
+    return E_OK;
+}
+
+void mixed_leave(struct step *s, struct group *g, struct step_request *r)
+{
+    const struct LeaveGroupRequest *in = r->in;
+    struct LeaveGroupResponse *out = r->out;
+    struct consumer **list;
+    struct map gone;
+    int32_t n = 0;
+
+    map_init(&gone, s->gs->heap, s->gs->seed);
+    if (r->version < 3) {
+        out->error_code = err_wire(add_leaving_member(g->consumer, in->member_id, SLICE_NULL, &gone));
+    } else {
+        PROTO_ARRAY_NEW(r->arena, LeaveGroupResponse_MemberResponse, out->members, in->members.n);
+        for (int32_t i = 0; i < in->members.n; i++) {
+            out->members.v[i].member_id = in->members.v[i].member_id;
+            out->members.v[i].group_instance_id = in->members.v[i].group_instance_id;
+            out->members.v[i].error_code = err_wire(add_leaving_member(
+                g->consumer, in->members.v[i].member_id, in->members.v[i].group_instance_id, &gone));
+        }
+    }
+    list = arena_alloc(&s->fx->arena, gone.count * sizeof(list[0]));
+    map_each (struct consumer, m, &gone)
+        list[n++] = m;
+    map_drop(&gone);
+    if (n > 0)
+        consumer_remove(s, g, list, n);
+    group_respond_committed(s, r);
+}

@@ -1,0 +1,314 @@
+#include "base/growth.h"
+#include "broker/services/group/group_internal.h"
+#include "proto/bigend.h"
+#include <stdlib.h>
+
+/* Sets of topic names, and subscriptions by regular expression. A member's heartbeat finds the topics that match
+ * its expression, among those that its client may describe. The result is stored in the group's records, and
+ * counts for all members with the same expression. */
+
+enum { RESOLVE_AGAIN_MS = 10000 /* new topics are matched no more often than this */ };
+
+/* ---- Names ---- */
+
+static int name_cmp(const void *a, const void *b)
+{
+    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+bool topic_names_has(const struct names *names, struct slice name)
+{
+    return names->n > 0 && bsearch(&name, names->v, (size_t)names->n, sizeof(name), name_cmp) != NULL;
+}
+
+size_t topic_names_size(const struct names *names)
+{
+    size_t size = (size_t)names->n * sizeof(names->v[0]);
+
+    for (int32_t i = 0; i < names->n; i++)
+        size += names->v[i].len;
+    return size;
+}
+
+/* Sorts the names and drops duplicates. Names from a record are nearly always sorted already. */
+static void names_normalize(struct names *names)
+{
+    struct slice *v = names->v;
+    int32_t n = names->n, ordered = 1;
+
+    while (ordered < n && slice_cmp(v[ordered - 1], v[ordered]) < 0)
+        ordered++;
+    if (ordered >= n)
+        return;
+    qsort(v, (size_t)n, sizeof(v[0]), name_cmp);
+    names->n = 1;
+    for (int32_t i = 1; i < n; i++)
+        if (!slice_eq(v[names->n - 1], v[i]))
+            v[names->n++] = v[i];
+}
+
+/* The copy must be sorted again, because Kafka's records have the names in UTF-16 order. */
+struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n)
+{
+    struct names from = {(struct slice *)v, n}, to = {heap_alloc(heap, topic_names_size(&from)), n};
+    uint8_t *text = (uint8_t *)(to.v + n);
+
+    for (int32_t i = 0; i < n; i++) {
+        to.v[i] = slice_of(memcpy(text, v[i].p, v[i].len), v[i].len);
+        text += v[i].len;
+    }
+    names_normalize(&to);
+    return to;
+}
+
+struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n)
+{
+    struct names to = {.v = arena_alloc(a, (size_t)n * sizeof(v[0])), .n = n};
+
+    for (int32_t i = 0; i < n; i++) /* v may be NULL if n is 0 */
+        to.v[i] = v[i];
+    names_normalize(&to);
+    return to;
+}
+
+bool topic_names_same(const struct names *a, const struct names *b)
+{
+    for (int32_t i = 0; i < a->n && a->n == b->n && a->v != b->v; i++)
+        if (!slice_eq(a->v[i], b->v[i]))
+            return false;
+    return a->n == b->n;
+}
+
+struct names topic_names_union(struct arena *a, const struct names *x, const struct names *y)
+{
+    struct names all = {0};
+
+    if (x->n == 0 || y->n == 0)
+        return x->n > 0 ? *x : *y;
+    all.v = arena_alloc(a, (size_t)(x->n + y->n) * sizeof(all.v[0]));
+    for (int32_t i = 0, j = 0; i < x->n || j < y->n;) {
+        int c = i == x->n ? 1 : j == y->n ? -1 : slice_cmp(x->v[i], y->v[j]);
+
+        all.v[all.n++] = c <= 0 ? x->v[i] : y->v[j];
+        i += c <= 0;
+        j += c >= 0;
+    }
+    return all;
+}
+
+struct slice topic_names_key(struct arena *a, const struct names *names)
+{
+    size_t len = 0;
+    uint8_t *key, *at;
+
+    for (int32_t i = 0; i < names->n; i++)
+        len += sizeof(uint32_t) + names->v[i].len;
+    at = key = arena_alloc(a, len + 1); /* not NULL, even without names */
+    for (int32_t i = 0; i < names->n; i++) {
+        put_be32(at, (uint32_t)names->v[i].len);
+        memcpy(at + sizeof(uint32_t), names->v[i].p, names->v[i].len);
+        at += sizeof(uint32_t) + names->v[i].len;
+    }
+    return slice_of(key, len);
+}
+
+/* ---- Subscribers of a regular expression ---- */
+
+void subscribers_add(struct consumer_group *cg, struct consumer *m)
+{
+    struct subscribers *all = map_get(&cg->subscribers, m->regex);
+
+    if (m->regex.len == 0)
+        return;
+    if (!all) {
+        all = heap_alloc(cg->heap, sizeof(*all) + m->regex.len);
+        all->regex = slice_of(memcpy(all->text, m->regex.p, m->regex.len), m->regex.len);
+        list_init(&all->members);
+        (void)map_put(&cg->subscribers, all->regex, all);
+    }
+    list_add(&all->members, &m->by_regex);
+    all->n++;
+}
+
+void subscribers_remove(struct consumer_group *cg, struct consumer *m)
+{
+    struct subscribers *all = map_get(&cg->subscribers, m->regex);
+
+    if (!all)
+        return;
+    list_remove(&m->by_regex);
+    if (--all->n == 0)
+        heap_free(cg->heap, map_remove(&cg->subscribers, m->regex));
+}
+
+static uint32_t subscribers_count(const struct consumer_group *cg, struct slice regex)
+{
+    const struct subscribers *all = map_get(&cg->subscribers, regex);
+
+    return all ? all->n : 0;
+}
+
+/* ---- Patterns ---- */
+
+static void record_pattern(struct step *s, struct slice group, struct slice regex, const struct names *topics,
+                           bool earlier)
+{
+    struct ConsumerGroupRegularExpressionKey key = {.group_id = group, .regular_expression = regex};
+    struct ConsumerGroupRegularExpressionValue value;
+
+    if (!topics) {
+        group_record_add(s, CONSUMER_PATTERN_RECORD, &key, 0, NULL);
+        return;
+    }
+    value = (struct ConsumerGroupRegularExpressionValue){.topics = {topics->v, topics->n},
+                                                         .version = s->gs->image->offset - earlier,
+                                                         .timestamp = s->now.wall_ms};
+    group_record_add(s, CONSUMER_PATTERN_RECORD, &key, 0, &value);
+}
+
+static bool is_resolution_due(const struct groups *gs, const struct pattern *p, struct step_time now)
+{
+    int64_t age = p ? now.wall_ms - p->resolved_ms : 0;
+
+    return !p || (p->topic_sets != gs->topic_sets && age >= RESOLVE_AGAIN_MS) ||
+           age >= gs->config.regex_refresh_ms;
+}
+
+struct slice groups_regex_due(const struct groups *gs, const struct step_request *r, struct step_time now)
+{
+    const struct ConsumerGroupHeartbeatRequest *in = r->in;
+    const struct consumer_group *cg;
+    const struct consumer *m;
+    struct slice regex;
+
+    if (r->api != API_ConsumerGroupHeartbeat || in->member_epoch < 0)
+        return SLICE_NULL;
+    cg = consumer_group_of(group_find(gs, in->group_id));
+    m = cg ? map_get(&cg->members, in->member_id) : NULL;
+    regex = in->subscribed_topic_regex.p || !m ? in->subscribed_topic_regex : m->regex;
+    return regex.len > 0 && is_resolution_due(gs, cg ? map_get(&cg->patterns, regex) : NULL, now)
+               ? regex
+               : SLICE_NULL;
+}
+
+/* Returns an upper bound on the topic lists of an expression's subscribers. Members that also name the same topics share a list. */
+static size_t count_subscriber_lists(const struct consumer_group *cg, struct slice regex)
+{
+    const struct subscribers *all = map_get(&cg->subscribers, regex);
+    const struct consumer *last = NULL;
+    size_t n = 0;
+
+    if (all)
+        list_each (it, &all->members) {
+            const struct consumer *m = container_of(it, struct consumer, by_regex);
+
+            n += !last || !topic_names_same(&last->own, &m->own);
+            last = m;
+        }
+    return n;
+}
+
+/* True if the group stays within its limits when `found` replaces the expression's old matches in p, which may be NULL. */
+static bool has_capacity(const struct step *s, struct slice group, const struct consumer_group *cg,
+                         struct slice regex, const struct pattern *p, const struct names *found)
+{
+    const struct names *had = p ? &p->topics : &(const struct names){0};
+    size_t lists = count_subscriber_lists(cg, regex);
+
+    if (group_may_grow(s, group_find(s->gs, group),
+                       lists * growth_between(topic_names_size(had), topic_names_size(found))) &&
+        limits_allow_topics(cg, lists * growth_between(topic_names_weight(had), topic_names_weight(found)),
+                            subscribers_count(cg, regex) * growth_between((size_t)had->n, (size_t)found->n)))
+        return true;
+    s->fx->no_memory_for = group;
+    return false;
+}
+
+const struct names *pattern_resolve(struct step *s, struct slice group, const struct consumer_group *cg,
+                                    const struct step_request *r, struct consumer *m)
+{
+    const struct ConsumerGroupHeartbeatRequest *in = r->in;
+    const struct group_config *c = &s->gs->config;
+    struct arena *a = &s->fx->arena;
+    struct pattern *p = cg && m->regex.len > 0 ? map_get(&cg->patterns, m->regex) : NULL;
+    struct names *found = NULL;
+    struct slice *v;
+    int32_t n;
+    enum err err = E_BUSY;
+
+    if (m->regex.len > 0 && c->topics_matching && s->gs->image && is_resolution_due(s->gs, p, s->now))
+        err = c->topics_matching(c->arg, s->gs->image, m->regex, r, a, &v, &n);
+    if (err != E_BUSY) {
+        if (err) {
+            v = p ? p->topics.v : NULL; /* keep the old matches, so that not every heartbeat retries */
+            n = p ? p->topics.n : 0;
+        }
+        found = arena_alloc(a, sizeof(*found));
+        *found = topic_names_sorted(a, v, n);
+        if (cg && !has_capacity(s, group, cg, m->regex, p, found))
+            *found = p ? p->topics : (struct names){.v = found->v};
+        if (p && topic_names_same(found, &p->topics)) {
+            p->topic_sets = s->gs->topic_sets - r->matched_earlier;
+            p->resolved_ms = s->now.wall_ms;
+            found = NULL;
+        } else {
+            record_pattern(s, group, m->regex, found, r->matched_earlier);
+        }
+    }
+    if (found || in->subscribed_topic_names.n >= 0 || in->subscribed_topic_regex.p)
+        m->topics = found || p ? topic_names_union(a, &m->own, found ? found : &p->topics) : m->own;
+    return found;
+}
+
+static void adjust_pattern_users(const struct consumer_group *cg, const struct consumer *m, int by)
+{
+    struct pattern *p = map_get(&cg->patterns, m->regex);
+
+    if (p)
+        p->users += by;
+}
+
+void patterns_record_unused(struct step *s, struct slice group, const struct consumer_group *cg,
+                            struct consumer *const *gone, int32_t n, const struct consumer *m)
+{
+    if (!cg || cg->patterns.count == 0)
+        return;
+    map_each (struct pattern, p, &cg->patterns)
+        p->users = (int32_t)subscribers_count(cg, p->regex);
+    for (int32_t i = 0; i < n; i++)
+        adjust_pattern_users(cg, gone[i], -1);
+    if (m)
+        adjust_pattern_users(cg, m, 1);
+    map_each (struct pattern, p, &cg->patterns)
+        if (p->users == 0)
+            record_pattern(s, group, p->regex, NULL, false);
+}
+
+void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice regex,
+                     const struct ConsumerGroupRegularExpressionValue *v)
+{
+    struct pattern *p = map_remove(&cg->patterns, regex);
+    struct subscribers *all = map_get(&cg->subscribers, regex);
+    const struct consumer *last = NULL;
+
+    if (v) {
+        struct pattern *new = heap_alloc(cg->heap, sizeof(*new) + regex.len);
+        new->regex = slice_of(memcpy(new->text, regex.p, regex.len), regex.len);
+        new->topics = topic_names_copy(cg->heap, v->topics.v, v->topics.n);
+        new->resolved_ms = stored_time(v->timestamp);
+        /* A result from the log may predate the newest topic. Mark it as stale, so that a heartbeat resolves it again. */
+        new->topic_sets = gs->topic_sets - (!gs->image || v->version != gs->image->offset);
+        (void)map_put(&cg->patterns, new->regex, new);
+        if (all)
+            list_each (it, &all->members) {
+                struct consumer *m = container_of(it, struct consumer, by_regex);
+
+                consumer_refresh_topics(gs, cg, m, last);
+                last = m;
+            }
+    }
+    if (p) {
+        heap_free(cg->heap, p->topics.v);
+        heap_free(cg->heap, p);
+    }
+}

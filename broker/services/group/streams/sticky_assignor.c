@@ -1,0 +1,263 @@
+#include "broker/services/group/group_internal.h"
+#include "broker/services/group/streams/streams_topology.h"
+#include <stdlib.h>
+
+/* Assigns the tasks of a streams group. It places the active tasks and then the standby tasks, both in two passes:
+ *  1. A member that has a task's state claims the task, and gets it unless that exceeds the member's fair share.
+ *  2. Each remaining task goes to the member with the fewest tasks, among the processes that have no copy of it.
+ * A struct deadlines serves as the priority queue, with a load in place of the time. */
+
+enum {
+    DISK_CLAIMS_MAX = 4 * TOPOLOGY_TASKS_MAX, /* each member may report every task */
+    KEY_BITS = 21,                            /* for each of the three parts of a queue's key */
+    LOAD_SCALE = 32,                          /* an average load is compared in such fractions of a task */
+};
+
+struct process {
+    struct deadline place;  /* in sticky.queue */
+    struct deadlines queue; /* struct worker.place */
+    int32_t workers, load;
+};
+
+struct worker {
+    struct deadline place;
+    struct sticky_member *member;
+    struct process *process;
+    int32_t load;
+};
+
+struct task {
+    int32_t subtopology, partition;
+    int32_t copies, wanted;
+    struct worker **holders; /* the first has the active copy */
+};
+
+struct claim {
+    enum { WAS_ACTIVE, WAS_STANDBY, HAS_FILES } rank;
+    int64_t offset;
+    struct task *task;
+    struct worker *worker;
+};
+
+struct sticky {
+    struct arena *arena;
+    const struct topology *topology;
+    VECTOR(struct task) tasks;
+    int32_t *first_task; /* of each subtopology */
+    struct worker *workers;
+    struct process *processes;
+    int32_t workers_n, processes_n;
+    struct deadlines queue; /* struct process.place */
+    VECTOR(struct claim) claims;
+};
+
+/* ---- Loads ---- */
+
+static struct worker *least_loaded_worker(const struct process *p)
+{
+    return container_of(deadlines_first(&p->queue), struct worker, place);
+}
+
+static int64_t queue_key(int64_t load, int64_t process_load, int64_t index)
+{
+    return (((load << KEY_BITS) + process_load) << KEY_BITS) + index;
+}
+
+static void queue_process(struct sticky *s, struct process *p)
+{
+    deadline_set(&s->queue, &p->place,
+                 queue_key(least_loaded_worker(p)->load, (int64_t)p->load * LOAD_SCALE / p->workers,
+                           p - s->processes));
+}
+
+static void queue_worker(struct sticky *s, struct worker *w)
+{
+    deadline_set(&w->process->queue, &w->place, queue_key(w->load, 0, w - s->workers));
+    queue_process(s, w->process);
+}
+
+static void give_task(struct sticky *s, struct task *task, struct worker *w)
+{
+    task->holders[task->copies++] = w;
+    w->load++;
+    w->process->load++;
+    queue_worker(s, w);
+}
+
+/* ---- Preparation ---- */
+
+static int worker_order(const void *a, const void *b)
+{
+    const struct sticky_member *x = ((const struct worker *)a)->member,
+                               *y = ((const struct worker *)b)->member;
+    int c = slice_cmp(x->process_id, y->process_id);
+
+    return c ? c : (x > y) - (x < y);
+}
+
+static void add_workers(struct sticky *s, struct sticky_member *members, int32_t n)
+{
+    s->workers = arena_alloc(s->arena, (size_t)n * sizeof(s->workers[0]));
+    s->processes = arena_alloc(s->arena, (size_t)n * sizeof(s->processes[0]));
+    s->workers_n = n;
+    for (int32_t i = 0; i < n; i++)
+        s->workers[i].member = &members[i];
+    qsort(s->workers, (size_t)n, sizeof(s->workers[0]), worker_order);
+    for (int32_t i = 0; i < n; i++) {
+        struct worker *w = &s->workers[i];
+
+        if (i == 0 || !slice_eq(w->member->process_id, w[-1].member->process_id))
+            deadlines_init(&s->processes[s->processes_n++].queue, s->arena->heap);
+        w->process = &s->processes[s->processes_n - 1];
+        w->process->workers++;
+        queue_worker(s, w);
+    }
+}
+
+static void add_tasks(struct sticky *s, int32_t standbys)
+{
+    s->first_task = arena_alloc(s->arena, (size_t)s->topology->subtopologies_n * sizeof(s->first_task[0]));
+    for (int32_t i = 0; i < s->topology->subtopologies_n; i++) {
+        s->first_task[i] = s->tasks.n;
+        for (int32_t j = 0; j < s->topology->subtopologies[i].tasks; j++)
+            *vector_add(s->arena, &s->tasks) = (struct task){
+                .subtopology = i,
+                .partition = j,
+                .holders = arena_alloc(s->arena, (size_t)(1 + standbys) * sizeof(struct worker *))};
+    }
+}
+
+static void add_claim(struct sticky *s, int32_t subtopology, int32_t partition, struct claim claim)
+{
+    if (partition < 0 || partition >= s->topology->subtopologies[subtopology].tasks)
+        return;
+    claim.task = &s->tasks.v[s->first_task[subtopology] + partition];
+    *vector_add(s->arena, &s->claims) = claim;
+}
+
+/* Partitions come before subtopologies, so a member that must give up tasks loses some of each subtopology. */
+static int claim_order(const void *a, const void *b)
+{
+    const struct claim *x = a, *y = b;
+
+    if (x->rank != y->rank)
+        return x->rank < y->rank ? -1 : 1;
+    if (x->task->partition != y->task->partition)
+        return x->task->partition - y->task->partition;
+    if (x->task != y->task)
+        return x->task->subtopology - y->task->subtopology;
+    if (x->offset != y->offset)
+        return x->offset > y->offset ? -1 : 1;
+    return (int)(x->worker - y->worker);
+}
+
+static void add_claims(struct sticky *s)
+{
+    int32_t disk_claims = 0;
+
+    for (struct worker *w = s->workers; w < s->workers + s->workers_n; w++) {
+        for (int32_t i = 0; i < w->member->before.n; i++) {
+            const struct assigned *had = &w->member->before.v[i];
+            add_claim(s, task_subtopology(had), had->partition,
+                      (struct claim){.rank = task_role(had) == TASK_ACTIVE ? WAS_ACTIVE : WAS_STANDBY,
+                                     .worker = w});
+        }
+        for (int32_t i = 0; i < w->member->on_disk.n && disk_claims < DISK_CLAIMS_MAX; i++, disk_claims++) {
+            const struct task_offset *has = &w->member->on_disk.v[i];
+            add_claim(s, has->subtopology, has->partition,
+                      (struct claim){.rank = HAS_FILES, .offset = has->offset, .worker = w});
+        }
+    }
+    if (s->claims.n > 0)
+        qsort(s->claims.v, (size_t)s->claims.n, sizeof(s->claims.v[0]), claim_order);
+}
+
+/* ---- Placement ---- */
+
+static bool process_has_copy(const struct process *p, const struct task *task)
+{
+    for (int32_t i = 0; i < task->copies; i++)
+        if (task->holders[i]->process == p)
+            return true;
+    return false;
+}
+
+/* Each member may have `share` of all copies, and `spare` members may have one more. */
+static void grant_claims(struct sticky *s, int64_t copies)
+{
+    int64_t share = copies / s->workers_n, spare = copies % s->workers_n;
+
+    for (int32_t i = 0; i < s->workers_n; i++)
+        spare -= s->workers[i].load > share;
+    for (int32_t i = 0; i < s->claims.n; i++) {
+        struct task *task = s->claims.v[i].task;
+        struct worker *w = s->claims.v[i].worker;
+
+        if (task->copies < task->wanted && w->load < share + (spare > 0) &&
+            !process_has_copy(w->process, task)) {
+            give_task(s, task, w);
+            spare -= w->load > share;
+        }
+    }
+}
+
+static void give_to_least_loaded(struct sticky *s, struct task *task)
+{
+    for (int32_t i = 0; i < task->copies; i++)
+        deadline_set(&s->queue, &task->holders[i]->process->place, NEVER);
+    give_task(s, task, least_loaded_worker(container_of(deadlines_first(&s->queue), struct process, place)));
+    for (int32_t i = 0; i < task->copies; i++)
+        queue_process(s, task->holders[i]->process);
+}
+
+/* Places copies until each task has an active one and, if it has state, so many standbys. */
+static void place_copies(struct sticky *s, int32_t standbys)
+{
+    int64_t copies = 0;
+
+    for (int32_t i = 0; i < s->tasks.n; i++) {
+        struct task *task = &s->tasks.v[i];
+
+        task->wanted = 1 + (s->topology->subtopologies[task->subtopology].changelogs.n > 0 ? standbys : 0);
+        copies += task->wanted;
+    }
+    grant_claims(s, copies);
+    for (int32_t i = 0; i < s->tasks.n; i++)
+        while (s->tasks.v[i].copies < s->tasks.v[i].wanted)
+            give_to_least_loaded(s, &s->tasks.v[i]);
+}
+
+static void write_results(struct sticky *s)
+{
+    for (struct worker *w = s->workers; w < s->workers + s->workers_n; w++)
+        w->member->after = assignment_alloc(s->arena, w->load);
+    for (int32_t i = 0; i < s->tasks.n; i++) {
+        const struct task *task = &s->tasks.v[i];
+
+        for (int32_t j = 0; j < task->copies; j++) {
+            struct assignment *to = &task->holders[j]->member->after;
+            to->v[to->n++] = task_of(j == 0 ? TASK_ACTIVE : TASK_STANDBY, task->subtopology, task->partition);
+        }
+    }
+    for (struct worker *w = s->workers; w < s->workers + s->workers_n; w++)
+        w->member->after = assignment_normalize(w->member->after);
+}
+
+void assign_sticky(const struct topology *t, int32_t standbys, struct sticky_member *members, int32_t n,
+                   struct arena *a)
+{
+    struct sticky s = {.arena = a, .topology = t};
+
+    deadlines_init(&s.queue, a->heap);
+    add_workers(&s, members, n);
+    if (standbys >= s.processes_n)
+        standbys = s.processes_n - 1;
+    add_tasks(&s, standbys);
+    add_claims(&s);
+    place_copies(&s, 0);
+    place_copies(&s, standbys);
+    write_results(&s);
+    for (int32_t i = 0; i < s.processes_n; i++)
+        deadlines_drop(&s.processes[i].queue);
+    deadlines_drop(&s.queue);
+}

@@ -1,0 +1,792 @@
+#include "cluster/diagnosis.h"
+#include "base/account.h"
+#include "base/text.h"
+#include "proto_gen.h"
+
+enum {
+    NAMED_MAX = 5,       /* subjects that a sentence names */
+    NAME_BYTES_MAX = 300 /* of each of them */
+};
+
+#define NO_FINDING FINDING_KINDS
+
+struct examination {
+    struct arena *arena;
+    const struct view *view;
+    struct finding causes[FINDING_KINDS]; /* by id; what == NULL: not found */
+    enum finding_id *broker_causes;       /* indexed like view.brokers: why its replicas may be missing */
+};
+
+/* ---- sentences ---- */
+
+/* The brokers, topics or disks that a finding is about. */
+struct subjects {
+    int n;
+    struct slice v[FINDING_NAMES_MAX];
+};
+
+static void subject_add(struct subjects *s, struct slice name)
+{
+    if (s->n < FINDING_NAMES_MAX)
+        s->v[s->n] = name;
+    s->n++;
+}
+
+#define SUBJECT_PRINTF(x, s, ...) subject_add(s, SLICE(arena_printf((x)->arena, __VA_ARGS__)))
+
+/* "a", "a and b", "a, b and c", "a, b, c, d, e and 7 more" */
+static const char *subjects_text(struct arena *a, const struct subjects *s)
+{
+    const char *out = "";
+
+    for (int i = 0; i < s->n && i < NAMED_MAX; i++) {
+        const bool cut = s->v[i].len > NAME_BYTES_MAX;
+        const char *separator = i + 1 == s->n ? " and " : ", ";
+
+        out = arena_printf(a, "%s%s%.*s%s", out, i ? separator : "", cut ? NAME_BYTES_MAX : (int)s->v[i].len,
+                           s->v[i].p, cut ? "..." : "");
+    }
+    return s->n > NAMED_MAX ? arena_printf(a, "%s and %d more", out, s->n - NAMED_MAX) : out;
+}
+
+/* "topic a", "topics a and b" */
+static const char *subjects_with_noun(struct arena *a, const char *noun, const struct subjects *s)
+{
+    return arena_printf(a, "%s%s %s", noun, s->n == 1 ? "" : "s", subjects_text(a, s));
+}
+
+static struct view_names subjects_copy(struct arena *a, const struct subjects *s)
+{
+    const int n = s->n < FINDING_NAMES_MAX ? s->n : FINDING_NAMES_MAX;
+
+    return (struct view_names){(const void *)arena_copy(a, slice_of(s->v, (size_t)n * sizeof(*s->v))).p, n};
+}
+
+/* For the placeholders of a template, which findings.def describes. */
+struct values {
+    int n;
+    const char *names, *detail;
+};
+
+static struct slice placeholder_value(struct arena *a, struct slice placeholder, struct values values)
+{
+    struct slice many = placeholder, key;
+
+    (void)slice_cut(&many, '|', &key);
+    if (many.p)
+        return values.n == 1 ? key : many;
+    if (slice_is(key, "n"))
+        return SLICE(arena_printf(a, "%d", values.n));
+    return SLICE(slice_is(key, "names") ? values.names : values.detail);
+}
+
+static const char *expand_template(struct arena *a, const char *template, struct values values)
+{
+    struct slice rest = SLICE(template), text, placeholder;
+    const char *out = "";
+
+    while (slice_cut(&rest, '{', &text)) {
+        const struct slice value =
+            slice_cut(&rest, '}', &placeholder) ? placeholder_value(a, placeholder, values) : SLICE("");
+
+        out = arena_printf(a, "%s%.*s%.*s", out, (int)text.len, text.p, (int)value.len, value.p);
+    }
+    return out;
+}
+
+static const char *add_flags_to_commands(struct arena *a, const char *advice, const char *flags)
+{
+    const char *out = "", *command, *end;
+
+    for (; (command = strstr(advice, "`weir ")) && (end = strchr(command + 1, '`')); advice = end + 1)
+        out = arena_printf(a, "%s%.*s%s`", out, (int)(end - advice), advice, flags);
+    return arena_printf(a, "%s%s", out, advice);
+}
+
+/* ---- findings ---- */
+
+/* Keeps the list sorted by severity. */
+static struct finding *finding_insert(struct arena *a, struct diagnosis *d, const struct finding *f)
+{
+    int at = 0;
+
+    while (at < d->n && d->v[at].level >= f->level)
+        at++;
+    *vector_insert(a, d, at) = *f;
+    return &d->v[at];
+}
+
+/* Adds a finding as an effect of `cause`, which has been added before, or on its own if `cause` is NO_FINDING. */
+static struct finding *add_finding(struct examination *x, enum finding_id cause, enum finding_id id,
+                                   struct values values)
+{
+    const struct finding_kind *kind = &finding_kinds[id];
+    struct finding f = {
+        .id = id, .level = kind->severity, .what = expand_template(x->arena, kind->text, values)};
+
+    if (cause == NO_FINDING) {
+        f.next = expand_template(x->arena, kind->advice, values);
+        x->causes[id] = f;
+        return &x->causes[id];
+    }
+    if (x->causes[cause].level < f.level)
+        x->causes[cause].level = f.level;
+    return finding_insert(x->arena, &x->causes[cause].effects, &f);
+}
+
+/* Adds a finding on its own, unless it has no subjects. */
+static void add_cause(struct examination *x, enum finding_id id, const struct subjects *s, const char *detail)
+{
+    if (s->n > 0)
+        add_finding(x, NO_FINDING, id, (struct values){s->n, subjects_text(x->arena, s), detail});
+}
+
+static void add_advice(struct examination *x, enum finding_id cause, enum finding_id advice,
+                       struct values values)
+{
+    x->causes[cause].next = arena_printf(x->arena, "%s; %s", x->causes[cause].next,
+                                         expand_template(x->arena, finding_kinds[advice].advice, values));
+}
+
+/* ---- brokers and disks ---- */
+
+bool is_broker_down(const struct view *v, const struct view_broker *b)
+{
+    return !b->controller_only && (b->fenced || (b->silent && v->controller < 0 && b->hanging_dirs.n == 0));
+}
+
+static bool is_broker_up(const struct view *v, int32_t id)
+{
+    const struct view_broker *b = view_broker(v, id);
+
+    return b && !is_broker_down(v, b);
+}
+
+/* Notes that `cause` explains why replicas of this broker are missing. The first row of findings.def wins. */
+static void blame_broker(struct examination *x, const struct view_broker *b, enum finding_id cause)
+{
+    enum finding_id *known = &x->broker_causes[b - x->view->brokers];
+
+    if (cause < *known)
+        *known = cause;
+}
+
+static enum finding_id broker_cause(const struct examination *x, int32_t id)
+{
+    const struct view_broker *b = view_broker(x->view, id);
+
+    return b ? x->broker_causes[b - x->view->brokers] : NO_FINDING;
+}
+
+static const char *node_name(struct examination *x, const struct view_broker *b)
+{
+    return arena_printf(x->arena, "%s %d", b->controller_only ? "controller" : "broker", b->id);
+}
+
+static void brokers_check(struct examination *x)
+{
+    const struct view *v = x->view;
+    struct subjects down = {0}, down_ids = {0}, silent = {0}, refusing = {0}, late = {0}, threads = {0};
+    const char *refusal = NULL;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
+        if (is_broker_down(v, b)) {
+            if (b->host.len == 0) /* Kafka 3.9 doesn't report the address of a fenced broker */
+                SUBJECT_PRINTF(x, &down, "%d", b->id);
+            else
+                SUBJECT_PRINTF(x, &down, "%d (%.*s:%d)", b->id, (int)b->host.len, b->host.p, b->port);
+            SUBJECT_PRINTF(x, &down_ids, "%d", b->id);
+            blame_broker(x, b, FINDING_BROKER_DOWN);
+        } else if (b->hanging_dirs.n > 0) {
+            continue; /* that explains why it is silent or late */
+        } else if (b->silent && !b->controller_only) {
+            SUBJECT_PRINTF(x, &silent, "%d (%.*s:%d)", b->id, (int)b->host.len, b->host.p, b->port);
+        } else if (b->status_error) {
+            SUBJECT_PRINTF(x, &refusing, "%d", b->id);
+            refusal = b->status_error;
+        } else if (b->late_threads.n > 0) {
+            SUBJECT_PRINTF(x, &late, "%d", b->id);
+            for (int i = 0; i < b->late_threads.n; i++)
+                subject_add(&threads, b->late_threads.v[i]);
+        }
+    }
+    add_cause(x, FINDING_BROKER_DOWN, &down, subjects_with_noun(x->arena, "broker", &down_ids));
+    add_cause(x, FINDING_BROKER_UNREACHABLE, &silent, NULL);
+    add_cause(x, FINDING_NODE_SILENT, &refusing, refusal);
+    add_cause(x, FINDING_THREAD_LATE, &late, subjects_text(x->arena, &threads));
+}
+
+static bool names_have(struct view_names names, struct slice name)
+{
+    for (int i = 0; i < names.n; i++)
+        if (slice_eq(names.v[i], name))
+            return true;
+    return false;
+}
+
+static const char *dir_name(struct examination *x, const struct view_broker *b, struct slice path)
+{
+    return arena_printf(x->arena, "%.*s of %s", (int)path.len, path.p, node_name(x, b));
+}
+
+static void ailing_dirs_check(struct examination *x, enum finding_id id)
+{
+    struct subjects dirs = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++) {
+        const struct view_names paths = id == FINDING_DIRECTORY_FULL ? b->full_dirs : b->hanging_dirs;
+
+        for (int i = 0; i < paths.n; i++) {
+            subject_add(&dirs, SLICE(dir_name(x, b, paths.v[i])));
+            blame_broker(x, b, id);
+        }
+    }
+    add_cause(x, id, &dirs, NULL);
+}
+
+static void disks_check(struct examination *x)
+{
+    struct subjects failed = {0}, full = {0}, almost_full = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++)
+        for (const struct view_dir *d = b->dirs; d < b->dirs + b->n_dirs; d++) {
+            const int percent = disk_percent_used(d->total, d->usable);
+
+            if (d->error) {
+                subject_add(&failed, SLICE(dir_name(x, b, d->path)));
+                blame_broker(x, b, FINDING_DISK_FAILED);
+            } else if (percent >= finding_kinds[FINDING_DISK_ALMOST_FULL].limit &&
+                       !names_have(b->full_dirs, d->path)) {
+                SUBJECT_PRINTF(x, percent >= finding_kinds[FINDING_DISK_FULL].limit ? &full : &almost_full,
+                               "%s (%d %%)", dir_name(x, b, d->path), percent);
+            }
+        }
+    add_cause(x, FINDING_DISK_FAILED, &failed, NULL);
+    add_cause(x, FINDING_DISK_FULL, &full, NULL);
+    add_cause(x, FINDING_DISK_ALMOST_FULL, &almost_full, NULL);
+}
+
+/* The network is blamed only if nothing else is known to be wrong with the leader. */
+static void network_check(struct examination *x)
+{
+    struct subjects cuts = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++)
+        for (int i = 0; i < b->unreachable_leaders.n; i++) {
+            const enum finding_id known = broker_cause(x, b->unreachable_leaders.v[i]);
+
+            if (known == FINDING_BROKER_DOWN || known == FINDING_DIRECTORY_HANGS)
+                continue;
+            SUBJECT_PRINTF(x, &cuts, "broker %d from broker %d", b->id, b->unreachable_leaders.v[i]);
+            blame_broker(x, b, FINDING_LEADER_UNREACHABLE);
+        }
+    add_cause(x, FINDING_LEADER_UNREACHABLE, &cuts, NULL);
+}
+
+static void limits_check(struct examination *x)
+{
+    static const struct {
+        enum node_limit limit;
+        enum finding_id finding;
+    } limits[] = {{LIMIT_REQUEST_MEMORY, FINDING_REQUEST_MEMORY},
+                  {LIMIT_REQUEST_SIZE, FINDING_REQUEST_SIZE},
+                  {LIMIT_GROUPS, FINDING_GROUP_MEMORY},
+                  {LIMIT_TRANSACTIONS, FINDING_TRANSACTION_MEMORY},
+                  {LIMIT_METADATA, FINDING_METADATA_MEMORY}};
+
+    for (size_t k = 0; k < sizeof(limits) / sizeof(limits[0]); k++) {
+        struct subjects s = {0};
+
+        for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++)
+            if (b->limits_reached & (int32_t)limits[k].limit)
+                SUBJECT_PRINTF(x, &s, "%d", b->id);
+        add_cause(x, limits[k].finding, &s, arena_printf(x->arena, "%d", LIMITS_RECENT_MINUTES));
+    }
+}
+
+static void state_memory_check(struct examination *x)
+{
+    struct subjects s = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++)
+        for (int i = 0; i < b->n_state; i++) {
+            const struct NodeStatusResponse_StateUse *use = &b->state[i];
+            const double percent_per_byte = use->max_bytes > 0 ? 100 / (double)use->max_bytes : 0;
+            const double percent = (double)use->used_bytes * percent_per_byte;
+            const char *largest = "";
+
+            if (percent < (double)finding_kinds[FINDING_STATE_MEMORY_LOW].limit)
+                continue;
+            if (use->largest_user.p)
+                largest = arena_printf(x->arena, ", %.0f%% by user %.*s",
+                                       (double)use->largest_bytes * percent_per_byte,
+                                       (int)use->largest_user.len, use->largest_user.p);
+            SUBJECT_PRINTF(x, &s, "%s on node %d (%.0f%% used%s)", stored_kind_name(use->kind), b->id,
+                           percent, largest);
+        }
+    add_cause(x, FINDING_STATE_MEMORY_LOW, &s, NULL);
+}
+
+static void versions_check(struct examination *x)
+{
+    const struct view_broker *end = x->view->brokers + x->view->n_brokers;
+    struct subjects versions = {0}, texts = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < end && versions.n < NAMED_MAX; b++) {
+        struct subjects nodes = {0};
+
+        if (!b->version.p || names_have((struct view_names){versions.v, versions.n}, b->version))
+            continue;
+        subject_add(&versions, b->version);
+        for (const struct view_broker *same = b; same < end; same++)
+            if (slice_eq(same->version, b->version))
+                SUBJECT_PRINTF(x, &nodes, "%d", same->id);
+        SUBJECT_PRINTF(x, &texts, "%.*s (%s)", (int)b->version.len, b->version.p,
+                       subjects_with_noun(x->arena, "node", &nodes));
+    }
+    if (versions.n > 1)
+        add_cause(x, FINDING_VERSIONS_DIFFER, &texts, NULL);
+}
+
+static void orphans_check(struct examination *x)
+{
+    struct subjects unknown = {0}, stray = {0};
+
+    for (const struct view_broker *b = x->view->brokers; b < x->view->brokers + x->view->n_brokers; b++) {
+        if (b->unknown_partitions > 0)
+            SUBJECT_PRINTF(x, &unknown, "%d on broker %d", b->unknown_partitions, b->id);
+        if (b->stray_partitions > 0)
+            SUBJECT_PRINTF(x, &stray, "%d on broker %d", b->stray_partitions, b->id);
+    }
+    add_cause(x, FINDING_UNKNOWN_PARTITIONS, &unknown, NULL);
+    add_cause(x, FINDING_STRAY_PARTITIONS, &stray, NULL);
+}
+
+/* ---- damage ---- */
+
+static void repairs_check(struct examination *x)
+{
+    const struct view *v = x->view;
+    struct subjects s = {0}, unverified = {0}, metadata = {0}, set_aside = {0}, unconfirmed = {0};
+    struct subjects truncated = {0}, differing = {0}, offline = {0};
+    int n = 0;
+
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        for (int i = 0; i < p->n; i++)
+            if (p->v[i].in_repair) {
+                SUBJECT_PRINTF(x, &s, "%.*s-%d on broker %d", (int)p->topic.len, p->topic.p, p->id,
+                               p->v[i].broker);
+                n++;
+            }
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
+        if (b->replicas_in_repair > 0 && !__builtin_add_overflow(n, b->replicas_in_repair, &n))
+            SUBJECT_PRINTF(x, &s, "on broker %d", b->id);
+        if (b->unverified_replicas > 0)
+            SUBJECT_PRINTF(x, &unverified, "%d", b->id);
+        if (b->replicas_differ)
+            SUBJECT_PRINTF(x, &differing, "%d", b->id);
+        for (int i = 0; i < b->offline_replicas.n; i++)
+            SUBJECT_PRINTF(x, &offline, "%.*s on broker %d", (int)b->offline_replicas.v[i].len,
+                           b->offline_replicas.v[i].p, b->id);
+        if (b->metadata_damaged)
+            subject_add(&metadata, SLICE(node_name(x, b)));
+        for (int i = 0; i < b->committed_set_aside.n; i++)
+            SUBJECT_PRINTF(x, &truncated, "%.*s on broker %d", (int)b->committed_set_aside.v[i].len,
+                           b->committed_set_aside.v[i].p, b->id);
+        if (b->committed_set_aside.n > 0)
+            subject_add(&set_aside, SLICE(node_name(x, b)));
+        if (b->unconfirmed_set_aside)
+            subject_add(&unconfirmed, SLICE(node_name(x, b)));
+    }
+    if (s.n > 0)
+        add_finding(x, NO_FINDING, FINDING_REPLICAS_IN_REPAIR,
+                    (struct values){n, subjects_text(x->arena, &s), NULL});
+    add_cause(x, FINDING_REPLICAS_DIFFER, &differing, NULL);
+    add_cause(x, FINDING_REPLICAS_OFFLINE, &offline, NULL);
+    add_cause(x, FINDING_REPLICAS_UNVERIFIED, &unverified, NULL);
+    add_cause(x, FINDING_METADATA_DAMAGED, &metadata, NULL);
+    add_cause(x, FINDING_RECORDS_SET_ASIDE, &set_aside, subjects_text(x->arena, &truncated));
+    add_cause(x, FINDING_UNCONFIRMED_SET_ASIDE, &unconfirmed, NULL);
+}
+
+static void losses_check(struct examination *x)
+{
+    const struct view_loss *first = x->view->lost.v;
+    struct subjects s = {0};
+
+    if (x->view->lost.n == 0)
+        return;
+    for (const struct view_loss *l = first; l < first + x->view->lost.n; l++)
+        SUBJECT_PRINTF(x, &s, "offsets %lld-%lld of %.*s-%d", (long long)l->first, (long long)l->last,
+                       (int)l->topic.len, l->topic.p, l->partition);
+    add_cause(x, FINDING_RECORDS_LOST, &s,
+              arena_printf(x->arena, "--topic %.*s --partition %d --skip %lld-%lld", (int)first->topic.len,
+                           first->topic.p, first->partition, (long long)first->first,
+                           (long long)first->last));
+}
+
+/* ---- controllers ---- */
+
+static void quorum_check(struct examination *x)
+{
+    const struct view *v = x->view;
+    struct subjects late = {0}, all = {0};
+    int64_t now = 0;
+    int down = 0;
+
+    for (int i = 0; i < v->n_voters; i++)
+        if (v->voters[i].caught_up_ms > now)
+            now = v->voters[i].caught_up_ms;
+    for (const struct view_voter *voter = v->voters; voter < v->voters + v->n_voters; voter++) {
+        const bool is_late = voter->caught_up_ms < now - finding_kinds[FINDING_VOTER_BEHIND].limit;
+
+        SUBJECT_PRINTF(x, &all, "controller %d", voter->id);
+        if (broker_cause(x, voter->id) == FINDING_BROKER_DOWN)
+            down += voter->id != v->controller;
+        else if (is_late)
+            SUBJECT_PRINTF(x, &late, "%d", voter->id);
+    }
+    add_cause(x, FINDING_VOTER_BEHIND, &late, NULL);
+    if (v->controller >= 0 && v->n_voters < v->expected_voters)
+        add_cause(x, FINDING_VOTERS_MISSING, &all, arena_printf(x->arena, "%d", v->expected_voters));
+    const enum finding_id cause = down ? FINDING_BROKER_DOWN : late.n ? FINDING_VOTER_BEHIND : NO_FINDING;
+    if (v->controller < 0)
+        add_finding(x, cause, FINDING_NO_CONTROLLER, (struct values){.n = 1});
+    else if (cause != NO_FINDING && down + late.n >= (v->n_voters - 1) / 2)
+        add_finding(x, cause, FINDING_QUORUM_AT_RISK, (struct values){.n = 1});
+    if (v->controller < 0 && v->n_voters > 1 && v->controllers_program != PROGRAM_KAFKA)
+        add_advice(x, cause == NO_FINDING ? FINDING_NO_CONTROLLER : cause, FINDING_MAY_RECOVER_QUORUM,
+                   (struct values){0});
+}
+
+/* ---- partitions ---- */
+
+/* True if the replica had all records of its leaderless partition, but its broker is down. Without eligible leader replicas, the
+ * last one in sync stays in the ISR. */
+static bool is_awaited(const struct view *v, const struct view_replica *r)
+{
+    return (r->eligible || r->in_sync) && !is_broker_up(v, r->broker);
+}
+
+enum finding_id partition_problem(const struct view *v, const struct view_partition *p)
+{
+    int in_sync = 0, stopped = 0, adding = 0, awaited = 0;
+
+    for (const struct view_replica *r = p->v; r < p->v + p->n; r++) {
+        in_sync += r->in_sync;
+        stopped += r->in_sync && !is_broker_up(v, r->broker);
+        adding += r->adding;
+        awaited += is_awaited(v, r);
+    }
+    if (p->leader < 0 && awaited > 0 && p->n > 1)
+        return FINDING_LEADER_AWAITED;
+    if (p->leader < 0 || !is_broker_up(v, p->leader))
+        return FINDING_PARTITIONS_OFFLINE;
+    /* The effective min.insync.replicas is at most the number of replicas. */
+    if (in_sync - stopped < (p->min_isr < p->n ? p->min_isr : p->n))
+        return FINDING_UNDER_MIN_ISR;
+    if (stopped > 0 && v->controller < 0)
+        return FINDING_ISR_STUCK;
+    return is_under_replicated(in_sync - stopped, p->n, adding) ? FINDING_UNDER_REPLICATED : NO_FINDING;
+}
+
+/* Returns why replicas of the partition are down or out of sync. If there are several causes, the first in findings.def wins. */
+static enum finding_id partition_cause(const struct examination *x, const struct view_partition *p)
+{
+    enum finding_id cause = NO_FINDING;
+
+    for (const struct view_replica *r = p->v; r < p->v + p->n; r++) {
+        enum finding_id own = broker_cause(x, r->broker);
+
+        if (own == NO_FINDING && view_replica_is_offline(x->view, p, r->broker))
+            own = FINDING_REPLICAS_OFFLINE;
+        if (own == NO_FINDING && r->in_repair)
+            own = FINDING_REPLICAS_IN_REPAIR;
+        if ((!r->in_sync || p->leader < 0 || own == FINDING_BROKER_DOWN) && own < cause)
+            cause = own;
+    }
+    return cause;
+}
+
+/* The partitions that have the same problem for the same reason. */
+struct affected {
+    enum finding_id problem, cause;
+    int n;
+    struct subjects topics;
+    struct slice last_topic;
+    VECTOR(int32_t) awaited;                        /* brokers */
+    bool has_other_replica;                         /* of a partition that waits, on a broker that runs */
+    bool has_witness;                               /* such a replica was in sync last */
+    VECTOR(const struct view_partition *) compared; /* the first few with reported logs */
+};
+
+static bool has_reported_log(const struct view_partition *p)
+{
+    for (int i = 0; i < p->n; i++)
+        if (p->v[i].holds)
+            return true;
+    return false;
+}
+
+static const char *holdings_text(const struct view *v, const struct view_replica *r)
+{
+    if (r->holds)
+        return r->holds;
+    return view_broker(v, r->broker)->omits_logs ? "too many such logs to list them all"
+                                                 : "not reported its log";
+}
+
+static void describe_logs(struct examination *x, enum finding_id cause, const struct view_partition *p)
+{
+    struct subjects logs = {0};
+
+    for (const struct view_replica *r = p->v; r < p->v + p->n; r++)
+        if (is_broker_up(x->view, r->broker))
+            SUBJECT_PRINTF(x, &logs, "broker %d has %s", r->broker, holdings_text(x->view, r));
+    add_advice(
+        x, cause, FINDING_PRESENT_LOGS,
+        (struct values){.names = arena_printf(x->arena, "%.*s-%d", (int)p->topic.len, p->topic.p, p->id),
+                        .detail = subjects_text(x->arena, &logs)});
+}
+
+static void affected_add(struct examination *x, struct affected *to, const struct view_partition *p)
+{
+    if (to->n++ == 0 || !slice_eq(to->last_topic, p->topic))
+        subject_add(&to->topics, p->topic);
+    to->last_topic = p->topic;
+    if (p->leader < 0 && to->compared.n < NAMED_MAX && has_reported_log(p))
+        *vector_add(x->arena, &to->compared) = p;
+    for (int i = 0; i < p->n && p->n > 1; i++) /* a single replica waits for no other */
+        to->has_witness |= p->v[i].eligible && broker_cause(x, p->v[i].broker) == NO_FINDING &&
+                           is_broker_up(x->view, p->v[i].broker);
+    for (int i = 0; i < p->n && to->problem == FINDING_LEADER_AWAITED; i++) {
+        int at = 0;
+
+        to->has_other_replica |= is_broker_up(x->view, p->v[i].broker);
+        while (at < to->awaited.n && to->awaited.v[at] < p->v[i].broker)
+            at++;
+        if (is_awaited(x->view, &p->v[i]) && (at == to->awaited.n || to->awaited.v[at] != p->v[i].broker))
+            *vector_insert(x->arena, &to->awaited, at) = p->v[i].broker;
+    }
+}
+
+static void affected_report(struct examination *x, const struct affected *all)
+{
+    const enum finding_id advised = all->cause == NO_FINDING ? all->problem : all->cause;
+    struct subjects awaited = {0};
+
+    for (int i = 0; i < all->awaited.n; i++)
+        SUBJECT_PRINTF(x, &awaited, "%d", all->awaited.v[i]);
+    const char *brokers = subjects_with_noun(x->arena, "broker", &awaited);
+    const struct values values = {all->n, subjects_with_noun(x->arena, "topic", &all->topics), brokers};
+    add_finding(x, all->cause, all->problem, values)->topics = subjects_copy(x->arena, &all->topics);
+    if (all->has_witness && x->view->controller >= 0 && x->view->controllers_program != PROGRAM_KAFKA)
+        add_advice(x, advised, FINDING_MAY_WAIT_FOR_ELECTION, (struct values){0});
+    if (all->has_other_replica && x->view->controller >= 0)
+        add_advice(x, advised, FINDING_MAY_ELECT_UNCLEANLY,
+                   (struct values){.n = awaited.n, .names = brokers});
+    else if (all->compared.n > 0 && x->view->controller >= 0)
+        add_advice(x, advised, FINDING_MAY_ELECT_BEST_LOG, (struct values){0});
+    for (int i = 0; i < all->compared.n; i++)
+        describe_logs(x, advised, all->compared.v[i]);
+}
+
+static void partitions_check(struct examination *x)
+{
+    const struct view *v = x->view;
+    VECTOR(struct affected) all = {0}; /* sorted by problem */
+    int not_preferred = 0;
+
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++) {
+        const enum finding_id problem = partition_problem(v, p);
+        const enum finding_id cause = problem == NO_FINDING ? NO_FINDING : partition_cause(x, p);
+        int at = 0;
+
+        if (problem == NO_FINDING) {
+            not_preferred += p->n > 0 && p->leader != p->v[0].broker && p->v[0].in_sync;
+            continue;
+        }
+        while (at < all.n && all.v[at].problem <= problem &&
+               (all.v[at].problem != problem || all.v[at].cause != cause))
+            at++;
+        if (at == all.n || all.v[at].problem != problem)
+            *vector_insert(x->arena, &all, at) = (struct affected){.problem = problem, .cause = cause};
+        affected_add(x, &all.v[at], p);
+    }
+    for (int i = 0; i < all.n; i++)
+        affected_report(x, &all.v[i]);
+    if (v->moving > 0 && v->controller >= 0)
+        add_finding(x, NO_FINDING, FINDING_MOVING, (struct values){.n = v->moving});
+    if (not_preferred > 0 && v->controller >= 0)
+        add_finding(x, NO_FINDING, FINDING_NOT_PREFERRED, (struct values){.n = not_preferred});
+}
+
+/* A drain needs a controller, a leader to copy each partition from, and enough other brokers for its replicas. */
+static bool can_drain(const struct view *v, int32_t broker)
+{
+    int up = 0;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        up += !b->controller_only && !b->fenced;
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        if (view_replica(p, broker) && (p->leader < 0 || p->n > up))
+            return false;
+    return v->controller >= 0;
+}
+
+static bool may_have_replicas(const struct view *v, int32_t broker)
+{
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        if (view_replica(p, broker))
+            return true;
+    return v->unlisted_replicas > 0;
+}
+
+/* An empty broker that is a voter gets no advice: the quorum still needs it. */
+static void advise_removal(struct examination *x)
+{
+    const struct view_broker *b = x->view->brokers, *end = b + x->view->n_brokers;
+
+    while (b < end && !b->fenced)
+        b++;
+    if (b == end || !can_drain(x->view, b->id))
+        return;
+    const struct values broker = {.n = 1, .detail = arena_printf(x->arena, "%d", b->id)};
+    if (may_have_replicas(x->view, b->id))
+        add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_DRAIN, broker);
+    else if (!view_voter(x->view, b->id))
+        add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_UNREGISTER, broker);
+}
+
+/* Reports throttles that are set although no move is in progress. A tool that was killed during a move leaves its throttle behind,
+ * which slows down replication permanently. */
+static void throttles_check(struct examination *x)
+{
+    const struct view *v = x->view;
+    struct subjects s = {0};
+    const char *detail = NULL;
+    bool may_move = v->moving > 0 || v->controller < 0; /* only a controller knows of moves */
+
+    for (int i = 0; i < v->n_partitions; i++)
+        for (int k = 0; k < v->partitions[i].n; k++)
+            may_move = may_move || v->partitions[i].v[k].next.p;
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers && !may_move; b++) {
+        if (!b->throttles)
+            continue;
+        if (s.n == 0)
+            detail = arena_printf(x->arena, "--broker %d --delete-config %s", b->id, b->throttles);
+        SUBJECT_PRINTF(x, &s, "%d", b->id);
+    }
+    add_cause(x, FINDING_THROTTLE_LEFT, &s, detail);
+}
+
+/* ---- groups ---- */
+
+/* Any client can choose a group's name. So only harmless names get into a command that the operator will paste. */
+static const char *group_flags(struct arena *a, const struct subjects *groups)
+{
+    const char *flags = "";
+
+    for (int i = 0; i < groups->n; i++) {
+        if (i == NAMED_MAX || !slice_is_shell_word(groups->v[i]))
+            return "--all-groups";
+        flags =
+            arena_printf(a, "%s%s--group %.*s", flags, i ? " " : "", (int)groups->v[i].len, groups->v[i].p);
+    }
+    return flags;
+}
+
+static void lagging_groups_report(struct examination *x, enum finding_id id, enum finding_id advice,
+                                  const struct subjects *groups, int64_t lag)
+{
+    if (groups->n == 0)
+        return;
+    add_cause(x, id, groups, arena_printf(x->arena, "%lld", (long long)lag));
+    add_advice(x, id, advice, (struct values){.n = groups->n, .detail = group_flags(x->arena, groups)});
+    x->causes[id].groups = subjects_copy(x->arena, groups);
+}
+
+static void groups_check(struct examination *x)
+{
+    const struct view *v = x->view;
+    struct subjects groups = {0};
+    int64_t lag = 0;
+
+    for (int i = 0; i < v->lagging.n; i++) {
+        subject_add(&groups, v->lagging.v[i].id);
+        lag = count_add(lag, v->lagging.v[i].lag);
+    }
+    lagging_groups_report(x, FINDING_CONSUMERS_BEHIND, FINDING_MAY_DESCRIBE_GROUPS, &groups, lag);
+}
+
+/* Stuck dead letters explain why a group falls behind: more consumers wouldn't help it. */
+static void share_groups_check(struct examination *x)
+{
+    struct subjects behind = {0}, stuck = {0};
+    struct slice reason = SLICE("");
+    int64_t lag = 0, waiting = 0;
+
+    for (int i = 0; i < x->view->share_groups.n; i++) {
+        const struct view_share_group *g = &x->view->share_groups.v[i];
+
+        if (g->stuck > 0) {
+            subject_add(&stuck, g->id);
+            waiting = count_add(waiting, g->stuck);
+            reason = stuck.n == 1 ? g->stuck_reason : reason;
+        } else if (g->falls_behind) {
+            subject_add(&behind, g->id);
+            lag = count_add(lag, g->lag);
+        }
+    }
+    lagging_groups_report(x, FINDING_SHARE_GROUPS_BEHIND, FINDING_MAY_DESCRIBE_SHARE_GROUPS, &behind, lag);
+    add_cause(x, FINDING_DEAD_LETTERS_STUCK, &stuck,
+              arena_printf(x->arena, "%.*s (%lld waiting)", (int)reason.len, reason.p, (long long)waiting));
+    x->causes[FINDING_DEAD_LETTERS_STUCK].groups = subjects_copy(x->arena, &stuck);
+}
+
+/* ---- all ---- */
+
+/* Causes are looked for before their effects. */
+static void examine(struct examination *x)
+{
+    x->broker_causes = arena_alloc(x->arena, ((size_t)x->view->n_brokers + 1) * sizeof(*x->broker_causes));
+    for (int i = 0; i < x->view->n_brokers; i++)
+        x->broker_causes[i] = NO_FINDING;
+    brokers_check(x);
+    disks_check(x);
+    ailing_dirs_check(x, FINDING_DIRECTORY_HANGS);
+    ailing_dirs_check(x, FINDING_DIRECTORY_FULL);
+    network_check(x);
+    losses_check(x);
+    repairs_check(x);
+    quorum_check(x);
+    partitions_check(x);
+    advise_removal(x);
+    versions_check(x);
+    orphans_check(x);
+    throttles_check(x);
+    groups_check(x);
+    share_groups_check(x);
+    state_memory_check(x);
+    limits_check(x);
+}
+
+struct diagnosis diagnose(struct arena *a, const struct view *v, const char *flags)
+{
+    struct examination x = {.arena = a, .view = v};
+    struct diagnosis d = {0};
+
+    if (v->forbidden)
+        add_finding(&x, NO_FINDING, FINDING_FORBIDDEN, (struct values){.n = 1});
+    else
+        examine(&x);
+    for (const struct finding *f = x.causes; f < x.causes + FINDING_KINDS; f++)
+        if (f->what)
+            finding_insert(a, &d, f)->next = add_flags_to_commands(a, f->next, flags);
+    return d;
+}
+
+enum verdict diagnosis_worst(const struct diagnosis *d)
+{
+    return d->n ? d->v[0].level : VERDICT_OK;
+}

@@ -1,0 +1,232 @@
+#include "cluster/roll.h"
+#include "base/check.h"
+#include <stdio.h>
+
+enum {
+    USUAL_WAIT_MS = 5000,
+    /* Kafka's controllers admit a broker only when its old session has timed out, after 9 s. On the way back, a JVM has to start too. */
+    USUAL_REPLACEMENT_MS = 30000
+};
+
+static int32_t effective_min_isr(const struct view_partition *p)
+{
+    return p->min_isr > 1 ? p->min_isr : 1;
+}
+
+bool roll_makes_unavailable(const struct view_partition *p, int32_t node)
+{
+    return view_replica(p, node) && p->n - 1 < effective_min_isr(p);
+}
+
+static bool is_half_replaced(const struct roll *r, const struct view *v, int32_t id)
+{
+    const struct view_broker *b = view_broker(v, id);
+
+    return r->program && b && b->fenced;
+}
+
+/* The next node to restart: the one with the lowest id, but the active controller last. -1: no node is left. */
+static int32_t choose_next_node(const struct roll *r, const struct view *v)
+{
+    int32_t best = -1;
+
+    for (int i = 0; i < r->n_left; i++) {
+        int32_t id = r->left[i];
+
+        if (is_half_replaced(r, v, id))
+            return id;
+        if (id != v->controller && (best < 0 || id < best))
+            best = id;
+    }
+    return best < 0 && r->n_left > 0 ? v->controller : best;
+}
+
+static void mark_restarted(struct roll *r, int32_t id)
+{
+    for (int i = 0; i < r->n_left; i++)
+        if (r->left[i] == id)
+            r->left[i--] = r->left[--r->n_left];
+}
+
+int roll_order(const struct roll *r, const struct view *v, int32_t order[ROLL_NODES_MAX])
+{
+    struct roll rest = *r;
+    int n = 0;
+
+    while (rest.n_left > 0) {
+        order[n] = choose_next_node(&rest, v);
+        mark_restarted(&rest, order[n++]);
+    }
+    return n;
+}
+
+/* ---- may the node restart? ---- */
+
+static bool is_voter_current(const struct view *v, const struct view_voter *voter)
+{
+    return v->now_ms - voter->caught_up_ms <= ROLL_SILENCE_MS;
+}
+
+bool roll_is_node_down(const struct view *v, int32_t node)
+{
+    const struct view_broker *b = view_broker(v, node);
+    const struct view_voter *voter = view_voter(v, node);
+
+    return (b && !b->controller_only && b->fenced) || (voter && !is_voter_current(v, voter));
+}
+
+static bool quorum_allows_restart(const struct roll *r, const struct view *v, int32_t id,
+                                  struct roll_step *out)
+{
+    int voters = v->n_voters, current = 0;
+
+    if (!view_voter(v, id))
+        return true;
+    for (int i = 0; i < voters; i++)
+        current += v->voters[i].id != id && is_voter_current(v, &v->voters[i]);
+    if (voters == 1 || (voters == 2 && r->allows_unavailable) || current > voters / 2)
+        return true;
+    if (voters == 2)
+        snprintf(out->why, sizeof(out->why),
+                 "the quorum has only two voters, and no majority without node %d (--allow-unavailable "
+                 "accepts that)",
+                 id);
+    else
+        snprintf(
+            out->why, sizeof(out->why),
+            "only %d of the %d other controllers have all metadata, and the quorum needs %d without node %d",
+            current, voters - 1, voters / 2 + 1, id);
+    return false;
+}
+
+static bool partitions_allow_restart(const struct view *v, int32_t id, struct roll_step *out)
+{
+    for (int i = 0; i < v->n_partitions; i++) {
+        const struct view_partition *p = &v->partitions[i];
+        const struct view_replica *own = view_replica(p, id);
+        int32_t others = view_count_in_sync(p) - (own && own->in_sync);
+
+        if (!own || roll_makes_unavailable(p, id) || others >= effective_min_isr(p))
+            continue;
+        snprintf(out->why, sizeof(out->why),
+                 "partition %.*s-%d has %d in-sync replicas without node %d, and needs %d", (int)p->topic.len,
+                 p->topic.p, p->id, others, id, effective_min_isr(p));
+        return false;
+    }
+    return true;
+}
+
+/* A broker that doesn't respond may have been killed a moment ago, whatever the ISR says. */
+static bool replaced_brokers_allow_restart(const struct roll *r, const struct view *v, int32_t id,
+                                           struct roll_step *out)
+{
+    for (const struct view_partition *p = v->partitions; r->program && p < v->partitions + v->n_partitions;
+         p++) {
+        if (!view_replica(p, id))
+            continue;
+        for (const struct view_replica *other = p->v; other < p->v + p->n; other++) {
+            const struct view_broker *b = view_broker(v, other->broker);
+
+            if (!b || b->id == id || b->program != (other->in_sync ? PROGRAM_UNKNOWN : r->program))
+                continue;
+            snprintf(out->why, sizeof(out->why), "node %d, which has a replica of %.*s-%d too, %s", b->id,
+                     (int)p->topic.len, p->topic.p, p->id,
+                     other->in_sync ? "doesn't respond" : "isn't in its ISR yet");
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- is the node back? ---- */
+
+static bool has_new_process(const struct roll *r, const struct view_broker *b, struct roll_step *out)
+{
+    const bool has_epochs = r->epoch >= 0 && b->epoch >= 0;
+
+    if (r->program && b->program != r->program) {
+        if (b->program)
+            snprintf(out->why, sizeof(out->why), "node %d still runs %s, although --exec has ended", b->id,
+                     node_program_name(b->program));
+        else
+            snprintf(out->why, sizeof(out->why), "node %d hasn't come back as %s", b->id,
+                     node_program_name(r->program));
+        return false;
+    }
+    if (has_epochs && !r->program ? b->epoch != r->epoch : r->from_new_process)
+        return true;
+    snprintf(out->why, sizeof(out->why), "node %d hasn't registered again%s", b->id,
+             !r->program && !b->fenced && (has_epochs || b->program) ? ", and its old process still runs"
+                                                                     : "");
+    return false;
+}
+
+static bool is_restarted_node_ready(const struct roll *r, const struct view *v, struct roll_step *out)
+{
+    const struct view_broker *b = view_broker(v, r->restarting);
+    const struct view_voter *voter = view_voter(v, r->restarting);
+    const struct view_broker unlisted = {.id = r->restarting, .epoch = -1, .fenced = true};
+
+    if (r->is_broker && !has_new_process(r, b ? b : &unlisted, out))
+        return false;
+    if (r->is_voter && !voter) {
+        snprintf(out->why, sizeof(out->why), "node %d hasn't become a voter again", r->restarting);
+        return false;
+    }
+    if (voter ? voter->caught_up_ms < r->since_ms : !b) {
+        snprintf(out->why, sizeof(out->why), "node %d hasn't caught up with the metadata", r->restarting);
+        return false;
+    }
+    if (b && b->fenced) {
+        snprintf(out->why, sizeof(out->why), "node %d has registered, but is fenced", r->restarting);
+        return false;
+    }
+    for (int i = 0; i < v->n_partitions; i++) {
+        const struct view_partition *p = &v->partitions[i];
+        const struct view_replica *own = view_replica(p, r->restarting);
+
+        if (!own || own->in_sync)
+            continue;
+        snprintf(out->why, sizeof(out->why), "the replica of %.*s-%d on node %d isn't in the ISR yet",
+                 (int)p->topic.len, p->topic.p, p->id, r->restarting);
+        return false;
+    }
+    return true;
+}
+
+void roll_next(struct roll *r, const struct view *v, struct roll_step *out)
+{
+    const struct view_broker *b;
+
+    *out = (struct roll_step){.action = ROLL_WAIT, .node = -1};
+    if (r->restarting >= 0) {
+        if (r->since_ms < 0)
+            r->since_ms = v->now_ms;
+        if (!is_restarted_node_ready(r, v, out))
+            return;
+        mark_restarted(r, r->restarting);
+        r->restarting = -1;
+    }
+    if (r->n_left == 0) {
+        out->action = ROLL_FINISHED;
+        return;
+    }
+    out->node = choose_next_node(r, v);
+    if (!is_half_replaced(r, v, out->node) &&
+        (!quorum_allows_restart(r, v, out->node, out) || !partitions_allow_restart(v, out->node, out) ||
+         !replaced_brokers_allow_restart(r, v, out->node, out)))
+        return;
+    b = view_broker(v, out->node);
+    r->restarting = out->node;
+    r->epoch = b ? b->epoch : -1;
+    r->since_ms = -1;
+    r->is_broker = b != NULL;
+    r->is_voter = view_voter(v, out->node) != NULL;
+    r->from_new_process = false;
+    out->action = ROLL_RESTART;
+}
+
+int roll_usual_wait_ms(const struct roll *r)
+{
+    return r->program && r->restarting >= 0 ? USUAL_REPLACEMENT_MS : USUAL_WAIT_MS;
+}

@@ -1,0 +1,196 @@
+#include "cluster/view.h"
+#include "cluster/findings.h"
+#include "metadata/election/election.h"
+#include "metadata/topic_name.h"
+#include <proto_gen.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+const char *node_program_name(enum node_program p)
+{
+    return p == PROGRAM_KAFKA ? "Kafka" : p == PROGRAM_WEIR ? "weir" : NULL;
+}
+
+static int broker_order(const void *a, const void *b)
+{
+    int32_t x = ((const struct view_broker *)a)->id, y = ((const struct view_broker *)b)->id;
+
+    return (x > y) - (x < y);
+}
+
+static int partition_order(const void *a, const void *b)
+{
+    const struct view_partition *x = a, *y = b;
+    int by_topic = slice_cmp(x->topic, y->topic);
+
+    return by_topic ? by_topic : (x->id > y->id) - (x->id < y->id);
+}
+
+void view_sort(struct view *v)
+{
+    if (v->n_brokers)
+        qsort(v->brokers, (size_t)v->n_brokers, sizeof(*v->brokers), broker_order);
+    if (v->n_partitions)
+        qsort(v->partitions, (size_t)v->n_partitions, sizeof(*v->partitions), partition_order);
+}
+
+const struct view_broker *view_broker(const struct view *v, int32_t id)
+{
+    const struct view_broker key = {.id = id};
+
+    return v->n_brokers ? bsearch(&key, v->brokers, (size_t)v->n_brokers, sizeof(key), broker_order) : NULL;
+}
+
+const struct view_voter *view_voter(const struct view *v, int32_t id)
+{
+    for (int i = 0; i < v->n_voters; i++)
+        if (v->voters[i].id == id)
+            return &v->voters[i];
+    return NULL;
+}
+
+struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id)
+{
+    const struct view_partition key = {.topic = topic, .id = id};
+
+    return v->n_partitions
+               ? bsearch(&key, v->partitions, (size_t)v->n_partitions, sizeof(key), partition_order)
+               : NULL;
+}
+
+const struct view_replica *view_replica(const struct view_partition *p, int32_t broker)
+{
+    for (int i = 0; i < p->n; i++)
+        if (p->v[i].broker == broker)
+            return &p->v[i];
+    return NULL;
+}
+
+bool view_replica_is_offline(const struct view *v, const struct view_partition *p, int32_t broker)
+{
+    const struct view_broker *b = view_broker(v, broker);
+    char name[TOPIC_NAME_MAX + sizeof("-2147483647")];
+
+    if (!b || b->offline_replicas.n == 0)
+        return false;
+    (void)snprintf(name, sizeof(name), "%.*s-%d", (int)p->topic.len, p->topic.p, p->id);
+    for (int i = 0; i < b->offline_replicas.n; i++)
+        if (slice_eq(b->offline_replicas.v[i], SLICE(name)))
+            return true;
+    return false;
+}
+
+int64_t view_partition_size(const struct view_partition *p)
+{
+    int64_t size = 0;
+
+    for (int i = 0; i < p->n; i++)
+        if (p->v[i].size > size)
+            size = p->v[i].size;
+    return size;
+}
+
+int view_count_in_sync(const struct view_partition *p)
+{
+    int n = 0;
+
+    for (int i = 0; i < p->n; i++)
+        n += p->v[i].in_sync;
+    return n;
+}
+
+static void add_share_group(struct arena *a, struct view *v, const struct NodeStatusResponse_ShareGroup *from)
+{
+    int at = 0;
+
+    for (int end = v->share_groups.n; at < end;)
+        if (slice_cmp(v->share_groups.v[(at + end) / 2].id, from->group) < 0)
+            at = (at + end) / 2 + 1;
+        else
+            end = (at + end) / 2;
+    if (at == v->share_groups.n || !slice_eq(v->share_groups.v[at].id, from->group)) {
+        if (v->share_groups.n == VIEW_SHARE_GROUPS_MAX)
+            return;
+        *vector_insert(a, &v->share_groups, at) = (struct view_share_group){.id = from->group, .lag = -1};
+    }
+    struct view_share_group *g = &v->share_groups.v[at];
+    if (from->lag > g->lag) /* just after a coordinator has moved, two brokers may report it */
+        g->lag = from->lag;
+    g->falls_behind |= from->falls_behind;
+    g->redelivered = count_add(g->redelivered, from->redelivered);
+    g->rejected = count_add(g->rejected, from->rejected);
+    g->exhausted = count_add(g->exhausted, from->exhausted);
+    g->stuck = count_add(g->stuck, from->stuck_records);
+    if (from->stuck_records != 0)
+        g->stuck_reason = from->stuck_reason;
+}
+
+static void add_leaderless_log(struct arena *a, struct view *v, int32_t broker,
+                               const struct NodeStatusResponse_LeaderlessLog *log)
+{
+    const struct view_partition *p = view_partition(v, log->topic, log->partition);
+    struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
+
+    if (!r)
+        return;
+    if (log->offline)
+        r->holds = "no usable log directory";
+    else if (log->start_offset >= log->end_offset)
+        r->holds = "no records";
+    else
+        r->holds =
+            arena_printf(a, "offsets %lld-%lld (last epoch %d%s)", (long long)log->start_offset,
+                         (long long)log->end_offset - 1, log->last_epoch, log->damaged ? ", damaged" : "");
+}
+
+void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
+                     const struct NodeStatusResponse *status)
+{
+    if (!status->error_code && status->software_version.p)
+        b->version = status->software_version.len > 0 ? status->software_version : SLICE("0.1.0");
+    if (status->expected_voters > v->expected_voters)
+        v->expected_voters = status->expected_voters;
+    b->unknown_partitions = status->unknown_partitions;
+    b->stray_partitions = status->stray_partitions;
+    b->limits_reached = status->limits_reached;
+    b->state = status->state_memory.v;
+    b->n_state = status->state_memory.n;
+    b->full_dirs = (struct view_names){status->full_log_dirs.v, status->full_log_dirs.n};
+    b->hanging_dirs = (struct view_names){status->hanging_log_dirs.v, status->hanging_log_dirs.n};
+    b->late_threads = (struct view_names){status->late_threads.v, status->late_threads.n};
+    b->unreachable_leaders = (struct ids){status->unreachable_leaders.v, status->unreachable_leaders.n};
+    b->omits_logs = status->leaderless_logs.n >= LOG_REPORTS_MAX;
+    b->metadata_damaged = status->metadata_damaged;
+    b->committed_set_aside =
+        (struct view_names){status->committed_set_aside.v, status->committed_set_aside.n};
+    b->offline_replicas = (struct view_names){status->offline_replicas.v, status->offline_replicas.n};
+    b->unconfirmed_set_aside = status->unconfirmed_set_aside;
+    b->replicas_differ = status->replicas_differ;
+    b->unverified_replicas = status->unverified_replicas;
+    b->replicas_in_repair = status->replicas_in_repair;
+    if (status->dirs.n > 0) {
+        b->n_dirs = status->dirs.n;
+        b->dirs = arena_alloc(a, (size_t)b->n_dirs * sizeof(*b->dirs));
+    }
+    for (int i = 0; i < status->dirs.n; i++) {
+        const struct NodeStatusResponse_Dir *d = &status->dirs.v[i];
+
+        b->dirs[i] = (struct view_dir){.path = d->path,
+                                       .error = d->offline ? err_wire(E_KAFKA_STORAGE_ERROR) : 0,
+                                       .total = d->total_bytes,
+                                       .usable = d->usable_bytes};
+    }
+    for (int i = 0; i < status->lost_records.n; i++) {
+        const struct NodeStatusResponse_LostRange *r = &status->lost_records.v[i];
+
+        *vector_add(a, &v->lost) =
+            (struct view_loss){r->topic, r->partition, r->first_offset, r->last_offset};
+    }
+    for (int i = 0; i < status->leaderless_logs.n; i++)
+        add_leaderless_log(a, v, b->id, &status->leaderless_logs.v[i]);
+    for (int i = 0; i < status->share_groups.n; i++)
+        add_share_group(a, v, &status->share_groups.v[i]);
+    for (int i = 0; i < status->lagging_groups.n; i++)
+        *vector_add(a, &v->lagging) =
+            (struct view_lagging_group){status->lagging_groups.v[i].group, status->lagging_groups.v[i].lag};
+}

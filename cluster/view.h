@@ -1,0 +1,144 @@
+/* The state of a cluster at one moment: controllers, brokers with their log directories, partitions with their replicas, and moves
+ * in progress. Tools read it by requests (tools/client/view_reader.h); the status page builds it from the metadata (page_view.h).
+ *
+ * Loop:   any.
+ * Memory: from the arena of the reader.
+ * Always: brokers are sorted by id, partitions by topic and number. */
+#pragma once
+#include "base/vector.h"
+#include "metadata/record.h"
+
+struct NodeStatusResponse;
+struct NodeStatusResponse_StateUse;
+
+/* What a node runs. A cluster has both while it moves from Kafka to weir, or back. */
+enum node_program { PROGRAM_UNKNOWN, PROGRAM_KAFKA, PROGRAM_WEIR };
+const char *node_program_name(enum node_program p); /* "Kafka" or "weir"; NULL: unknown */
+
+struct view_dir {
+    struct slice path;
+    int16_t error;
+    int64_t total, usable; /* bytes of the disk; -1: unknown */
+    bool cordoned;
+};
+
+struct view_names {
+    const struct slice *v;
+    int n;
+};
+
+struct view_broker {
+    int32_t id;
+    struct slice host;
+    int32_t port;
+    int64_t epoch;             /* of its registration; -1: unknown, because only weir reports it */
+    struct slice rack;         /* null: none */
+    bool fenced;               /* registered, but not serving clients */
+    bool silent;               /* it didn't respond to the request for its log directories */
+    bool controller_only;      /* it is no broker; only the status page lists such nodes */
+    enum node_program program; /* unknown if it is fenced, or didn't respond */
+    /* The replication throttles set on this broker, as names for --delete-config. NULL: there are none, or they weren't read. */
+    const char *throttles;
+    struct view_dir *dirs;
+    int n_dirs;
+    /* The rest is from view_add_status(). */
+    struct slice version;                     /* of weir; null: unknown, or it runs Kafka */
+    int unknown_partitions, stray_partitions; /* directories on its disks that nothing serves */
+    int32_t limits_reached;                   /* bits of enum node_limit */
+    const struct NodeStatusResponse_StateUse *state;
+    int n_state;
+    struct view_names full_dirs, hanging_dirs, late_threads;
+    struct ids unreachable_leaders;
+    bool omits_logs; /* its status has no room for all logs without a leader */
+    struct view_names committed_set_aside, offline_replicas; /* partitions */
+    bool metadata_damaged, unconfirmed_set_aside, replicas_differ;
+    int unverified_replicas;
+    int replicas_in_repair;   /* those that aren't marked in their partitions */
+    const char *status_error; /* why it has refused to report; NULL: it hasn't */
+};
+
+struct view_replica {
+    int32_t broker;
+    bool in_sync, adding, removing;
+    bool eligible;  /* its partition has no leader, and it had all records; only view_read_all() reads this */
+    bool in_repair; /* it is damaged, and is being repaired or waits for another replica */
+    int64_t size;   /* bytes on its disk; -1: unknown */
+    struct slice dir;  /* null: unknown */
+    struct slice next; /* the directory that it is moving to; null: none */
+    const char *holds; /* its log in words, if its partition has no leader. NULL: unknown */
+};
+
+struct view_partition {
+    struct slice topic;
+    int32_t id;
+    int32_t leader; /* -1: none */
+    struct view_replica *v;
+    int n;
+    int min_isr; /* min.insync.replicas; 0: not read */
+};
+
+/* Records that no replica has. */
+struct view_loss {
+    struct slice topic;
+    int32_t partition;
+    int64_t first, last;
+};
+
+/* A consumer group that falls further behind (lag_watch.h). */
+struct view_lagging_group {
+    struct slice id;
+    int64_t lag;
+};
+
+/* What all brokers together say about a share group. */
+enum { VIEW_SHARE_GROUPS_MAX = 10000 };
+struct view_share_group {
+    struct slice id;
+    int64_t lag; /* -1: unknown */
+    bool falls_behind;
+    int64_t redelivered, rejected, exhausted; /* see share_counts.h */
+    int64_t stuck;                            /* dead letters that can't be written */
+    struct slice stuck_reason;
+};
+
+struct view_voter {
+    int32_t id;
+    struct slice host; /* null: unknown */
+    uint16_t port;
+    int64_t caught_up_ms; /* when it was last caught up, by the active controller's clock; -1: never */
+};
+
+struct view {
+    struct slice cluster_id;
+    int32_t controller; /* the id of the active controller; -1: none, or not read */
+    int64_t now_ms;     /* the current time by the active controller's clock */
+    /* All voters of a quorum run the same program. Tools learn it from a voter that is a broker too, or from a broker of weir's. */
+    enum node_program controllers_program;
+    struct view_voter *voters;
+    int n_voters;
+    int expected_voters; /* the most that a node expects; 0: unknown */
+    struct view_broker *brokers;
+    int n_brokers;
+    struct view_partition *partitions;
+    int n_partitions;
+    int moving;            /* partitions that are being reassigned */
+    bool forbidden;        /* the user may not describe the cluster, so most of the view is missing */
+    int unlisted_replicas; /* on disks, of partitions that the view lacks: the user may not describe them */
+    VECTOR(struct view_loss) lost; /* these three are empty if not requested */
+    VECTOR(struct view_lagging_group) lagging;
+    VECTOR(struct view_share_group) share_groups; /* sorted by id */
+};
+
+void view_sort(struct view *v);                                          /* its brokers and partitions */
+const struct view_broker *view_broker(const struct view *v, int32_t id); /* NULL: there is none */
+const struct view_voter *view_voter(const struct view *v, int32_t id);
+struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id);
+int64_t view_partition_size(
+    const struct view_partition *p); /* the bytes of its largest replica; 0: unknown */
+const struct view_replica *view_replica(const struct view_partition *p, int32_t broker);
+/* True if that broker reports an error in the replica's files. It needs view_add_status(). */
+bool view_replica_is_offline(const struct view *v, const struct view_partition *p, int32_t broker);
+int view_count_in_sync(const struct view_partition *p); /* the size of its ISR */
+/* Adds what a node has reported about itself. The view points into `status` afterwards. */
+void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
+                     const struct NodeStatusResponse *status);

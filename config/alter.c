@@ -1,0 +1,319 @@
+/* Checks of changes to dynamic settings, with Kafka's rules and error codes. */
+#include "config/rows.h"
+#include "metadata/controller.h"
+#include "metadata/topic_name.h"
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+static enum err fail_with_reason(enum err err, char *why, size_t why_size, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+/* Formats the reason into `why` and returns `err`. */
+static enum err fail_with_reason(enum err err, char *why, size_t why_size, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(why, why_size, fmt, ap);
+    va_end(ap);
+    return err;
+}
+
+static const char *resource_type_name(enum config_resource type)
+{
+    return type == CONFIG_TOPIC    ? "topic"
+           : type == CONFIG_GROUP  ? "group"
+           : type == CONFIG_BROKER ? "broker"
+                                   : "client metrics";
+}
+
+enum err config_check_resource(enum config_resource type, struct slice resource, char *why, size_t why_size)
+{
+    int64_t id;
+
+    switch (type) {
+    case CONFIG_TOPIC:
+        return E_OK;
+    case CONFIG_BROKER:
+        if (resource.len > 0 && !slice_int(resource, 0, INT_MAX, &id))
+            return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                                    "A broker's name must be its number, or empty for all brokers");
+        return E_OK;
+    case CONFIG_CLIENT_METRICS:
+        if (resource.len == 0)
+            return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                                    "A client metrics subscription must have a name");
+        return E_OK;
+    case CONFIG_GROUP:
+        if (resource.len == 0)
+            return fail_with_reason(E_INVALID_REQUEST, why, why_size, "The group's name is missing");
+        return E_OK;
+    case CONFIG_BROKER_LOGGER:
+    case CONFIG_UNKNOWN:
+        break;
+    }
+    return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                            "The controller has no settings of resource type %d", type);
+}
+
+/* As in Kafka, the number of threads may at most double or halve in one step. */
+static const char *thread_count_error(const struct config *c, enum config_id id, int64_t n)
+{
+    static const enum config_id threads[] = {C_num_io_threads, C_num_network_threads, C_background_threads,
+                                             C_num_recovery_threads_per_data_dir, C_log_cleaner_threads};
+
+    for (size_t i = 0; i < sizeof(threads) / sizeof(threads[0]); i++) {
+        if (threads[i] != id)
+            continue;
+        if (n < 1)
+            return "it must be at least 1";
+        if (n < config_int(c, id) / 2)
+            return "it must be at least half of its current value";
+        if (n > config_int(c, id) * 2 && id != C_log_cleaner_threads)
+            return "it must be at most twice its current value";
+    }
+    return NULL;
+}
+
+static bool is_accepted(struct config_verdict verdict)
+{
+    return verdict.outcome == SETTING_USED || verdict.outcome == SETTING_IGNORED;
+}
+
+/* Checks a change of listener.name.<listener>.<setting>. */
+static enum err check_listener_setting(const struct config *c, struct slice resource, struct slice name,
+                                       struct slice value, struct arena *a, char *why, size_t why_size)
+{
+    struct slice listener;
+    struct config_verdict verdict = config_judge_override(name, value, a);
+
+    if (config_classify_override(name, &listener) == OWN_SECURITY && resource.len == 0)
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                                "%.*s can be changed for single brokers only", (int)name.len, name.p);
+    if (!is_accepted(verdict))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: %s", (int)name.len, name.p,
+                                verdict.why);
+    if (!config_uses_listener(c, listener))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener",
+                                (int)name.len, name.p);
+    return E_OK;
+}
+
+/* True for the settings of key stores and trust stores. */
+static bool is_store_setting(enum config_id id)
+{
+    const char *name = config_row(id)->name;
+
+    return id == C_ssl_key_password || strstr(name, "ssl.keystore.") || strstr(name, "ssl.truststore.");
+}
+
+static enum err check_broker_setting(const struct config *c, struct slice resource, struct slice name,
+                                     struct slice value, struct arena *a, char *why, size_t why_size)
+{
+    enum config_id id = config_find(CONFIG_BROKER, name);
+    const struct config_row *row;
+    struct config_verdict verdict;
+    const char *fault = NULL;
+    struct slice listener;
+    int64_t n;
+
+    if (id == C_config_providers || config_has_reference(value))
+        return fail_with_reason(
+            E_INVALID_REQUEST, why, why_size,
+            "%.*s: config providers and ${…} work only in the settings file, so that clients "
+            "can't read the broker's files or environment",
+            (int)name.len, name.p);
+    if (config_classify_override(name, &listener) != OWN_NONE)
+        return check_listener_setting(c, resource, name, value, a, why, why_size);
+    if (id == CONFIG_COUNT)
+        return E_OK; /* unknown settings are kept, as in Kafka */
+    row = config_row(id);
+    if (!config_is_dynamic(id))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can't be changed while the broker runs",
+                                row->name);
+    if (is_store_setting(id))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                                "%s can be changed for single listeners only: use listener.name.LISTENER.%s",
+                                row->name, row->name);
+    if (row->update == CONFIG_PER_BROKER && resource.len == 0 && !config_is_throttle_rate(id))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
+                                row->name);
+    verdict = config_judge_change(row, value, a);
+    if (!is_accepted(verdict))
+        fault = verdict.why;
+    else if (row->type == CONFIG_INT && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n))
+        fault = thread_count_error(c, id, n);
+    if (!fault)
+        return E_OK;
+    return fail_with_reason(E_INVALID_REQUEST, why, why_size, "Invalid value %s for %s: %s",
+                            config_is_sensitive(CONFIG_BROKER, name) ? "[hidden]" : arena_str(a, value),
+                            row->name, fault);
+}
+
+/* A topic's settings are parsed for each partition, and a group's for each heartbeat. Only padding makes a value longer than this. */
+enum { SHORT_VALUE_MAX = 128 };
+
+static enum err check_non_broker_setting(enum config_resource type, struct slice name, struct slice value,
+                                         struct arena *a, char *why, size_t why_size)
+{
+    enum config_id id = config_find(type, name);
+    enum err bad = type == CONFIG_CLIENT_METRICS ? E_INVALID_REQUEST : E_INVALID_CONFIG;
+    int longest = id == G_errors_deadletterqueue_topic_name ? TOPIC_NAME_MAX : SHORT_VALUE_MAX;
+    struct config_verdict verdict;
+    int64_t n;
+
+    if (id == CONFIG_COUNT)
+        return fail_with_reason(bad, why, why_size, "There is no %s setting %s", resource_type_name(type),
+                                arena_str(a, name));
+    if (!value.p)
+        return E_OK;
+    if (type != CONFIG_CLIENT_METRICS && !(config_row(id)->rules & THROTTLED) && value.len > (size_t)longest)
+        return fail_with_reason(bad, why, why_size, "The value of %s is longer than %d bytes",
+                                config_row(id)->name, longest);
+    if (id == G_errors_deadletterqueue_topic_name && slice_is(slice_head(slice_trim(value), 2), "__"))
+        return fail_with_reason(bad, why, why_size, "The name of a dead-letter topic must not begin with __");
+    verdict = config_judge_change(config_row(id), value, a);
+    if (is_accepted(verdict))
+        return E_OK;
+    return fail_with_reason(
+        id == M_interval_ms && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n) ? bad : E_INVALID_CONFIG,
+        why, why_size, "Invalid value %s for %s: %s", arena_str(a, value), config_row(id)->name, verdict.why);
+}
+
+const char *config_why_ignored(enum config_resource type, struct slice name, struct slice value,
+                               struct arena *a)
+{
+    enum config_id id = config_find(type, name);
+    struct config_verdict verdict = {SETTING_USED, NULL};
+    struct slice listener;
+
+    if (id != CONFIG_COUNT && config_row(id)->idle)
+        verdict = config_judge(config_row(id), value, a);
+    else if (type == CONFIG_BROKER && config_classify_override(name, &listener) != OWN_NONE)
+        verdict = config_judge_override(name, value, a);
+    else if (type == CONFIG_BROKER && id == CONFIG_COUNT)
+        return "there is no such setting";
+    return verdict.outcome == SETTING_IGNORED ? verdict.why : NULL;
+}
+
+enum err config_check(const struct config *c, enum config_resource type, struct slice resource,
+                      struct slice name, struct slice value, char *why, size_t why_size)
+{
+    struct arena a;
+    enum err err = config_check_resource(type, resource, why, why_size);
+
+    if (err || (!value.p && type != CONFIG_CLIENT_METRICS && type != CONFIG_GROUP))
+        return err; /* deleting an unknown or read-only setting changes nothing and is allowed */
+    arena_init(&a, c->heap, SIZE_MAX);
+    err = type == CONFIG_BROKER ? check_broker_setting(c, resource, name, value, &a, why, why_size)
+                                : check_non_broker_setting(type, name, value, &a, why, why_size);
+    arena_drop(&a);
+    return err;
+}
+
+/* A group's setting must lie within the broker's limits for it. */
+static const struct {
+    enum config_id id, min, max;
+} group_bounds[] = {
+    {G_consumer_session_timeout_ms, C_group_consumer_min_session_timeout_ms,
+     C_group_consumer_max_session_timeout_ms},
+    {G_consumer_heartbeat_interval_ms, C_group_consumer_min_heartbeat_interval_ms,
+     C_group_consumer_max_heartbeat_interval_ms},
+    {G_consumer_assignment_interval_ms, C_group_consumer_min_assignment_interval_ms,
+     C_group_consumer_max_assignment_interval_ms},
+    {G_share_session_timeout_ms, C_group_share_min_session_timeout_ms, C_group_share_max_session_timeout_ms},
+    {G_share_heartbeat_interval_ms, C_group_share_min_heartbeat_interval_ms,
+     C_group_share_max_heartbeat_interval_ms},
+    {G_share_assignment_interval_ms, C_group_share_min_assignment_interval_ms,
+     C_group_share_max_assignment_interval_ms},
+    {G_share_record_lock_duration_ms, C_group_share_min_record_lock_duration_ms,
+     C_group_share_max_record_lock_duration_ms},
+    {G_share_delivery_count_limit, C_group_share_min_delivery_count_limit,
+     C_group_share_max_delivery_count_limit},
+    {G_share_partition_max_record_locks, C_group_share_min_partition_max_record_locks,
+     C_group_share_max_partition_max_record_locks},
+    {G_streams_session_timeout_ms, C_group_streams_min_session_timeout_ms,
+     C_group_streams_max_session_timeout_ms},
+    {G_streams_heartbeat_interval_ms, C_group_streams_min_heartbeat_interval_ms,
+     C_group_streams_max_heartbeat_interval_ms},
+    {G_streams_assignment_interval_ms, C_group_streams_min_assignment_interval_ms,
+     C_group_streams_max_assignment_interval_ms},
+    {G_streams_num_standby_replicas, CONFIG_COUNT, C_group_streams_max_standby_replicas},
+};
+
+static enum err check_group(const struct config *c, const struct config_entry *now, int n, struct arena *a,
+                            char *why, size_t why_size)
+{
+    static const enum config_id beats[][2] = {
+        {G_consumer_session_timeout_ms, G_consumer_heartbeat_interval_ms},
+        {G_share_session_timeout_ms, G_share_heartbeat_interval_ms},
+        {G_streams_session_timeout_ms, G_streams_heartbeat_interval_ms},
+    };
+
+    for (size_t i = 0; i < sizeof(group_bounds) / sizeof(group_bounds[0]); i++) {
+        enum config_id min = group_bounds[i].min, max = group_bounds[i].max;
+        int64_t v = config_resource_value(c, now, n, group_bounds[i].id, a).i;
+        const char *name = config_row(group_bounds[i].id)->name;
+        if (min != CONFIG_COUNT && v < config_int(c, min))
+            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at least %s, which is %lld",
+                                    name, config_row(min)->name, (long long)config_int(c, min));
+        if (v > config_int(c, max))
+            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at most %s, which is %lld",
+                                    name, config_row(max)->name, (long long)config_int(c, max));
+    }
+    for (size_t i = 0; i < sizeof(beats) / sizeof(beats[0]); i++)
+        if (config_resource_value(c, now, n, beats[i][0], a).i <=
+            config_resource_value(c, now, n, beats[i][1], a).i)
+            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be larger than %s",
+                                    config_row(beats[i][0])->name, config_row(beats[i][1])->name);
+    return E_OK;
+}
+
+static enum err check_topic(const struct config *c, const struct config_entry *now, int n, struct arena *a,
+                            char *why, size_t why_size)
+{
+    int64_t min = config_resource_value(c, now, n, T_min_compaction_lag_ms, a).i;
+    int64_t max = config_resource_value(c, now, n, T_max_compaction_lag_ms, a).i;
+
+    if (min > max)
+        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
+                                "min.compaction.lag.ms (%lld) must not be above max.compaction.lag.ms (%lld)",
+                                (long long)min, (long long)max);
+    return E_OK;
+}
+
+/* Checks the rules between all of the broker's settings after the change. */
+static enum err check_broker_settings_together(const struct config *c, struct slice resource,
+                                               const struct slice *names, const struct slice *values, int n,
+                                               char *why, size_t why_size)
+{
+    struct config *trial = config_with_change(c, resource, names, values, n);
+    const bool ok = config_check_consistency(trial, why, why_size);
+
+    config_drop(trial);
+    return ok ? E_OK : E_INVALID_REQUEST;
+}
+
+enum err config_check_all(const struct config *c, enum config_resource type, struct slice resource,
+                          const struct slice *names, const struct slice *values, int n, char *why,
+                          size_t why_size)
+{
+    struct config_entry *now;
+    struct arena a;
+    enum err err = config_check_resource(type, resource, why, why_size);
+
+    if (err)
+        return err;
+    arena_init(&a, c->heap, SIZE_MAX);
+    now = arena_alloc(&a, (size_t)(n + 1) * sizeof(*now));
+    for (int i = 0; i < n; i++)
+        now[i] = (struct config_entry){.name = names[i], .value = values[i]};
+    if (type == CONFIG_TOPIC)
+        err = check_topic(c, now, n, &a, why, why_size);
+    else if (type == CONFIG_GROUP)
+        err = check_group(c, now, n, &a, why, why_size);
+    else if (type == CONFIG_BROKER)
+        err = check_broker_settings_together(c, resource, names, values, n, why, why_size);
+    arena_drop(&a);
+    return err;
+}

@@ -1,0 +1,200 @@
+/* Describes settings: value, source and synonyms. */
+#include "config/rows.h"
+#include <stdlib.h>
+#include <string.h>
+
+enum { SYNONYMS_MAX = 3 * (LAYER_COUNT + 1) + 1 };
+
+static const enum config_source LAYER_SOURCES[] = {CONFIG_FROM_DYNAMIC_BROKER, CONFIG_FROM_DYNAMIC_DEFAULT,
+                                                   CONFIG_FROM_FILE};
+
+const char *config_doc(const struct config_row *row, struct arena *a)
+{
+    const char *doc = row->doc ? row->doc : "", *blank = *doc ? " " : "";
+
+    if (row->refused)
+        return arena_printf(a, "%s%sOnly the default is accepted%s%s. The reason: %s.", doc, blank,
+                            row->builtin ? ", or one of " : "", row->builtin ? row->builtin : "",
+                            row->refused);
+    if (row->idle && row->builtin)
+        return arena_printf(a, "%s%sOther values have no effect: %s.", doc, blank, row->idle);
+    if (row->idle)
+        return arena_printf(a, "Accepted for compatibility, but it has no effect: %s.", row->idle);
+    return doc;
+}
+
+static void add_synonym(struct config_described *d, const char *name, const char *value,
+                        enum config_source source)
+{
+    if (!value)
+        return;
+    d->synonyms[d->n_synonyms++] =
+        (struct config_synonym){.name = name, .value = d->sensitive ? NULL : value, .source = source};
+}
+
+/* Adds the synonyms of a broker setting, layer by layer, and within a layer by name. As in Kafka, entries before the first one for `id`
+ * itself are omitted. So if only log.retention.hours is set, log.retention.ms has no synonyms. */
+static void add_broker_synonyms(const struct config *c, enum config_id id, struct config_described *d,
+                                bool cluster_only)
+{
+    enum config_id family[3];
+    int n = config_family(id, family), from = d->n_synonyms, first = from;
+
+    for (int layer = 0; layer < LAYER_COUNT; layer++)
+        for (int i = 0; i < n; i++)
+            if (!cluster_only || layer == LAYER_CLUSTER)
+                add_synonym(d, config_row(family[i])->name, c->text[layer][family[i]], LAYER_SOURCES[layer]);
+    for (int i = 0; i < n && !cluster_only && !config_is_throttle_rate(id); i++)
+        add_synonym(d, config_row(family[i])->name, config_row(family[i])->preset, CONFIG_FROM_DEFAULT);
+    while (first < d->n_synonyms && strcmp(d->synonyms[first].name, config_row(id)->name) != 0)
+        first++;
+    memmove(&d->synonyms[from], &d->synonyms[first], (size_t)(d->n_synonyms - first) * sizeof(*d->synonyms));
+    d->n_synonyms -= first - from;
+}
+
+static void begin_description(struct config_described *d, const struct config_row *row, struct arena *a)
+{
+    *d = (struct config_described){
+        .name = row->name,
+        .sensitive = row->type == CONFIG_PASSWORD,
+        .type = (int8_t)row->type,
+        .doc = config_doc(row, a),
+        .synonyms = arena_alloc(a, SYNONYMS_MAX * sizeof(*d->synonyms)),
+    };
+}
+
+static void finish_description(struct config_described *d, const char *value)
+{
+    d->value = d->sensitive ? NULL : value;
+    d->source = d->n_synonyms ? d->synonyms[0].source : CONFIG_FROM_DEFAULT;
+}
+
+/* Throttle rates are described only if they are set; all other settings always are. */
+static bool is_shown(const struct config *c, enum config_id id)
+{
+    return !config_is_throttle_rate(id) || c->text[LAYER_BROKER][id] || c->text[LAYER_CLUSTER][id] ||
+           c->text[LAYER_FILE][id];
+}
+
+static int by_name_and_layer(const void *a, const void *b)
+{
+    const struct config_unknown *x = a, *y = b;
+    const int order = strcmp(x->name, y->name);
+
+    return order ? order : (int)x->layer - (int)y->layer;
+}
+
+/* v: the entries of one name, the one in force first. A listener's setting is described like the setting that it overrides, but Kafka
+ * calls it read-only. Any other name may be that of a secret. */
+static struct config_described describe_other_name(const struct config *c, bool cluster,
+                                                   const struct config_unknown *v, int n, struct arena *a)
+{
+    const struct config_row *row = config_override_row(SLICE(v->name));
+    struct config_described d = {.source = LAYER_SOURCES[v->layer], .sensitive = true, .doc = ""};
+
+    if (row) {
+        begin_description(&d, row, a);
+        for (int i = 0; i < n; i++)
+            add_synonym(&d, v[i].name, v[i].value, LAYER_SOURCES[v[i].layer]);
+        add_broker_synonyms(c, config_find(CONFIG_BROKER, SLICE(row->name)), &d, cluster);
+        finish_description(&d, v->value);
+    }
+    d.name = v->name;
+    d.read_only = true;
+    return d;
+}
+
+/* Describes each name that has no row once, even if several layers have it. */
+static int describe_other_names(const struct config *c, bool cluster, struct arena *a,
+                                struct config_described *out)
+{
+    struct config_unknown *v = arena_alloc(a, (size_t)(c->unknown.n + 1) * sizeof(*v));
+    int n_entries = 0, n = 0;
+
+    for (int i = 0; i < c->unknown.n; i++)
+        if (!cluster || c->unknown.v[i].layer == LAYER_CLUSTER)
+            v[n_entries++] = c->unknown.v[i];
+    qsort(v, (size_t)n_entries, sizeof(*v), by_name_and_layer);
+    for (int first = 0, end = 0; first < n_entries; first = end) {
+        while (end < n_entries && strcmp(v[end].name, v[first].name) == 0)
+            end++;
+        out[n++] = describe_other_name(c, cluster, &v[first], end - first, a);
+    }
+    return n;
+}
+
+static int describe_broker(const struct config *c, bool cluster, struct arena *a,
+                           struct config_described *out)
+{
+    int n = 0;
+
+    for (int i = 0; i < CONFIG_COUNT; i++) {
+        enum config_id id = (enum config_id)i;
+        const struct config_row *row = config_row(id);
+        struct config_described *d = &out[n];
+        if (row->resource != CONFIG_BROKER || (cluster && !c->text[LAYER_CLUSTER][id]) || !is_shown(c, id))
+            continue;
+        begin_description(d, row, a);
+        d->read_only = !config_is_dynamic(id);
+        add_broker_synonyms(c, id, d, cluster);
+        finish_description(d, cluster ? c->text[LAYER_CLUSTER][id] : c->shown[id]);
+        n++;
+    }
+    return n + describe_other_names(c, cluster, a, &out[n]);
+}
+
+static const struct config_entry *find_entry(const struct config_entry *own, int n, struct slice name)
+{
+    for (int i = 0; i < n; i++)
+        if (own[i].value.p && slice_eq(own[i].name, name))
+            return &own[i];
+    return NULL;
+}
+
+static int describe_non_broker(const struct config *c, enum config_resource type,
+                               const struct config_entry *own, int n_own, struct arena *a,
+                               struct config_described *out)
+{
+    enum config_source mine = type == CONFIG_TOPIC   ? CONFIG_FROM_TOPIC
+                              : type == CONFIG_GROUP ? CONFIG_FROM_GROUP
+                                                     : CONFIG_FROM_CLIENT_METRICS;
+    int n = 0;
+
+    for (int i = 0; i < CONFIG_COUNT; i++) {
+        enum config_id id = (enum config_id)i, broker = CONFIG_COUNT;
+        const struct config_row *row = config_row(id);
+        const struct config_entry *e = find_entry(own, n_own, SLICE(row->name));
+        struct config_value v;
+        const char *value;
+
+        if (row->resource != type || (id == T_internal_segment_bytes && !e))
+            continue;
+        for (int s = 0; s < config_synonyms_count && broker == CONFIG_COUNT; s++)
+            if (config_synonyms[s].of == id)
+                broker = config_synonyms[s].broker;
+        begin_description(&out[n], row, a);
+        v = config_resource_value(c, own, n_own, id, a);
+        value = config_print(row, &v, a);
+        if (e)
+            add_synonym(&out[n], row->name, value, mine);
+        if (broker != CONFIG_COUNT)
+            add_broker_synonyms(c, broker, &out[n], false);
+        else if (type == CONFIG_GROUP)
+            add_synonym(&out[n], row->name, row->preset, CONFIG_FROM_DEFAULT);
+        finish_description(&out[n++], value);
+    }
+    return n;
+}
+
+struct config_described *config_describe(const struct config *c, enum config_resource resource,
+                                         bool cluster_default, const struct config_entry *own, int n,
+                                         struct arena *a, int *n_out)
+{
+    struct config_described *out = arena_alloc(a, (size_t)(CONFIG_COUNT + c->unknown.n) * sizeof(*out));
+
+    if (resource == CONFIG_BROKER)
+        *n_out = describe_broker(c, cluster_default, a, out);
+    else
+        *n_out = describe_non_broker(c, resource, own, n, a, out);
+    return out;
+}

@@ -1,0 +1,280 @@
+/* Kafka's config providers: they replace ${PROVIDER:KEY} and ${PROVIDER:PATH:KEY} in the settings file.
+ *
+ *   config.providers=NAME,…                            env and file also exist without these lines
+ *   config.providers.NAME.class=…                      one of KINDS
+ *   config.providers.NAME.param.PARAMETER=…            restricts what the provider may read
+ *
+ * As in Kafka, a reference to a provider that nothing defines is plain text, except in a password while config.providers is set.
+ * Unlike in Kafka, any other reference that can't be resolved is an error: left as it is, it might become a password. */
+#include "base/regex.h"
+#include "config/rows.h"
+
+#define KAFKAS "org.apache.kafka.common.config.provider."
+
+/* ${provider:path:key} */
+struct reference {
+    struct slice all, provider, path, key; /* path: empty if there is none */
+};
+
+struct lookup {
+    const struct config_world *world;
+    struct arena *arena;
+    const char *path, *key;
+    const char *allowed; /* the value of the provider's parameter; NULL: everything is allowed */
+    const char *why;
+};
+
+struct provider_kind {
+    const char *class;
+    const char *name; /* under which it exists without any settings; NULL: none */
+    const char *parameter;
+    const char *(*get)(struct lookup *l); /* NULL: l->why has the reason */
+};
+
+/* ---- the three providers ---- */
+
+static const char *fail(struct lookup *l, const char *why)
+{
+    l->why = why;
+    return NULL;
+}
+
+static bool matches_pattern(struct heap *heap, const char *pattern, const char *name)
+{
+    struct regex_matcher *matcher;
+    struct regex *regex;
+    bool matches;
+
+    if (regex_new(heap, slice_trim(SLICE(pattern)), REGEX_JAVA, &regex) != E_OK)
+        return false;
+    matcher = regex_matcher_new(heap);
+    matches = regex_matches(matcher, regex, SLICE(name));
+    regex_matcher_drop(matcher);
+    regex_drop(regex);
+    return matches;
+}
+
+static const char *get_from_environment(struct lookup *l)
+{
+    const char *value;
+
+    if (*l->path)
+        return fail(l, "a variable of the environment is written as ${PROVIDER:NAME}");
+    if (l->allowed && !matches_pattern(l->arena->heap, l->allowed, l->key))
+        return fail(l, arena_printf(l->arena, "%s doesn't match the provider's allowlist.pattern", l->key));
+    value = l->world->env(l->world->arg, l->key);
+    return value ? value : fail(l, arena_printf(l->arena, "the environment has no %s", l->key));
+}
+
+/* Takes the next name off a path. False: there is none. */
+static bool next_name(struct slice *path, struct slice *name)
+{
+    while (slice_cut(path, '/', name))
+        if (name->len > 0 && !slice_is(*name, "."))
+            return true;
+    return false;
+}
+
+/* True if `path` is `top` or lies below it. A path with .. may lead anywhere, so it never does. */
+static bool is_within(struct slice path, struct slice top)
+{
+    struct slice name, wanted;
+
+    if (top.len == 0 || (path.p[0] == '/') != (top.p[0] == '/'))
+        return false;
+    while (next_name(&top, &wanted))
+        if (!next_name(&path, &name) || !slice_eq(name, wanted))
+            return false;
+    while (next_name(&path, &name))
+        if (slice_is(name, ".."))
+            return false;
+    return true;
+}
+
+static const char *read_allowed_file(struct lookup *l, const char *path)
+{
+    struct slice tops = slice_trim(SLICE(l->allowed ? l->allowed : "")), top;
+    bool allowed = tops.len == 0;
+    const char *text = NULL;
+    struct bytes content;
+    enum err err;
+
+    if (!*l->path)
+        return fail(l, "a value from a file is written as ${PROVIDER:PATH:KEY}");
+    while (!allowed && slice_cut(&tops, ',', &top))
+        allowed = is_within(SLICE(path), slice_trim(top));
+    if (!allowed)
+        return fail(l, arena_printf(l->arena, "%s isn't within the provider's allowed.paths", path));
+    bytes_init(&content, l->arena->heap);
+    err = l->world->read(l->world->arg, path, &content);
+    if (err)
+        l->why = arena_printf(l->arena, "%s can't be read: %s", path, err_text(err));
+    else if (content.len > 0 && memchr(content.p, 0, content.len))
+        l->why = arena_printf(l->arena, "%s isn't a text file", path);
+    else
+        text = content.len > 0 ? arena_str(l->arena, bytes_slice(&content)) : "";
+    bytes_drop(&content);
+    return text;
+}
+
+/* The path is a properties file. */
+static const char *get_from_file(struct lookup *l)
+{
+    const char *text = read_allowed_file(l, l->path), *fault, *value;
+    struct properties file;
+
+    if (!text)
+        return NULL;
+    fault = properties_parse(l->arena, SLICE(text), &file);
+    if (fault)
+        return fail(l, arena_printf(l->arena, "%s: %s", l->path, fault));
+    value = properties_get(&file, l->key);
+    return value ? value : fail(l, arena_printf(l->arena, "%s has no key %s", l->path, l->key));
+}
+
+/* The path is a directory with one file for each key, as Kubernetes mounts a secret. */
+static const char *get_from_directory(struct lookup *l)
+{
+    return read_allowed_file(l, arena_printf(l->arena, "%s/%s", l->path, l->key));
+}
+
+static const struct provider_kind KINDS[] = {
+    {KAFKAS "EnvVarConfigProvider", "env", "allowlist.pattern", get_from_environment},
+    {KAFKAS "FileConfigProvider", "file", "allowed.paths", get_from_file},
+    {KAFKAS "DirectoryConfigProvider", NULL, "allowed.paths", get_from_directory},
+};
+
+/* ---- their settings ---- */
+
+static const char *provider_setting(const struct properties *settings, struct slice provider,
+                                    const char *name, struct arena *a)
+{
+    return properties_get(settings,
+                          arena_printf(a, PROVIDERS_PREFIX "%.*s.%s", (int)provider.len, provider.p, name));
+}
+
+static bool is_listed(const struct properties *settings, struct slice provider)
+{
+    const char *list = properties_get(settings, config_row(C_config_providers)->name);
+    struct slice rest = SLICE(list ? list : ""), one;
+
+    while (slice_cut(&rest, ',', &one))
+        if (slice_eq(slice_trim(one), provider))
+            return true;
+    return false;
+}
+
+/* NULL: the provider has no class, or one that weir doesn't have. */
+static const struct provider_kind *find_kind(const struct properties *settings, struct slice provider,
+                                             struct arena *a)
+{
+    const char *class = provider_setting(settings, provider, "class", a);
+
+    for (size_t i = 0; i < sizeof(KINDS) / sizeof(KINDS[0]); i++)
+        if (class ? slice_is(slice_trim(SLICE(class)), KINDS[i].class)
+                  : KINDS[i].name && slice_is(provider, KINDS[i].name))
+            return &KINDS[i];
+    return NULL;
+}
+
+struct config_verdict config_judge_provider(const struct properties *settings, const struct property *p,
+                                            struct arena *a)
+{
+    const char *name = p->name + strlen(PROVIDERS_PREFIX), *parameter = strstr(name, ".param.");
+    const char *end = parameter ? parameter : strrchr(name, '.');
+    const struct provider_kind *kind;
+
+    if (!parameter && (!end || strcmp(end, ".class") != 0))
+        return (struct config_verdict){SETTING_REFUSED, "a provider has only the settings class and param.*"};
+    kind = find_kind(settings, slice_of(name, (size_t)(end - name)), a);
+    if (!kind)
+        return (struct config_verdict){SETTING_IGNORED,
+                                       "weir can't run Java classes; it has Kafka's providers for the "
+                                       "environment, files and directories"};
+    if (parameter && strcmp(parameter + strlen(".param."), kind->parameter) != 0)
+        return (struct config_verdict){
+            SETTING_REFUSED, arena_printf(a, "the provider's only parameter is %s", kind->parameter)};
+    if (parameter && kind->get == get_from_environment &&
+        !regex_is_valid(a->heap, slice_trim(SLICE(p->value)), REGEX_JAVA))
+        return (struct config_verdict){SETTING_INVALID, "it must be a regular expression"};
+    return (struct config_verdict){SETTING_USED, NULL};
+}
+
+/* ---- references ---- */
+
+/* Finds the first reference. Each byte is read a few times at most, because a client may have chosen the text. */
+static bool find_reference(struct slice text, struct reference *out)
+{
+    uint8_t *begin, *end;
+
+    while (text.len > 0 && (begin = memmem(text.p, text.len, "${", 2)) &&
+           (end = memchr(begin, '}', text.len - (size_t)(begin - text.p)))) {
+        *out = (struct reference){.all = slice_of(begin, (size_t)(end + 1 - begin)),
+                                  .key = slice_of(begin + 2, (size_t)(end - begin - 2)),
+                                  .path = SLICE("")};
+        if (slice_cut(&out->key, ':', &out->provider) && out->key.p) {
+            if (memchr(out->key.p, ':', out->key.len))
+                (void)slice_cut(&out->key, ':', &out->path);
+            return true;
+        }
+        text = slice_of(end + 1, text.len - (size_t)(end + 1 - text.p));
+    }
+    return false;
+}
+
+bool config_has_reference(struct slice value)
+{
+    struct reference r;
+
+    return find_reference(value, &r);
+}
+
+bool config_names_unknown_provider(const struct properties *settings, const char *text, struct arena *a)
+{
+    const char *list = properties_get(settings, config_row(C_config_providers)->name);
+    struct reference r;
+
+    for (; list && *list && find_reference(SLICE(text), &r); text = (const char *)r.all.p + r.all.len)
+        if (!find_kind(settings, r.provider, a))
+            return true;
+    return false;
+}
+
+static const char *resolve(struct lookup *l, const struct properties *settings, const struct reference *r)
+{
+    struct arena *a = l->arena;
+    const struct provider_kind *kind = find_kind(settings, r->provider, a);
+
+    if (kind) {
+        l->path = arena_str(a, r->path);
+        l->key = arena_str(a, r->key);
+        l->allowed = provider_setting(settings, r->provider, arena_printf(a, "param.%s", kind->parameter), a);
+        return kind->get(l);
+    }
+    if (!is_listed(settings, r->provider) && !provider_setting(settings, r->provider, "class", a))
+        return arena_str(a, r->all);
+    return fail(l, arena_printf(a,
+                                "weir can't run Java classes: " PROVIDERS_PREFIX "%.*s.class must be " KAFKAS
+                                "EnvVarConfigProvider, FileConfigProvider or DirectoryConfigProvider",
+                                (int)r->provider.len, r->provider.p));
+}
+
+const char *config_expand(const struct config_world *w, const struct properties *settings, const char *text,
+                          struct arena *a, const char **why)
+{
+    struct lookup l = {.world = w, .arena = a};
+    const char *done = "";
+    struct reference r;
+
+    while (find_reference(SLICE(text), &r)) {
+        const char *begin = (const char *)r.all.p, *value = resolve(&l, settings, &r);
+
+        if (!value) {
+            *why = l.why;
+            return NULL;
+        }
+        done = arena_printf(a, "%s%.*s%s", done, (int)(begin - text), text, value);
+        text = begin + r.all.len;
+    }
+    return *done ? arena_printf(a, "%s%s", done, text) : text;
+}

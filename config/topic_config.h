@@ -1,0 +1,26 @@
+/* Effective settings of topics and groups: what the image has for the topic or group, else the broker's
+ * setting. */
+#pragma once
+#include "config/config.h"
+#include "log/log.h"
+#include "metadata/image.h"
+
+bool topic_has_settings(const struct image *image, struct slice topic);
+void topic_log_config(const struct config *config, const struct image *image, struct slice topic,
+                      struct log_config *out);
+/* The value in force of a group's setting, such as consumer.session.timeout.ms. */
+int64_t group_setting(const struct config *config, const struct image *image, struct slice group,
+                      enum config_id id, struct heap *heap);
+/* The same for a setting of any type. Texts and lists may be from `a`. */
+struct config_value group_setting_value(const struct config *config, const struct image *image,
+                                        struct slice group, enum config_id id, struct arena *a);
+/* True if `setting` names this partition on this broker. It is leader.replication.throttled.replicas or
+ * follower.replication.throttled.replicas. */
+bool topic_is_replica_throttled(const struct image *image, struct slice topic, const char *setting,
+                                int32_t partition, int32_t broker);
+/* All settings of a topic, as DescribeConfigs shows them. */
+struct config_described *topic_describe_settings(const struct config *config, const struct image *image,
+                                                 struct slice topic, struct arena *a, int *n);
+/* min.insync.replicas in force. */
+int64_t topic_min_isr(const struct config *config, const struct image *image, struct slice topic,
+                      struct heap *heap);

@@ -1,0 +1,308 @@
+#include "net/sasl/jwt.h"
+#include <jansson.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { KEYS_MAX = 64 };
+
+struct jwt_key {
+    struct slice id; /* null: it has none */
+    struct public_key *key;
+};
+
+struct jwt_keys {
+    struct arena arena;
+    _Atomic bool missed;
+    int n;
+    struct jwt_key v[KEYS_MAX];
+};
+
+struct jwt_rules {
+    struct arena arena;
+    struct jwt_keys *keys;          /* NULL: they are fetched */
+    const char *audiences, *issuer; /* NULL: any issuer, and no audience */
+    const char *user_claim;
+    bool any_audience, any_issuer;
+    int64_t skew_ms;
+};
+
+/* ---- JSON ----
+ * jansson allocates with malloc(): its allocator is the same for the whole process, so it can't be a node's heap. Each function of this
+ * file frees what it has parsed before it returns, so no node ever holds such memory. */
+
+/* jansson's own limit of 2048 levels could overflow the stack of a loop. */
+static bool is_too_deep(struct slice text)
+{
+    bool in_string = false;
+    int depth = 0;
+
+    for (size_t i = 0; i < text.len && depth <= JWT_DEPTH_MAX; i++) {
+        const uint8_t c = text.p[i];
+
+        if (c == '"')
+            in_string = !in_string;
+        else if (in_string)
+            i += c == '\\';
+        else
+            depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+    }
+    return depth > JWT_DEPTH_MAX;
+}
+
+/* NULL: the text isn't valid JSON, is nested too deeply, or has a duplicate name or a NUL in a string, which other parsers might read
+ * differently. Integers are read as reals, so that a large one in an unused claim is no error. */
+static json_t *parse_json_strictly(struct slice text)
+{
+    if (text.len == 0 || is_too_deep(text))
+        return NULL;
+    return json_loadb((const char *)text.p, text.len, JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL);
+}
+
+/* The text belongs to the value. Null if that is NULL or isn't a string. */
+static struct slice json_string_slice(const json_t *value)
+{
+    return slice_of(json_string_value(value), json_string_length(value));
+}
+
+static struct slice member_text(const json_t *object, const char *name)
+{
+    return json_string_slice(json_object_get(object, name));
+}
+
+/* ---- Keys and settings ---- */
+
+static struct slice member_base64(const json_t *object, const char *name, struct arena *a)
+{
+    struct slice text = member_text(object, name);
+
+    return text.p ? base64_read(a, text) : SLICE_NULL;
+}
+
+static struct public_key *key_read(const json_t *jwk, struct arena *a)
+{
+    struct slice type = member_text(jwk, "kty"), use = member_text(jwk, "use");
+    const char *curve = json_string_value(json_object_get(jwk, "crv"));
+
+    if (use.p && !slice_eq(use, SLICE("sig")))
+        return NULL;
+    if (slice_eq(type, SLICE("RSA")))
+        return public_key_rsa(a->heap, member_base64(jwk, "n", a), member_base64(jwk, "e", a));
+    if (slice_eq(type, SLICE("EC")) && curve)
+        return public_key_ec(a->heap, curve, member_base64(jwk, "x", a), member_base64(jwk, "y", a));
+    return NULL;
+}
+
+struct jwt_keys *jwt_keys_new(struct heap *h, struct slice json)
+{
+    struct jwt_keys *k = heap_alloc(h, sizeof(*k));
+    json_t *set = parse_json_strictly(json);
+    const json_t *list = json_object_get(set, "keys");
+
+    arena_init(&k->arena, h, SIZE_MAX);
+    for (size_t i = 0; i < json_array_size(list) && k->n < KEYS_MAX; i++) {
+        const json_t *jwk = json_array_get(list, i);
+        struct public_key *key = key_read(jwk, &k->arena);
+
+        if (key)
+            k->v[k->n++] = (struct jwt_key){.id = arena_copy(&k->arena, member_text(jwk, "kid")), .key = key};
+    }
+    json_decref(set);
+    if (k->n > 0)
+        return k;
+    jwt_keys_drop(k);
+    return NULL;
+}
+
+void jwt_keys_drop(struct jwt_keys *k)
+{
+    struct heap *h;
+
+    if (!k)
+        return;
+    h = k->arena.heap;
+    for (int i = 0; i < k->n; i++)
+        public_key_drop(k->v[i].key);
+    arena_drop(&k->arena);
+    heap_free(h, k);
+}
+
+bool jwt_keys_need_refresh(const struct jwt_keys *k)
+{
+    return atomic_load(&k->missed);
+}
+
+bool jwt_keys_are_fetched(const char *url)
+{
+    return url && strncasecmp(url, "http", 4) == 0;
+}
+
+static const char *copy_setting(const struct security_settings *s, const char *name, struct arena *a)
+{
+    const char *value = security_setting(s, name);
+
+    return value && *value ? arena_str(a, SLICE(value)) : NULL;
+}
+
+static bool is_true(const struct security_settings *s, const char *name)
+{
+    const char *value = security_setting(s, name);
+
+    return value && strcmp(value, "true") == 0;
+}
+
+enum err jwt_rules_new(struct heap *h, struct slice keys, const struct security_settings *settings, char *why,
+                       size_t why_size, struct jwt_rules **out)
+{
+    struct jwt_rules *r = heap_alloc(h, sizeof(*r));
+    const char *skew = security_setting(settings, "sasl.oauthbearer.clock.skew.seconds");
+    const char *url = security_setting(settings, "sasl.oauthbearer.jwks.endpoint.url");
+
+    arena_init(&r->arena, h, SIZE_MAX);
+    r->keys = jwt_keys_new(h, keys);
+    r->audiences = copy_setting(settings, "sasl.oauthbearer.expected.audience", &r->arena);
+    r->issuer = copy_setting(settings, "sasl.oauthbearer.expected.issuer", &r->arena);
+    r->any_audience = !r->audiences && is_true(settings, "sasl.oauthbearer.allow.unverified.audience");
+    r->any_issuer = !r->issuer && is_true(settings, "sasl.oauthbearer.allow.unverified.issuer");
+    r->user_claim = copy_setting(settings, "sasl.oauthbearer.sub.claim.name", &r->arena);
+    r->user_claim = r->user_claim ? r->user_claim : "sub";
+    r->skew_ms = (skew ? strtoll(skew, NULL, 10) : 30) * 1000;
+    *out = r;
+    if (r->keys || jwt_keys_are_fetched(url))
+        return E_OK;
+    (void)snprintf(why, why_size, "sasl.oauthbearer.jwks.endpoint.url%s",
+                   url ? ": the file has no key that can verify signatures"
+                       : " must be set: OAUTHBEARER needs the keys that verify tokens");
+    jwt_rules_drop(r);
+    *out = NULL;
+    return E_INVALID_CONFIG;
+}
+
+void jwt_rules_drop(struct jwt_rules *r)
+{
+    struct heap *h;
+
+    if (!r)
+        return;
+    h = r->arena.heap;
+    jwt_keys_drop(r->keys);
+    arena_drop(&r->arena);
+    heap_free(h, r);
+}
+
+/* ---- A token: header.claims.signature, each in base64 ---- */
+
+/* Moves the text before the next dot, or all of it, from `rest` to `part`. True: there was a dot. */
+static bool take_dotted_part(struct slice *rest, struct slice *part)
+{
+    uint8_t *dot = rest->len ? memchr(rest->p, '.', rest->len) : NULL;
+
+    *part = slice_of(rest->p, dot ? (size_t)(dot - rest->p) : rest->len);
+    *rest = dot ? slice_of(dot + 1, rest->len - part->len - 1) : slice_of(rest->p + rest->len, 0);
+    return dot != NULL;
+}
+
+static bool has_valid_signature(struct jwt_keys *k, struct slice header_text, struct slice text,
+                                struct slice signature)
+{
+    json_t *header = parse_json_strictly(header_text);
+    struct slice algorithm = member_text(header, "alg"), id = member_text(header, "kid");
+    bool valid = false;
+
+    for (int i = 0; i < k->n && algorithm.p && !valid; i++)
+        valid = (!id.p || !k->v[i].id.p || slice_eq(id, k->v[i].id)) &&
+                signature_is_valid(k->v[i].key, algorithm, text, signature);
+    json_decref(header);
+    if (!valid)
+        atomic_store(&k->missed, true);
+    return valid;
+}
+
+static bool list_contains(const char *list, struct slice one)
+{
+    while (list && *list) {
+        size_t len = strcspn(list, ",");
+
+        if (slice_eq(slice_of(list, len), one))
+            return true;
+        list += len + (list[len] == ',');
+        list += strspn(list, " ");
+    }
+    return false;
+}
+
+/* `aud` is one text or a list. */
+static bool has_expected_audience(const struct jwt_rules *r, const json_t *audience)
+{
+    if (json_is_string(audience))
+        return list_contains(r->audiences, json_string_slice(audience));
+    for (size_t i = 0; i < json_array_size(audience); i++)
+        if (list_contains(r->audiences, json_string_slice(json_array_get(audience, i))))
+            return true;
+    return false;
+}
+
+static bool read_time_claim(const json_t *claims, const char *name, int64_t *ms)
+{
+    const json_t *value = json_object_get(claims, name);
+    const double s = json_number_value(value);
+
+    if (!json_is_number(value) || s < 0 || s > 1e12)
+        return false;
+    *ms = (int64_t)(s * 1000);
+    return true;
+}
+
+static const char *claims_error_text(const struct jwt_rules *r, const json_t *claims, int64_t now_ms,
+                                     struct arena *a, struct jwt *out)
+{
+    int64_t issued, not_before;
+
+    if (!json_is_object(claims))
+        return "the token's claims aren't a valid JSON object";
+    if (!read_time_claim(claims, "exp", &out->expires_ms) || !read_time_claim(claims, "iat", &issued))
+        return "the token doesn't say when it was issued and when it expires";
+    if (now_ms - r->skew_ms >= out->expires_ms)
+        return "the token has expired";
+    if (read_time_claim(claims, "nbf", &not_before) && now_ms + r->skew_ms < not_before)
+        return "the token isn't valid yet";
+    if (!r->any_issuer && (!r->issuer || !slice_eq(member_text(claims, "iss"), SLICE(r->issuer))))
+        return "the token is from another issuer";
+    if (!r->any_audience && !has_expected_audience(r, json_object_get(claims, "aud")))
+        return "the token is for another audience";
+    out->user = arena_copy(a, member_text(claims, r->user_claim));
+    return out->user.len ? NULL : "the token names no user";
+}
+
+bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice token, int64_t now_ms,
+               struct arena *a, struct jwt *out, const char **why)
+{
+    struct jwt_keys *keys = r->keys ? r->keys : fetched;
+    struct slice rest = token, header, claims, signature;
+    json_t *parsed_claims;
+
+    *out = (struct jwt){0};
+    *why = "the token isn't a signed JSON Web Token";
+    if (!take_dotted_part(&rest, &header) || !take_dotted_part(&rest, &claims) ||
+        take_dotted_part(&rest, &signature))
+        return false;
+    token = slice_of(token.p, header.len + 1 + claims.len);
+    header = base64_read(a, header);
+    claims = base64_read(a, claims);
+    signature = base64_read(a, signature);
+    if (!header.p || !claims.p || !signature.p)
+        return false;
+    *why = "the token's header is too long";
+    if (header.len > JWT_HEADER_MAX)
+        return false;
+    *why = "this node hasn't yet received the keys that verify tokens: try again";
+    if (!keys)
+        return false;
+    *why = "the token isn't signed by a key that this listener trusts";
+    if (!has_valid_signature(keys, header, token, signature))
+        return false;
+    parsed_claims = parse_json_strictly(claims);
+    *why = claims_error_text(r, parsed_claims, now_ms, a, out);
+    json_decref(parsed_claims);
+    return !*why;
+}

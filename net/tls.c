@@ -1,0 +1,593 @@
+/* One TLS connection between two byte buffers, and the certificates and rules that connections share. OpenSSL reads
+ * from and writes to our buffers through a BIO of our own, so it never sees a socket. */
+#include "base/check.h"
+#include "base/text.h"
+#include "base/trace.h"
+#include "net/key_file.h"
+#include "net/tls_internal.h"
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <stdatomic.h>
+#include <stdio.h>
+
+enum { CLIENT_CHAIN_MAX = 32 * 1024 }; /* bytes of a client's certificates, as in Java */
+
+struct tls_context {
+    struct heap *heap;
+    SSL_CTX *ctx;
+    BIO_METHOD *bio;
+    struct tls_expiry expiry;
+    _Atomic int refs;
+    bool server;
+    bool checks_host; /* ssl.endpoint.identification.algorithm */
+};
+
+struct tls {
+    struct tls_context *context;
+    SSL *ssl;
+    struct slice in;  /* received, and not yet read by OpenSSL */
+    struct bytes out; /* for the peer */
+    char why[256];
+    enum tls_fault fault;
+};
+
+/* ---- The BIO ---- */
+
+static int bio_read(BIO *bio, char *to, int len)
+{
+    struct tls *t = BIO_get_data(bio);
+    size_t n = t->in.len < (size_t)len ? t->in.len : (size_t)len;
+
+    BIO_clear_retry_flags(bio);
+    if (n == 0) {
+        BIO_set_retry_read(bio);
+        return -1;
+    }
+    memcpy(to, t->in.p, n);
+    t->in = slice_of(t->in.p + n, t->in.len - n);
+    return (int)n;
+}
+
+static int bio_write(BIO *bio, const char *from, int len)
+{
+    struct tls *t = BIO_get_data(bio);
+
+    BIO_clear_retry_flags(bio);
+    bytes_add(&t->out, from, (size_t)len);
+    return len;
+}
+
+static long bio_ctrl(BIO *bio, int cmd, long number, void *p)
+{
+    (void)bio;
+    (void)number;
+    (void)p;
+    return cmd == BIO_CTRL_FLUSH;
+}
+
+static BIO_METHOD *bio_method_new(void)
+{
+    BIO_METHOD *m = BIO_meth_new(BIO_TYPE_SOURCE_SINK | 100, "buffers");
+
+    ASSERT(m && BIO_meth_set_read(m, bio_read) && BIO_meth_set_write(m, bio_write) &&
+           BIO_meth_set_ctrl(m, bio_ctrl));
+    return m;
+}
+
+/* ---- The context ---- */
+
+struct loading {
+    struct io *io;
+    const struct security_settings *settings;
+    SSL_CTX *ctx;
+    char *why;
+    size_t why_size;
+};
+
+static const char *nonempty_setting(const struct loading *l, const char *name)
+{
+    const char *v = security_setting(l->settings, name);
+
+    return v && *v ? v : NULL;
+}
+
+static enum err reject_setting(const struct loading *l, const char *name, const char *reason)
+{
+    (void)snprintf(l->why, l->why_size, "%s: %s", name, reason);
+    return E_INVALID_CONFIG;
+}
+
+/* The content of the file that a setting names. */
+static enum err file_load(const struct loading *l, const char *name, struct bytes *to)
+{
+    const char *path = nonempty_setting(l, name);
+    enum err err = key_file_read(l->io, path, to);
+
+    if (err == E_INVALID_CONFIG)
+        (void)snprintf(l->why, l->why_size, "%s: %s is larger than %d MiB", name, path, KEY_FILE_MIB_MAX);
+    else if (err)
+        (void)snprintf(l->why, l->why_size, "%s: %s can't be read: %s", name, path, err_text(err));
+    return err;
+}
+
+static enum err install_keystore(const struct loading *l, const char *name, struct slice store)
+{
+    struct tls_keys k;
+    char why[256];
+    enum err err = E_OK;
+
+    if (!tls_keys_parse(store, nonempty_setting(l, "ssl.keystore.password"),
+                        nonempty_setting(l, "ssl.key.password"), &k, why, sizeof(why)))
+        return reject_setting(l, name, why);
+    if (SSL_CTX_use_cert_and_key(l->ctx, k.certificate, k.key, k.chain, 1) != 1) {
+        tls_error_take(why, sizeof(why));
+        err = reject_setting(l, name, why);
+    }
+    tls_keys_drop(&k);
+    return err;
+}
+
+static enum err keys_load(const struct loading *l, bool needed)
+{
+    const char *key = nonempty_setting(l, "ssl.keystore.key"),
+               *chain = nonempty_setting(l, "ssl.keystore.certificate.chain");
+    struct bytes store;
+    enum err err = E_OK;
+
+    bytes_init(&store, io_heap(l->io));
+    if (key && chain) {
+        bytes_printf(&store, "%s\n%s\n", key, chain);
+        err = install_keystore(l, "ssl.keystore.key", bytes_slice(&store));
+    } else if (key || chain) {
+        err = reject_setting(l, "ssl.keystore.key", "set it together with ssl.keystore.certificate.chain");
+    } else if (nonempty_setting(l, "ssl.keystore.location")) {
+        err = file_load(l, "ssl.keystore.location", &store);
+        if (!err)
+            err = install_keystore(l, "ssl.keystore.location", bytes_slice(&store));
+    } else if (needed) {
+        err = reject_setting(l, "ssl.keystore.location",
+                             "TLS needs a certificate and its private key, in JKS, PKCS#12 or PEM");
+    }
+    bytes_drop(&store);
+    return err;
+}
+
+/* Without a trust store, a client trusts the authorities that the operating system trusts. */
+static enum err trust_load(const struct loading *l, bool server)
+{
+    const char *text = nonempty_setting(l, "ssl.truststore.certificates");
+    const char *name = text ? "ssl.truststore.certificates" : "ssl.truststore.location";
+    STACK_OF(X509) *v = sk_X509_new_null();
+    struct bytes store;
+    char why[256];
+    enum err err = E_OK;
+
+    bytes_init(&store, io_heap(l->io));
+    if (text)
+        bytes_add(&store, text, strlen(text));
+    else if (nonempty_setting(l, name))
+        err = file_load(l, name, &store);
+    else if (!server)
+        (void)SSL_CTX_set_default_verify_paths(l->ctx);
+    if (!err && store.len &&
+        !tls_trust_parse(bytes_slice(&store), nonempty_setting(l, "ssl.truststore.password"), v, why,
+                         sizeof(why)))
+        err = reject_setting(l, name, why);
+    for (int i = 0; i < sk_X509_num(v); i++) {
+        /* Fills OpenSSL's cache of the extensions now. If a handshake did that, ThreadSanitizer would take it for a race. */
+        (void)X509_check_purpose(sk_X509_value(v, i), -1, 0);
+        (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(l->ctx), sk_X509_value(v, i));
+    }
+    if (server && SSL_CTX_get_verify_mode(l->ctx) != SSL_VERIFY_NONE)
+        for (int i = 0; i < sk_X509_num(v); i++) /* clients choose their certificate by this list */
+            (void)SSL_CTX_add_client_CA(l->ctx, sk_X509_value(v, i));
+    sk_X509_pop_free(v, X509_free);
+    bytes_drop(&store);
+    return err;
+}
+
+static bool next_word(const char **at, struct slice *out)
+{
+    const char *p = *at ? *at + strspn(*at, ", ") : "";
+    size_t len = strcspn(p, ", ");
+
+    *out = slice_of(p, len);
+    *at = p + len;
+    return len > 0;
+}
+
+static enum err protocols_set(const struct loading *l)
+{
+    static const struct {
+        const char *name;
+        int version;
+    } known[] = {{"TLSv1.2", TLS1_2_VERSION}, {"TLSv1.3", TLS1_3_VERSION}};
+    const char *at = nonempty_setting(l, "ssl.enabled.protocols");
+    struct slice word;
+    int min = at ? 0 : TLS1_2_VERSION, max = at ? 0 : TLS1_3_VERSION;
+
+    while (next_word(&at, &word)) {
+        int version = 0;
+
+        for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+            if (slice_eq(word, SLICE(known[i].name)))
+                version = known[i].version;
+        if (!version)
+            return reject_setting(l, "ssl.enabled.protocols", "only TLSv1.2 and TLSv1.3 are supported");
+        min = !min || version < min ? version : min;
+        max = version > max ? version : max;
+    }
+    ASSERT(SSL_CTX_set_min_proto_version(l->ctx, min) && SSL_CTX_set_max_proto_version(l->ctx, max));
+    return E_OK;
+}
+
+/* Finds a cipher suite by its standard name, which Kafka's settings use. OpenSSL has names of its own. */
+static const SSL_CIPHER *cipher_find(SSL_CTX *ctx, struct slice name)
+{
+    STACK_OF(SSL_CIPHER) *all = SSL_CTX_get_ciphers(ctx);
+
+    for (int i = 0; i < sk_SSL_CIPHER_num(all); i++)
+        if (slice_eq(name, SLICE(SSL_CIPHER_standard_name(sk_SSL_CIPHER_value(all, i)))))
+            return sk_SSL_CIPHER_value(all, i);
+    return NULL;
+}
+
+/* A suite that can't be used is left out, because that allows less and never more. */
+static enum err ciphers_set(const struct loading *l, bool server)
+{
+    const char *at = nonempty_setting(l, "ssl.cipher.suites");
+    struct bytes old, new;
+    struct slice word;
+    enum err err = E_OK;
+
+    if (!at)
+        return E_OK;
+    bytes_init(&old, io_heap(l->io));
+    bytes_init(&new, io_heap(l->io));
+    while (next_word(&at, &word)) {
+        const SSL_CIPHER *c = cipher_find(l->ctx, word);
+        struct bytes *to = c && SSL_CIPHER_get_protocol_id(c) >> 8 == 0x13 ? &new : &old;
+
+        if (c)
+            bytes_printf(to, "%s%s", to->len ? ":" : "", SSL_CIPHER_get_name(c));
+        else if (server)
+            TRACE(l->io, cipher_suite_ignored, (int)word.len, (const char *)word.p);
+    }
+    if (old.len + new.len == 0)
+        err = reject_setting(l, "ssl.cipher.suites",
+                             "it names no cipher suite that OpenSSL has and that is safe");
+    bytes_add(&old, "", 1);
+    bytes_add(&new, "", 1);
+    if (!err) {
+        (void)SSL_CTX_set_ciphersuites(l->ctx, (char *)new.p);
+        if (old.len > 1)
+            (void)SSL_CTX_set_cipher_list(l->ctx, (char *)old.p);
+        if (old.len == 1)
+            (void)SSL_CTX_set_min_proto_version(l->ctx, TLS1_3_VERSION);
+        if (new.len == 1)
+            (void)SSL_CTX_set_max_proto_version(l->ctx, TLS1_2_VERSION);
+    }
+    bytes_drop(&old);
+    bytes_drop(&new);
+    return err;
+}
+
+static enum err peer_check_set(const struct loading *l, bool server)
+{
+    const char *wanted = nonempty_setting(l, "ssl.client.auth");
+    int mode = SSL_VERIFY_PEER;
+
+    if (server && (!wanted || slice_is_caseless(SLICE(wanted), "none")))
+        mode = SSL_VERIFY_NONE;
+    else if (server && slice_is_caseless(SLICE(wanted), "required"))
+        mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
+    else if (server && !slice_is_caseless(SLICE(wanted), "requested"))
+        return reject_setting(l, "ssl.client.auth", "it must be required, requested or none");
+    SSL_CTX_set_verify(l->ctx, mode, NULL);
+    return E_OK;
+}
+
+/* A certificate in the trust store is trusted even if its own issuer isn't in there, as in Java. */
+static void options_set(SSL_CTX *ctx)
+{
+    (void)SSL_CTX_set_options(ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION |
+                                       SSL_OP_CIPHER_SERVER_PREFERENCE);
+    (void)SSL_CTX_set_mode(ctx, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE |
+                                    SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    (void)SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+    (void)SSL_CTX_set_num_tickets(ctx, 0);
+    (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
+}
+
+static int64_t first_expiry(const STACK_OF(X509) * v)
+{
+    const struct tm epoch = {.tm_year = 70, .tm_mday = 1};
+    int64_t first = INT64_MAX;
+
+    for (int i = 0; i < sk_X509_num(v); i++) {
+        struct tm end;
+        int days, seconds;
+
+        if (!ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(v, i)), &end) ||
+            !OPENSSL_gmtime_diff(&days, &seconds, &epoch, &end))
+            continue;
+        const int64_t expiry = (int64_t)days * 24 * 60 * 60 + seconds;
+
+        if (expiry < first)
+            first = expiry;
+    }
+    return first;
+}
+
+/* A verification finds the issuers as a peer would. It leaves what it has found even if it fails. */
+static struct tls_expiry find_expiry(SSL_CTX *ctx)
+{
+    X509_STORE *store = SSL_CTX_get_cert_store(ctx);
+    X509 *own = SSL_CTX_get0_certificate(ctx);
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(store), *issuers = NULL;
+    struct tls_expiry expiry = {.chain = INT64_MAX, .trusted = first_expiry(trusted)};
+
+    ASSERT(check);
+    if (own && SSL_CTX_get0_chain_certs(ctx, &issuers) && X509_STORE_CTX_init(check, store, own, issuers)) {
+        (void)X509_verify_cert(check);
+        expiry.chain = first_expiry(X509_STORE_CTX_get0_chain(check));
+    }
+    X509_STORE_CTX_free(check);
+    sk_X509_pop_free(trusted, X509_free);
+    return expiry;
+}
+
+enum err tls_context_new(struct io *io, const struct security_settings *settings, bool server, char *why,
+                         size_t why_size, struct tls_context **out)
+{
+    struct tls_context *c = heap_alloc(io_heap(io), sizeof(*c));
+    struct loading l = {.io = io, .settings = settings, .why = why, .why_size = why_size};
+    const char *check = security_setting(settings, "ssl.endpoint.identification.algorithm");
+    enum err err;
+
+    l.ctx = c->ctx = SSL_CTX_new(TLS_method());
+    ASSERT(c->ctx);
+    c->heap = io_heap(io);
+    c->bio = bio_method_new();
+    c->refs = 1;
+    c->server = server;
+    if (server)
+        (void)SSL_CTX_set_max_cert_list(c->ctx, CLIENT_CHAIN_MAX);
+    c->checks_host = !server && (!check || *check); /* only the empty value turns it off */
+    options_set(c->ctx);
+    err = protocols_set(&l);
+    if (!err)
+        err = ciphers_set(&l, server);
+    if (!err)
+        err = peer_check_set(&l, server);
+    if (!err)
+        err = keys_load(&l, server);
+    if (!err)
+        err = trust_load(&l, server);
+    if (!err)
+        c->expiry = find_expiry(c->ctx);
+    ERR_clear_error();
+    if (err)
+        tls_context_unref(c);
+    *out = err ? NULL : c;
+    return err;
+}
+
+struct tls_expiry tls_context_expiry(const struct tls_context *c)
+{
+    return c->expiry;
+}
+
+struct tls_context *tls_context_ref(struct tls_context *c)
+{
+    atomic_fetch_add(&c->refs, 1);
+    return c;
+}
+
+void tls_context_unref(struct tls_context *c)
+{
+    if (!c || atomic_fetch_sub(&c->refs, 1) > 1)
+        return;
+    SSL_CTX_free(c->ctx);
+    BIO_meth_free(c->bio);
+    heap_free(c->heap, c);
+}
+
+/* ---- One connection ---- */
+
+static bool is_ip(const char *host)
+{
+    ASN1_OCTET_STRING *ip = a2i_IPADDRESS(host);
+
+    ERR_clear_error();
+    ASN1_OCTET_STRING_free(ip);
+    return ip != NULL;
+}
+
+/* Certificates are checked against the time of `io`, so that the simulator can set it. */
+static void set_certificate_checks(struct tls *t, struct io *io, const char *host)
+{
+    X509_VERIFY_PARAM *p = SSL_get0_param(t->ssl);
+
+    X509_VERIFY_PARAM_set_time(p, io_wall_ms(io) / 1000);
+    if (!host)
+        return;
+    if (is_ip(host)) {
+        if (t->context->checks_host)
+            ASSERT(X509_VERIFY_PARAM_set1_ip_asc(p, host));
+        return;
+    }
+    (void)SSL_set_tlsext_host_name(t->ssl, host);
+    if (t->context->checks_host)
+        ASSERT(X509_VERIFY_PARAM_set1_host(p, host, 0));
+}
+
+struct tls *tls_new(struct tls_context *c, struct io *io, const char *host)
+{
+    struct tls *t = heap_alloc(c->heap, sizeof(*t));
+    BIO *bio = BIO_new(c->bio);
+
+    t->context = tls_context_ref(c);
+    t->ssl = SSL_new(c->ctx);
+    ASSERT(t->ssl && bio);
+    bytes_init(&t->out, c->heap);
+    BIO_set_data(bio, t);
+    BIO_set_init(bio, 1);
+    SSL_set_bio(t->ssl, bio, bio);
+    set_certificate_checks(t, io, host);
+    if (c->server)
+        SSL_set_accept_state(t->ssl);
+    else
+        SSL_set_connect_state(t->ssl);
+    return t;
+}
+
+void tls_free(struct tls *t)
+{
+    struct tls_context *c = t->context;
+
+    SSL_free(t->ssl);
+    bytes_drop(&t->out);
+    heap_free(c->heap, t);
+    tls_context_unref(c);
+}
+
+void tls_receive(struct tls *t, struct slice in)
+{
+    ASSERT(t->in.len == 0);
+    t->in = in;
+}
+
+size_t tls_unread_bytes(const struct tls *t)
+{
+    return t->in.len;
+}
+
+void tls_receive_end(struct tls *t)
+{
+    t->in = SLICE_NULL;
+}
+
+enum tls_fault tls_fault_of_verdict(long verdict, char *why, size_t why_size)
+{
+    (void)snprintf(why, why_size, "the peer's certificate isn't accepted: %s",
+                   X509_verify_cert_error_string(verdict));
+    switch (verdict) {
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return TLS_FAULT_HOST;
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE: /* another authority with the same name */
+        return TLS_FAULT_AUTHORITY;
+    default:
+        return TLS_FAULT_OTHER;
+    }
+}
+
+static enum tls_result record_tls_failure(struct tls *t)
+{
+    long verdict = SSL_get_verify_result(t->ssl);
+
+    if (t->why[0])
+        return TLS_FAILED;
+    if (verdict != X509_V_OK) {
+        t->fault = tls_fault_of_verdict(verdict, t->why, sizeof(t->why));
+    } else {
+        bool is_tls = ERR_GET_REASON(ERR_peek_error()) != SSL_R_WRONG_VERSION_NUMBER;
+
+        t->fault = is_tls ? TLS_FAULT_OTHER : TLS_FAULT_NO_HANDSHAKE;
+        tls_error_take(t->why, sizeof(t->why));
+    }
+    ERR_clear_error();
+    return TLS_FAILED;
+}
+
+static enum tls_result translate_ssl_result(struct tls *t, int returned)
+{
+    switch (SSL_get_error(t->ssl, returned)) {
+    case SSL_ERROR_NONE:
+        return TLS_DONE;
+    case SSL_ERROR_WANT_READ:
+        if (SSL_get_state(t->ssl) != TLS_ST_SR_CLNT_HELLO)
+            return TLS_MORE;
+        /* OpenSSL has allocated all that the message announces, which may be 128 KB. */
+        (void)snprintf(t->why, sizeof(t->why), "the client's hello doesn't fit into one record");
+        return TLS_FAILED;
+    case SSL_ERROR_ZERO_RETURN:
+        return TLS_ENDED;
+    default:
+        return record_tls_failure(t);
+    }
+}
+
+enum tls_result tls_handshake(struct tls *t)
+{
+    ERR_clear_error();
+    return translate_ssl_result(t, SSL_do_handshake(t->ssl));
+}
+
+enum tls_result tls_read(struct tls *t, struct slice to, size_t *got)
+{
+    ERR_clear_error();
+    *got = 0;
+    return translate_ssl_result(t, SSL_read_ex(t->ssl, to.p, to.len, got));
+}
+
+bool tls_has_plaintext(const struct tls *t)
+{
+    return SSL_pending(t->ssl) > 0;
+}
+
+enum tls_result tls_write(struct tls *t, struct slice from)
+{
+    while (from.len > 0) {
+        enum tls_result r;
+        size_t n = 0;
+
+        ERR_clear_error();
+        r = translate_ssl_result(t, SSL_write_ex(t->ssl, from.p, from.len, &n));
+        if (r != TLS_DONE)
+            return r;
+        from = slice_of(from.p + n, from.len - n);
+    }
+    return TLS_DONE;
+}
+
+void tls_send_close_notify(struct tls *t)
+{
+    ERR_clear_error();
+    if (SSL_is_init_finished(t->ssl))
+        (void)SSL_shutdown(t->ssl);
+    ERR_clear_error();
+}
+
+struct bytes *tls_output_buffer(struct tls *t)
+{
+    return &t->out;
+}
+
+const char *tls_error_text(const struct tls *t)
+{
+    return t->why[0] ? t->why : "the connection ended during the handshake";
+}
+
+enum tls_fault tls_fault(const struct tls *t)
+{
+    return t->fault;
+}
+
+bool tls_peer_name(const struct tls *t, struct bytes *to)
+{
+    X509 *x = SSL_get1_peer_certificate(t->ssl);
+
+    if (!x)
+        return false;
+    tls_name_print(X509_get_subject_name(x), to);
+    X509_free(x);
+    return true;
+}

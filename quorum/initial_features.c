@@ -1,0 +1,150 @@
+#include "quorum/initial_features.h"
+#include "base/whole_file.h"
+#include "metadata/image_check.h"
+#include "metadata/snapshot.h"
+#include "metadata/topic_name.h"
+
+#define NAME "bootstrap.checkpoint"
+enum { BYTES_MAX = 1 << 20 };
+
+/* A node with a new disk writes the file even in an existing cluster, which may still go back to Kafka or to weir 0.1.0. Both refuse to
+ * start if the file has a metadata.version that they don't know. So levels that 0.1.0 lacks go into a file that neither reads. */
+#define OWN_NAME "weir-bootstrap.checkpoint"
+enum { METADATA_VERSION_OF_0_1 = 30 };
+
+static void free_image(struct image *i, struct free_list *g)
+{
+    image_unref(i, g);
+    free_list_drain(g);
+}
+
+static void feature_add(struct image *i, struct free_list *g, const char *name, int16_t level)
+{
+    const struct meta_record r = {.type = RECORD_FEATURE,
+                                  .feature = {.name = SLICE(name), .feature_level = level}};
+
+    if (level > 0)
+        image_replay(i, g, &r);
+}
+
+enum err bootstrap_write(struct io *io, const char *dir, const struct initial_features *features,
+                         const struct initial_users *users)
+{
+    bool is_newer = features->metadata > METADATA_VERSION_OF_0_1 || features->weir > 0;
+    struct snapshot_writer w;
+    struct bytes out;
+    struct image *image;
+    struct free_list g;
+    enum err err;
+
+    free_list_init(&g, io_heap(io));
+    image = image_new(&g);
+    for (int i = 0; i < FEATURE_COUNT; i++)
+        feature_add(image, &g, FEATURES[i].name, initial_level(features, &FEATURES[i]));
+    for (int i = 0; i < users->n; i++)
+        image_replay(image, &g, &(struct meta_record){.type = RECORD_SCRAM, .scram = users->v[i]});
+    image_seal(image);
+    bytes_init(&out, io_heap(io));
+    snapshot_start(&w, io_heap(io), image, NULL);
+    while (snapshot_write_batch(&w, SNAPSHOT_BATCH_MAX, &out))
+        ;
+    snapshot_end(&w);
+    free_image(image, &g);
+    err = whole_file_replace(io, dir, is_newer ? OWN_NAME : NAME, bytes_slice(&out));
+    bytes_drop(&out);
+    return err;
+}
+
+static void users_read(const struct image *image, struct arena *a, struct initial_users *out)
+{
+    struct image_scrams w = image_scrams_all(image);
+    const struct image_scram *s;
+    struct UserScramCredentialRecord *v;
+    int n = 0;
+
+    while (image_scrams_next(&w))
+        n++;
+    v = arena_alloc(a, (size_t)n * sizeof(*v));
+    *out = (struct initial_users){.v = v};
+    for (w = image_scrams_all(image); (s = image_scrams_next(&w)); out->n++)
+        v[out->n] = (struct UserScramCredentialRecord){.name = arena_copy(a, s->scram.name),
+                                                       .mechanism = s->scram.mechanism,
+                                                       .iterations = s->scram.iterations,
+                                                       .salt = arena_copy(a, s->scram.salt),
+                                                       .stored_key = arena_copy(a, s->scram.stored_key),
+                                                       .server_key = arena_copy(a, s->scram.server_key)};
+}
+
+static enum err read_image(struct slice in, bool is_own, struct free_list *g, struct arena *a,
+                           struct initial_features *features, struct initial_users *users)
+{
+    struct snapshot_reader r;
+    struct image *image;
+    enum err err = E_OK, end;
+    size_t used;
+
+    snapshot_read_start(&r, g);
+    for (; in.len > 0 && !err; in = slice_of(in.p + used, in.len - used)) {
+        err = snapshot_read_batch(&r, in, &used);
+        if (err)
+            break;
+    }
+    end = snapshot_read_end(&r, 0, 0, &image);
+    if (end)
+        return err ? err : end;
+    for (int i = 0; i < FEATURE_COUNT; i++)
+        initial_level_set(features, &FEATURES[i], image_feature(image, FEATURES[i].name));
+    if (is_own && features->metadata > METADATA_VERSION) /* a later version has formatted this disk */
+        features->metadata = METADATA_VERSION;
+    users_read(image, a, users);
+    free_image(image, g);
+    return err;
+}
+
+/* Kafka 4.4 formats a disk without bootstrap.checkpoint, and puts its records beside the first voters. formatted_read() reports damage. */
+static enum err read_from_voters_file(struct io *io, const char *dir, struct free_list *g, struct arena *a,
+                                      struct initial_features *features, struct initial_users *users)
+{
+    char *path = path_join(io_heap(io), dir, METADATA_TOPIC "-0/00000000000000000000-0000000000.checkpoint");
+    struct initial_features found;
+    struct bytes in;
+    enum err err;
+
+    bytes_init(&in, io_heap(io));
+    err = whole_file_read(io, path, BYTES_MAX, &in);
+    if (!err && !read_image(bytes_slice(&in), true, g, a, &found, users) &&
+        found.metadata >= METADATA_VERSION_MIN)
+        *features = found;
+    bytes_drop(&in);
+    heap_free(io_heap(io), path);
+    return err == E_NOENT ? E_OK : err;
+}
+
+enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct initial_features *features,
+                        struct initial_users *users)
+{
+    char *path = path_join(io_heap(io), dir, NAME), *own_path = path_join(io_heap(io), dir, OWN_NAME);
+    bool is_own;
+    struct bytes in;
+    struct free_list g;
+    enum err err;
+
+    *users = (struct initial_users){0};
+    free_list_init(&g, io_heap(io));
+    bytes_init(&in, io_heap(io));
+    err = whole_file_read(io, own_path, BYTES_MAX, &in);
+    is_own = err != E_NOENT;
+    if (!is_own)
+        err = whole_file_read(io, path, BYTES_MAX, &in);
+    if (err == E_NOENT) {
+        err = read_from_voters_file(io, dir, &g, a, features, users);
+    } else if (!err) {
+        err = read_image(bytes_slice(&in), is_own, &g, a, features, users);
+        if (err || features->metadata < METADATA_VERSION_MIN || features->metadata > METADATA_VERSION)
+            err = E_MALFORMED;
+    }
+    bytes_drop(&in);
+    heap_free(io_heap(io), own_path);
+    heap_free(io_heap(io), path);
+    return err;
+}

@@ -1,0 +1,574 @@
+/* A disk shows valid batches of another log, with fitting offsets and leader epochs (log/damage/doubt.h). On whole nodes. */
+#include "base/codec.h"
+#include "proto/bigend.h"
+#include "proto/scrub_codes.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+#define FOLDER  "/data/0/t-0"
+#define SEGMENT FOLDER "/00000000000000000000.log"
+enum { SETTLE_MS = 20000, CHECKPOINT_MS = 62000, SEGMENT_BYTES = 4096 };
+
+struct cluster {
+    struct three_nodes nodes;
+    struct uuid topic;
+    int n_replicas;
+    int64_t judged_end; /* digests ignore later offsets */
+};
+
+static void cluster_init(struct cluster *c, int n_replicas, const char *policy)
+{
+    three_nodes_init(&c->nodes, 1);
+    c->n_replicas = n_replicas;
+    c->judged_end = INT64_MAX;
+    c->topic = three_nodes_topic(&c->nodes, 1, n_replicas, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&c->nodes, "cleanup.policy", policy);
+}
+
+static void produce(struct cluster *c, int n_batches)
+{
+    for (int i = 0; i < n_batches; i++)
+        three_nodes_produce(&c->nodes, 0, c->topic, 0, 1);
+    three_nodes_run(&c->nodes, 2000);
+}
+
+/* `nodes` has a digit for each. */
+static void kill_nodes(struct cluster *c, const char *nodes)
+{
+    for (; *nodes; nodes++)
+        weir_node_crash(c->nodes.v[*nodes - '0'], SIM_PROCESS);
+}
+
+static void stop_nodes(struct cluster *c, const char *nodes)
+{
+    for (const char *at = nodes; *at; at++)
+        weir_node_stop(c->nodes.v[*at - '0']);
+    for (; *nodes; nodes++)
+        CHECK(sim_run(c->nodes.sim, weir_node_over, c->nodes.v[*nodes - '0'], 3 * SETTLE_MS * NS_PER_MS));
+}
+
+static void start_nodes(struct cluster *c, const char *nodes)
+{
+    for (; *nodes; nodes++)
+        weir_node_start(c->nodes.v[*nodes - '0']);
+    three_nodes_run(&c->nodes, SETTLE_MS);
+}
+
+static void update_crc(uint8_t *batch, size_t len)
+{
+    put_be32(batch + BATCH_MAGIC_AT + 1, crc32c(0, batch + BATCH_CRC_FROM, len - BATCH_CRC_FROM));
+}
+
+/* Gives node 0 foreign batches at these offsets. All batches have one record, and the same size. */
+static void put_foreign_batches(struct cluster *c, size_t first, size_t end)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    struct batch_view v;
+    size_t len;
+
+    CHECK_OK(sim_file_read(c->nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &len));
+    CHECK_OK(batch_view(slice_of(bytes, len), &v));
+    for (size_t offset = first; offset < end; offset++) {
+        uint8_t *batch = memmove(bytes + offset * v.len, bytes, v.len);
+
+        put_be64(batch, offset);
+        batch[v.len - 2]++;
+        update_crc(batch, v.len);
+    }
+    CHECK_OK(sim_file_put(c->nodes.sim, 1, SEGMENT, bytes, len > end * v.len ? len : end * v.len));
+}
+
+struct digest {
+    struct sim *sim;
+    int node;
+    const char *prefix;
+    int64_t end;
+    uint32_t sum;
+};
+
+static void add_file(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    struct digest *d = arg;
+    uint8_t bytes[SEGMENT_BYTES];
+    struct slice rest = slice_of(bytes, 0);
+    struct batch_view v;
+
+    if (!strstr(path, d->prefix) || strcmp(path + strlen(path) - strlen(".log"), ".log") != 0)
+        return;
+    CHECK_OK(sim_file_read(d->sim, d->node, path, 0, bytes, sizeof(bytes), &rest.len));
+    while (!batch_next(&rest, &v))
+        d->sum += v.count > 0 && v.base_offset < d->end ? crc32c(0, v.p, v.len) : 0;
+}
+
+/* Of the records in some files of node i, wherever it has rolled. */
+static uint32_t digest_files(struct cluster *c, int i, const char *prefix)
+{
+    struct digest d = {.sim = c->nodes.sim, .node = i + 1, .prefix = prefix, .end = c->judged_end};
+
+    sim_files(d.sim, d.node, "/data/0", add_file, &d);
+    return d.sum;
+}
+
+static void check_all_have_and_drop(struct cluster *c, uint32_t digest)
+{
+    for (int i = 0; i < c->n_replicas; i++)
+        CHECK_EQ(digest_files(c, i, FOLDER), digest);
+    three_nodes_drop(&c->nodes);
+}
+
+/* Batches that appear after a clean stop reach no replica. */
+TEST(doubted_batches, nothing_follows_a_clean_stop)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    stop_nodes(&c, "012");
+    put_foreign_batches(&c, 3, 5);
+    start_nodes(&c, "012");
+    check_all_have_and_drop(&c, good);
+}
+
+/* A longer file of another log doesn't lengthen this one, although a batch ends just where the manifest does. */
+TEST(doubted_batches, nothing_follows_a_foreign_batch_within_the_manifest)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 3);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 0, 5);
+    start_nodes(&c, "012");
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_tail_damaged), 1); /* before any scrub */
+    check_all_have_and_drop(&c, good);
+}
+
+/* After a power cut, the only copy of a record stays although it follows a foreign batch. */
+TEST(doubted_batches, a_last_copy_may_follow_a_foreign_batch)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    struct cluster c;
+    uint32_t good;
+    size_t len;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 3);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    produce(&c, 1);
+    good = digest_files(&c, 0, FOLDER);
+    CHECK_OK(sim_file_read(c.nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &len));
+    for (int i = 0; i < N; i++) {
+        weir_node_crash(c.nodes.v[i], SIM_POWER);
+        CHECK_OK(sim_file_put(c.nodes.sim, i + 1, SEGMENT, bytes, i == 0 ? len : len / 4 * 3));
+    }
+    put_foreign_batches(&c, 2, 3);
+    start_nodes(&c, "012");
+    check_all_have_and_drop(&c, good);
+}
+
+static void produce_two_keys(struct cluster *c)
+{
+    struct ProduceRequest *in = three_nodes_produce_in(&c->nodes, 0, c->topic, 0, 1, 2);
+    const struct slice batch = in->topic_data.v[0].partition_data.v[0].records;
+
+    *(uint8_t *)memrchr(batch.p, 'k', batch.len) = 'j';
+    update_crc(batch.p, batch.len);
+    (void)three_nodes_request(&c->nodes, 0, in);
+    three_nodes_run(&c->nodes, 2000);
+}
+
+/* Only a replica that lags can repair the compacted log of its leader. It catches up through the damaged segment, and is then copied. */
+TEST(doubted_batches, a_damaged_leader_lets_its_only_source_catch_up)
+{
+    struct cluster c;
+
+    cluster_init(&c, 2, "compact");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "1");
+    produce_two_keys(&c);
+    stop_nodes(&c, "1");
+    produce(&c, 1);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS); /* the first roll needs a sync */
+    three_nodes_set(&c.nodes, "segment.ms", "1000");
+    produce(&c, 1);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS); /* compaction takes a record out of the first batch */
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
+    start_nodes(&c, "1");
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 1);
+    three_nodes_drop(&c.nodes);
+}
+
+static const char *const policies[] = {"delete", "compact"};
+
+/* A foreign tail wins the election by its length. The others refute its beginning, and none of it stays. */
+TEST_EACH(doubted_batches, a_refuted_tail_goes_as_a_whole, policies)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, *row);
+    three_nodes_set(&c.nodes, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 1, 5);
+    start_nodes(&c, "012");
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped), 1);
+    check_all_have_and_drop(&c, good);
+}
+
+/* One replica that has received the batches itself refutes the other's tail, even if that was checkpointed and loaded again meanwhile. */
+TEST(doubted_batches, the_doubt_survives_a_restart)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, 2, "delete");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "0");
+    three_nodes_run(&c.nodes, SETTLE_MS);
+    stop_nodes(&c, "1");
+    put_foreign_batches(&c, 1, 2);
+    start_nodes(&c, "0");
+    stop_nodes(&c, "0");
+    start_nodes(&c, "01");
+    check_all_have_and_drop(&c, good);
+}
+
+/* Nobody can tell which of two tails is right. The replicas become equal, and the other version is kept for the operator. */
+TEST(doubted_batches, the_loser_of_a_tie_is_set_aside)
+{
+    struct cluster c;
+    uint32_t good, foreign;
+
+    cluster_init(&c, 2, "delete");
+    produce(&c, 3);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 0, 3);
+    foreign = digest_files(&c, 0, FOLDER);
+    good = digest_files(&c, 1, FOLDER);
+    start_nodes(&c, "012");
+    CHECK_EQ(digest_files(&c, 1, "weir-set-aside.committed."), good);
+    check_all_have_and_drop(&c, foreign);
+}
+
+/* A follower copies a foreign tail while the intact replica is away. The two don't outvote it when it returns. */
+TEST(doubted_batches, a_copy_is_no_second_vote)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    three_nodes_set(&c.nodes, "unclean.leader.election.enable", "true");
+    stop_nodes(&c, "2");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "0");
+    stop_nodes(&c, "1");
+    put_foreign_batches(&c, 1, 3);
+    start_nodes(&c, "02");
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    CHECK_EQ(digest_files(&c, 2, FOLDER), digest_files(&c, 0, FOLDER));
+    start_nodes(&c, "1");
+    check_all_have_and_drop(&c, good);
+}
+
+/* Other damage hides a foreign batch from the leader's row. A follower that has copied it gets the right one later. */
+TEST(doubted_batches, a_copy_from_a_damaged_segment_is_compared)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 2);
+    stop_nodes(&c, "2");
+    produce(&c, 2);
+    good = digest_files(&c, 0, FOLDER);
+    stop_nodes(&c, "1");
+    put_foreign_batches(&c, 2, 3);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
+    start_nodes(&c, "2");
+    start_nodes(&c, "1");
+    check_all_have_and_drop(&c, good);
+}
+
+static void scrub(struct cluster *c, int8_t action)
+{
+    struct ScrubRequest *in = wire_in(&c->nodes.requests[0], API_Scrub);
+
+    *in = (struct ScrubRequest){.action = action, .topic = SLICE("t")};
+    (void)three_nodes_request(&c->nodes, 0, in);
+    three_nodes_run(&c->nodes, 3000);
+}
+
+/* Damage before the log's start stays, so its segment never matches again. Each scrub has the rest compared instead. */
+TEST(doubted_batches, deleted_damage_hides_no_foreign_batch)
+{
+    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = 2};
+    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"),
+                                                            .partitions = {.v = &partition, .n = 1}};
+    struct DeleteRecordsRequest *in;
+    struct cluster c;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 4);
+    in = wire_in(&c.nodes.requests[0], API_DeleteRecords);
+    *in = (struct DeleteRecordsRequest){.topics = {.v = &topic, .n = 1}, .timeout_ms = 2000};
+    (void)three_nodes_request(&c.nodes, 0, in);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_MAGIC_AT + 1, 1));
+    scrub(&c, SCRUB_START);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 0);
+    put_foreign_batches(&c, 2, 3);
+    scrub(&c, SCRUB_START);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 1);
+    three_nodes_drop(&c.nodes);
+}
+
+/* An operator's skip keeps the rest of the damaged segment. A foreign batch in it is replaced when the intact replica returns. */
+TEST(doubted_batches, what_a_skip_keeps_is_compared)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, 2, "delete");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    stop_nodes(&c, "1");
+    put_foreign_batches(&c, 2, 3);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
+    scrub(&c, SCRUB_START);
+    scrub(&c, SCRUB_SKIP);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_skipped), 1);
+    start_nodes(&c, "1");
+    check_all_have_and_drop(&c, good);
+}
+
+static const bool IS_FULL_AT_FIRST[] = {false, true};
+
+/* The longest log ends with an epoch that no leader has had. It leads without that batch, which no follower would take. */
+TEST_EACH(doubted_batches, a_leader_sets_a_made_up_epoch_aside, IS_FULL_AT_FIRST)
+{
+    enum { EPOCH_BYTE = 13 };
+    struct cluster c;
+    int64_t size;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    produce(&c, 3);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 3, 4);
+    good = digest_files(&c, 0, FOLDER);
+    size = sim_file_size(c.nodes.sim, 1, SEGMENT);
+    put_foreign_batches(&c, 4, 5);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, size + EPOCH_BYTE, 1));
+    if (*row)
+        sim_disk_limit(c.nodes.sim, 1, sim_disk_used(c.nodes.sim, 1));
+    start_nodes(&c, "012");
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_set_aside_waits) > 0, *row);
+    sim_disk_limit(c.nodes.sim, 1, -1);
+    three_nodes_run(&c.nodes, 2 * SETTLE_MS);
+    CHECK(digest_files(&c, 0, "weir-set-aside.committed.") != 0);
+    check_all_have_and_drop(&c, good);
+}
+
+/* Foreign batches replace those that a leader has just appended. No follower takes them, and the leader gives way. */
+TEST(doubted_batches, followers_take_only_what_the_leader_has_appended)
+{
+    struct cluster c;
+    uint32_t good = 0;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 2);
+    sim_pause(c.nodes.sim, 2, true);
+    sim_pause(c.nodes.sim, 3, true);
+    for (int i = 0; i < 3; i++) { /* the waiting fetches get the first one */
+        good = digest_files(&c, 0, FOLDER);
+        (void)three_nodes_request(&c.nodes, 0, three_nodes_produce_in(&c.nodes, 0, c.topic, 0, 1, 1));
+        three_nodes_run(&c.nodes, 20);
+    }
+    put_foreign_batches(&c, 4, 5);
+    sim_pause(c.nodes.sim, 2, false);
+    sim_pause(c.nodes.sim, 3, false);
+    three_nodes_run(&c.nodes, 3000);
+    check_all_have_and_drop(&c, good);
+}
+
+/* Foreign batches replace committed ones on a running leader. A follower that lags gets the right ones, and so does the leader. */
+TEST(doubted_batches, a_lagging_follower_gets_the_committed_batches)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "delete");
+    produce(&c, 1);
+    stop_nodes(&c, "2");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    put_foreign_batches(&c, 2, 3);
+    start_nodes(&c, "2");
+    check_all_have_and_drop(&c, good);
+}
+
+static bool reports_difference(struct cluster *c)
+{
+    struct NodeStatusRequest *in = wire_in(&c->nodes.requests[0], API_NodeStatus);
+    const struct NodeStatusResponse *out;
+
+    in->node_id = 1;
+    in->brief = true;
+    out = three_nodes_request(&c->nodes, 0, in);
+    return out->replicas_differ;
+}
+
+/* The operator learns of two tails that differ, for as long as the replica that can decide is down. */
+TEST_EACH(doubted_batches, an_open_dispute_is_reported, policies)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, *row);
+    three_nodes_set(&c.nodes, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    produce(&c, 3);
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 1, 3);
+    start_nodes(&c, "01");
+    CHECK(sim_call(c.nodes.sim, c.nodes.client, LOOP_NET, three_nodes_client_dial, &c.nodes));
+    three_nodes_run(&c.nodes, 1000);
+    CHECK(reports_difference(&c));
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_not_confirmed), 1);
+    start_nodes(&c, "2");
+    CHECK(!reports_difference(&c));
+    check_all_have_and_drop(&c, good);
+}
+
+/* Node 0 keeps its first batch. The others get this key, and move beyond the end of all replicas. */
+static void put_foreign_batches_after_gap(struct cluster *c, char key)
+{
+    enum { GAP = 10 };
+    uint8_t bytes[SEGMENT_BYTES];
+    struct slice all = slice_of(bytes, 0);
+    struct batch_view v;
+
+    CHECK_OK(sim_file_read(c->nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &all.len));
+    for (struct slice rest = all; !batch_next(&rest, &v);) {
+        if (v.base_offset == 0)
+            continue;
+        put_be64(v.p, (uint64_t)v.base_offset + GAP);
+        *(char *)memrchr(v.p, 'k', v.len) = key;
+        update_crc(v.p, v.len);
+    }
+    CHECK_OK(sim_file_put(c->nodes.sim, 1, SEGMENT, bytes, all.len));
+}
+
+static const struct {
+    int n_unverified;
+    enum { THIRD_RETURNS, THIRD_IS_LATE, THIRD_LAGS } third;
+    char key;
+} gaps[] = {{1, THIRD_RETURNS, 'j'}, {1, THIRD_IS_LATE, 'j'}, {1, THIRD_LAGS, 'j'},
+            {N, THIRD_RETURNS, 'j'}, {N, THIRD_IS_LATE, 'j'}, {N, THIRD_LAGS, 'j'},
+            {1, THIRD_RETURNS, 'k'}, {1, THIRD_IS_LATE, 'k'}, {1, THIRD_LAGS, 'k'},
+            {N, THIRD_RETURNS, 'k'}, {N, THIRD_IS_LATE, 'k'}, {N, THIRD_LAGS, 'k'}};
+
+/* A compacted log without a manifest wins an election by foreign batches after a gap. The records in that gap stay, even if a
+ * replica that lags copies the gap. Then the operator decides, unless the batches have replaced their keys. */
+TEST_EACH(doubted_batches, a_foreign_gap_removes_no_record, gaps)
+{
+    struct cluster c;
+    uint32_t good;
+
+    cluster_init(&c, N, "compact");
+    three_nodes_set(&c.nodes, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    produce(&c, 1);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    stop_nodes(&c, row->third == THIRD_LAGS ? "2" : "");
+    produce(&c, 2);
+    c.judged_end = 3;
+    good = digest_files(&c, 0, FOLDER);
+    kill_nodes(&c, row->third == THIRD_LAGS ? "01" : "012");
+    put_foreign_batches_after_gap(&c, row->key);
+    for (int i = 0; i < row->n_unverified; i++)
+        three_nodes_remove_files(&c.nodes, i, "weir-manifest");
+    start_nodes(&c, row->third == THIRD_IS_LATE ? "01" : "012");
+    start_nodes(&c, row->third == THIRD_IS_LATE ? "2" : "");
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    if (row->third != THIRD_LAGS) {
+        check_all_have_and_drop(&c, good);
+        return;
+    }
+    CHECK_EQ(digest_files(&c, 1, FOLDER), good);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_disputed), row->key != 'k');
+    three_nodes_drop(&c.nodes);
+}
+
+/* A disk has the files from before a truncation, and one right segment from after it. No comparison refutes that segment, but the
+ * record before it is replaced all the same. */
+TEST(doubted_batches, a_later_epoch_hides_no_fork)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    struct cluster c;
+    size_t len;
+
+    cluster_init(&c, 2, "delete");
+    three_nodes_set(&c.nodes, "unclean.leader.election.enable", "true");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "1");
+    produce(&c, 1);
+    stop_nodes(&c, "1");
+    produce(&c, 1);
+    three_nodes_run(&c.nodes, CHECKPOINT_MS);
+    kill_nodes(&c, "0");
+    start_nodes(&c, "1");
+    CHECK(sim_call(c.nodes.sim, c.nodes.client, LOOP_NET, three_nodes_client_dial, &c.nodes));
+    three_nodes_run(&c.nodes, SETTLE_MS);
+    for (int i = 0; i < 2; i++)
+        three_nodes_produce(&c.nodes, 1, c.topic, 0, 1);
+    CHECK_OK(sim_file_read(c.nodes.sim, 2, SEGMENT, 0, bytes, sizeof(bytes), &len));
+    len /= 3;
+    CHECK_OK(sim_file_put(c.nodes.sim, 1, FOLDER "/00000000000000000002.log", bytes + 2 * len, len));
+    start_nodes(&c, "0");
+    check_all_have_and_drop(&c, digest_files(&c, 1, FOLDER));
+}
+
+/* Returns true if the leader has skipped the batch. If it finds the damage before its followers fetch, it gives way instead. */
+static bool damage_unreplicated_batch(int pause_ms)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    struct cluster c;
+    bool has_skipped;
+    size_t len;
+
+    cluster_init(&c, N, "delete");
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    produce(&c, 3);
+    kill_nodes(&c, "012");
+    put_foreign_batches(&c, 3, 5);
+    weir_node_start(c.nodes.v[0]);
+    weir_node_start(c.nodes.v[1]);
+    three_nodes_run(&c.nodes, pause_ms); /* the election waits for the third */
+    CHECK_OK(sim_file_read(c.nodes.sim, 1, SEGMENT, 0, bytes, sizeof(bytes), &len));
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, (int64_t)len - 2, 1));
+    CHECK(sim_call(c.nodes.sim, c.nodes.client, LOOP_NET, three_nodes_client_dial, &c.nodes));
+    three_nodes_run(&c.nodes, 100);
+    scrub(&c, SCRUB_START);
+    start_nodes(&c, "2");
+    has_skipped = three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped) > 0;
+    CHECK(digest_files(&c, 0, "weir-set-aside.") != 0);
+    three_nodes_drop(&c.nodes);
+    return has_skipped;
+}
+
+/* A damaged batch that only the leader has is set aside, also if the leader skips it by itself. */
+TEST(doubted_batches, skipped_batches_are_set_aside)
+{
+    for (int pause_ms = 2000; !damage_unreplicated_batch(pause_ms); pause_ms += 17)
+        CHECK(pause_ms < 3000);
+}

@@ -1,0 +1,799 @@
+/* Tests how logs without a manifest are verified, on whole nodes. */
+#include "base/codec.h"
+#include "proto/bigend.h"
+#include "proto/scrub_codes.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+#include <stdio.h>
+
+#define FOLDER         "/data/0/t-0"
+#define SEGMENT(digit) FOLDER "/0000000000000000000" #digit ".log"
+enum { SEGMENTS = 4, WAIT_MS = 20000, PATH_BYTES = 200, SEGMENT_BYTES = 4096 };
+
+static void stop_all_nodes(struct three_nodes *w)
+{
+    for (int i = 0; i < N; i++)
+        weir_node_stop(w->v[i]);
+    for (int i = 0; i < N; i++)
+        CHECK(sim_run(w->sim, weir_node_over, w->v[i], 3 * WAIT_MS * NS_PER_MS));
+}
+
+/* t-0 has one batch in each segment, and all nodes are stopped. */
+static void write_and_stop(struct three_nodes *w, const char *policy)
+{
+    struct uuid topic;
+
+    three_nodes_init_with(w, 1, (const char *const[]){"log.verification.timeout.ms=20000"}, 1);
+    topic = three_nodes_topic(w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(w, "segment.ms", "1000");
+    three_nodes_set(w, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(w, "cleanup.policy", policy);
+    for (int i = 0; i < SEGMENTS; i++) {
+        three_nodes_run(w, 2000);
+        three_nodes_produce(w, 0, topic, 0, 1);
+    }
+    three_nodes_run(w, 2000);
+    stop_all_nodes(w);
+}
+
+static void remove_segment(struct three_nodes *w, int i, int base)
+{
+    char name[PATH_BYTES];
+
+    (void)snprintf(name, sizeof(name), FOLDER "/%020d.", base);
+    three_nodes_remove_files(w, i, name);
+}
+
+static void add_segment_size(void *sum, const char *path, bool is_dir, int64_t size)
+{
+    *(int64_t *)sum += strcmp(path + strlen(path) - strlen(".log"), ".log") == 0 ? size : 0;
+}
+
+static void settle(struct three_nodes *w)
+{
+    three_nodes_run(w, WAIT_MS);
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, three_nodes_client_dial, w));
+    three_nodes_run(w, 1000);
+}
+
+static void start_unverified(struct three_nodes *w, int i)
+{
+    three_nodes_remove_files(w, i, "weir-manifest");
+    weir_node_start(w->v[i]);
+}
+
+static void start_without_manifests(struct three_nodes *w)
+{
+    for (int i = 0; i < N; i++)
+        start_unverified(w, i);
+    settle(w);
+}
+
+static bool is_verified(struct three_nodes *w, int i)
+{
+    const struct ScrubResponse *out = three_nodes_request(w, i, wire_in(&w->requests[i], API_Scrub));
+
+    return out->unverified_replicas == 0;
+}
+
+static void check_whole_and_verified(struct three_nodes *w, int i, int64_t size, bool has_copied)
+{
+    const struct ScrubResponse *out = three_nodes_request(w, i, wire_in(&w->requests[i], API_Scrub));
+    int64_t sum = 0;
+
+    CHECK_EQ(out->unverified_replicas, 0);
+    for (int k = 0; k < out->findings.n; k++)
+        CHECK_EQ(out->findings.v[k].outcome, SCRUB_REPAIRED);
+    sim_files(w->sim, i + 1, FOLDER, add_segment_size, &sum);
+    CHECK_EQ(sum, size);
+    CHECK_EQ(three_nodes_log_count(w, i, TR_damage_repaired) > 0, has_copied);
+}
+
+static const struct {
+    const char *policy, *lost;
+} losses[] = {{"delete", NULL},
+              {"compact", NULL},
+              {"delete", FOLDER "/00000000000000000000."},
+              {"compact", FOLDER "/00000000000000000000."},
+              {"delete", FOLDER "/00000000000000000002."},
+              {"compact", FOLDER "/00000000000000000002."}};
+
+/* After an upgrade no replica has a manifest. All become verified, and only one that has lost a segment copies anything. */
+TEST_EACH(unverified_logs, only_a_replica_that_has_lost_files_copies, losses)
+{
+    for (int bad = 0; bad < 2; bad++) {
+        struct three_nodes w;
+        int64_t size;
+
+        write_and_stop(&w, row->policy);
+        size = SEGMENTS * three_nodes_replica_size(&w, 0, 0);
+        if (row->lost)
+            three_nodes_remove_files(&w, bad, row->lost);
+        start_without_manifests(&w);
+        for (int i = 0; i < N; i++)
+            check_whole_and_verified(&w, i, size, row->lost && i == bad);
+        three_nodes_drop(&w);
+    }
+}
+
+/* A leader has lost a segment that the others have deleted. It doesn't serve the gap, and needs no operator. */
+TEST(unverified_logs, a_gap_before_the_start_of_the_others_is_found)
+{
+    struct three_nodes w;
+
+    write_and_stop(&w, "delete");
+    for (int i = 0; i < N; i++) {
+        three_nodes_remove_files(&w, i, "log-start-offset-checkpoint");
+        three_nodes_remove_files(&w, i, FOLDER "/00000000000000000001.");
+        if (i > 0)
+            three_nodes_remove_files(&w, i, FOLDER "/00000000000000000000.");
+    }
+    start_without_manifests(&w);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_log_differs), 1);
+    for (int i = 0; i < N; i++)
+        CHECK(is_verified(&w, i));
+    three_nodes_drop(&w);
+}
+
+/* No replica is verified, and each has another damaged batch. They repair each other. */
+TEST(unverified_logs, damaged_replicas_repair_each_other)
+{
+    struct three_nodes w;
+    int64_t batch_size;
+
+    write_and_stop(&w, "delete");
+    batch_size = three_nodes_replica_size(&w, 0, 0);
+    for (int i = 0; i < N; i++) {
+        char path[PATH_BYTES];
+
+        (void)snprintf(path, sizeof(path), FOLDER "/%020d.log", i);
+        CHECK_OK(sim_file_flip(w.sim, i + 1, path, batch_size - 2, 1));
+    }
+    start_without_manifests(&w);
+    for (int i = 0; i < N; i++)
+        check_whole_and_verified(&w, i, SEGMENTS * batch_size, true);
+    three_nodes_drop(&w);
+}
+
+/* A replica without its leader epochs can't see that a batch has a wrong one. The comparison finds that. */
+TEST(unverified_logs, a_wrong_epoch_is_replaced)
+{
+    const char *path = FOLDER "/00000000000000000000.log";
+    struct three_nodes w;
+    int64_t size;
+
+    write_and_stop(&w, "delete");
+    size = SEGMENTS * three_nodes_replica_size(&w, 0, 0);
+    three_nodes_remove_files(&w, 1, FOLDER "/leader-epoch-checkpoint");
+    for (int at = BATCH_PREFIX; at < BATCH_MAGIC_AT; at++)
+        CHECK_OK(sim_file_flip(w.sim, 2, path, at, 0xff));
+    start_without_manifests(&w);
+    for (int i = 0; i < N; i++)
+        check_whole_and_verified(&w, i, size, i == 1);
+    three_nodes_drop(&w);
+}
+
+/* With the third replica down, a replica gets its lost files back from the second. In a compacted topic the second has to be verified
+ * first, which may take the timeout. */
+TEST_EACH(unverified_logs, two_replicas_need_no_third, losses)
+{
+    for (int bad = 0; bad < 2; bad++) {
+        struct three_nodes w;
+        int64_t size;
+
+        write_and_stop(&w, row->policy);
+        size = SEGMENTS * three_nodes_replica_size(&w, 0, 0);
+        if (row->lost)
+            three_nodes_remove_files(&w, bad, row->lost);
+        for (int i = 0; i < 2; i++)
+            start_unverified(&w, i);
+        three_nodes_run(&w, 3 * WAIT_MS);
+        settle(&w);
+        for (int i = 0; i < 2; i++)
+            check_whole_and_verified(&w, i, size, row->lost && i == bad);
+        weir_node_start(w.v[2]);
+        settle(&w);
+        three_nodes_drop(&w);
+    }
+}
+
+/* A segment has taken the name of the one before it. That looks like a gap that compaction has left. */
+TEST(unverified_logs, a_gap_within_a_segment_is_filled)
+{
+    struct three_nodes w;
+    uint8_t batch[1024];
+    size_t len;
+
+    write_and_stop(&w, "delete");
+    CHECK_OK(sim_file_read(w.sim, 2, SEGMENT(2), 0, batch, sizeof(batch), &len));
+    CHECK_OK(sim_file_put(w.sim, 2, SEGMENT(1), batch, len));
+    three_nodes_remove_files(&w, 1, FOLDER "/00000000000000000002.");
+    start_without_manifests(&w);
+    check_whole_and_verified(&w, 1, SEGMENTS * (int64_t)len, true);
+    three_nodes_drop(&w);
+}
+
+/* The leader has lost offsets 1 and 2 of a compacted log. One follower ends before them, and gets offset 1, which only the other has. */
+TEST(unverified_logs, a_follower_does_not_copy_a_refuted_gap)
+{
+    struct three_nodes w;
+    int64_t batch_size;
+
+    write_and_stop(&w, "compact");
+    batch_size = three_nodes_replica_size(&w, 0, 0);
+    for (int i = 0; i < N; i++) {
+        three_nodes_remove_files(&w, i, FOLDER "/00000000000000000002.");
+        if (i != 1)
+            three_nodes_remove_files(&w, i, FOLDER "/00000000000000000001.");
+        if (i != 0) {
+            three_nodes_remove_files(&w, i, FOLDER "/00000000000000000003.");
+            three_nodes_remove_files(&w, i, "offset-checkpoint");
+        }
+    }
+    start_without_manifests(&w);
+    for (int i = 0; i < N; i++)
+        check_whole_and_verified(&w, i, (SEGMENTS - 1) * batch_size, i == 0);
+    three_nodes_drop(&w);
+}
+
+/* t-0 has one batch in each segment, on nodes 0 and 1. Node 1 has died, and then node 0 was stopped. */
+static struct uuid write_and_outlive(struct three_nodes *w)
+{
+    struct uuid topic;
+
+    three_nodes_init_with(w, 1, (const char *const[]){"log.verification.timeout.ms=40000"}, 1);
+    topic = three_nodes_topic(w, 1, 2, "min.insync.replicas", "1");
+    three_nodes_set(w, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(w, "segment.ms", "1000");
+    for (int i = 0; i < SEGMENTS; i++) {
+        three_nodes_produce(w, 0, topic, 0, 1);
+        three_nodes_run(w, 2000);
+    }
+    weir_node_crash(w->v[1], SIM_PROCESS);
+    three_nodes_run(w, WAIT_MS);
+    three_nodes_stop(w, 0);
+    return topic;
+}
+
+static int64_t stored_bytes(struct three_nodes *w, int i)
+{
+    int64_t sum = 0;
+
+    sim_files(w->sim, i + 1, FOLDER, add_segment_size, &sum);
+    return sum;
+}
+
+/* The only other replica stays down. After the timeout the log is compacted, but it stays unverified. */
+TEST(unverified_logs, the_timeout_permits_only_compaction)
+{
+    struct three_nodes w;
+
+    write_and_outlive(&w);
+    start_unverified(&w, 0);
+    settle(&w);
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    three_nodes_run(&w, WAIT_MS);
+    CHECK_EQ(stored_bytes(&w, 0), stored_bytes(&w, 1));
+    three_nodes_run(&w, 4 * WAIT_MS);
+    CHECK(stored_bytes(&w, 0) < stored_bytes(&w, 1));
+    CHECK(!is_verified(&w, 0));
+    weir_node_start(w.v[1]);
+    settle(&w);
+    CHECK(is_verified(&w, 0));
+    three_nodes_drop(&w);
+}
+
+static const struct ListOffsetsResponse_ListOffsetsPartitionResponse *list_earliest(struct three_nodes *w)
+{
+    struct ListOffsetsRequest *in = wire_in(&w->requests[0], API_ListOffsets);
+    struct arena *a = &w->requests[0].arena;
+    const struct ListOffsetsResponse *out;
+
+    in->replica_id = -1;
+    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].name = SLICE("t");
+    in->topics.v[0].partitions.v[0].timestamp = -2;
+    out = three_nodes_request(w, 0, in);
+    return out->topics.v[0].partitions.v;
+}
+
+static int16_t fetch_first_offset(struct three_nodes *w, struct uuid topic)
+{
+    struct FetchRequest *in = wire_in(&w->requests[0], API_Fetch);
+    struct arena *a = &w->requests[0].arena;
+    const struct FetchResponse *out;
+
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].topic_id = topic;
+    out = three_nodes_request(w, 0, in);
+    return out->responses.v[0].partitions.v[0].error_code;
+}
+
+/* A leader has lost its first segment, and the intact replica is down beyond the timeout. Neither it nor a consumer takes that start. */
+TEST(unverified_logs, nobody_takes_a_start_that_is_not_confirmed)
+{
+    struct three_nodes w;
+    const struct uuid topic = write_and_outlive(&w);
+    const int64_t size = stored_bytes(&w, 1);
+
+    three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000000.");
+    three_nodes_remove_files(&w, 0, "checkpoint");
+    start_unverified(&w, 0);
+    three_nodes_run(&w, 5 * WAIT_MS);
+    settle(&w);
+    CHECK_EQ(list_earliest(&w)->error_code, err_wire(E_OFFSET_NOT_AVAILABLE));
+    CHECK_EQ(fetch_first_offset(&w, topic), err_wire(E_KAFKA_STORAGE_ERROR));
+    weir_node_start(w.v[1]);
+    settle(&w);
+    for (int i = 0; i < 2; i++)
+        check_whole_and_verified(&w, i, size, i == 0);
+    three_nodes_drop(&w);
+}
+
+/* Retention has gone further on the leader than on its follower. The throttle draws the proof of that out, but consumers go on. */
+TEST(unverified_logs, a_slow_vote_on_the_start_stalls_no_consumer)
+{
+    const char *const settings[] = {"log.repair.io.max.bytes.per.second=1",
+                                    "log.retention.check.interval.ms=86400000"};
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init_with(&w, 1, settings, 2);
+    topic = three_nodes_topic(&w, 1, 2, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    three_nodes_set(&w, "retention.ms", "1000");
+    for (int i = 0; i < SEGMENTS; i++) {
+        three_nodes_produce(&w, 0, topic, 0, 1);
+        three_nodes_run(&w, 2000);
+    }
+    three_nodes_stop(&w, 1);
+    three_nodes_stop(&w, 0);
+    three_nodes_stop(&w, 2);
+    three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000000.");
+    three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000001.");
+    three_nodes_remove_files(&w, 0, FOLDER "/00000000000000000002.");
+    three_nodes_remove_files(&w, 0, "log-start-offset-checkpoint");
+    start_without_manifests(&w);
+    CHECK(!is_verified(&w, 0));
+    CHECK_EQ(list_earliest(&w)->offset, SEGMENTS - 1);
+    three_nodes_drop(&w);
+}
+
+/* Node 0 leads, and is killed with n batches that only it has. The others commit as many in the next epoch. */
+static void fork_log(struct three_nodes *w, struct uuid topic, int n)
+{
+    for (int other = 2; other <= N; other++)
+        sim_partition(w->sim, 1, other, true);
+    for (int i = 0; i < n; i++)
+        three_nodes_produce(w, 0, topic, 0, 1);
+    weir_node_crash(w->v[0], SIM_PROCESS);
+    three_nodes_run(w, WAIT_MS);
+    for (int other = 2; other <= N; other++)
+        sim_partition(w->sim, 1, other, false);
+    for (int i = 0; i < n; i++, three_nodes_run(w, 2000))
+        three_nodes_produce(w, 1, topic, 0, 1);
+}
+
+/* Forks the log at offset 1, and returns the position of that batch. */
+static int64_t diverge(struct three_nodes *w)
+{
+    struct uuid topic;
+    int64_t at;
+
+    three_nodes_init(w, 1);
+    topic = three_nodes_topic(w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_produce(w, 0, topic, 0, 1);
+    three_nodes_run(w, 2000);
+    at = three_nodes_replica_size(w, 0, 0);
+    fork_log(w, topic, 1);
+    return at;
+}
+
+static bool has_converged(struct three_nodes *w, int64_t at)
+{
+    uint8_t heads[2][BATCH_HEAD] = {0};
+    size_t len;
+
+    CHECK_OK(sim_file_read(w->sim, 1, SEGMENT(0), at, heads[0], BATCH_HEAD, &len));
+    CHECK_OK(sim_file_read(w->sim, 3, SEGMENT(0), at, heads[1], BATCH_HEAD, &len));
+    return memcmp(heads[0], heads[1], BATCH_HEAD) == 0;
+}
+
+/* Only a dead replica could confirm the leader's last batch. A follower that has another batch there doesn't wait for that. */
+TEST(unverified_logs, a_diverged_follower_waits_for_no_dead_replica)
+{
+    struct three_nodes w;
+    const int64_t at = diverge(&w);
+
+    weir_node_crash(w.v[2], SIM_PROCESS);
+    three_nodes_stop(&w, 1);
+    start_unverified(&w, 1);
+    weir_node_start(w.v[0]);
+    settle(&w);
+    three_nodes_set(&w, "unclean.leader.election.enable", "true");
+    three_nodes_run(&w, WAIT_MS);
+    CHECK(has_converged(&w, at));
+    weir_node_start(w.v[2]);
+    settle(&w);
+    three_nodes_drop(&w);
+}
+
+/* A follower's manifest ends after offset 0, so one that keeps it doubts the later batches. */
+static const struct {
+    bool shares_batch, keeps_manifest;
+} forked_followers[] = {{false, false}, {false, true}, {true, false}, {true, true}};
+
+/* Offsets 0, 1 and 2 have an epoch each. The leader begins at offset 3, and one follower ends after offset 0. The other has forked, and
+ * supplies the offsets in between only if it has the leader's offset 3. */
+TEST_EACH(unverified_logs, a_diverged_follower_supplies_what_precedes_a_shared_batch, forked_followers)
+{
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init_with(&w, 1, (const char *const[]){"log.flush.offset.checkpoint.interval.ms=600000"}, 1);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    for (int leader = 0; leader < 2; leader++, settle(&w)) {
+        three_nodes_produce(&w, leader, topic, 0, 1);
+        three_nodes_stop(&w, leader);
+        weir_node_start(w.v[leader]);
+    }
+    for (int i = 0; i < 2 * row->shares_batch; i++, three_nodes_run(&w, 2000))
+        three_nodes_produce(&w, 0, topic, 0, 1);
+    fork_log(&w, topic, 2);
+    three_nodes_stop(&w, 2);
+    three_nodes_stop(&w, 1);
+    for (int offset = 0; offset < 3; offset++)
+        remove_segment(&w, 1, offset);
+    for (int offset = 1; offset < 6; offset++)
+        remove_segment(&w, 2, offset);
+    if (row->keeps_manifest)
+        weir_node_start(w.v[0]);
+    else
+        start_unverified(&w, 0);
+    for (int i = 1; i < N; i++) {
+        three_nodes_remove_files(&w, i, "-checkpoint");
+        start_unverified(&w, i);
+    }
+    settle(&w);
+    CHECK_EQ(three_nodes_log_count(&w, 1, TR_damage_repaired), row->shares_batch);
+    for (int i = 0; i < N && row->shares_batch; i++)
+        CHECK(is_verified(&w, i) && stored_bytes(&w, i) == stored_bytes(&w, 1));
+    three_nodes_drop(&w);
+}
+
+/* A flipped bit gives a batch that was never committed the epoch of the leader's batch. The other replicas refute it. */
+TEST(unverified_logs, a_batch_does_not_pass_for_the_leaders)
+{
+    struct three_nodes w;
+    const int64_t at = diverge(&w);
+
+    CHECK_OK(sim_file_flip(w.sim, 1, SEGMENT(0), at + BATCH_MAGIC_AT - 1, 1));
+    weir_node_start(w.v[0]);
+    settle(&w);
+    CHECK(has_converged(&w, at));
+    check_whole_and_verified(&w, 0, 2 * at, true);
+    three_nodes_drop(&w);
+}
+
+/* Puts a valid batch with the same offset and epoch in its place. */
+static void replace_batch(struct three_nodes *w, int i, int number)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    struct slice all = slice_of(bytes, 0), rest;
+    struct batch_view v;
+
+    CHECK_OK(sim_file_read(w->sim, i + 1, SEGMENT(0), 0, bytes, sizeof(bytes), &all.len));
+    rest = all;
+    for (int k = 0; k <= number; k++)
+        CHECK_OK(batch_next(&rest, &v));
+    v.p[v.len - 2] ^= 1;
+    put_be32(v.p + BATCH_MAGIC_AT + 1, crc32c(0, v.p + BATCH_CRC_FROM, v.len - BATCH_CRC_FROM));
+    CHECK_OK(sim_file_put(w->sim, i + 1, SEGMENT(0), bytes, all.len));
+}
+
+static uint32_t segment_crc(struct three_nodes *w, int i)
+{
+    uint8_t bytes[SEGMENT_BYTES];
+    size_t len;
+
+    CHECK_OK(sim_file_read(w->sim, i + 1, SEGMENT(0), 0, bytes, sizeof(bytes), &len));
+    return crc32c(0, bytes, len);
+}
+
+/* Returns the segment's CRC. */
+static uint32_t write_one_segment(struct three_nodes *w, const char *policy, int n_batches)
+{
+    struct uuid topic;
+
+    three_nodes_init(w, 1);
+    topic = three_nodes_topic(w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(w, "min.compaction.lag.ms", "86400000");
+    three_nodes_set(w, "cleanup.policy", policy);
+    for (int i = 0; i < n_batches; i++)
+        three_nodes_produce(w, 0, topic, 0, 1);
+    three_nodes_run(w, 1000);
+    return segment_crc(w, 0);
+}
+
+static const struct {
+    const char *policy;
+    int n_unverified;
+} foreign_batches[] = {{"delete", 1}, {"delete", N}, {"compact", 1}, {"compact", N}};
+
+/* A valid batch of another log is replaced, also in the middle of a segment. It reaches no other replica. */
+TEST_EACH(unverified_logs, a_foreign_batch_is_replaced, foreign_batches)
+{
+    struct three_nodes w;
+    const uint32_t crc = write_one_segment(&w, row->policy, 3);
+
+    for (int i = 0; i < row->n_unverified; i++)
+        weir_node_stop(w.v[i]);
+    for (int i = 0; i < row->n_unverified; i++)
+        CHECK(sim_run(w.sim, weir_node_over, w.v[i], 3 * WAIT_MS * NS_PER_MS));
+    replace_batch(&w, 0, 1);
+    for (int i = 0; i < row->n_unverified; i++)
+        start_unverified(&w, i);
+    settle(&w);
+    for (int i = 0; i < N; i++)
+        CHECK(is_verified(&w, i) && segment_crc(&w, i) == crc);
+    three_nodes_drop(&w);
+}
+
+/* The scan believes the disk even about a batch that was appended after the start. So that one is compared too. */
+TEST(unverified_logs, what_arrives_before_the_scan_is_compared)
+{
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init_with(&w, 1, (const char *const[]){"log.scrub.io.max.bytes.per.second=10"}, 1);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    for (int i = 0; i < 2; i++)
+        three_nodes_produce(&w, 0, topic, 0, 15);
+    three_nodes_run(&w, 1000);
+    three_nodes_stop(&w, 2);
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    start_unverified(&w, 2);
+    three_nodes_run(&w, WAIT_MS / 4);
+    replace_batch(&w, 2, 2);
+    three_nodes_run(&w, 10 * WAIT_MS);
+    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_differs), 1);
+    CHECK_EQ(segment_crc(&w, 2), segment_crc(&w, 0));
+    three_nodes_drop(&w);
+}
+
+/* If the epoch of an uncommitted batch falls to that of the batch before it, it looks like the leader's older batch. It is replaced. */
+TEST(unverified_logs, a_batch_does_not_pass_for_an_older_one)
+{
+    struct three_nodes w;
+    const uint32_t crc = write_one_segment(&w, "delete", 2);
+
+    weir_node_crash(w.v[1], SIM_PROCESS);
+    replace_batch(&w, 1, 1);
+    weir_node_start(w.v[1]);
+    settle(&w);
+    CHECK_EQ(segment_crc(&w, 1), crc);
+    three_nodes_drop(&w);
+}
+
+/* After a crash, all batches beyond the manifest are compared, not only the last one. */
+TEST(unverified_logs, a_foreign_batch_beyond_the_manifest_is_replaced)
+{
+    for (int is_compacted = 0; is_compacted < 2; is_compacted++) {
+        struct three_nodes w;
+        const uint32_t crc = write_one_segment(&w, is_compacted ? "compact" : "delete", 3);
+
+        weir_node_crash(w.v[1], SIM_PROCESS);
+        replace_batch(&w, 1, 1);
+        weir_node_start(w.v[1]);
+        settle(&w);
+        CHECK_EQ(segment_crc(&w, 1), crc);
+        three_nodes_drop(&w);
+    }
+}
+
+/* A flipped bit raises the offset of the last batch in a compacted topic. The other replicas don't get that batch a second time. */
+TEST(unverified_logs, a_raised_last_offset_does_not_lengthen_the_log)
+{
+    enum { LAST_OFFSET_BYTE = 7 };
+    struct three_nodes w;
+    const uint32_t crc = write_one_segment(&w, "compact", 2);
+
+    for (int i = 0; i < N; i++)
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    CHECK_OK(
+        sim_file_flip(w.sim, 1, SEGMENT(0), three_nodes_replica_size(&w, 0, 0) / 2 + LAST_OFFSET_BYTE, 64));
+    start_without_manifests(&w);
+    for (int i = 0; i < N; i++)
+        CHECK_EQ(segment_crc(&w, i), crc);
+    three_nodes_drop(&w);
+}
+
+/* A compacted log seems the longest, but only by the name of an empty file. It isn't elected, so no offsets have to be given up. */
+TEST(unverified_logs, an_empty_file_wins_no_election)
+{
+    struct three_nodes w;
+
+    write_and_stop(&w, "compact");
+    CHECK_OK(sim_file_put(w.sim, 1, SEGMENT(9), "", 0));
+    start_unverified(&w, 0);
+    for (int i = 1; i < N; i++)
+        weir_node_start(w.v[i]);
+    settle(&w);
+    check_whole_and_verified(&w, 0, SEGMENTS * three_nodes_replica_size(&w, 1, 0), false);
+    three_nodes_drop(&w);
+}
+
+/* A folder without a topic id isn't taken for a deleted topic's if the checkpoint knows that its log has had a manifest. */
+TEST(unverified_logs, the_checkpoint_vouches_for_a_folder_without_an_id)
+{
+    struct three_nodes w;
+    int64_t size;
+
+    write_and_stop(&w, "delete");
+    size = SEGMENTS * three_nodes_replica_size(&w, 0, 0);
+    for (int i = 0; i < N; i++)
+        weir_node_start(w.v[i]);
+    three_nodes_run(&w, WAIT_MS);
+    weir_node_crash(w.v[0], SIM_POWER);
+    three_nodes_remove_files(&w, 0, FOLDER "/weir-manifest");
+    three_nodes_remove_files(&w, 0, FOLDER "/partition.metadata");
+    three_nodes_remove_files(&w, 0, "recovery-point-offset-checkpoint");
+    weir_node_start(w.v[0]);
+    settle(&w);
+    CHECK_EQ(three_nodes_log_count(&w, 0, TR_partition_stray), 0);
+    check_whole_and_verified(&w, 0, size, false);
+    three_nodes_drop(&w);
+}
+
+static void produce_record(struct three_nodes *w, struct uuid topic, const char *key, struct slice value)
+{
+    struct ProduceRequest *in = three_nodes_produce_in(w, 0, topic, 0, 1, 1);
+    struct batch_spec spec;
+    struct bytes batch;
+
+    batch_spec_init(&spec);
+    spec.v = &(struct batch_record){.key = SLICE(key), .value = value};
+    spec.n = 1;
+    bytes_init(&batch, io_heap(w->client));
+    batch_build(NULL, &spec, &batch);
+    in->topic_data.v[0].partition_data.v[0].records = bytes_slice(&batch);
+    (void)three_nodes_request(w, 0, in);
+    bytes_drop(&batch);
+    three_nodes_run(w, WAIT_MS);
+}
+
+/* The other replicas have removed a key and its tombstone. A replica that still has the key is replaced only if it has lost the tombstone. */
+TEST(unverified_logs, a_deleted_key_does_not_return)
+{
+    for (int is_lost = 0; is_lost < 2; is_lost++) {
+        struct three_nodes w;
+        struct uuid topic;
+
+        three_nodes_init(&w, 1);
+        topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+        three_nodes_set(&w, "segment.ms", "1000");
+        three_nodes_set(&w, "delete.retention.ms", "0");
+        three_nodes_set(&w, "min.cleanable.dirty.ratio", "0");
+        produce_record(&w, topic, "deleted", SLICE("v"));
+        produce_record(&w, topic, "deleted", SLICE_NULL);
+        produce_record(&w, topic, "kept", SLICE("v"));
+        three_nodes_stop(&w, 2);
+        three_nodes_set(&w, "cleanup.policy", "compact");
+        for (int i = 0; i < 3; i++)
+            produce_record(&w, topic, "later", SLICE("v"));
+        if (is_lost)
+            three_nodes_remove_files(&w, 2, FOLDER "/00000000000000000001.");
+        start_unverified(&w, 2);
+        settle(&w);
+        CHECK(is_verified(&w, 2));
+        CHECK_EQ(three_nodes_log_count(&w, 2, TR_damage_repaired), is_lost);
+        three_nodes_drop(&w);
+    }
+}
+
+/* Kafka notes how far it has compacted only at the end of a pass. What it leaves if it is stopped before that is no damage. */
+TEST(unverified_logs, an_interrupted_compaction_is_no_damage)
+{
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init_with(&w, 1, (const char *const[]){"log.cleaner.backoff.ms=86400000"}, 1);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    produce_record(&w, topic, "kept", SLICE("v"));
+    for (int i = 0; i < 3; i++)
+        produce_record(&w, topic, "changed", SLICE("v"));
+    three_nodes_stop(&w, 2);
+    CHECK_OK(sim_file_remove(w.sim, 3, SEGMENT(1)));
+    three_nodes_remove_files(&w, 2, FOLDER "/00000000000000000001.");
+    start_unverified(&w, 2);
+    settle(&w);
+    CHECK_EQ(three_nodes_log_count(&w, 2, TR_log_differs), 0);
+    CHECK(is_verified(&w, 2));
+    three_nodes_drop(&w);
+}
+
+/* The timeout also ends the wait for a comparison that is slow, or still has to get its turn. */
+TEST(unverified_logs, a_slow_comparison_does_not_hold_compaction_up)
+{
+    const char *const settings[] = {"log.verification.timeout.ms=20000",
+                                    "log.repair.io.max.bytes.per.second=1"};
+    struct three_nodes w;
+    struct uuid topic;
+    int64_t size;
+
+    three_nodes_init_with(&w, 1, settings, 2);
+    topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&w, "segment.ms", "1000");
+    for (int i = 0; i < 3 * SEGMENTS; i++) {
+        three_nodes_produce(&w, 0, topic, 0, 10);
+        three_nodes_run(&w, 2000);
+    }
+    three_nodes_stop(&w, 2);
+    size = stored_bytes(&w, 2);
+    three_nodes_set(&w, "cleanup.policy", "compact");
+    three_nodes_run(&w, WAIT_MS);
+    start_unverified(&w, 2);
+    three_nodes_run(&w, 2 * WAIT_MS);
+    settle(&w);
+    CHECK(!is_verified(&w, 2));
+    CHECK(stored_bytes(&w, 2) < size);
+    three_nodes_drop(&w);
+}
+
+/* Three compacted replicas each lack another key. All keep their records until the operator has chosen one, whichever that is. */
+TEST(unverified_logs, the_operator_chooses_among_three_versions)
+{
+    for (int chosen = 0; chosen < N; chosen++) {
+        struct three_nodes w;
+        struct uuid topic;
+        int64_t sizes[N], n_disputed = 0;
+
+        three_nodes_init(&w, 1);
+        topic = three_nodes_topic(&w, 1, N, "message.timestamp.type", "LogAppendTime");
+        three_nodes_set(&w, "segment.ms", "1000");
+        three_nodes_set(&w, "min.compaction.lag.ms", "86400000");
+        three_nodes_set(&w, "cleanup.policy", "compact");
+        for (const char *key = "abcde"; *key; key++)
+            produce_record(&w, topic, key, SLICE("v"));
+        stop_all_nodes(&w);
+        for (int i = 0; i < N; i++) {
+            remove_segment(&w, i, i + 1);
+            sizes[i] = stored_bytes(&w, i);
+        }
+        start_without_manifests(&w);
+        for (int i = 0; i < N; i++)
+            n_disputed += three_nodes_log_count(&w, i, TR_log_disputed);
+        CHECK(n_disputed > 0);
+        stop_all_nodes(&w);
+        for (int i = 0; i < N; i++) {
+            CHECK_EQ(stored_bytes(&w, i), sizes[i]);
+            three_nodes_remove_files(&w, i, i == chosen ? FOLDER "/weir-manifest." : FOLDER "/");
+            weir_node_start(w.v[i]);
+        }
+        settle(&w);
+        for (int i = 0; i < N; i++)
+            CHECK(is_verified(&w, i) && stored_bytes(&w, i) == sizes[chosen]);
+        three_nodes_drop(&w);
+    }
+}
+
+/* An unverified follower serves no consumer until its leader has found that their logs don't diverge. */
+TEST(unverified_logs, a_follower_serves_no_consumer_before_it_agrees)
+{
+    struct three_nodes w;
+    struct uuid topic;
+
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, N, "retention.ms", "-1");
+    three_nodes_produce(&w, 0, topic, 0, 1);
+    three_nodes_stop(&w, 0);
+    sim_partition_port(w.sim, 1, N, WEIR_NODE_PORT);
+    start_unverified(&w, 0);
+    settle(&w);
+    CHECK_EQ(fetch_first_offset(&w, topic), err_wire(E_NOT_LEADER_OR_FOLLOWER));
+    three_nodes_drop(&w);
+}

@@ -1,0 +1,231 @@
+/* The audit log, and the limit on lines about clients. */
+#include "broker/api/handlers.h"
+#include "broker/node/node.h"
+#include "broker/request/client_log.h"
+#include "broker/request/net.h"
+#include "proto/field.h"
+#include "tests/unit/broker/support/node_world.h"
+
+static const struct authorizer refuses = {.super_users = NULL}, allows = {.super_users = "User:ANONYMOUS"};
+
+static struct node_world *begin(const struct authorizer *a)
+{
+    static const char *const sets[] = {"num.serving.threads=1"};
+    struct node_world *w = node_world_new(1, 1, sets, 1);
+
+    CHECK_EQ(node_topic(w, "orders", 1, NULL, 0), 0);
+    w->whole->node->authorizer = a;
+    return w;
+}
+
+static void end(struct node_world *w)
+{
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}
+
+/* Counts the occurrences of `text` in the node's log. */
+static int logged(struct node_world *w, const char *text)
+{
+    struct arena *a = &w->requests[1].arena;
+    int n = 0;
+
+    for (const char *at = arena_str(a, io_recent_log(w->whole->io, a)); (at = strstr(at, text)); at++)
+        n++;
+    return n;
+}
+
+/* Deletes n topics, of which the last is "orders", and returns the error for that one. */
+static int16_t topics_delete(struct node_world *w, int n)
+{
+    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
+    struct arena *a = &w->requests[0].arena;
+    const struct DeleteTopicsResponse *out;
+
+    in->topic_names.v = arena_alloc(a, (size_t)n * sizeof(struct slice));
+    in->topic_names.n = n;
+    in->timeout_ms = 5000;
+    for (int i = 0; i < n; i++)
+        in->topic_names.v[i] = SLICE(i == n - 1 ? "orders" : arena_printf(a, "x%d", i));
+    out = node_request(w, 0, 4, in);
+    for (int i = 0; i < out->responses.n; i++)
+        if (slice_eq(out->responses.v[i].name, SLICE("orders")))
+            return out->responses.v[i].error_code;
+    return -1;
+}
+
+/* An allowed administrative change gets a line in the audit log at any log level, even after many denied requests and other changes. */
+TEST(audit, logs_every_allowed_change)
+{
+    struct node_world *w = begin(&refuses);
+
+    CHECK(topics_delete(w, 100) != 0);
+    w->whole->node->authorizer = &allows;
+    trace_logger_set(io_trace(w->whole->io), TRACE_ROOT, TRACE_FATAL);
+    CHECK_EQ(topics_delete(w, 100), 0);
+    CHECK_EQ(logged(w, "allowed: User:ANONYMOUS from "), 100);
+    CHECK_EQ(logged(w, "DELETE TOPIC orders (DeleteTopics)"), 1);
+    end(w);
+}
+
+/* Gives each array one element. All strings are "orders", and resources are topics. */
+static void fill(struct arena *a, const struct proto_type *type, int version, void *message)
+{
+    for (const struct proto_field *f = type->fields; f < type->fields + type->n_fields; f++) {
+        void *at = (char *)message + f->offset;
+        struct proto_array *array = at;
+
+        if (!proto_in(f->versions, version))
+            continue;
+        if (f->flags & PROTO_ARRAY) {
+            at = f->kind == PROTO_STRUCT ? proto_new(f->sub, a, 1) : arena_alloc(a, proto_item_size(f));
+            *array = (struct proto_array){.v = at, .n = 1};
+        }
+        if (f->kind == PROTO_STRUCT)
+            fill(a, f->sub, version, at);
+        else if (f->kind == PROTO_STRING)
+            *(struct slice *)at = SLICE("orders");
+        else if (strcmp(f->name, "resourceType") == 0)
+            *(int8_t *)at = CONFIG_TOPIC;
+    }
+}
+
+/* Tokens need a login, so test_controller_requests.c has them. */
+static bool names_a_change(const char *api)
+{
+    static const char *const verbs[] = {"Create", "Alter",      "Delete",         "Remove",
+                                        "Elect",  "Unregister", "UpdateFeatures", "AddRaftVoter"};
+
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++)
+        if (strstr(api, verbs[i]))
+            return !strstr(api, "Token") && strcmp(api, "DeleteShareGroupState") != 0; /* brokers send that */
+    return false;
+}
+
+/* Each API for clients whose name says that it changes something appears in the audit log. */
+TEST(audit, covers_every_api_that_changes_something)
+{
+    struct node_world *w = begin(&allows);
+    struct arena *a = &w->requests[0].arena;
+
+    for (const struct handler *h = handler_next(NULL); h; h = handler_next(h)) {
+        const char *api = proto_api(h->key)->name;
+        void *in;
+
+        if (!(h->on & ON_BROKER) || !names_a_change(api))
+            continue;
+        in = node_in(w, 0, h->key);
+        fill(a, h->in, h->version_max, in);
+        (void)node_request(w, 0, h->version_max, in);
+        if (!logged(w, arena_printf(a, "(%s)", api)) && !logged(w, arena_printf(a, ": %s ", api)))
+            test_fail(__FILE__, __LINE__, "%s isn't logged", api);
+        CHECK(h->traits & AUDITED);
+    }
+    end(w);
+}
+
+static void setting_change(struct node_world *w, int8_t type, const char *resource, const char *name,
+                           const char *value)
+{
+    struct IncrementalAlterConfigsRequest *in = node_in(w, 0, API_IncrementalAlterConfigs);
+
+    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
+                    1);
+    in->resources.v[0].resource_type = type;
+    in->resources.v[0].resource_name = SLICE(resource);
+    PROTO_ARRAY_NEW(&w->requests[0].arena, IncrementalAlterConfigsRequest_AlterableConfig,
+                    in->resources.v[0].configs, 1);
+    in->resources.v[0].configs.v[0].name = SLICE(name);
+    in->resources.v[0].configs.v[0].value = SLICE(value);
+    (void)node_request(w, 0, -1, in);
+}
+
+/* The audit log names the setting, ACL or user that was changed, and contains no secrets. */
+TEST(audit, records_changes_without_secrets)
+{
+    struct node_world *w = begin(&allows);
+    struct arena *a = &w->requests[0].arena;
+
+    setting_change(w, CONFIG_TOPIC, "orders", "retention.ms", "1");
+    CHECK(logged(
+        w,
+        "resourceType=TOPIC resourceName=orders configs=[{name=retention.ms configOperation=SET value=1}]"));
+    setting_change(w, CONFIG_BROKER, "1", "listener.name.plaintext.ssl.key.password", "SECRET");
+    setting_change(w, CONFIG_BROKER, "1", "of.a.plugin", "SECRET");
+    setting_change(w, CONFIG_TOPIC, "orders", "sasl.jaas.config", "SECRET");
+    CHECK_EQ(logged(w, "value=(hidden)"), 3);
+
+    struct AlterUserScramCredentialsRequest *users = node_in(w, 0, API_AlterUserScramCredentials);
+    PROTO_ARRAY_NEW(a, AlterUserScramCredentialsRequest_ScramCredentialUpsertion, users->upsertions, 1);
+    users->upsertions.v[0].name = slice_of("b\0b \n\033", 6);
+    users->upsertions.v[0].salt = users->upsertions.v[0].salted_password = SLICE("SECRET");
+    (void)node_request(w, 0, -1, users);
+    CHECK(logged(w, "upsertions=[{name=\"b\\x00b \\x0a\\x1b\" mechanism=0 iterations=0}]"));
+    CHECK(!logged(w, "SECRET"));
+
+    struct CreateAclsRequest *acls = node_in(w, 0, API_CreateAcls);
+    PROTO_ARRAY_NEW(a, CreateAclsRequest_AclCreation, acls->creations, 50);
+    for (int i = 0; i < 50; i++)
+        acls->creations.v[i] = (struct CreateAclsRequest_AclCreation){.resource_type = RES_TOPIC,
+                                                                      .resource_name = SLICE("orders"),
+                                                                      .resource_pattern_type = ACL_LITERAL,
+                                                                      .principal = SLICE("User:eve"),
+                                                                      .host = SLICE("*"),
+                                                                      .operation = OP_READ,
+                                                                      .permission_type = ACL_ALLOW};
+    (void)node_request(w, 0, -1, acls);
+    CHECK(logged(w, "resourceType=TOPIC resourceName=orders resourcePatternType=LITERAL principal=User:eve "
+                    "host=* operation=READ permissionType=ALLOW"));
+    CHECK_EQ(logged(w, "principal=User:eve"), 50);
+    end(w);
+}
+
+/* If a client is denied many times, only the first denials get an audit line. A later line reports how many were suppressed, even if no
+ * further request arrives. */
+TEST(audit, limits_refusals_and_counts_the_rest)
+{
+    struct node_world *w = begin(&refuses);
+
+    CHECK(topics_delete(w, CLIENT_LINES_MAX + 80) != 0);
+    CHECK_EQ(logged(w, "denied: "), CLIENT_LINES_MAX);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_audit_denied), CLIENT_LINES_MAX + 80);
+    node_run(w, CLIENT_LOG_S * 1000);
+    CHECK(logged(w, "left out 80 more lines of the kind audit_denied"));
+    end(w);
+}
+
+struct flooding {
+    struct msg msg;
+    struct net_loop *on;
+    bool done;
+};
+
+static void flood_run(struct msg *msg)
+{
+    struct flooding *f = container_of(msg, struct flooding, msg);
+    struct net *net = f->on->net;
+    const struct addr attacker = sim_addr(5, 1);
+    int lines = 0;
+
+    for (int i = 0; i < 1000; i++)
+        lines += client_log_admits(net, &attacker, TR_net_bad_request);
+    CHECK_EQ(lines, CLIENT_LINES_MAX);
+    CHECK(client_log_admits(net, &attacker, TR_net_refused_login));
+    for (int i = 0; i < 4 * CLIENT_LOG_ROWS; i++)
+        CHECK(client_log_admits(net, &(struct addr){.ip = {1, (uint8_t)i, (uint8_t)(i >> 8)}},
+                                TR_net_bad_request));
+    f->done = true;
+}
+
+/* When one client address exceeds the rate limit for one kind of audit line, lines of other kinds and of other addresses are still
+ * logged. */
+TEST(audit, rate_limit_is_per_address_and_kind_of_line)
+{
+    struct node_world *w = begin(NULL);
+    struct flooding f = {.on = w->whole->node->net[0]};
+
+    loop_post(f.on->loop, &f.msg, flood_run);
+    node_run(w, 10);
+    CHECK(f.done);
+    end(w);
+}

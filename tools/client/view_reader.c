@@ -1,0 +1,519 @@
+#include "tools/client/view_reader.h"
+#include "base/text.h"
+#include "base/version.h"
+#include "metadata/image.h"
+#include "metadata/topic_name.h"
+
+/* ---- brokers and partitions ---- */
+
+static struct client_call *send_and_wait(struct tool *t, struct client_route to, int16_t api_key,
+                                         const void *in)
+{
+    struct client_call *call = session_queue_call(t, to, api_key, in);
+
+    session_wait(t);
+    return call;
+}
+
+static void brokers_fill(struct tool *t, struct view *v, const struct DescribeClusterResponse *out)
+{
+    v->cluster_id = out->cluster_id;
+    v->brokers = arena_alloc(session_arena(t), ((size_t)out->brokers.n + 1) * sizeof(*v->brokers));
+    for (int i = 0; i < out->brokers.n; i++) {
+        const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
+
+        v->brokers[v->n_brokers++] = (struct view_broker){.id = b->broker_id,
+                                                          .host = b->host,
+                                                          .port = b->port,
+                                                          .epoch = b->broker_epoch,
+                                                          .rack = b->rack,
+                                                          .fenced = b->is_fenced};
+    }
+    view_sort(v);
+}
+
+static bool contains(const int32_t *v, int n, int32_t id)
+{
+    for (int i = 0; i < n; i++)
+        if (v[i] == id)
+            return true;
+    return false;
+}
+
+static void partitions_fill(struct tool *t, struct view *v, const struct MetadataResponse *m)
+{
+    size_t n = 0;
+
+    for (int i = 0; i < m->topics.n; i++)
+        n += (size_t)m->topics.v[i].partitions.n;
+    v->partitions = arena_alloc(session_arena(t), (n + 1) * sizeof(*v->partitions));
+    for (int i = 0; i < m->topics.n; i++)
+        for (int k = 0; k < m->topics.v[i].partitions.n; k++) {
+            const struct MetadataResponse_MetadataResponsePartition *from = &m->topics.v[i].partitions.v[k];
+            struct view_partition *p = &v->partitions[v->n_partitions++];
+
+            *p = (struct view_partition){.topic = m->topics.v[i].name,
+                                         .id = from->partition_index,
+                                         .leader = from->leader_id,
+                                         .n = from->replica_nodes.n};
+            p->v = arena_alloc(session_arena(t), ((size_t)p->n + 1) * sizeof(*p->v));
+            for (int r = 0; r < p->n; r++)
+                p->v[r] = (struct view_replica){
+                    .broker = from->replica_nodes.v[r],
+                    .in_sync = contains(from->isr_nodes.v, from->isr_nodes.n, from->replica_nodes.v[r]),
+                    .size = -1};
+        }
+    view_sort(v);
+}
+
+/* Adds a broker of which only the id is known, unless the view has it. v->brokers must have room. */
+static void broker_add(struct view *v, int32_t id, bool fenced)
+{
+    int at = v->n_brokers;
+
+    if (view_broker(v, id))
+        return;
+    for (; at > 0 && v->brokers[at - 1].id > id; at--)
+        v->brokers[at] = v->brokers[at - 1];
+    v->brokers[at] = (struct view_broker){.id = id, .host = SLICE(""), .epoch = -1, .fenced = fenced};
+    v->n_brokers++;
+}
+
+/* Before 4.0, Kafka shows a fenced broker only as the id of its replicas. */
+static void add_unlisted_brokers(struct tool *t, struct view *v)
+{
+    enum { UNLISTED_MAX = 256 };
+    const int max = v->n_brokers + UNLISTED_MAX;
+
+    v->brokers = memcpy(arena_alloc(session_arena(t), (size_t)max * sizeof(*v->brokers)), v->brokers,
+                        (size_t)v->n_brokers * sizeof(*v->brokers));
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        for (int r = 0; r < p->n && v->n_brokers < max; r++)
+            broker_add(v, p->v[r].broker, true);
+}
+
+/* Returns NULL, or the call that got no response. */
+static const struct client_call *cluster_read(struct tool *t, struct client_route from, struct view *v)
+{
+    struct DescribeClusterRequest *brokers = session_request(t, API_DescribeCluster);
+    struct MetadataRequest *topics = session_request(t, API_Metadata);
+    const struct client_call *call;
+
+    brokers->include_fenced_brokers = true;
+    call = send_and_wait(t, from, API_DescribeCluster, brokers);
+    if (call->err == E_UNSUPPORTED_VERSION) { /* Kafka reports fenced brokers only since 4.0 */
+        brokers->include_fenced_brokers = false;
+        call = send_and_wait(t, from, API_DescribeCluster, brokers);
+    }
+    if (call->err)
+        return call;
+    brokers_fill(t, v, call->out);
+    topics->topics.n = -1;
+    topics->allow_auto_topic_creation = false;
+    call = send_and_wait(t, from, API_Metadata, topics);
+    if (call->err)
+        return call;
+    partitions_fill(t, v, call->out);
+    if (!brokers->include_fenced_brokers)
+        add_unlisted_brokers(t, v);
+    return NULL;
+}
+
+/* Reads min.insync.replicas of all topics. Returns NULL, or why that failed for a topic; the other topics still get their value. */
+static const char *min_isr_read(struct tool *t, struct client_route from, struct view *v)
+{
+    struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+    struct slice key = SLICE(SETTING_MIN_ISR);
+    const char *why = NULL;
+
+    if (v->n_partitions == 0)
+        return NULL;
+    PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources,
+                    v->n_partitions);
+    in->resources.n = 0;
+    for (int i = 0; i < v->n_partitions; i++) {
+        if (i && slice_eq(v->partitions[i].topic, v->partitions[i - 1].topic))
+            continue;
+        struct DescribeConfigsRequest_DescribeConfigsResource *r = &in->resources.v[in->resources.n++];
+        r->resource_type = CONFIG_TOPIC;
+        r->resource_name = v->partitions[i].topic;
+        r->configuration_keys.v = &key;
+        r->configuration_keys.n = 1;
+    }
+    const struct client_call *call = send_and_wait(t, from, API_DescribeConfigs, in);
+    if (call->err)
+        return tool_call_error_text(t, call);
+    const struct DescribeConfigsResponse *out = call->out;
+    for (int i = 0; i < out->results.n; i++) {
+        const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
+        struct view_partition *p = view_partition(v, r->resource_name, 0);
+        int64_t min_isr;
+
+        if (r->error_code && r->error_code != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) && !why)
+            why = arena_printf(session_arena(t), "the settings of topic %.*s: %s", (int)r->resource_name.len,
+                               r->resource_name.p, err_text(err_of_wire(r->error_code)));
+        if (r->configs.n != 1 || !slice_int(r->configs.v[0].value, 0, INT32_MAX, &min_isr))
+            continue;
+        for (; p && p < v->partitions + v->n_partitions && slice_eq(p->topic, r->resource_name); p++)
+            p->min_isr = (int)min_isr;
+    }
+    return why;
+}
+
+/* ---- the replicas that leaderless partitions wait for ---- */
+
+enum { ELIGIBLE_PAGES_MAX = 100 }; /* of 2,000 partitions each */
+
+static void eligible_fill(
+    struct view *v, const struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTopic *topic)
+{
+    for (int i = 0; i < topic->partitions.n; i++) {
+        const struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponsePartition *from =
+            &topic->partitions.v[i];
+        const struct ids elr = {from->eligible_leader_replicas.v, from->eligible_leader_replicas.n};
+        const struct ids last_elr = {from->last_known_elr.v, from->last_known_elr.n};
+        struct view_partition *p = view_partition(v, topic->name, from->partition_index);
+
+        for (int r = 0; p && p->leader < 0 && r < p->n; r++)
+            p->v[r].eligible = ids_has(elr, p->v[r].broker) || ids_has(last_elr, p->v[r].broker);
+    }
+}
+
+static void eligible_read(struct tool *t, struct view *v)
+{
+    struct DescribeTopicPartitionsRequest *in = session_request(t, API_DescribeTopicPartitions);
+    VECTOR(struct DescribeTopicPartitionsRequest_TopicRequest) topics = {0};
+
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        if (p->leader < 0 && (topics.n == 0 || !slice_eq(topics.v[topics.n - 1].name, p->topic)))
+            vector_add(session_arena(t), &topics)->name = p->topic;
+    in->topics.v = topics.v;
+    in->topics.n = topics.n;
+    for (int page = 0; topics.n > 0 && page < ELIGIBLE_PAGES_MAX; page++) {
+        const struct client_call *call = send_and_wait(t, client_any(), API_DescribeTopicPartitions, in);
+        const struct DescribeTopicPartitionsResponse *out = call->err ? NULL : call->out;
+
+        for (int i = 0; out && i < out->topics.n; i++)
+            eligible_fill(v, &out->topics.v[i]);
+        if (!out || !out->next_cursor)
+            return;
+        in->cursor = arena_alloc(session_arena(t), sizeof(*in->cursor));
+        in->cursor->topic_name = out->next_cursor->topic_name;
+        in->cursor->partition_index = out->next_cursor->partition_index;
+    }
+}
+
+/* ---- directories and moves ---- */
+
+static struct client_call *list_reassignments(struct tool *t, struct client_route to)
+{
+    struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
+
+    in->topics.n = -1;
+    return send_and_wait(t, to, API_ListPartitionReassignments, in);
+}
+
+static void moves_fill(struct view *v, const struct ListPartitionReassignmentsResponse *out)
+{
+    for (int i = 0; i < out->topics.n; i++)
+        for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
+            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *m =
+                &out->topics.v[i].partitions.v[k];
+            struct view_partition *p = view_partition(v, out->topics.v[i].name, m->partition_index);
+
+            v->moving++;
+            for (int r = 0; p && r < p->n; r++) {
+                p->v[r].adding = contains(m->adding_replicas.v, m->adding_replicas.n, p->v[r].broker);
+                p->v[r].removing = contains(m->removing_replicas.v, m->removing_replicas.n, p->v[r].broker);
+            }
+        }
+}
+
+static void replicas_fill(struct view *v, int32_t broker,
+                          const struct DescribeLogDirsResponse_DescribeLogDirsResult *d)
+{
+    for (int i = 0; i < d->topics.n; i++)
+        for (int k = 0; k < d->topics.v[i].partitions.n; k++) {
+            const struct DescribeLogDirsResponse_DescribeLogDirsPartition *from =
+                &d->topics.v[i].partitions.v[k];
+            const struct view_partition *p = view_partition(v, d->topics.v[i].name, from->partition_index);
+            struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
+
+            v->unlisted_replicas += !p;
+            if (r && from->is_future_key) {
+                r->next = d->log_dir;
+            } else if (r) {
+                r->dir = d->log_dir;
+                r->size = from->partition_size;
+            }
+        }
+}
+
+static void dirs_read(struct tool *t, struct view *v)
+{
+    struct client_call **calls =
+        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
+
+    for (int i = 0; i < v->n_brokers; i++) {
+        struct DescribeLogDirsRequest *in = session_request(t, API_DescribeLogDirs);
+
+        in->topics.n = -1;
+        if (!v->brokers[i].fenced)
+            calls[i] = session_queue_call(t, client_node(v->brokers[i].id), API_DescribeLogDirs, in);
+    }
+    session_wait(t);
+    for (int i = 0; i < v->n_brokers; i++) {
+        const struct DescribeLogDirsResponse *out = calls[i] && !calls[i]->err ? calls[i]->out : NULL;
+        struct view_broker *b = &v->brokers[i];
+
+        b->silent = !out || out->error_code;
+        if (!out)
+            continue;
+        v->forbidden |= out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
+        b->dirs = arena_alloc(session_arena(t), ((size_t)out->results.n + 1) * sizeof(*b->dirs));
+        for (int k = 0; k < out->results.n; k++) {
+            const struct DescribeLogDirsResponse_DescribeLogDirsResult *d = &out->results.v[k];
+
+            b->dirs[b->n_dirs++] = (struct view_dir){.path = d->log_dir,
+                                                     .error = d->error_code,
+                                                     .total = d->total_bytes,
+                                                     .usable = d->usable_bytes,
+                                                     .cordoned = d->is_cordoned};
+            replicas_fill(v, b->id, d);
+        }
+    }
+}
+
+static bool check_reassignments_response(struct tool *t, const struct ListPartitionReassignmentsResponse *out)
+{
+    if (out && out->error_code)
+        tool_fail(t,
+                  "the moves in progress can't be listed: %s; `weir status` shows whether a controller leads",
+                  tool_error_text(t, out->error_code, out->error_message));
+    return out && !out->error_code;
+}
+
+/* Reads the view from controllers, which report only the partitions that are being moved, and their brokers. */
+static bool read_view_from_controllers(struct tool *t, struct view *v)
+{
+    const struct ListPartitionReassignmentsResponse *out =
+        tool_response_or_fail(t, list_reassignments(t, session_controller_route(t)));
+    size_t partitions = 1, replicas = 1;
+
+    if (!check_reassignments_response(t, out))
+        return false;
+    for (int i = 0; i < out->topics.n; i++)
+        for (int k = 0; k < out->topics.v[i].partitions.n; k++, partitions++)
+            replicas += (size_t)out->topics.v[i].partitions.v[k].replicas.n;
+    v->partitions = arena_alloc(session_arena(t), partitions * sizeof(*v->partitions));
+    v->brokers = arena_alloc(session_arena(t), replicas * sizeof(*v->brokers));
+    for (int i = 0; i < out->topics.n; i++)
+        for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
+            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *m =
+                &out->topics.v[i].partitions.v[k];
+            struct view_partition *p = &v->partitions[v->n_partitions++];
+
+            *p = (struct view_partition){
+                .topic = out->topics.v[i].name, .id = m->partition_index, .leader = -1, .n = m->replicas.n};
+            p->v = arena_alloc(session_arena(t), ((size_t)p->n + 1) * sizeof(*p->v));
+            for (int r = 0; r < p->n; r++) {
+                p->v[r] = (struct view_replica){.broker = m->replicas.v[r], .size = -1};
+                broker_add(v, m->replicas.v[r], false);
+            }
+        }
+    view_sort(v);
+    moves_fill(v, out);
+    return true;
+}
+
+/* ---- controllers ---- */
+
+static const struct DescribeQuorumResponse *quorum_read(struct tool *t, struct client_route from,
+                                                        const char **why)
+{
+    struct DescribeQuorumRequest *in = session_request(t, API_DescribeQuorum);
+    struct arena *a = session_arena(t);
+
+    PROTO_ARRAY_NEW(a, DescribeQuorumRequest_TopicData, in->topics, 1);
+    in->topics.v[0].topic_name = SLICE(METADATA_TOPIC);
+    PROTO_ARRAY_NEW(a, DescribeQuorumRequest_PartitionData, in->topics.v[0].partitions, 1);
+    struct client_call *call = send_and_wait(t, from, API_DescribeQuorum, in);
+    const struct DescribeQuorumResponse *out = call->err ? NULL : call->out;
+    bool complete = out && !out->error_code && out->topics.n == 1 && out->topics.v[0].partitions.n == 1;
+    int16_t code = complete ? out->topics.v[0].partitions.v[0].error_code : out ? out->error_code : 0;
+    if (complete && !code)
+        return out;
+    if (why)
+        *why =
+            out ? tool_error_text(
+                      t, code, complete ? out->topics.v[0].partitions.v[0].error_message : out->error_message)
+                : tool_call_error_text(t, call);
+    return NULL;
+}
+
+const struct DescribeQuorumResponse *view_describe_quorum(struct tool *t, const char **why)
+{
+    return quorum_read(t, client_any(), why);
+}
+
+/* Returns NULL, or why no controller has responded. */
+static const char *voters_read(struct tool *t, struct client_route from, struct view *v)
+{
+    const char *why;
+    const struct DescribeQuorumResponse *out = quorum_read(t, from, &why);
+
+    if (!out)
+        return arena_printf(session_arena(t), "the quorum can't be described: %s", why);
+    const struct DescribeQuorumResponse_PartitionData *q = &out->topics.v[0].partitions.v[0];
+    v->controller = q->leader_id;
+    v->voters = arena_alloc(session_arena(t), ((size_t)q->current_voters.n + 1) * sizeof(*v->voters));
+    for (int i = 0; i < q->current_voters.n; i++) {
+        const struct DescribeQuorumResponse_ReplicaState *state = &q->current_voters.v[i];
+        struct view_voter *voter = &v->voters[v->n_voters++];
+
+        *voter =
+            (struct view_voter){.id = state->replica_id, .caught_up_ms = state->last_caught_up_timestamp};
+        if (voter->id == q->leader_id)
+            v->now_ms = state->last_fetch_timestamp;
+        for (int k = 0; k < out->nodes.n; k++)
+            if (out->nodes.v[k].node_id == voter->id && out->nodes.v[k].listeners.n > 0) {
+                voter->host = out->nodes.v[k].listeners.v[0].host;
+                voter->port = out->nodes.v[k].listeners.v[0].port;
+            }
+    }
+    return v->now_ms > 0 ? NULL : "the quorum has no leader";
+}
+
+/* Prefers a broker of weir's. */
+static struct client_route route_for_status(const struct view *v)
+{
+    const struct view_broker *weir = NULL;
+    bool has_kafka = false;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
+        has_kafka |= b->program == PROGRAM_KAFKA;
+        if (b->program == PROGRAM_WEIR)
+            weir = b;
+    }
+    return weir && has_kafka ? client_node(weir->id) : client_any();
+}
+
+/* NULL: the broker runs Kafka, or hasn't responded. */
+static const struct NodeStatusResponse *status_read(struct tool *t, const struct view *v)
+{
+    struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
+
+    in->brief = true;
+    const struct client_call *call = send_and_wait(t, route_for_status(v), API_NodeStatus, in);
+    return call->err ? NULL : call->out;
+}
+
+/* Reads the voters and the moves, which only the active controller knows. A broker holds such requests back until they time out if
+ * there is none, so a broker of weir's is first asked whether it has one. */
+static void controller_read(struct tool *t, struct view *v)
+{
+    const struct NodeStatusResponse *status = status_read(t, v);
+
+    if (!status || !status->lacks_quorum)
+        (void)voters_read(t, client_any(), v);
+    if (v->controller >= 0) {
+        const struct client_call *call = list_reassignments(t, client_any());
+
+        if (!call->err)
+            moves_fill(v, call->out);
+        if (status && status->follows_kafka) /* weir may have taken over while the requests were held back */
+            status = status_read(t, v);
+    } else if (status && status->voters.n > 0) {
+        v->n_voters = status->voters.n;
+        v->voters = arena_alloc(session_arena(t), (size_t)v->n_voters * sizeof(*v->voters));
+        for (int i = 0; i < v->n_voters; i++)
+            v->voters[i] = (struct view_voter){.id = status->voters.v[i], .caught_up_ms = -1};
+    }
+    if (status && !status->error_code)
+        v->controllers_program = status->follows_kafka ? PROGRAM_KAFKA : PROGRAM_WEIR;
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->program && view_voter(v, b->id))
+            v->controllers_program = b->program;
+}
+
+/* ---- weir or Kafka ---- */
+
+struct client_call *view_queue_versions(struct tool *t, struct client_route to)
+{
+    struct ApiVersionsRequest *in = session_request(t, API_ApiVersions);
+
+    in->client_software_name = SLICE("weir-tools");
+    in->client_software_version = SLICE(WEIR_VERSION_TEXT);
+    return session_queue_call(t, to, API_ApiVersions, in);
+}
+
+enum node_program view_program_of(const struct client_call *versions)
+{
+    const struct ApiVersionsResponse *out = versions && !versions->err ? versions->out : NULL;
+
+    return !out || out->error_code ? PROGRAM_UNKNOWN : peer_is_weir(out) ? PROGRAM_WEIR : PROGRAM_KAFKA;
+}
+
+/* with_dirs: reads the directories at the same time, so that a broker that hangs costs only one timeout. */
+static void programs_read(struct tool *t, struct view *v, bool with_dirs)
+{
+    struct client_call **calls =
+        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
+
+    for (int i = 0; i < v->n_brokers; i++)
+        if (!v->brokers[i].fenced)
+            calls[i] = view_queue_versions(t, client_node(v->brokers[i].id));
+    if (with_dirs)
+        dirs_read(t, v);
+    session_wait(t);
+    for (int i = 0; i < v->n_brokers; i++)
+        v->brokers[i].program = view_program_of(calls[i]);
+}
+
+/* ---- reading a view ---- */
+
+bool view_read_replicas(struct tool *t, struct view *v)
+{
+    *v = (struct view){.controller = -1};
+    const struct client_call *failed = cluster_read(t, client_any(), v);
+    return !failed || tool_response_or_fail(t, failed);
+}
+
+bool view_read(struct tool *t, struct view *v)
+{
+    *v = (struct view){.controller = -1};
+    if (session_is_controller(t))
+        return read_view_from_controllers(t, v);
+    /* The moves come first. Otherwise one that ends between the two requests would leave its partition with too many replicas. */
+    const struct ListPartitionReassignmentsResponse *moves =
+        tool_response_or_fail(t, list_reassignments(t, client_any()));
+    if (!check_reassignments_response(t, moves) || !view_read_replicas(t, v))
+        return false;
+    moves_fill(v, moves);
+    dirs_read(t, v);
+    return true;
+}
+
+bool view_read_all(struct tool *t, struct view *v)
+{
+    if (!view_read_replicas(t, v))
+        return false;
+    (void)min_isr_read(t, client_any(), v);
+    eligible_read(t, v);
+    programs_read(t, v, true);
+    controller_read(t, v);
+    return true;
+}
+
+const char *view_poll(struct tool *t, struct client_route from, struct view *v)
+{
+    *v = (struct view){.controller = -1};
+    const char *why = voters_read(t, from, v);
+    if (why)
+        return why;
+    const struct client_call *failed = cluster_read(t, from, v);
+    if (failed)
+        return tool_call_error_text(t, failed);
+    programs_read(t, v, false);
+    return v->n_brokers ? min_isr_read(t, from, v) : "the response lists no brokers";
+}

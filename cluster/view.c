@@ -6,11 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-const char *node_program_name(enum node_program p)
-{
-    return p == PROGRAM_KAFKA ? "Kafka" : p == PROGRAM_WEIR ? "weir" : NULL;
-}
-
 static int broker_order(const void *a, const void *b)
 {
     int32_t x = ((const struct view_broker *)a)->id, y = ((const struct view_broker *)b)->id;

@@ -6,14 +6,11 @@
  * Always: brokers are sorted by id, partitions by topic and number. */
 #pragma once
 #include "base/vector.h"
+#include "metadata/program.h"
 #include "metadata/record.h"
 
 struct NodeStatusResponse;
 struct NodeStatusResponse_StateUse;
-
-/* What a node runs. A cluster has both while it moves from Kafka to weir, or back. */
-enum node_program { PROGRAM_UNKNOWN, PROGRAM_KAFKA, PROGRAM_WEIR };
-const char *node_program_name(enum node_program p); /* "Kafka" or "weir"; NULL: unknown */
 
 struct view_dir {
     struct slice path;

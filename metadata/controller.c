@@ -3,6 +3,7 @@
 #include "base/turns.h"
 #include "metadata/batches.h"
 #include "metadata/image_check.h"
+#include "metadata/program.h"
 #include "proto/wire.h"
 
 /* Invariants, numbered as in controller.h:
@@ -459,7 +460,7 @@ static bool can_use_transactions(const struct image *i)
     const struct image_broker *b;
 
     while ((b = image_brokers_next(&w)))
-        if (!features_are_weirs(b->reg.features, b->reg.n_features))
+        if (program_of_features(b->reg.features, b->reg.n_features) == PROGRAM_KAFKA)
             return false;
     return image_feature(i, FEATURE_METADATA) >= METADATA_VERSION_BEGIN_END;
 }

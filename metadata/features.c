@@ -105,18 +105,3 @@ struct initial_features initial_features_of(int16_t metadata_version)
     levels.kraft = 0; /* it follows from how the first voters are named */
     return levels;
 }
-
-void program_signs_note(struct program_signs *s, struct slice feature, int16_t max)
-{
-    s->weir |= slice_eq(feature, SLICE(FEATURE_WEIR));
-    s->transaction |= slice_eq(feature, SLICE(FEATURE_TRANSACTION));
-    s->share |= slice_eq(feature, SLICE(FEATURE_SHARE));
-    if (slice_eq(feature, SLICE(FEATURE_METADATA)))
-        s->metadata_max = max;
-}
-
-/* Only weir supports weir.version, but 0.1.0 doesn't list it. That release has Kafka 4.3's metadata.version without its share.version. */
-bool program_signs_show_weir(const struct program_signs *s)
-{
-    return s->weir || (s->metadata_max == METADATA_VERSION_CORDONED && s->transaction && !s->share);
-}

@@ -81,11 +81,3 @@ struct initial_features {
 struct initial_features initial_features_of(int16_t metadata_version); /* the defaults; weir.version is 0 */
 int16_t initial_level(const struct initial_features *levels, const struct feature_row *f);
 void initial_level_set(struct initial_features *levels, const struct feature_row *f, int16_t level);
-
-/* Tells weir from Apache Kafka by the features that a node supports. Note each of them in a zeroed struct, and then ask. */
-struct program_signs {
-    bool weir, transaction, share;
-    int16_t metadata_max;
-};
-void program_signs_note(struct program_signs *s, struct slice feature, int16_t max);
-bool program_signs_show_weir(const struct program_signs *s);

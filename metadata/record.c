@@ -17,15 +17,6 @@
 
 /* ---- brokers and controllers ---- */
 
-bool features_are_weirs(const struct feature_range *features, int n)
-{
-    struct program_signs signs = {0};
-
-    for (int i = 0; i < n; i++)
-        program_signs_note(&signs, features[i].name, features[i].max);
-    return program_signs_show_weir(&signs);
-}
-
 /* Both messages have the same fields in structs of different names. */
 #define ENDPOINTS_WRITE(a, r, m, type)                                                                       \
     PROTO_ARRAY_NEW(a, type, (m)->end_points, (r)->n_endpoints);                                             \

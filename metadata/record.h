@@ -185,6 +185,3 @@ enum err record_message_decode(struct slice value, struct arena *a, struct recor
 enum err record_of_message(const struct record_message *m, struct arena *a, struct meta_record *out);
 /* Appends Kafka's name of the type, "TOPIC_RECORD". */
 void record_message_name(const struct record_message *m, struct bytes *out);
-
-/* True if weir has registered with these features, false if Apache Kafka has (program_signs in features.h). */
-bool features_are_weirs(const struct feature_range *features, int n);

@@ -1,14 +1,6 @@
 #include "broker/monitor/cluster_health.h"
 #include "cluster/findings.h"
-
-bool is_registered_as_kafka(const struct image *image, int32_t node)
-{
-    const struct image_broker *b = image_broker(image, node);
-    const struct image_controller *c = image_controller(image, node);
-
-    return b ? !features_are_weirs(b->reg.features, b->reg.n_features)
-             : c && !features_are_weirs(c->reg.features, c->reg.n_features);
-}
+#include "metadata/program.h"
 
 bool partition_is_moving(const struct image_partition *p)
 {
@@ -60,7 +52,7 @@ struct cluster_counts cluster_count(const struct image *image)
     brokers = image_brokers_all(image);
     while ((b = image_brokers_next(&brokers))) {
         c.brokers++;
-        c.kafka_brokers += is_registered_as_kafka(image, b->reg.id);
+        c.kafka_brokers += program_of_node(image, b->reg.id) == PROGRAM_KAFKA;
         c.fenced += b->reg.fenced;
     }
     topics = image_topics_from(image, SLICE_NULL);

@@ -9,7 +9,6 @@ struct cluster_counts {
     int partitions, offline, under_replicated, moving, not_preferred;
 };
 struct cluster_counts cluster_count(const struct image *image); /* NULL: all zero */
-bool is_registered_as_kafka(const struct image *image, int32_t node);
 bool partition_is_moving(const struct image_partition *p);
 bool partition_is_under_replicated(
     const struct image_partition *p); /* a replica that isn't being added is out of sync */

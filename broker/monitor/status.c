@@ -4,6 +4,7 @@
 #include "broker/services/coordinator/coordinator.h"
 #include "cluster/diagnosis.h"
 #include "config/topic_config.h"
+#include "metadata/program.h"
 #include <proto_gen.h>
 #include <stdlib.h>
 
@@ -285,7 +286,7 @@ static void nodes_write(struct json *j, const struct image *image, const struct 
         json_open(j, NULL, '{');
         json_int(j, "id", r->node);
         json_str(j, "error", error);
-        json_bool(j, "kafka", is_registered_as_kafka(image, r->node));
+        json_bool(j, "kafka", program_of_node(image, r->node) == PROGRAM_KAFKA);
         json_close(j, '}');
     }
     json_close(j, ']');

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "broker/peer/leader_apis.h"
 #include "broker/peer/user_channels.h"
+#include "metadata/program.h"
 #include "net/backoff.h"
 
 struct controller_channel {
@@ -60,7 +61,7 @@ static void read_attempt_response(struct node_call *attempt)
     const struct ApiVersionsResponse *has = attempt->err ? NULL : node_call_versions(attempt);
 
     c->out = attempt->out;
-    c->from_kafka = has && !peer_is_weir(has);
+    c->from_kafka = program_of_peer(has) == PROGRAM_KAFKA;
     c->version = attempt->version;
     if (!attempt->err && c->read)
         attempt->err = c->read(c);

@@ -11,6 +11,7 @@
  * The records that remove a broker from every ISR come before the record that fences it, so a fenced broker never
  * leads, even if the controller fails in between. */
 #include "metadata/decide/change.h"
+#include "metadata/program.h"
 #include "proto_gen.h"
 
 static struct record_broker_change empty_broker_change(const struct image_broker *b)
@@ -229,7 +230,7 @@ void decide_broker_heartbeat(const struct image *tip, const void *in, void *out,
     resp->is_caught_up = req->current_metadata_offset >= b->reg.epoch;
     resp->is_fenced = s->next == FENCED || s->next == MAY_STOP;
     resp->should_shut_down = s->next == MAY_STOP;
-    if (features_are_weirs(b->reg.features, b->reg.n_features))
+    if (program_of_features(b->reg.features, b->reg.n_features) == PROGRAM_WEIR)
         resp->metadata_max_bytes = (int64_t)o->rules->memory_max;
 }
 

@@ -181,7 +181,3 @@ void client_forget_leaders(struct client *c);
 const char *client_bootstrap(const struct client *c); /* for messages */
 /* After E_TLS or an error of SASL: the reason why the last connection failed, for an error message. */
 const char *client_error_text(const struct client *c);
-
-/* Tells weir from Apache Kafka by the features that the node supports. Ask for each connection, because a node may restart as the
- * other program. features_are_weirs() tells the same from a registration. */
-bool peer_is_weir(const struct ApiVersionsResponse *has);

@@ -2,7 +2,7 @@
  * ApiVersions, then pipelined calls. If the connection fails before it is ready, the host's next address is tried.
  * If the last one fails too, the waiting calls end with the error. */
 #include "net/client/client_connection.h"
-#include "metadata/features.h"
+#include "metadata/program.h"
 #include "net/backoff.h"
 #include "proto/bigend.h"
 #include <stdio.h>
@@ -36,7 +36,7 @@ static void call_finish(struct client_call *call, enum err err)
 
 static enum err choose_call_version(const struct peer *p, struct client_call *call)
 {
-    if (call->only_to_weir && !peer_is_weir(p->versions))
+    if (call->only_to_weir && program_of_peer(p->versions) == PROGRAM_KAFKA)
         return E_UNSUPPORTED_VERSION;
     for (int i = 0; i < p->versions->api_keys.n; i++) {
         const struct ApiVersionsResponse_ApiVersion *v = &p->versions->api_keys.v[i];
@@ -208,16 +208,6 @@ size_t call_response_max(const struct client_call *call, size_t request_bytes)
 
     return RESPONSE_USUAL_MAX + RESPONSE_PER_REQUEST_BYTE * request_bytes +
            (trusted ? call->response_more + call->client->o.response_more : 0);
-}
-
-bool peer_is_weir(const struct ApiVersionsResponse *has)
-{
-    struct program_signs signs = {0};
-
-    for (int i = 0; i < has->supported_features.n; i++)
-        program_signs_note(&signs, has->supported_features.v[i].name,
-                           has->supported_features.v[i].max_version);
-    return program_signs_show_weir(&signs);
 }
 
 const struct ApiVersionsResponse *client_call_versions(const struct client_call *call)

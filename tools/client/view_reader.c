@@ -451,7 +451,7 @@ enum node_program view_program_of(const struct client_call *versions)
 {
     const struct ApiVersionsResponse *out = versions && !versions->err ? versions->out : NULL;
 
-    return !out || out->error_code ? PROGRAM_UNKNOWN : peer_is_weir(out) ? PROGRAM_WEIR : PROGRAM_KAFKA;
+    return !out || out->error_code ? PROGRAM_UNKNOWN : program_of_peer(out);
 }
 
 /* with_dirs: reads the directories at the same time, so that a broker that hangs costs only one timeout. */

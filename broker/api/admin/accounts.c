@@ -8,6 +8,7 @@
 #include "broker/node/state_users.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/step/owned_items.h"
+#include "metadata/program.h"
 #include "metadata/topic_name.h"
 #include "proto/bigend.h"
 
@@ -168,7 +169,7 @@ static void list_coordinated(struct request *r, const struct coordinated *kind)
         l->page.at = get_be32(cursor + CURSOR_AT);
     out->node_id = p->leader;
     calls = coordinator_calls_new(r, kind->coordinator, respond_with_page);
-    if (!coordinator_is_kafka(r->net->image, p->leader)) /* Kafka has no accounts */
+    if (program_of_node(r->net->image, p->leader) != PROGRAM_KAFKA) /* Kafka has no accounts */
         coordinator_calls_add_at(calls, p, NULL, &l->page);
     coordinator_calls_send(calls);
 }

@@ -1,6 +1,7 @@
 #include "broker/control/liveness/broker_liveness.h"
 #include "base/check.h"
 #include "base/vector.h"
+#include "metadata/program.h"
 #include "proto_gen.h"
 
 enum { CHECKS_PER_SESSION = 6 };
@@ -19,7 +20,7 @@ struct known_broker {
     bool silent;                /* it has sent nothing since it was asked to reconnect */
     int n_open_when_asked;      /* n_open at that time */
     bool probing, fencing;
-    bool is_kafka;
+    enum node_program program;
     bool in_image; /* in the newest image */
 };
 
@@ -160,7 +161,7 @@ void broker_liveness_set_image(struct broker_liveness *w, const struct image *im
         struct known_broker *k = broker_find_or_add(w, b->reg.id, b->reg.epoch);
 
         k->in_image = true;
-        k->is_kafka = !features_are_weirs(b->reg.features, b->reg.n_features);
+        k->program = program_of_features(b->reg.features, b->reg.n_features);
         k->leaving &= !b->reg.fenced;
     }
     for (int i = 0; i < w->brokers.n; i++)
@@ -191,7 +192,7 @@ void broker_liveness_set_active(struct broker_liveness *w, bool leads, int64_t n
         struct known_broker *b = &w->brokers.v[i];
 
         restart_session(w, &b->evidence, now_ms);
-        if (b->is_kafka)
+        if (b->program == PROGRAM_KAFKA)
             b->evidence.closed_ms = -1;
         b->offset = -1;
         b->leaving = b->probing = b->fencing = b->silent = false;
@@ -269,7 +270,7 @@ static int64_t suspect_if_silent(const struct broker_liveness *w, struct known_b
 {
     int64_t due = w->leads_ms + LIVENESS_PROBE_MS;
 
-    if (b->is_kafka || b->n_open > 0 || b->evidence.closed_ms >= 0)
+    if (b->program == PROGRAM_KAFKA || b->n_open > 0 || b->evidence.closed_ms >= 0)
         return INT64_MAX;
     if (now_ms < due)
         return due;

@@ -4,7 +4,7 @@
 
 static int64_t interval_ms(const struct broker_session *s)
 {
-    return s->under_kafka ? s->kafka_heartbeat_ms : s->heartbeat_ms;
+    return s->follows_kafka ? s->kafka_heartbeat_ms : s->heartbeat_ms;
 }
 
 static int64_t retry_ms(const struct broker_session *s)
@@ -149,7 +149,7 @@ static void on_leave(struct broker_session *s, const struct broker_session_event
 {
     if (s->state == SESSION_LEAVING || s->state == SESSION_LEFT)
         return;
-    if ((ev->alone && !s->under_kafka) || (s->state != SESSION_FENCED && s->state != SESSION_ACTIVE)) {
+    if ((ev->alone && !s->follows_kafka) || (s->state != SESSION_FENCED && s->state != SESSION_ACTIVE)) {
         leave_now(s, fx);
         return;
     }
@@ -219,7 +219,7 @@ static void on_response(struct broker_session *s, const struct broker_session_ev
     ASSERT(s->in_flight);
     s->in_flight = s->again = false;
     if (!ev->err)
-        s->under_kafka = ev->from_kafka;
+        s->follows_kafka = ev->from_kafka;
     if (ev->type == SESSION_REGISTERED)
         on_registered(s, ev, fx);
     else

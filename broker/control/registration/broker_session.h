@@ -56,7 +56,7 @@ struct broker_session {
     enum broker_session_state state;
     int64_t heartbeat_ms;       /* between two heartbeats */
     int64_t kafka_heartbeat_ms; /* the same under Kafka's controllers; set it after broker_session_init() */
-    bool under_kafka;           /* the last successful response came from Apache Kafka */
+    bool follows_kafka;         /* the last successful response came from Apache Kafka */
     int64_t registration_ms;    /* initial.broker.registration.timeout.ms */
     int64_t epoch;              /* -1: not registered yet */
     bool local;                 /* this node is the active controller */

@@ -21,6 +21,7 @@
 #include "broker/control/voters/raft_transport.h"
 #include "broker/peer/channel.h"
 #include "metadata/batches.h"
+#include "metadata/program.h"
 #include "net/backoff.h"
 #include "proto_gen.h"
 #include "quorum/metadata_messages.h"
@@ -38,8 +39,8 @@ struct source {
     int32_t node; /* -2, -3, …: a bootstrap server, whose node id is unknown; or SOURCE_REPLACED */
     char *at;     /* host:port */
     int64_t skip_until;
-    enum { RUNS_UNKNOWN, RUNS_WEIR, RUNS_KAFKA } runs; /* as of its last response */
-    int32_t epoch; /* what requests to it name as the leader's epoch; -1 unless it runs Kafka */
+    enum node_program program; /* as of its last response */
+    int32_t epoch;             /* what requests to it name as the leader's epoch; -1 unless it runs Kafka */
 };
 
 struct log_fetch {
@@ -239,7 +240,7 @@ static void on_repeat(struct timer *timer)
  * whose program is still unknown after a failure, and any voter after two timeouts in a row: they may all be far away. */
 static int64_t fetch_timeout_ms(const struct metadata_fetch_client *f, const struct source *s)
 {
-    bool is_weir = s->runs == RUNS_WEIR || (s->runs == RUNS_UNKNOWN && f->backoff.failures == 0);
+    bool is_weir = s->program == PROGRAM_WEIR || (s->program == PROGRAM_UNKNOWN && f->backoff.failures == 0);
 
     if (is_weir && f->timeouts < 2)
         return METADATA_FETCH_CALL_MS;
@@ -284,11 +285,11 @@ static void source_skip(struct metadata_fetch_client *f)
 static void retry_with_next_source(struct metadata_fetch_client *f, enum err why)
 {
     struct source *s = &f->sources[f->at];
-    bool redirects = s->runs == RUNS_KAFKA && why == E_NOT_LEADER_OR_FOLLOWER && f->leader >= 0;
+    bool redirects = s->program == PROGRAM_KAFKA && why == E_NOT_LEADER_OR_FOLLOWER && f->leader >= 0;
 
     f->timeouts += why == E_TIMEOUT;
     if (why == E_REFUSED)
-        s->runs = RUNS_UNKNOWN;
+        s->program = PROGRAM_UNKNOWN;
     if (!redirects && (f->logged == f->at || f->backoff.failures == 0))
         TRACE(f->node->io, metadata_fetch_lost, s->at,
               why == E_EOF ? "it has closed the connection, as it does while it starts or stops"
@@ -318,12 +319,12 @@ static enum err response_read(struct metadata_fetch_client *f, const struct Fetc
     const struct FetchResponse_PartitionData *p;
     struct source *s = &f->sources[f->at];
     const struct ApiVersionsResponse *has = node_call_versions(&q->call);
-    const bool is_kafka = has && !peer_is_weir(has);
+    const bool is_kafka = program_of_peer(has) == PROGRAM_KAFKA;
     enum err err = metadata_fetch_read(out, &p);
 
     if (!has) /* the connection has ended since the response */
         return E_RESET;
-    s->runs = is_kafka ? RUNS_KAFKA : RUNS_WEIR;
+    s->program = program_of_peer(has);
     if (is_kafka && f->transport)
         return E_INCONSISTENT_VOTER_SET;
     if (!p)

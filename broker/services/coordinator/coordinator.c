@@ -71,13 +71,6 @@ const struct image_partition *coordinator_partition(const struct image *image,
     return topic ? image_partition(topic, key_partition(key, (int32_t)topic->partitions.count)) : NULL;
 }
 
-bool coordinator_is_kafka(const struct image *image, int32_t broker)
-{
-    const struct image_broker *b = image_broker(image, broker);
-
-    return b && !features_are_weirs(b->reg.features, b->reg.n_features);
-}
-
 static struct coordinator_set *set_for_kind(struct serving_loop *owner, const struct coordinator_kind *kind)
 {
     struct coordinator_set *set = owner->coordinators->sets;

@@ -73,9 +73,6 @@ const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic); /*
 /* The partition whose leader coordinates a key of FindCoordinator. NULL: the kind's topic doesn't exist. Any loop. */
 const struct image_partition *coordinator_partition(const struct image *image,
                                                     const struct coordinator_kind *kind, struct slice key);
-/* Kafka reads a connection's next request only when it has responded to the last one, which may wait for replication. So callers
- * collect their calls to such a broker meanwhile. */
-bool coordinator_is_kafka(const struct image *image, int32_t broker);
 
 /* ---- All coordinators of a serving loop ---- */
 

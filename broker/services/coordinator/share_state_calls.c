@@ -12,6 +12,7 @@
 #include "broker/peer/channel.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/share_state/share_entry.h"
+#include "metadata/program.h"
 #include "net/backoff.h"
 #include "proto_gen.h"
 #include <stdlib.h>
@@ -399,7 +400,7 @@ static int send_request(struct lane *lane, struct pending_state_call **calls, in
     if (api->key == API_ReadShareGroupState)
         r->call.response_more = (size_t)entries.n * SHARE_BATCHES_MAX * sizeof(struct share_batch);
     is_last_for_broker = entries.n == n || calls[entries.n]->broker != calls[0]->broker;
-    if (is_last_for_broker && coordinator_is_kafka(lane->all->owner->image, calls[0]->broker))
+    if (is_last_for_broker && program_of_node(lane->all->owner->image, calls[0]->broker) == PROGRAM_KAFKA)
         list_add(&lane->to_kafka, &r->link);
     channel_send(lane->channel, &r->call);
     return entries.n;

@@ -5,6 +5,7 @@
 #include "broker/node/node.h"
 #include "broker/peer/user_channels.h"
 #include "broker/services/coordinator/coordinator.h"
+#include "metadata/program.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 
@@ -188,7 +189,7 @@ static void on_coordinator_response(struct node_call *call)
                     call->err == E_BROKER_NOT_AVAILABLE ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
     for (struct transaction_check *c; (c = take_check(&r->sent));) {
         transaction_check_read(c, call->out, &r->arena);
-        if (!coordinator_is_kafka(cs->net->image, t->broker) || !retry_if_concurrent(cs, c))
+        if (program_of_node(cs->net->image, t->broker) != PROGRAM_KAFKA || !retry_if_concurrent(cs, c))
             return_checks(c);
     }
     send_unsent(t);
@@ -284,7 +285,7 @@ static void send_request(struct check_target *t)
 static void send_unsent(struct check_target *t)
 {
     while (!turns_empty(&t->unsent) &&
-           t->requests < (coordinator_is_kafka(t->all->net->image, t->broker) ? 1 : REQUESTS_MAX))
+           t->requests < (program_of_node(t->all->net->image, t->broker) == PROGRAM_KAFKA ? 1 : REQUESTS_MAX))
         send_request(t);
 }
 

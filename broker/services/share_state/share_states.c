@@ -3,6 +3,7 @@
 #include "base/growth.h"
 #include "base/map.h"
 #include "broker/services/step/owner.h"
+#include "metadata/program.h"
 #include "proto_gen.h"
 
 enum share_record_type { SHARE_SNAPSHOT, SHARE_UPDATE };
@@ -295,7 +296,7 @@ static bool may_be_reset_by_kafka(const struct decision *d)
     struct image_brokers all = image_brokers_all(d->ss->image);
 
     for (const struct image_broker *b; d->in->start_offset >= 0 && (b = image_brokers_next(&all));)
-        if (!features_are_weirs(b->reg.features, b->reg.n_features))
+        if (program_of_features(b->reg.features, b->reg.n_features) == PROGRAM_KAFKA)
             return true;
     return false;
 }

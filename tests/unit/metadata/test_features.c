@@ -1,3 +1,4 @@
+#include "metadata/program.h"
 #include "tests/unit/metadata/cluster_world.h"
 
 /* UpdateFeatures, and the rules for min.insync.replicas while ELR is enabled. */
@@ -451,8 +452,8 @@ TEST(features, the_first_release_is_not_taken_for_kafka)
                                 {SLICE(FEATURE_TRANSACTION), 0, 2}, {SLICE(FEATURE_SHARE), 0, 1},
                                 {SLICE(FEATURE_STREAMS), 0, 1}};
 
-    CHECK(features_are_weirs(v, 5));
-    CHECK(!features_are_weirs(v, 7));
+    CHECK(program_of_features(v, 5) == PROGRAM_WEIR);
+    CHECK(program_of_features(v, 7) == PROGRAM_KAFKA);
     v[3].max = 25;
-    CHECK(!features_are_weirs(v, 5));
+    CHECK(program_of_features(v, 5) == PROGRAM_KAFKA);
 }

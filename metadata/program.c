@@ -1,0 +1,64 @@
+#include "metadata/program.h"
+#include "base/text.h"
+#include "metadata/features.h"
+#include "metadata/image.h"
+#include "proto_gen.h"
+
+const char *node_program_name(enum node_program p)
+{
+    return p == PROGRAM_KAFKA ? "Kafka" : p == PROGRAM_WEIR ? "weir" : NULL;
+}
+
+struct supported {
+    bool weir, transaction, share;
+    int16_t metadata_max;
+};
+
+static void note_feature(struct supported *s, struct slice feature, int16_t max)
+{
+    s->weir |= slice_is(feature, FEATURE_WEIR);
+    s->transaction |= slice_is(feature, FEATURE_TRANSACTION);
+    s->share |= slice_is(feature, FEATURE_SHARE);
+    if (slice_is(feature, FEATURE_METADATA))
+        s->metadata_max = max;
+}
+
+/* Only weir supports weir.version, but 0.1.0 doesn't list it. That release has Kafka 4.3's metadata.version without its share.version. */
+static enum node_program recognize(const struct supported *s)
+{
+    const bool is_first_release = s->metadata_max == METADATA_VERSION_CORDONED && s->transaction && !s->share;
+
+    return s->weir || is_first_release ? PROGRAM_WEIR : PROGRAM_KAFKA;
+}
+
+enum node_program program_of_features(const struct feature_range *features, int n)
+{
+    struct supported s = {0};
+
+    for (int i = 0; i < n; i++)
+        note_feature(&s, features[i].name, features[i].max);
+    return recognize(&s);
+}
+
+enum node_program program_of_node(const struct image *image, int32_t node)
+{
+    const struct image_broker *b = image_broker(image, node);
+    const struct image_controller *c;
+
+    if (b)
+        return program_of_features(b->reg.features, b->reg.n_features);
+    c = image_controller(image, node);
+    return c ? program_of_features(c->reg.features, c->reg.n_features) : PROGRAM_UNKNOWN;
+}
+
+enum node_program program_of_peer(const struct ApiVersionsResponse *versions)
+{
+    struct supported s = {0};
+
+    if (!versions)
+        return PROGRAM_UNKNOWN;
+    for (int i = 0; i < versions->supported_features.n; i++)
+        note_feature(&s, versions->supported_features.v[i].name,
+                     versions->supported_features.v[i].max_version);
+    return recognize(&s);
+}

@@ -174,7 +174,7 @@ static bool exceeds_time_limit(const struct codec_cache *c)
 enum err codec_spend(struct codec_cache *c, size_t bytes)
 {
     c->spent += bytes;
-    return exceeds_byte_limit(c, 0) ? E_BUSY : E_OK;
+    return exceeds_byte_limit(c, 0) ? E_TOO_SLOW : E_OK;
 }
 
 static bool is_quick_level(enum codec codec, int level)
@@ -189,7 +189,7 @@ enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int le
     if (!c->short_loop || codec == CODEC_NONE)
         return E_OK;
     return !is_quick_level(codec, level) || exceeds_time_limit(c)
-               ? E_BUSY
+               ? E_TOO_SLOW
                : codec_spend(c, bytes * (size_t)codecs[codec].cost);
 }
 
@@ -470,7 +470,7 @@ static enum err snappy_decompress_block(struct codec_cache *c, struct slice in, 
         len / SNAPPY_EXPANDS > in.len)
         return E_CORRUPT_MESSAGE;
     if (exceeds_byte_limit(c, len))
-        return E_BUSY;
+        return E_TOO_SLOW;
     uint8_t *to = reserve_block_buffer(c, len ? len : 1);
     if (snappy_uncompress((const char *)in.p, in.len, (char *)to, &len) != SNAPPY_OK)
         return E_CORRUPT_MESSAGE;
@@ -569,7 +569,7 @@ static enum err zstd_decompress_next(struct codec_cache *c, struct codec_stream 
     ZSTD_outBuffer to = {.dst = get_chunk_buffer(c), .size = CHUNK_BYTES};
     size_t more = ZSTD_decompressStream(c->zstd_in, &to, &from);
     if (c->short_loop && ZSTD_getErrorCode(more) == ZSTD_error_frameParameter_windowTooLarge)
-        return E_BUSY;
+        return E_TOO_SLOW;
     if (ZSTD_isError(more))
         return E_CORRUPT_MESSAGE;
     *out = slice_of(c->chunk, to.pos);
@@ -606,7 +606,7 @@ enum err codec_next(struct codec_stream *s, struct slice *out)
     *out = s->rest;
     s->rest = SLICE_NULL;
     while (out->len == 0 && !s->ended && !s->failed) {
-        s->failed = exceeds_time_limit(c) ? E_BUSY : decode_next(c, s, out);
+        s->failed = exceeds_time_limit(c) ? E_TOO_SLOW : decode_next(c, s, out);
         if (!s->failed)
             s->failed = codec_spend(c, out->len);
     }

@@ -21,12 +21,12 @@ struct codec_cache *codec_cache_new(struct heap *h);
 void codec_cache_drop(struct codec_cache *c);
 
 /* Begins "short work": work that is limited so that it doesn't block `loop`. Until codec_short_end(), the streams of this cache may
- * decompress `bytes` in all, for a few milliseconds and with little memory. Beyond that they fail with E_BUSY, and the caller should
+ * decompress `bytes` in all, for a few milliseconds and with little memory. Beyond that they fail with E_TOO_SLOW, and the caller should
  * pass the work to the unpacker (unpacker.h). */
 struct loop;
 void codec_short_begin(struct codec_cache *c, struct loop *loop, size_t bytes);
 void codec_short_end(struct codec_cache *c);
-/* Call these before you parse uncompressed bytes, or compress. They count that work. E_BUSY: it exceeds the limits of short work. */
+/* Call these before you parse uncompressed bytes, or compress. They count that work. E_TOO_SLOW: it exceeds the limits of short work. */
 enum err codec_spend(struct codec_cache *c, size_t bytes);
 enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int level, size_t bytes);
 uint64_t codec_spent(const struct codec_cache *c); /* all bytes decompressed or counted so far */

@@ -1,5 +1,5 @@
 /* The unpacker is a node's queue in the pool for slow work on records: decompressing, parsing and compressing. A loop first tries the work
- * itself as short work (codec.h). If that fails with E_BUSY, it sends the work here as a job.
+ * itself as short work (codec.h). If that fails with E_TOO_SLOW, it sends the work here as a job.
  *
  * Loop:   unpacker_call() on any loop. `work` runs in the pool, and may read files; `done` runs on the caller's loop.
  * Memory: the machine's cores and memory determine how many jobs run at a time, so the memory for decompression doesn't grow with the

@@ -24,7 +24,7 @@ enum err cold_end(struct log *log, enum err err, struct log_range *needed)
         ASSERT(err == E_COLD);
         *needed = env->cold.needed;
     } else if (err == E_COLD || (err == E_NOENT && env->config.never_wait)) {
-        return env->config.needs_reindex(env->config.arg, log) ? E_BUSY : E_KAFKA_STORAGE_ERROR;
+        return env->config.needs_reindex(env->config.arg, log) ? E_PENDING : E_KAFKA_STORAGE_ERROR;
     }
     return err;
 }

@@ -2,7 +2,7 @@
  * two things end the call with E_COLD, which its functions pass up unchanged:
  *
  *     bytes that aren't in the page cache        the caller has the pool read them, and calls again
- *     work that scans a segment or writes files  the segment is marked for log_reindex(), and the caller gets E_BUSY
+ *     work that scans a segment or writes files  the segment is marked for log_reindex(), and the caller gets E_PENDING
  *
  * Outside such a call, and in other environments, the same functions wait for the disk and rebuild at once. */
 #pragma once

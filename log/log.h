@@ -32,7 +32,7 @@ struct log_env_config {
     int64_t producers_bytes_max;
     /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
     int64_t segments_max;
-    /* For a serving loop. log_append() waits for no sync: the owner syncs when log_sync_due() says so. Reads return E_COLD or E_BUSY. */
+    /* For a serving loop. log_append() waits for no sync: the owner syncs when log_sync_due() says so. Reads return E_COLD or E_PENDING. */
     bool never_wait;
     /* A segment is on disk before the next one exists, so a power cut leaves no gap. Not with `never_wait`. */
     bool syncs_before_roll;
@@ -48,7 +48,7 @@ struct log_env_config {
     void (*no_space)(void *arg, const char *dir);
     /* That log directory has a new file of set_aside.h. May be NULL. It runs on the same thread as `no_space`. */
     void (*set_aside)(void *arg, const char *dir);
-    /* With `never_wait`: a read of this log returns E_BUSY until log_reindex() has run. Returns false if it won't run. */
+    /* With `never_wait`: a read of this log returns E_PENDING until log_reindex() has run. Returns false if it won't run. */
     bool (*needs_reindex)(void *arg, struct log *log);
     /* log_damage() of a loaded log has grown. May be NULL. It runs inside calls such as log_read(), and not while the log is lent. */
     void (*damaged)(void *arg, struct log *log);
@@ -215,7 +215,7 @@ const struct ranges *log_damage(const struct log *log);
 /* Adds to them, as far as the log reaches. It is for whoever reads a batch and finds its CRC wrong. A lent log ignores it. */
 void log_note_damage(struct log *log, struct offset_range r);
 /* Makes the log's directory again if it has vanished; all records are damaged then. It waits for the disk. Call it before other work on a
- * lent log. A serving loop that misses the directory asks for log_reindex(), which calls it, and returns E_BUSY or E_FULL meanwhile. */
+ * lent log. A serving loop that misses the directory asks for log_reindex(), which calls it, and returns E_PENDING or E_FULL meanwhile. */
 enum err log_restore_dir(struct log *log);
 
 /* ---- append ---- */
@@ -317,7 +317,7 @@ struct log_range {
  * E_CORRUPT_MESSAGE: that batch is damaged; the log line says where readers can continue. Only headers are checked here; checksums are
  * for the reader to check.
  * E_COLD: the search would wait for the disk. *out is the range that it needs: have the pool file_warm() it, drop it, and call again.
- * E_BUSY: call again after log_reindex(). Only an environment with `never_wait` has these two. */
+ * E_PENDING: call again after log_reindex(). Only an environment with `never_wait` has these two. */
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 void log_range_drop(struct log_range *r);
 /* Notes that the first batch of `range` has a wrong CRC, and logs it. The range may have been dropped. */
@@ -351,7 +351,7 @@ struct log_search {
     bool damaged;         /* a batch with a matching timestamp was damaged */
     bool batch_failed;    /* log_search_batch() found that out; the next step notes it */
 };
-/* E_BUSY, E_COLD: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */
+/* E_PENDING, E_COLD: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */
 enum err log_search(struct log *log, struct log_search *s);
 /* Reads s->batch, searches it and drops it. On any thread that may wait: it doesn't touch the log. */
 enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_cache *codecs);

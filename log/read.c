@@ -214,7 +214,7 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     err = cold_end(log, read_from_segments(log, offset, limits, out), out);
     if (err && limits->aborted)
         limits->aborted->n = aborted_n;
-    return err && err != E_COLD && err != E_BUSY ? log_handle_error(log, err, "reading") : err;
+    return err && err != E_COLD && err != E_PENDING ? log_handle_error(log, err, "reading") : err;
 }
 
 /* Checks the CRC of the batch whose header the walk has just passed, and notes the damage if it is wrong. */
@@ -262,7 +262,7 @@ enum err log_read_headers(struct log *log, const struct log_range *range, log_he
 
     cold_begin(log);
     err = cold_end(log, walk_headers(log, range, each, arg), cold);
-    return err && err != E_COLD && err != E_BUSY ? log_handle_error(log, err, "reading") : err;
+    return err && err != E_COLD && err != E_PENDING ? log_handle_error(log, err, "reading") : err;
 }
 
 /* A response fails as a whole if the file ends within its range. So this also looks at the end of a file that is too short. */
@@ -303,7 +303,7 @@ int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes)
 
 /* ---- search by timestamp ---- */
 
-/* Searches the records of a batch, skipping any that can't be decoded. E_BUSY: the step's time limit is exceeded. */
+/* Searches the records of a batch, skipping any that can't be decoded. E_TOO_SLOW: the step's time limit is exceeded. */
 static enum err search_records(struct log_search *s, struct heap *heap, struct codec_cache *codecs,
                                const struct batch_view *v)
 {
@@ -319,7 +319,7 @@ static enum err search_records(struct log_search *s, struct heap *heap, struct c
             break;
         }
     record_iter_close(&it);
-    return err == E_BUSY ? err : E_OK;
+    return err == E_TOO_SLOW ? err : E_OK;
 }
 
 enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_cache *codecs)
@@ -365,9 +365,9 @@ static enum err search_batch(struct log *log, struct log_search *s, struct segme
     }
     if (!err)
         err = search_records(s, log->env->heap, log->env->config.codecs, v);
-    if (!err || err == E_BUSY)
+    if (!err || err == E_TOO_SLOW)
         s->from = v->last_offset + 1;
-    if (err == E_BUSY) {
+    if (err == E_TOO_SLOW) {
         s->batch = range;
         s->batch.file = file_ref(w->file);
     }
@@ -490,5 +490,8 @@ enum err log_search(struct log *log, struct log_search *s)
     err = cold_end(log, continue_search(log, s), &s->cold);
     if (s->short_on)
         codec_short_end(log->env->config.codecs);
-    return err && err != E_BUSY && err != E_COLD ? log_handle_error(log, err, "searching by timestamp") : err;
+    if (err == E_TOO_SLOW)
+        return E_PENDING;
+    return err && err != E_PENDING && err != E_COLD ? log_handle_error(log, err, "searching by timestamp")
+                                                    : err;
 }

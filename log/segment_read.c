@@ -356,7 +356,7 @@ int64_t segment_sparse_bytes(const struct segment *s)
     return segment_index_interval(s) + (s->log->shared_with_kafka ? COARSE_BYTES : SPARSE_BYTES);
 }
 
-/* Walks on to the first batch whose last offset is >= `offset`. E_BUSY: it has passed a batch that the index should have had a row for. */
+/* Walks on to the first batch whose last offset is >= `offset`. E_TOO_SLOW: it has passed a batch that the index should have had a row for. */
 static enum err walk_to_offset(struct segment_walk *w, int64_t offset, struct batch_view *head)
 {
     int64_t sparse_at = w->s->rebuilt ? INT64_MAX : w->at + segment_sparse_bytes(w->s);
@@ -364,7 +364,7 @@ static enum err walk_to_offset(struct segment_walk *w, int64_t offset, struct ba
 
     while (!(err = segment_walk_head(w, head)) && head->last_offset < offset)
         if (w->at - (int64_t)head->len > sparse_at)
-            return E_BUSY;
+            return E_TOO_SLOW;
     return err;
 }
 
@@ -377,7 +377,7 @@ enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct bat
     if (err)
         return err;
     err = walk_to_offset(&w, offset, head);
-    if (err == E_BUSY) {
+    if (err == E_TOO_SLOW) {
         segment_walk_close(&w);
         err = segment_rebuild_indexes(s);
         /* A sparse index is slow but right, so it will do if there is no space for a new one. */

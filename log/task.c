@@ -74,7 +74,7 @@ enum err log_task_continue(struct log_task *task, log_work_fn work, log_advance_
 {
     task->work = work;
     task->advance = then;
-    return E_BUSY;
+    return E_PENDING;
 }
 
 void log_task_work(struct log_task *task)
@@ -97,7 +97,7 @@ enum err log_task_advance(struct log_task *task, int64_t now_ms)
         task->err = E_KAFKA_STORAGE_ERROR;
     task->canceled |= log_task_is_stale(task);
     err = task->advance(task, task->err);
-    if (err == E_BUSY)
+    if (err == E_PENDING)
         return err;
     log_task_drop_view(task);
     if (task->needs_reindex && log->env->config.never_wait)
@@ -124,7 +124,7 @@ enum err log_task_run(struct log_task *task, int64_t now_ms)
 {
     enum err err;
 
-    while ((err = log_task_advance(task, now_ms)) == E_BUSY)
+    while ((err = log_task_advance(task, now_ms)) == E_PENDING)
         log_task_work(task);
     return err;
 }

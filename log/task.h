@@ -1,7 +1,7 @@
 /* Runs work on a log that waits for the disk, such as retention or compaction, while the log's loop goes on appending and reading.
  * A task alternates between the log's loop and a thread that may block:
  *
- *     while ((err = log_task_advance(task, now_ms)) == E_BUSY)     // on the log's loop: changes the log in memory
+ *     while ((err = log_task_advance(task, now_ms)) == E_PENDING)     // on the log's loop: changes the log in memory
  *         log_task_work(task);                                     // on any thread: reads, writes, syncs and renames files
  *
  * log_task_work() never touches the log. It has a view: a copy of some of the log's segments, in a fork of its environment.
@@ -34,7 +34,7 @@ struct log_task { /* only log/ uses the fields */
     struct log_config config; /* of the view */
 };
 
-/* E_BUSY: call log_task_work(), and then this again. With any other result the task has ended:
+/* E_PENDING: call log_task_work(), and then this again. With any other result the task has ended:
  * E_OK, E_CANCELED, E_FULL (try again later), E_CORRUPT_MESSAGE, or E_KAFKA_STORAGE_ERROR (the log is offline). */
 enum err log_task_advance(struct log_task *task, int64_t now_ms);
 void log_task_work(struct log_task *task);
@@ -46,7 +46,7 @@ enum err log_task_run(struct log_task *task, int64_t now_ms); /* all steps, for 
 /* ---- for the kinds of tasks in log/; on the log's loop ---- */
 
 void log_task_init(struct log_task *task, struct log *log, const char *doing, log_advance_fn first);
-/* Sets the next work, and what follows it on the log's loop. Returns E_BUSY. */
+/* Sets the next work, and what follows it on the log's loop. Returns E_PENDING. */
 enum err log_task_continue(struct log_task *task, log_work_fn work, log_advance_fn then);
 enum err log_task_sync(struct log_task *task, enum log_sync_how how,
                        log_advance_fn then); /* the work is a sync */

@@ -106,7 +106,7 @@ struct record_iter {
 /* A compressed record larger than record_max gives E_NOMEM, so that a small batch can't cause an allocation of gigabytes. */
 void record_iter_open(struct record_iter *it, struct heap *h, struct codec_cache *cache,
                       const struct batch_view *v, size_t record_max);
-/* Reads the next record. Returns E_EOF at the end. Errors: E_INVALID_RECORD, E_CORRUPT_MESSAGE, E_BUSY (codec.h). */
+/* Reads the next record. Returns E_EOF at the end. Errors: E_INVALID_RECORD, E_CORRUPT_MESSAGE, E_TOO_SLOW (codec.h). */
 enum err record_next(struct record_iter *it, struct record *r);
 void record_iter_close(struct record_iter *it);
 /* Takes the next record header from `rest`. Returns false at the end, or with *bad set if the bytes are malformed. */
@@ -150,7 +150,7 @@ struct batch_checked {
  * E_UNKNOWN_SERVER_ERROR          the codec doesn't exist, or data of another codec can't be decompressed
  * E_MESSAGE_TOO_LARGE             larger than max_message_bytes; or it unpacks to more than 32 MiB plus twice its size,
  *                                 to more than 128 MiB, or for an internal topic to more than 1 MiB
- * E_BUSY                          over the step's time limit (codec.h); the batch is unchanged
+ * E_TOO_SLOW                          over the step's time limit (codec.h); the batch is unchanged
  * E_INVALID_TIMESTAMP             outside the topic's limits (out->faults)
  * E_UNSUPPORTED_COMPRESSION_TYPE  zstd before version 7 */
 enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache, struct slice bytes,

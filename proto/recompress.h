@@ -9,6 +9,6 @@
  * use the batch itself. As in Kafka, another level alone is no reason to compress again.
  * E_MESSAGE_TOO_LARGE  more than `max_bytes` uncompressed
  * E_CORRUPT_MESSAGE    the batch can't be decompressed
- * E_BUSY               over the step's time limit (codec.h) */
+ * E_TOO_SLOW               over the step's time limit (codec.h) */
 enum err batch_recompress(struct codec_cache *cache, const struct batch_view *v, enum codec codec, int level,
                           size_t max_bytes, struct bytes *out);

@@ -31,7 +31,7 @@ struct log_swap {
     log_advance_fn then; /* after E_OK, the log and the view have the new segments */
     enum err err;        /* for swap.c */
 };
-/* A step of a task, on the log's loop; returns E_BUSY. The view must have the old segments. `swap` is borrowed until swap->then. */
+/* A step of a task, on the log's loop; returns E_PENDING. The view must have the old segments. `swap` is borrowed until swap->then. */
 enum err log_task_swap(struct log_task *task, struct log_swap *swap);
 
 /* Creates the empty segment for step 1, and deletes any files that an earlier attempt left under its names. */

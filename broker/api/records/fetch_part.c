@@ -145,7 +145,7 @@ void fetch_part_read(const struct fetch_read *read, enum err err)
     part->has_reached_epoch = false;
     part->is_idle = true;
     part->err = err ? err : check_and_read(read);
-    if ((part->err && part->err != E_BUSY) || part->diverging.epoch >= 0 || part->nearest >= 0) {
+    if ((part->err && part->err != E_PENDING) || part->diverging.epoch >= 0 || part->nearest >= 0) {
         part->is_idle = false;
         read->found->is_urgent = true;
     }

@@ -104,7 +104,7 @@ bool fetch_selects_replicas(const struct serving_loop *owner);
 void fetch_part_init(struct fetch_part *part, struct slice topic, struct uuid topic_id, int32_t index);
 void fetch_part_ask(struct fetch_part *part, const struct FetchRequest_FetchPartition *in);
 bool fetch_parts_share_topic(const struct fetch_part *a, const struct fetch_part *b);
-/* Sets everything that a read finds. `err` is the result of looking for read->partition. If part->err is E_BUSY then, read
+/* Sets everything that a read finds. `err` is the result of looking for read->partition. If part->err is E_PENDING then, read
  * again after partition_prepare(). */
 void fetch_part_read(const struct fetch_read *read, enum err err);
 /* For a kind's read(): finds the records from the part's offset up to `up_to`, but about `max_bytes` at most. */

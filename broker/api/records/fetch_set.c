@@ -110,7 +110,7 @@ static void read_and_watch(struct fetch_part *part, struct partition *p, enum er
                                     .is_first = shard->set->passes == 1};
 
     fetch_part_read(&read, err);
-    if (part->err == E_BUSY) { /* the pool rebuilds an index first */
+    if (part->err == E_PENDING) { /* the pool rebuilds an index first */
         load_and_read(part);
         return;
     }

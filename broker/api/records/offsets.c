@@ -70,7 +70,7 @@ static bool is_timestamp_supported(int64_t timestamp, int16_t version)
     }
 }
 
-/* E_BUSY: a search isn't done yet. */
+/* E_PENDING: a search isn't done yet. */
 static enum err find_partition_offset(struct list_shard *l, struct partition *p, struct list_part *part,
                                       int16_t version, bool committed)
 {
@@ -137,7 +137,7 @@ static void find_shard_offsets(struct msg *msg)
 
         if (!err)
             err = find_partition_offset(l, p, part, r->version, in->isolation_level == 1);
-        if (err == E_BUSY)
+        if (err == E_PENDING)
             return;
         it->err = err;
         l->next = it->next;

@@ -43,7 +43,7 @@ static enum err check_batch(struct request *r, struct codec_cache *codecs, struc
     struct batch_checked checked;
     enum err err = batch_check(&batch->rules, codecs, batch->bytes, &checked);
 
-    if (err && err != E_BUSY)
+    if (err && err != E_TOO_SLOW)
         add_record_errors(r, &batch->rules, &checked, batch->out);
     if (err)
         return err;
@@ -73,7 +73,7 @@ static enum err recompress(struct heap *heap, struct codec_cache *codecs, struct
     return err;
 }
 
-/* Checks a batch if it is unchecked, and recompresses it if necessary. E_BUSY: too expensive for the request's loop; the call may be
+/* Checks a batch if it is unchecked, and recompresses it if necessary. E_TOO_SLOW: too expensive for the request's loop; the call may be
  * repeated. */
 static enum err prepare_batch(struct request *r, struct codec_cache *codecs, struct produce_batch *batch,
                               bool has_capacity)
@@ -83,7 +83,7 @@ static enum err prepare_batch(struct request *r, struct codec_cache *codecs, str
 
     if (err || !batch->rules.recompress)
         return err;
-    return has_capacity ? recompress(node->heap, codecs, batch) : E_BUSY;
+    return has_capacity ? recompress(node->heap, codecs, batch) : E_TOO_SLOW;
 }
 
 static void prepare_on_unpacker(struct unpack_job *job, struct codec_cache *codecs)
@@ -139,17 +139,17 @@ static bool try_prepare_here(struct produce_batches *b)
 
     codec_short_begin(r->net->codecs, r->net->loop,
                       at_most(UNPACKED_PER_BYTE * r->frame.len, SHORT_BYTES_MAX));
-    for (struct produce_batch *batch = b->first; batch && err != E_BUSY; batch = batch->next) {
+    for (struct produce_batch *batch = b->first; batch && err != E_TOO_SLOW; batch = batch->next) {
         err = prepare_batch(r, r->net->codecs, batch,
                             !batch->rules.recompress || unpacker_has_capacity(unpacker));
-        batch->err = err == E_BUSY ? E_OK : err;
+        batch->err = err == E_TOO_SLOW ? E_OK : err;
         if (batch->recompressed.p)
             unpacker_count_results(unpacker, (int64_t)batch->recompressed.len);
     }
     codec_short_end(r->net->codecs);
-    for (struct produce_batch *batch = b->first; batch && err == E_BUSY; batch = batch->next)
+    for (struct produce_batch *batch = b->first; batch && err == E_TOO_SLOW; batch = batch->next)
         produce_batch_drop(r, batch);
-    return err != E_BUSY;
+    return err != E_TOO_SLOW;
 }
 
 void produce_batches_check(struct produce_batches *b)

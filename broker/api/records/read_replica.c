@@ -197,9 +197,9 @@ static void read_next_step(struct msg *step)
     struct partition *p = NULL;
     enum err err = partition_is_ready(owner->partitions, &read->item.id, FOR_READING)
                        ? partition_find_replica(owner->partitions, &read->item.id, &p)
-                       : E_BUSY;
+                       : E_PENDING;
 
-    if (err == E_BUSY && read->has_prepared) /* its load has failed, or other work came first */
+    if (err == E_PENDING && read->has_prepared) /* its load has failed, or other work came first */
         err = E_REPLICA_NOT_AVAILABLE;
     if (err == E_NOT_LEADER_OR_FOLLOWER && p) /* the partition has no leader */
         err = E_OK;
@@ -209,7 +209,7 @@ static void read_next_step(struct msg *step)
         describe_replica(read, p);
         err = answer_from_manifest(read, partition_log(p)) ? E_OK : find_batches(read, p);
     }
-    if (err == E_BUSY) {
+    if (err == E_PENDING) {
         read->has_prepared = true;
         partition_prepare(owner->partitions, &read->item.id, FOR_READING,
                           call_begin(owner->loop, step, read_next_step));

@@ -66,7 +66,7 @@ static enum err resume_later(struct timestamp_search *s, const struct partition 
         partition_prepare(owner->partitions, partition_id(p), FOR_READING,
                           call_begin(owner->loop, &s->step, resume));
     }
-    return E_BUSY;
+    return E_PENDING;
 }
 
 enum err timestamp_search_step(struct timestamp_search *s, struct partition *p, int64_t timestamp,
@@ -89,7 +89,7 @@ enum err timestamp_search_step(struct timestamp_search *s, struct partition *p, 
     *at = s->search.found;
     if (!err && may_have_missed(partition_log(p), &s->search))
         return E_KAFKA_STORAGE_ERROR;
-    return err == E_COLD || err == E_BUSY ? resume_later(s, p) : err;
+    return err == E_COLD || err == E_PENDING ? resume_later(s, p) : err;
 }
 
 void timestamp_search_reset(struct timestamp_search *s)

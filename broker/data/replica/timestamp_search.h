@@ -1,7 +1,7 @@
 /* Finds the first record of a partition at or after a timestamp, in short steps. The pool reads what isn't in the page cache, and the
  * unpacker searches the batches that take long to decompress.
  * Loop:   the partition's.
- * Memory: after E_BUSY the search is lent until resume(). At any other time it holds nothing, and may be given up. */
+ * Memory: after E_PENDING the search is lent until resume(). At any other time it holds nothing, and may be given up. */
 #pragma once
 #include "base/unpacker.h"
 #include "broker/data/replica/partitions.h"
@@ -28,7 +28,7 @@ struct timestamp_search {
 };
 
 /* Searches the records before `up_to`. at->offset is -1 if none matches.
- * E_BUSY: call it again when resume() runs. E_REQUEST_TIMED_OUT: it is canceled, or past its deadline. E_KAFKA_STORAGE_ERROR */
+ * E_PENDING: call it again when resume() runs. E_REQUEST_TIMED_OUT: it is canceled, or past its deadline. E_KAFKA_STORAGE_ERROR */
 enum err timestamp_search_step(struct timestamp_search *s, struct partition *p, int64_t timestamp,
                                int64_t up_to, struct log_at *at);
 void timestamp_search_reset(struct timestamp_search *s); /* for another search */

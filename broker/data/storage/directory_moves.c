@@ -590,7 +590,7 @@ static void begin_step(struct directory_move *m)
     if (log_is_offline(log) || log_is_offline(m->log))
         end_step(m, E_KAFKA_STORAGE_ERROR);
     else if (log_is_lent(log) || awaits_repair(m))
-        end_step(m, E_BUSY);
+        end_step(m, E_PENDING);
     else if (start_realigning(m))
         return;
     else if (!m->caught_up && log_end(m->log) < log_end(log))
@@ -663,7 +663,7 @@ static void end_step(struct directory_move *m, enum err err)
 {
     struct target *t = m->target;
     struct store *st = m->store;
-    bool retry = (err == E_FULL || err == E_BUSY || err == E_CORRUPT_MESSAGE) && m->phase != OPENING;
+    bool retry = (err == E_FULL || err == E_PENDING || err == E_CORRUPT_MESSAGE) && m->phase != OPENING;
 
     m->busy = false;
     answer_requests(m, err);

@@ -172,7 +172,7 @@ struct warm_job {
  * range at once. */
 void store_warm(struct loop *here, struct store_dir *dir, const struct log_range *range, struct warm_job *job,
                 msg_fn done);
-/* A read that finds a wrong index returns E_BUSY, and the pool rebuilds the index. This is true until the pool has finished.
+/* A read that finds a wrong index returns E_PENDING, and the pool rebuilds the index. This is true until the pool has finished.
  * store_prepare() waits for that. */
 bool open_log_is_reindexing(const struct open_log *o);
 

@@ -37,7 +37,7 @@ static void advance_task(struct msg *call)
                  log_manifest_tip(o->log)->generation != o->stored->tip.generation;
     if (log_synced(o->log) != synced && o->user)
         st->ops->log_synced(st->owner, o->user);
-    if (err == E_BUSY) {
+    if (err == E_PENDING) {
         start_work(&t->pause);
     } else {
         o->task = NULL;

@@ -119,7 +119,7 @@ static enum err get_matching_topics(void *arg, const struct image *image, struct
         return regex_is_valid(shared->owner->node->heap, regex, REGEX_RE2) ? E_OK
                                                                            : E_INVALID_REGULAR_EXPRESSION;
     if (!s || !slice_eq(s->text, regex))
-        return E_BUSY;
+        return E_PENDING;
     *topics = (struct slice *)(void *)s->found.p;
     *n = (int32_t)(s->found.len / sizeof(**topics));
     return s->err;

@@ -58,7 +58,7 @@ struct group_config {
     int64_t regex_refresh_ms;           /* group.consumer.regex.refresh.interval.ms */
     /* Finds the topics whose whole name matches a regular expression and that the client of `by` may describe. `topics` is allocated
      * from `a`. With image == NULL it only validates the expression. Returns E_INVALID_REGULAR_EXPRESSION if the expression is invalid
-     * or matching takes too long, and E_BUSY if the result isn't ready; a later heartbeat tries again. NULL: regular expressions aren't
+     * or matching takes too long, and E_PENDING if the result isn't ready; a later heartbeat tries again. NULL: regular expressions aren't
      * supported. */
     enum err (*topics_matching)(void *arg, const struct image *image, struct slice regex,
                                 const struct step_request *by, struct arena *a, struct slice **topics,

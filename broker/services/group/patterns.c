@@ -234,11 +234,11 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
     struct names *found = NULL;
     struct slice *v;
     int32_t n;
-    enum err err = E_BUSY;
+    enum err err = E_PENDING;
 
     if (m->regex.len > 0 && c->topics_matching && s->gs->image && is_resolution_due(s->gs, p, s->now))
         err = c->topics_matching(c->arg, s->gs->image, m->regex, r, a, &v, &n);
-    if (err != E_BUSY) {
+    if (err != E_PENDING) {
         if (err) {
             v = p ? p->topics.v : NULL; /* keep the old matches, so that not every heartbeat retries */
             n = p ? p->topics.n : 0;

@@ -268,7 +268,7 @@ static enum err find_source_partition(const struct letter_write *w, struct parti
 {
     enum err err = partition_find(w->all->owner->partitions, &w->source->id, p);
 
-    return !err && log_is_lent(partition_log(*p)) ? E_BUSY : err;
+    return !err && log_is_lent(partition_log(*p)) ? E_PENDING : err;
 }
 
 static void fail_read(struct letter_write *w, enum err err)

@@ -203,10 +203,10 @@ static enum err choose_start_offset(struct share_partition *sp, struct partition
         int64_t since = io_wall_ms(sp->all->owner->node->io) - reset.ago_ms;
         enum err err = timestamp_search_step(&sp->search, p, since > 0 ? since : 0, partition_hw(p), &at);
 
-        if (err == E_BUSY)
+        if (err == E_PENDING)
             begin_job(sp);
         if (err)
-            return err == E_BUSY ? E_OK : err;
+            return err == E_PENDING ? E_OK : err;
     }
     in_flight_load(&sp->in_flight, at.offset < 0 ? partition_hw(p) : at.offset, NULL, 0, INT64_MAX);
     sp->phase = SHARE_STARTING;
@@ -308,7 +308,7 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
     }
     if (t->records.pieces.n > 0) {
         list_remove(&t->in_queue);
-    } else if (err && err != E_COLD && err != E_BUSY) {
+    } else if (err && err != E_COLD && err != E_PENDING) {
         share_ticket_fail_fetch(t, partition_error_for_consumer(p, err));
     } else if (!err && share_budget_is_left(budget)) {
         list_remove(&t->in_queue);

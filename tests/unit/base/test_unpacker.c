@@ -104,7 +104,7 @@ static void unpack_empty_members(struct loop *loop, void *arg)
         codec_compress(c, CODEC_GZIP, 1, SLICE(""), &members);
     codec_short_begin(c, loop, 1 << 20);
     s = codec_open(c, CODEC_GZIP, bytes_slice(&members));
-    CHECK_EQ(codec_next(s, &piece), E_BUSY);
+    CHECK_EQ(codec_next(s, &piece), E_TOO_SLOW);
     codec_close(s);
     codec_short_end(c);
     s = codec_open(c, CODEC_GZIP, bytes_slice(&members));
@@ -112,7 +112,7 @@ static void unpack_empty_members(struct loop *loop, void *arg)
     codec_close(s);
 }
 
-/* Decompression directly on an event loop has a time limit. A thousand empty gzip members exceed it and give E_BUSY, although they produce
+/* Decompression directly on an event loop has a time limit. A thousand empty gzip members exceed it and give E_TOO_SLOW, although they produce
  * no output. */
 TEST(unpacker, inline_decompression_has_a_time_limit)
 {

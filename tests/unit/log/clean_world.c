@@ -156,7 +156,7 @@ enum err clean_world_step(struct clean_world *w, struct clean *c)
 {
     enum err err = log_task_advance(clean_task(c), w->now_ms);
 
-    if (err == E_BUSY)
+    if (err == E_PENDING)
         log_task_work(clean_task(c));
     return err;
 }

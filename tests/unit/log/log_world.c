@@ -35,7 +35,7 @@ enum err world_read(struct log *log, int64_t offset, const struct log_limits *li
 {
     enum err err;
 
-    while ((err = log_read(log, offset, limits, out)) == E_COLD || err == E_BUSY)
+    while ((err = log_read(log, offset, limits, out)) == E_COLD || err == E_PENDING)
         warm(out);
     return err;
 }
@@ -508,7 +508,7 @@ struct log_at world_search(struct log *log, int64_t timestamp, int64_t up_to)
     struct log_search s = {.timestamp = timestamp, .largest = timestamp == WORLD_LARGEST, .up_to = up_to};
     enum err err;
 
-    while ((err = log_search(log, &s)) == E_COLD || err == E_BUSY)
+    while ((err = log_search(log, &s)) == E_COLD || err == E_PENDING)
         warm(&s.cold);
     CHECK_OK(err);
     return s.found;

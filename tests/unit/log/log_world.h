@@ -57,7 +57,7 @@ void world_replicated(struct log_world *w, int64_t hw);
 void world_verify_producers(struct log_world *w);
 /* Truncates the model to the log's end offset. */
 void world_adopt_end(struct log_world *w);
-/* Calls log_read() again after E_COLD and E_BUSY. */
+/* Calls log_read() again after E_COLD and E_PENDING. */
 enum err world_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 /* Returns the first record at or after `timestamp`. With WORLD_LARGEST, returns the record with the largest timestamp. */
 enum { WORLD_LARGEST = -3 };

@@ -278,7 +278,7 @@ enum err repair_world_run_pass(struct repair_world *w, int i, const struct repai
         return err;
     bytes_init(&buffer, io_heap(w->io));
     r = repair_new(log, order);
-    while ((err = log_task_advance(repair_task(r), w->now_ms)) == E_BUSY) {
+    while ((err = log_task_advance(repair_task(r), w->now_ms)) == E_PENDING) {
         struct repair_piece piece;
         int64_t offset;
         int source;

@@ -54,7 +54,7 @@ static void expire_tombstones(struct loop *loop, void *arg)
         CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
         struct clean *c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
         enum err err;
-        while ((err = clean_world_step(w, c)) == E_BUSY)
+        while ((err = clean_world_step(w, c)) == E_PENDING)
             ;
         CHECK_OK(err);
         p[i] = *clean_progress(c);
@@ -180,7 +180,7 @@ static void use_between_steps(struct loop *loop, void *arg)
     CHECK_OK(clean_world_fill(w, 60, CLEAN_WORLD_KEYS));
     w->config.segment_bytes = 4000;
     c = begin_compaction(w);
-    while ((err = log_task_advance(clean_task(c), w->now_ms)) == E_BUSY) {
+    while ((err = log_task_advance(clean_task(c), w->now_ms)) == E_PENDING) {
         clean_world_check(w, 0, w->n);
         log_task_work(clean_task(c));
         CHECK_OK(log_release_files(w->log)); /* so the check opens each file by its name */
@@ -216,7 +216,7 @@ static void cancel_at_each_step(struct loop *loop, void *arg)
         struct clean *c = begin_compaction(w);
         int after = 0, left = 0;
 
-        for (int i = 0; (err = clean_world_step(w, c)) == E_BUSY; i++) {
+        for (int i = 0; (err = clean_world_step(w, c)) == E_PENDING; i++) {
             after += i > steps;
             if (i == steps)
                 log_task_cancel(clean_task(c));
@@ -248,7 +248,7 @@ static void reset_during_compaction(struct loop *loop, void *arg)
     CHECK_OK(clean_world_fill(w, 100, 2));
     CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
     struct clean *c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
-    CHECK_EQ(clean_world_step(w, c), E_BUSY);
+    CHECK_EQ(clean_world_step(w, c), E_PENDING);
     CHECK_OK(log_restart_at(w->log, 0, w->now_ms));
     w->n = 0;
     w->sequence = 0;

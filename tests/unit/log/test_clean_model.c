@@ -65,7 +65,7 @@ static void clean_partly(struct history *h)
     h->compacted_to = h->compacted_to > range.upto ? h->compacted_to : range.upto;
     c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
     clean_set_limits(c, 0.9, 1);
-    for (uint64_t n = test_random_below(&w->random, 20); n > 0 && clean_world_step(w, c) == E_BUSY; n--)
+    for (uint64_t n = test_random_below(&w->random, 20); n > 0 && clean_world_step(w, c) == E_PENDING; n--)
         ;
 }
 

@@ -191,14 +191,14 @@ static void clean(struct history *h, uint64_t steps)
     struct clean_world *w = &h->w;
     struct clean_range range;
     struct clean *c;
-    enum err err = E_BUSY;
+    enum err err = E_PENDING;
 
     CHECK_OK(clean_find_range(w->log, w->checkpoint, log_last_stable(w->log, w->n), w->now_ms, &range));
     if (!range.due)
         return;
     c = clean_new(w->log, &range, test_random_below(&w->random, 2) ? SMALL_MAP : MAP_BYTES, w->now_ms);
     clean_set_limits(c, 0.9, 1);
-    for (; steps > 0 && err == E_BUSY; steps--)
+    for (; steps > 0 && err == E_PENDING; steps--)
         err = clean_world_step(w, c);
     if (err)
         return;

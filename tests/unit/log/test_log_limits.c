@@ -105,7 +105,7 @@ static void search_in_steps(struct loop *loop, void *arg)
     CHECK_OK(world_start(w, w->io));
     for (int i = 0; i < BATCHES; i++)
         append(w, -1, i == LARGEST ? 7 : i == BATCHES - 1 ? 9 : 5);
-    while ((err = log_search(w->log, &s)) == E_BUSY) {
+    while ((err = log_search(w->log, &s)) == E_PENDING) {
         steps++;
         if (s.batch.file)
             CHECK_OK(log_search_batch(&s, io_heap(w->io), w->codecs));
@@ -115,7 +115,7 @@ static void search_in_steps(struct loop *loop, void *arg)
     CHECK_OK(world_stop(w));
 }
 
-/* A search by timestamp that must read 70,000 batch headers pauses several times with E_BUSY, so it doesn't block its thread, and still
+/* A search by timestamp that must read 70,000 batch headers pauses several times with E_PENDING, so it doesn't block its thread, and still
  * finds the right record. */
 TEST(log_limits, long_timestamp_search_yields_the_thread)
 {

@@ -203,7 +203,7 @@ static bool must_verify(const struct segment *s)
 {
     const struct log_file *f = s->files[SEGMENT_ABORTED];
 
-    return s->log->is_view || s->row.aborted_n <= PAGE_ROWS || !f || !f->is_verified;
+    return s->log->state == LOG_VIEW || s->row.aborted_n <= PAGE_ROWS || !f || !f->is_verified;
 }
 
 enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct aborted_list *out, bool *more)

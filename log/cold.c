@@ -31,7 +31,7 @@ enum err cold_end(struct log *log, enum err err, struct log_range *needed)
 
 void cold_inspect(struct log *view, enum inspect how)
 {
-    ASSERT(view->is_view);
+    ASSERT(view->state == LOG_VIEW);
     view->env->cold.inspect = how;
 }
 
@@ -123,7 +123,7 @@ enum err cold_read(struct segment *s, enum segment_file kind, struct file *file,
     enum err err;
 
     cold->peeked += len;
-    if (s->log->is_view)
+    if (s->log->state == LOG_VIEW)
         return read_for_view(s, file, at, to, len, got);
     if (!cold->active)
         return file_read(file, at, to, len, got);

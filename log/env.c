@@ -12,7 +12,6 @@ struct log_env *log_env_with_seed(const struct log_env_config *config, uint64_t 
     ASSERT(config->files_max >= SEGMENT_FILES && config->index_pages_max >= 1);
     *env =
         (struct log_env){.config = *config, .io = config->io, .heap = heap, .now_ms = io_wall_ms(config->io)};
-    env->dir_of_lent.offline = true;
     env->seed = seed;
     list_init(&env->files);
     list_init(&env->pages);
@@ -95,7 +94,7 @@ static bool concerns_directory(const struct log *log, enum err err)
 
 void log_fail(struct log *log, enum err why, const char *doing)
 {
-    if (concerns_directory(log, why))
+    if (!log_is_lent(log) && concerns_directory(log, why))
         log_dir_fail(log->env, log->dir, why, doing);
     if (log_refuses_io(log))
         return;
@@ -109,13 +108,14 @@ enum err log_handle_error(struct log *log, enum err err, const char *doing)
     const struct log_env_config *config = &log->env->config;
     struct log_dir *dir = log->dir;
 
-    if (err == E_KAFKA_STORAGE_ERROR || dir->offline || (log->has_failed && !err_of_device(err)))
+    if (err == E_KAFKA_STORAGE_ERROR || dir->offline || log_is_lent(log) ||
+        (log->has_failed && !err_of_device(err)))
         return E_KAFKA_STORAGE_ERROR;
     if (err_damaged(err))
         return E_CORRUPT_MESSAGE;
-    if (err == E_NOENT && log->is_view) /* its task hands this to the log */
+    if (err == E_NOENT && log->state == LOG_VIEW) /* its task hands this to the log */
         return err;
-    if (err == E_NOENT && log->loaded && config->never_wait && config->needs_reindex(config->arg, log))
+    if (err == E_NOENT && log_is_loaded(log) && config->never_wait && config->needs_reindex(config->arg, log))
         return E_FULL; /* log_restore_dir() follows */
     if (err == E_FULL || err == E_FILES) {
         if (!dir->full && err == E_FULL)

@@ -138,7 +138,7 @@ static enum err open_or_create(struct segment *s, enum segment_file kind, int ho
     }
     if (err == E_NOENT) {
         err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, out);
-        s->log->names_dirty = true;
+        s->log->dirty |= DIRTY_NAMES;
     }
     name_failed_file(env, path, err);
     heap_free(env->heap, path);
@@ -186,7 +186,7 @@ enum err segment_create_log(struct segment *s)
 {
     struct file *file;
 
-    s->log->names_dirty = true;
+    s->log->dirty |= DIRTY_NAMES;
     return open_segment_file(s, SEGMENT_LOG, FILE_WRITE | FILE_CREATE, &file);
 }
 
@@ -213,7 +213,7 @@ enum err segment_rename(struct segment *s, const char *suffix)
     }
     if (!err)
         s->suffix = suffix;
-    s->log->names_dirty = true;
+    s->log->dirty |= DIRTY_NAMES;
     return err;
 }
 

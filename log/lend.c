@@ -1,8 +1,7 @@
 /* Lends logs to another thread (log.h, "lending").
  *
  * The borrower gets a new struct log, to which the segments, files, epochs and producers move. The lender keeps its own struct as a
- * stand-in. So the two threads share no memory, whatever the lender does with its pointer. A stand-in's `dir` is one that is always
- * offline, which makes every function that needs files refuse it. */
+ * stand-in. So the two threads share no memory, whatever the lender does with its pointer. */
 #include "base/check.h"
 #include "log/log_internal.h"
 
@@ -69,8 +68,8 @@ static void make_stand_in(struct log *log, const struct log *lent)
     struct heap *heap = log->env->heap;
     const struct producers *p = &lent->producers;
 
-    log->lent = (struct log_lent){.dir = log->dir, .size = log_size(lent)};
-    log->dir = &log->env->dir_of_lent;
+    log->lent = (struct log_lent){.state = log->state, .size = log_size(lent)};
+    log->state = LOG_LENT;
     log->name = heap_str(heap, SLICE(lent->name));
     log->segments = NULL;
     log->segments_n = log->segments_capacity = 0;
@@ -106,12 +105,13 @@ struct log *log_lend(struct log *log, struct log_env *fork)
     log_join_owner(&b->log, SLICE_NULL);
     move_state(&b->log, log);
     make_stand_in(log, &b->log);
+    log_assert_state(log);
     return &b->log;
 }
 
 bool log_is_lent(const struct log *log)
 {
-    return log->lent.dir != NULL;
+    return log->state == LOG_LENT;
 }
 
 static void take_back(struct borrowed *b)
@@ -124,8 +124,8 @@ static void take_back(struct borrowed *b)
     epochs_drop(&log->epochs);
     producers_drop(&log->producers);
     log_damage_clear(log);
-    log->dir = log->lent.dir;
     move_state(log, &b->log);
+    log_assert_state(log);
     log_leave_owner(&b->log);
     list_remove(&b->log.link);
     heap_free(heap, b);

@@ -1,7 +1,7 @@
 /* One partition's log: opens and closes it, and has the accessors for its offsets and settings. append.c,
  * sync.c, read.c, truncate.c and recover.c do the rest.
  *
- * What holds after every call, unless the log is offline (log_assert_valid):
+ * What holds after every call, unless the log is offline or lent (log_assert_valid):
  *  1. start <= end.
  *  2. recovered <= synced <= end.
  *  3. Each segment has a higher base offset than the one before. The first segment begins at or before
@@ -41,10 +41,33 @@ void log_config_init(struct log_config *c)
     };
 }
 
+void log_assert_state(const struct log *log)
+{
+    ASSERT((log->opening != NULL) == (log->state == LOG_LOADING));
+    ASSERT(log->syncs_n > 0 || (!log->syncing && !log->saving_epochs));
+    switch (log->state) {
+    case LOG_UNLOADED:
+        ASSERT(log->segments_n == 0 && log->dirty == 0);
+        break;
+    case LOG_LOADING:
+    case LOG_OPEN:
+        ASSERT(log->lent.size == 0);
+        break;
+    case LOG_LENT:
+        ASSERT(log->segments_n == 0 && log->syncs_n == 0);
+        ASSERT(log->lent.state == LOG_UNLOADED || log->lent.state == LOG_OPEN);
+        break;
+    case LOG_VIEW:
+        ASSERT(log->env->home && log->syncs_n == 0);
+        break;
+    }
+}
+
 void log_assert_valid(const struct log *log)
 {
     const struct segment *s = log_active(log);
 
+    log_assert_state(log);
     if (log_refuses_io(log)) /* an operation may have failed halfway, and the log only returns errors now */
         return;
     ASSERT(log->start <= log->end);
@@ -154,7 +177,7 @@ static enum err write_partition_metadata(struct log *log, const char *path)
         err = whole_file_write(log->env->io, tmp, bytes_slice(&text), syncs);
     if (!err)
         err = path_move(log->env->io, tmp, name);
-    log->id_dirty = true;
+    log->dirty |= DIRTY_ID;
     bytes_drop(&text);
     heap_free(log->env->heap, tmp);
     heap_free(log->env->heap, name);
@@ -167,16 +190,16 @@ enum err log_create_dir(struct log *log)
     enum err err = dir_make(log->env->io, path);
     const bool is_new = !err;
 
-    ASSERT(log->loaded || log->opening);
+    ASSERT(log->state == LOG_OPEN || log->state == LOG_LOADING);
     if (err == E_EXISTS)
         err = E_OK;
     if (!err)
-        log->names_dirty = log->parent_dirty = true;
+        log->dirty |= DIRTY_NAMES | DIRTY_PARENT;
     if (!err && !uuid_is_zero(log->topic_id))
         err = write_partition_metadata(log, path);
     /* An incomplete directory would stay behind when the log is deleted or moved. */
     if (err && is_new && !path_remove(log->env->io, path))
-        log->names_dirty = log->parent_dirty = log->id_dirty = false;
+        log->dirty = 0;
     heap_free(log->env->heap, path);
     log->dir_exists = !err;
     return err;
@@ -195,8 +218,8 @@ static void log_clear(struct log *log)
     log_forget_digests(log, (struct offset_range){0, INT64_MAX});
     log->start = log->end = log->synced = log->recovered = 0;
     log->manifest = (struct log_manifest){0};
-    log->dir_exists = log->names_dirty = log->parent_dirty = log->id_dirty = log->epochs_dirty = false;
-    log->first_name_unsynced = false;
+    log->dir_exists = log->epochs_dirty = log->first_name_unsynced = false;
+    log->dirty = 0;
 }
 
 void log_abandon(struct log *log)
@@ -232,16 +255,17 @@ enum err log_load(struct log *log, const struct log_start *from)
 {
     enum err err;
 
-    ASSERT(!log->loaded);
+    ASSERT(log->state == LOG_UNLOADED);
     if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     log->promised = from->promised;
     log->shared_with_kafka = from->past.kafka_has_ever_run;
+    log->state = LOG_LOADING;
     log->opening = from;
     log->active_ms = io_wall_ms(log->env->io);
     err = log_recover(log, from);
     log->opening = NULL;
-    log->loaded = !err;
+    log->state = err ? LOG_UNLOADED : LOG_OPEN;
     if (err && err != E_MALFORMED && err != E_OFFSET_OUT_OF_RANGE)
         err = log_handle_error(log, err, "opening a log");
     if (err)
@@ -252,7 +276,7 @@ enum err log_load(struct log *log, const struct log_start *from)
 
 bool log_is_loaded(const struct log *log)
 {
-    return log->loaded;
+    return (log->state == LOG_LENT ? log->lent.state : log->state) == LOG_OPEN;
 }
 
 enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
@@ -280,7 +304,7 @@ enum err log_prepare_appends(struct log *log)
     int64_t now_ms = io_wall_ms(log->env->io);
     enum err err = E_OK;
 
-    ASSERT(log->loaded);
+    ASSERT(log_is_loaded(log));
     if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     log->env->now_ms = now_ms;
@@ -309,7 +333,8 @@ static enum err write_final_state(struct log *log, struct file **snapshot)
         err = snapshot_write(p, log->env->io, path);
         if (!err && p->snapshot_dirty)
             err = snapshot_open(p, log->env->io, path, snapshot);
-        log->names_dirty |= p->snapshot_dirty;
+        if (p->snapshot_dirty)
+            log->dirty |= DIRTY_NAMES;
         heap_free(log->env->heap, path);
     }
     return err ? log_handle_error(log, err, "closing a log") : E_OK;
@@ -425,7 +450,7 @@ char *log_active_file(const struct log *log)
 
 struct log_dir *log_directory(const struct log *log)
 {
-    return log_is_lent(log) ? log->lent.dir : log->dir;
+    return log->dir;
 }
 
 bool log_has_failed(const struct log *log)
@@ -435,7 +460,7 @@ bool log_has_failed(const struct log *log)
 
 bool log_is_offline(const struct log *log)
 {
-    return log->has_failed || log_directory(log)->offline;
+    return log->has_failed || log->dir->offline;
 }
 
 const struct log_config *log_settings(const struct log *log)

@@ -173,7 +173,8 @@ enum err log_release_files(struct log *log);
  *     fork = log_env_fork(env);  lent = log_lend(log, fork);  ──►  log_truncate(lent, …)  ──►  log_env_join(fork);
  *
  * Only the borrower uses `fork` and `lent` in between. The loop may go on using `log`: its accessors return what they did before,
- * except that it has no producers, and calls that need its files return E_KAFKA_STORAGE_ERROR. The loop must not free it.
+ * except that it has no producers. log_read() returns E_PENDING, and other calls that need its files return
+ * E_KAFKA_STORAGE_ERROR. The loop must not free it.
  * If the borrower frees `lent` (log_close(), log_delete()), the loop calls log_abandon(log) after the join. */
 struct log_env *log_env_fork(struct log_env *env);
 struct log *log_lend(struct log *log, struct log_env *fork);
@@ -317,7 +318,7 @@ struct log_range {
  * E_CORRUPT_MESSAGE: that batch is damaged; the log line says where readers can continue. Only headers are checked here; checksums are
  * for the reader to check.
  * E_COLD: the search would wait for the disk. *out is the range that it needs: have the pool file_warm() it, drop it, and call again.
- * E_PENDING: call again after log_reindex(). Only an environment with `never_wait` has these two. */
+ * E_PENDING: call again after log_reindex(), or when the log is no longer lent. Only a serving loop gets these two. */
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 void log_range_drop(struct log_range *r);
 /* Notes that the first batch of `range` has a wrong CRC, and logs it. The range may have been dropped. */

@@ -56,14 +56,37 @@ struct log_env {
     int64_t transactions_warned_ms;
     VECTOR(struct log_dir *) dirs;
     struct log_counters counters;
-    struct log_env *home;       /* of a fork */
-    struct log_dir dir_of_lent; /* log.dir while a log is lent; always offline */
+    struct log_env *home; /* of a fork */
 };
 
-/* What a log remembers while it is lent (lend.c). */
+/* The state of a log. log_assert_state() checks what each one implies.
+ *
+ *     log_new() ──► UNLOADED ── log_load() ──► LOADING ──► OPEN           log_task_view() ──► VIEW
+ *                    │ ▲  ▲                       │        │ ▲
+ *                    │ │  └─────── an error ──────┘        │ │
+ *         log_lend() ▼ │ log_env_join()                    ▼ │
+ *                    LENT ───── the borrower loads it ───► LENT
+ *
+ * A log may fail in any state, and so may its directory. It then keeps its state, which says what is left to close or to delete. */
+enum log_state {
+    LOG_UNLOADED, /* its files haven't been read. It is empty, and writes nothing */
+    LOG_LOADING,  /* inside log_load() */
+    LOG_OPEN,
+    LOG_LENT, /* another thread has its segments and files. It only answers the accessors (lend.c) */
+    LOG_VIEW, /* a task's copy of some segments of another log (task.h). It rebuilds no index */
+};
+
+/* What a log was when it was lent. */
 struct log_lent {
-    struct log_dir *dir; /* NULL: it isn't lent */
+    enum log_state state;
     int64_t size;
+};
+
+/* What needs a sync besides the segments. */
+enum log_dirty {
+    DIRTY_NAMES = 1,  /* the partition's directory */
+    DIRTY_PARENT = 2, /* the log directory */
+    DIRTY_ID = 4,     /* partition.metadata */
 };
 
 /* What damage has left to do. The manifest keeps it. */
@@ -110,22 +133,21 @@ struct log {
     int64_t active_ms;   /* when the active segment was created, or the log was opened */
     int32_t jitter_ms;
     uint32_t truncations; /* counts truncations and restarts; a change cancels a running compaction */
-    const struct log_start *opening; /* set only while the log is being opened */
-    bool loaded : 1;                 /* log_load() has succeeded */
+    const struct log_start *opening; /* while it is LOG_LOADING */
+    enum log_state state : 3;
     bool has_failed : 1;
-    bool is_view : 1;             /* a task's copy of another log (task.h); it rebuilds no index */
-    bool shared_with_kafka : 1;   /* Kafka has used its log directory at some time (dir.h) */
-    bool producers_missed : 1;    /* log_producers_incomplete() */
+    /* What log_load() was told, or has found. */
+    bool promised : 1;          /* as in struct log_start */
+    bool shared_with_kafka : 1; /* Kafka has used its log directory at some time (dir.h) */
+    bool producers_missed : 1;  /* log_producers_incomplete() */
+    /* What the disk lacks. */
     bool dir_exists : 1;          /* the partition directory exists */
-    bool promised : 1;            /* as in struct log_start */
-    bool names_dirty : 1;         /* the partition directory needs a sync */
-    bool parent_dirty : 1;        /* its parent directory needs a sync */
-    bool id_dirty : 1;            /* partition.metadata needs a sync */
     bool epochs_dirty : 1;        /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
     bool first_name_unsynced : 1; /* a power cut may lose the first segment: see log_roll() */
+    uint8_t dirty;                /* enum log_dirty */
     /* The syncs that are running (sync.c). */
     bool saving_epochs;
-    uint8_t syncing; /* which of the flags above they have taken over */
+    uint8_t syncing; /* the bits of `dirty` that they have taken over */
     uint8_t syncs_n;
     uint16_t rewrites; /* counts the segments that compaction or a repair has replaced */
     struct uuid topic_id;
@@ -149,7 +171,7 @@ static inline bool segment_has_row(const struct segment *s)
 /* True if the log is offline or lent. */
 static inline bool log_refuses_io(const struct log *log)
 {
-    return log->has_failed || log->dir->offline;
+    return log->state == LOG_LENT || log->has_failed || log->dir->offline;
 }
 static inline bool log_unsynced(const struct log *log)
 {
@@ -203,8 +225,9 @@ enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms);
 enum err log_handle_error(struct log *log, enum err err, const char *doing);
 void log_fail(struct log *log, enum err why, const char *doing); /* takes it offline: log_has_failed() */
 void log_mark_failed(struct log *log);                           /* for a failure that has been logged */
-void log_assert_valid(const struct log *log);                    /* the invariants of log.c */
-enum { BASE_DIGITS = 20 };                                       /* of the offset in a file's name */
+void log_assert_state(const struct log *log);
+void log_assert_valid(const struct log *log); /* the invariants of log.c */
+enum { BASE_DIGITS = 20 };                    /* of the offset in a file's name */
 #define METADATA_FILE "partition.metadata"
 void log_segment_push(struct log *log, struct segment *s);
 enum err log_create_dir(struct log *log); /* creates the partition directory, and writes partition.metadata */

@@ -57,7 +57,7 @@ void log_count_transactions(struct log *log)
 
 void log_set_owner(struct log *log, struct slice name)
 {
-    ASSERT(!log->loaded);
+    ASSERT(!log_is_loaded(log));
     log->producers.open_sum = NULL;
     log_leave_owner(log);
     log_join_owner(log, name);

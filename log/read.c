@@ -204,8 +204,10 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     *out = (struct log_range){.base_offset = -1};
     if (limits->digests)
         limits->digests->len = 0;
-    if (log_is_offline(log) || (log_is_lent(log) && offset != log->end))
+    if (log_is_offline(log))
         return E_KAFKA_STORAGE_ERROR;
+    if (log_is_lent(log) && offset != log->end)
+        return E_PENDING;
     if (offset < log->start || offset > log->end)
         return E_OFFSET_OUT_OF_RANGE;
     if (offset == log->end || offset >= limits->up_to)

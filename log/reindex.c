@@ -45,7 +45,7 @@ enum err segment_rebuild_indexes(struct segment *s)
 
     if (cold_is_active(s))
         return s->rebuilt ? E_OK : cold_defer_reindex(s, REINDEX_INDEXES);
-    if (s->log->is_view) { /* the log's loop may be using the files */
+    if (s->log->state == LOG_VIEW) { /* the log's loop may be using the files */
         s->to_reindex |= REINDEX_INDEXES;
         s->rebuilt = true;
         return E_OK;

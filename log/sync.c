@@ -21,7 +21,6 @@ enum {
     WRITE_BACK_FROM = 64 << 10, /* unwritten bytes of a file that are worth a wait of their own */
     MUCH_BYTES = 1 << 20
 };
-enum { SYNCING_NAMES = 1, SYNCING_PARENT = 2, SYNCING_ID = 4 }; /* log.syncing */
 #define EPOCHS_TMP_FILE EPOCHS_FILE ".tmp"
 
 struct sync_file {
@@ -77,7 +76,7 @@ static uint32_t first_changed_segment(const struct log *log, int64_t recovered)
 
 bool log_needs_sync(const struct log *log, enum log_sync_how how)
 {
-    if (log_unsynced(log) || log->names_dirty || log->id_dirty || log->syncing)
+    if (log_unsynced(log) || log->dirty & (DIRTY_NAMES | DIRTY_ID) || log->syncing)
         return true;
     if (how == LOG_SYNC_DATA)
         return false;
@@ -134,7 +133,8 @@ static void add_epochs(struct sync_part *part)
     if (part->recovers && log->epochs_dirty) {
         epochs_encode(&log->epochs, &part->epochs);
         log->epochs_dirty = false;
-        log->saving_epochs = log->names_dirty = true;
+        log->saving_epochs = true;
+        log->dirty |= DIRTY_NAMES;
     }
 }
 
@@ -151,22 +151,21 @@ static void add_manifest(struct sync_part *part)
     log_manifest_encode(log, log->start, &part->tip, &part->manifest);
     log->manifest.dirty = false;
     log->manifest.n_writers++;
-    log->names_dirty = true;
+    log->dirty |= DIRTY_NAMES;
 }
 
 static void add_names(struct log_sync *sync, struct sync_part *part)
 {
     struct log *log = part->log;
 
-    log->syncing |= (log->names_dirty ? SYNCING_NAMES : 0) | (log->parent_dirty ? SYNCING_PARENT : 0) |
-                    (log->id_dirty ? SYNCING_ID : 0);
-    log->names_dirty = log->parent_dirty = log->id_dirty = false;
+    log->syncing |= log->dirty;
+    log->dirty = 0;
     part->names_first = log->first_name_unsynced;
     if (log->syncing)
         part->dir = log_path(log);
     sync->log_dir = log->dir->path;
-    sync->syncs_log_dir |= (log->syncing & SYNCING_PARENT) != 0;
-    if (log->syncing & SYNCING_ID)
+    sync->syncs_log_dir |= (log->syncing & DIRTY_PARENT) != 0;
+    if (log->syncing & DIRTY_ID)
         add_file(sync)->path = path_join(sync->heap, part->dir, METADATA_FILE);
     if (part->epochs.len > 0)
         add_file(sync)->path = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
@@ -396,11 +395,8 @@ static void end_syncing_marks(const struct sync_part *part, bool failed)
         if (last || complete)
             s->syncing = 0;
     }
-    if (failed) {
-        log->names_dirty |= (log->syncing & SYNCING_NAMES) != 0;
-        log->parent_dirty |= (log->syncing & SYNCING_PARENT) != 0;
-        log->id_dirty |= (log->syncing & SYNCING_ID) != 0;
-    }
+    if (failed)
+        log->dirty |= log->syncing;
     if (last)
         log->syncing = 0;
 }

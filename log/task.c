@@ -36,6 +36,7 @@ void log_task_drop_view(struct log_task *task)
         log_note_damage(task->log, log_damage(view)->v[i]);
     if (view->has_failed && !log_is_offline(task->log))
         log_mark_failed(task->log);
+    log_assert_state(view);
     env = view->env;
     log_abandon(view);
     log_env_join(env);
@@ -52,7 +53,7 @@ void log_task_view(struct log_task *task, uint32_t first, uint32_t n)
     fork->config.files_max = 2 * SEGMENT_FILES;
     task->config = *log->config;
     task->view = view = log_new(fork, log_fork_dir(fork, log->dir), log->name, &log->topic_id, &task->config);
-    view->is_view = true;
+    view->state = LOG_VIEW;
     view->has_failed = log->has_failed;
     view->shared_with_kafka = log->shared_with_kafka;
     view->manifest = log->manifest;

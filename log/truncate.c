@@ -62,7 +62,8 @@ static enum err adjust_state_to_new_end(struct log *log)
 /* Syncs a truncation immediately. Otherwise a power cut could bring the old bytes back after newly appended ones. */
 static enum err truncation_sync(struct log *log)
 {
-    log->names_dirty = log->manifest.dirty = true;
+    log->dirty |= DIRTY_NAMES;
+    log->manifest.dirty = true;
     log->manifest.doubted = log_doubted(log);
     if (log->manifest.required_end > log->end)
         log->manifest.required_end = log->end;
@@ -334,7 +335,9 @@ static enum err delete_log_directory(struct log *log, int64_t now_ms, bool sync)
 {
     struct log_env *env = log->env;
     char *name, *from, *to;
-    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : log->loaded ? E_OK : find_own_directory(log);
+    enum err err = log->dir->offline || log_is_lent(log) ? E_KAFKA_STORAGE_ERROR
+                   : log_is_loaded(log)                  ? E_OK
+                                                         : find_own_directory(log);
 
     if (err || !log->dir_exists) {
         log_abandon(log);
@@ -353,7 +356,7 @@ static enum err delete_log_directory(struct log *log, int64_t now_ms, bool sync)
     heap_free(env->heap, from);
     if (err) {
         heap_free(env->heap, to);
-        err = err == E_NOENT && !log->loaded ? E_OK : log_handle_error(log, err, "deleting a log");
+        err = err == E_NOENT && !log_is_loaded(log) ? E_OK : log_handle_error(log, err, "deleting a log");
     } else {
         TRACE(env->io, log_deleted, log->name, to);
         log_remove_directory_later(log, to, now_ms);

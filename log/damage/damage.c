@@ -125,7 +125,7 @@ enum err log_restore_dir(struct log *log)
         segment_files_close(log->segments[i]);
         damage_add_whole(log->segments[i]);
     }
-    if (log->is_view) /* the scrub finds the other files missing */
+    if (log->state == LOG_VIEW) /* the scrub finds the other files missing */
         return E_OK;
     log->epochs_dirty = log->manifest.dirty = true;
     err = log_create_dir(log);

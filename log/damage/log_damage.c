@@ -50,7 +50,7 @@ void log_note_damage(struct log *log, struct offset_range r)
         (known.first <= r.first && r.end <= known.end))
         return;
     ranges_add(&log_damage_edit(log)->ranges, log->env->heap, r);
-    if (config->damaged && log->loaded)
+    if (config->damaged && log_is_loaded(log))
         config->damaged(config->arg, log);
 }
 

@@ -109,7 +109,7 @@ enum err listing_add_segments(struct recovery *r, int64_t from)
         } else {
             err = segment_remove_files(s);
             segment_free(s);
-            log->names_dirty = true;
+            log->dirty |= DIRTY_NAMES;
         }
     }
     for (uint32_t i = 0; i < log->segments_n; i++) {

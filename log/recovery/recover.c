@@ -127,7 +127,7 @@ static enum err check_topic_id(const struct recovery *r, bool has_manifest)
         return E_OK;
     /* The last process may never have synced this partition. The metadata log doesn't depend on its id. */
     if (!r->from->past.clean && r->from->recovery_point == 0 && !log->promised)
-        log->id_dirty = log->names_dirty = log->parent_dirty = true;
+        log->dirty |= DIRTY_ID | DIRTY_NAMES | DIRTY_PARENT;
     if (!err && uuid_eq(found, log->topic_id))
         return E_OK;
     if (!has_manifest && r->from->needs_id && (err = check_has_records(r, &is_in_doubt)))
@@ -239,7 +239,7 @@ static enum err check_segments(struct recovery *r)
     for (uint32_t i = 0; i < log->segments_n && !err; i++)
         err = check_segment(r, log->segments[i], has_tail && log_segment_end(log, i) >= log->recovered);
     if (!err && has_tail) {
-        log->names_dirty = log->parent_dirty = true;
+        log->dirty |= DIRTY_NAMES | DIRTY_PARENT;
         log->first_name_unsynced = log->segments_n == 1 && log->recovered <= log->segments[0]->base;
         TRACE(log->env->io, log_recovered, log->name, (long long)log->recovered, (long long)log->end);
     }

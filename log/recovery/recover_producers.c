@@ -271,7 +271,7 @@ enum err log_rebuild_aborted(struct segment *s)
 
     if (cold_is_active(s))
         return cold_defer_reindex(s, REINDEX_ABORTED);
-    if (log->is_view) { /* the task ends, and leaves this to log_reindex() */
+    if (log->state == LOG_VIEW) { /* the task ends, and leaves this to log_reindex() */
         s->to_reindex |= REINDEX_ABORTED;
         return E_CANCELED;
     }

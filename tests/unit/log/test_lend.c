@@ -50,7 +50,7 @@ static void truncate_while_lent(struct run *r)
     CHECK_OK(log_truncate(r->lent, w->base[BATCHES / 2]));
     calls = sim_file_calls(r->sim, 1);
     CHECK(log_end(w->log) == w->base[BATCHES] && log_size(w->log) == size);
-    CHECK_EQ(log_read(w->log, 0, &limits, &range), E_KAFKA_STORAGE_ERROR);
+    CHECK_EQ(log_read(w->log, 0, &limits, &range), E_PENDING);
     CHECK_EQ(log_sync(&w->log, 1, LOG_SYNC_ALL), E_KAFKA_STORAGE_ERROR);
     CHECK_EQ(log_truncate(w->log, 0), E_KAFKA_STORAGE_ERROR);
     CHECK(sim_file_calls(r->sim, 1) == calls && log_env_files_open(w->env) == 0);

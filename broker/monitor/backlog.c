@@ -15,7 +15,7 @@ void backlog_numbers_add(struct backlog_numbers *b, struct serving_loop *owner,
                                    .compaction_delay_ms = compaction.delay_ms,
                                    .uncleanable_replicas = compaction.has_failed};
     if (partition_replication(p)->role == ROLE_LEADER) /* a follower may just lack the marker */
-        own.transaction_age_ms = log_oldest_transaction_ms(partition_log(p), io_wall_ms(owner->node->io));
+        own.transaction_age_ms = partition_oldest_transaction_ms(p, io_wall_ms(owner->node->io));
     backlog_numbers_merge(b, &own);
 }
 

@@ -126,7 +126,7 @@ static void collect_on_control_loop(struct msg *msg)
 /* A follower that hasn't fetched from this leader yet may lack everything. */
 static int64_t follower_lag(const struct partition *p, const struct replica *r)
 {
-    return log_end(partition_log(p)) - (r->end < 0 ? log_start(partition_log(p)) : r->end);
+    return partition_end(p) - (r->end < 0 ? partition_start(p) : r->end);
 }
 
 static void follower_add(struct share *s, const struct replica *r, int64_t lag)
@@ -154,10 +154,10 @@ static void collect_loaded_partition(struct share *s, const struct partition *p,
 
     damage_numbers_add(&s->damage, out->topic, p);
     out->leads = r->role == ROLE_LEADER;
-    out->start = log_start(partition_log(p));
-    out->end = log_end(partition_log(p));
+    out->start = partition_start(p);
+    out->end = partition_end(p);
     out->hw = r->hw;
-    out->size = log_size(partition_log(p));
+    out->size = partition_size(p);
     out->received_bytes = partition_received(p).bytes;
     out->received_records = partition_received(p).records;
     out->n = (uint8_t)(r->n + 1);

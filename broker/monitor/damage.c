@@ -1,14 +1,13 @@
 #include "broker/monitor/damage.h"
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/repair/repair.h"
-#include "log/manifest.h"
 
 void damage_numbers_add(struct damage_numbers *d, struct slice topic, const struct partition *p)
 {
-    const struct ranges *damage = log_damage(partition_log(p));
+    const struct ranges *damage = partition_damage(p);
     enum repair_state state = partition_repair_state(p);
 
-    d->unverified_replicas += !log_is_verified(partition_log(p));
+    d->unverified_replicas += !partition_is_verified(p);
     if (state != REPAIR_IMPOSSIBLE || partition_replication(p)->role != ROLE_LEADER) {
         d->replicas_in_repair += state != REPAIR_NONE;
         return;

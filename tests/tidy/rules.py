@@ -164,6 +164,13 @@ def check_node_calls(root, files):
             yield f"{p} has a back-off of its own: use net/backoff.h"
 
 
+def check_log_door(root, files):
+    """In broker/, only data/ has a log in its hands."""
+    for p in (p for p in sources(files) if p.startswith("broker/") and not p.startswith("broker/data/")):
+        if re.search(r"\b(struct log \*|partition_log\(|open_log_current\()", read(root, p)):
+            yield f"{p} uses a log: read records through broker/data/replica/records.h"
+
+
 def check_loop_calls(root, files):
     """Outside base/, the product uses no field of a struct msg. It passes functions to loop_post() and to base/call.h."""
     for p in (p for p in sources(files) if not p.startswith(("base/", "tests/"))):

@@ -28,7 +28,7 @@ static void describe_partition_producers(struct shard *shard, struct scatter_ite
     to->error_code = err_wire(err);
     if (err)
         return;
-    all = log_producers(partition_log(p));
+    all = partition_producers(p);
     PROTO_ARRAY_NEW(&shard->arena, DescribeProducersResponse_ProducerState, to->active_producers,
                     (int32_t)all->n);
     for (int32_t i = 0; i < to->active_producers.n; i++) {

@@ -5,7 +5,6 @@
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/scrubber.h"
-#include "log/manifest.h"
 #include "proto/scrub_codes.h"
 #include "proto_gen.h"
 
@@ -60,7 +59,7 @@ static void add_ranges(struct shard *shard, const struct stored_summary *s, enum
 static void add_scrub_result(struct shard *shard, const struct stored_summary *s,
                              const struct scrub_result *result)
 {
-    const struct ranges *remaining = s->user ? log_damage(partition_log(s->user)) : &(struct ranges){0};
+    const struct ranges *remaining = s->user ? partition_damage(s->user) : &(struct ranges){0};
     const struct offset_range none = {-1, 0};
     struct heap *heap = shard->owner->node->heap;
     struct ranges repaired = {0};
@@ -91,9 +90,9 @@ static void visit_partition(struct shard *shard, const struct stored_summary *s)
     status->partitions_left += state.pending;
     status->bytes_left += state.bytes_left;
     status->unverified +=
-        s->user && !log_is_verified(partition_log(s->user)) && partition_repair_state(s->user) == REPAIR_NONE;
+        s->user && !partition_is_verified(s->user) && partition_repair_state(s->user) == REPAIR_NONE;
     if (s->user)
-        add_ranges(shard, s, outcomes[partition_repair_state(s->user)], log_damage(partition_log(s->user)));
+        add_ranges(shard, s, outcomes[partition_repair_state(s->user)], partition_damage(s->user));
     if (state.result)
         add_scrub_result(shard, s, state.result);
 }

@@ -2,7 +2,6 @@
 #include "broker/api/records/fetch_part.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/security/quotas.h"
-#include "log/manifest.h"
 
 enum { FOLLOWERS_FROM = 11 }; /* from this version of Fetch on, consumers may read from followers (KIP-392) */
 /* A consumer gets records from at most RANGES_MAX partitions of each serving loop, and from none after ABORTED_MAX aborted transactions
@@ -121,7 +120,7 @@ static bool may_have_diverged(const struct partition *p)
 {
     const struct replication *rep = partition_replication(p);
 
-    return rep->role != ROLE_LEADER && !rep->in_isr && !log_is_verified(partition_log(p)) &&
+    return rep->role != ROLE_LEADER && !rep->in_isr && !partition_is_verified(p) &&
            !partition_agrees_with_leader(p);
 }
 
@@ -129,7 +128,7 @@ static enum err consumer_read(const struct fetch_read *read)
 {
     struct fetch_part *part = read->part;
     const struct partition *p = read->partition;
-    bool in_log = part->offset >= part->log_start && part->offset <= log_end(partition_log(p));
+    bool in_log = part->offset >= part->log_start && part->offset <= partition_end(p);
 
     if (may_have_diverged(p))
         return E_NOT_LEADER_OR_FOLLOWER;
@@ -145,7 +144,7 @@ static enum err consumer_read(const struct fetch_read *read)
             return E_OK;
         }
     }
-    if (part->offset > log_end(partition_log(p)))
+    if (part->offset > partition_end(p))
         return refuse_beyond_end(read);
     if (!in_log && partition_replication(p)->role == ROLE_FOLLOWER)
         return E_NOT_LEADER_OR_FOLLOWER; /* the leader may have it */

@@ -7,7 +7,6 @@
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/throttle.h"
 #include "broker/node/lost_brokers.h"
-#include "log/clean/purges.h"
 
 /* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */
 enum { STAGGER_NS = 7 * NS_PER_MS };
@@ -126,7 +125,7 @@ static bool holds_enough_files(const struct fetch_read *read)
 /* Kafka stops copying a partition if one response has more than its segment.bytes. A delayed roll makes a segment larger than that. */
 static int64_t max_bytes_to_send(const struct fetch_read *read)
 {
-    const int32_t segment_bytes = log_settings(partition_log(read->partition))->segment_bytes;
+    const int32_t segment_bytes = partition_settings(read->partition)->segment_bytes;
     const bool may_be_kafka = !read->reader->wants_digests;
 
     return may_be_kafka && segment_bytes < read->part->max_bytes ? segment_bytes : read->part->max_bytes;
@@ -142,7 +141,7 @@ static enum err follower_read(const struct fetch_read *read)
     struct replica *follower = replication_follower(rep, reader->replica);
     const int64_t acknowledged =
         part->owes_epoch ? replication_unacknowledged_offset(rep, part->offset) : part->offset;
-    int64_t end = log_end(partition_log(p));
+    int64_t end = partition_end(p);
     bool is_throttled, is_urgent;
     enum err err = compare_logs(read);
 
@@ -169,8 +168,7 @@ static enum err follower_read(const struct fetch_read *read)
         partition_blocks_follower(read->owner->partitions, p, reader->replica, part->offset);
     if (part->records) {
         part->records->is_throttled = is_throttled;
-        part->records->may_be_purged =
-            reader->wants_digests && part->offset < log_purged_below(partition_log(p));
+        part->records->may_be_purged = reader->wants_digests && part->offset < partition_purged_below(p);
         mark_or_withhold_doubted(read, follower);
     }
     return err;

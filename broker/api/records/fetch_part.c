@@ -1,8 +1,8 @@
 #include "broker/api/records/fetch_part.h"
 #include "broker/data/replica/leader_batches.h"
 #include "broker/data/replica/read_checks.h"
+#include "broker/data/replica/records.h"
 #include "broker/data/replica/repair/repair.h"
-#include "log/damage/gaps.h"
 
 bool fetch_selects_replicas(const struct serving_loop *owner)
 {
@@ -78,8 +78,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     struct log_range range;
     enum err err;
 
-    if (log_may_have_lost(partition_log(read->partition), part->offset,
-                          !read->reader->is_broker && partition_holds_back_readers(read->partition))) {
+    if (records_may_be_lost(read->partition, part->offset, !read->reader->is_broker)) {
         partition_hurry_comparison(read->partition, READER_CONSUMER);
         return E_CORRUPT_MESSAGE;
     }
@@ -88,7 +87,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
         return E_REPLICA_NOT_AVAILABLE;
     partition_check_if_refetched(read->owner->partitions, read->partition, read->reader->kind->watches,
                                  part->offset);
-    err = log_read(partition_log(read->partition), part->offset, &limits, &range);
+    err = records_try_find(read->partition, part->offset, &limits, &range);
     if (!range.file) {
         vector_drop(heap, &aborted);
         bytes_drop(&digests);
@@ -131,7 +130,7 @@ static enum err check_and_read(const struct fetch_read *read)
         return E_UNKNOWN_SERVER_ERROR; /* the error that Kafka returns */
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);
-    part->log_start = log_start(partition_log(p));
+    part->log_start = partition_start(p);
     err = partition_epoch_check(p, part->leader_epoch);
     return err ? err : read->reader->kind->read(read);
 }

@@ -146,7 +146,7 @@ static void load_and_read(struct fetch_part *part)
  * a partition's first files delays no fetch. */
 static bool must_prepare(const struct fetch_part *part, const struct partition *p, enum err err)
 {
-    if (!err && (!log_is_lent(partition_log(p)) || part->offset == log_end(partition_log(p))))
+    if (!err && (!partition_is_lent(p) || part->offset == partition_end(p)))
         return false;
     return !partition_is_ready(part->shard->owner->partitions, &part->id, FOR_READING);
 }

@@ -3,7 +3,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/partitions.h"
-#include "broker/data/replica/timestamp_search.h"
+#include "broker/data/replica/records.h"
 
 #include "broker/data/replica/repair/repair.h"
 #include "proto_gen.h"
@@ -47,8 +47,8 @@ enum { STEP_NS = 2 * NS_PER_MS, SEARCH_MS = 10000 };
 
 struct list_shard {
     struct shard *shard;
-    struct scatter_item *next;      /* the first unfinished item */
-    struct timestamp_search search; /* for `next` */
+    struct scatter_item *next;   /* the first unfinished item */
+    struct record_reader search; /* for `next` */
     struct msg step;
     bool
         is_for_replica; /* it gets the log's end: Kafka's followers truncate there after OFFSET_OUT_OF_RANGE */
@@ -83,7 +83,7 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
         (l->is_for_replica ? partition_doubts_start(p) : partition_withholds_start(p)))
         return retry;
     if (l->is_for_replica)
-        end = log_end(partition_log(p));
+        end = partition_end(p);
     else if (!replication_hw_known(partition_replication(p)))
         not_known = retry;
 
@@ -95,19 +95,18 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
         break;
     case EARLIEST:
     case EARLIEST_LOCAL:
-        at.offset = log_start(partition_log(p));
-        at.leader_epoch = at.offset == log_end(partition_log(p))
-                              ? partition_replication(p)->leader_epoch
-                              : epochs_at(log_epochs(partition_log(p)), at.offset);
+        at.offset = part->timestamp == EARLIEST ? partition_start(p) : partition_local_start(p);
+        at.leader_epoch = at.offset == partition_end(p) ? partition_replication(p)->leader_epoch
+                                                        : epochs_at(partition_leader_epochs(p), at.offset);
         break;
     case LATEST_TIERED:
     case EARLIEST_PENDING_UPLOAD:
         break; /* there is no tiered storage */
     case MAX_TIMESTAMP:
-        err = not_known ? not_known : timestamp_search_step(&l->search, p, MAX_TIMESTAMP, end, &at);
+        err = not_known ? not_known : records_search(&l->search, p, MAX_TIMESTAMP, end, &at);
         break;
     default:
-        err = timestamp_search_step(&l->search, p, part->timestamp, end, &at);
+        err = records_search(&l->search, p, part->timestamp, end, &at);
         if (!err && at.offset < 0)
             err = not_known;
     }
@@ -141,7 +140,7 @@ static void find_shard_offsets(struct msg *msg)
             return;
         it->err = err;
         l->next = it->next;
-        timestamp_search_reset(&l->search);
+        records_end_search(&l->search);
     }
     if (!l->next)
         shard_return(shard);
@@ -149,7 +148,7 @@ static void find_shard_offsets(struct msg *msg)
         loop_post(shard->owner->loop, &l->step, find_shard_offsets);
 }
 
-static void on_search_resumed(struct timestamp_search *search)
+static void on_search_resumed(struct record_reader *search)
 {
     find_shard_offsets(&container_of(search, struct list_shard, search)->step);
 }
@@ -250,10 +249,10 @@ void list_offsets(struct request *r)
 
         l->shard = shard;
         l->is_for_replica = in->replica_id != REPLICA_ID_CONSUMER;
-        l->search = (struct timestamp_search){.owner = shard->owner,
-                                              .user = user,
-                                              .deadline = r->received_at + SEARCH_MS * NS_PER_MS,
-                                              .resume = on_search_resumed};
+        l->search = (struct record_reader){.owner = shard->owner,
+                                           .user = user,
+                                           .deadline = r->received_at + SEARCH_MS * NS_PER_MS,
+                                           .resume = on_search_resumed};
     }
     scatter_send(s);
 }
@@ -342,12 +341,12 @@ static enum err delete_leader_records(struct partitions *ps, struct delete_part 
 
     if (err)
         return err;
-    if (!log_settings(partition_log(p))->cleanup_delete)
+    if (!partition_settings(p)->cleanup_delete)
         return E_POLICY_VIOLATION;
     if (part->offset < -1)
         return E_OFFSET_OUT_OF_RANGE;
     err = partition_delete_records(ps, p, part->offset == -1 ? partition_hw(p) : part->offset);
-    part->out->low_watermark = log_start(partition_log(p));
+    part->out->low_watermark = partition_start(p);
     return err;
 }
 
@@ -368,8 +367,8 @@ static void delete_and_await_replicas(struct shard *shard, struct scatter_item *
 
     it->err = delete_leader_records(ps, part);
     p = it->err ? NULL : partition_find_loaded(ps, &it->id);
-    if (!p || replication_low_watermark(partition_replication(p), log_start(partition_log(p))) >=
-                  part->out->low_watermark)
+    if (!p ||
+        replication_low_watermark(partition_replication(p), partition_start(p)) >= part->out->low_watermark)
         return;
     shard_hold(shard);
     part->shard = shard;

@@ -323,7 +323,7 @@ static void part_append(struct shard *shard, struct produce_part *part)
     part->leader_epoch = a.leader_epoch;
     part->out->base_offset = a.base_offset;
     part->out->log_append_time_ms = part->batch.rules.append_time ? a.max_timestamp : -1;
-    part->out->log_start_offset = log_start(partition_log(p));
+    part->out->log_start_offset = partition_start(p);
 }
 
 static void verify_or_append_part(struct shard *shard, struct scatter_item *it)
@@ -394,7 +394,7 @@ static void on_shard_flushed(struct msg *call)
             continue;
         p = partition_find_loaded(shard->owner->partitions, &it->id);
         it->err = check_still_leader(p, part);
-        if (!it->err && log_synced(partition_log(p)) <= part->last_offset)
+        if (!it->err && partition_synced(p) <= part->last_offset)
             it->err = E_KAFKA_STORAGE_ERROR;
     }
     await_replicas(shard);

@@ -1,6 +1,7 @@
 /* Finds, loads and closes the partitions of one serving loop. */
 #include "broker/data/replica/partitions_internal.h"
 #include "config/topic_config.h"
+#include "log/clean/purges.h"
 #include "log/manifest.h"
 #include "log/set_aside.h"
 
@@ -281,6 +282,72 @@ void partition_truncate(struct partitions *ps, struct partition *p, const struct
 const struct partition_id *partition_id(const struct partition *p)
 {
     return &p->id;
+}
+
+/* The local log is the only source of records so far. */
+int64_t partition_start(const struct partition *p)
+{
+    return partition_local_start(p);
+}
+
+int64_t partition_local_start(const struct partition *p)
+{
+    return log_start(p->log);
+}
+
+int64_t partition_end(const struct partition *p)
+{
+    return log_end(p->log);
+}
+
+int64_t partition_synced(const struct partition *p)
+{
+    return log_synced(p->log);
+}
+
+int64_t partition_size(const struct partition *p)
+{
+    return log_size(p->log);
+}
+
+int64_t partition_purged_below(const struct partition *p)
+{
+    return log_purged_below(p->log);
+}
+
+const struct log_config *partition_settings(const struct partition *p)
+{
+    return log_settings(p->log);
+}
+
+const struct epochs *partition_leader_epochs(const struct partition *p)
+{
+    return log_epochs(p->log);
+}
+
+const struct producers *partition_producers(const struct partition *p)
+{
+    return log_producers(p->log);
+}
+
+const struct ranges *partition_damage(const struct partition *p)
+{
+    return log_damage(p->log);
+}
+
+bool partition_is_verified(const struct partition *p)
+{
+    return log_is_verified(p->log);
+}
+
+bool partition_is_lent(const struct partition *p)
+{
+    return log_is_lent(p->log);
+}
+
+int64_t partition_oldest_transaction_ms(const struct partition *p, int64_t now_ms)
+{
+    return log_oldest_transaction_ms(p->log, now_ms);
 }
 
 struct log *partition_log(const struct partition *p)

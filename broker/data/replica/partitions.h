@@ -52,7 +52,20 @@ struct partition *partition_find_loaded(struct partitions *ps, const struct part
 /* ---- a partition's state (partitions.c) ---- */
 
 const struct partition_id *partition_id(const struct partition *p);
-struct log *partition_log(const struct partition *p);                       /* to read it */
+int64_t partition_start(const struct partition *p);       /* the first offset that clients can read */
+int64_t partition_local_start(const struct partition *p); /* the first one on this broker's disk */
+int64_t partition_end(const struct partition *p);
+int64_t partition_synced(const struct partition *p);       /* the records before it are on disk */
+int64_t partition_size(const struct partition *p);         /* bytes on this broker's disk */
+int64_t partition_purged_below(const struct partition *p); /* log/clean/purges.h */
+const struct log_config *partition_settings(const struct partition *p);
+const struct epochs *partition_leader_epochs(const struct partition *p);
+const struct producers *partition_producers(const struct partition *p);
+const struct ranges *partition_damage(const struct partition *p); /* the offsets that it can't serve */
+bool partition_is_verified(const struct partition *p);            /* log/manifest.h */
+bool partition_is_lent(const struct partition *p);                /* the pool has its log */
+int64_t partition_oldest_transaction_ms(const struct partition *p, int64_t now_ms);
+struct log *partition_log(const struct partition *p); /* only for broker/data and for tests */
 const struct replication *partition_replication(const struct partition *p); /* role, epochs, ISR */
 struct store_dir *partition_dir(const struct partitions *ps,
                                 const struct partition *p); /* for store_warm() */
@@ -89,7 +102,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
 int32_t partition_pause_ms(const struct partition *p, size_t appended);
 bool partition_floods_disk(const struct partition *p); /* see write_back_is_flooded_by() */
 /* Returns `call`, which may be NULL, when the records that the log has now are on disk, or the sync has failed, or the partition is gone.
- * log_synced() tells which. Also for followers. */
+ * partition_synced() tells which. Also for followers. */
 void partition_flush(struct partitions *ps, struct partition *p, struct msg *call);
 /* True if log.durable was just set, and records below the high watermark aren't on disk yet. */
 bool partition_awaits_first_flush(const struct partition *p);

@@ -3,8 +3,8 @@
 #include "base/check.h"
 #include "base/time.h"
 #include "base/trace.h"
+#include "broker/data/replica/records.h"
 #include "broker/data/replica/repair/repair.h"
-#include "broker/data/storage/store.h"
 #include "broker/services/coordinator/calls.h"
 #include "broker/services/step/java_hash.h"
 #include "broker/services/step/owner.h"
@@ -33,14 +33,13 @@ struct coordinator_set {
     struct coordinator *loading; /* the one that is being loaded; NULL: none */
     struct msg load;
     struct timer retry; /* retries partitions that failed to load */
-    struct warm_job warm;
-    bool posted; /* `load` or `warm` is under way */
+    struct record_reader reader;
+    bool posted; /* `load` or `reader` is under way */
     bool stopped;
     struct msg *stop_call; /* returned when that has ended */
     bool registered;       /* the newest image has this process's registration */
-    uint8_t *buf;          /* what was read from the log of `loading` */
-    size_t capacity;
-    struct slice rest; /* the part of it that isn't replayed yet */
+    struct bytes chunk;    /* what was read from the log of `loading` */
+    struct slice rest;     /* the part of it that isn't replayed yet */
 };
 
 struct coordinators {
@@ -166,7 +165,7 @@ static enum err batch_append(struct coordinator *c, struct partition *p, struct 
  * a whole. */
 static bool has_oversized_record(const struct partition *p, const struct step_effects *fx)
 {
-    size_t most = (size_t)log_settings(partition_log(p))->max_message_bytes;
+    size_t most = (size_t)partition_settings(p)->max_message_bytes;
 
     for (int i = 0; i < fx->records.n; i++)
         if (fx->records.v[i].key.len + fx->records.v[i].value.len > most)
@@ -434,17 +433,10 @@ static void retry_load(struct timer *t)
     schedule_loading(container_of(t, struct coordinator_set, retry));
 }
 
-static void buffer_drop(struct coordinator_set *set)
-{
-    heap_free(set->owner->node->heap, set->buf);
-    set->buf = NULL;
-    set->capacity = 0;
-    set->rest = SLICE_NULL;
-}
-
 static void pause_loading(struct coordinator *c, int64_t ms)
 {
-    buffer_drop(c->set);
+    bytes_drop(&c->set->chunk);
+    c->set->rest = SLICE_NULL;
     c->set->loading = NULL;
     c->not_before_ns = loop_now(c->owner->loop) + ms * NS_PER_MS;
 }
@@ -515,49 +507,27 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
     return E_OK;
 }
 
-static void on_chunk_warmed(struct msg *call)
+static void on_reader_resumed(struct record_reader *reader)
 {
-    load_next_chunk(&container_of(call, struct coordinator_set, warm.pool.call)->load);
+    load_next_chunk(&container_of(reader, struct coordinator_set, reader)->load);
 }
 
-/* Reads the next part of the log into the buffer. E_COLD: the pool reads from the disk, and loading goes on after that. The log's end may
- * lie after the last batch, because compaction removes batches. */
+/* Reads the next chunk. The partition's end may lie after its last batch, because compaction removes batches. */
 static enum err read_chunk(struct coordinator *c, struct partition *p)
 {
     struct coordinator_set *set = c->set;
-    struct log_limits limits = {.up_to = log_end(partition_log(p)),
-                                .max_bytes =
-                                    (size_t)config_int(set->owner->config, set->kind->load_buffer_size),
-                                .min_one = true,
-                                .checks_header = true};
-    struct log_range range;
-    struct batch_view first;
-    size_t got;
-    enum err err = log_read(partition_log(p), c->end, &limits, &range);
+    const struct log_limits limits = {.up_to = partition_end(p),
+                                      .max_bytes =
+                                          (size_t)config_int(set->owner->config, set->kind->load_buffer_size),
+                                      .min_one = true,
+                                      .checks_header = true};
+    enum err err = records_find(&set->reader, p, c->end, &limits);
 
-    if (!err && range.len == 0) {
-        c->end = log_end(partition_log(p));
-        return E_OK;
-    }
-    if (!err && range.len > set->capacity) {
-        buffer_drop(set);
-        set->buf = heap_alloc(set->owner->node->heap, range.len);
-        set->capacity = range.len;
-    }
-    if (!err)
-        err = file_peek(range.file, range.at, set->buf, range.len, &got);
-    if (!err)
-        set->rest = batches_trim_partial(slice_of(set->buf, got));
-    if (!err && (batch_view(set->rest, &first) || !batch_crc_ok(&first))) {
-        log_note_bad_batch(partition_log(p), &range);
-        err = E_CORRUPT_MESSAGE;
-    }
-    if (err == E_COLD) {
-        set->posted = true;
-        store_warm(set->owner->loop, partition_dir(set->owner->partitions, p), &range, &set->warm,
-                   on_chunk_warmed);
-    }
-    log_range_drop(&range);
+    if (!err && !set->reader.range.file)
+        c->end = partition_end(p);
+    else if (!err && !(err = records_copy(&set->reader, p, &set->chunk)))
+        set->rest = bytes_slice(&set->chunk);
+    set->posted |= err == E_PENDING;
     return err;
 }
 
@@ -583,18 +553,17 @@ static enum err replay_chunk(struct coordinator *c)
 
 static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
 {
-    const struct log *log = partition_log(p);
     enum err err = E_OK;
 
-    if (log_damage(log)->n > 0)
+    if (partition_damage(p)->n > 0)
         return E_CORRUPT_MESSAGE;
     if (partition_withholds_start(p))
         return E_OFFSET_NOT_AVAILABLE;
     if (c->phase == COORDINATOR_DAMAGED)
         open_core(c);
-    if (c->end < log_start(log))
-        c->end = log_start(log);
-    if (c->set->rest.len == 0 && c->end < log_end(log))
+    if (c->end < partition_start(p))
+        c->end = partition_start(p);
+    if (c->set->rest.len == 0 && c->end < partition_end(p))
         err = read_chunk(c, p);
     return err ? err : replay_chunk(c);
 }
@@ -618,10 +587,10 @@ static void continue_loading(struct coordinator *c)
         pause_loading(c, LOAD_RETRY_MS);
     } else if (!err && partition_holds_back_coordinator(p, c->began_ns)) {
         pause_loading(c, COMPARISON_POLL_MS);
-    } else if ((err = err ? err : replay_next_chunk(c, p)) != E_COLD) {
-        if (err && p && log_damage(partition_log(p))->n > 0)
+    } else if ((err = err ? err : replay_next_chunk(c, p)) != E_PENDING) {
+        if (err && p && partition_damage(p)->n > 0)
             wait_for_repair(c);
-        else if (err || c->end == log_end(partition_log(p)))
+        else if (err || c->end == partition_end(p))
             load_end(c, err);
     }
 }
@@ -729,6 +698,8 @@ struct coordinators *coordinators_new(struct serving_loop *owner)
         struct coordinator_set *set = &all->sets[i];
 
         set->owner = owner;
+        set->reader = (struct record_reader){.owner = owner, .resume = on_reader_resumed};
+        bytes_init(&set->chunk, owner->node->heap);
         set->kind = kinds[i];
         set->shared = set->kind->shared_new ? set->kind->shared_new(owner) : NULL;
         set->codecs = codec_cache_new(heap);

@@ -2,12 +2,13 @@
  * the broker that leads the partition. A pure core decides (step/step.h). This runtime loads the partition, runs the core's steps,
  * appends their records, waits for the high watermark, keeps the timer, and unloads. Handlers send their requests by calls.h.
  *
- *              led here                  read to its end
- *     (none) ────────────► LOADING ───────────────────────► ACTIVE
- *        ▲                    │ is damaged                     │
- *        │                    ▼                                │
- *        │                 FAILED                              │
- *        └──── another leader or epoch, topic deleted, stop ───┘
+ *              led here                read to its end
+ *     (none) ────────────► LOADING ──────────────────────► ACTIVE
+ *                           │ ▲  └──── can't be decoded ─► FAILED
+ *        the log is damaged ▼ │ it is repaired               │
+ *                          DAMAGED ◄─────────────────────────┘ from either: other replicas refute the log
+ *
+ * Each state ends with another leader or epoch, with the deletion of the topic, and when the broker stops.
  *
  * Loop:   the serving loop of the partition.
  * Order:  a response waits until the records appended so far have committed, even if the request only reads. A refusal may be sent

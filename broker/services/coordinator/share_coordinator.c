@@ -12,14 +12,13 @@ static void run_log_task(struct coordinator *c, const void *task)
 
     if (ends_checkpoint)
         share_states_end_checkpoint(c->core, c->end);
-    if (partition_find(ps, &(struct partition_id){c->topic_id, c->partition}, &p) ||
-        log_is_lent(partition_log(p)))
+    if (partition_find(ps, &(struct partition_id){c->topic_id, c->partition}, &p) || partition_is_lent(p))
         return;
-    synced = log_synced(partition_log(p));
+    synced = partition_synced(p);
     offset = ends_checkpoint
                  ? 0
                  : share_states_prune(c->core, c->end, synced < partition_hw(p) ? synced : partition_hw(p));
-    if (offset > log_start(partition_log(p)))
+    if (offset > partition_start(p))
         (void)partition_delete_records(ps, p, offset); /* after an error, the next pruning deletes them */
     else if (synced < c->end)
         partition_flush(ps, p, NULL);

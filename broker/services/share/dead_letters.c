@@ -3,9 +3,7 @@
 #include "base/text.h"
 #include "base/trace.h"
 #include "base/turns.h"
-#include "base/unpacker.h"
-#include "broker/data/replica/partitions.h"
-#include "broker/data/storage/store.h"
+#include "broker/data/replica/records.h"
 #include "broker/peer/user_channels.h"
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
@@ -49,10 +47,7 @@ struct letter_write {
     struct slice named_by; /* the user who has named it; null: unknown */
     struct partition_id to;
     int32_t leader;
-    struct log_range originals;
-    enum err read_err;
-    struct warm_job warm;
-    struct unpack_job unpack;
+    struct record_reader originals;
     struct node_call call;
 };
 
@@ -262,104 +257,54 @@ static void create_topic(struct letter_write *w)
 
 /* ---- copying the records ---- */
 
-static void read_originals(struct letter_write *w);
-
-static enum err find_source_partition(const struct letter_write *w, struct partition **p)
-{
-    enum err err = partition_find(w->all->owner->partitions, &w->source->id, p);
-
-    return !err && log_is_lent(partition_log(*p)) ? E_PENDING : err;
-}
-
 static void fail_read(struct letter_write *w, enum err err)
 {
     fail_write(w, err,
                arena_printf(&w->arena, "the record can't be read (%s). See `weir status`", err_text(err)));
 }
 
-static struct slice trim_damaged_batches(struct slice batches)
+static void build_in_pool(struct record_reader *originals, struct slice batches, struct codec_cache *codecs)
 {
-    struct slice rest = batches, intact = slice_of(batches.p, 0);
-    struct batch_view v;
-
-    while (!batch_next(&rest, &v) && batch_crc_ok(&v))
-        intact.len += v.len;
-    return intact;
+    dead_letter_batch_build(&container_of(originals, struct letter_write, originals)->batch, batches, codecs);
 }
 
-static void build_in_pool(struct unpack_job *job, struct codec_cache *codecs)
+static void on_built(struct record_reader *originals)
 {
-    struct letter_write *w = container_of(job, struct letter_write, unpack);
-    struct slice batches = {.p = heap_alloc(w->arena.heap, w->originals.len)};
+    struct letter_write *w = container_of(originals, struct letter_write, originals);
 
-    w->read_err = file_read(w->originals.file, w->originals.at, batches.p, w->originals.len, &batches.len);
-    if (!w->read_err && (batches = trim_damaged_batches(batches)).len == 0)
-        w->read_err = E_CORRUPT_MESSAGE;
-    if (!w->read_err)
-        dead_letter_batch_build(&w->batch, batches, codecs);
-    heap_free(w->arena.heap, batches.p);
-}
-
-static void on_built(struct msg *call)
-{
-    struct letter_write *w = container_of(call, struct letter_write, unpack.pooled.call);
-    struct partition *p;
-
-    log_range_drop(&w->originals);
+    log_range_drop(&originals->range);
     if (free_if_detached(w))
         return;
-    if (w->read_err == E_CORRUPT_MESSAGE && !find_source_partition(w, &p))
-        log_note_bad_batch(partition_log(p), &w->originals);
-    if (w->read_err)
-        fail_read(w, w->read_err);
+    if (originals->err)
+        fail_read(w, originals->err);
     else
         produce_letters(w);
 }
 
-/* The directory's queue has waited for the disk, so a slow disk doesn't hold up the unpacker. */
-static void on_originals_warmed(struct msg *call)
+static void read_originals(struct record_reader *originals)
 {
-    struct letter_write *w = container_of(call, struct letter_write, warm.pool.call);
-    const struct serving_loop *owner = w->all->owner;
-
-    unpacker_call(owner->loop, owner->node->unpacker, &w->unpack, build_in_pool, on_built);
-}
-
-static void on_index_warmed(struct msg *call)
-{
-    struct letter_write *w = container_of(call, struct letter_write, warm.pool.call);
-
-    log_range_drop(&w->originals);
-    if (free_if_detached(w))
-        return;
-    if (w->warm.err)
-        fail_read(w, w->warm.err);
-    else
-        read_originals(w);
-}
-
-static void read_originals(struct letter_write *w)
-{
-    const struct serving_loop *owner = w->all->owner;
+    struct letter_write *w = container_of(originals, struct letter_write, originals);
     struct dead_letter_batch *b = &w->batch;
     struct log_limits limits = {.max_bytes = READ_BYTES, .min_one = true, .checks_header = true};
-    struct partition *p;
-    enum err err = find_source_partition(w, &p);
+    struct partition *p = NULL;
+    enum err err;
 
+    if (free_if_detached(w))
+        return;
+    err = originals->err ? originals->err : partition_find(w->all->owner->partitions, &w->source->id, &p);
     if (!err) {
-        /* A new leader's high watermark may still be below delivered records. */
-        limits.up_to = log_end(partition_log(p));
-        err = log_read(partition_log(p), b->ranges[0].first_offset, &limits, &w->originals);
+        limits.up_to =
+            partition_end(p); /* a new leader's high watermark may still be below delivered records */
+        err = records_find(originals, p, b->ranges[0].first_offset, &limits);
     }
-    if (err == E_OFFSET_OUT_OF_RANGE || (!err && w->originals.len == 0)) {
+    if (err == E_OFFSET_OUT_OF_RANGE || (!err && !originals->range.file)) {
         dead_letter_batch_build(b, SLICE(""), NULL);
         produce_letters(w);
-    } else if (!err || err == E_COLD) {
-        if (!err && b->ranges[b->ranges_n - 1].last_offset < w->originals.first_end)
-            w->originals.len = w->originals.first_len;
-        store_warm(owner->loop, partition_dir(owner->partitions, p), &w->originals, &w->warm,
-                   err ? on_index_warmed : on_originals_warmed);
-    } else {
+    } else if (!err) {
+        if (b->ranges[b->ranges_n - 1].last_offset < originals->range.first_end)
+            originals->range.len = originals->range.first_len;
+        records_process(originals, p, build_in_pool, on_built);
+    } else if (err != E_PENDING) {
         fail_read(w, err);
     }
 }
@@ -386,7 +331,7 @@ static void write_to_topic(struct letter_write *w, const struct image_topic *top
     w->batch.bytes_max = (size_t)(settings.max_message_bytes < memory ? settings.max_message_bytes : memory);
     if (group_setting(owner->config, owner->image, w->batch.group_id,
                       G_errors_deadletterqueue_copy_record_enable, owner->node->heap)) {
-        read_originals(w);
+        read_originals(&w->originals);
         return;
     }
     dead_letter_batch_build(&w->batch, SLICE_NULL, NULL);
@@ -453,7 +398,9 @@ static void begin_write(struct dead_letter_source *s)
     s->all->writes++;
     w->all = s->all;
     w->source = s;
-    w->user = w->unpack.user = s->client->user;
+    w->user = s->client->user;
+    w->originals = (struct record_reader){
+        .owner = s->all->owner, .resume = read_originals, .user = w->user, .decompresses = true};
     w->channel = user_channels_hold(&s->all->channels, w->user);
     arena_init(&w->arena, owner->node->heap, SIZE_MAX);
     bytes_init(&w->batch.bytes, owner->node->heap);

@@ -33,8 +33,10 @@ static void begin_job(struct share_partition *sp)
     sp->refs++;
 }
 
-static void end_job(struct share_partition *sp, enum err err)
+static void end_job(struct record_reader *reader)
 {
+    struct share_partition *sp = container_of(reader, struct share_partition, reader);
+    enum err err = reader->err;
     struct partition *p;
 
     sp->has_job = false;
@@ -44,28 +46,11 @@ static void end_job(struct share_partition *sp, enum err err)
     share_partition_unref(sp);
 }
 
-static void on_job_done(struct msg *call)
-{
-    struct share_partition *sp = container_of(call, struct share_partition, job.pool.call);
-
-    end_job(sp, sp->job.err);
-}
-
-static void on_search_resumed(struct timestamp_search *search)
-{
-    end_job(container_of(search, struct share_partition, search), E_OK);
-}
-
 /* Returns true if the log can be read now. Otherwise a job is under way. */
 static bool prepare_log(struct share_partition *sp)
 {
-    const struct serving_loop *owner = sp->all->owner;
-
-    if (!sp->has_job && !partition_is_ready(owner->partitions, &sp->key.id, FOR_READING)) {
+    if (!sp->has_job && records_await_partition(&sp->reader, &sp->key.id) == E_PENDING)
         begin_job(sp);
-        partition_prepare(owner->partitions, &sp->key.id, FOR_READING,
-                          call_begin(owner->loop, &sp->job.pool.call, on_job_done));
-    }
     return !sp->has_job;
 }
 
@@ -143,8 +128,8 @@ static enum err load_state(struct share_partition *sp, const struct share_state_
         sp->phase = SHARE_RESETTING;
         return E_OK;
     }
-    sp->phase = stored_end > log_end(partition_log(p)) ? SHARE_TRUNCATING : SHARE_ACTIVE;
-    in_flight_load(&sp->in_flight, c->start_offset, c->batches, c->batches_n, log_end(partition_log(p)));
+    sp->phase = stored_end > partition_end(p) ? SHARE_TRUNCATING : SHARE_ACTIVE;
+    in_flight_load(&sp->in_flight, c->start_offset, c->batches, c->batches_n, partition_end(p));
     return sp->in_flight.ranges.n <= FEW_RANGES ||
                    shares_may_grow(sp->all, sp->user, false, sp->key.group->id)
                ? E_OK
@@ -195,13 +180,13 @@ static void on_call_done(struct share_state_call *c)
 static enum err choose_start_offset(struct share_partition *sp, struct partition *p)
 {
     struct offset_reset reset = sp->key.group->settings.reset;
-    struct log_at at = {.offset = reset.to == RESET_TO_EARLIEST ? log_start(partition_log(p)) : -1};
+    struct log_at at = {.offset = reset.to == RESET_TO_EARLIEST ? partition_start(p) : -1};
 
     if (partition_withholds_start(p) || (at.offset < 0 && !replication_hw_known(partition_replication(p))))
         return E_OK;
     if (reset.to == RESET_BY_DURATION) {
         int64_t since = io_wall_ms(sp->all->owner->node->io) - reset.ago_ms;
-        enum err err = timestamp_search_step(&sp->search, p, since > 0 ? since : 0, partition_hw(p), &at);
+        enum err err = records_search(&sp->reader, p, since > 0 ? since : 0, partition_hw(p), &at);
 
         if (err == E_PENDING)
             begin_job(sp);
@@ -222,7 +207,7 @@ static int64_t readable_end(const struct share_partition *sp, const struct parti
     int64_t end = sp->key.group->settings.reads_committed ? partition_last_stable(p) : partition_hw(p);
 
     if (sp->phase != SHARE_ACTIVE || partition_awaits_first_flush(p) ||
-        (f->start < log_start(partition_log(p)) && partition_withholds_start(p)))
+        (f->start < partition_start(p) && partition_withholds_start(p)))
         return 0;
     return f->end < end && f->ranges.n > FEW_RANGES &&
                    !shares_may_grow(sp->all, sp->user, false, sp->key.group->id)
@@ -286,6 +271,7 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
 {
     const struct serving_loop *owner = sp->all->owner;
     struct share_read read = {.in_flight = &sp->in_flight,
+                              .reader = &sp->reader,
                               .reads_committed = sp->key.group->settings.reads_committed,
                               .budget = budget,
                               .out = &t->records};
@@ -295,20 +281,16 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
     if (find_led_partition(sp, &p) || !has_records(sp, p) || !prepare_log(sp))
         return;
     t->dir = partition_dir(owner->partitions, p);
-    read.log = partition_log(p);
+    read.partition = p;
     read.up_to = readable_end(sp, p);
-    read.awaits_comparison = partition_holds_back_readers(p);
     err = share_read(&read);
     if (err == E_CORRUPT_MESSAGE)
         partition_hurry_comparison(p, READER_CONSUMER);
-    if (err == E_COLD) {
+    if (err == E_PENDING)
         begin_job(sp);
-        store_warm(owner->loop, t->dir, &read.cold, &sp->job, on_job_done);
-        log_range_drop(&read.cold);
-    }
     if (t->records.pieces.n > 0) {
         list_remove(&t->in_queue);
-    } else if (err && err != E_COLD && err != E_PENDING) {
+    } else if (err && err != E_PENDING) {
         share_ticket_fail_fetch(t, partition_error_for_consumer(p, err));
     } else if (!err && share_budget_is_left(budget)) {
         list_remove(&t->in_queue);
@@ -398,24 +380,22 @@ static struct share_partition *share_partition_new(struct shares *all, const str
     struct heap *heap = shares_heap_new(all, user);
     struct share_partition *sp = heap_alloc(heap, sizeof(*sp));
 
-    *sp = (struct share_partition){.key = *key,
-                                   .all = all,
-                                   .user = user,
-                                   .heap = heap,
-                                   .refs = 1,
-                                   .leader_epoch = -1,
-                                   .must_compare = true,
-                                   .round_ended_ms = shares_now_ms(all),
-                                   .timer.fire = on_timer,
-                                   .letters = {.group_id = key->group->id,
-                                               .client = &key->group->client,
-                                               .id = key->id,
-                                               .in_flight = &sp->in_flight,
-                                               .attempted = on_letters_attempted},
-                                   .search = {.owner = all->owner,
-                                              .user = key->group->client.user,
-                                              .deadline = INT64_MAX,
-                                              .resume = on_search_resumed}};
+    *sp = (struct share_partition){
+        .key = *key,
+        .all = all,
+        .user = user,
+        .heap = heap,
+        .refs = 1,
+        .leader_epoch = -1,
+        .must_compare = true,
+        .round_ended_ms = shares_now_ms(all),
+        .timer.fire = on_timer,
+        .letters = {.group_id = key->group->id,
+                    .client = &key->group->client,
+                    .id = key->id,
+                    .in_flight = &sp->in_flight,
+                    .attempted = on_letters_attempted},
+        .reader = {.owner = all->owner, .user = key->group->client.user, .resume = end_job}};
     key->group->refs++;
     in_flight_init(&sp->in_flight, heap, &key->group->settings.rules);
     list_init(&sp->timer.link);

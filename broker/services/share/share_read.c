@@ -1,6 +1,4 @@
 #include "broker/services/share/share_read.h"
-#include "log/damage/gaps.h"
-#include "log/headers.h"
 
 enum {
     SEARCH_WORK = 32,            /* finding an offset costs as much as reading this many headers */
@@ -13,9 +11,9 @@ enum {
 /* A walk over consecutive batches. */
 struct walk {
     struct share_read *read;
-    int64_t next; /* the offset after the last batch */
-    bool is_over; /* no other walk follows */
-    struct log_range range;
+    int64_t next;                /* the offset after the last batch */
+    bool is_over;                /* no other walk follows */
+    struct log_range *range;     /* the reader's */
     struct aborted_list aborted; /* in the order of their markers */
     int aborted_passed;
     int64_t marker_bytes; /* since the last batch that is sent */
@@ -56,14 +54,14 @@ static void add_batch_to_pieces(struct walk *w, int64_t at, size_t len)
     struct share_records *out = w->read->out;
     struct log_range *last = out->pieces.n > 0 ? &out->pieces.v[out->pieces.n - 1] : NULL;
 
-    if (last && last->file == w->range.file && w->marker_bytes <= MARKERS_SENT_BYTES_MAX &&
+    if (last && last->file == w->range->file && w->marker_bytes <= MARKERS_SENT_BYTES_MAX &&
         last->at + (int64_t)last->len + w->marker_bytes == at) {
         len += (size_t)w->marker_bytes;
         last->len += len;
     } else {
-        held_files_add(w->read->budget->files, !last || last->file != w->range.file);
-        *vector_add(out->acquisition.arena, &out->pieces) =
-            (struct log_range){.file = file_ref(w->range.file), .at = at, .len = len, .warm = w->range.warm};
+        held_files_add(w->read->budget->files, !last || last->file != w->range->file);
+        *vector_add(out->acquisition.arena, &out->pieces) = (struct log_range){
+            .file = file_ref(w->range->file), .at = at, .len = len, .warm = w->range->warm};
     }
     w->marker_bytes = 0;
     w->read->budget->bytes -= (int64_t)len;
@@ -100,7 +98,7 @@ static bool is_too_little(const struct walk *w)
 {
     const struct share_budget *budget = w->read->budget;
 
-    return !budget->is_used && (int64_t)w->range.len < budget->min_bytes && w->range.len < READ_BYTES &&
+    return !budget->is_used && (int64_t)w->range->len < budget->min_bytes && w->range->len < READ_BYTES &&
            w->read->up_to - w->next < budget->records;
 }
 
@@ -111,20 +109,18 @@ static enum err walk_batches(struct walk *w)
                                       .max_bytes = READ_BYTES,
                                       .min_one = true,
                                       .aborted = read->reads_committed ? &w->aborted : NULL};
-    enum err err = log_may_have_lost(read->log, w->next, read->awaits_comparison)
+    enum err err = records_may_be_lost(read->partition, w->next, true)
                        ? E_CORRUPT_MESSAGE
-                       : log_read(read->log, w->next, &limits, &w->range);
+                       : records_find(read->reader, read->partition, w->next, &limits);
 
     read->budget->work -= SEARCH_WORK + w->aborted.n / ABORTED_PER_WORK;
     w->is_over = true;
-    if (err == E_COLD)
-        read->cold = w->range;
     if (err)
         return err;
-    if (w->range.file && !is_too_little(w))
-        err = log_read_headers(read->log, &w->range, take_batch, w, &read->cold);
-    log_range_drop(&w->range);
-    return err;
+    if (w->range->file && !is_too_little(w))
+        return records_walk(read->reader, read->partition, take_batch, w);
+    log_range_drop(w->range);
+    return E_OK;
 }
 
 enum err share_read(struct share_read *read)
@@ -134,9 +130,12 @@ enum err share_read(struct share_read *read)
     enum err err = E_OK;
 
     read->out->acquisition.max_records = read->budget->records;
-    in_flight_skip(f, f->start, log_start(read->log));
+    in_flight_skip(f, f->start, partition_start(read->partition));
     while (!err && !w.is_over) {
-        w = (struct walk){.read = read, .next = in_flight_next_available(f, w.next), .aborted.heap = f->heap};
+        w = (struct walk){.read = read,
+                          .range = &read->reader->range,
+                          .next = in_flight_next_available(f, w.next),
+                          .aborted.heap = f->heap};
         if (w.next >= read->up_to)
             break;
         err = walk_batches(&w);

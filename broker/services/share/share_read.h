@@ -1,12 +1,12 @@
-/* Acquires records from a log. It returns the file ranges of the batches in which it has acquired records. Unlike a Fetch it checks
+/* Acquires records from a partition. It returns the file ranges of the batches in which it has acquired records. Unlike a Fetch it checks
  * their CRCs, because members would reject a damaged batch before it can be repaired.
  * On its way it archives the offsets that have nothing to deliver: deleted and compacted ones, transaction markers, and with
  * read_committed the records of aborted transactions.
- * Loop: the log's. It never waits for the disk. */
+ * Loop: the partition's. It never waits for the disk. */
 #pragma once
+#include "broker/data/replica/records.h"
 #include "broker/request/held_files.h"
 #include "broker/services/share/in_flight.h"
-#include "log/log.h"
 
 /* What a fetch may still take from all its partitions. */
 struct share_budget {
@@ -27,13 +27,12 @@ void share_records_drop(struct share_records *records); /* leaves it without pie
 
 struct share_read {
     struct in_flight *in_flight;
-    struct log *log;
-    int64_t up_to;          /* the high watermark, or the last stable offset */
-    bool awaits_comparison; /* partition_holds_back_readers() */
+    const struct partition *partition;
+    struct record_reader *reader;
+    int64_t up_to; /* the high watermark, or the last stable offset */
     bool reads_committed;
     struct share_budget *budget;
     struct share_records *out;
-    struct log_range cold; /* after E_COLD: as for log_read() */
 };
-/* Errors: those of log_read(). Records may have been acquired before the error. */
+/* Errors: those of records_find(). Records may have been acquired before the error. */
 enum err share_read(struct share_read *read);

@@ -3,7 +3,7 @@
 #include "base/account.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "broker/data/replica/timestamp_search.h"
+#include "broker/data/replica/records.h"
 #include "broker/data/replica/watchers.h"
 #include "broker/services/coordinator/share_state_calls.h"
 #include "broker/services/share/dead_letters.h"
@@ -84,10 +84,8 @@ struct share_partition {
     struct share_state_call call;
     struct in_flight_write write;
 
-    /* One job at a time prepares the log, warms it, or searches it. */
-    bool has_job;
-    struct warm_job job;
-    struct timestamp_search search;
+    bool has_job; /* the reader is pending */
+    struct record_reader reader;
 };
 
 static inline int64_t shares_now_ms(const struct shares *all)

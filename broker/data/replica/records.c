@@ -1,0 +1,278 @@
+#include "broker/data/replica/records.h"
+#include "base/call.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/repair/repair.h"
+#include "log/damage/gaps.h"
+
+/* ---- waiting ---- */
+
+static void begin_wait(struct record_reader *r)
+{
+    ASSERT(!r->is_pending);
+    r->is_pending = true;
+    r->err = E_OK;
+    r->warm = (struct warm_job){.canceled = &r->is_canceled};
+    r->unpack.user = r->user;
+}
+
+static void end_wait(struct record_reader *r, void (*then)(struct record_reader *r))
+{
+    ASSERT(r->is_pending);
+    r->is_pending = false;
+    then(r); /* may free the reader */
+}
+
+static void read_in_pool(struct record_reader *r, const struct partition *p, const struct log_range *range,
+                         msg_fn done)
+{
+    store_warm(r->owner->loop, partition_dir(r->owner->partitions, p), range, &r->warm, done);
+}
+
+static struct record_reader *take_read_result(struct msg *call)
+{
+    struct record_reader *r = container_of(call, struct record_reader, warm.pool.call);
+
+    r->err = r->warm.err == E_CANCELED ? E_REQUEST_TIMED_OUT : r->warm.err;
+    return r;
+}
+
+static void on_ready(struct msg *call)
+{
+    struct record_reader *r = take_read_result(call);
+
+    end_wait(r, r->resume);
+}
+
+static enum err await_log(struct record_reader *r, const struct partition_id *id)
+{
+    begin_wait(r);
+    partition_prepare(r->owner->partitions, id, FOR_READING,
+                      call_begin(r->owner->loop, &r->warm.pool.call, on_ready));
+    return E_PENDING;
+}
+
+/* Takes the log's result, and gets what the log lacks for a better one. */
+static enum err await_if_needed(struct record_reader *r, const struct partition *p, enum err err,
+                                struct log_range *cold)
+{
+    if (err != E_COLD)
+        return err == E_PENDING ? await_log(r, &p->id) : err;
+    begin_wait(r);
+    read_in_pool(r, p, cold, on_ready);
+    log_range_drop(cold);
+    return E_PENDING;
+}
+
+enum err records_await_partition(struct record_reader *r, const struct partition_id *id)
+{
+    return partition_is_ready(r->owner->partitions, id, FOR_READING) ? E_OK : await_log(r, id);
+}
+
+/* ---- finding records by offset ---- */
+
+bool records_may_be_lost(const struct partition *p, int64_t offset, bool is_for_consumer)
+{
+    return log_may_have_lost(p->log, offset, is_for_consumer && partition_holds_back_readers(p));
+}
+
+enum err records_try_find(const struct partition *p, int64_t offset, const struct log_limits *limits,
+                          struct log_range *out)
+{
+    return log_read(p->log, offset, limits, out);
+}
+
+enum err records_find(struct record_reader *r, const struct partition *p, int64_t offset,
+                      const struct log_limits *limits)
+{
+    ASSERT(!r->is_pending && !r->range.file);
+    return await_if_needed(r, p, records_try_find(p, offset, limits, &r->range), &r->range);
+}
+
+/* ---- reading them on the loop ---- */
+
+enum err records_copy(struct record_reader *r, const struct partition *p, struct bytes *to)
+{
+    struct batch_view first;
+    size_t got;
+    enum err err;
+
+    ASSERT(r->range.file);
+    to->len = 0;
+    err = file_peek(r->range.file, r->range.at, bytes_more(to, r->range.len), r->range.len, &got);
+    to->len = err ? 0 : batches_trim_partial(slice_of(to->p, got)).len;
+    if (!err && (batch_view(bytes_slice(to), &first) || !batch_crc_ok(&first))) {
+        log_note_bad_batch(p->log, &r->range);
+        err = E_CORRUPT_MESSAGE;
+    }
+    err = await_if_needed(r, p, err, &r->range);
+    log_range_drop(&r->range);
+    return err;
+}
+
+enum err records_walk(struct record_reader *r, const struct partition *p, log_header_fn each, void *arg)
+{
+    struct log_range cold = {0};
+    enum err err;
+
+    ASSERT(r->range.file);
+    err = log_read_headers(p->log, &r->range, each, arg, &cold);
+    log_range_drop(&r->range);
+    return await_if_needed(r, p, err, &cold);
+}
+
+/* ---- reading them in the pool ---- */
+
+static enum err read_and_process(struct record_reader *r, struct codec_cache *codecs)
+{
+    struct heap *heap = r->owner->node->heap;
+    struct slice all = slice_of(heap_resize(heap, NULL, r->range.len), 0);
+    struct batch_view v;
+    enum err err = file_read(r->range.file, r->range.at, all.p, r->range.len, &all.len);
+
+    r->range.len = 0;
+    for (struct slice rest = all; !err && !batch_next(&rest, &v) && batch_crc_ok(&v);)
+        r->range.len += v.len;
+    if (r->range.len > 0)
+        r->process(r, slice_of(all.p, r->range.len), codecs);
+    heap_free(heap, all.p);
+    return err;
+}
+
+static enum err process_at_disk(struct warm_job *job)
+{
+    return read_and_process(container_of(job, struct record_reader, warm), NULL);
+}
+
+static void process_at_unpacker(struct unpack_job *job, struct codec_cache *codecs)
+{
+    struct record_reader *r = container_of(job, struct record_reader, unpack);
+
+    r->err = read_and_process(r, codecs) ? E_KAFKA_STORAGE_ERROR : E_OK;
+}
+
+static enum err note_bad_first_batch(const struct record_reader *r)
+{
+    const struct partition *p = partition_find_loaded(r->owner->partitions, &r->id);
+
+    if (!p || log_is_lent(p->log) || log_truncations(p->log) != r->truncations)
+        return E_OFFSET_NOT_AVAILABLE;
+    log_note_bad_batch(p->log, &r->range);
+    return E_CORRUPT_MESSAGE;
+}
+
+static void end_processing(struct record_reader *r)
+{
+    if (!r->err && r->range.len == 0)
+        r->err = note_bad_first_batch(r);
+    if (r->err)
+        log_range_drop(&r->range);
+    end_wait(r, r->processed);
+}
+
+static void on_range_unpacked(struct msg *call)
+{
+    end_processing(container_of(call, struct record_reader, unpack.pooled.call));
+}
+
+/* The directory's queue has waited for the disk, so a slow disk doesn't hold up the unpacker. */
+static void on_range_read(struct msg *call)
+{
+    struct record_reader *r = take_read_result(call);
+
+    if (!r->err && r->decompresses)
+        unpacker_call(r->owner->loop, r->owner->node->unpacker, &r->unpack, process_at_unpacker,
+                      on_range_unpacked);
+    else
+        end_processing(r);
+}
+
+void records_process(struct record_reader *r, const struct partition *p, records_fn process,
+                     void (*done)(struct record_reader *r))
+{
+    ASSERT(r->range.file);
+    begin_wait(r);
+    r->id = p->id;
+    r->truncations = log_truncations(p->log);
+    r->process = process;
+    r->processed = done;
+    r->warm.read = r->decompresses ? NULL : process_at_disk;
+    read_in_pool(r, p, &r->range, on_range_read);
+}
+
+/* ---- finding a record by timestamp ---- */
+
+static bool is_too_late(const struct record_reader *r, struct loop *loop)
+{
+    return atomic_load(&r->is_canceled) || (r->deadline && loop_now(loop) > r->deadline);
+}
+
+static void search_at_unpacker(struct unpack_job *job, struct codec_cache *codecs)
+{
+    struct record_reader *r = container_of(job, struct record_reader, unpack);
+
+    r->err = is_too_late(r, job->pooled.loop) ? E_REQUEST_TIMED_OUT
+                                              : log_search_batch(&r->search, r->owner->node->heap, codecs);
+    log_range_drop(&r->search.batch);
+}
+
+static void on_batch_searched(struct msg *call)
+{
+    struct record_reader *r = container_of(call, struct record_reader, unpack.pooled.call);
+
+    end_wait(r, r->resume);
+}
+
+static void on_batch_read(struct msg *call)
+{
+    struct record_reader *r = take_read_result(call);
+
+    if (r->err) {
+        log_range_drop(&r->search.batch);
+        end_wait(r, r->resume);
+    } else {
+        unpacker_call(r->owner->loop, r->owner->node->unpacker, &r->unpack, search_at_unpacker,
+                      on_batch_searched);
+    }
+}
+
+/* True if the record that was looked for may be among the damaged ones: they come just before the one that was found, or end the range. */
+static bool may_have_missed(const struct log *log, const struct log_search *s)
+{
+    return ranges_contain(log_damage(log),
+                          (s->found.offset < 0 || s->largest ? s->up_to : s->found.offset) - 1);
+}
+
+enum err records_search(struct record_reader *r, const struct partition *p, int64_t timestamp, int64_t up_to,
+                        struct log_at *at)
+{
+    struct log_search *s = &r->search;
+    enum err err;
+
+    if (r->err)
+        return r->err;
+    if (is_too_late(r, r->owner->loop))
+        return E_REQUEST_TIMED_OUT;
+    if (records_await_partition(r, &p->id))
+        return E_PENDING;
+    if (s->phase == SEARCH_NEW)
+        *s = (struct log_search){.timestamp = timestamp,
+                                 .largest = timestamp == LARGEST_TIMESTAMP,
+                                 .up_to = up_to,
+                                 .short_on = r->owner->loop};
+    err = log_search(p->log, s);
+    *at = s->found;
+    if (!err && may_have_missed(p->log, s))
+        return E_KAFKA_STORAGE_ERROR;
+    if (!s->batch.file)
+        return await_if_needed(r, p, err, &s->cold);
+    begin_wait(r);
+    read_in_pool(r, p, &s->batch, on_batch_read);
+    return E_PENDING;
+}
+
+void records_end_search(struct record_reader *r)
+{
+    ASSERT(!r->is_pending);
+    r->search.phase = SEARCH_NEW;
+    r->err = E_OK;
+}

@@ -1,0 +1,170 @@
+#include "broker/data/replica/repair/replica_server.h"
+#include "broker/data/replica/repair/repair.h"
+#include "log/damage/compare.h"
+#include "proto_gen.h"
+
+/* Larger reads of tiny batches block the serving loop for too long. */
+enum { READ_BYTES_MAX = 1 << 20 };
+
+static bool wants_headers_crc(const struct ReadReplicaRequest *in)
+{
+    return in->accepts_uncommitted && in->headers_end > in->offset;
+}
+
+static void end_read(struct served_read *read, enum err err)
+{
+    if (err || wants_headers_crc(read->in))
+        log_range_drop(&read->reader.range);
+    read->item.err = err;
+    shard_return(read->shard);
+}
+
+static void describe_batches(struct record_reader *reader, struct slice batches, struct codec_cache *codecs)
+{
+    struct served_read *read = container_of(reader, struct served_read, reader);
+    struct batch_view v;
+
+    if (wants_headers_crc(read->in))
+        read->out->headers_crc = batches_headers_crc(batches, read->in->headers_end);
+    while (!batch_next(&batches, &v))
+        read->out->end_offset = v.last_offset + 1;
+}
+
+static void on_batches_described(struct record_reader *reader)
+{
+    struct served_read *read = container_of(reader, struct served_read, reader);
+    enum err err = reader->err;
+
+    if (err == E_CORRUPT_MESSAGE) {
+        read->out->is_lacking = read->out->is_damaged = true;
+        read->out->end_offset = reader->range.first_end;
+        err = E_OK;
+    }
+    end_read(read, err || read->may_send ? err : E_OFFSET_NOT_AVAILABLE);
+}
+
+/* Returns the offset up to which the log lacks everything from `offset` on; `offset` itself if it doesn't lack that. */
+static int64_t lacking_until(const struct log *log, int64_t offset)
+{
+    struct offset_range damage = ranges_next(log_damage(log), offset);
+
+    if (offset >= log_end(log))
+        return INT64_MAX;
+    if (offset < log_start(log))
+        return log_start(log);
+    return damage.first <= offset ? damage.end : offset;
+}
+
+/* Offsets that aren't committed are read too, but only to check them: a follower has received a wrong CRC there. */
+static enum err find_batches(struct served_read *read, struct partition *p)
+{
+    const struct ReadReplicaRequest *in = read->in;
+    struct log *log = partition_log(p);
+    int64_t committed = in->high_watermark > partition_hw(p) ? in->high_watermark : partition_hw(p);
+    struct log_limits limits = {.max_bytes =
+                                    (size_t)(in->max_bytes < READ_BYTES_MAX ? in->max_bytes : READ_BYTES_MAX),
+                                .min_one = true};
+    int64_t damaged;
+    enum err err;
+
+    limits.checks_header = !(in->accepts_uncommitted && read->out->is_damaged && read->out->may_be_compacted);
+    read->may_send = in->accepts_uncommitted || (in->offset < committed && partition_agrees_with_leader(p));
+    limits.up_to =
+        !in->accepts_uncommitted && read->may_send && committed < log_end(log) ? committed : log_end(log);
+    if (wants_headers_crc(in)) {
+        limits.max_bytes = READ_BYTES_MAX;
+        limits.up_to = in->headers_end < limits.up_to ? in->headers_end : limits.up_to;
+        read->out->headers_crc = 0;
+    }
+    err = lacking_until(log, in->offset) > in->offset ? E_OK
+                                                      : records_find(&read->reader, p, in->offset, &limits);
+    read->out->end_offset = lacking_until(log, in->offset);
+    read->out->is_lacking = read->out->end_offset > in->offset;
+    damaged = ranges_next(log_damage(log), in->offset).first;
+    read->out->is_damaged = log_damage(log)->n > 0;
+    if (err == E_CORRUPT_MESSAGE && damaged < limits.up_to &&
+        (read->out->is_lacking || !limits.checks_header))
+        err = E_OK;
+    if (err || read->reader.range.file || read->out->is_lacking)
+        return err;
+    read->out->end_offset =
+        damaged < limits.up_to ? damaged : limits.up_to; /* compaction has left nothing before */
+    return read->may_send ? E_OK : E_OFFSET_NOT_AVAILABLE;
+}
+
+static bool answer_from_manifest(struct served_read *read, const struct log *log)
+{
+    const struct ReadReplicaRequest *in = read->in;
+    uint32_t crc;
+
+    if (!wants_headers_crc(in) || log_is_lent(log) ||
+        !log_knows_headers_crc(log, (struct offset_range){in->offset, in->headers_end}, &crc))
+        return false;
+    read->out->headers_crc = crc;
+    read->out->end_offset = in->headers_end;
+    return true;
+}
+
+static void describe_replica(struct served_read *read, struct partition *p)
+{
+    const struct serving_loop *owner = read->shard->owner;
+    const struct image_broker *self = image_broker(owner->image, owner->node->id);
+    const struct replica_facts facts = partition_facts(owner->partitions, p);
+
+    read->out->log_start_offset = facts.start;
+    read->out->log_end_offset = facts.end;
+    read->out->agrees_with_leader = facts.agrees;
+    read->out->doubted_first = facts.doubted.first;
+    read->out->doubted_end = facts.doubted.end;
+    read->out->is_verified = facts.is_verified;
+    read->out->is_damaged = facts.is_damaged;
+    read->out->may_be_compacted = facts.may_be_compacted;
+    read->out->missed_purges_below = facts.missed_purges_below;
+    read->out->compacted_below = partition_compacted_below(owner->partitions, p);
+    read->out->generation =
+        (int64_t)((uint64_t)(self ? self->reg.epoch : 0) << 24) ^ log_rewrites(partition_log(p));
+    if (read->in->hold_compaction)
+        partition_hold_compaction(owner->partitions, p);
+}
+
+static enum err find_replica(struct served_read *read, struct partition **p)
+{
+    struct partitions *ps = read->shard->owner->partitions;
+    enum err err;
+
+    if (read->has_prepared && !partition_is_ready(ps, &read->item.id, FOR_READING))
+        return E_REPLICA_NOT_AVAILABLE; /* its load has failed, or other work came first */
+    if (records_await_partition(&read->reader, &read->item.id)) {
+        read->has_prepared = true;
+        return E_PENDING;
+    }
+    err = partition_find_replica(ps, &read->item.id, p);
+    if (err == E_NOT_LEADER_OR_FOLLOWER && *p) /* the partition has no leader */
+        err = E_OK;
+    return err ? err : partition_epoch_check(*p, read->in->leader_epoch);
+}
+
+static void continue_read(struct record_reader *reader)
+{
+    struct served_read *read = container_of(reader, struct served_read, reader);
+    struct partition *p = NULL;
+    enum err err = reader->err ? reader->err : find_replica(read, &p);
+
+    if (!err) {
+        describe_replica(read, p);
+        err = answer_from_manifest(read, partition_log(p)) ? E_OK : find_batches(read, p);
+    }
+    if (reader->range.file)
+        records_process(reader, p, describe_batches, on_batches_described);
+    else if (err != E_PENDING)
+        end_read(read, err);
+}
+
+void replica_serve_read(struct shard *shard)
+{
+    struct served_read *read = shard->scatter->state;
+
+    read->shard = shard;
+    read->reader = (struct record_reader){.owner = shard->owner, .resume = continue_read};
+    continue_read(&read->reader);
+}

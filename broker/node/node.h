@@ -52,7 +52,7 @@ struct telemetry;
 struct topic_rules_cache;
 struct throttles;
 struct unpacker;
-struct transaction_checks;
+struct sender;
 struct producer_ids;
 struct quotas;
 struct fetch_sessions;
@@ -121,12 +121,12 @@ struct net_loop {
     struct list broker_connections; /* connections of brokers: controller/controller_tasks.c */
     struct fenced_brokers fenced;
     struct fetch_sessions *sessions;
-    uint64_t access_version;                       /* grows when topics, partitions or ACLs change */
-    struct codec_cache *codecs;                    /* for batch_check() */
-    struct topic_rules_cache *rules;               /* api/topic_rules.h */
-    struct channel *lag_channel;                   /* api/groups/share_lag.c; NULL once stopped */
-    struct producer_ids *producer_ids;             /* init_producer_id.c: the rest of this loop's block */
-    struct transaction_checks *transaction_checks; /* coordinator/transaction_check.h */
+    uint64_t access_version;           /* grows when topics, partitions or ACLs change */
+    struct codec_cache *codecs;        /* for batch_check() */
+    struct topic_rules_cache *rules;   /* api/topic_rules.h */
+    struct channel *lag_channel;       /* api/groups/share_lag.c; NULL once stopped */
+    struct producer_ids *producer_ids; /* init_producer_id.c: the rest of this loop's block */
+    struct sender *transaction_checks; /* coordinator/transaction_check.h */
 };
 
 /* What a serving loop has for its partitions. */

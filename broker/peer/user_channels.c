@@ -53,14 +53,6 @@ int user_channels_count_holds(const struct user_channels *all, uint64_t user)
     return u ? u->holds : 0;
 }
 
-struct channel *user_channel_to_brokers(struct user_channels *all, int index, struct net_loop *net,
-                                        const char *purpose)
-{
-    if (!all->v[index])
-        all->v[index] = channel_to_brokers(net, purpose);
-    return all->v[index];
-}
-
 void user_channels_stop(struct user_channels *all, struct loop *home, struct msg *call)
 {
     struct call_group *g = call_group_new(all->users.heap, home, call);

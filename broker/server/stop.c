@@ -63,7 +63,7 @@ static void drain_connections(struct net_loop *l, struct msg *call)
 
     channel_stop(l->lag_channel, call_group_add(g, NULL));
     l->lag_channel = NULL;
-    transaction_checks_stop(l->transaction_checks, call_group_add(g, NULL));
+    sender_stop(l->transaction_checks, call_group_add(g, NULL));
     net_stop(l->net, STOP_GRACE_NS, call_group_add(g, NULL));
     call_group_close(g);
 }

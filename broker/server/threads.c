@@ -118,7 +118,8 @@ struct net_loop *net_loop_start(struct server *s, int index)
     topic_rules_init(l->rules, n->heap, seed);
     l->producer_ids = producer_ids_new(l);
     l->lag_channel = channel_to_brokers(l, "lag");
-    l->transaction_checks = transaction_checks_new(l);
+    l->transaction_checks = heap_alloc(n->heap, sizeof(struct sender));
+    sender_init(l->transaction_checks, l, &TRANSACTION_CHECKS);
     l->net = net_new(n->net_shared, l);
     return l;
 }
@@ -136,7 +137,8 @@ void loops_free(struct server *s)
         topic_rules_drop(l->rules);
         heap_free(n->heap, l->rules);
         producer_ids_drop(l->producer_ids);
-        transaction_checks_drop(l->transaction_checks);
+        sender_drop(l->transaction_checks);
+        heap_free(n->heap, l->transaction_checks);
         heap_free(n->heap, l);
     }
     heap_free(n->heap, n->net);

@@ -160,6 +160,8 @@ def check_node_calls(root, files):
         text = read(root, p)
         for name in sorted(set(re.findall(r"\bclient_(?:new|close|place|send\w*|disconnect\w*)(?=\()", text))):
             yield f"{p} calls {name}: call a node through broker/peer/channel.h"
+        if "user_channels_" in text:
+            yield f"{p} has a sender of its own: use broker/peer/sender.h"
         if re.search(r"_(MS|NS) <<|_(ms|ns) (\*= 2|<<=)|\b(\w+_(?:ms|ns)) = [^;]*(\b2 \* [\w.>-]*\b\4\b|\b\4 \* 2\b)", text):
             yield f"{p} has a back-off of its own: use net/backoff.h"
 

@@ -44,6 +44,7 @@ CASES = [
                               "tools/a.c": "client_close(c, f, 0);\n"}, ["broker/api/a.c calls client_new"]),
     (rules.check_node_calls, {"broker/api/a.c": "ms = RETRY_MS << tries;\n", "broker/api/b.c": "s->wait_ms = 2 * s->wait_ms;\n",
                               "broker/api/c.c": "s->wait_ms = 2 * lag_ms;\n"}, ["a.c has a back-off", "b.c has a back-off"]),
+    (rules.check_node_calls, {"broker/api/a.c": "user_channels_hold(c, u);"}, ["a.c has a sender"]),
     (rules.check_log_door, {"broker/api/a.c": "log_end(partition_log(p));", "broker/services/group/a.h": "struct log *log;",
                             "broker/api/b.c": "struct log_range *r;", "broker/data/replica/a.c": "partition_log(p);"},
      ["api/a.c uses a log", "group/a.h uses a log"]),

@@ -1,14 +1,12 @@
 #include "broker/services/coordinator/marker_sender.h"
 #include "base/check.h"
-#include "base/turns.h"
-#include "broker/peer/user_channels.h"
+#include "broker/peer/sender.h"
 #include "net/backoff.h"
 #include "proto_gen.h"
 
 enum {
     REQUESTS_MAX = 4,  /* in flight to one leader, on one channel */
     MARKERS_MAX = 500, /* of one request; another user's marker may wait behind all that are in flight */
-    /* Powers of two, like the shorter back-offs: many timers with similar but unequal delays are slow to set. */
     RETRY_MAX_MS = 512,
     MIN_ISR_RETRY_MAX_MS = 4096, /* long, because a change of the ISR ends the back-off */
     PARTITION_GONE = -2          /* in place of a leader */
@@ -29,107 +27,55 @@ _Static_assert(sizeof(struct ending_partition) <= TRANSACTION_MARKER_BYTES,
 
 /* The markers of one user for one partition. It exists while there are any. */
 struct marker_queue {
-    struct list link; /* in the turns of its leader, while it may send */
-    struct marker_sender *sender;
+    struct send_item item;
+    struct marker_sender *all;
     struct slice key, topic; /* the topic is the end of the key */
-    uint64_t user;
-    int channel; /* that it holds */
     int32_t partition;
     int32_t leader, leader_epoch, partition_epoch; /* in the newest image */
     struct list unsent, sent;                      /* struct ending_partition.link */
-    struct backoff backoff;
 };
 
-struct marker_target {
-    struct list link;
-    struct marker_sender *sender;
-    int32_t broker;
-    int channel;
-    struct turns turns; /* struct marker_queue.link */
-    int requests;       /* in flight */
-};
-
+/* The markers of a request. An entry is NULL if its marker no longer waits for this response. */
 struct marker_request {
-    struct marker_target *target;
-    struct arena arena;
-    struct WriteTxnMarkersRequest *in;
-    struct node_call call;
     int32_t n;
-    /* The request's markers. An entry is NULL if its marker no longer waits for this response. */
     struct ending_partition *markers[MARKERS_MAX];
 };
 
 struct marker_sender {
     struct serving_loop *owner;
-    struct user_channels channels;
+    struct sender sender;
     void (*written)(struct ending *e);
     struct map queues;
     struct bytes key; /* for lookups */
-    struct list gone; /* queues whose partitions no longer exist */
-    struct msg send;  /* posted to this loop, so that the markers of one turn share a request */
-    bool posted;
-    struct list targets;
 };
 
 /* ---- queues ---- */
 
-static void send_unsent(struct msg *msg);
-static void on_markers_response(struct node_call *call);
-
-static void send_soon(struct marker_sender *s)
+static bool may_send(const struct marker_queue *q)
 {
-    if (s->posted)
-        return;
-    s->posted = true;
-    loop_post(s->owner->loop, &s->send, send_unsent);
-}
-
-static struct marker_target *find_or_add_target(struct marker_sender *s, int32_t broker, int channel)
-{
-    struct marker_target *t;
-
-    list_each (it, &s->targets) {
-        t = container_of(it, struct marker_target, link);
-        if (t->broker == broker && t->channel == channel)
-            return t;
-    }
-    t = heap_alloc(s->owner->node->heap, sizeof(*t));
-    t->sender = s;
-    t->broker = broker;
-    t->channel = channel;
-    turns_init(&t->turns, s->owner->node->heap);
-    list_add(&s->targets, &t->link);
-    return t;
+    return !list_empty(&q->unsent) && q->leader != -1 && (q->item.failures == 0 || list_empty(&q->sent));
 }
 
 /* Follows each change of a queue: lets it wait for a turn if it may send, and frees it if it is empty. */
 static void queue_advance(struct marker_queue *q)
 {
-    struct marker_sender *s = q->sender;
-    const bool awaits_retry =
-        backoff_is_waiting(&q->backoff) || (q->backoff.failures > 0 && !list_empty(&q->sent));
+    struct marker_sender *s = q->all;
 
-    if (list_empty(&q->unsent) || awaits_retry || q->leader == -1) {
-        list_remove(&q->link);
-    } else if (list_empty(&q->link)) {
-        if (q->leader == PARTITION_GONE)
-            list_add(&s->gone, &q->link);
-        else
-            turns_add(&find_or_add_target(s, q->leader, q->channel)->turns, q->user, &q->link);
-        send_soon(s);
-    }
+    if (q->item.state == SEND_IDLE && may_send(q))
+        sender_queue(&q->item);
     if (list_empty(&q->unsent) && list_empty(&q->sent)) {
-        backoff_reset(&q->backoff);
-        user_channels_release(&s->channels, q->user);
+        sender_remove(&q->item);
         map_remove(&s->queues, q->key);
         heap_free(s->owner->node->heap, q->key.p);
         heap_free(s->owner->node->heap, q);
     }
 }
 
-static void on_backoff_ended(struct timer *timer)
+static void forget_failures(struct marker_queue *q)
 {
-    queue_advance(container_of(timer, struct marker_queue, backoff.timer));
+    q->item.failures = 0;
+    if (q->item.state == SEND_BACKING_OFF)
+        sender_withdraw(&q->item);
 }
 
 /* Removes a marker from its list, and from the request that has it. */
@@ -149,14 +95,14 @@ static void marker_resend(struct ending_partition *m)
 
 static void queue_follow_image(struct marker_queue *q)
 {
-    const struct image_topic *topic = image_topic_by_name(q->sender->owner->image, q->topic);
+    const struct image_topic *topic = image_topic_by_name(q->all->owner->image, q->topic);
     const struct image_partition *ip = topic ? image_partition(topic, q->partition) : NULL;
     const bool has_moved = !ip || ip->leader != q->leader || ip->leader_epoch != q->leader_epoch;
 
     if (has_moved || ip->partition_epoch != q->partition_epoch)
-        backoff_reset(&q->backoff);
+        forget_failures(q);
     if (has_moved) {
-        list_remove(&q->link);
+        sender_withdraw(&q->item);
         list_each_safe (it, &q->sent)
             marker_resend(container_of(it, struct ending_partition, link));
     }
@@ -177,16 +123,13 @@ static struct marker_queue *find_or_add_queue(struct marker_sender *s, const str
     if (q)
         return q;
     q = heap_alloc(s->owner->node->heap, sizeof(*q));
-    q->sender = s;
+    q->all = s;
     q->key = heap_copy(s->owner->node->heap, bytes_slice(&s->key));
     q->topic = slice_of(q->key.p + sizeof(head), m->topic.len);
-    q->user = m->ending->user;
-    q->channel = user_channels_hold(&s->channels, q->user);
     q->partition = m->partition;
-    list_init(&q->link);
     list_init(&q->unsent);
     list_init(&q->sent);
-    backoff_init(&q->backoff, on_backoff_ended);
+    sender_add(&s->sender, &q->item, m->ending->user, SEND_NO_TIMEOUT);
     queue_follow_image(q);
     map_put(&s->queues, q->key, q);
     return q;
@@ -199,9 +142,11 @@ static void leave_queue(struct ending_partition *m)
     m->queue = NULL;
 }
 
-static void finish_marker(struct marker_sender *s, struct ending_partition *m)
+static void finish_marker(struct ending_partition *m)
 {
-    backoff_reset(&m->queue->backoff);
+    struct marker_sender *s = m->queue->all;
+
+    forget_failures(m->queue);
     leave_queue(m);
     if (--m->ending->left == 0)
         s->written(m->ending); /* may drop it */
@@ -212,24 +157,24 @@ static void retry_marker_later(struct ending_partition *m, enum err err)
     struct marker_queue *q = m->queue;
 
     marker_resend(m);
-    q->backoff.max_ms = err == E_NOT_ENOUGH_REPLICAS ? MIN_ISR_RETRY_MAX_MS : RETRY_MAX_MS;
-    if (!backoff_is_waiting(&q->backoff))
-        backoff_wait(&q->backoff, q->sender->owner->loop);
-    queue_advance(q);
+    if (q->item.state != SEND_BACKING_OFF)
+        sender_retry(&q->item, BACKOFF_FIRST_MS,
+                     err == E_NOT_ENOUGH_REPLICAS ? MIN_ISR_RETRY_MAX_MS : RETRY_MAX_MS);
 }
 
 /* ---- sending ---- */
 
 /* Groups the partitions by transaction and by topic, as the request needs them. */
-static void request_fill(struct marker_request *r)
+static struct WriteTxnMarkersRequest *build_request(struct arena *a, const struct marker_request *r)
 {
-    int32_t *indexes = arena_alloc(&r->arena, (size_t)r->n * sizeof(*indexes));
+    struct WriteTxnMarkersRequest *in = proto_new(&WriteTxnMarkersRequest_type, a, 1);
+    int32_t *indexes = arena_alloc(a, (size_t)r->n * sizeof(*indexes));
 
-    PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersRequest_WritableTxnMarker, r->in->markers, r->n);
-    r->in->markers.n = 0;
+    PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarker, in->markers, r->n);
+    in->markers.n = 0;
     for (int32_t i = 0; i < r->n;) {
         const struct ending *e = r->markers[i]->ending;
-        struct WriteTxnMarkersRequest_WritableTxnMarker *w = &r->in->markers.v[r->in->markers.n++];
+        struct WriteTxnMarkersRequest_WritableTxnMarker *w = &in->markers.v[in->markers.n++];
         int32_t end = i;
 
         while (end < r->n && r->markers[end]->ending == e)
@@ -239,64 +184,70 @@ static void request_fill(struct marker_request *r)
         w->transaction_result = e->commit;
         w->coordinator_epoch = e->coordinator_epoch;
         w->transaction_version = (int8_t)e->version;
-        PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersRequest_WritableTxnMarkerTopic, w->topics, end - i);
+        PROTO_ARRAY_NEW(a, WriteTxnMarkersRequest_WritableTxnMarkerTopic, w->topics, end - i);
         w->topics.n = 0;
         while (i < end) {
             struct WriteTxnMarkersRequest_WritableTxnMarkerTopic *t = &w->topics.v[w->topics.n++];
             struct slice name = r->markers[i]->topic;
 
-            t->name = arena_copy(&r->arena, name);
+            t->name = arena_copy(a, name);
             t->partition_indexes.v = &indexes[i];
             for (; i < end && r->markers[i]->topic.p == name.p; i++)
                 t->partition_indexes.v[t->partition_indexes.n++] = r->markers[i]->partition;
         }
     }
+    return in;
 }
 
-static void send_queued_markers(struct marker_target *t)
+static int32_t find_leader(struct send_item *item)
 {
-    struct marker_sender *s = t->sender;
-    struct marker_request *r = heap_alloc(s->owner->node->heap, sizeof(*r));
-    struct list *turn;
+    return container_of(item, struct marker_queue, item)->leader;
+}
 
-    r->target = t;
-    arena_init(&r->arena, s->owner->node->heap, SIZE_MAX);
-    r->in = proto_new(&WriteTxnMarkersRequest_type, &r->arena, 1);
-    while (r->n < MARKERS_MAX && (turn = turns_take(&t->turns))) {
-        struct marker_queue *q = container_of(turn, struct marker_queue, link);
+/* Returns the next marker of the queue whose turn it is, or NULL. */
+static struct ending_partition *take_marker(struct send_queue *from)
+{
+    for (struct send_item *item; (item = sender_take(from));) {
+        struct marker_queue *q = container_of(item, struct marker_queue, item);
         struct ending_partition *m = list_first(&q->unsent, struct ending_partition, link);
 
-        list_remove(&m->link);
-        list_add(&q->sent, &m->link);
-        m->slot = &r->markers[r->n++];
-        *m->slot = m;
-        queue_advance(q);
+        if (may_send(q)) {
+            list_remove(&m->link);
+            list_add(&q->sent, &m->link);
+            queue_advance(q);
+            return m;
+        }
     }
-    request_fill(r);
-    t->requests++;
-    r->call = (struct node_call){.to = to_node(t->broker),
-                                 .api_key = API_WriteTxnMarkers,
-                                 .in = r->in,
-                                 .arena = &r->arena,
-                                 .done = on_markers_response};
-    channel_send(user_channel_to_brokers(&s->channels, t->channel, s->owner->net, "transactions"), &r->call);
+    return NULL;
 }
 
-static void send_unsent(struct msg *msg)
+static void send_markers(struct send_queue *from)
 {
-    struct marker_sender *s = container_of(msg, struct marker_sender, send);
-    struct marker_queue *q;
+    struct ending_partition *m = take_marker(from);
+    struct send_request *request;
+    struct marker_request *r;
 
-    while ((q = list_first(&s->gone, struct marker_queue, link)))
-        finish_marker(s, list_first(&q->unsent, struct ending_partition, link));
-    for (int round = 0; round < REQUESTS_MAX; round++) /* the channels take turns, too */
-        list_each (it, &s->targets) {
-            struct marker_target *t = container_of(it, struct marker_target, link);
+    if (!m)
+        return;
+    request = sender_new_request(from);
+    request->state = r = arena_alloc(&request->arena, sizeof(*r));
+    r->n = 0;
+    do {
+        m->slot = &r->markers[r->n++];
+        *m->slot = m;
+    } while (r->n < MARKERS_MAX && (m = take_marker(from)));
+    request->call =
+        (struct node_call){.api_key = API_WriteTxnMarkers, .in = build_request(&request->arena, r)};
+    sender_send(request);
+}
 
-            if (t->requests < REQUESTS_MAX && !turns_empty(&t->turns))
-                send_queued_markers(t);
-        }
-    s->posted = false;
+/* A queue whose partition only lacks a leader waits for the next image. */
+static void on_no_leader(struct send_item *item, enum err why)
+{
+    struct marker_queue *q = container_of(item, struct marker_queue, item);
+
+    if (q->leader == PARTITION_GONE)
+        finish_marker(list_first(&q->unsent, struct ending_partition, link));
 }
 
 /* ---- responses ---- */
@@ -322,31 +273,32 @@ static enum err marker_error(const struct WriteTxnMarkersResponse *out, const st
     return E_UNKNOWN_SERVER_ERROR;
 }
 
-static void on_markers_response(struct node_call *call)
+static void on_markers_response(struct send_request *request)
 {
-    struct marker_request *r = container_of(call, struct marker_request, call);
-    struct marker_sender *s = r->target->sender;
+    const struct marker_request *r = request->state;
     int32_t at = 0;
 
-    r->target->requests--;
     for (int32_t i = 0; i < r->n; i++) {
         struct ending_partition *m = r->markers[i];
         enum err err;
 
         if (!m)
             continue;
-        err = r->call.err ? r->call.err : marker_error(r->call.out, m, &at);
+        err = request->call.err ? request->call.err : marker_error(request->call.out, m, &at);
         /* The partition knows a later epoch of this producer, so this transaction has already ended there. */
         if (!err || err == E_INVALID_PRODUCER_EPOCH)
-            finish_marker(s, m);
+            finish_marker(m);
         else
             retry_marker_later(m, err);
     }
-    if (!turns_empty(&r->target->turns))
-        send_soon(s);
-    arena_drop(&r->arena);
-    heap_free(s->owner->node->heap, r);
 }
+
+static const struct sender_kind MARKERS = {.purpose = "transactions",
+                                           .weight_max = REQUESTS_MAX,
+                                           .find_broker = find_leader,
+                                           .send = send_markers,
+                                           .responded = on_markers_response,
+                                           .failed = on_no_leader};
 
 void marker_sender_on_new_image(struct marker_sender *s)
 {
@@ -419,28 +371,19 @@ struct marker_sender *marker_sender_new(struct serving_loop *owner, void (*writt
     s->written = written;
     map_init(&s->queues, owner->node->heap, seed);
     bytes_init(&s->key, owner->node->heap);
-    user_channels_init(&s->channels, owner->node->heap);
-    list_init(&s->gone);
-    list_init(&s->targets);
+    sender_init(&s->sender, owner->net, &MARKERS);
     return s;
 }
 
 void marker_sender_stop(struct marker_sender *s, struct msg *call)
 {
     ASSERT(s->queues.count == 0);
-    user_channels_stop(&s->channels, s->owner->loop, call);
+    sender_stop(&s->sender, call);
 }
 
 void marker_sender_drop(struct marker_sender *s)
 {
-    list_each_safe (it, &s->targets) {
-        struct marker_target *t = container_of(it, struct marker_target, link);
-
-        ASSERT(t->requests == 0);
-        turns_drop(&t->turns);
-        heap_free(s->owner->node->heap, t);
-    }
-    user_channels_drop(&s->channels);
+    sender_drop(&s->sender);
     map_drop(&s->queues);
     bytes_drop(&s->key);
     heap_free(s->owner->node->heap, s);

@@ -5,7 +5,7 @@
  *     written(), when all partitions have their marker ◄─────────── response ◄───────────────┘
  *
  * Transactions that end in the same turn of the loop share one request to each leader, if their users share a channel
- * (peer/user_channels.h). A partition without a leader waits until it has one.
+ * (peer/sender.h). A partition without a leader waits until it has one.
  * If a marker can't be written, its whole queue waits for a back-off, or until the partition's leader or ISR changes.
  * A partition that doesn't exist any more counts as written.
  *

@@ -1,27 +1,17 @@
-/* A running call is in one of three places:
- *
- *     lane.unsent ── send_unsent() ──► state_request.calls ── on_state_response() ──► done()
- *          ▲               │ no coordinator        │ a retriable error
- *          └─ on_timer() ─ share_state_calls.waiting ◄─┘
- *
- * While a request to a Kafka broker is in flight, later calls for that broker wait in its state_request.held. */
 #include "broker/services/coordinator/share_state_calls.h"
 #include "base/call.h"
-#include "base/deadlines.h"
-#include "base/turns.h"
-#include "broker/peer/channel.h"
+#include "broker/peer/sender.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/share_state/share_entry.h"
-#include "metadata/program.h"
 #include "net/backoff.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 
 enum {
-    KEY_TYPE_SHARE = 2,    /* of FindCoordinator */
-    REQUEST_WEIGHT = 5000, /* a request takes no more calls once it has this weight: see call_weight() */
-    LANE_WEIGHT = 100000,  /* the same for all requests that a lane has in flight */
-    RETRY_MAX_MS = 200,    /* consumers wait this much longer than the election of a coordinator takes */
+    KEY_TYPE_SHARE = 2,     /* of FindCoordinator */
+    REQUEST_WEIGHT = 5000,  /* a request takes no more calls once it has this weight: see call_weight() */
+    BROKER_WEIGHT = 100000, /* the same for all requests that a sender has in flight to one broker */
+    RETRY_MAX_MS = 200,     /* consumers wait this much longer than the election of a coordinator takes */
 };
 
 static const int16_t api_keys[] = {[SHARE_STATE_INITIALIZE] = API_InitializeShareGroupState,
@@ -31,100 +21,31 @@ static const int16_t api_keys[] = {[SHARE_STATE_INITIALIZE] = API_InitializeShar
                                    [SHARE_STATE_SUMMARY] = API_ReadShareGroupStateSummary};
 
 /* The calls of leaders have connections of their own, so that an admin client can't delay consumers. */
-enum { LANE_LEADERS, LANE_OTHERS, LANES };
-
-struct lane {
-    struct share_state_calls *all;
-    struct channel *channel; /* NULL: nothing was sent yet */
-    struct turns unsent;
-    struct list to_kafka; /* struct state_request.link: the last request to each such broker */
-    struct msg send;      /* posted to this loop, so that the calls of one turn share requests */
-    bool posted;
-    int64_t weight; /* in flight */
-};
+enum { FOR_LEADERS, FOR_OTHERS, SENDERS };
 
 struct share_state_calls {
     struct serving_loop *owner;
-    struct lane lanes[LANES];
-    struct list waiting;
-    struct deadlines deadlines; /* of all calls */
-    struct timer timer;
+    struct sender senders[SENDERS];
     struct bytes key;
-    bool creating_topic;
-    bool stopped;
+    /* The creation of the topic. */
+    struct channel *to_self;
+    struct node_call creation;
+    struct arena creation_arena;
+    bool is_creating_topic;
 };
 
 struct pending_state_call {
-    struct list link;
-    struct lane *lane;
+    struct send_item item;
+    struct share_state_calls *all;
     struct share_state_call *call;
-    struct deadline due; /* its retry if it waits for one, else its timeout */
-    int64_t timeout_at_ms;
-    int failures;
-    int32_t broker;
     int index; /* among the calls of its turn, and then among those of its request */
 };
 
-struct state_request {
-    struct list link;
-    struct lane *lane;
-    struct arena arena;
-    struct node_call call;
-    struct list calls, held;
-    int64_t weight;
-};
-
-static void send_unsent(struct msg *msg);
-
 /* ---- one call ---- */
-
-static int64_t now_ms(const struct share_state_calls *all)
-{
-    return loop_now(all->owner->loop) / NS_PER_MS;
-}
-
-static void set_timer(struct share_state_calls *all)
-{
-    int64_t due_ms = deadlines_due(&all->deadlines);
-
-    if (due_ms != INT64_MAX && !all->stopped &&
-        (list_empty(&all->timer.link) || due_ms * NS_PER_MS < all->timer.due))
-        timer_set(all->owner->loop, &all->timer, due_ms * NS_PER_MS);
-}
-
-static void set_due(struct pending_state_call *p, int64_t due_ms)
-{
-    deadline_set(&p->lane->all->deadlines, &p->due, due_ms < p->timeout_at_ms ? due_ms : p->timeout_at_ms);
-    set_timer(p->lane->all);
-}
-
-static void send_soon(struct lane *lane)
-{
-    if (lane->posted || turns_empty(&lane->unsent))
-        return;
-    lane->posted = true;
-    loop_post(lane->all->owner->loop, &lane->send, send_unsent);
-}
-
-static void queue_call(struct pending_state_call *p)
-{
-    list_remove(&p->link);
-    turns_add(&p->lane->unsent, p->call->user, &p->link);
-    set_due(p, INT64_MAX);
-    send_soon(p->lane);
-}
 
 static void retry_later(struct pending_state_call *p)
 {
-    struct share_state_calls *all = p->lane->all;
-
-    if (all->stopped) {
-        queue_call(p); /* it fails there */
-        return;
-    }
-    list_remove(&p->link);
-    list_add(&all->waiting, &p->link);
-    set_due(p, now_ms(all) + backoff_ms(p->failures++, BACKOFF_FIRST_MS, RETRY_MAX_MS));
+    sender_retry(&p->item, BACKOFF_FIRST_MS, RETRY_MAX_MS);
 }
 
 static void finish_call(struct pending_state_call *p, enum err err)
@@ -138,18 +59,18 @@ static void finish_call(struct pending_state_call *p, enum err err)
 
 void share_state_call_start(struct serving_loop *owner, struct share_state_call *c)
 {
-    struct share_state_calls *all = owner->share_state_calls;
     struct pending_state_call *p = heap_alloc(owner->node->heap, sizeof(*p));
+    const bool is_leaders = c->type == SHARE_STATE_READ || c->type == SHARE_STATE_WRITE;
+    const int64_t timeout_ms =
+        c->timeout_ms ? c->timeout_ms : config_int(owner->config, C_request_timeout_ms);
 
+    p->all = owner->share_state_calls;
     p->call = c;
-    p->lane =
-        &all->lanes[c->type == SHARE_STATE_READ || c->type == SHARE_STATE_WRITE ? LANE_LEADERS : LANE_OTHERS];
-    p->timeout_at_ms =
-        now_ms(all) + (c->timeout_ms ? c->timeout_ms : config_int(owner->config, C_request_timeout_ms));
-    list_init(&p->link);
     c->pending = p;
     c->error_message = SLICE_NULL;
-    queue_call(p);
+    sender_add(&p->all->senders[is_leaders ? FOR_LEADERS : FOR_OTHERS], &p->item, c->user,
+               timeout_ms > 0 ? timeout_ms : 0);
+    sender_queue(&p->item);
 }
 
 void share_state_call_cancel(struct share_state_call *c)
@@ -159,30 +80,8 @@ void share_state_call_cancel(struct share_state_call *c)
     if (!p)
         return;
     c->pending = NULL;
-    list_remove(&p->link);
-    deadline_set(&p->lane->all->deadlines, &p->due, INT64_MAX);
-    heap_free(p->lane->all->owner->node->heap, p);
-}
-
-static struct pending_state_call *first_due_call(const struct share_state_calls *all)
-{
-    return container_of(deadlines_first(&all->deadlines), struct pending_state_call, due);
-}
-
-static void on_timer(struct timer *timer)
-{
-    struct share_state_calls *all = container_of(timer, struct share_state_calls, timer);
-    int64_t now = now_ms(all);
-
-    while (deadlines_due(&all->deadlines) <= now) {
-        struct pending_state_call *p = first_due_call(all);
-
-        if (p->timeout_at_ms <= now)
-            finish_call(p, E_COORDINATOR_NOT_AVAILABLE);
-        else
-            queue_call(p);
-    }
-    set_timer(all);
+    sender_remove(&p->item);
+    heap_free(p->all->owner->node->heap, p);
 }
 
 /* ---- responses ---- */
@@ -194,7 +93,7 @@ static bool is_retriable(const struct pending_state_call *p, enum err err)
     if (err != E_UNKNOWN_TOPIC_OR_PARTITION)
         return err == E_NOT_COORDINATOR || err == E_COORDINATOR_NOT_AVAILABLE ||
                err == E_COORDINATOR_LOAD_IN_PROGRESS;
-    topic = image_topic_by_id(p->lane->all->owner->image, p->call->topic_id);
+    topic = image_topic_by_id(p->all->owner->image, p->call->topic_id);
     return topic && image_partition(topic, p->call->partition); /* one of the two brokers has an old image */
 }
 
@@ -236,26 +135,15 @@ static void take_result(struct pending_state_call *p, const struct share_entry *
     finish_call(p, err);
 }
 
-static void request_free(struct state_request *r)
+static void on_state_response(struct send_request *r)
 {
-    r->lane->weight -= r->weight;
-    list_remove(&r->link);
-    list_each_safe (it, &r->held)
-        queue_call(container_of(it, struct pending_state_call, link));
-    send_soon(r->lane);
-    arena_drop(&r->arena);
-    heap_free(r->lane->all->owner->node->heap, r);
-}
-
-static void on_state_response(struct node_call *call)
-{
-    struct state_request *r = container_of(call, struct state_request, call);
+    const struct node_call *call = &r->call;
     struct share_entries results = {0};
     struct pending_state_call *p;
 
     if (!call->err)
         results = share_entries_read(proto_api(call->api_key)->response, call->out, &r->arena);
-    while ((p = list_first(&r->calls, struct pending_state_call, link))) {
+    while ((p = list_first(&r->items, struct pending_state_call, item.link))) {
         const struct share_entry *e = find_result(results, p);
 
         if (e)
@@ -267,64 +155,69 @@ static void on_state_response(struct node_call *call)
         else
             finish_call(p, E_INVALID_REQUEST); /* an empty group id gets no results */
     }
-    request_free(r);
 }
 
-/* ---- requests ---- */
-
-static struct state_request *request_new(struct lane *lane)
-{
-    const struct serving_loop *owner = lane->all->owner;
-    struct state_request *r = heap_alloc(owner->node->heap, sizeof(*r));
-
-    if (!lane->channel)
-        lane->channel = channel_to_brokers(owner->net, "share-state");
-    r->lane = lane;
-    arena_init(&r->arena, owner->node->heap, SIZE_MAX);
-    list_init(&r->link);
-    list_init(&r->calls);
-    list_init(&r->held);
-    return r;
-}
+/* ---- finding the coordinator ---- */
 
 static void on_topic_created(struct node_call *call)
 {
-    struct state_request *r = container_of(call, struct state_request, call);
+    struct share_state_calls *all = container_of(call, struct share_state_calls, creation);
 
-    r->lane->all->creating_topic = false;
-    request_free(r);
+    all->is_creating_topic = false;
+    arena_drop(&all->creation_arena);
 }
 
 /* This broker's handler of FindCoordinator creates the topic, or logs why it can't. */
-static void create_state_topic(struct lane *lane, struct slice key)
+static void create_state_topic(struct share_state_calls *all, struct uuid topic_id)
 {
-    struct state_request *r = request_new(lane);
-    struct FindCoordinatorRequest *in = proto_new(&FindCoordinatorRequest_type, &r->arena, 1);
+    struct arena *a = &all->creation_arena;
+    struct FindCoordinatorRequest *in;
 
+    arena_init(a, all->owner->node->heap, SIZE_MAX);
+    in = proto_new(&FindCoordinatorRequest_type, a, 1);
     in->key_type = KEY_TYPE_SHARE;
     in->coordinator_keys.n = 1;
-    in->coordinator_keys.v = arena_alloc(&r->arena, sizeof(key));
-    in->coordinator_keys.v[0] = arena_copy(&r->arena, key);
-    r->call = (struct node_call){.to = to_node(lane->all->owner->node->id),
-                                 .api_key = API_FindCoordinator,
-                                 .in = in,
-                                 .arena = &r->arena,
-                                 .done = on_topic_created};
-    lane->all->creating_topic = true;
-    channel_send(lane->channel, &r->call);
+    in->coordinator_keys.v = arena_alloc(a, sizeof(struct slice));
+    in->coordinator_keys.v[0] = arena_copy(a, share_key_text(SLICE("any"), topic_id, 0, &all->key));
+    all->creation = (struct node_call){.to = to_node(all->owner->node->id),
+                                       .api_key = API_FindCoordinator,
+                                       .in = in,
+                                       .arena = a,
+                                       .done = on_topic_created};
+    all->is_creating_topic = true;
+    channel_send(all->to_self, &all->creation);
 }
 
-/* Returns the call's coordinator, or -1. */
-static int32_t find_broker(struct lane *lane, const struct share_state_call *c)
+static const struct image_partition *find_state_partition(const struct pending_state_call *p)
 {
-    struct share_state_calls *all = lane->all;
-    struct slice key = share_key_text(c->group_id, c->topic_id, c->partition, &all->key);
-    const struct image_partition *ip = coordinator_partition(all->owner->image, &share_coordinator, key);
+    const struct share_state_call *c = p->call;
 
-    if (!ip && !all->creating_topic)
-        create_state_topic(lane, share_key_text(SLICE("any"), c->topic_id, 0, &all->key));
+    return coordinator_partition(p->all->owner->image, &share_coordinator,
+                                 share_key_text(c->group_id, c->topic_id, c->partition, &p->all->key));
+}
+
+static int32_t find_coordinator_id(struct send_item *item)
+{
+    const struct image_partition *ip =
+        find_state_partition(container_of(item, struct pending_state_call, item));
+
     return ip ? ip->leader : -1;
 }
+
+static void on_call_failed(struct send_item *item, enum err why)
+{
+    struct pending_state_call *p = container_of(item, struct pending_state_call, item);
+
+    if (why != E_LEADER_NOT_AVAILABLE) {
+        finish_call(p, E_COORDINATOR_NOT_AVAILABLE);
+        return;
+    }
+    if (!p->all->is_creating_topic && !find_state_partition(p))
+        create_state_topic(p->all, p->call->topic_id);
+    retry_later(p);
+}
+
+/* ---- requests ---- */
 
 /* Estimates the memory that the coordinator needs for a call, counted in batches. Each record repeats the group id. */
 static int64_t call_weight(const struct share_state_call *c)
@@ -340,8 +233,6 @@ static int64_t call_weight(const struct share_state_call *c)
 /* Returns 0 if the calls can share a request. */
 static int compare_requests(const struct pending_state_call *a, const struct pending_state_call *b)
 {
-    if (a->broker != b->broker)
-        return a->broker < b->broker ? -1 : 1;
     if (a->call->type != b->call->type)
         return a->call->type < b->call->type ? -1 : 1;
     if (a->call->only_to_weir != b->call->only_to_weir)
@@ -375,97 +266,59 @@ static struct share_entry make_entry(const struct share_state_call *c, struct sl
 }
 
 /* Sends the first of the n calls, and those after it that can share its request. Returns how many it has sent. */
-static int send_request(struct lane *lane, struct pending_state_call **calls, int n)
+static int send_request(struct send_queue *q, struct pending_state_call **calls, int n)
 {
-    struct state_request *r = request_new(lane);
+    struct send_request *r = sender_new_request(q);
     const struct proto_api *api = proto_api(api_keys[calls[0]->call->type]);
     struct slice group_id = arena_copy(&r->arena, calls[0]->call->group_id);
     void *in = proto_new(api->request, &r->arena, 1);
     struct share_entries entries = {0};
-    bool is_last_for_broker;
 
+    r->weight = 0;
     for (int i = 0; i < n && r->weight < REQUEST_WEIGHT && compare_requests(calls[0], calls[i]) == 0; i++) {
         *vector_add(&r->arena, &entries) = make_entry(calls[i]->call, group_id, &r->arena);
         calls[i]->index = i;
-        list_add(&r->calls, &calls[i]->link);
+        list_add(&r->items, &calls[i]->item.link);
         r->weight += call_weight(calls[i]->call);
     }
     share_entries_write(entries, api->request, in, &r->arena);
-    r->call = (struct node_call){.to = to_node(calls[0]->broker),
-                                 .api_key = api->key,
-                                 .only_to_weir = calls[0]->call->only_to_weir,
-                                 .in = in,
-                                 .arena = &r->arena,
-                                 .done = on_state_response};
+    r->call = (struct node_call){.api_key = api->key, .only_to_weir = calls[0]->call->only_to_weir, .in = in};
     if (api->key == API_ReadShareGroupState)
         r->call.response_more = (size_t)entries.n * SHARE_BATCHES_MAX * sizeof(struct share_batch);
-    is_last_for_broker = entries.n == n || calls[entries.n]->broker != calls[0]->broker;
-    if (is_last_for_broker && program_of_node(lane->all->owner->image, calls[0]->broker) == PROGRAM_KAFKA)
-        list_add(&lane->to_kafka, &r->link);
-    channel_send(lane->channel, &r->call);
+    sender_send(r);
     return entries.n;
 }
 
-static bool hold_if_kafka_is_busy(struct lane *lane, struct pending_state_call *p)
+static void send_calls(struct send_queue *q)
 {
-    list_each (it, &lane->to_kafka) {
-        struct state_request *r = container_of(it, struct state_request, link);
-
-        if (r->call.to.node == p->broker) {
-            list_add(&r->held, &p->link);
-            return true;
-        }
-    }
-    return false;
-}
-
-static void fail_unsent(struct lane *lane)
-{
-    struct list failed; /* a call that `done` starts again waits for the next turn */
-
-    list_init(&failed);
-    for (struct list *turn; (turn = turns_take(&lane->unsent));)
-        list_add(&failed, turn);
-    while (!list_empty(&failed))
-        finish_call(container_of(failed.next, struct pending_state_call, link), E_COORDINATOR_NOT_AVAILABLE);
-}
-
-static void send_unsent(struct msg *msg)
-{
-    struct lane *lane = container_of(msg, struct lane, send);
-    struct heap *heap = lane->all->owner->node->heap;
     VECTOR(struct pending_state_call *) calls = {0};
-    int64_t room = LANE_WEIGHT - lane->weight;
-    struct list *turn;
+    struct heap *heap = NULL;
+    struct send_item *item;
 
-    lane->posted = false;
-    if (lane->all->stopped) {
-        fail_unsent(lane);
-        return;
-    }
-    while (room > 0 && (turn = turns_take(&lane->unsent))) {
-        struct pending_state_call *p = container_of(turn, struct pending_state_call, link);
+    for (int64_t room = sender_room(q); room > 0 && (item = sender_take(q));) {
+        struct pending_state_call *p = container_of(item, struct pending_state_call, item);
 
-        room -= call_weight(p->call); /* even without a coordinator, to keep this callback short */
-        p->broker = find_broker(lane, p->call);
-        if (p->broker < 0) {
-            retry_later(p);
-            continue;
-        }
-        if (hold_if_kafka_is_busy(lane, p))
-            continue;
+        heap = p->all->owner->node->heap;
+        room -= call_weight(p->call);
         p->index = calls.n;
         *vector_add(heap, &calls) = p;
-        lane->weight += call_weight(p->call);
     }
-    if (calls.n > 1)
-        qsort(calls.v, (size_t)calls.n, sizeof(*calls.v), compare_calls);
+    if (calls.n == 0)
+        return;
+    qsort(calls.v, (size_t)calls.n, sizeof(*calls.v), compare_calls);
     for (int sent = 0; sent < calls.n;)
-        sent += send_request(lane, calls.v + sent, calls.n - sent);
+        sent += send_request(q, calls.v + sent, calls.n - sent);
     vector_drop(heap, &calls);
-    if (lane->weight < LANE_WEIGHT)
-        send_soon(lane);
 }
+
+static const struct sender_kind STATE_CALLS = {.purpose = "share-state",
+                                               .weight_max = BROKER_WEIGHT,
+                                               .waits_for_kafka = true,
+                                               .has_one_channel = true,
+                                               .find_broker = find_coordinator_id,
+                                               .send = send_calls,
+                                               .responded = on_state_response,
+                                               .failed = on_call_failed};
 
 /* ---- start and stop ---- */
 
@@ -474,15 +327,9 @@ struct share_state_calls *share_state_calls_new(struct serving_loop *owner)
     struct share_state_calls *all = heap_alloc(owner->node->heap, sizeof(*all));
 
     all->owner = owner;
-    for (int i = 0; i < LANES; i++) {
-        all->lanes[i].all = all;
-        turns_init(&all->lanes[i].unsent, owner->node->heap);
-        list_init(&all->lanes[i].to_kafka);
-    }
-    list_init(&all->waiting);
-    deadlines_init(&all->deadlines, owner->node->heap);
-    list_init(&all->timer.link);
-    all->timer.fire = on_timer;
+    all->to_self = channel_to_brokers(owner->net, STATE_CALLS.purpose);
+    for (int i = 0; i < SENDERS; i++)
+        sender_init(&all->senders[i], owner->net, &STATE_CALLS);
     bytes_init(&all->key, owner->node->heap);
     return all;
 }
@@ -491,22 +338,19 @@ void share_state_calls_stop(struct share_state_calls *all, struct msg *call)
 {
     struct call_group *g = call_group_new(all->owner->node->heap, all->owner->loop, call);
 
-    all->stopped = true;
-    timer_stop(&all->timer);
-    list_each_safe (it, &all->waiting)
-        queue_call(container_of(it, struct pending_state_call, link));
-    for (int i = 0; i < LANES; i++)
-        channel_stop(all->lanes[i].channel, call_group_add(g, NULL));
+    for (int i = 0; i < SENDERS; i++)
+        sender_stop(&all->senders[i], call_group_add(g, NULL));
+    channel_stop(all->to_self, call_group_add(g, NULL));
     call_group_close(g);
 }
 
 void share_state_calls_drop(struct share_state_calls *all)
 {
-    while (deadlines_first(&all->deadlines))
-        share_state_call_cancel(first_due_call(all)->call);
-    for (int i = 0; i < LANES; i++)
-        turns_drop(&all->lanes[i].unsent);
-    deadlines_drop(&all->deadlines);
+    for (int i = 0; i < SENDERS; i++) {
+        for (struct send_item *item; (item = sender_late_item(&all->senders[i]));)
+            share_state_call_cancel(container_of(item, struct pending_state_call, item)->call);
+        sender_drop(&all->senders[i]);
+    }
     bytes_drop(&all->key);
     heap_free(all->owner->node->heap, all);
 }

@@ -1,9 +1,7 @@
 #include "broker/services/coordinator/transaction_check.h"
 #include "base/call.h"
 #include "base/time.h"
-#include "base/turns.h"
 #include "broker/node/node.h"
-#include "broker/peer/user_channels.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "metadata/program.h"
 #include "proto_gen.h"
@@ -16,33 +14,11 @@ enum {
     PARTITIONS_MAX = 5000, /* a request takes no more checks once it has this many */
 };
 
-/* In each list of checks, a chain is represented by its first check. */
-struct transaction_checks {
-    struct net_loop *net;
-    struct user_channels channels; /* a check holds one while it is unsent or in a request */
-    bool has_stopped;
-    struct list targets;  /* struct check_target.link */
-    struct list retrying; /* checks, in the order of their retry_ns */
-    struct timer retry;
-};
-
-struct check_target {
-    struct list link;
-    struct transaction_checks *all;
-    int32_t broker;
-    int channel;
-    struct turns unsent; /* checks */
-    int requests;        /* in flight */
-};
-
-struct check_request {
-    struct check_target *target;
-    struct list sent; /* checks */
-    struct arena arena;
-    struct node_call call;
-};
-
-static void send_unsent(struct check_target *t);
+/* For the sender, the first check of a chain stands for all. */
+static struct transaction_check *check_of(struct send_item *item)
+{
+    return item ? container_of(item, struct transaction_check, item) : NULL;
+}
 
 /* ---- the response ---- */
 
@@ -59,6 +35,7 @@ static void on_check_completed(struct msg *msg)
 
 static void return_checks(struct transaction_check *first)
 {
+    sender_remove(&first->item);
     for (struct transaction_check *c = first, *next; c; c = next) {
         next = c->next; /* the serving loop may free c as soon as it is returned */
         loop_return(&c->msg);
@@ -82,21 +59,17 @@ static enum err partition_error(const struct transaction_check *c, int16_t code)
     return err == E_TRANSACTION_ABORTABLE && c->old_client ? E_INVALID_TXN_STATE : err;
 }
 
-static struct transaction_check *take_check(struct list *checks)
+static struct transaction_check *first_check(const struct list *checks)
 {
-    struct transaction_check *c = list_first(checks, struct transaction_check, link);
-
-    if (c)
-        list_remove(&c->link);
-    return c;
+    return check_of(list_first(checks, struct send_item, link));
 }
 
-static void fail_checks(struct list *checks, enum err err)
+static void fail_check(struct send_item *item, enum err why)
 {
-    for (struct transaction_check *c; (c = take_check(checks));) {
-        set_all_errors(c, err);
-        return_checks(c);
-    }
+    const bool has_no_coordinator = why == E_LEADER_NOT_AVAILABLE || why == E_BROKER_NOT_AVAILABLE;
+
+    set_all_errors(check_of(item), has_no_coordinator ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
+    return_checks(check_of(item));
 }
 
 struct partition_result {
@@ -157,44 +130,36 @@ void transaction_check_read(struct transaction_check *first, const struct AddPar
             read_partition_results(first, &out->results_by_transaction.v[i], a);
 }
 
-/* Returns true if the check will be sent again, because the producer's previous transaction is still ending. */
-static bool retry_if_concurrent(struct transaction_checks *cs, struct transaction_check *c)
+/* True if Kafka has refused the check only because the producer's previous transaction is still ending. */
+static bool should_retry(const struct transaction_check *c, int32_t broker)
 {
-    int64_t now = loop_now(cs->net->loop);
-
-    if (!c->add || c->partitions_n == 0 || c->partitions[0].err != E_CONCURRENT_TRANSACTIONS ||
-        now >= c->retry_until_ns)
-        return false;
-    c->retry_ns = now + config_int(cs->net->config, C_add_partitions_to_txn_retry_backoff_ms) * NS_PER_MS;
-    if (list_empty(&cs->retrying))
-        timer_set(cs->net->loop, &cs->retry, c->retry_ns);
-    list_add(&cs->retrying, &c->link);
-    return true;
+    return c->add && c->partitions_n > 0 && c->partitions[0].err == E_CONCURRENT_TRANSACTIONS &&
+           loop_now(c->owner->loop) < c->retry_until_ns &&
+           program_of_node(c->owner->image, broker) == PROGRAM_KAFKA;
 }
 
-static void on_coordinator_response(struct node_call *call)
+static void take_response(struct transaction_check *c, struct send_request *r)
 {
-    struct check_request *r = container_of(call, struct check_request, call);
-    struct check_target *t = r->target;
-    struct transaction_checks *cs = t->all;
-    const bool has_failed = call->err || cs->has_stopped;
+    const int64_t ms = config_int(c->owner->config, C_add_partitions_to_txn_retry_backoff_ms);
 
-    t->requests--;
-    for (struct list *turn; has_failed && (turn = turns_take(&t->unsent));)
-        list_add(&r->sent, turn);
-    list_each (it, &r->sent)
-        user_channels_release(&cs->channels, container_of(it, struct transaction_check, link)->user);
-    if (has_failed)
-        fail_checks(&r->sent,
-                    call->err == E_BROKER_NOT_AVAILABLE ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
-    for (struct transaction_check *c; (c = take_check(&r->sent));) {
-        transaction_check_read(c, call->out, &r->arena);
-        if (program_of_node(cs->net->image, t->broker) != PROGRAM_KAFKA || !retry_if_concurrent(cs, c))
-            return_checks(c);
+    transaction_check_read(c, r->call.out, &r->arena);
+    if (should_retry(c, r->call.to.node))
+        sender_retry(&c->item, ms, ms);
+    else
+        return_checks(c);
+}
+
+/* If the coordinator can't be reached, the checks that wait for it fail too. */
+static void on_coordinator_response(struct send_request *r)
+{
+    for (struct send_item *item; r->call.err && (item = sender_take(r->queue));)
+        list_add(&r->items, &item->link);
+    for (struct transaction_check *c; (c = first_check(&r->items));) {
+        if (r->call.err)
+            fail_check(&c->item, r->call.err);
+        else
+            take_response(c, r);
     }
-    send_unsent(t);
-    arena_drop(&r->arena);
-    heap_free(cs->net->node->heap, r);
 }
 
 /* ---- the request ---- */
@@ -240,115 +205,72 @@ static int32_t fill_transaction(struct arena *a,
 static bool has_transactional_id(const struct list *checks, struct slice id)
 {
     list_each (it, checks)
-        if (slice_eq(container_of(it, struct transaction_check, link)->transactional_id, id))
+        if (slice_eq(container_of(it, struct transaction_check, item.link)->transactional_id, id))
             return true;
     return false;
 }
 
 /* A request may name a transactional id only once. */
-static void send_request(struct check_target *t)
+static void send_checks(struct send_queue *q)
 {
-    struct transaction_checks *cs = t->all;
-    struct check_request *r = heap_alloc(cs->net->node->heap, sizeof(*r));
     VECTOR(struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction) transactions = {0};
+    struct transaction_check *c = check_of(sender_take(q));
     struct AddPartitionsToTxnRequest *in;
-    struct list repeated, *turn;
-    int32_t n_partitions = 0;
+    struct send_request *r;
+    struct list repeated;
+    int32_t n_checks = 0, n_partitions = 0;
 
-    r->target = t;
-    t->requests++;
-    arena_init(&r->arena, cs->net->node->heap, SIZE_MAX);
-    list_init(&r->sent);
+    if (!c)
+        return;
+    r = sender_new_request(q);
     list_init(&repeated);
-    for (int i = 0; i < CHECKS_MAX && n_partitions < PARTITIONS_MAX && (turn = turns_take(&t->unsent)); i++) {
-        struct transaction_check *c = container_of(turn, struct transaction_check, link);
-        bool waits = has_transactional_id(&r->sent, c->transactional_id);
+    do {
+        const bool waits = has_transactional_id(&r->items, c->transactional_id);
 
-        list_add(waits ? &repeated : &r->sent, &c->link);
+        list_add(waits ? &repeated : &r->items, &c->item.link);
         if (!waits)
             n_partitions += fill_transaction(&r->arena, vector_add(&r->arena, &transactions), c);
-    }
-    for (struct transaction_check *c; (c = take_check(&repeated));)
-        turns_add(&t->unsent, c->user, &c->link);
+    } while (++n_checks < CHECKS_MAX && n_partitions < PARTITIONS_MAX && (c = check_of(sender_take(q))));
+    while ((c = first_check(&repeated)))
+        sender_queue(&c->item);
     in = proto_new(&AddPartitionsToTxnRequest_type, &r->arena, 1);
     in->transactions.v = transactions.v;
     in->transactions.n = transactions.n;
-    r->call = (struct node_call){.to = to_node(t->broker),
-                                 .api_key = API_AddPartitionsToTxn,
-                                 .version_min = VERSION_MIN,
-                                 .in = in,
-                                 .arena = &r->arena,
-                                 .done = on_coordinator_response};
-    channel_send(user_channel_to_brokers(&cs->channels, t->channel, cs->net, "transactions"), &r->call);
+    r->call = (struct node_call){.api_key = API_AddPartitionsToTxn, .version_min = VERSION_MIN, .in = in};
+    sender_send(r);
 }
 
-static void send_unsent(struct check_target *t)
+static int32_t find_live_coordinator(struct send_item *item)
 {
-    while (!turns_empty(&t->unsent) &&
-           t->requests < (program_of_node(t->all->net->image, t->broker) == PROGRAM_KAFKA ? 1 : REQUESTS_MAX))
-        send_request(t);
-}
-
-static struct check_target *find_or_add_target(struct transaction_checks *cs, int32_t broker, int channel)
-{
-    struct check_target *t;
-
-    list_each (it, &cs->targets) {
-        t = container_of(it, struct check_target, link);
-        if (t->broker == broker && t->channel == channel)
-            return t;
-    }
-    t = heap_alloc(cs->net->node->heap, sizeof(*t));
-    t->all = cs;
-    t->broker = broker;
-    t->channel = channel;
-    turns_init(&t->unsent, cs->net->node->heap);
-    list_add(&cs->targets, &t->link);
-    return t;
-}
-
-/* Returns the broker that coordinates the transactional id, or NULL if its partition has no live leader. */
-static const struct image_broker *find_coordinator_broker(const struct image *image,
-                                                          struct slice transactional_id)
-{
+    const struct transaction_check *c = check_of(item);
+    const struct image *image = c->owner->image;
     const struct image_partition *p =
-        image ? coordinator_partition(image, &transaction_coordinator, transactional_id) : NULL;
+        image ? coordinator_partition(image, &transaction_coordinator, c->transactional_id) : NULL;
     const struct image_broker *b = p && p->leader >= 0 ? image_broker(image, p->leader) : NULL;
 
-    return b && !b->reg.fenced ? b : NULL;
+    return b && !b->reg.fenced ? b->reg.id : -1;
 }
 
+const struct sender_kind TRANSACTION_CHECKS = {.purpose = "transactions",
+                                               .weight_max = REQUESTS_MAX,
+                                               .waits_for_kafka = true,
+                                               .find_broker = find_live_coordinator,
+                                               .send = send_checks,
+                                               .responded = on_coordinator_response,
+                                               .failed = fail_check};
+
+/* It leaves at once if it can. In a shared request it would wait for the slowest check. */
 static void send_check(struct msg *msg)
 {
     struct transaction_check *c = container_of(msg, struct transaction_check, msg);
-    struct transaction_checks *cs = c->owner->net->transaction_checks;
-    const struct image_broker *b = find_coordinator_broker(c->owner->image, c->transactional_id);
-    struct check_target *t;
+    struct sender *sender = c->owner->net->transaction_checks;
 
-    if (cs->has_stopped || !b) {
-        set_all_errors(c, cs->has_stopped ? E_NETWORK_EXCEPTION : E_COORDINATOR_NOT_AVAILABLE);
-        return_checks(c);
-        return;
-    }
-    if (c->retry_until_ns == 0)
-        c->retry_until_ns =
-            loop_now(cs->net->loop) +
-            config_int(cs->net->config, C_add_partitions_to_txn_retry_backoff_max_ms) * NS_PER_MS;
-    t = find_or_add_target(cs, b->reg.id, user_channels_hold(&cs->channels, c->user));
-    turns_add(&t->unsent, c->user, &c->link);
-    send_unsent(t);
-}
-
-static void send_retries(struct timer *timer)
-{
-    struct transaction_checks *cs = container_of(timer, struct transaction_checks, retry);
-    struct transaction_check *c;
-
-    while ((c = list_first(&cs->retrying, struct transaction_check, link)) &&
-           c->retry_ns <= loop_now(cs->net->loop))
-        send_check(&take_check(&cs->retrying)->msg);
-    if (c)
-        timer_set(cs->net->loop, &cs->retry, c->retry_ns);
+    c->retry_until_ns =
+        loop_now(c->owner->loop) +
+        config_int(c->owner->config, C_add_partitions_to_txn_retry_backoff_max_ms) * NS_PER_MS;
+    sender_add(sender, &c->item, c->user, SEND_NO_TIMEOUT);
+    sender_queue(&c->item);
+    sender_flush(sender);
 }
 
 /* Each check of the chain is a call that returns to its own serving loop. The first one takes all of them to its loop. */
@@ -356,41 +278,5 @@ void transaction_check_start(struct transaction_check *first)
 {
     for (struct transaction_check *c = first; c; c = c->next)
         call_begin(c->owner->loop, &c->msg, on_check_completed);
-    first->retry_until_ns = 0;
     loop_post(first->owner->loop, &first->msg, send_check);
-}
-
-/* ---- start and stop ---- */
-
-struct transaction_checks *transaction_checks_new(struct net_loop *net)
-{
-    struct transaction_checks *cs = heap_alloc(net->node->heap, sizeof(*cs));
-
-    cs->net = net;
-    list_init(&cs->targets);
-    list_init(&cs->retrying);
-    list_init(&cs->retry.link);
-    cs->retry.fire = send_retries;
-    user_channels_init(&cs->channels, net->node->heap);
-    return cs;
-}
-
-void transaction_checks_stop(struct transaction_checks *cs, struct msg *call)
-{
-    user_channels_stop(&cs->channels, cs->net->loop, call);
-    cs->has_stopped = true;
-    timer_stop(&cs->retry);
-    fail_checks(&cs->retrying, E_NETWORK_EXCEPTION);
-}
-
-void transaction_checks_drop(struct transaction_checks *cs)
-{
-    list_each_safe (it, &cs->targets) {
-        struct check_target *t = container_of(it, struct check_target, link);
-
-        turns_drop(&t->unsent);
-        heap_free(cs->net->node->heap, t);
-    }
-    user_channels_drop(&cs->channels);
-    heap_free(cs->net->node->heap, cs);
 }

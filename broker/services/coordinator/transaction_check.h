@@ -8,7 +8,7 @@
  * The coordinator is the leader of the transactional id's partition of __transaction_state. If the producer's
  * last transaction is still ending, the coordinator waits for that. It returns CONCURRENT_TRANSACTIONS if
  * that takes too long. Kafka's coordinator returns that error at once, so the check is retried, for up to
- * add.partitions.to.txn.retry.backoff.max.ms. On each channel (peer/user_channels.h), a Kafka broker gets one request at a time,
+ * add.partitions.to.txn.retry.backoff.max.ms. On each channel (peer/sender.h), a Kafka broker gets one request at a time,
  * and any other a limited number. The checks that come meanwhile share the next request, and their users take turns.
  *
  * Loop:   the serving loop of the partitions. The loop of a chain's first check sends the request, on its own connection.
@@ -22,10 +22,9 @@
  *         translates them as Kafka does for its API. */
 #pragma once
 #include "broker/data/replica/verification.h"
-#include "broker/peer/channel.h"
+#include "broker/peer/sender.h"
 
 struct AddPartitionsToTxnResponse;
-struct transaction_checks;
 
 struct transaction_check_partition {
     struct slice topic;
@@ -50,8 +49,8 @@ struct transaction_check {
     /* The same transaction's partitions on another serving loop. One request covers the whole chain. */
     struct transaction_check *next;
     /* private */
-    struct list link;
-    int64_t retry_ns, retry_until_ns;
+    struct send_item item;
+    int64_t retry_until_ns;
     struct msg msg;
 };
 
@@ -60,8 +59,5 @@ void transaction_check_start(struct transaction_check *first);
 void transaction_check_read(struct transaction_check *first, const struct AddPartitionsToTxnResponse *out,
                             struct arena *a);
 
-/* One for each loop. */
-struct transaction_checks *transaction_checks_new(struct net_loop *net);
-/* Fails all current and future checks with E_NETWORK_EXCEPTION, then returns `call`. */
-void transaction_checks_stop(struct transaction_checks *cs, struct msg *call);
-void transaction_checks_drop(struct transaction_checks *cs);
+/* For net_loop.transaction_checks. Once that has stopped, all checks fail with E_NETWORK_EXCEPTION. */
+extern const struct sender_kind TRANSACTION_CHECKS;

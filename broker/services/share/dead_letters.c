@@ -4,7 +4,7 @@
 #include "base/trace.h"
 #include "base/turns.h"
 #include "broker/data/replica/records.h"
-#include "broker/peer/user_channels.h"
+#include "broker/peer/sender.h"
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
 #include "broker/services/share/dead_letter_batch.h"
@@ -28,8 +28,8 @@ enum {
 
 struct dead_letters {
     struct serving_loop *owner;
-    struct user_channels channels; /* each write holds one */
-    struct turns queue;            /* sources that wait for their turn */
+    struct sender sender;
+    struct turns queue; /* sources that wait for their turn */
     struct timer turn;
     int writes;
     int64_t quiet_until_ns;
@@ -39,8 +39,7 @@ struct dead_letters {
 struct letter_write {
     struct dead_letters *all;
     struct dead_letter_source *source; /* NULL: it was detached */
-    uint64_t user;
-    int channel;
+    struct send_item item;
     struct arena arena;
     struct dead_letter_batch batch;
     struct slice topic;    /* the dead-letter topic */
@@ -48,7 +47,10 @@ struct letter_write {
     struct partition_id to;
     int32_t leader;
     struct record_reader originals;
-    struct node_call call;
+    /* Its request. */
+    int32_t broker;
+    int16_t api_key;
+    const void *in;
 };
 
 struct slice dead_letter_topic(const struct image *image, struct slice group_id)
@@ -74,7 +76,7 @@ static void write_free(struct letter_write *w)
 
     if (w->source)
         w->source->write = NULL;
-    user_channels_release(&all->channels, w->user);
+    sender_remove(&w->item);
     bytes_drop(&w->batch.bytes);
     arena_drop(&w->arena);
     heap_free(all->owner->node->heap, w);
@@ -147,17 +149,12 @@ static void finish_write(struct letter_write *w, bool written)
 
 /* ---- requests ---- */
 
-static void send_request(struct letter_write *w, int32_t broker, int16_t api_key, const void *in,
-                         void (*done)(struct node_call *call))
+static void queue_request(struct letter_write *w, int32_t broker, int16_t api_key, const void *in)
 {
-    w->call = (struct node_call){.to = to_node(broker),
-                                 .api_key = api_key,
-                                 .as_user = api_key == API_CreateTopics ? w->named_by : SLICE_NULL,
-                                 .in = in,
-                                 .arena = &w->arena,
-                                 .done = done};
-    channel_send(user_channel_to_brokers(&w->all->channels, w->channel, w->all->owner->net, "dead-letters"),
-                 &w->call);
+    w->broker = broker;
+    w->api_key = api_key;
+    w->in = in;
+    sender_queue(&w->item);
 }
 
 static const char *produce_advice(enum err err)
@@ -177,14 +174,11 @@ static const char *produce_advice(enum err err)
     }
 }
 
-static void on_produced(struct node_call *call)
+static void on_produced(struct letter_write *w, const struct node_call *call)
 {
-    struct letter_write *w = container_of(call, struct letter_write, call);
     const struct ProduceResponse *out = call->out;
     enum err err = call->err ? call->err : E_UNKNOWN_SERVER_ERROR;
 
-    if (free_if_detached(w))
-        return;
     if (!call->err && out->responses.n == 1 && out->responses.v[0].partition_responses.n == 1)
         err = err_of_wire(out->responses.v[0].partition_responses.v[0].error_code);
     if (err)
@@ -218,24 +212,21 @@ static void produce_letters(struct letter_write *w)
     topic->partition_data.v[0].index = w->to.index;
     topic->partition_data.v[0].records = bytes_slice(&w->batch.bytes);
     (void)use_produce_quota(w->source, w->batch.bytes.len);
-    send_request(w, w->leader, API_Produce, in, on_produced);
+    queue_request(w, w->leader, API_Produce, in);
 }
 
 /* If the topic was created, the next attempt finds it. */
-static void on_creation_ended(struct node_call *call)
+static void on_creation_ended(struct letter_write *w, const struct node_call *call)
 {
-    struct letter_write *w = container_of(call, struct letter_write, call);
     const struct CreateTopicsResponse *out = call->out;
     enum err err = call->err || out->topics.n != 1 ? call->err : err_of_wire(out->topics.v[0].error_code);
 
-    if (!free_if_detached(w))
-        fail_write(
-            w, E_UNKNOWN_TOPIC_OR_PARTITION,
-            err ? arena_printf(
-                      &w->arena,
-                      "its creation failed (%s). Create it with errors.deadletterqueue.group.enable=true",
-                      err_text(err))
-                : "it has just been created");
+    fail_write(w, E_UNKNOWN_TOPIC_OR_PARTITION,
+               err ? arena_printf(
+                         &w->arena,
+                         "its creation failed (%s). Create it with errors.deadletterqueue.group.enable=true",
+                         err_text(err))
+                   : "it has just been created");
 }
 
 static void create_topic(struct letter_write *w)
@@ -252,8 +243,46 @@ static void create_topic(struct letter_write *w)
     topic->configs.v[0].value = SLICE("true");
     topic->configs.v[1].name = SLICE("message.timestamp.type");
     topic->configs.v[1].value = SLICE("CreateTime");
-    send_request(w, w->all->owner->node->id, API_CreateTopics, in, on_creation_ended);
+    queue_request(w, w->all->owner->node->id, API_CreateTopics, in);
 }
+
+static int32_t find_broker(struct send_item *item)
+{
+    return container_of(item, struct letter_write, item)->broker;
+}
+
+static void send_request(struct send_queue *q)
+{
+    struct letter_write *w = container_of(sender_take(q), struct letter_write, item);
+    struct send_request *r = sender_new_request(q);
+
+    r->state = w;
+    r->call = (struct node_call){.api_key = w->api_key,
+                                 .as_user = w->api_key == API_CreateTopics ? w->named_by : SLICE_NULL,
+                                 .in = w->in};
+    sender_send(r);
+}
+
+static void on_response(struct send_request *r)
+{
+    struct letter_write *w = r->state;
+
+    if (!free_if_detached(w))
+        (w->api_key == API_Produce ? on_produced : on_creation_ended)(w, &r->call);
+}
+
+static void on_stopped(struct send_item *item, enum err why)
+{
+    write_free(container_of(item, struct letter_write, item));
+}
+
+/* A write keeps its broker, and isn't retried: after a failure, its source checks the topic and the rights again. */
+static const struct sender_kind LETTERS = {.purpose = "dead-letters",
+                                           .weight_max = WRITES_MAX,
+                                           .find_broker = find_broker,
+                                           .send = send_request,
+                                           .responded = on_response,
+                                           .failed = on_stopped};
 
 /* ---- copying the records ---- */
 
@@ -398,10 +427,9 @@ static void begin_write(struct dead_letter_source *s)
     s->all->writes++;
     w->all = s->all;
     w->source = s;
-    w->user = s->client->user;
     w->originals = (struct record_reader){
-        .owner = s->all->owner, .resume = read_originals, .user = w->user, .decompresses = true};
-    w->channel = user_channels_hold(&s->all->channels, w->user);
+        .owner = s->all->owner, .resume = read_originals, .user = s->client->user, .decompresses = true};
+    sender_add(&s->all->sender, &w->item, s->client->user, SEND_NO_TIMEOUT);
     arena_init(&w->arena, owner->node->heap, SIZE_MAX);
     bytes_init(&w->batch.bytes, owner->node->heap);
     w->topic = arena_copy(&w->arena, dead_letter_topic(owner->image, s->group_id));
@@ -422,15 +450,15 @@ static void begin_write(struct dead_letter_source *s)
     check_topic_and_write(w);
 }
 
-static bool may_begin_write(uint64_t user, void *channels)
+static bool may_begin_write(uint64_t user, void *sender)
 {
-    return user_channels_count_holds(channels, user) < USER_WRITES_MAX;
+    return sender_count_items(sender, user) < USER_WRITES_MAX;
 }
 
 static void on_turn(struct timer *timer)
 {
     struct dead_letters *all = container_of(timer, struct dead_letters, turn);
-    struct list *turn = turns_take_if(&all->queue, may_begin_write, &all->channels);
+    struct list *turn = turns_take_if(&all->queue, may_begin_write, &all->sender);
     struct dead_letter_source *s;
 
     if (!turn)
@@ -484,7 +512,7 @@ struct dead_letters *dead_letters_new(struct serving_loop *owner)
     all->owner = owner;
     all->turn.fire = on_turn;
     list_init(&all->turn.link);
-    user_channels_init(&all->channels, owner->node->heap);
+    sender_init(&all->sender, owner->net, &LETTERS);
     turns_init(&all->queue, owner->node->heap);
     return all;
 }
@@ -496,13 +524,13 @@ void dead_letters_stop(struct dead_letters *all, struct msg *call)
     timer_stop(&all->turn);
     if (all->writes > 0)
         all->stop_call = call_group_add(g, NULL);
-    user_channels_stop(&all->channels, all->owner->loop, call_group_add(g, NULL));
+    sender_stop(&all->sender, call_group_add(g, NULL));
     call_group_close(g);
 }
 
 void dead_letters_drop(struct dead_letters *all)
 {
-    user_channels_drop(&all->channels);
+    sender_drop(&all->sender);
     turns_drop(&all->queue);
     heap_free(all->owner->node->heap, all);
 }

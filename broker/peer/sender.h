@@ -1,0 +1,93 @@
+/* Takes items of work to the brokers that are responsible for them: it finds the broker, lets items share requests, and retries. The
+ * markers of transactions are such items. A `struct sender_kind` says what differs from one use to the next.
+ *
+ *     sender_add() ──► IDLE ── sender_queue() ──► QUEUED ── sender_take(), or kind->failed() ──► IDLE
+ *                       └── sender_retry() ──► BACKING_OFF ──┘ after its delay
+ *
+ * There is a queue for each broker and channel (user_channels.h), in which users take turns. Queues are sent at the end of the loop's
+ * turn, as far as their limits allow. So the items that come meanwhile share requests.
+ *
+ * Loop:   one that has connections and an image. Only sender_flush() runs a callback other than find_broker() inside a call.
+ * Memory: an item is lent from sender_add() until sender_remove(), which may come at any time.
+ * Always: 1. an item leaves only for the broker that the newest image names
+ *         2. an idle item's link is the kind's to use; otherwise it is the sender's
+ *         3. after sender_stop() no request leaves, and each item that is queued or retried fails */
+#pragma once
+#include "base/deadlines.h"
+#include "base/turns.h"
+#include "broker/peer/user_channels.h"
+
+struct send_queue;
+
+struct send_item {
+    enum { SEND_IDLE, SEND_QUEUED, SEND_BACKING_OFF } state;
+    int failures; /* counted by sender_retry(); the kind may reset it */
+    struct list link;
+    struct sender *sender;
+    uint64_t user;
+    /* private */
+    int channel;
+    int64_t timeout_at_ms;
+    struct deadline due; /* of its retry, or else of its timeout */
+};
+
+struct send_request {
+    struct arena arena;
+    struct node_call call; /* the kind fills it, except for `to`, `arena` and `done` */
+    int64_t weight;        /* 1, unless the kind changes it before it is sent */
+    struct list items;     /* for the kind, which empties it in responded() */
+    void *state;           /* for the kind */
+    struct send_queue *queue;
+};
+
+struct sender_kind {
+    const char *purpose; /* a part of the client id */
+    int64_t weight_max;  /* a queue waits while its requests in flight weigh this much */
+    /* Kafka reads a connection's next request only when it has responded to the last one. If this is set, the queue of such a broker waits
+     * while it has any request in flight, and so fills fewer and larger ones. */
+    bool waits_for_kafka;
+    bool has_one_channel;                           /* for all users */
+    int32_t (*find_broker)(struct send_item *item); /* negative: there is none */
+    void (*send)(struct send_queue *q); /* calls sender_take() at least once, and sends what it has taken */
+    void (*responded)(struct send_request *r); /* or r->call.err is set. The request is freed afterwards */
+    /* E_LEADER_NOT_AVAILABLE: it has no broker. E_TIMEOUT: the kind must remove it. E_CANCELED: the sender has stopped. */
+    void (*failed)(struct send_item *item, enum err why);
+};
+
+struct sender {
+    struct net_loop *net;
+    bool has_stopped;
+    /* private */
+    const struct sender_kind *kind;
+    struct user_channels channels;
+    struct list queues;
+    struct list backing_off, unsendable; /* items */
+    struct deadlines deadlines;
+    struct timer timer;
+    struct msg flush;
+    bool is_flush_posted;
+};
+
+void sender_init(struct sender *s, struct net_loop *net, const struct sender_kind *kind);
+void sender_stop(struct sender *s, struct msg *call); /* returns `call` when the connections have closed */
+/* After the loop has ended: an item that came too late to fail. Remove each before sender_drop(). NULL: there is none. */
+struct send_item *sender_late_item(const struct sender *s);
+void sender_drop(struct sender *s);
+
+enum { SEND_NO_TIMEOUT = -1 };
+void sender_add(struct sender *s, struct send_item *item, uint64_t user, int64_t timeout_ms);
+int sender_count_items(const struct sender *s, uint64_t user); /* not with has_one_channel */
+/* These four take an item in any state, and out of any list. */
+void sender_queue(struct send_item *item);
+void sender_retry(struct send_item *item, int64_t first_ms,
+                  int64_t max_ms);            /* with the delays of backoff_ms() */
+void sender_withdraw(struct send_item *item); /* makes it idle */
+void sender_remove(struct send_item *item);
+void sender_flush(
+    struct sender *s); /* sends now, not at the end of the turn. Not from a callback of the kind */
+
+/* For the kind's send() and responded(). */
+struct send_item *sender_take(struct send_queue *q); /* NULL: it is empty */
+int64_t sender_room(const struct send_queue *q);     /* the weight that is left */
+struct send_request *sender_new_request(struct send_queue *q);
+void sender_send(struct send_request *r);

@@ -1,10 +1,15 @@
 #include "topic_rules.h"
 #include "config/topic_config.h"
 
-void topic_rules_init(struct topic_rules_cache *c, struct heap *h, uint64_t seed)
+struct topic_rules_cache *topic_rules_new(const struct net_loop *net)
 {
-    c->heap = h;
-    map_init(&c->rows, h, seed);
+    struct topic_rules_cache *c = heap_alloc(net->node->heap, sizeof(*c));
+    uint64_t seed;
+
+    io_random(net->node->io, &seed, sizeof(seed));
+    c->heap = net->node->heap;
+    map_init(&c->rows, c->heap, seed);
+    return c;
 }
 
 static void rows_drop(struct topic_rules_cache *c)
@@ -19,6 +24,7 @@ void topic_rules_drop(struct topic_rules_cache *c)
 {
     rows_drop(c);
     map_drop(&c->rows);
+    heap_free(c->heap, c);
 }
 
 const struct topic_rules *topic_rules_get(struct topic_rules_cache *c, const struct net_loop *net,

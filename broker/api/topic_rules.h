@@ -17,7 +17,7 @@ struct topic_rules_cache {
     struct map rows;
 };
 
-void topic_rules_init(struct topic_rules_cache *c, struct heap *h, uint64_t seed);
+struct topic_rules_cache *topic_rules_new(const struct net_loop *net);
 void topic_rules_drop(struct topic_rules_cache *c);
 const struct topic_rules *topic_rules_get(struct topic_rules_cache *c, const struct net_loop *net,
                                           const struct image_topic *topic);

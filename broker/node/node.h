@@ -24,7 +24,7 @@
  *         the message arrives, calls its listeners with the old and the new one, and posts the old one back.
  *         `image` and `config` of a loop are what it has adopted, valid until the next adoption. A handler
  *         that waited for a message must read them again.
- * Start:  server/start.c and server/stop.c have the order of the start and of the stop. */
+ * Start:  server/start.c and server/stop.c have the order of the start and of the stop. parts.def lists what they carry along. */
 #pragma once
 #include "base/io.h"
 #include "base/map.h"
@@ -40,22 +40,13 @@ struct ailment_reports;
 struct authorizer;
 struct client_security;
 struct control;
-struct coordinators;
 struct leader_apis;
 struct monitor;
-struct net;
 struct net_shared;
-struct partitions;
-struct shares;
 struct store;
-struct telemetry;
-struct topic_rules_cache;
 struct throttles;
 struct unpacker;
-struct sender;
-struct producer_ids;
 struct quotas;
-struct fetch_sessions;
 struct node;
 struct serving_loop;
 
@@ -116,17 +107,12 @@ struct net_loop {
     const struct image *image;
     const struct config *config;
     struct api_ranges controller;   /* what the active controller supports: peer/leader_apis.h */
-    struct net *net;                /* connections and their requests (request/net.h) */
     struct pool_queue dialing;      /* for the connections that it opens (net/host_lookup.h) */
     struct list broker_connections; /* connections of brokers: controller/controller_tasks.c */
     struct fenced_brokers fenced;
-    struct fetch_sessions *sessions;
-    uint64_t access_version;           /* grows when topics, partitions or ACLs change */
-    struct codec_cache *codecs;        /* for batch_check() */
-    struct topic_rules_cache *rules;   /* api/topic_rules.h */
-    struct channel *lag_channel;       /* api/groups/share_lag.c; NULL once stopped */
-    struct producer_ids *producer_ids; /* init_producer_id.c: the rest of this loop's block */
-    struct sender *transaction_checks; /* coordinator/transaction_check.h */
+    uint64_t access_version; /* grows when topics, partitions or ACLs change */
+#define NET_PART(field, type, ...) struct type *field;
+#include "broker/node/parts.def"
 };
 
 /* What a serving loop has for its partitions. */
@@ -139,12 +125,10 @@ struct serving_loop {
     const struct config *config;
     struct list
         long_shards; /* replica/scatter.c: shards that wait for the pool or take several steps, and shards queued behind them */
-    struct list broker_channels;                 /* peer/channel.c */
-    struct store *store;                         /* storage/store.h */
-    struct shares *shares;                       /* share/shares.h */
-    struct partitions *partitions;               /* replica/partitions.h */
-    struct coordinators *coordinators;           /* coordinator/coordinator.h */
-    struct share_state_calls *share_state_calls; /* coordinator/share_state_calls.h */
+    struct list broker_channels; /* peer/channel.c */
+    struct store *store;         /* storage/store.h */
+#define SERVING_PART(field, type, ...) struct type *field;
+#include "broker/node/parts.def"
 };
 
 /* Where the control plane receives one kind of report (reports.h). */
@@ -189,7 +173,8 @@ struct node {
     struct ailment_reports *ailments; /* what ails this broker: registration/ailment_reports.h */
     struct throttles *throttles; /* replication throttles, shared by the serving loops: storage/throttle.h */
     struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
-    struct telemetry *telemetry; /* the clients that push metrics: telemetry/telemetry.h */
+#define NODE_PART(field, type, ...) struct type *field;
+#include "broker/node/parts.def"
     _Atomic int64_t set_aside_bytes, set_aside_committed_bytes; /* storage/set_aside_files.h */
     _Atomic int32_t unknown_partitions, stray_partitions;       /* storage/set_aside_files.h */
     _Atomic int32_t contradicted_replicas;                      /* replica/repair/repair.c */

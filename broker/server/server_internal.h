@@ -34,6 +34,20 @@ enum phase { STARTING, RUNNING, STOPPING };
 struct reloader;
 struct server;
 
+enum part_owner { OF_NODE, OF_NET_LOOP, OF_SERVING_LOOP };
+struct part_event {
+    enum part_event_kind {
+        PART_CREATE,
+        PART_IMAGE,
+        PART_STOP_WITH_CONNECTIONS,
+        PART_STOP_AFTER_REQUESTS,
+        PART_STOP_NEVER,
+        PART_DROP
+    } kind;
+    const struct published *old, *now; /* of PART_IMAGE */
+    struct call_group *stops;          /* each part that stops adds a call */
+};
+
 /* One stage of the start or the stop. A field says on which loops its function runs. The next stage begins when
  * `call` has been returned on all of these loops. A table ends with an empty row. */
 struct stage {
@@ -41,6 +55,7 @@ struct stage {
     void (*acceptor)(struct server *s, struct msg *call);
     void (*each_net)(struct net_loop *l, struct msg *call);
     void (*each_serving)(struct serving_loop *d, struct msg *call);
+    enum part_event_kind stops_parts; /* for the functions that stop the rows of node/parts.def */
 };
 extern const struct stage STOP_STAGES[];
 
@@ -118,6 +133,9 @@ void server_register(struct server *s,
                      struct msg *call); /* a stage: returns `call` once the node may serve */
 /* Controlled shutdown: other brokers take over this one's partitions, then it stops. */
 void server_leave(struct server *s);
+/* parts.c */
+void parts_run(enum part_owner of, void *owner,
+               struct part_event e); /* passes the event to all parts of that owner */
 /* threads.c */
 int serving_loop_count(const struct node *n);
 struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net);

@@ -15,7 +15,6 @@
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
-#include "broker/services/telemetry/telemetry.h"
 #include "net/client/client_security.h"
 #include <stdio.h>
 
@@ -339,14 +338,6 @@ static void read_directories_and_certificates(struct server *s, struct msg *call
     loop_return(call);
 }
 
-static struct telemetry *create_telemetry(const struct node *n)
-{
-    uint64_t seed;
-
-    io_random(n->io, &seed, sizeof(seed));
-    return telemetry_new(n->heap, seed, TELEMETRY_CLIENTS_MAX, telemetry_bytes_max(io_memory_max(n->io)));
-}
-
 static void start_quorum(struct server *s, struct msg *call)
 {
     const struct control_ops ops = {.topic_deleted = on_topic_deleted,
@@ -366,7 +357,7 @@ static void start_quorum(struct server *s, struct msg *call)
 
     start_controller_net_loops(s);
     s->node.control = control_start(&s->node, &settings, &ops);
-    s->node.telemetry = create_telemetry(&s->node);
+    parts_run(OF_NODE, &s->node, (struct part_event){.kind = PART_CREATE});
     const char *monitor_host = metrics_listener_resolve(&s->node, &s->arena, &s->monitor_at);
     if (s->monitor_at.port)
         s->node.monitor =

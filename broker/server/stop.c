@@ -4,26 +4,11 @@
  * A node that leads the metadata quorum doesn't resign: the other voters hold an election as soon as its port refuses
  * connections. */
 #include "base/pool.h"
-#include "broker/api/records/fetch_session.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
-#include "broker/services/coordinator/coordinator.h"
-#include "broker/services/coordinator/share_state_calls.h"
-#include "broker/services/coordinator/transaction_check.h"
-#include "broker/services/share/shares.h"
 #include "metadata/election/witnesses.h"
 #include "net/client/client_security.h"
 #include <stdio.h>
-
-enum { STOP_GRACE_NS = 2 * NS_PER_S }; /* for responses that are still due on a connection */
-
-static void end_controller_calls(struct server *s, struct msg *call)
-{
-    if (s->node.control)
-        control_end_calls(s->node.control, call);
-    else
-        loop_return(call);
-}
 
 static void finish_election(struct server *s, struct msg *call)
 {
@@ -47,35 +32,37 @@ static void close_listeners(struct server *s, struct msg *call)
     loop_return(call);
 }
 
-static void stop_coordinators_and_replication(struct serving_loop *d, struct msg *call)
+static void stop_parts(struct node *n, struct loop *loop, enum part_owner of, void *owner, struct msg *call)
 {
-    struct call_group *g = call_group_new(d->node->heap, d->loop, call);
+    struct call_group *g = call_group_new(n->heap, loop, call);
 
-    coordinators_stop(d->coordinators, call_group_add(g, NULL));
-    share_state_calls_stop(d->share_state_calls, call_group_add(g, NULL));
-    partitions_stop_replication(d->partitions, call_group_add(g, NULL));
+    parts_run(of, owner, (struct part_event){.kind = server_of(n)->stage->stops_parts, .stops = g});
     call_group_close(g);
 }
 
-static void drain_connections(struct net_loop *l, struct msg *call)
+static void stop_node_parts(struct server *s, struct msg *call)
 {
-    struct call_group *g = call_group_new(l->node->heap, l->loop, call);
+    stop_parts(&s->node, s->control_loop, OF_NODE, &s->node, call);
+}
 
-    channel_stop(l->lag_channel, call_group_add(g, NULL));
-    l->lag_channel = NULL;
-    sender_stop(l->transaction_checks, call_group_add(g, NULL));
-    net_stop(l->net, STOP_GRACE_NS, call_group_add(g, NULL));
+static void stop_net_parts(struct net_loop *l, struct msg *call)
+{
+    stop_parts(l->node, l->loop, OF_NET_LOOP, l, call);
+}
+
+static void stop_serving_parts(struct serving_loop *d, struct msg *call)
+{
+    stop_parts(d->node, d->loop, OF_SERVING_LOOP, d, call);
+}
+
+static void end_controller_calls_and_parts(struct server *s, struct msg *call)
+{
+    struct call_group *g = call_group_new(s->node.heap, s->control_loop, call);
+
+    if (s->node.control)
+        control_end_calls(s->node.control, call_group_add(g, NULL));
+    stop_node_parts(s, call_group_add(g, NULL));
     call_group_close(g);
-}
-
-static void end_fetch_sessions(struct net_loop *l, struct msg *call)
-{
-    fetch_sessions_stop(l->sessions, call);
-}
-
-static void unload_share_partitions(struct serving_loop *d, struct msg *call)
-{
-    shares_stop(d->shares, call);
 }
 
 /* Each closed connection has sent the acceptor a last message. This stage does nothing but queue behind those messages. */
@@ -171,11 +158,15 @@ const struct stage STOP_STAGES[] = {
     {.acceptor = close_listeners},
     /* Respond to the requests that wait, and close the connections. This is one stage, so that a slow disk or name server keeps no
      * connection open. */
-    {.control = end_controller_calls,
-     .each_serving = stop_coordinators_and_replication,
-     .each_net = drain_connections},
+    {.stops_parts = PART_STOP_WITH_CONNECTIONS,
+     .control = end_controller_calls_and_parts,
+     .each_serving = stop_serving_parts,
+     .each_net = stop_net_parts},
     {.acceptor = await_closed_connections},
-    {.each_serving = unload_share_partitions, .each_net = end_fetch_sessions},
+    {.stops_parts = PART_STOP_AFTER_REQUESTS,
+     .control = stop_node_parts,
+     .each_serving = stop_serving_parts,
+     .each_net = stop_net_parts},
     /* End the network. */
     {.control = disconnect_voters},
     {.control = end_net_loops},

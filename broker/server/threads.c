@@ -2,20 +2,10 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/unpacker.h"
-#include "broker/api/records/fetch_session.h"
-#include "broker/api/topic_rules.h"
-#include "broker/api/transactions/init_producer_id.h"
 #include "broker/control/registration/log_reports.h"
 #include "broker/peer/channel.h"
 #include "broker/server/server_internal.h"
-#include "broker/services/coordinator/coordinator.h"
-#include "broker/services/coordinator/share_state_calls.h"
-#include "broker/services/coordinator/transaction_check.h"
-#include "broker/services/share/shares.h"
-#include "broker/services/telemetry/telemetry.h"
 #include <stdio.h>
-
-enum { FETCH_EVICTION_MS = 120000 };
 
 /* ---- creating loops ---- */
 
@@ -35,8 +25,7 @@ static void serving_loop_on_image(struct serving_loop *d, const struct published
 {
     d->image = now->image;
     d->config = now->config;
-    partitions_on_new_image(d->partitions, old, now);
-    coordinators_on_new_image(d->coordinators, old, now);
+    parts_run(OF_SERVING_LOOP, d, (struct part_event){.kind = PART_IMAGE, .old = old, .now = now});
     if (!old)
         log_storage_start_on_loop(d);
 }
@@ -64,8 +53,7 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
                          old->image->acls.root != now->image->acls.root;
     if (old)
         image_diff(old->image, now->image, &(struct image_diff){.broker = on_broker_changed, .arg = n});
-    net_on_new_image(n->net);
-    topic_rules_on_new_image(n->rules, old, now);
+    parts_run(OF_NET_LOOP, n, (struct part_event){.kind = PART_IMAGE, .old = old, .now = now});
     if (n->serving)
         serving_loop_on_image(n->serving, old, now);
 }
@@ -84,10 +72,7 @@ struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net)
     list_init(&d->broker_channels);
     d->config = n->config;
     log_storage_add_loop(s->storage, d);
-    d->partitions = partitions_new(d);
-    d->share_state_calls = share_state_calls_new(d);
-    d->shares = shares_new(d);
-    d->coordinators = coordinators_new(d);
+    parts_run(OF_SERVING_LOOP, d, (struct part_event){.kind = PART_CREATE});
     return d;
 }
 
@@ -95,11 +80,7 @@ struct net_loop *net_loop_start(struct server *s, int index)
 {
     struct node *n = &s->node;
     struct net_loop *l = heap_alloc(n->heap, sizeof(*l));
-    int slots = (int)config_int(n->config, C_max_incremental_fetch_session_cache_slots);
-    int loops = n->serving ? n->serving->n : 1;
-    uint64_t seed;
 
-    io_random(n->io, &seed, sizeof(seed));
     if (index < FIRST_SERVING_LOOP)
         snprintf(l->name, sizeof(l->name), "net-%s", index == CLUSTER_LOOP ? "cluster" : "acceptor");
     else
@@ -111,16 +92,7 @@ struct net_loop *net_loop_start(struct server *s, int index)
     list_init(&l->broker_connections);
     l->loop = loop_start(n->io, index < FIRST_SERVING_LOOP ? LOOP_NET : LOOP_SERVING, l->name);
     pool_queue_init(&l->dialing, n->pool, DIALING_JOBS);
-    l->codecs = codec_cache_new(n->heap);
-    l->sessions = fetch_sessions_new(n->heap, seed, loops, slots, FETCH_CLIENTS_BYTES / (size_t)loops,
-                                     FETCH_EVICTION_MS);
-    l->rules = heap_alloc(n->heap, sizeof(*l->rules));
-    topic_rules_init(l->rules, n->heap, seed);
-    l->producer_ids = producer_ids_new(l);
-    l->lag_channel = channel_to_brokers(l, "lag");
-    l->transaction_checks = heap_alloc(n->heap, sizeof(struct sender));
-    sender_init(l->transaction_checks, l, &TRANSACTION_CHECKS);
-    l->net = net_new(n->net_shared, l);
+    parts_run(OF_NET_LOOP, l, (struct part_event){.kind = PART_CREATE});
     return l;
 }
 
@@ -128,26 +100,16 @@ void loops_free(struct server *s)
 {
     struct node *n = &s->node;
 
+    for (int i = 0; n->serving && i < n->serving->n; i++)
+        parts_run(OF_SERVING_LOOP, n->serving->v[i], (struct part_event){.kind = PART_DROP});
     for (int i = 0; i < n->n_net; i++) {
         struct net_loop *l = n->net[i];
-        net_free(l->net);
-        codec_cache_drop(l->codecs);
+
+        parts_run(OF_NET_LOOP, l, (struct part_event){.kind = PART_DROP});
         fenced_brokers_drop(&l->fenced, n->heap);
-        fetch_sessions_drop(l->sessions);
-        topic_rules_drop(l->rules);
-        heap_free(n->heap, l->rules);
-        producer_ids_drop(l->producer_ids);
-        sender_drop(l->transaction_checks);
-        heap_free(n->heap, l->transaction_checks);
         heap_free(n->heap, l);
     }
     heap_free(n->heap, n->net);
-    for (int i = 0; n->serving && i < n->serving->n; i++) {
-        share_state_calls_drop(n->serving->v[i]->share_state_calls);
-        coordinators_drop(n->serving->v[i]->coordinators);
-        shares_drop(n->serving->v[i]->shares);
-        partitions_drop(n->serving->v[i]->partitions);
-    }
     if (n->serving) {
         log_storage_drop(s->storage);
         for (int i = 0; i < n->serving->n; i++)
@@ -159,7 +121,7 @@ void loops_free(struct server *s)
     unpacker_drop(n->unpacker);
     pool_drop(n->pool);
     monitor_drop(s->node.monitor);
-    telemetry_drop(n->telemetry);
+    parts_run(OF_NODE, n, (struct part_event){.kind = PART_DROP});
     heap_free(n->heap, n->throttles);
     if (n->net_shared)
         net_shared_drop(n->net_shared);

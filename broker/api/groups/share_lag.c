@@ -3,6 +3,7 @@
  *   1. For a group without a list of topics, its coordinator lists the partitions.
  *   2. The share coordinators have each start offset, and the number of finished records after it.
  *   3. The partitions' leaders have the end offsets. The lag is what lies between the two offsets and isn't finished. */
+#include "broker/api/groups/share_lag.h"
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
@@ -68,7 +69,7 @@ static void request_end_offsets(struct share_state_series *s)
         end_offsets_want(p->ends, p->out->partition_index);
     }
     l->ends.timeout_ms = END_OFFSETS_TIMEOUT_MS;
-    end_offsets_request(&l->ends, net->image, net->lag_channel);
+    end_offsets_request(&l->ends, net->image, net->share_lags->to_leaders);
 }
 
 /* ---- the second step: start offsets ---- */
@@ -192,4 +193,23 @@ void describe_share_group_offsets(struct request *r)
             copy_topics(&r->arena, in->groups.v[i].topics.v, in->groups.v[i].topics.n, g);
     }
     coordinator_calls_send(calls);
+}
+
+struct share_lags *share_lags_new(struct net_loop *net)
+{
+    struct share_lags *all = heap_alloc(net->node->heap, sizeof(*all));
+
+    *all = (struct share_lags){.heap = net->node->heap, .to_leaders = channel_to_brokers(net, "lag")};
+    return all;
+}
+
+void share_lags_stop(struct share_lags *all, struct msg *call)
+{
+    channel_stop(all->to_leaders, call);
+    all->to_leaders = NULL;
+}
+
+void share_lags_drop(struct share_lags *all)
+{
+    heap_free(all->heap, all);
 }

@@ -251,13 +251,13 @@ static int32_t find_live_coordinator(struct send_item *item)
     return b && !b->reg.fenced ? b->reg.id : -1;
 }
 
-const struct sender_kind TRANSACTION_CHECKS = {.purpose = "transactions",
-                                               .weight_max = REQUESTS_MAX,
-                                               .waits_for_kafka = true,
-                                               .find_broker = find_live_coordinator,
-                                               .send = send_checks,
-                                               .responded = on_coordinator_response,
-                                               .failed = fail_check};
+static const struct sender_kind TRANSACTION_CHECKS = {.purpose = "transactions",
+                                                      .weight_max = REQUESTS_MAX,
+                                                      .waits_for_kafka = true,
+                                                      .find_broker = find_live_coordinator,
+                                                      .send = send_checks,
+                                                      .responded = on_coordinator_response,
+                                                      .failed = fail_check};
 
 /* It leaves at once if it can. In a shared request it would wait for the slowest check. */
 static void send_check(struct msg *msg)
@@ -279,4 +279,18 @@ void transaction_check_start(struct transaction_check *first)
     for (struct transaction_check *c = first; c; c = c->next)
         call_begin(c->owner->loop, &c->msg, on_check_completed);
     loop_post(first->owner->loop, &first->msg, send_check);
+}
+
+struct sender *transaction_checks_new(struct net_loop *net)
+{
+    struct sender *checks = heap_alloc(net->node->heap, sizeof(*checks));
+
+    sender_init(checks, net, &TRANSACTION_CHECKS);
+    return checks;
+}
+
+void transaction_checks_drop(struct sender *checks)
+{
+    sender_drop(checks);
+    heap_free(checks->net->node->heap, checks);
 }

@@ -59,5 +59,6 @@ void transaction_check_start(struct transaction_check *first);
 void transaction_check_read(struct transaction_check *first, const struct AddPartitionsToTxnResponse *out,
                             struct arena *a);
 
-/* For net_loop.transaction_checks. Once that has stopped, all checks fail with E_NETWORK_EXCEPTION. */
-extern const struct sender_kind TRANSACTION_CHECKS;
+/* One for each loop. After sender_stop(), all checks fail with E_NETWORK_EXCEPTION. */
+struct sender *transaction_checks_new(struct net_loop *net);
+void transaction_checks_drop(struct sender *checks);

@@ -1,0 +1,104 @@
+/* Carries out the rows of node/parts.def. */
+#include "broker/api/groups/share_lag.h"
+#include "broker/api/records/fetch_session.h"
+#include "broker/api/topic_rules.h"
+#include "broker/api/transactions/init_producer_id.h"
+#include "broker/server/server_internal.h"
+#include "broker/services/coordinator/coordinator.h"
+#include "broker/services/coordinator/share_state_calls.h"
+#include "broker/services/coordinator/transaction_check.h"
+#include "broker/services/share/shares.h"
+#include "broker/services/telemetry/telemetry.h"
+
+enum {
+    FETCH_EVICTION_MS = 120000,
+    STOP_GRACE_NS = 2 * NS_PER_S /* for responses that are still due on a connection */
+};
+
+/* ---- for the parts whose own functions take other arguments ---- */
+
+static struct telemetry *create_telemetry(const struct node *n)
+{
+    uint64_t seed;
+
+    io_random(n->io, &seed, sizeof(seed));
+    return telemetry_new(n->heap, seed, TELEMETRY_CLIENTS_MAX, telemetry_bytes_max(io_memory_max(n->io)));
+}
+
+static struct codec_cache *create_codecs(const struct net_loop *l)
+{
+    return codec_cache_new(l->node->heap);
+}
+
+static struct fetch_sessions *create_fetch_sessions(const struct net_loop *l)
+{
+    const struct node *n = l->node;
+    const int slots = (int)config_int(n->config, C_max_incremental_fetch_session_cache_slots);
+    const int loops = n->serving ? n->serving->n : 1;
+    uint64_t seed;
+
+    io_random(n->io, &seed, sizeof(seed));
+    return fetch_sessions_new(n->heap, seed, loops, slots, FETCH_CLIENTS_BYTES / (size_t)loops,
+                              FETCH_EVICTION_MS);
+}
+
+static struct net *create_connections(struct net_loop *l)
+{
+    return net_new(l->node->net_shared, l);
+}
+
+static void inform_connections(struct net *net, const struct published *old, const struct published *now)
+{
+    net_on_new_image(net);
+}
+
+static void drain_connections(struct net *net, struct msg *call)
+{
+    net_stop(net, STOP_GRACE_NS, call);
+}
+
+/* ---- the table ---- */
+
+#define NOTHING(...) (void)0
+
+/* A node that fails early stops and frees parts that it hasn't created. */
+#define PART_FUNCTION(owner_type, field, type, create, on_image, when, stop, drop)                           \
+    static void run_##field(void *arg, const struct part_event *e)                                           \
+    {                                                                                                        \
+        struct owner_type *owner = arg;                                                                      \
+                                                                                                             \
+        if (e->kind == PART_CREATE)                                                                          \
+            owner->field = create(owner);                                                                    \
+        else if (e->kind == PART_IMAGE)                                                                      \
+            on_image(owner->field, e->old, e->now);                                                          \
+        else if (e->kind == PART_STOP_##when && owner->field)                                                \
+            stop(owner->field, call_group_add(e->stops, NULL));                                              \
+        else if (e->kind == PART_DROP && owner->field)                                                       \
+            drop(owner->field);                                                                              \
+    }
+#define NODE_PART(...)    PART_FUNCTION(node, __VA_ARGS__)
+#define NET_PART(...)     PART_FUNCTION(net_loop, __VA_ARGS__)
+#define SERVING_PART(...) PART_FUNCTION(serving_loop, __VA_ARGS__)
+#include "broker/node/parts.def"
+
+static const struct {
+    enum part_owner owner;
+    void (*run)(void *owner, const struct part_event *e);
+} PARTS[] = {
+#define NODE_PART(field, ...)    {OF_NODE, run_##field},
+#define NET_PART(field, ...)     {OF_NET_LOOP, run_##field},
+#define SERVING_PART(field, ...) {OF_SERVING_LOOP, run_##field},
+#include "broker/node/parts.def"
+};
+
+void parts_run(enum part_owner of, void *owner, struct part_event e)
+{
+    const int n = sizeof(PARTS) / sizeof(PARTS[0]);
+
+    for (int i = 0; i < n; i++) {
+        const int row = e.kind == PART_CREATE || e.kind == PART_IMAGE ? i : n - 1 - i;
+
+        if (PARTS[row].owner == of)
+            PARTS[row].run(owner, &e);
+    }
+}

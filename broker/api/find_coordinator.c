@@ -5,7 +5,7 @@
 #include "broker/api/handlers.h"
 #include "broker/request/long_response.h"
 #include "broker/services/coordinator/coordinator.h"
-#include "broker/services/share_state/share_entry.h"
+#include "broker/services/share/state/share_entry.h"
 #include "proto_gen.h"
 
 enum key_type { KEY_GROUP, KEY_TRANSACTION, KEY_SHARE };

@@ -75,7 +75,7 @@ static bool falls_behind(const struct lag_history *h)
     return h->n == LAG_SAMPLES && now->lag > first->lag && (uint64_t)now->lag > now->end - first->end;
 }
 
-/* Says what an error of share/dead_letters.c means. */
+/* Says what an error of share/leader/dead_letters.c means. */
 static const char *stuck_reason(enum err err)
 {
     switch (err) {

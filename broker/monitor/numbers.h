@@ -7,7 +7,7 @@
 #include "broker/monitor/damage.h"
 #include "broker/node/state_users.h"
 #include "broker/request/net_counts.h"
-#include "broker/services/share/share_counts.h"
+#include "broker/services/share/leader/share_counts.h"
 #include "broker/services/telemetry/telemetry.h"
 #include "metadata/image.h"
 #include "quorum/quorum.h"

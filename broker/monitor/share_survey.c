@@ -1,7 +1,7 @@
 #include "broker/monitor/share_survey.h"
 #include "base/call.h"
 #include "broker/monitor/group_lag.h"
-#include "broker/services/share/shares.h"
+#include "broker/services/share/leader/shares.h"
 #include "cluster/findings.h"
 #include <proto_gen.h>
 #include <stdlib.h>

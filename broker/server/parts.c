@@ -1,14 +1,14 @@
 /* Carries out the rows of node/parts.def. */
-#include "broker/api/groups/share_lag.h"
 #include "broker/api/records/fetch_session.h"
+#include "broker/api/share/share_lag.h"
 #include "broker/api/topic_rules.h"
 #include "broker/api/transactions/init_producer_id.h"
 #include "broker/server/server_internal.h"
 #include "broker/services/coordinator/coordinator.h"
-#include "broker/services/coordinator/share_state_calls.h"
-#include "broker/services/coordinator/transaction_check.h"
-#include "broker/services/share/shares.h"
+#include "broker/services/share/leader/shares.h"
+#include "broker/services/share/state/share_state_calls.h"
 #include "broker/services/telemetry/telemetry.h"
+#include "broker/services/transaction/transaction_check.h"
 
 enum {
     FETCH_EVICTION_MS = 120000,

@@ -14,7 +14,8 @@ ORDER = {
     "broker": "node security request peer control data services monitor api server",
     "broker/control": "voters liveness controller registration",
     "broker/data": "storage replica",
-    "broker/services": "step group share_state transaction coordinator share telemetry",
+    "broker/services": "step coordinator share|transaction|telemetry group",
+    "broker/services/share": "state leader",
     "tools": "cli client node admin groups reassign health roll dump metadata migrate lab sql ui console .",
     "tools/sql": "common syntax tables continuous writing .",
 }

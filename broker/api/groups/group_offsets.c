@@ -5,7 +5,7 @@
 #include "broker/api/handlers.h"
 #include "broker/request/client_log.h"
 #include "broker/services/coordinator/calls.h"
-#include "broker/services/coordinator/transaction_check.h"
+#include "broker/services/transaction/transaction_check.h"
 #include "proto_gen.h"
 
 /* The partitions that are sent to the group's coordinator. errors[i] points to the i-th one's error code in the client's response. */

@@ -23,7 +23,7 @@
 #include "broker/api/records/produce_batches.h"
 #include "broker/api/topic_rules.h"
 #include "broker/data/replica/partitions.h"
-#include "broker/services/coordinator/transaction_check.h"
+#include "broker/services/transaction/transaction_check.h"
 #include "metadata/quota.h"
 #include "proto_gen.h"
 

@@ -5,7 +5,7 @@
 #include "broker/api/share/share_request.h"
 #include "broker/request/net.h"
 #include "broker/request/net_counts.h"
-#include "broker/services/share/share_settings.h"
+#include "broker/services/share/leader/share_settings.h"
 #include "metadata/quota.h"
 
 enum acquire_mode { ACQUIRE_WHOLE_BATCHES, ACQUIRE_RECORD_LIMIT };

@@ -8,10 +8,10 @@
 enum { MEMBER_ID_MAX = 36 }; /* the longest form of a UUID */
 
 /* The state of a shard. */
-struct visited_loop {
+struct loop_operation {
     struct share_request *q;
     struct shard *shard;
-    struct share_visit visit;
+    struct share_operation operation;
     struct msg turn, wake;
     bool has_begun;
     bool is_woken;   /* used on the request's loop: `wake` has returned */
@@ -20,64 +20,64 @@ struct visited_loop {
 
 /* ---- on the loops of the partitions ---- */
 
-static struct share_visit *begin_visit_once(struct shard *shard)
+static struct share_operation *begin_operation_once(struct shard *shard)
 {
-    struct visited_loop *l = shard->state;
+    struct loop_operation *l = shard->state;
 
-    l->visit.user = l->q->session.user;
+    l->operation.user = l->q->session.user;
     if (!l->has_begun)
-        share_visit_begin(&l->visit, shard->owner, l->q->session.group_id);
+        share_operation_begin(&l->operation, shard->owner, l->q->session.group_id);
     l->has_begun = true;
-    return &l->visit;
+    return &l->operation;
 }
 
 static void take_ticket(struct shard *shard, struct scatter_item *item)
 {
-    share_ticket_take(begin_visit_once(shard), &container_of(item, struct share_part, item)->ticket,
+    share_ticket_take(begin_operation_once(shard), &container_of(item, struct share_part, item)->ticket,
                       &item->id);
 }
 
 static void begin_waiting(struct shard *shard)
 {
-    share_visit_wait(begin_visit_once(shard), &((struct visited_loop *)shard->state)->wake);
+    share_operation_wait(begin_operation_once(shard), &((struct loop_operation *)shard->state)->wake);
     shard_return(shard);
 }
 
 static void take_turn(struct msg *call)
 {
-    struct visited_loop *l = container_of(call, struct visited_loop, turn);
+    struct loop_operation *l = container_of(call, struct loop_operation, turn);
     struct share_request *q = l->q;
 
-    l->has_failed = share_visit_acquire(&l->visit, &q->budget, q->is_last_try);
+    l->has_failed = share_operation_acquire(&l->operation, &q->budget, q->is_last_try);
     if (!q->is_last_try && !q->budget.is_used)
-        share_visit_wait(&l->visit, &l->wake);
+        share_operation_wait(&l->operation, &l->wake);
     loop_return(call);
 }
 
-static void end_visit(struct shard *shard)
+static void end_operation(struct shard *shard)
 {
-    share_visit_end(&((struct visited_loop *)shard->state)->visit);
+    share_operation_end(&((struct loop_operation *)shard->state)->operation);
     shard_return(shard);
 }
 
 /* The only loop of a request needs no further pass. */
-static void on_visit_settled(struct msg *call)
+static void on_operation_settled(struct msg *call)
 {
-    struct visited_loop *l = container_of(call, struct visited_loop, turn);
+    struct loop_operation *l = container_of(call, struct loop_operation, turn);
 
     if (l->q->loops.n == 1)
-        end_visit(l->shard);
+        end_operation(l->shard);
     else
         shard_return(l->shard);
 }
 
 /* A wake that was posted earlier arrives before the shard returns. None is posted later. */
-static void settle_visit(struct shard *shard)
+static void settle_operation(struct shard *shard)
 {
-    struct visited_loop *l = shard->state;
+    struct loop_operation *l = shard->state;
 
     shard_enter_phase(shard, TIME_REMOTE);
-    share_visit_settle(&l->visit, call_begin(shard->owner->loop, &l->turn, on_visit_settled));
+    share_operation_settle(&l->operation, call_begin(shard->owner->loop, &l->turn, on_operation_settled));
 }
 
 /* ---- responding ---- */
@@ -96,7 +96,7 @@ static void on_session_closed(struct msg *call)
     respond(container_of(call, struct share_request, session.call));
 }
 
-static void on_visits_ended(struct scatter *s)
+static void on_operations_ended(struct scatter *s)
 {
     struct share_request *q = s->state;
 
@@ -106,11 +106,11 @@ static void on_visits_ended(struct scatter *s)
         respond(q);
 }
 
-/* No lock starts before all visits have settled. Otherwise a slow partition could use up the delivery attempts of the others. */
-static void on_visits_settled(struct scatter *s)
+/* No lock starts before all operations have settled. Otherwise a slow partition could use up the delivery attempts of the others. */
+static void on_operations_settled(struct scatter *s)
 {
-    s->pass = end_visit;
-    s->done = on_visits_ended;
+    s->pass = end_operation;
+    s->done = on_operations_ended;
     scatter_send(s);
 }
 
@@ -120,7 +120,7 @@ static void advance(struct share_request *q);
 
 static void on_turn_ended(struct msg *call)
 {
-    struct visited_loop *l = container_of(call, struct visited_loop, turn);
+    struct loop_operation *l = container_of(call, struct loop_operation, turn);
 
     l->q->may_wait &= !l->has_failed;
     l->q->is_away = false;
@@ -132,7 +132,7 @@ static bool begin_next_turn(struct share_request *q)
 {
     q->budget.work = SHARE_WORK_MAX;
     while (q->next_turn < q->loops.n && q->r->conn && share_budget_is_left(&q->budget)) {
-        struct visited_loop *l = q->loops.v[q->next_turn++];
+        struct loop_operation *l = q->loops.v[q->next_turn++];
 
         if (!l->is_woken && !q->is_last_try)
             continue;
@@ -166,12 +166,12 @@ static void advance(struct share_request *q)
     }
     q->is_away = true;
     q->scatter->each = NULL;
-    q->scatter->pass = settle_visit;
-    q->scatter->done = q->loops.n > 1 ? on_visits_settled : on_visits_ended;
+    q->scatter->pass = settle_operation;
+    q->scatter->done = q->loops.n > 1 ? on_operations_settled : on_operations_ended;
     scatter_send(q->scatter);
 }
 
-static void on_visits_begun(struct scatter *s)
+static void on_operations_begun(struct scatter *s)
 {
     struct share_request *q = s->state;
 
@@ -181,7 +181,7 @@ static void on_visits_begun(struct scatter *s)
 
 static void on_wake(struct msg *wake)
 {
-    struct visited_loop *l = container_of(wake, struct visited_loop, wake);
+    struct loop_operation *l = container_of(wake, struct loop_operation, wake);
 
     l->is_woken = true;
     advance(l->q);
@@ -271,16 +271,16 @@ static void add_parts_of_session(struct share_request *q)
 static void send_part_to_its_loop(struct share_request *q, struct share_part *part)
 {
     struct shard *shard = scatter_shard(q->scatter, part->item.owner);
-    struct visited_loop *l = shard->state;
+    struct loop_operation *l = shard->state;
 
     shard_add(shard, &part->item);
     if (l->q)
         return;
-    *l = (struct visited_loop){
-        .q = q, .shard = shard, .visit = {.terms = q->terms, .is_abandoned = &q->is_abandoned}};
-    l->visit.terms.arena = &shard->arena;
-    l->visit.terms.holder = q->session.holder;
-    l->visit.client =
+    *l = (struct loop_operation){
+        .q = q, .shard = shard, .operation = {.terms = q->terms, .is_abandoned = &q->is_abandoned}};
+    l->operation.terms.arena = &shard->arena;
+    l->operation.terms.holder = q->session.holder;
+    l->operation.client =
         (struct share_client){request_user_hash(q->r), {q->r->principal->name, q->r->client_id}};
     call_begin(q->r->net->loop, &l->wake, on_wake);
     *vector_add(&q->r->arena, &q->loops) = l;
@@ -335,9 +335,9 @@ static void on_session_used(struct msg *call)
         respond(q);
         return;
     }
-    q->scatter = scatter_new(r, take_ticket, begin_waiting, on_visits_begun);
+    q->scatter = scatter_new(r, take_ticket, begin_waiting, on_operations_begun);
     q->scatter->state = q;
-    q->scatter->shard_state_bytes = sizeof(struct visited_loop);
+    q->scatter->shard_state_bytes = sizeof(struct loop_operation);
     q->scatter->must_finish = q->scatter->uses_no_logs = true; /* a share partition prepares its own log */
     /* A member for which there is no room waits too, or it would ask again at once. */
     if (!q->session.err) {

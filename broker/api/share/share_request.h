@@ -1,6 +1,6 @@
 /* What ShareFetch and ShareAcknowledge have in common. A ShareAcknowledge is a ShareFetch that fetches nothing.
  *
- *     use the session ─► begin a visit on each loop ─► take turns ─► settle and end the visits ─► (close the session) ─► respond
+ *     use the session ─► begin an operation on each loop ─► take turns ─► settle and end the operations ─► (close the session) ─► respond
  *                        that owns some partitions      ▲     │
  *                                                       └─────┘ a loop offers records, or max.wait is over
  *
@@ -8,8 +8,8 @@
  * Loop: the request's. Memory: the request's arena. */
 #pragma once
 #include "broker/data/replica/scatter.h"
-#include "broker/services/share/share_session.h"
-#include "broker/services/share/share_visit.h"
+#include "broker/services/share/leader/share_operation.h"
+#include "broker/services/share/leader/share_session.h"
 
 struct share_part {
     struct scatter_item item; /* with an error if it was refused on the request's loop */
@@ -31,10 +31,10 @@ struct share_request {
 
     /* private */
     struct scatter *scatter;
-    VECTOR(struct visited_loop *) loops; /* in the order of their turns */
+    VECTOR(struct loop_operation *) loops; /* in the order of their turns */
     int next_turn;
     struct timer timer;
-    bool is_away;     /* a call to another loop hasn't returned, or the visits are over */
+    bool is_away;     /* a call to another loop hasn't returned, or the operations are over */
     bool may_wait;    /* for records */
     bool is_last_try; /* these turns are the last */
     atomic_bool is_abandoned;

@@ -111,13 +111,13 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
 
 static void read_subscription(const struct group *g, struct subscription *out)
 {
-    const struct classic_group *cg = &g->classic;
+    const struct classic_group *mg = &g->classic;
 
-    out->consumers = cg->protocol_type.p && slice_eq(cg->protocol_type, SLICE("consumer"));
+    out->consumers = mg->protocol_type.p && slice_eq(mg->protocol_type, SLICE("consumer"));
     out->topics = group_collect_subscribed_topics(g, &out->arena, &out->own) ? &out->own : NULL;
-    out->may_expire = is_empty(g) || (cg->state == GROUP_STABLE && out->topics);
-    if (cg->protocol_type.p && is_empty(g))
-        out->empty_since_ms = cg->state_since_ms;
+    out->may_expire = is_empty(g) || (mg->state == GROUP_STABLE && out->topics);
+    if (mg->protocol_type.p && is_empty(g))
+        out->empty_since_ms = mg->state_since_ms;
 }
 
 /* ---- Limits ---- */
@@ -191,33 +191,33 @@ static void on_records_appended(struct step *s, enum err err)
 
 void classic_init(const struct groups *gs, struct group *g)
 {
-    struct classic_group *cg = &g->classic;
+    struct classic_group *mg = &g->classic;
 
     g->type = &classic_type;
-    *cg = (struct classic_group){
+    *mg = (struct classic_group){
         .state = GROUP_EMPTY, .state_since_ms = -1, .join_due = NEVER, .sync_due = NEVER};
-    map_init(&cg->members, g->heap, gs->seed);
-    map_init(&cg->static_members, g->heap, gs->seed);
-    map_init(&cg->joining, g->heap, gs->seed);
-    map_init(&cg->votes.protocols, g->heap, gs->seed);
+    map_init(&mg->members, g->heap, gs->seed);
+    map_init(&mg->static_members, g->heap, gs->seed);
+    map_init(&mg->joining, g->heap, gs->seed);
+    map_init(&mg->votes.protocols, g->heap, gs->seed);
 }
 
 static void drop_classic_state(struct groups *gs, struct group *g)
 {
-    struct classic_group *cg = &g->classic;
+    struct classic_group *mg = &g->classic;
 
-    map_each (struct member, m, &cg->members)
+    map_each (struct member, m, &mg->members)
         group_member_remove(g, m);
-    map_each (struct joining, j, &cg->joining)
+    map_each (struct joining, j, &mg->joining)
         heap_free(g->heap, j);
-    ASSERT(cg->votes.protocols.count == 0 && cg->waiting_to_join == 0);
-    map_drop(&cg->members);
-    map_drop(&cg->static_members);
-    map_drop(&cg->joining);
-    map_drop(&cg->votes.protocols);
-    heap_free(g->heap, cg->protocol_type.p);
-    heap_free(g->heap, cg->protocol.p);
-    heap_free(g->heap, cg->reserve.p);
+    ASSERT(mg->votes.protocols.count == 0 && mg->waiting_to_join == 0);
+    map_drop(&mg->members);
+    map_drop(&mg->static_members);
+    map_drop(&mg->joining);
+    map_drop(&mg->votes.protocols);
+    heap_free(g->heap, mg->protocol_type.p);
+    heap_free(g->heap, mg->protocol.p);
+    heap_free(g->heap, mg->reserve.p);
 }
 
 const struct group_type classic_type = {

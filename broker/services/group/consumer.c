@@ -13,7 +13,7 @@
 /* ---- Target ---- */
 
 /* Returns 1 if the member requests the second of group.consumer.assignors, -1 if the first, and 0 if neither. */
-static int assignor_vote(const struct groups *gs, const struct consumer *m)
+static int assignor_vote(const struct groups *gs, const struct modern_member *m)
 {
     const struct slice *have = gs->config.consumer_assignors;
 
@@ -22,30 +22,31 @@ static int assignor_vote(const struct groups *gs, const struct consumer *m)
 
 /* Returns the assignor that most members request once `m` has replaced `old`, or else the first of group.consumer.assignors. The
  * group and both members may be NULL. */
-static struct slice choose_assignor(const struct groups *gs, const struct consumer_group *cg,
-                                    const struct consumer *old, const struct consumer *m)
+static struct slice choose_assignor(const struct groups *gs, const struct modern_group *mg,
+                                    const struct modern_member *old, const struct modern_member *m)
 {
     int32_t votes = assignor_vote(gs, m) - assignor_vote(gs, old);
 
-    if (cg)
-        map_each (struct consumer, it, &cg->members)
+    if (mg)
+        map_each (struct modern_member, it, &mg->members)
             votes += assignor_vote(gs, it);
     return gs->config.consumer_assignors[votes > 0];
 }
 
-static bool changes_assignor(const struct groups *gs, const struct consumer_group *cg,
-                             const struct consumer *old, const struct consumer *m)
+static bool changes_assignor(const struct groups *gs, const struct modern_group *mg,
+                             const struct modern_member *old, const struct modern_member *m)
 {
     return assignor_vote(gs, old) != assignor_vote(gs, m) &&
-           !slice_eq(choose_assignor(gs, cg, NULL, NULL), choose_assignor(gs, cg, old, m));
+           !slice_eq(choose_assignor(gs, mg, NULL, NULL), choose_assignor(gs, mg, old, m));
 }
 
 /* Returns a copy of the member `it` that also subscribes to the topics in `matched`, as the member will once this step's records are
  * applied. `like` is the previous copy, or NULL. If it names the same topics, the two share one list. */
-static struct consumer *copy_with_matched_topics(struct arena *a, struct consumer *it,
-                                                 const struct names *matched, const struct consumer *like)
+static struct modern_member *copy_with_matched_topics(struct arena *a, struct modern_member *it,
+                                                      const struct names *matched,
+                                                      const struct modern_member *like)
 {
-    struct consumer *copy = arena_alloc(a, sizeof(*copy));
+    struct modern_member *copy = arena_alloc(a, sizeof(*copy));
 
     *copy = *it;
     copy->topics = like && topic_names_same(&like->own, &it->own) ? like->topics
@@ -55,19 +56,19 @@ static struct consumer *copy_with_matched_topics(struct arena *a, struct consume
 
 /* Computes and records the epoch's target assignment, with `m` replacing `old` (NULL: m is new). Returns m's target. */
 static struct assignment compute_target_assignment(struct step *s, struct slice group,
-                                                   const struct consumer_group *cg,
-                                                   const struct consumer *old, struct consumer *m,
+                                                   const struct modern_group *mg,
+                                                   const struct modern_member *old, struct modern_member *m,
                                                    int32_t epoch, const struct names *matched)
 {
     struct arena *a = &s->fx->arena;
-    int32_t most = cg ? (int32_t)cg->members.count + 1 : 1;
-    struct consumer **members = arena_alloc(a, (size_t)most * sizeof(members[0]));
+    int32_t most = mg ? (int32_t)mg->members.count + 1 : 1;
+    struct modern_member **members = arena_alloc(a, (size_t)most * sizeof(members[0]));
     struct assignor_task task;
     int32_t n = 0;
-    struct consumer *last = NULL;
+    struct modern_member *last = NULL;
 
-    if (cg)
-        map_each (struct consumer, it, &cg->members) {
+    if (mg)
+        map_each (struct modern_member, it, &mg->members) {
             if (it != old && matched && slice_eq(it->regex, m->regex))
                 members[n++] = last = copy_with_matched_topics(a, it, matched, last);
             else if (it != old)
@@ -75,7 +76,7 @@ static struct assignment compute_target_assignment(struct step *s, struct slice 
         }
     members[n++] = m;
     task = membership_assignor_task(s, members, n);
-    if (slice_eq(choose_assignor(s->gs, cg, old, m), SLICE("range")))
+    if (slice_eq(choose_assignor(s->gs, mg, old, m), SLICE("range")))
         assign_range(&task);
     else
         assign_uniform(&task);
@@ -133,11 +134,11 @@ static struct assignment owned_partitions(struct step *s, const struct ConsumerG
     return owned;
 }
 
-static struct refusal find_member(struct step *s, const struct consumer_group *cg,
-                                  const struct ConsumerGroupHeartbeatRequest *in, struct consumer **out)
+static struct refusal find_member(struct step *s, const struct modern_group *mg,
+                                  const struct ConsumerGroupHeartbeatRequest *in, struct modern_member **out)
 {
     struct refusal why =
-        membership_find(cg, (struct member_claim){in->member_id, in->instance_id, in->member_epoch}, out);
+        membership_find(mg, (struct member_claim){in->member_id, in->instance_id, in->member_epoch}, out);
 
     if (!why.err && in->member_epoch > 0 && in->member_epoch != (*out)->epoch &&
         !owns_only_assigned(*out, owned_partitions(s, in)))
@@ -168,10 +169,10 @@ static void put_assignment(struct step_request *r, struct assignment has)
 /* ---- Heartbeat ---- */
 
 /* Updates the member from the request, keeping fields that the request omits. Returns true if anything changed. */
-static bool update_member_from_request(struct arena *a, const struct step_request *r, struct consumer *m)
+static bool update_member_from_request(struct arena *a, const struct step_request *r, struct modern_member *m)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
-    const struct consumer old = *m;
+    const struct modern_member old = *m;
 
     if (in->instance_id.p)
         m->instance_id = in->instance_id;
@@ -193,38 +194,38 @@ static bool update_member_from_request(struct arena *a, const struct step_reques
            !slice_eq(old.client_id, m->client_id) || !slice_eq(old.client_host, m->client_host);
 }
 
-void consumer_update_and_reconcile(struct step *s, struct slice group, struct consumer_group *cg,
-                                   struct consumer *old, const struct step_request *r, struct consumer *m,
-                                   bool force_record)
+void consumer_update_and_reconcile(struct step *s, struct slice group, struct modern_group *mg,
+                                   struct modern_member *old, const struct step_request *r,
+                                   struct modern_member *m, bool force_record)
 {
-    struct consumer before = *m;
+    struct modern_member before = *m;
     bool updated = update_member_from_request(&s->fx->arena, r, m);
-    const struct names *matched = pattern_resolve(s, group, cg, r, m);
+    const struct names *matched = pattern_resolve(s, group, mg, r, m);
     bool changed = !topic_names_same(&before.topics, &m->topics);
-    int32_t epoch = cg ? cg->epoch : CONSUMER_NEW_GROUP_EPOCH, target_epoch = cg ? cg->assignment_epoch : -1;
+    int32_t epoch = mg ? mg->epoch : CONSUMER_NEW_GROUP_EPOCH, target_epoch = mg ? mg->assignment_epoch : -1;
     struct assignment target = m->target;
     int64_t hash;
 
     if (updated || force_record || !old)
         consumer_record_member(s, group, m);
     if (changed && (!topic_names_same(&before.own, &m->own) || !slice_eq(before.regex, m->regex)) &&
-        !limits_allow_subscription(s, cg, old, &m->topics)) {
+        !limits_allow_subscription(s, mg, old, &m->topics)) {
         s->too_many_topics = true;
         return;
     }
     if (old && !slice_eq(before.regex, m->regex))
-        patterns_record_unused(s, group, cg, &old, 1, m);
-    if (membership_needs_epoch(s, cg, old, m, changed || changes_assignor(s->gs, cg, old, m), &hash)) {
+        patterns_record_unused(s, group, mg, &old, 1, m);
+    if (membership_needs_epoch(s, mg, old, m, changed || changes_assignor(s->gs, mg, old, m), &hash)) {
         epoch = group_next_epoch(epoch);
         consumer_record_group(s, group, epoch, hash);
     }
     if (target_epoch < epoch &&
-        membership_may_assign(s, cg, group_timing(s->gs, PROTOCOL_CONSUMER, group).assignment_interval_ms)) {
-        target = compute_target_assignment(s, group, cg, old, m, epoch, matched);
+        membership_may_assign(s, mg, group_timing(s->gs, PROTOCOL_CONSUMER, group).assignment_interval_ms)) {
+        target = compute_target_assignment(s, group, mg, old, m, epoch, matched);
         target_epoch = epoch;
     }
     if (changed || m->state != CONSUMER_STABLE || m->epoch != target_epoch) {
-        struct reconcile rec = {.group = cg,
+        struct reconcile rec = {.group = mg,
                                 .target_epoch = target_epoch,
                                 .target = target,
                                 .subscription_changed = changed,
@@ -237,18 +238,18 @@ void consumer_update_and_reconcile(struct step *s, struct slice group, struct co
         consumer_record_current(s, group, m);
 }
 
-void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_group *cg,
+void consumer_decide_heartbeat(struct step *s, struct group *g, struct modern_group *mg,
                                struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct ConsumerGroupHeartbeatResponse *out = r->out;
-    struct consumer *old, m = {.state = CONSUMER_STABLE};
+    struct modern_member *old, m = {.state = CONSUMER_STABLE};
     bool full =
         in->rebalance_timeout_ms != -1 && in->subscribed_topic_names.n >= 0 && in->topic_partitions.n >= 0;
-    struct refusal why = find_member(s, cg, in, &old);
+    struct refusal why = find_member(s, mg, in, &old);
     struct assignment before;
 
-    if (!why.err && !old && cg && cg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
+    if (!why.err && !old && mg && mg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
         why = (struct refusal){E_GROUP_MAX_SIZE_REACHED, "The group is full."};
     if (why.err) {
         refuse(s, r, why);
@@ -266,7 +267,7 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_
         membership_renew_session(s, g, old);
     before = m.assigned;
     m.classic = NULL;
-    consumer_update_and_reconcile(s, in->group_id, cg, old, r, &m, old && old->classic);
+    consumer_update_and_reconcile(s, in->group_id, mg, old, r, &m, old && old->classic);
     out->member_id = arena_copy(r->arena, m.id);
     out->member_epoch = m.epoch;
     out->heartbeat_interval_ms = group_timing(s->gs, PROTOCOL_CONSUMER, in->group_id).heartbeat_interval_ms;
@@ -279,23 +280,23 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_
 /* ---- Leaving ---- */
 
 /* Removes members. A new epoch begins, and other members get the partitions with their next heartbeats. */
-void consumer_remove(struct step *s, struct group *g, struct consumer *const *gone, int32_t n)
+void consumer_remove(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n)
 {
-    const struct consumer_group *cg = g->consumer;
-    int32_t epoch = group_next_epoch(cg->epoch);
+    const struct modern_group *mg = g->modern;
+    int32_t epoch = group_next_epoch(mg->epoch);
 
     if (migration_downgrade(s, g, gone, n))
         return;
 
     for (int32_t i = 0; i < n; i++)
         membership_record_removal(s, &consumer_type, g->id, gone[i]->id);
-    patterns_record_unused(s, g->id, cg, gone, n, NULL);
-    consumer_record_group(s, g->id, epoch, topics_hash(s, g->consumer, gone, n, NULL));
-    if (cg->members.count == (uint32_t)n) /* an empty group needs no assignment */
+    patterns_record_unused(s, g->id, mg, gone, n, NULL);
+    consumer_record_group(s, g->id, epoch, topics_hash(s, g->modern, gone, n, NULL));
+    if (mg->members.count == (uint32_t)n) /* an empty group needs no assignment */
         membership_record_target_epoch(s, &consumer_type, g->id, epoch, 0);
 }
 
-static void handle_leave_heartbeat(struct step *s, struct group *g, struct consumer *m,
+static void handle_leave_heartbeat(struct step *s, struct group *g, struct modern_member *m,
                                    struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
@@ -311,18 +312,18 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct group *g = group_find(s->gs, in->group_id);
-    struct consumer_group *cg = consumer_group_of(g);
-    bool upgrades = g && !cg && !g->type->is_empty(g);
+    struct modern_group *mg = consumer_group_of(g);
+    bool upgrades = g && !mg && !g->type->is_empty(g);
     struct refusal why = check_request(s->gs, r);
-    struct consumer *m;
+    struct modern_member *m;
 
-    if (!why.err && !cg && (in->member_epoch != 0 || (g && g->type != &classic_type)))
+    if (!why.err && !mg && (in->member_epoch != 0 || (g && g->type != &classic_type)))
         why = (struct refusal){E_GROUP_ID_NOT_FOUND, "There is no such consumer group."};
     if (!why.err && upgrades && !migration_may_upgrade(s->gs, g))
         why = (struct refusal){E_GROUP_ID_NOT_FOUND,
                                "The group uses the classic protocol, and can't be upgraded."};
     if (!why.err && in->member_epoch < 0)
-        why = find_member(s, cg, in, &m);
+        why = find_member(s, mg, in, &m);
     if (why.err) {
         refuse(s, r, why);
     } else if (in->member_epoch < 0) {
@@ -330,9 +331,9 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
     } else if (upgrades) {
         migration_upgrade(s, g, r);
     } else {
-        if (g && !cg) /* replaces an empty classic group */
+        if (g && !mg) /* replaces an empty classic group */
             g->type->record_end(s, g);
-        consumer_decide_heartbeat(s, g, cg, r);
+        consumer_decide_heartbeat(s, g, mg, r);
     }
 }
 
@@ -345,7 +346,7 @@ static void describe_assignment(const struct step *s, struct arena *a, struct as
                                to->topic_partitions);
 }
 
-static void describe_member(const struct step *s, struct arena *a, const struct consumer *m,
+static void describe_member(const struct step *s, struct arena *a, const struct modern_member *m,
                             struct ConsumerGroupDescribeResponse_Member *to)
 {
     to->member_id = arena_copy(a, m->id);
@@ -381,13 +382,13 @@ void consumer_describe(struct step *s, struct step_request *r)
             continue;
         }
         to->group_state = SLICE(membership_state(g));
-        to->group_epoch = g->consumer->epoch;
-        to->assignment_epoch = g->consumer->assignment_epoch;
+        to->group_epoch = g->modern->epoch;
+        to->assignment_epoch = g->modern->assignment_epoch;
         PROTO_ARRAY_NEW(r->arena, ConsumerGroupDescribeResponse_Member, to->members,
-                        (int32_t)g->consumer->members.count);
-        map_each (struct consumer, m, &g->consumer->members)
+                        (int32_t)g->modern->members.count);
+        map_each (struct modern_member, m, &g->modern->members)
             describe_member(s, r->arena, m, &to->members.v[n++]);
-        to->assignor_name = arena_copy(r->arena, choose_assignor(s->gs, g->consumer, NULL, NULL));
+        to->assignor_name = arena_copy(r->arena, choose_assignor(s->gs, g->modern, NULL, NULL));
     }
     group_respond_committed(s, r);
 }

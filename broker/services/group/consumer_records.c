@@ -12,7 +12,7 @@ void consumer_record_group(struct step *s, struct slice group, int32_t epoch, in
     group_record_add(s, CONSUMER_GROUP_RECORD, &key, 0, &value);
 }
 
-void consumer_record_member(struct step *s, struct slice group, const struct consumer *m)
+void consumer_record_member(struct step *s, struct slice group, const struct modern_member *m)
 {
     struct ConsumerGroupMemberMetadataKey key = {.group_id = group, .member_id = m->id};
     struct ConsumerGroupMemberMetadataValue_ClassicMemberMetadata classic;
@@ -69,7 +69,7 @@ static current_topic *encode_current_assignment(struct arena *a, struct assignme
     return v;
 }
 
-void consumer_record_current(struct step *s, struct slice group, const struct consumer *m)
+void consumer_record_current(struct step *s, struct slice group, const struct modern_member *m)
 {
     struct ConsumerGroupCurrentMemberAssignmentKey key = {.group_id = group, .member_id = m->id};
     struct ConsumerGroupCurrentMemberAssignmentValue value;
@@ -89,14 +89,14 @@ void consumer_record_end(struct step *s, const struct group *g)
 {
     struct ConsumerGroupPartitionMetadataKey key = {.group_id = g->id};
 
-    patterns_record_unused(s, g->id, g->consumer, NULL, 0, NULL);
+    patterns_record_unused(s, g->id, g->modern, NULL, 0, NULL);
     group_record_add(s, CONSUMER_TOPICS_RECORD, &key, 0, NULL); /* or Kafka would revive the group from it */
     membership_record_end(s, g);
 }
 
 /* ---- Replay ---- */
 
-static void replay_classic_metadata(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+static void replay_classic_metadata(struct groups *gs, struct modern_group *mg, struct modern_member *m,
                                     const struct ConsumerGroupMemberMetadataValue_ClassicMemberMetadata *v)
 {
     int32_t n = v->supported_protocols.n;
@@ -105,33 +105,33 @@ static void replay_classic_metadata(struct groups *gs, struct consumer_group *cg
     for (int32_t i = 0; i < n; i++)
         protocols[i] = (member_protocol){.name = v->supported_protocols.v[i].name,
                                          .metadata = v->supported_protocols.v[i].metadata};
-    m->classic = member_protocols_copy(cg->heap, protocols, n);
-    votes_add(&cg->votes, m->classic);
+    m->classic = member_protocols_copy(mg->heap, protocols, n);
+    votes_add(&mg->votes, m->classic);
     m->classic_session_ms = v->session_timeout_ms;
 }
 
-static void replay_member(struct groups *gs, struct consumer_group *cg, struct slice id,
+static void replay_member(struct groups *gs, struct modern_group *mg, struct slice id,
                           const struct ConsumerGroupMemberMetadataValue *v)
 {
-    struct consumer *m = membership_find_or_add(cg, id);
+    struct modern_member *m = membership_find_or_add(mg, id);
 
-    heap_free(cg->heap, m->own.v);
-    m->own = topic_names_copy(cg->heap, v->subscribed_topic_names.v, v->subscribed_topic_names.n);
-    subscribers_remove(cg, m);
-    membership_set_text(cg, &m->regex, v->subscribed_topic_regex);
-    subscribers_add(cg, m);
-    consumer_refresh_topics(gs, cg, m, NULL);
-    membership_set_instance_id(cg, m, v->instance_id);
-    membership_set_text(cg, &m->rack_id, v->rack_id);
-    membership_set_text(cg, &m->client_id, v->client_id);
-    membership_set_text(cg, &m->client_host, v->client_host);
-    membership_set_text(cg, &m->assignor, v->server_assignor);
+    heap_free(mg->heap, m->own.v);
+    m->own = topic_names_copy(mg->heap, v->subscribed_topic_names.v, v->subscribed_topic_names.n);
+    subscribers_remove(mg, m);
+    membership_set_text(mg, &m->regex, v->subscribed_topic_regex);
+    subscribers_add(mg, m);
+    consumer_refresh_topics(gs, mg, m, NULL);
+    membership_set_instance_id(mg, m, v->instance_id);
+    membership_set_text(mg, &m->rack_id, v->rack_id);
+    membership_set_text(mg, &m->client_id, v->client_id);
+    membership_set_text(mg, &m->client_host, v->client_host);
+    membership_set_text(mg, &m->assignor, v->server_assignor);
     m->rebalance_timeout_ms = v->rebalance_timeout_ms;
-    votes_remove(&cg->votes, m->classic);
-    heap_free(cg->heap, m->classic);
+    votes_remove(&mg->votes, m->classic);
+    heap_free(mg->heap, m->classic);
     m->classic = NULL;
     if (v->classic_member_metadata && v->classic_member_metadata->supported_protocols.n > 0)
-        replay_classic_metadata(gs, cg, m, v->classic_member_metadata);
+        replay_classic_metadata(gs, mg, m, v->classic_member_metadata);
 }
 
 /* Converts a stored assignment. Old records have no per-partition epochs, so the member's epoch is used. */
@@ -156,45 +156,45 @@ static struct assignment decode_current_assignment(struct arena *a, const curren
     return assignment_normalize(to);
 }
 
-static void replay_current_assignment(struct groups *gs, struct consumer_group *cg, struct slice id,
+static void replay_current_assignment(struct groups *gs, struct modern_group *mg, struct slice id,
                                       const struct ConsumerGroupCurrentMemberAssignmentValue *v)
 {
-    struct consumer *m = membership_find_or_add(cg, id);
+    struct modern_member *m = membership_find_or_add(mg, id);
 
     m->epoch = v->member_epoch;
     m->previous_epoch = v->previous_member_epoch;
     m->state = (enum consumer_state)v->state;
-    membership_set_current(cg, m,
+    membership_set_current(mg, m,
                            decode_current_assignment(&gs->scratch, v->assigned_partitions.v,
                                                      v->assigned_partitions.n, v->member_epoch),
                            decode_current_assignment(&gs->scratch, v->partitions_pending_revocation.v,
                                                      v->partitions_pending_revocation.n, v->member_epoch));
 }
 
-static void replay_target(struct groups *gs, struct consumer_group *cg, struct slice id,
+static void replay_target(struct groups *gs, struct modern_group *mg, struct slice id,
                           const struct ConsumerGroupTargetAssignmentMemberValue *v)
 {
     struct assignment target;
 
     ASSIGNMENT_FROM_TOPICS(&gs->scratch, v->topic_partitions, &target);
-    membership_set_target(cg, membership_find_or_add(cg, id), target);
+    membership_set_target(mg, membership_find_or_add(mg, id), target);
 }
 
-void consumer_apply(struct groups *gs, struct consumer_group *cg, int16_t record, struct slice name,
+void consumer_apply(struct groups *gs, struct modern_group *mg, int16_t record, struct slice name,
                     const void *value)
 {
     if (record == CONSUMER_GROUP_RECORD) {
         const struct ConsumerGroupMetadataValue *v = value;
 
-        cg->epoch = v->epoch;
-        cg->topics_hash = v->metadata_hash;
+        mg->epoch = v->epoch;
+        mg->topics_hash = v->metadata_hash;
     } else if (record == CONSUMER_PATTERN_RECORD) {
-        patterns_replay(gs, cg, name, value);
+        patterns_replay(gs, mg, name, value);
     } else if (record == CONSUMER_MEMBER_RECORD) {
-        replay_member(gs, cg, name, value);
+        replay_member(gs, mg, name, value);
     } else if (record == CONSUMER_TARGET_RECORD) {
-        replay_target(gs, cg, name, value);
+        replay_target(gs, mg, name, value);
     } else {
-        replay_current_assignment(gs, cg, name, value);
+        replay_current_assignment(gs, mg, name, value);
     }
 }

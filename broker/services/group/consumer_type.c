@@ -17,11 +17,11 @@ enum err consumer_check_commit(struct step *s, struct group *g, struct step_requ
                                                struct slice topic, struct uuid *id))
 {
     const struct OffsetCommitRequest *in = r->in;
-    const struct consumer_group *cg = g->consumer;
-    struct consumer *m = map_get(&cg->members, in->member_id);
+    const struct modern_group *mg = g->modern;
+    struct modern_member *m = map_get(&mg->members, in->member_id);
     enum err stale = r->version < 9 || (m && m->classic) ? E_ILLEGAL_GENERATION : E_STALE_MEMBER_EPOCH;
 
-    if (in->generation_id_or_member_epoch < 0 && cg->members.count == 0)
+    if (in->generation_id_or_member_epoch < 0 && mg->members.count == 0)
         return E_OK;
     if (!m)
         return E_UNKNOWN_MEMBER_ID;
@@ -64,11 +64,11 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
 enum err consumer_check_fetch(const struct group *g,
                               const struct OffsetFetchRequest_OffsetFetchRequestGroup *in)
 {
-    const struct consumer *m;
+    const struct modern_member *m;
 
     if (!in->member_id.p && in->member_epoch < 0)
         return E_OK;
-    m = in->member_id.p ? map_get(&g->consumer->members, in->member_id) : NULL;
+    m = in->member_id.p ? map_get(&g->modern->members, in->member_id) : NULL;
     if (!m)
         return E_UNKNOWN_MEMBER_ID;
     return in->member_epoch == m->epoch ? E_OK : E_STALE_MEMBER_EPOCH;
@@ -76,7 +76,7 @@ enum err consumer_check_fetch(const struct group *g,
 
 static void read_subscription(const struct group *g, struct subscription *out)
 {
-    out->topics = &g->consumer->topics;
+    out->topics = &g->modern->topics;
     out->consumers = true;
     out->may_expire = true;
 }

@@ -1,5 +1,5 @@
 /* The groups of one partition of __consumer_offsets: members, generations, committed offsets. A pure core: step/step.h says how it
- * is driven. coordinator/group_coordinator.c has its row in the table of coordinators; the functions in that row take their
+ * is driven. group/group_coordinator.c has its row in the table of coordinators; the functions in that row take their
  * struct groups as `void *core`.
  *
  * Memory: a request that would add to a group is refused with COORDINATOR_NOT_AVAILABLE unless base/growth.h allows it. The limit

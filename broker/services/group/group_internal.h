@@ -110,7 +110,7 @@ struct group {
     const struct group_type *type;
     union { /* only the files of the type use its state */
         struct classic_group classic;
-        struct consumer_group *consumer;
+        struct modern_group *modern;
     };
 };
 
@@ -269,8 +269,8 @@ struct names {
     int32_t n;
 };
 
-/* Also the state of share groups and streams groups: see membership.h. */
-struct consumer_group {
+/* The state of a consumer, share or streams group: see membership.h. As in Kafka, "modern" is the opposite of "classic". */
+struct modern_group {
     struct heap *heap; /* its group's */
     struct group *group;
     const struct membership_type *type;
@@ -283,8 +283,8 @@ struct consumer_group {
     int32_t assignment_epoch;  /* -1: there is no target assignment yet */
     int64_t changed_ms;        /* wall clock of its last record, or of the loading */
     int64_t assignment_ms;     /* wall clock; 0: unknown */
-    struct map members;        /* id → struct consumer */
-    struct map static_members; /* group.instance.id → struct consumer */
+    struct map members;        /* id → struct modern_member */
+    struct map static_members; /* group.instance.id → struct modern_member */
     struct map topics;         /* name → struct subscribed_topic */
     struct map lists;          /* key → struct topic_list */
     size_t lists_weight;       /* the sum of topic_names_weight() over `lists` */
@@ -300,9 +300,9 @@ struct consumer_group {
 };
 
 /* Returns NULL if g is NULL or isn't a consumer group. */
-static inline struct consumer_group *consumer_group_of(const struct group *g)
+static inline struct modern_group *consumer_group_of(const struct group *g)
 {
-    return g && g->type == &consumer_type ? g->consumer : NULL;
+    return g && g->type == &consumer_type ? g->modern : NULL;
 }
 
 /* The topics that a regular expression matches, for all members that subscribe by it. */
@@ -318,7 +318,7 @@ struct pattern {
 /* The members that subscribe by one regular expression. It may have no struct pattern yet. */
 struct subscribers {
     struct slice regex;
-    struct list members; /* struct consumer.by_regex */
+    struct list members; /* struct modern_member.by_regex */
     uint32_t n;
     uint8_t text[];
 };
@@ -351,7 +351,7 @@ enum consumer_state { CONSUMER_STABLE = 0, CONSUMER_UNREVOKED = 1, CONSUMER_UNRE
 enum { CONSUMER_LEFT = -1, CONSUMER_LEFT_TEMPORARILY = -2 /* a static member that has left temporarily */ };
 enum { CONSUMER_NEW_GROUP_EPOCH = 1 }; /* as in Kafka: the first member's epoch is 2 */
 
-struct consumer {
+struct modern_member {
     struct slice id;
     struct slice instance_id; /* null: a dynamic member */
     struct slice rack_id;
@@ -391,15 +391,15 @@ enum {
 };
 
 void consumer_record_group(struct step *s, struct slice group, int32_t epoch, int64_t topics_hash);
-void consumer_record_member(struct step *s, struct slice group, const struct consumer *m);
+void consumer_record_member(struct step *s, struct slice group, const struct modern_member *m);
 void consumer_record_target(struct step *s, struct slice group, struct slice member,
                             struct assignment target);
-void consumer_record_current(struct step *s, struct slice group, const struct consumer *m);
+void consumer_record_current(struct step *s, struct slice group, const struct modern_member *m);
 void consumer_record_end(struct step *s, const struct group *g); /* its members have been removed */
-void consumer_apply(struct groups *gs, struct consumer_group *cg, int16_t record, struct slice name,
+void consumer_apply(struct groups *gs, struct modern_group *mg, int16_t record, struct slice name,
                     const void *value);
-bool consumer_partition_is_held(const struct consumer_group *cg,
-                                const struct assigned *p); /* cg == NULL: a new group */
+bool consumer_partition_is_held(const struct modern_group *mg,
+                                const struct assigned *p); /* mg == NULL: a new group */
 bool topic_names_has(const struct names *names, struct slice name);
 bool topic_names_same(const struct names *a, const struct names *b);
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n);
@@ -412,23 +412,23 @@ struct slice topic_names_key(struct arena *a, const struct names *names);
 /* Updates m->topics after its list of topics, its regular expression or the expression's topics have
  * changed. `like` is NULL, or a member with the same expression that has just been updated. If both name the same topics, m takes its
  * list without computing it again. */
-void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struct consumer *m,
-                             const struct consumer *like);
+void consumer_refresh_topics(struct groups *gs, struct modern_group *mg, struct modern_member *m,
+                             const struct modern_member *like);
 
 /* ---- patterns.c ---- */
 
 /* Sets m->topics, and resolves the member's regular expression unless that was done recently. If the matches have changed, returns them
  * and adds a record, which updates the other members with that expression. Otherwise returns NULL. */
-const struct names *pattern_resolve(struct step *s, struct slice group, const struct consumer_group *cg,
-                                    const struct step_request *r, struct consumer *m);
+const struct names *pattern_resolve(struct step *s, struct slice group, const struct modern_group *mg,
+                                    const struct step_request *r, struct modern_member *m);
 /* Removes the expressions that no member has any more. Members in `gone` don't count; m does, unless it is
  * NULL. */
-void patterns_record_unused(struct step *s, struct slice group, const struct consumer_group *cg,
-                            struct consumer *const *gone, int32_t n, const struct consumer *m);
+void patterns_record_unused(struct step *s, struct slice group, const struct modern_group *mg,
+                            struct modern_member *const *gone, int32_t n, const struct modern_member *m);
 /* Call them after m->regex is set, and before it changes or is freed. */
-void subscribers_add(struct consumer_group *cg, struct consumer *m);
-void subscribers_remove(struct consumer_group *cg, struct consumer *m);
-void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice regex,
+void subscribers_add(struct modern_group *mg, struct modern_member *m);
+void subscribers_remove(struct modern_group *mg, struct modern_member *m);
+void patterns_replay(struct groups *gs, struct modern_group *mg, struct slice regex,
                      const struct ConsumerGroupRegularExpressionValue *v); /* NULL: a tombstone */
 
 /* ---- reconcile.c ---- */
@@ -440,7 +440,7 @@ int32_t assignment_count_topics(struct assignment a);
 struct assignment assignment_normalize(struct assignment a);
 struct assignment assignment_union(struct arena *a, struct assignment x, struct assignment y);
 /* Returns the member's partitions, including those that it still has to revoke. */
-struct assignment assignment_with_revoking(struct arena *a, const struct consumer *m);
+struct assignment assignment_with_revoking(struct arena *a, const struct modern_member *m);
 int32_t *partition_numbers(struct arena *a, struct assignment topic);
 int32_t *partition_epochs(struct arena *a, struct assignment topic);
 struct assignment assignment_alloc(struct arena *a, int32_t capacity);
@@ -448,7 +448,7 @@ bool assignment_same(struct assignment a, struct assignment b); /* compares thei
 const struct assigned *assignment_find(struct assignment a, struct uuid topic_id, int32_t partition);
 
 struct reconcile {
-    const struct consumer_group *group;
+    const struct modern_group *group;
     const struct assignment
         *unreleased; /* what the member must wait for; NULL: all that is held in `group` */
     int32_t target_epoch;
@@ -460,10 +460,10 @@ struct reconcile {
     struct arena *arena;
 };
 /* Moves m's assignment, state and epoch as close to the target as is possible now. */
-void reconcile(const struct reconcile *r, struct consumer *m);
-bool reconcile_has_changed(const struct consumer *before, const struct consumer *after);
+void reconcile(const struct reconcile *r, struct modern_member *m);
+bool reconcile_has_changed(const struct modern_member *before, const struct modern_member *after);
 /* True if all that the member owns is assigned to it. If it has the previous epoch, it then only missed a response. */
-bool owns_only_assigned(const struct consumer *m, struct assignment owned);
+bool owns_only_assigned(const struct modern_member *m, struct assignment owned);
 
 /* ---- consumer_type.c: the checks of offsets, which streams groups share ---- */
 
@@ -486,13 +486,13 @@ void consumer_describe(struct step *s, struct step_request *r);
 /* Decides a heartbeat, or a JoinGroup in the form of one: r->in is a ConsumerGroupHeartbeatRequest. *m begins
  * as a copy of `old` (NULL: a new member), and gets the values that the step's records have. force_record: m's record
  * is written even if the request changes nothing. */
-void consumer_update_and_reconcile(struct step *s, struct slice group, struct consumer_group *cg,
-                                   struct consumer *old, const struct step_request *r, struct consumer *m,
-                                   bool force_record);
-/* Decides a ConsumerGroupHeartbeat. If g == NULL, `cg` is the group as it will be once the step's records are applied. */
-void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_group *cg,
+void consumer_update_and_reconcile(struct step *s, struct slice group, struct modern_group *mg,
+                                   struct modern_member *old, const struct step_request *r,
+                                   struct modern_member *m, bool force_record);
+/* Decides a ConsumerGroupHeartbeat. If g == NULL, `mg` is the group as it will be once the step's records are applied. */
+void consumer_decide_heartbeat(struct step *s, struct group *g, struct modern_group *mg,
                                struct step_request *r);
-void consumer_remove(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
+void consumer_remove(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n);
 
 /* ---- migration.c ---- */
 
@@ -501,7 +501,7 @@ bool migration_may_upgrade(const struct groups *gs, const struct group *g);
 void migration_upgrade(struct step *s, struct group *g, struct step_request *r);
 /* Adds the records that turn a group into a classic one. Returns false if the remaining members don't all use the classic protocol, or
  * have no assignor in common. */
-bool migration_downgrade(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
+bool migration_downgrade(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n);
 /* Finishes a downgrade after its records have been appended, or the append has failed with `err`. */
 void migration_finish_downgrade(struct step *s, enum err err);
 /* Members of the classic protocol in a group of the new one. */
@@ -588,10 +588,10 @@ enum {
 bool group_may_grow(const struct step *s, const struct group *g, size_t bytes);
 /* What a list of topics costs in a step: 1 for each name, and 1 for each 128 bytes of names. */
 size_t topic_names_weight(const struct names *names);
-/* True if the group's lists_weight and subscriptions may grow by so much. cg == NULL: the group is new. */
-bool limits_allow_topics(const struct consumer_group *cg, size_t weight, size_t subscriptions);
+/* True if the group's lists_weight and subscriptions may grow by so much. mg == NULL: the group is new. */
+bool limits_allow_topics(const struct modern_group *mg, size_t weight, size_t subscriptions);
 /* Checks these limits for one member's new subscription. old == NULL: the member is new. */
-bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, const struct consumer *old,
+bool limits_allow_subscription(struct step *s, const struct modern_group *mg, const struct modern_member *old,
                                const struct names *topics);
 /* Call this before a request is decided. false: the request has been refused. */
 bool limits_admit(struct step *s, struct step_request *r);

@@ -348,7 +348,7 @@ enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key
 static void note_change(struct group *g, struct step_time now)
 {
     if (g && g->type->membership)
-        g->consumer->changed_ms = now.wall_ms;
+        g->modern->changed_ms = now.wall_ms;
     else if (g)
         classic_on_stored(g);
 }

@@ -12,7 +12,7 @@ enum { RECORDS_PER_MEMBER = 3 };
 static size_t group_size(const struct group *g)
 {
     size_t offsets = heap_used(g->offsets_heap);
-    size_t members = g->type->membership ? RECORDS_PER_MEMBER * (size_t)g->consumer->members.count : 0;
+    size_t members = g->type->membership ? RECORDS_PER_MEMBER * (size_t)g->modern->members.count : 0;
 
     return heap_used(g->heap) + offsets +
            g->id.len * (members + offsets / (sizeof(struct committed) + ENTRY_BYTES));
@@ -165,19 +165,19 @@ size_t topic_names_weight(const struct names *names)
     return (size_t)names->n + bytes / NAME_BYTES_PER_WEIGHT;
 }
 
-bool limits_allow_topics(const struct consumer_group *cg, size_t weight, size_t subscriptions)
+bool limits_allow_topics(const struct modern_group *mg, size_t weight, size_t subscriptions)
 {
-    return (weight == 0 || (cg ? cg->lists_weight : 0) + weight <= LISTS_WEIGHT_MAX) &&
-           (subscriptions == 0 || (cg ? cg->subscriptions : 0) + subscriptions <= SUBSCRIPTIONS_MAX);
+    return (weight == 0 || (mg ? mg->lists_weight : 0) + weight <= LISTS_WEIGHT_MAX) &&
+           (subscriptions == 0 || (mg ? mg->subscriptions : 0) + subscriptions <= SUBSCRIPTIONS_MAX);
 }
 
-bool limits_allow_subscription(struct step *s, const struct consumer_group *cg, const struct consumer *old,
+bool limits_allow_subscription(struct step *s, const struct modern_group *mg, const struct modern_member *old,
                                const struct names *topics)
 {
-    bool shared = cg && map_get(&cg->lists, topic_names_key(&s->fx->arena, topics));
+    bool shared = mg && map_get(&mg->lists, topic_names_key(&s->fx->arena, topics));
     size_t freed = old && old->list && old->list->members == 1 ? topic_names_weight(&old->topics) : 0;
 
-    return limits_allow_topics(cg, shared ? 0 : growth_between(freed, topic_names_weight(topics)),
+    return limits_allow_topics(mg, shared ? 0 : growth_between(freed, topic_names_weight(topics)),
                                growth_between(old ? (size_t)old->topics.n : 0, (size_t)topics->n));
 }
 

@@ -14,28 +14,28 @@ struct group_timing group_timing(const struct groups *gs, enum group_protocol pr
 }
 
 /* True if the assignment interval has passed. `since` is negative if the previous coordinator's clock was ahead. */
-bool membership_may_assign(const struct step *s, const struct consumer_group *cg, int32_t interval_ms)
+bool membership_may_assign(const struct step *s, const struct modern_group *mg, int32_t interval_ms)
 {
-    int64_t since = cg ? s->now.wall_ms - cg->assignment_ms : 0;
+    int64_t since = mg ? s->now.wall_ms - mg->assignment_ms : 0;
 
-    return !cg || cg->assignment_ms == 0 || interval_ms == 0 || since < 0 || since >= interval_ms;
+    return !mg || mg->assignment_ms == 0 || interval_ms == 0 || since < 0 || since >= interval_ms;
 }
 
 bool membership_is_empty(const struct group *g)
 {
-    return g->consumer->members.count == 0;
+    return g->modern->members.count == 0;
 }
 
 const char *membership_state(const struct group *g)
 {
-    const struct consumer_group *cg = g->consumer;
+    const struct modern_group *mg = g->modern;
 
-    if (cg->members.count == 0)
+    if (mg->members.count == 0)
         return "Empty";
-    if (cg->epoch > cg->assignment_epoch)
+    if (mg->epoch > mg->assignment_epoch)
         return "Assigning";
-    map_each (struct consumer, m, &cg->members)
-        if (m->state != CONSUMER_STABLE || m->epoch != cg->assignment_epoch)
+    map_each (struct modern_member, m, &mg->members)
+        if (m->state != CONSUMER_STABLE || m->epoch != mg->assignment_epoch)
             return "Reconciling";
     return "Stable";
 }
@@ -51,17 +51,17 @@ struct slice membership_not_found(const struct step *s, struct arena *a, const s
 
 /* ---- Joining and leaving ---- */
 
-static bool is_epoch_valid(const struct consumer *m, int32_t epoch)
+static bool is_epoch_valid(const struct modern_member *m, int32_t epoch)
 {
     return epoch <= 0 || epoch == m->epoch || (epoch < m->epoch && epoch == m->previous_epoch);
 }
 
-struct refusal membership_find(const struct consumer_group *cg, struct member_claim claim,
-                               struct consumer **out)
+struct refusal membership_find(const struct modern_group *mg, struct member_claim claim,
+                               struct modern_member **out)
 {
-    struct consumer *m = !cg                   ? NULL
-                         : claim.instance_id.p ? map_get(&cg->static_members, claim.instance_id)
-                                               : map_get(&cg->members, claim.id);
+    struct modern_member *m = !mg                   ? NULL
+                              : claim.instance_id.p ? map_get(&mg->static_members, claim.instance_id)
+                                                    : map_get(&mg->members, claim.id);
 
     *out = m;
     if (!m)
@@ -77,7 +77,7 @@ struct refusal membership_find(const struct consumer_group *cg, struct member_cl
 }
 
 void membership_init_member(struct step *s, const struct group_type *type, struct slice group,
-                            const struct consumer *old, struct slice id, struct consumer *m)
+                            const struct modern_member *old, struct slice id, struct modern_member *m)
 {
     m->id = id;
     m->epoch = m->previous_epoch = 0;
@@ -89,36 +89,36 @@ void membership_init_member(struct step *s, const struct group_type *type, struc
     type->membership->record_current(s, group, m);
 }
 
-void membership_leave(struct step *s, struct group *g, struct consumer *m, int32_t epoch)
+void membership_leave(struct step *s, struct group *g, struct modern_member *m, int32_t epoch)
 {
     if (epoch == CONSUMER_LEFT_TEMPORARILY) {
-        struct consumer away = *m;
+        struct modern_member away = *m;
         away.epoch = CONSUMER_LEFT_TEMPORARILY;
         away.revoking = (struct assignment){0};
         away.assigned.v = arena_alloc(&s->fx->arena, (size_t)m->assigned.n * sizeof(away.assigned.v[0]));
         for (int32_t i = 0; i < m->assigned.n; i++)
             away.assigned.v[i] = (struct assigned){.topic_id = m->assigned.v[i].topic_id,
                                                    .partition = m->assigned.v[i].partition};
-        g->consumer->type->record_current(s, g->id, &away);
+        g->modern->type->record_current(s, g->id, &away);
     } else {
-        g->consumer->type->remove(s, g, &m, 1);
+        g->modern->type->remove(s, g, &m, 1);
     }
 }
 
 /* ---- Sessions ---- */
 
-void membership_start_rebalance_timeout(struct step *s, struct group *g, struct consumer *m)
+void membership_start_rebalance_timeout(struct step *s, struct group *g, struct modern_member *m)
 {
     if (m->rebalance_due == NEVER)
         m->rebalance_due = s->now.ms + m->rebalance_timeout_ms;
     group_wake_no_later_than(s->gs, g, m->rebalance_due);
 }
 
-void membership_renew_session(struct step *s, struct group *g, struct consumer *m)
+void membership_renew_session(struct step *s, struct group *g, struct modern_member *m)
 {
     m->deadline =
         s->now.ms + (m->classic ? m->classic_session_ms
-                                : group_timing(s->gs, g->consumer->type->protocol, g->id).session_timeout_ms);
+                                : group_timing(s->gs, g->modern->type->protocol, g->id).session_timeout_ms);
     group_wake_no_later_than(s->gs, g, m->deadline);
     if (!m->classic && m->state == CONSUMER_UNREVOKED)
         membership_start_rebalance_timeout(s, g, m);
@@ -126,28 +126,28 @@ void membership_renew_session(struct step *s, struct group *g, struct consumer *
 
 void membership_tick(struct step *s, struct group *g)
 {
-    struct consumer_group *cg = g->consumer;
-    struct consumer **gone = arena_alloc(&s->fx->arena, cg->members.count * sizeof(gone[0]));
+    struct modern_group *mg = g->modern;
+    struct modern_member **gone = arena_alloc(&s->fx->arena, mg->members.count * sizeof(gone[0]));
     int32_t n = 0;
 
-    map_each (struct consumer, m, &cg->members) {
+    map_each (struct modern_member, m, &mg->members) {
         if (m->deadline <= s->now.ms || m->rebalance_due <= s->now.ms) {
             gone[n++] = m;
             /* the time of a retry if the records can't be appended */
             m->deadline =
-                s->now.ms + group_timing(s->gs, g->consumer->type->protocol, g->id).session_timeout_ms;
+                s->now.ms + group_timing(s->gs, g->modern->type->protocol, g->id).session_timeout_ms;
             m->rebalance_due = NEVER;
         }
         group_wake_no_later_than(s->gs, g, m->deadline);
         group_wake_no_later_than(s->gs, g, m->rebalance_due);
     }
     if (n > 0)
-        cg->type->remove(s, g, gone, n);
+        mg->type->remove(s, g, gone, n);
 }
 
 void membership_loaded(struct step *s, struct group *g)
 {
-    map_each (struct consumer, m, &g->consumer->members) {
+    map_each (struct modern_member, m, &g->modern->members) {
         m->commit_order = commit_order_unknown(s);
         membership_renew_session(s, g, m);
     }
@@ -165,13 +165,13 @@ void membership_appended(struct step *s, enum err err)
 {
     const struct unfinished *left = &s->gs->unfinished;
     struct group *g = !err && left->session_group.p ? group_find(s->gs, left->session_group) : NULL;
-    struct consumer *m;
+    struct modern_member *m;
 
     if (!g || !g->type->membership)
         return;
     if (left->upgraded)
         membership_loaded(s, g);
-    m = map_get(&g->consumer->members, left->session_member);
+    m = map_get(&g->modern->members, left->session_member);
     if (!m)
         return;
     membership_renew_session(s, g, m);

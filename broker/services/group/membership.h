@@ -1,39 +1,39 @@
 /* What consumer groups (KIP-848), share groups and streams groups have in common. Their members send only heartbeats, and the coordinator
- * computes the assignments. All three keep a struct consumer_group with members of struct consumer, and store five kinds of record:
+ * computes the assignments. All three keep a struct modern_group with members of struct modern_member, and store five kinds of record:
  *
  *     for the group      its epoch; the epoch of its target assignment
  *     for each member    its metadata; its target assignment; its current assignment
  *
  * Always: only records change such a group, apart from its deadlines. A step works on a copy of the member, and records that.
- * Where a function takes `cg`, NULL is a group that the step's records will create. */
+ * Where a function takes `mg`, NULL is a group that the step's records will create. */
 #pragma once
 #include "broker/services/group/group_internal.h"
 
 /* What differs between the three. group_type.membership points to it. */
 struct membership_type {
     enum group_protocol protocol;
-    bool exclusive; /* a partition has one owner at a time, so consumer_group.held is kept */
+    bool exclusive; /* a partition has one owner at a time, so modern_group.held is kept */
     int16_t group_record, target_epoch_record, member_record, target_record, current_record;
 
-    void (*record_member)(struct step *s, struct slice group, const struct consumer *m);
+    void (*record_member)(struct step *s, struct slice group, const struct modern_member *m);
     void (*record_target)(struct step *s, struct slice group, struct slice member, struct assignment target);
-    void (*record_current)(struct step *s, struct slice group, const struct consumer *m);
+    void (*record_current)(struct step *s, struct slice group, const struct modern_member *m);
     /* Adds the records that remove these members and begin a new epoch. */
-    void (*remove)(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
+    void (*remove)(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n);
     /* Applies a decoded record, other than that of the target's epoch. `name` is the second field of its key, if any.
      * value == NULL: the tombstone of a record that isn't one of the five. */
-    void (*apply)(struct groups *gs, struct consumer_group *cg, int16_t record, struct slice name,
+    void (*apply)(struct groups *gs, struct modern_group *mg, int16_t record, struct slice name,
                   const void *value);
     /* Optional: they make and free what the type adds to a group or a member. */
-    void (*init_group)(struct groups *gs, struct consumer_group *cg);
-    void (*free_group)(struct groups *gs, struct consumer_group *cg); /* after its members */
-    void (*free_member)(struct consumer_group *cg, struct consumer *m);
+    void (*init_group)(struct groups *gs, struct modern_group *mg);
+    void (*free_group)(struct groups *gs, struct modern_group *mg); /* after its members */
+    void (*free_member)(struct modern_group *mg, struct modern_member *m);
 };
 
 /* Returns NULL if g is NULL or has another type. */
-static inline struct consumer_group *membership_of(const struct group *g, const struct group_type *type)
+static inline struct modern_group *membership_of(const struct group *g, const struct group_type *type)
 {
-    return g && g->type == type ? g->consumer : NULL;
+    return g && g->type == type ? g->modern : NULL;
 }
 
 /* Many messages and records have an array of topics, each with `topic_id` and `partitions`. These convert to and from it. */
@@ -86,21 +86,21 @@ struct group_timing group_timing(const struct groups *gs, enum group_protocol pr
 /* Finds the member that sent a heartbeat; *out is NULL for a new one. A static member that left temporarily returns with a new id. The
  * member's previous epoch is accepted, because it may have missed a response. If partitions are exclusive, the caller must then check
  * that it owns only those assigned to it, and refuse it with MEMBER_FENCED otherwise. */
-struct refusal membership_find(const struct consumer_group *cg, struct member_claim claim,
-                               struct consumer **out);
+struct refusal membership_find(const struct modern_group *mg, struct member_claim claim,
+                               struct modern_member **out);
 #define MEMBER_FENCED                                                                                        \
     ((struct refusal){E_FENCED_MEMBER_EPOCH, "The member must give up all its partitions and join again."})
 /* Makes *m a new member with that id. old: the static member that it replaces, or NULL. */
 void membership_init_member(struct step *s, const struct group_type *type, struct slice group,
-                            const struct consumer *old, struct slice id, struct consumer *m);
+                            const struct modern_member *old, struct slice id, struct modern_member *m);
 /* Removes the member. With the epoch CONSUMER_LEFT_TEMPORARILY, it keeps its partitions until its session expires. */
-void membership_leave(struct step *s, struct group *g, struct consumer *m, int32_t epoch);
+void membership_leave(struct step *s, struct group *g, struct modern_member *m, int32_t epoch);
 /* Starts the member's session when the step's records have been applied: only then does a new member exist. */
 void membership_start_session(struct step *s, struct slice group, struct slice member);
-void membership_renew_session(struct step *s, struct group *g, struct consumer *m);
+void membership_renew_session(struct step *s, struct group *g, struct modern_member *m);
 /* The member must revoke its partitions, join or sync within its rebalance timeout, or it is removed. */
-void membership_start_rebalance_timeout(struct step *s, struct group *g, struct consumer *m);
-bool membership_may_assign(const struct step *s, const struct consumer_group *cg, int32_t interval_ms);
+void membership_start_rebalance_timeout(struct step *s, struct group *g, struct modern_member *m);
+bool membership_may_assign(const struct step *s, const struct modern_group *mg, int32_t interval_ms);
 /* The error message for a request that names a missing group, or one of another type. */
 struct slice membership_not_found(const struct step *s, struct arena *a, const struct group_type *type,
                                   struct slice group);
@@ -117,26 +117,26 @@ void membership_tick(struct step *s, struct group *g);
 /* ---- metadata_hash.c ---- */
 
 /* If the hash of its topics changes, a group needs a new target assignment. It may reorder `topics`, which has no duplicates. */
-int64_t metadata_hash(const struct groups *gs, struct consumer_group *cg, const struct image_topic **topics,
+int64_t metadata_hash(const struct groups *gs, struct modern_group *mg, const struct image_topic **topics,
                       int n);
 
 /* ---- membership_topics.c: the topics that members subscribe to ---- */
 
 /* The hash of all topics that members subscribe to, without the members in `gone` and with `m` (unless it is NULL). */
-int64_t topics_hash(const struct step *s, struct consumer_group *cg, struct consumer *const *gone,
-                    int32_t gone_n, const struct consumer *m);
+int64_t topics_hash(const struct step *s, struct modern_group *mg, struct modern_member *const *gone,
+                    int32_t gone_n, const struct modern_member *m);
 /* True if the group needs a new epoch when `m` replaces `old`, because m's subscription has `changed` or a topic has. Sets *hash then. */
-bool membership_needs_epoch(const struct step *s, struct consumer_group *cg, struct consumer *old,
-                            const struct consumer *m, bool changed, int64_t *hash);
+bool membership_needs_epoch(const struct step *s, struct modern_group *mg, struct modern_member *old,
+                            const struct modern_member *m, bool changed, int64_t *hash);
 struct assignment assignment_existing(const struct step *s,
                                       struct assignment all); /* the partitions that exist */
 struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, int32_t *n);
 /* Returns the input of an assignor: these members in their order, and those of their topics that exist. */
-struct assignor_task membership_assignor_task(const struct step *s, struct consumer *const *members,
+struct assignor_task membership_assignor_task(const struct step *s, struct modern_member *const *members,
                                               int32_t n);
 /* Records the assignor's result as the target assignment of `epoch`. */
 void membership_record_targets(struct step *s, const struct group_type *type, struct slice group,
-                               struct consumer *const *members, const struct assignor_task *task,
+                               struct modern_member *const *members, const struct assignor_task *task,
                                int32_t epoch);
 
 /* ---- membership_records.c ---- */
@@ -147,12 +147,12 @@ void membership_record_removal(struct step *s, const struct group_type *type, st
                                struct slice member);
 
 /* For membership_type.apply(). They copy their arguments. */
-struct consumer *membership_find_or_add(struct consumer_group *cg, struct slice id);
-void membership_set_text(struct consumer_group *cg, struct slice *to, struct slice from);
-void membership_set_instance_id(struct consumer_group *cg, struct consumer *m, struct slice instance_id);
-void membership_set_assignment(struct consumer_group *cg, struct assignment *to, struct assignment from);
-void membership_set_target(struct consumer_group *cg, struct consumer *m, struct assignment target);
-void membership_set_current(struct consumer_group *cg, struct consumer *m, struct assignment assigned,
+struct modern_member *membership_find_or_add(struct modern_group *mg, struct slice id);
+void membership_set_text(struct modern_group *mg, struct slice *to, struct slice from);
+void membership_set_instance_id(struct modern_group *mg, struct modern_member *m, struct slice instance_id);
+void membership_set_assignment(struct modern_group *mg, struct assignment *to, struct assignment from);
+void membership_set_target(struct modern_group *mg, struct modern_member *m, struct assignment target);
+void membership_set_current(struct modern_group *mg, struct modern_member *m, struct assignment assigned,
                             struct assignment revoking);
 
 /* For the rows of group types. */

@@ -10,8 +10,8 @@ static const struct image_topic *find_topic(const struct step *s, struct slice n
     return group_topic_by_name(s->gs, name);
 }
 
-int64_t topics_hash(const struct step *s, struct consumer_group *cg, struct consumer *const *gone,
-                    int32_t gone_n, const struct consumer *m)
+int64_t topics_hash(const struct step *s, struct modern_group *mg, struct modern_member *const *gone,
+                    int32_t gone_n, const struct modern_member *m)
 {
     const struct image_topic *t;
     VECTOR(const struct image_topic *) topics = {0};
@@ -21,13 +21,13 @@ int64_t topics_hash(const struct step *s, struct consumer_group *cg, struct cons
 
         if (l && ++l->leaving == l->members)
             for (int32_t j = 0; j < l->topics.n; j++)
-                ((struct subscribed_topic *)map_get(&cg->topics, l->topics.v[j]))->leaving++;
+                ((struct subscribed_topic *)map_get(&mg->topics, l->topics.v[j]))->leaving++;
     }
     for (int32_t i = 0; i < gone_n; i++)
         if (gone[i]->list)
             gone[i]->list->leaving = 0;
-    if (cg)
-        map_each (struct subscribed_topic, sub, &cg->topics) {
+    if (mg)
+        map_each (struct subscribed_topic, sub, &mg->topics) {
             t = sub->lists > sub->leaving ? find_topic(s, sub->name) : NULL;
             sub->leaving = 0;
             if (t && !(m && topic_names_has(&m->topics, sub->name)))
@@ -38,18 +38,18 @@ int64_t topics_hash(const struct step *s, struct consumer_group *cg, struct cons
         if (t)
             *vector_add(&s->fx->arena, &topics) = t;
     }
-    return metadata_hash(s->gs, cg, topics.v, topics.n);
+    return metadata_hash(s->gs, mg, topics.v, topics.n);
 }
 
-bool membership_needs_epoch(const struct step *s, struct consumer_group *cg, struct consumer *old,
-                            const struct consumer *m, bool changed, int64_t *hash)
+bool membership_needs_epoch(const struct step *s, struct modern_group *mg, struct modern_member *old,
+                            const struct modern_member *m, bool changed, int64_t *hash)
 {
-    if (!changed && cg && cg->images == s->gs->images)
+    if (!changed && mg && mg->images == s->gs->images)
         return false;
-    *hash = topics_hash(s, cg, &old, old != NULL, m);
-    if (changed || !cg || *hash != cg->topics_hash)
+    *hash = topics_hash(s, mg, &old, old != NULL, m);
+    if (changed || !mg || *hash != mg->topics_hash)
         return true;
-    cg->images = s->gs->images;
+    mg->images = s->gs->images;
     return false;
 }
 
@@ -101,7 +101,7 @@ static int index_order(const void *a, const void *b)
 }
 
 /* For each member, finds the index of the first member with the same list of topics, which may be the member itself. */
-static int32_t *first_with_list(const struct step *s, struct consumer *const *members, int32_t n)
+static int32_t *first_with_list(const struct step *s, struct modern_member *const *members, int32_t n)
 {
     int32_t *first = arena_alloc(&s->fx->arena, (size_t)n * sizeof(first[0]));
     struct map seen; /* address of a list's names → its first member's entry in `first` */
@@ -120,7 +120,8 @@ static int32_t *first_with_list(const struct step *s, struct consumer *const *me
 }
 
 /* Fills in the topics that exist, and which of them each member subscribes to. */
-static void fill_task_topics(const struct step *s, struct consumer *const *members, struct assignor_task *t)
+static void fill_task_topics(const struct step *s, struct modern_member *const *members,
+                             struct assignor_task *t)
 {
     struct map index; /* name → its entry in t->topics */
     struct arena *a = t->arena;
@@ -160,7 +161,7 @@ static void fill_task_topics(const struct step *s, struct consumer *const *membe
     map_drop(&index);
 }
 
-struct assignor_task membership_assignor_task(const struct step *s, struct consumer *const *members,
+struct assignor_task membership_assignor_task(const struct step *s, struct modern_member *const *members,
                                               int32_t n)
 {
     struct assignor_task task = {.arena = &s->fx->arena, .members_n = n};
@@ -174,7 +175,7 @@ struct assignor_task membership_assignor_task(const struct step *s, struct consu
 }
 
 void membership_record_targets(struct step *s, const struct group_type *type, struct slice group,
-                               struct consumer *const *members, const struct assignor_task *task,
+                               struct modern_member *const *members, const struct assignor_task *task,
                                int32_t epoch)
 {
     for (int32_t i = 0; i < task->members_n; i++)

@@ -105,16 +105,16 @@ static int64_t fingerprint_topics(const struct image_topic **topics, int n)
     return (int64_t)sum;
 }
 
-int64_t metadata_hash(const struct groups *gs, struct consumer_group *cg, const struct image_topic **topics,
+int64_t metadata_hash(const struct groups *gs, struct modern_group *mg, const struct image_topic **topics,
                       int n)
 {
     int64_t fingerprint = fingerprint_topics(topics, n);
 
-    if (!cg)
+    if (!mg)
         return hash_group(gs, topics, n);
-    if (fingerprint == cg->topics_hash)
+    if (fingerprint == mg->topics_hash)
         return fingerprint; /* the epoch is from release 0.1.0, and the topics are the same */
-    if (fingerprint != cg->last_hashed.fingerprint)
-        cg->last_hashed = (struct hashed_topics){fingerprint, hash_group(gs, topics, n)};
-    return cg->last_hashed.hash;
+    if (fingerprint != mg->last_hashed.fingerprint)
+        mg->last_hashed = (struct hashed_topics){fingerprint, hash_group(gs, topics, n)};
+    return mg->last_hashed.hash;
 }

@@ -105,24 +105,24 @@ bool migration_may_upgrade(const struct groups *gs, const struct group *g)
 }
 
 static bool to_consumer_member(struct step *s, const struct group *g, struct slice protocol,
-                               const struct member *m, struct consumer *to)
+                               const struct member *m, struct modern_member *to)
 {
     struct ConsumerProtocolSubscription sub;
 
     if (!read_subscription(&s->fx->arena, group_member_metadata(m, protocol), &sub))
         return false;
-    *to = (struct consumer){.id = m->id,
-                            .instance_id = m->instance_id,
-                            .rack_id = sub.rack_id,
-                            .client_id = m->client_id,
-                            .client_host = m->client_host,
-                            .own = topic_names_sorted(&s->fx->arena, sub.topics.v, sub.topics.n),
-                            .classic = m->protocols,
-                            .classic_session_ms = m->session_timeout_ms,
-                            .rebalance_timeout_ms = m->rebalance_timeout_ms,
-                            .epoch = g->classic.generation,
-                            .previous_epoch = g->classic.generation,
-                            .state = CONSUMER_STABLE};
+    *to = (struct modern_member){.id = m->id,
+                                 .instance_id = m->instance_id,
+                                 .rack_id = sub.rack_id,
+                                 .client_id = m->client_id,
+                                 .client_host = m->client_host,
+                                 .own = topic_names_sorted(&s->fx->arena, sub.topics.v, sub.topics.n),
+                                 .classic = m->protocols,
+                                 .classic_session_ms = m->session_timeout_ms,
+                                 .rebalance_timeout_ms = m->rebalance_timeout_ms,
+                                 .epoch = g->classic.generation,
+                                 .previous_epoch = g->classic.generation,
+                                 .state = CONSUMER_STABLE};
     return read_assignment(s, m->assignment, g->classic.generation, &to->assigned);
 }
 
@@ -137,7 +137,7 @@ static bool record_upgrade(struct step *s, struct group *g)
 
     map_init(&lists, s->gs->heap, s->gs->seed);
     map_each (struct member, m, &g->classic.members) {
-        struct consumer c;
+        struct modern_member c;
         ok = to_consumer_member(s, g, protocol, m, &c);
         if (ok) {
             weight +=
@@ -161,9 +161,9 @@ static bool record_upgrade(struct step *s, struct group *g)
 }
 
 /* A classic group's leader may give a partition to several members. Kafka can't load a consumer group like that. */
-static bool has_shared_partition(const struct consumer_group *cg)
+static bool has_shared_partition(const struct modern_group *mg)
 {
-    map_each (struct held_partition, h, &cg->held)
+    map_each (struct held_partition, h, &mg->held)
         if (h->members > 1)
             return true;
     return false;
@@ -173,7 +173,7 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
 {
     struct step_effects *fx = s->fx;
     struct groups *converted; /* a temporary copy with the records applied, for the joining member */
-    struct consumer_group *cg;
+    struct modern_group *mg;
     int32_t first;
 
     classic_record_end(s, g);
@@ -187,12 +187,12 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
     converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     for (int32_t i = first; i < fx->records.n; i++)
         ASSERT(!groups_replay(converted, fx->records.v[i].key, fx->records.v[i].value, SLICE_NULL));
-    cg = group_find(converted, g->id)->consumer;
-    if (has_shared_partition(cg)) {
+    mg = group_find(converted, g->id)->modern;
+    if (has_shared_partition(mg)) {
         group_refuse(r, E_GROUP_ID_NOT_FOUND);
         group_respond(s, r);
     } else {
-        consumer_decide_heartbeat(s, NULL, cg, r);
+        consumer_decide_heartbeat(s, NULL, mg, r);
     }
     s->gs->unfinished.upgraded = s->gs->unfinished.session_member.p != NULL;
     if (s->gs->unfinished.upgraded)
@@ -205,27 +205,27 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
 /* ---- Back to the classic protocol ---- */
 
 /* A stored record may give a member the instance id of another one. A classic group can't have both. */
-static bool may_be_classic(const struct consumer_group *cg, const struct consumer *m)
+static bool may_be_classic(const struct modern_group *mg, const struct modern_member *m)
 {
-    return m->classic && (!m->instance_id.p || map_get(&cg->static_members, m->instance_id) == m);
+    return m->classic && (!m->instance_id.p || map_get(&mg->static_members, m->instance_id) == m);
 }
 
-static bool may_downgrade(const struct groups *gs, const struct consumer_group *cg,
-                          struct consumer *const *gone, int32_t n)
+static bool may_downgrade(const struct groups *gs, const struct modern_group *mg,
+                          struct modern_member *const *gone, int32_t n)
 {
-    uint32_t left = cg->members.count - (uint32_t)n, classic = 0;
+    uint32_t left = mg->members.count - (uint32_t)n, classic = 0;
 
-    if (!gs->config.downgrade || left == 0 || left > cg->votes.members ||
+    if (!gs->config.downgrade || left == 0 || left > mg->votes.members ||
         left > (uint32_t)gs->config.max_size)
         return false;
-    map_each (struct consumer, m, &cg->members)
-        classic += may_be_classic(cg, m);
+    map_each (struct modern_member, m, &mg->members)
+        classic += may_be_classic(mg, m);
     for (int32_t i = 0; i < n; i++)
-        classic -= may_be_classic(cg, gone[i]);
+        classic -= may_be_classic(mg, gone[i]);
     return classic == left;
 }
 
-static struct member *to_classic_member(struct group *g, const struct consumer *c)
+static struct member *to_classic_member(struct group *g, const struct modern_member *c)
 {
     struct member *m = group_member_new(g, c->id, c->instance_id, c->client_id, c->client_host);
 
@@ -237,25 +237,25 @@ static struct member *to_classic_member(struct group *g, const struct consumer *
 
 /* The classic group starts with a rebalance, because a member has left. Its record already has the next generation, without assignments.
  * So if the coordinator crashes meanwhile, all members must rejoin before any gets a partition. */
-bool migration_downgrade(struct step *s, struct group *g, struct consumer *const *gone, int32_t n)
+bool migration_downgrade(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n)
 {
-    struct consumer_group *cg = g->consumer;
+    struct modern_group *mg = g->modern;
     struct groups *converted;
     struct group *to;
     struct map leaving;
 
-    if (!may_downgrade(s->gs, cg, gone, n))
+    if (!may_downgrade(s->gs, mg, gone, n))
         return false;
     converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     to = group_new(converted, g->id, s->now.wall_ms);
     group_set_owner(converted, to, group_next_owner(s, g->id));
     to->classic.state = GROUP_STABLE;
-    to->classic.generation = group_next_epoch(cg->epoch);
+    to->classic.generation = group_next_epoch(mg->epoch);
     to->classic.protocol_type = heap_copy(to->heap, SLICE("consumer"));
     map_init(&leaving, s->gs->heap, s->gs->seed);
     for (int32_t i = 0; i < n; i++)
         (void)map_put(&leaving, gone[i]->id, gone[i]);
-    map_each (struct consumer, c, &cg->members)
+    map_each (struct modern_member, c, &mg->members)
         if (!map_get(&leaving, c->id))
             group_member_add(to, to_classic_member(to, c));
     map_drop(&leaving);
@@ -264,14 +264,14 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
         groups_close(converted, E_NOT_COORDINATOR, s->fx);
         return false;
     }
-    map_each (struct consumer, c, &cg->members)
+    map_each (struct modern_member, c, &mg->members)
         membership_record_removal(s, &consumer_type, g->id, c->id);
-    patterns_record_unused(s, g->id, cg, gone, n, NULL);
+    patterns_record_unused(s, g->id, mg, gone, n, NULL);
     consumer_record_end(s, g);
     classic_record_group(s, to, true);
-    to->classic.generation = cg->epoch;
+    to->classic.generation = mg->epoch;
     map_each (struct member, m, &to->classic.members) {
-        const struct consumer *c = map_get(&cg->members, m->id);
+        const struct modern_member *c = map_get(&mg->members, m->id);
         group_member_assign(to, m,
                             write_assignment(s, &s->fx->arena, assignment_with_revoking(&s->fx->arena, c),
                                              c->classic->v[0].metadata));
@@ -304,35 +304,35 @@ void migration_finish_downgrade(struct step *s, enum err err)
 /* ---- Classic members in a consumer group ---- */
 
 /* True if all other classic members support one of the request's protocols. This keeps a later downgrade possible. */
-static bool protocols_compatible(struct consumer_group *cg, const struct JoinGroupRequest *in,
-                                 const struct consumer *old)
+static bool protocols_compatible(struct modern_group *mg, const struct JoinGroupRequest *in,
+                                 const struct modern_member *old)
 {
     const struct member_protocols *had = old ? old->classic : NULL;
     bool agree;
 
-    votes_remove(&cg->votes, had);
-    agree = votes_agree(&cg->votes, in->protocols.v, in->protocols.n);
-    votes_add(&cg->votes, had);
+    votes_remove(&mg->votes, had);
+    agree = votes_agree(&mg->votes, in->protocols.v, in->protocols.n);
+    votes_add(&mg->votes, had);
     return agree && slice_eq(in->protocol_type, SLICE("consumer"));
 }
 
-static enum err find_static_member(const struct consumer_group *cg, struct slice id, struct slice instance_id,
-                                   struct consumer **out)
+static enum err find_static_member(const struct modern_group *mg, struct slice id, struct slice instance_id,
+                                   struct modern_member **out)
 {
-    *out = map_get(&cg->static_members, instance_id);
+    *out = map_get(&mg->static_members, instance_id);
     if (!*out)
         return E_UNKNOWN_MEMBER_ID;
     return slice_eq((*out)->id, id) ? E_OK : E_FENCED_INSTANCE_ID;
 }
 
 /* Finds a member that uses the classic protocol. */
-static enum err find_classic_member(const struct consumer_group *cg, struct slice id,
-                                    struct slice instance_id, struct consumer **out)
+static enum err find_classic_member(const struct modern_group *mg, struct slice id, struct slice instance_id,
+                                    struct modern_member **out)
 {
-    enum err err = instance_id.p ? find_static_member(cg, id, instance_id, out) : E_OK;
+    enum err err = instance_id.p ? find_static_member(mg, id, instance_id, out) : E_OK;
 
     if (!instance_id.p)
-        *out = map_get(&cg->members, id);
+        *out = map_get(&mg->members, id);
     return err ? err : *out && (*out)->classic ? E_OK : E_UNKNOWN_MEMBER_ID;
 }
 
@@ -371,12 +371,12 @@ static struct member_protocols *shallow_copy_protocols(struct arena *a, const st
     return p;
 }
 
-static void join_classic_member(struct step *s, struct group *g, struct consumer *old, struct slice id,
+static void join_classic_member(struct step *s, struct group *g, struct modern_member *old, struct slice id,
                                 const struct ConsumerProtocolSubscription *sub, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct JoinGroupResponse *out = r->out;
-    struct consumer m = {.state = CONSUMER_STABLE};
+    struct modern_member m = {.state = CONSUMER_STABLE};
     struct ConsumerGroupHeartbeatRequest beat;
     struct step_request as = *r;
     bool force_record = !old || !old->classic || old->classic_session_ms != in->session_timeout_ms ||
@@ -390,7 +390,7 @@ static void join_classic_member(struct step *s, struct group *g, struct consumer
         membership_init_member(s, &consumer_type, g->id, old, id, &m);
     join_to_heartbeat(s, r, sub, &beat);
     as.in = &beat;
-    consumer_update_and_reconcile(s, in->group_id, g->consumer, old, &as, &m, force_record);
+    consumer_update_and_reconcile(s, in->group_id, g->modern, old, &as, &m, force_record);
     out->generation_id = m.epoch;
     out->protocol_type = SLICE("consumer");
     out->protocol_name = arena_copy(r->arena, in->protocols.v[0].name);
@@ -407,25 +407,25 @@ static void join_classic_member(struct step *s, struct group *g, struct consumer
 void mixed_join(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
-    struct consumer_group *cg = g->consumer;
+    struct modern_group *mg = g->modern;
     struct ConsumerProtocolSubscription sub;
     char *text = arena_alloc(r->arena, UUID_TEXT_LEN + 1);
     bool unknown = in->member_id.len == 0;
-    struct consumer *old = NULL;
+    struct modern_member *old = NULL;
     enum err err = E_OK;
     struct slice id;
 
     uuid_text(r->random, text);
     id = unknown ? SLICE(text) : in->member_id;
     if (!in->group_instance_id.p)
-        old = map_get(&cg->members, id);
+        old = map_get(&mg->members, id);
     else if (unknown)
-        old = map_get(&cg->static_members, in->group_instance_id); /* a static member has restarted */
+        old = map_get(&mg->static_members, in->group_instance_id); /* a static member has restarted */
     else
-        err = find_static_member(cg, id, in->group_instance_id, &old);
-    if (!err && !old && cg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
+        err = find_static_member(mg, id, in->group_instance_id, &old);
+    if (!err && !old && mg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
         err = E_GROUP_MAX_SIZE_REACHED;
-    if (!err && ((!s->gs->config.upgrade && !s->gs->config.downgrade) || !protocols_compatible(cg, in, old)))
+    if (!err && ((!s->gs->config.upgrade && !s->gs->config.downgrade) || !protocols_compatible(mg, in, old)))
         err = E_INCONSISTENT_GROUP_PROTOCOL;
     if (!err && unknown && !in->group_instance_id.p && r->version >= 4)
         err = E_MEMBER_ID_REQUIRED;
@@ -438,10 +438,10 @@ void mixed_join(struct step *s, struct group *g, struct step_request *r)
 }
 
 static enum err sync_check(struct step *s, struct group *g, const struct step_request *r,
-                           struct consumer **out)
+                           struct modern_member **out)
 {
     const struct SyncGroupRequest *in = r->in;
-    enum err err = find_classic_member(g->consumer, in->member_id, in->group_instance_id, out);
+    enum err err = find_classic_member(g->modern, in->member_id, in->group_instance_id, out);
 
     if (err)
         return err;
@@ -451,7 +451,7 @@ static enum err sync_check(struct step *s, struct group *g, const struct step_re
         (in->protocol_type.p && !slice_eq(in->protocol_type, SLICE("consumer"))) ||
         (in->protocol_name.p && !slice_eq(in->protocol_name, (*out)->classic->v[0].name)))
         return E_INCONSISTENT_GROUP_PROTOCOL;
-    if (g->consumer->assignment_epoch <= (*out)->epoch || (*out)->state == CONSUMER_UNREVOKED)
+    if (g->modern->assignment_epoch <= (*out)->epoch || (*out)->state == CONSUMER_UNREVOKED)
         return E_OK;
     membership_start_rebalance_timeout(s, g, *out);
     return E_REBALANCE_IN_PROGRESS;
@@ -461,7 +461,7 @@ void mixed_sync(struct step *s, struct group *g, struct step_request *r)
 {
     const struct SyncGroupRequest *in = r->in;
     struct SyncGroupResponse *out = r->out;
-    struct consumer *m;
+    struct modern_member *m;
     enum err err = sync_check(s, g, r, &m);
 
     out->error_code = err_wire(err);
@@ -476,11 +476,11 @@ void mixed_sync(struct step *s, struct group *g, struct step_request *r)
 }
 
 /* True if other members still hold a partition of m's target. */
-static bool waits_for_others(const struct consumer_group *cg, const struct consumer *m)
+static bool waits_for_others(const struct modern_group *mg, const struct modern_member *m)
 {
     for (int32_t i = 0; i < m->target.n; i++)
         if (!assignment_find(m->assigned, m->target.v[i].topic_id, m->target.v[i].partition) &&
-            consumer_partition_is_held(cg, &m->target.v[i]))
+            consumer_partition_is_held(mg, &m->target.v[i]))
             return true;
     return false;
 }
@@ -488,16 +488,16 @@ static bool waits_for_others(const struct consumer_group *cg, const struct consu
 void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
 {
     const struct HeartbeatRequest *in = r->in;
-    const struct consumer_group *cg = g->consumer;
-    struct consumer *m;
-    enum err err = find_classic_member(cg, in->member_id, in->group_instance_id, &m);
+    const struct modern_group *mg = g->modern;
+    struct modern_member *m;
+    enum err err = find_classic_member(mg, in->member_id, in->group_instance_id, &m);
 
     if (!err && in->generation_id != m->epoch)
         err = E_ILLEGAL_GENERATION;
     if (!err) {
         membership_renew_session(s, g, m);
-        if (m->epoch < cg->assignment_epoch || m->state == CONSUMER_UNREVOKED ||
-            (m->state == CONSUMER_UNRELEASED && !waits_for_others(cg, m))) {
+        if (m->epoch < mg->assignment_epoch || m->state == CONSUMER_UNREVOKED ||
+            (m->state == CONSUMER_UNRELEASED && !waits_for_others(mg, m))) {
             membership_start_rebalance_timeout(s, g, m);
             err = E_REBALANCE_IN_PROGRESS;
         }
@@ -507,11 +507,11 @@ void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
 }
 
 /* An admin removes a static member by its instance id alone, whatever its protocol. */
-static enum err add_leaving_member(const struct consumer_group *cg, struct slice id, struct slice instance_id,
+static enum err add_leaving_member(const struct modern_group *mg, struct slice id, struct slice instance_id,
                                    struct map *gone)
 {
-    struct consumer *m =
-        instance_id.p ? map_get(&cg->static_members, instance_id) : map_get(&cg->members, id);
+    struct modern_member *m =
+        instance_id.p ? map_get(&mg->static_members, instance_id) : map_get(&mg->members, id);
 
     if (!m || map_get(gone, m->id))
         return E_UNKNOWN_MEMBER_ID;
@@ -525,24 +525,24 @@ void mixed_leave(struct step *s, struct group *g, struct step_request *r)
 {
     const struct LeaveGroupRequest *in = r->in;
     struct LeaveGroupResponse *out = r->out;
-    struct consumer **list;
+    struct modern_member **list;
     struct map gone;
     int32_t n = 0;
 
     map_init(&gone, s->gs->heap, s->gs->seed);
     if (r->version < 3) {
-        out->error_code = err_wire(add_leaving_member(g->consumer, in->member_id, SLICE_NULL, &gone));
+        out->error_code = err_wire(add_leaving_member(g->modern, in->member_id, SLICE_NULL, &gone));
     } else {
         PROTO_ARRAY_NEW(r->arena, LeaveGroupResponse_MemberResponse, out->members, in->members.n);
         for (int32_t i = 0; i < in->members.n; i++) {
             out->members.v[i].member_id = in->members.v[i].member_id;
             out->members.v[i].group_instance_id = in->members.v[i].group_instance_id;
             out->members.v[i].error_code = err_wire(add_leaving_member(
-                g->consumer, in->members.v[i].member_id, in->members.v[i].group_instance_id, &gone));
+                g->modern, in->members.v[i].member_id, in->members.v[i].group_instance_id, &gone));
         }
     }
     list = arena_alloc(&s->fx->arena, gone.count * sizeof(list[0]));
-    map_each (struct consumer, m, &gone)
+    map_each (struct modern_member, m, &gone)
         list[n++] = m;
     map_drop(&gone);
     if (n > 0)

@@ -14,7 +14,7 @@ static int64_t last_used_ms(const struct groups *gs, const struct group *g)
 
     if (!g->type->is_empty(g))
         return OWNED_IN_USE;
-    last = g->type->membership ? g->consumer->changed_ms : group_empty_since_ms(gs, g);
+    last = g->type->membership ? g->modern->changed_ms : group_empty_since_ms(gs, g);
     map_each (struct topic_offsets, t, &g->topics)
         map_each (struct committed, c, &t->partitions) {
             if (c->pending)

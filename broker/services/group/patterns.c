@@ -114,36 +114,36 @@ struct slice topic_names_key(struct arena *a, const struct names *names)
 
 /* ---- Subscribers of a regular expression ---- */
 
-void subscribers_add(struct consumer_group *cg, struct consumer *m)
+void subscribers_add(struct modern_group *mg, struct modern_member *m)
 {
-    struct subscribers *all = map_get(&cg->subscribers, m->regex);
+    struct subscribers *all = map_get(&mg->subscribers, m->regex);
 
     if (m->regex.len == 0)
         return;
     if (!all) {
-        all = heap_alloc(cg->heap, sizeof(*all) + m->regex.len);
+        all = heap_alloc(mg->heap, sizeof(*all) + m->regex.len);
         all->regex = slice_of(memcpy(all->text, m->regex.p, m->regex.len), m->regex.len);
         list_init(&all->members);
-        (void)map_put(&cg->subscribers, all->regex, all);
+        (void)map_put(&mg->subscribers, all->regex, all);
     }
     list_add(&all->members, &m->by_regex);
     all->n++;
 }
 
-void subscribers_remove(struct consumer_group *cg, struct consumer *m)
+void subscribers_remove(struct modern_group *mg, struct modern_member *m)
 {
-    struct subscribers *all = map_get(&cg->subscribers, m->regex);
+    struct subscribers *all = map_get(&mg->subscribers, m->regex);
 
     if (!all)
         return;
     list_remove(&m->by_regex);
     if (--all->n == 0)
-        heap_free(cg->heap, map_remove(&cg->subscribers, m->regex));
+        heap_free(mg->heap, map_remove(&mg->subscribers, m->regex));
 }
 
-static uint32_t subscribers_count(const struct consumer_group *cg, struct slice regex)
+static uint32_t subscribers_count(const struct modern_group *mg, struct slice regex)
 {
-    const struct subscribers *all = map_get(&cg->subscribers, regex);
+    const struct subscribers *all = map_get(&mg->subscribers, regex);
 
     return all ? all->n : 0;
 }
@@ -177,30 +177,30 @@ static bool is_resolution_due(const struct groups *gs, const struct pattern *p, 
 struct slice groups_regex_due(const struct groups *gs, const struct step_request *r, struct step_time now)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
-    const struct consumer_group *cg;
-    const struct consumer *m;
+    const struct modern_group *mg;
+    const struct modern_member *m;
     struct slice regex;
 
     if (r->api != API_ConsumerGroupHeartbeat || in->member_epoch < 0)
         return SLICE_NULL;
-    cg = consumer_group_of(group_find(gs, in->group_id));
-    m = cg ? map_get(&cg->members, in->member_id) : NULL;
+    mg = consumer_group_of(group_find(gs, in->group_id));
+    m = mg ? map_get(&mg->members, in->member_id) : NULL;
     regex = in->subscribed_topic_regex.p || !m ? in->subscribed_topic_regex : m->regex;
-    return regex.len > 0 && is_resolution_due(gs, cg ? map_get(&cg->patterns, regex) : NULL, now)
+    return regex.len > 0 && is_resolution_due(gs, mg ? map_get(&mg->patterns, regex) : NULL, now)
                ? regex
                : SLICE_NULL;
 }
 
 /* Returns an upper bound on the topic lists of an expression's subscribers. Members that also name the same topics share a list. */
-static size_t count_subscriber_lists(const struct consumer_group *cg, struct slice regex)
+static size_t count_subscriber_lists(const struct modern_group *mg, struct slice regex)
 {
-    const struct subscribers *all = map_get(&cg->subscribers, regex);
-    const struct consumer *last = NULL;
+    const struct subscribers *all = map_get(&mg->subscribers, regex);
+    const struct modern_member *last = NULL;
     size_t n = 0;
 
     if (all)
         list_each (it, &all->members) {
-            const struct consumer *m = container_of(it, struct consumer, by_regex);
+            const struct modern_member *m = container_of(it, struct modern_member, by_regex);
 
             n += !last || !topic_names_same(&last->own, &m->own);
             last = m;
@@ -209,28 +209,28 @@ static size_t count_subscriber_lists(const struct consumer_group *cg, struct sli
 }
 
 /* True if the group stays within its limits when `found` replaces the expression's old matches in p, which may be NULL. */
-static bool has_capacity(const struct step *s, struct slice group, const struct consumer_group *cg,
+static bool has_capacity(const struct step *s, struct slice group, const struct modern_group *mg,
                          struct slice regex, const struct pattern *p, const struct names *found)
 {
     const struct names *had = p ? &p->topics : &(const struct names){0};
-    size_t lists = count_subscriber_lists(cg, regex);
+    size_t lists = count_subscriber_lists(mg, regex);
 
     if (group_may_grow(s, group_find(s->gs, group),
                        lists * growth_between(topic_names_size(had), topic_names_size(found))) &&
-        limits_allow_topics(cg, lists * growth_between(topic_names_weight(had), topic_names_weight(found)),
-                            subscribers_count(cg, regex) * growth_between((size_t)had->n, (size_t)found->n)))
+        limits_allow_topics(mg, lists * growth_between(topic_names_weight(had), topic_names_weight(found)),
+                            subscribers_count(mg, regex) * growth_between((size_t)had->n, (size_t)found->n)))
         return true;
     s->fx->no_memory_for = group;
     return false;
 }
 
-const struct names *pattern_resolve(struct step *s, struct slice group, const struct consumer_group *cg,
-                                    const struct step_request *r, struct consumer *m)
+const struct names *pattern_resolve(struct step *s, struct slice group, const struct modern_group *mg,
+                                    const struct step_request *r, struct modern_member *m)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     const struct group_config *c = &s->gs->config;
     struct arena *a = &s->fx->arena;
-    struct pattern *p = cg && m->regex.len > 0 ? map_get(&cg->patterns, m->regex) : NULL;
+    struct pattern *p = mg && m->regex.len > 0 ? map_get(&mg->patterns, m->regex) : NULL;
     struct names *found = NULL;
     struct slice *v;
     int32_t n;
@@ -245,7 +245,7 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
         }
         found = arena_alloc(a, sizeof(*found));
         *found = topic_names_sorted(a, v, n);
-        if (cg && !has_capacity(s, group, cg, m->regex, p, found))
+        if (mg && !has_capacity(s, group, mg, m->regex, p, found))
             *found = p ? p->topics : (struct names){.v = found->v};
         if (p && topic_names_same(found, &p->topics)) {
             p->topic_sets = s->gs->topic_sets - r->matched_earlier;
@@ -260,55 +260,55 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
     return found;
 }
 
-static void adjust_pattern_users(const struct consumer_group *cg, const struct consumer *m, int by)
+static void adjust_pattern_users(const struct modern_group *mg, const struct modern_member *m, int by)
 {
-    struct pattern *p = map_get(&cg->patterns, m->regex);
+    struct pattern *p = map_get(&mg->patterns, m->regex);
 
     if (p)
         p->users += by;
 }
 
-void patterns_record_unused(struct step *s, struct slice group, const struct consumer_group *cg,
-                            struct consumer *const *gone, int32_t n, const struct consumer *m)
+void patterns_record_unused(struct step *s, struct slice group, const struct modern_group *mg,
+                            struct modern_member *const *gone, int32_t n, const struct modern_member *m)
 {
-    if (!cg || cg->patterns.count == 0)
+    if (!mg || mg->patterns.count == 0)
         return;
-    map_each (struct pattern, p, &cg->patterns)
-        p->users = (int32_t)subscribers_count(cg, p->regex);
+    map_each (struct pattern, p, &mg->patterns)
+        p->users = (int32_t)subscribers_count(mg, p->regex);
     for (int32_t i = 0; i < n; i++)
-        adjust_pattern_users(cg, gone[i], -1);
+        adjust_pattern_users(mg, gone[i], -1);
     if (m)
-        adjust_pattern_users(cg, m, 1);
-    map_each (struct pattern, p, &cg->patterns)
+        adjust_pattern_users(mg, m, 1);
+    map_each (struct pattern, p, &mg->patterns)
         if (p->users == 0)
             record_pattern(s, group, p->regex, NULL, false);
 }
 
-void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice regex,
+void patterns_replay(struct groups *gs, struct modern_group *mg, struct slice regex,
                      const struct ConsumerGroupRegularExpressionValue *v)
 {
-    struct pattern *p = map_remove(&cg->patterns, regex);
-    struct subscribers *all = map_get(&cg->subscribers, regex);
-    const struct consumer *last = NULL;
+    struct pattern *p = map_remove(&mg->patterns, regex);
+    struct subscribers *all = map_get(&mg->subscribers, regex);
+    const struct modern_member *last = NULL;
 
     if (v) {
-        struct pattern *new = heap_alloc(cg->heap, sizeof(*new) + regex.len);
+        struct pattern *new = heap_alloc(mg->heap, sizeof(*new) + regex.len);
         new->regex = slice_of(memcpy(new->text, regex.p, regex.len), regex.len);
-        new->topics = topic_names_copy(cg->heap, v->topics.v, v->topics.n);
+        new->topics = topic_names_copy(mg->heap, v->topics.v, v->topics.n);
         new->resolved_ms = stored_time(v->timestamp);
         /* A result from the log may predate the newest topic. Mark it as stale, so that a heartbeat resolves it again. */
         new->topic_sets = gs->topic_sets - (!gs->image || v->version != gs->image->offset);
-        (void)map_put(&cg->patterns, new->regex, new);
+        (void)map_put(&mg->patterns, new->regex, new);
         if (all)
             list_each (it, &all->members) {
-                struct consumer *m = container_of(it, struct consumer, by_regex);
+                struct modern_member *m = container_of(it, struct modern_member, by_regex);
 
-                consumer_refresh_topics(gs, cg, m, last);
+                consumer_refresh_topics(gs, mg, m, last);
                 last = m;
             }
     }
     if (p) {
-        heap_free(cg->heap, p->topics.v);
-        heap_free(cg->heap, p);
+        heap_free(mg->heap, p->topics.v);
+        heap_free(mg->heap, p);
     }
 }

@@ -112,7 +112,7 @@ struct assignment assignment_union(struct arena *a, struct assignment x, struct 
     return all;
 }
 
-struct assignment assignment_with_revoking(struct arena *a, const struct consumer *m)
+struct assignment assignment_with_revoking(struct arena *a, const struct modern_member *m)
 {
     return assignment_union(a, m->assigned, m->revoking);
 }
@@ -156,7 +156,7 @@ static bool still_owns(const struct reconcile *r, struct assignment some)
     return r->owned.n < 0 && some.n > 0;
 }
 
-bool owns_only_assigned(const struct consumer *m, struct assignment owned)
+bool owns_only_assigned(const struct modern_member *m, struct assignment owned)
 {
     for (int32_t i = 0; i < owned.n; i++)
         if (!assignment_find(m->assigned, owned.v[i].topic_id, owned.v[i].partition))
@@ -170,14 +170,14 @@ static bool is_unreleased(const struct reconcile *r, const struct assigned *p)
                          : consumer_partition_is_held(r->group, p);
 }
 
-static void set_epoch(struct consumer *m, int32_t epoch)
+static void set_epoch(struct modern_member *m, int32_t epoch)
 {
     m->previous_epoch = m->epoch;
     m->epoch = epoch;
 }
 
 /* Compares the member's assignment with its target; both are sorted. */
-static void advance_towards_target(const struct reconcile *r, struct consumer *m)
+static void advance_towards_target(const struct reconcile *r, struct modern_member *m)
 {
     struct assignment keep = assignment_alloc(r->arena, m->assigned.n + r->target.n),
                       revoke = assignment_alloc(r->arena, m->assigned.n);
@@ -219,7 +219,7 @@ static void advance_towards_target(const struct reconcile *r, struct consumer *m
 
 /* The target doesn't take the new subscription into account yet. Partitions of topics that the member doesn't
  * subscribe to any more are revoked at once. */
-static void drop_unsubscribed(const struct reconcile *r, struct consumer *m)
+static void drop_unsubscribed(const struct reconcile *r, struct modern_member *m)
 {
     struct assignment keep = assignment_alloc(r->arena, m->assigned.n),
                       revoke = assignment_alloc(r->arena, m->revoking.n + m->assigned.n);
@@ -247,7 +247,7 @@ static void drop_unsubscribed(const struct reconcile *r, struct consumer *m)
     }
 }
 
-void reconcile(const struct reconcile *r, struct consumer *m)
+void reconcile(const struct reconcile *r, struct modern_member *m)
 {
     bool waits = m->state == CONSUMER_UNREVOKED && still_owns(r, m->revoking);
 
@@ -259,7 +259,7 @@ void reconcile(const struct reconcile *r, struct consumer *m)
     }
 }
 
-bool reconcile_has_changed(const struct consumer *before, const struct consumer *after)
+bool reconcile_has_changed(const struct modern_member *before, const struct modern_member *after)
 {
     return before->epoch != after->epoch || before->previous_epoch != after->previous_epoch ||
            before->state != after->state || !assignment_same(before->assigned, after->assigned) ||

@@ -1,9 +1,10 @@
-/* The inputs and outputs of a coordinator's pure core. A core (group/, transaction/) keeps the state of one partition
+/* The inputs and outputs of a coordinator's pure core. A core (group/, transaction/, share/state/) keeps the state of one partition
  * of an internal topic, and has no clock, socket, file or log. It works in steps, which broker/services/coordinator/ runs in this order:
  *
  *     1. decide    the core gets a request or a tick, and fills a struct step_effects
  *     2. append    the records go into the log, all of them or none
- *     3. apply     the core learns the result of the append. Only now does its stored state change, so nothing is ever undone
+ *     3. apply     the core learns the result of the append. Only now does its stored state change, so nothing is ever undone.
+ *                  Then its `tasks` begin: work that a pure core can't do, such as sending markers
  *     4. respond   `responses` at once; `responses_committed` when the high watermark has passed all that the partition has
  *                  appended so far, in this step and in earlier ones
  *

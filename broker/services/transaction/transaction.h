@@ -1,5 +1,5 @@
 /* The transactions of one partition of __transaction_state: which producer has a transactional id, and what its transaction has
- * written to. A pure core: step/step.h says how it is driven. coordinator/transaction_coordinator.c has its row in the table of
+ * written to. A pure core: step/step.h says how it is driven. transaction/transaction_coordinator.c has its row in the table of
  * coordinators; the functions in that row take their struct transactions as `void *core`.
  *
  *                      a partition is added              EndTxn, timeout, or a new producer       all markers are written

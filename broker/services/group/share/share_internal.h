@@ -20,7 +20,7 @@ struct share_progress {
     struct assignment deleting; /* whole topics: partition 0 stands for each */
 };
 
-/* What a share group adds to struct consumer_group. */
+/* What a share group adds to struct modern_group. */
 struct share_group {
     struct share_progress progress;
     struct share_task *task; /* NULL: none is running */
@@ -33,7 +33,7 @@ struct share_group {
 
 void share_heartbeat(struct step *s, struct step_request *r);
 void share_describe(struct step *s, struct step_request *r);
-void share_remove(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
+void share_remove(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n);
 
 /* ---- share_type.c ---- */
 
@@ -49,10 +49,10 @@ void share_check_at(struct groups *gs, struct group *g, int64_t ms);
 void share_check(struct step *s, struct group *g);
 /* True if the memory limit lets the group have these partitions, too. */
 bool share_may_initialize(struct step *s, struct slice group, struct assignment partitions);
-/* These record the intent, and start a task when that record has been appended. `r` may be NULL. cg == NULL: the group is new. */
-struct share_task *share_begin_initializing(struct step *s, struct slice group,
-                                            const struct consumer_group *cg, struct assignment partitions,
-                                            int32_t state_epoch, struct step_request *r);
+/* These record the intent, and start a task when that record has been appended. `r` may be NULL. mg == NULL: the group is new. */
+struct share_task *share_begin_initializing(struct step *s, struct slice group, const struct modern_group *mg,
+                                            struct assignment partitions, int32_t state_epoch,
+                                            struct step_request *r);
 void share_begin_deleting(struct step *s, const struct group *g, struct assignment topics,
                           struct step_request *r);
 void share_task_appended(struct step *s, enum err err);

@@ -19,21 +19,21 @@ static struct refusal check_request(const struct ShareGroupHeartbeatRequest *in)
 
 /* *m is NULL for a new member. */
 static struct refusal admit_member(const struct groups *gs, const struct group *g,
-                                   const struct ShareGroupHeartbeatRequest *in, struct consumer **m)
+                                   const struct ShareGroupHeartbeatRequest *in, struct modern_member **m)
 {
-    const struct consumer_group *cg = membership_of(g, &share_type);
+    const struct modern_group *mg = membership_of(g, &share_type);
     struct refusal why =
-        membership_find(cg, (struct member_claim){.id = in->member_id, .epoch = in->member_epoch}, m);
+        membership_find(mg, (struct member_claim){.id = in->member_id, .epoch = in->member_epoch}, m);
 
-    if (g && !cg)
+    if (g && !mg)
         return (struct refusal){E_GROUP_ID_NOT_FOUND, "The group exists, and is not a share group."};
     if (!g && in->member_epoch != 0)
         return (struct refusal){E_GROUP_ID_NOT_FOUND, "There is no such share group."};
-    if (why.err || *m || !cg)
+    if (why.err || *m || !mg)
         return why;
-    if (cg->members.count >= (uint32_t)gs->config.share_max_size)
+    if (mg->members.count >= (uint32_t)gs->config.share_max_size)
         return (struct refusal){E_GROUP_MAX_SIZE_REACHED, "The group is full."};
-    if (cg->share->task && cg->share->task->request)
+    if (mg->share->task && mg->share->task->request)
         return (struct refusal){E_COORDINATOR_LOAD_IN_PROGRESS, "The group's offsets are being changed."};
     return NO_REFUSAL;
 }
@@ -41,10 +41,10 @@ static struct refusal admit_member(const struct groups *gs, const struct group *
 /* ---- Heartbeat ---- */
 
 /* Updates the member from the request, keeping fields that the request omits. Returns true if anything changed. */
-static bool update_member_from_request(struct arena *a, const struct step_request *r, struct consumer *m)
+static bool update_member_from_request(struct arena *a, const struct step_request *r, struct modern_member *m)
 {
     const struct ShareGroupHeartbeatRequest *in = r->in;
-    const struct consumer old = *m;
+    const struct modern_member old = *m;
 
     if (in->rack_id.p)
         m->rack_id = in->rack_id;
@@ -59,25 +59,25 @@ static bool update_member_from_request(struct arena *a, const struct step_reques
 
 /* Computes and records the epoch's target assignment, with `m` as it will be. Returns m's target. */
 static struct assignment compute_target_assignment(struct step *s, struct slice group,
-                                                   const struct consumer_group *cg, struct consumer *m,
+                                                   const struct modern_group *mg, struct modern_member *m,
                                                    int32_t epoch)
 {
-    VECTOR(struct consumer *) members = {0};
+    VECTOR(struct modern_member *) members = {0};
     struct assignor_task task;
 
-    if (cg)
-        map_each (struct consumer, other, &cg->members)
+    if (mg)
+        map_each (struct modern_member, other, &mg->members)
             if (!slice_eq(other->id, m->id))
                 *vector_add(&s->fx->arena, &members) = other;
     *vector_add(&s->fx->arena, &members) = m;
     task = membership_assignor_task(s, members.v, members.n);
-    assign_simple(&task, cg ? cg->share->progress.initialized : (struct assignment){0});
+    assign_simple(&task, mg ? mg->share->progress.initialized : (struct assignment){0});
     membership_record_targets(s, &share_type, group, members.v, &task, epoch);
     return task.members[members.n - 1].after;
 }
 
 /* The target may be older than the member's subscription. */
-static struct assignment subscribed_part_of_target(const struct step *s, const struct consumer *m)
+static struct assignment subscribed_part_of_target(const struct step *s, const struct modern_member *m)
 {
     struct assignment part = assignment_alloc(&s->fx->arena, m->target.n);
 
@@ -93,29 +93,29 @@ static struct assignment subscribed_part_of_target(const struct step *s, const s
 }
 
 /* *m begins as a copy of `old` (NULL: a new member), and gets the values that the step's records have. */
-static void update_member(struct step *s, struct consumer_group *cg, struct consumer *old,
-                          const struct step_request *r, struct consumer *m)
+static void update_member(struct step *s, struct modern_group *mg, struct modern_member *old,
+                          const struct step_request *r, struct modern_member *m)
 {
     struct slice group = ((const struct ShareGroupHeartbeatRequest *)r->in)->group_id;
-    int32_t epoch = cg ? cg->epoch : CONSUMER_NEW_GROUP_EPOCH;
-    int32_t target_epoch = cg ? cg->assignment_epoch : -1;
+    int32_t epoch = mg ? mg->epoch : CONSUMER_NEW_GROUP_EPOCH;
+    int32_t target_epoch = mg ? mg->assignment_epoch : -1;
     int64_t hash;
     bool changed;
 
     if (update_member_from_request(&s->fx->arena, r, m))
         share_type.membership->record_member(s, group, m);
     changed = !old || !topic_names_same(&old->topics, &m->topics);
-    if (changed && !limits_allow_subscription(s, cg, old, &m->topics)) {
+    if (changed && !limits_allow_subscription(s, mg, old, &m->topics)) {
         s->too_many_topics = true;
         return;
     }
-    if (membership_needs_epoch(s, cg, old, m, changed, &hash)) {
+    if (membership_needs_epoch(s, mg, old, m, changed, &hash)) {
         epoch = group_next_epoch(epoch);
         share_record_group(s, group, epoch, hash);
     }
     if (target_epoch < epoch &&
-        membership_may_assign(s, cg, group_timing(s->gs, PROTOCOL_SHARE, group).assignment_interval_ms)) {
-        m->target = compute_target_assignment(s, group, cg, m, epoch);
+        membership_may_assign(s, mg, group_timing(s->gs, PROTOCOL_SHARE, group).assignment_interval_ms)) {
+        m->target = compute_target_assignment(s, group, mg, m, epoch);
         target_epoch = epoch;
     }
     if (!changed && m->epoch == target_epoch)
@@ -128,15 +128,16 @@ static void update_member(struct step *s, struct consumer_group *cg, struct cons
     share_type.membership->record_current(s, group, m);
 }
 
-static void decide_heartbeat(struct step *s, struct group *g, struct consumer *old, struct step_request *r)
+static void decide_heartbeat(struct step *s, struct group *g, struct modern_member *old,
+                             struct step_request *r)
 {
     const struct ShareGroupHeartbeatRequest *in = r->in;
     struct ShareGroupHeartbeatResponse *out = r->out;
-    struct consumer m = old ? *old : (struct consumer){.id = in->member_id};
+    struct modern_member m = old ? *old : (struct modern_member){.id = in->member_id};
 
     if (old)
         membership_renew_session(s, g, old);
-    update_member(s, g ? g->consumer : NULL, old, r, &m);
+    update_member(s, g ? g->modern : NULL, old, r, &m);
     membership_start_session(s, in->group_id, m.id);
     out->member_epoch = m.epoch;
     out->heartbeat_interval_ms = group_timing(s->gs, PROTOCOL_SHARE, in->group_id).heartbeat_interval_ms;
@@ -154,7 +155,7 @@ void share_heartbeat(struct step *s, struct step_request *r)
     struct ShareGroupHeartbeatResponse *out = r->out;
     struct group *g = group_find(s->gs, in->group_id);
     struct refusal why = check_request(in);
-    struct consumer *m = NULL;
+    struct modern_member *m = NULL;
 
     if (!why.err)
         why = admit_member(s->gs, g, in, &m);
@@ -174,21 +175,21 @@ void share_heartbeat(struct step *s, struct step_request *r)
 }
 
 /* A group without members has nothing to assign, so its new epoch has its target at once. */
-void share_remove(struct step *s, struct group *g, struct consumer *const *gone, int32_t n)
+void share_remove(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n)
 {
-    const struct consumer_group *cg = g->consumer;
-    int32_t epoch = group_next_epoch(cg->epoch);
+    const struct modern_group *mg = g->modern;
+    int32_t epoch = group_next_epoch(mg->epoch);
 
     for (int32_t i = 0; i < n; i++)
         membership_record_removal(s, &share_type, g->id, gone[i]->id);
-    share_record_group(s, g->id, epoch, topics_hash(s, g->consumer, gone, n, NULL));
-    if (cg->members.count == (uint32_t)n)
+    share_record_group(s, g->id, epoch, topics_hash(s, g->modern, gone, n, NULL));
+    if (mg->members.count == (uint32_t)n)
         membership_record_target_epoch(s, &share_type, g->id, epoch, 0);
 }
 
 /* ---- Description ---- */
 
-static void describe_member(const struct step *s, struct arena *a, const struct consumer *m,
+static void describe_member(const struct step *s, struct arena *a, const struct modern_member *m,
                             struct ShareGroupDescribeResponse_Member *to)
 {
     to->member_id = arena_copy(a, m->id);
@@ -208,18 +209,18 @@ void share_describe(struct step *s, struct step_request *r)
 {
     struct ShareGroupDescribeResponse_DescribedGroup *out = r->out;
     const struct group *g = group_find(s->gs, *(const struct slice *)r->in);
-    const struct consumer_group *cg = membership_of(g, &share_type);
+    const struct modern_group *mg = membership_of(g, &share_type);
     int32_t n = 0;
 
     out->group_id = *(const struct slice *)r->in;
-    if (cg) {
+    if (mg) {
         out->group_state = SLICE(share_type.state(g));
-        out->group_epoch = cg->epoch;
-        out->assignment_epoch = cg->assignment_epoch;
+        out->group_epoch = mg->epoch;
+        out->assignment_epoch = mg->assignment_epoch;
         out->assignor_name = SLICE("simple");
         PROTO_ARRAY_NEW(r->arena, ShareGroupDescribeResponse_Member, out->members,
-                        (int32_t)cg->members.count);
-        map_each (struct consumer, m, &cg->members)
+                        (int32_t)mg->members.count);
+        map_each (struct modern_member, m, &mg->members)
             describe_member(s, r->arena, m, &out->members.v[n++]);
     } else {
         out->error_code = err_wire(E_GROUP_ID_NOT_FOUND);

@@ -6,13 +6,13 @@
 /* While another task runs, the request gets an error after which every admin client retries. */
 static enum err check_group(const struct group *g)
 {
-    const struct consumer_group *cg = membership_of(g, &share_type);
+    const struct modern_group *mg = membership_of(g, &share_type);
 
-    if (!cg)
+    if (!mg)
         return E_GROUP_ID_NOT_FOUND;
-    if (cg->members.count > 0)
+    if (mg->members.count > 0)
         return E_NON_EMPTY_GROUP;
-    return cg->share->task ? E_COORDINATOR_LOAD_IN_PROGRESS : E_OK;
+    return mg->share->task ? E_COORDINATOR_LOAD_IN_PROGRESS : E_OK;
 }
 
 static void refuse(struct step *s, struct step_request *r, enum err err)
@@ -32,10 +32,10 @@ static ptrdiff_t index_in_task(const struct share_task *task, struct uuid topic_
 void share_list_partitions(struct step *s, struct step_request *r)
 {
     struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseGroup *out = r->out;
-    const struct consumer_group *cg =
+    const struct modern_group *mg =
         membership_of(group_find(s->gs, *(const struct slice *)r->in), &share_type);
     struct assignment rest =
-        cg ? assignment_existing(s, cg->share->progress.initialized) : (struct assignment){0};
+        mg ? assignment_existing(s, mg->share->progress.initialized) : (struct assignment){0};
 
     PROTO_ARRAY_NEW(r->arena, DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseTopic,
                     out->topics, assignment_count_topics(rest));
@@ -82,13 +82,13 @@ void share_alter_offsets(struct step *s, struct step_request *r)
     const struct AlterShareGroupOffsetsRequest *in = r->in;
     const struct AlterShareGroupOffsetsResponse *out = r->out;
     const struct group *g = group_find(s->gs, in->group_id);
-    const struct consumer_group *cg = membership_of(g, &share_type);
+    const struct modern_group *mg = membership_of(g, &share_type);
     struct assignment partitions = partitions_to_alter(&s->fx->arena, out);
-    int32_t epoch = cg ? group_next_epoch(cg->epoch) : CONSUMER_NEW_GROUP_EPOCH;
+    int32_t epoch = mg ? group_next_epoch(mg->epoch) : CONSUMER_NEW_GROUP_EPOCH;
     enum err err = g ? check_group(g) : E_OK;
     struct share_task *task;
 
-    if (!err && cg && cg->share->progress.deleting.n > 0) /* share_check() finishes that first */
+    if (!err && mg && mg->share->progress.deleting.n > 0) /* share_check() finishes that first */
         err = E_COORDINATOR_LOAD_IN_PROGRESS;
     if (!err && !share_may_initialize(s, in->group_id, partitions))
         err = E_COORDINATOR_NOT_AVAILABLE;
@@ -102,7 +102,7 @@ void share_alter_offsets(struct step *s, struct step_request *r)
     }
     share_record_group(s, in->group_id, epoch, 0);
     membership_record_target_epoch(s, &share_type, in->group_id, epoch, 0);
-    task = share_begin_initializing(s, in->group_id, cg, partitions, epoch, r);
+    task = share_begin_initializing(s, in->group_id, mg, partitions, epoch, r);
     for (int32_t i = 0; i < out->responses.n; i++) {
         const altered_topic *t = &out->responses.v[i];
 
@@ -141,7 +141,7 @@ void share_delete_offsets(struct step *s, struct step_request *r)
         refuse(s, r, err);
         return;
     }
-    known = share_topics_with_state(s, &g->consumer->share->progress);
+    known = share_topics_with_state(s, &g->modern->share->progress);
     for (int32_t i = 0; i < out->responses.n; i++) {
         deleted_topic *t = &out->responses.v[i];
         const struct image_topic *topic = group_topic_by_name(s->gs, t->topic_name);
@@ -179,7 +179,7 @@ static void finish_delete_offsets(const struct share_task *task, struct DeleteSh
 
 bool share_defer_deletion(struct step *s, const struct group *g, struct step_request *r)
 {
-    struct assignment topics = share_topics_with_state(s, &g->consumer->share->progress);
+    struct assignment topics = share_topics_with_state(s, &g->modern->share->progress);
     enum err err = check_group(g);
 
     if (err)

@@ -52,11 +52,11 @@ static struct assignment partitions_of(const struct step *s, struct assignment t
     return (struct assignment){all.v, all.n};
 }
 
-static struct assignment subscribed_topics(const struct step *s, const struct consumer_group *cg)
+static struct assignment subscribed_topics(const struct step *s, const struct modern_group *mg)
 {
-    struct assignment topics = assignment_alloc(&s->fx->arena, (int32_t)cg->topics.count);
+    struct assignment topics = assignment_alloc(&s->fx->arena, (int32_t)mg->topics.count);
 
-    map_each (struct subscribed_topic, sub, &cg->topics) {
+    map_each (struct subscribed_topic, sub, &mg->topics) {
         const struct image_topic *t = group_topic_by_name(s->gs, sub->name);
 
         if (t)
@@ -104,12 +104,12 @@ void share_task_free(struct groups *gs, struct share_task *task)
     heap_free(gs->heap, task);
 }
 
-struct share_task *share_begin_initializing(struct step *s, struct slice group,
-                                            const struct consumer_group *cg, struct assignment partitions,
-                                            int32_t state_epoch, struct step_request *r)
+struct share_task *share_begin_initializing(struct step *s, struct slice group, const struct modern_group *mg,
+                                            struct assignment partitions, int32_t state_epoch,
+                                            struct step_request *r)
 {
     struct arena *a = &s->fx->arena;
-    struct share_progress progress = cg ? cg->share->progress : (struct share_progress){0};
+    struct share_progress progress = mg ? mg->share->progress : (struct share_progress){0};
     struct share_task *task = task_new(s, group, partitions, r);
 
     task->state_epoch = state_epoch;
@@ -123,7 +123,7 @@ void share_begin_deleting(struct step *s, const struct group *g, struct assignme
                           struct step_request *r)
 {
     struct arena *a = &s->fx->arena;
-    struct share_progress progress = g->consumer->share->progress;
+    struct share_progress progress = g->modern->share->progress;
 
     task_new(s, g->id, partitions_of(s, topics), r)->deletes = true;
     progress.initializing = without(a, progress.initializing, topics, true);
@@ -139,7 +139,7 @@ void share_task_appended(struct step *s, enum err err)
     if (!task)
         return;
     if (!err) {
-        group_find(s->gs, task->group_id)->consumer->share->task = task;
+        group_find(s->gs, task->group_id)->modern->share->task = task;
         *vector_add(s->fx->arena.heap, &s->fx->tasks) = task;
         return;
     }
@@ -154,7 +154,7 @@ void share_task_appended(struct step *s, enum err err)
 
 void share_check_at(struct groups *gs, struct group *g, int64_t ms)
 {
-    g->consumer->share->check_due = ms;
+    g->modern->share->check_due = ms;
     group_wake_no_later_than(gs, g, ms);
 }
 
@@ -163,7 +163,7 @@ bool share_may_initialize(struct step *s, struct slice group, struct assignment 
     const struct group *g = group_find(s->gs, group);
 
     if (g)
-        partitions = without(&s->fx->arena, partitions, g->consumer->share->progress.initialized, false);
+        partitions = without(&s->fx->arena, partitions, g->modern->share->progress.initialized, false);
     /* The share coordinator keeps the group's id with each partition. */
     if (group_may_grow(s, g, (size_t)partitions.n * (ENTRY_BYTES + group.len)))
         return true;
@@ -175,12 +175,12 @@ bool share_may_initialize(struct step *s, struct slice group, struct assignment 
  * would be skipped otherwise. */
 static void initialize_missing(struct step *s, const struct group *g, struct assignment missing)
 {
-    const struct consumer_group *cg = g->consumer;
-    struct assignment known = topics_of(&s->fx->arena, cg->share->progress.initialized);
-    struct share_task *task = share_begin_initializing(s, g->id, cg, missing, cg->epoch, NULL);
+    const struct modern_group *mg = g->modern;
+    struct assignment known = topics_of(&s->fx->arena, mg->share->progress.initialized);
+    struct share_task *task = share_begin_initializing(s, g->id, mg, missing, mg->epoch, NULL);
 
     if (known.n == 0) /* all states are new */
-        cg->share->restore_due = s->now.ms + RESTORE_INTERVAL_MS;
+        mg->share->restore_due = s->now.ms + RESTORE_INTERVAL_MS;
     for (int32_t i = 0; i < missing.n; i++)
         if (assignment_find(known, missing.v[i].topic_id, 0))
             task->start_offsets[i] = 0;
@@ -190,28 +190,28 @@ static void initialize_missing(struct step *s, const struct group *g, struct ass
  * more. An initialization with state epoch 0 creates such a state again, and changes none that exists. */
 static void restore_states_if_due(struct step *s, const struct group *g, struct assignment subscribed)
 {
-    struct share_group *sg = g->consumer->share;
+    struct share_group *sg = g->modern->share;
 
     if (subscribed.n == 0)
         return;
     if (sg->restore_due <= s->now.ms) {
         sg->restore_due = s->now.ms + RESTORE_INTERVAL_MS;
-        share_begin_initializing(s, g->id, g->consumer, subscribed, 0, NULL)->restores = true;
+        share_begin_initializing(s, g->id, g->modern, subscribed, 0, NULL)->restores = true;
     }
     sg->check_due = sg->restore_due;
 }
 
 void share_check(struct step *s, struct group *g)
 {
-    const struct consumer_group *cg = g->consumer;
-    struct share_group *sg = cg->share;
+    const struct modern_group *mg = g->modern;
+    struct share_group *sg = mg->share;
     struct arena *a = &s->fx->arena;
     struct assignment subscribed, missing;
 
     sg->check_due = NEVER;
     if (sg->task) /* its end schedules the next check */
         return;
-    subscribed = partitions_of(s, subscribed_topics(s, cg));
+    subscribed = partitions_of(s, subscribed_topics(s, mg));
     missing = without(a, subscribed, sg->progress.initialized, false);
     if (missing.n == 0 && sg->progress.deleting.n == 0) {
         sg->retry_ms = 0;
@@ -245,8 +245,8 @@ static struct assignment finished_partitions(struct arena *a, const struct share
 
 static void record_results(struct step *s, const struct group *g, const struct share_task *task)
 {
-    const struct consumer_group *cg = g->consumer;
-    struct share_progress progress = cg->share->progress;
+    const struct modern_group *mg = g->modern;
+    struct share_progress progress = mg->share->progress;
     struct arena *a = &s->fx->arena;
     struct assignment done = finished_partitions(a, task);
 
@@ -259,8 +259,8 @@ static void record_results(struct step *s, const struct group *g, const struct s
     } else {
         progress.initializing = without(a, progress.initializing, done, false);
         progress.initialized = assignment_union(a, progress.initialized, done);
-        if (cg->members.count > 0) /* the new partitions need a new assignment */
-            share_record_group(s, g->id, group_next_epoch(cg->epoch), cg->topics_hash);
+        if (mg->members.count > 0) /* the new partitions need a new assignment */
+            share_record_group(s, g->id, group_next_epoch(mg->epoch), mg->topics_hash);
     }
     share_record_progress(s, g->id, progress);
 }
@@ -270,7 +270,7 @@ void groups_share_task_done(struct groups *gs, const struct share_task *task, st
 {
     struct step s = group_step_begin(gs, now, fx);
     struct group *g = group_find(gs, task->group_id);
-    struct share_group *sg = g->consumer->share;
+    struct share_group *sg = g->modern->share;
 
     ASSERT(sg->task == task);
     record_results(&s, g, task);

@@ -12,7 +12,7 @@ void share_record_group(struct step *s, struct slice group, int32_t epoch, int64
     group_record_add(s, SHARE_GROUP_RECORD, &key, 0, &value);
 }
 
-static void record_member(struct step *s, struct slice group, const struct consumer *m)
+static void record_member(struct step *s, struct slice group, const struct modern_member *m)
 {
     struct ShareGroupMemberMetadataKey key = {.group_id = group, .member_id = m->id};
     struct ShareGroupMemberMetadataValue value = {.rack_id = m->rack_id,
@@ -33,7 +33,7 @@ static void record_target(struct step *s, struct slice group, struct slice membe
     group_record_add(s, SHARE_TARGET_RECORD, &key, 0, &value);
 }
 
-static void record_current(struct step *s, struct slice group, const struct consumer *m)
+static void record_current(struct step *s, struct slice group, const struct modern_member *m)
 {
     struct ShareGroupCurrentMemberAssignmentKey key = {.group_id = group, .member_id = m->id};
     struct ShareGroupCurrentMemberAssignmentValue value = {
@@ -76,34 +76,34 @@ static void record_end(struct step *s, const struct group *g)
 /* ---- Applying records ---- */
 
 /* A new epoch may have new subscriptions or partitions. */
-static void apply_group(struct groups *gs, struct consumer_group *cg, const struct ShareGroupMetadataValue *v)
+static void apply_group(struct groups *gs, struct modern_group *mg, const struct ShareGroupMetadataValue *v)
 {
-    cg->epoch = v->epoch;
-    cg->topics_hash = v->metadata_hash;
-    share_check_at(gs, cg->group, 0);
+    mg->epoch = v->epoch;
+    mg->topics_hash = v->metadata_hash;
+    share_check_at(gs, mg->group, 0);
 }
 
-static void apply_member(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+static void apply_member(struct groups *gs, struct modern_group *mg, struct modern_member *m,
                          const struct ShareGroupMemberMetadataValue *v)
 {
-    heap_free(cg->heap, m->own.v);
-    m->own = topic_names_copy(cg->heap, v->subscribed_topic_names.v, v->subscribed_topic_names.n);
-    consumer_refresh_topics(gs, cg, m, NULL);
-    membership_set_text(cg, &m->rack_id, v->rack_id);
-    membership_set_text(cg, &m->client_id, v->client_id);
-    membership_set_text(cg, &m->client_host, v->client_host);
+    heap_free(mg->heap, m->own.v);
+    m->own = topic_names_copy(mg->heap, v->subscribed_topic_names.v, v->subscribed_topic_names.n);
+    consumer_refresh_topics(gs, mg, m, NULL);
+    membership_set_text(mg, &m->rack_id, v->rack_id);
+    membership_set_text(mg, &m->client_id, v->client_id);
+    membership_set_text(mg, &m->client_host, v->client_host);
 }
 
-static void apply_target(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+static void apply_target(struct groups *gs, struct modern_group *mg, struct modern_member *m,
                          const struct ShareGroupTargetAssignmentMemberValue *v)
 {
     struct assignment target;
 
     ASSIGNMENT_FROM_TOPICS(&gs->scratch, v->topic_partitions, &target);
-    membership_set_target(cg, m, target);
+    membership_set_target(mg, m, target);
 }
 
-static void apply_current(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+static void apply_current(struct groups *gs, struct modern_group *mg, struct modern_member *m,
                           const struct ShareGroupCurrentMemberAssignmentValue *v)
 {
     struct assignment assigned;
@@ -111,14 +111,14 @@ static void apply_current(struct groups *gs, struct consumer_group *cg, struct c
     m->epoch = v->member_epoch;
     m->previous_epoch = v->previous_member_epoch;
     ASSIGNMENT_FROM_TOPICS(&gs->scratch, v->assigned_partitions, &assigned);
-    membership_set_current(cg, m, assigned, (struct assignment){0});
+    membership_set_current(mg, m, assigned, (struct assignment){0});
 }
 
 /* v == NULL: a tombstone. */
-static void apply_progress(struct groups *gs, struct consumer_group *cg,
+static void apply_progress(struct groups *gs, struct modern_group *mg,
                            const struct ShareGroupStatePartitionMetadataValue *v)
 {
-    struct share_progress from = {0}, *to = &cg->share->progress;
+    struct share_progress from = {0}, *to = &mg->share->progress;
 
     if (v) {
         ASSIGNMENT_FROM_TOPICS(&gs->scratch, v->initializing_topics, &from.initializing);
@@ -127,36 +127,36 @@ static void apply_progress(struct groups *gs, struct consumer_group *cg,
         for (int32_t i = 0; i < v->deleting_topics.n; i++)
             from.deleting.v[from.deleting.n++].topic_id = v->deleting_topics.v[i].topic_id;
     }
-    membership_set_assignment(cg, &to->initializing, from.initializing);
-    membership_set_assignment(cg, &to->initialized, from.initialized);
-    membership_set_assignment(cg, &to->deleting, assignment_normalize(from.deleting));
+    membership_set_assignment(mg, &to->initializing, from.initializing);
+    membership_set_assignment(mg, &to->initialized, from.initialized);
+    membership_set_assignment(mg, &to->deleting, assignment_normalize(from.deleting));
 }
 
-static void apply(struct groups *gs, struct consumer_group *cg, int16_t record, struct slice member,
+static void apply(struct groups *gs, struct modern_group *mg, int16_t record, struct slice member,
                   const void *value)
 {
     if (record == SHARE_GROUP_RECORD)
-        apply_group(gs, cg, value);
+        apply_group(gs, mg, value);
     else if (record == SHARE_PARTITIONS_RECORD)
-        apply_progress(gs, cg, value);
+        apply_progress(gs, mg, value);
     else if (record == SHARE_MEMBER_RECORD)
-        apply_member(gs, cg, membership_find_or_add(cg, member), value);
+        apply_member(gs, mg, membership_find_or_add(mg, member), value);
     else if (record == SHARE_TARGET_RECORD)
-        apply_target(gs, cg, membership_find_or_add(cg, member), value);
+        apply_target(gs, mg, membership_find_or_add(mg, member), value);
     else
-        apply_current(gs, cg, membership_find_or_add(cg, member), value);
+        apply_current(gs, mg, membership_find_or_add(mg, member), value);
 }
 
-static void init_group(struct groups *gs, struct consumer_group *cg)
+static void init_group(struct groups *gs, struct modern_group *mg)
 {
-    cg->share = heap_alloc(cg->heap, sizeof(*cg->share));
+    mg->share = heap_alloc(mg->heap, sizeof(*mg->share));
 }
 
-static void free_group(struct groups *gs, struct consumer_group *cg)
+static void free_group(struct groups *gs, struct modern_group *mg)
 {
-    apply_progress(gs, cg, NULL);
-    share_task_free(gs, cg->share->task);
-    heap_free(cg->heap, cg->share);
+    apply_progress(gs, mg, NULL);
+    share_task_free(gs, mg->share->task);
+    heap_free(mg->heap, mg->share);
 }
 
 /* ---- The group type ---- */
@@ -176,7 +176,7 @@ static struct slice protocol_type(const struct group *g)
 /* The check reads the subscriptions, so it waits for the next tick if this one removes members. */
 static void tick(struct step *s, struct group *g)
 {
-    const struct share_group *sg = g->consumer->share;
+    const struct share_group *sg = g->modern->share;
 
     membership_tick(s, g);
     if (sg->check_due <= s->now.ms && s->fx->records.n == 0)
@@ -186,7 +186,7 @@ static void tick(struct step *s, struct group *g)
 
 static void refuse_waiting(struct step *s, struct group *g, enum err err)
 {
-    const struct share_task *task = g->consumer->share->task;
+    const struct share_task *task = g->modern->share->task;
 
     if (task && task->request) {
         group_refuse(task->request, err);

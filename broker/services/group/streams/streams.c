@@ -26,12 +26,12 @@ struct streams_beat {
     struct StreamsGroupHeartbeatResponse *out;
     struct arena *arena; /* the step's */
     struct streams_settings settings;
-    struct consumer_group *cg;     /* NULL: the records create the group */
-    struct consumer *old;          /* NULL: the member is new */
+    struct modern_group *mg;       /* NULL: the records create the group */
+    struct modern_member *old;     /* NULL: the member is new */
     VECTOR(struct assigned) owned; /* the tasks that it reports; n < 0: it doesn't say */
 
     /* The member and the group as they will be afterwards. */
-    struct consumer m;
+    struct modern_member m;
     struct streams_member extra; /* m.streams */
     int32_t epoch, target_epoch, endpoints_epoch;
     int64_t delayed_until;
@@ -73,12 +73,12 @@ static struct refusal find_member(const struct step *s, const struct group *g, s
     bool may_create = in->member_epoch == 0 && (!g || (g->type == &classic_type && g->type->is_empty(g)));
     struct refusal why;
 
-    if (!b->cg && !may_create)
+    if (!b->mg && !may_create)
         return (struct refusal){E_GROUP_ID_NOT_FOUND,
                                 g ? "The group isn't a streams group." : "There is no such streams group."};
-    why = membership_find(b->cg, (struct member_claim){in->member_id, in->instance_id, in->member_epoch},
+    why = membership_find(b->mg, (struct member_claim){in->member_id, in->instance_id, in->member_epoch},
                           &b->old);
-    if (!why.err && !b->old && b->cg && b->cg->members.count >= (uint32_t)s->gs->config.streams_max_size)
+    if (!why.err && !b->old && b->mg && b->mg->members.count >= (uint32_t)s->gs->config.streams_max_size)
         return (struct refusal){E_GROUP_MAX_SIZE_REACHED, "The group is full."};
     return why;
 }
@@ -230,7 +230,7 @@ static struct task_offsets read_offsets(const struct topology *t, struct arena *
 static bool update_member(struct step *s, struct streams_beat *b)
 {
     const heartbeat_request *in = b->in;
-    const struct consumer *old = b->old;
+    const struct modern_member *old = b->old;
 
     b->extra.stored.process_id = SLICE("");
     if (old) {
@@ -254,31 +254,31 @@ static bool update_member(struct step *s, struct streams_beat *b)
     return !old || !in->instance_id.p || affects_assignment(&old->streams->stored, &b->extra.stored);
 }
 
-static int64_t hash_topology_topics(struct step *s, struct consumer_group *cg)
+static int64_t hash_topology_topics(struct step *s, struct modern_group *mg)
 {
     VECTOR(const struct image_topic *) topics = {0};
     int64_t hash;
 
-    if (cg && cg->images == s->gs->images)
-        return cg->topics_hash;
+    if (mg && mg->images == s->gs->images)
+        return mg->topics_hash;
     for (int32_t i = 0; i < s->topology->topics_n; i++) {
         const struct image_topic *t = group_topic_by_name(s->gs, s->topology->topics[i].name);
 
         if (t)
             *vector_add(&s->fx->arena, &topics) = t;
     }
-    hash = metadata_hash(s->gs, cg, topics.v, topics.n);
-    if (cg && hash == cg->topics_hash)
-        cg->images = s->gs->images;
+    hash = metadata_hash(s->gs, mg, topics.v, topics.n);
+    if (mg && hash == mg->topics_hash)
+        mg->images = s->gs->images;
     return hash;
 }
 
 static void update_epoch(struct step *s, struct streams_beat *b, bool member_changed)
 {
     const struct topology *t = s->topology;
-    const struct streams_basis now = {hash_topology_topics(s, b->cg),
+    const struct streams_basis now = {hash_topology_topics(s, b->mg),
                                       topology_is_ready(t) ? t->stored.epoch : -1, b->settings.standbys};
-    const struct streams_basis *was = b->cg ? &b->cg->streams->basis : NULL;
+    const struct streams_basis *was = b->mg ? &b->mg->streams->basis : NULL;
 
     if (was && !member_changed && was->topics_hash == now.topics_hash &&
         was->ready_topology == now.ready_topology && was->standbys == now.standbys)
@@ -290,12 +290,12 @@ static void update_epoch(struct step *s, struct streams_beat *b, bool member_cha
 /* ---- 2. The target assignment ---- */
 
 /* Returns the members as they will be after this step. The sender is the last. */
-static struct consumer **list_members(struct streams_beat *b, int32_t *n)
+static struct modern_member **list_members(struct streams_beat *b, int32_t *n)
 {
-    VECTOR(struct consumer *) all = {0};
+    VECTOR(struct modern_member *) all = {0};
 
-    if (b->cg)
-        map_each (struct consumer, it, &b->cg->members)
+    if (b->mg)
+        map_each (struct modern_member, it, &b->mg->members)
             if (it != b->old && !slice_eq(it->id, b->m.id))
                 *vector_add(b->arena, &all) = it;
     *vector_add(b->arena, &all) = &b->m;
@@ -306,7 +306,7 @@ static struct consumer **list_members(struct streams_beat *b, int32_t *n)
 static void compute_target(struct step *s, struct streams_beat *b)
 {
     int32_t n;
-    struct consumer **members = list_members(b, &n);
+    struct modern_member **members = list_members(b, &n);
     struct sticky_member *v = arena_alloc(b->arena, (size_t)n * sizeof(v[0]));
 
     for (int32_t i = 0; i < n; i++)
@@ -326,13 +326,13 @@ static void compute_target(struct step *s, struct streams_beat *b)
 /* Returns why the assignment is delayed, or NULL. */
 static const char *update_target(struct step *s, struct streams_beat *b, int32_t interval_ms)
 {
-    if ((!b->cg || b->cg->members.count == 0) && b->delayed_until <= s->now.ms)
+    if ((!b->mg || b->mg->members.count == 0) && b->delayed_until <= s->now.ms)
         b->delayed_until = s->now.ms + b->settings.initial_delay_ms;
     if (s->now.ms < b->delayed_until)
         return "The first assignment waits for more members (streams.initial.rebalance.delay.ms).";
     if (b->target_epoch >= b->epoch)
         return NULL;
-    if (!membership_may_assign(s, b->cg, interval_ms))
+    if (!membership_may_assign(s, b->mg, interval_ms))
         return "The next assignment waits for streams.assignment.interval.ms.";
     compute_target(s, b);
     return NULL;
@@ -357,14 +357,14 @@ static struct assignment unreleased_tasks(struct streams_beat *b)
 
         if (assignment_find(b->m.assigned, task->topic_id, task->partition))
             continue;
-        if (task_role(task) == TASK_ACTIVE && consumer_partition_is_held(b->cg, task))
+        if (task_role(task) == TASK_ACTIVE && consumer_partition_is_held(b->mg, task))
             *vector_add(b->arena, &all) = *task;
         else
             wanted.v[wanted.n++] = *task;
     }
-    if (wanted.n == 0 || !b->cg)
+    if (wanted.n == 0 || !b->mg)
         return (struct assignment){all.v, all.n};
-    map_each (struct consumer, other, &b->cg->members) {
+    map_each (struct modern_member, other, &b->mg->members) {
         struct assignment has;
 
         if (other == b->old || !slice_eq(other->streams->stored.process_id, b->extra.stored.process_id))
@@ -383,7 +383,7 @@ static struct assignment unreleased_tasks(struct streams_beat *b)
  * changing its role and isn't active. */
 static void reconcile_tasks(struct streams_beat *b)
 {
-    struct consumer *m = &b->m;
+    struct modern_member *m = &b->m;
     const struct assignment had = m->assigned, unreleased = unreleased_tasks(b);
     const struct reconcile rec = {.unreleased = &unreleased,
                                   .target_epoch = b->target_epoch,
@@ -435,7 +435,7 @@ static const char *find_missing_tag(const struct streams_beat *b)
 
 static void put_statuses(const struct topology *t, struct streams_beat *b, const char *delayed)
 {
-    struct slice shutdown_by = b->cg ? b->cg->streams->shutdown_by : SLICE_NULL;
+    struct slice shutdown_by = b->mg ? b->mg->streams->shutdown_by : SLICE_NULL;
     const char *tag = b->r->version >= 1 && b->settings.tags_n > 0 ? find_missing_tag(b) : NULL;
 
     if (!shutdown_by.p && b->in->shutdown_application)
@@ -490,15 +490,15 @@ static void put_tasks_and_endpoints(const struct topology *t, struct streams_bea
         out->warmup_tasks.n = 0;
     }
     if (has_endpoint_changed(b) || (tasks_changed && b->extra.stored.user_endpoint) ||
-        (b->cg && b->cg->streams->endpoint_removed))
+        (b->mg && b->mg->streams->endpoint_removed))
         b->endpoints_epoch = group_next_epoch(b->endpoints_epoch);
     if (b->endpoints_epoch != b->in->endpoint_information_epoch) {
         int32_t n;
-        struct consumer **members = list_members(b, &n);
+        struct modern_member **members = list_members(b, &n);
 
         streams_put_endpoints(t, members, n, b->r);
     }
-    if (!b->cg) /* as in Kafka, a new group begins with 0 in any case */
+    if (!b->mg) /* as in Kafka, a new group begins with 0 in any case */
         b->endpoints_epoch = 0;
     out->endpoint_information_epoch = b->endpoints_epoch;
 }
@@ -521,15 +521,15 @@ static void keep_offsets(const struct step *s, struct group *g, struct task_offs
 static void remember_heartbeat(struct step *s, const struct streams_beat *b)
 {
     struct group *g = group_find(s->gs, b->in->group_id);
-    struct streams_group *sg = g->consumer->streams;
-    struct consumer *m = map_get(&g->consumer->members, b->in->member_id);
+    struct streams_group *sg = g->modern->streams;
+    struct modern_member *m = map_get(&g->modern->members, b->in->member_id);
 
     sg->delayed_until = b->delayed_until;
     sg->endpoints_epoch = b->endpoints_epoch;
     if (b->in->member_epoch >= 0)
         sg->endpoint_removed = false;
     if (b->in->shutdown_application && !sg->shutdown_by.p && !membership_is_empty(g))
-        membership_set_text(g->consumer, &sg->shutdown_by, b->in->member_id);
+        membership_set_text(g->modern, &sg->shutdown_by, b->in->member_id);
     if (m && b->in->task_offsets.n >= 0)
         keep_offsets(s, g, &m->streams->offsets, b->extra.offsets);
     if (m && b->in->task_end_offsets.n >= 0)
@@ -549,13 +549,13 @@ static void decide_heartbeat(struct step *s, struct group *g, struct streams_bea
     const struct group_config *config = &s->gs->config;
     struct slice group = b->in->group_id;
     struct group_timing timing = group_timing(s->gs, PROTOCOL_STREAMS, group);
-    bool new_topology = !b->cg || !b->cg->streams->topology;
-    struct consumer before;
+    bool new_topology = !b->mg || !b->mg->streams->topology;
+    struct modern_member before;
     const char *delayed;
 
     if (config->streams_settings_of)
         b->settings = config->streams_settings_of(config->arg, group, b->arena);
-    if (g && !b->cg)
+    if (g && !b->mg)
         g->type->record_end(s, g);
     if (new_topology)
         streams_record_topology(s, group);
@@ -578,18 +578,18 @@ static void decide_heartbeat(struct step *s, struct group *g, struct streams_bea
     put_tasks_and_endpoints(s->topology, b, !assignment_same(before.assigned, b->m.assigned));
 }
 
-static struct streams_beat *beat_new(struct step *s, struct consumer_group *cg, struct step_request *r)
+static struct streams_beat *beat_new(struct step *s, struct modern_group *mg, struct step_request *r)
 {
     struct streams_beat *b = arena_alloc(&s->fx->arena, sizeof(*b));
 
-    *b = (struct streams_beat){.r = r, .in = r->in, .out = r->out, .arena = &s->fx->arena, .cg = cg};
+    *b = (struct streams_beat){.r = r, .in = r->in, .out = r->out, .arena = &s->fx->arena, .mg = mg};
     b->epoch = b->target_epoch = CONSUMER_NEW_GROUP_EPOCH;
-    if (cg) {
-        s->topology = streams_topology_of(s->gs, cg);
-        b->epoch = cg->epoch;
-        b->target_epoch = cg->assignment_epoch;
-        b->endpoints_epoch = cg->streams->endpoints_epoch;
-        b->delayed_until = cg->streams->delayed_until;
+    if (mg) {
+        s->topology = streams_topology_of(s->gs, mg);
+        b->epoch = mg->epoch;
+        b->target_epoch = mg->assignment_epoch;
+        b->endpoints_epoch = mg->streams->endpoints_epoch;
+        b->delayed_until = mg->streams->delayed_until;
     }
     return b;
 }

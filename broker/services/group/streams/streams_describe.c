@@ -31,7 +31,7 @@ static served_topic *list_input_partitions(const struct topology *t, struct assi
     return all.v;
 }
 
-void streams_put_endpoints(const struct topology *t, struct consumer *const *members, int32_t n,
+void streams_put_endpoints(const struct topology *t, struct modern_member *const *members, int32_t n,
                            struct step_request *r)
 {
     struct StreamsGroupHeartbeatResponse *out = r->out;
@@ -138,7 +138,7 @@ static void describe_tasks(const struct topology *t, struct arena *a, struct ass
     TASKS_TO_IDS(a, t, tasks, TASK_STANDBY, StreamsGroupDescribeResponse_TaskIds, to->standby_tasks);
 }
 
-static void describe_member(const struct topology *t, struct arena *a, const struct consumer *m,
+static void describe_member(const struct topology *t, struct arena *a, const struct modern_member *m,
                             struct StreamsGroupDescribeResponse_Member *to)
 {
     const struct StreamsGroupMemberMetadataValue *from = &m->streams->stored;
@@ -170,17 +170,17 @@ static void describe_member(const struct topology *t, struct arena *a, const str
 static void describe_group(const struct step *s, struct arena *a, const struct group *g,
                            struct StreamsGroupDescribeResponse_DescribedGroup *to)
 {
-    const struct consumer_group *cg = g->consumer;
-    const struct topology *t = streams_topology_of(s->gs, cg);
+    const struct modern_group *mg = g->modern;
+    const struct topology *t = streams_topology_of(s->gs, mg);
     const char *state = g->type->state(g);
 
     to->group_state = SLICE(state);
-    to->group_epoch = cg->epoch;
-    to->assignment_epoch = cg->assignment_epoch;
+    to->group_epoch = mg->epoch;
+    to->assignment_epoch = mg->assignment_epoch;
     to->assignor_name = SLICE("sticky");
     to->topology = t ? describe_topology(t, a) : NULL;
-    to->members.v = proto_new(&StreamsGroupDescribeResponse_Member_type, a, (int32_t)cg->members.count);
-    map_each (struct consumer, m, &cg->members)
+    to->members.v = proto_new(&StreamsGroupDescribeResponse_Member_type, a, (int32_t)mg->members.count);
+    map_each (struct modern_member, m, &mg->members)
         if (!allowance_exceeded(a->allowance))
             describe_member(t, a, m, &to->members.v[to->members.n++]);
 }

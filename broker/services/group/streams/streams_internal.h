@@ -61,7 +61,7 @@ void streams_record_topology(struct step *s, struct slice group);
 void streams_record_group(struct step *s, struct slice group, int32_t epoch, struct streams_basis basis);
 void streams_record_end(struct step *s, const struct group *g);
 /* Returns the group's topology, resolved with the current image, or NULL. */
-const struct topology *streams_topology_of(const struct groups *gs, const struct consumer_group *cg);
+const struct topology *streams_topology_of(const struct groups *gs, const struct modern_group *mg);
 extern const struct membership_type streams_membership;
 
 /* ---- streams.c ---- */
@@ -71,5 +71,5 @@ void streams_appended(struct step *s, enum err err);
 /* ---- streams_describe.c ---- */
 
 /* Tells a member which endpoint serves which partitions, for interactive queries. */
-void streams_put_endpoints(const struct topology *t, struct consumer *const *members, int32_t n,
+void streams_put_endpoints(const struct topology *t, struct modern_member *const *members, int32_t n,
                            struct step_request *r);

@@ -36,7 +36,7 @@ void streams_record_group(struct step *s, struct slice group, int32_t epoch, str
     group_record_add(s, STREAMS_GROUP_RECORD, &key, 0, &value);
 }
 
-static void record_member(struct step *s, struct slice group, const struct consumer *m)
+static void record_member(struct step *s, struct slice group, const struct modern_member *m)
 {
     struct StreamsGroupMemberMetadataKey key = {.group_id = group, .member_id = m->id};
 
@@ -71,7 +71,7 @@ static current_ids *encode_current(struct step *s, struct assignment tasks, enum
     return ids.v;
 }
 
-static void record_current(struct step *s, struct slice group, const struct consumer *m)
+static void record_current(struct step *s, struct slice group, const struct modern_member *m)
 {
     struct StreamsGroupCurrentMemberAssignmentKey key = {.group_id = group, .member_id = m->id};
     struct StreamsGroupCurrentMemberAssignmentValue v = {.member_epoch = m->epoch,
@@ -88,15 +88,15 @@ static void record_current(struct step *s, struct slice group, const struct cons
 }
 
 /* An emptied group gets its target assignment at once, since no heartbeat will compute it. */
-static void remove_members(struct step *s, struct group *g, struct consumer *const *gone, int32_t n)
+static void remove_members(struct step *s, struct group *g, struct modern_member *const *gone, int32_t n)
 {
-    const struct consumer_group *cg = g->consumer;
-    int32_t epoch = group_next_epoch(cg->epoch);
+    const struct modern_group *mg = g->modern;
+    int32_t epoch = group_next_epoch(mg->epoch);
 
     for (int32_t i = 0; i < n; i++)
         membership_record_removal(s, &streams_type, g->id, gone[i]->id);
-    streams_record_group(s, g->id, epoch, cg->streams->basis);
-    if ((uint32_t)n == cg->members.count)
+    streams_record_group(s, g->id, epoch, mg->streams->basis);
+    if ((uint32_t)n == mg->members.count)
         membership_record_target_epoch(s, &streams_type, g->id, epoch, 0);
 }
 
@@ -110,47 +110,47 @@ void streams_record_end(struct step *s, const struct group *g)
 
 /* ---- Memory ---- */
 
-static void init_group(struct groups *gs, struct consumer_group *cg)
+static void init_group(struct groups *gs, struct modern_group *mg)
 {
-    cg->assignment_epoch = CONSUMER_NEW_GROUP_EPOCH;
-    cg->streams = heap_alloc(cg->heap, sizeof(*cg->streams));
-    cg->streams->basis.ready_topology = -1;
-    arena_init(&cg->streams->arena, cg->heap, SIZE_MAX);
+    mg->assignment_epoch = CONSUMER_NEW_GROUP_EPOCH;
+    mg->streams = heap_alloc(mg->heap, sizeof(*mg->streams));
+    mg->streams->basis.ready_topology = -1;
+    arena_init(&mg->streams->arena, mg->heap, SIZE_MAX);
 }
 
-static void free_group(struct groups *gs, struct consumer_group *cg)
+static void free_group(struct groups *gs, struct modern_group *mg)
 {
-    arena_drop(&cg->streams->arena);
-    heap_free(cg->heap, cg->streams);
+    arena_drop(&mg->streams->arena);
+    heap_free(mg->heap, mg->streams);
 }
 
-static struct consumer *find_or_add_member(struct consumer_group *cg, struct slice id)
+static struct modern_member *find_or_add_member(struct modern_group *mg, struct slice id)
 {
-    struct consumer *m = membership_find_or_add(cg, id);
+    struct modern_member *m = membership_find_or_add(mg, id);
 
     if (!m->streams) {
-        m->streams = heap_alloc(cg->heap, sizeof(*m->streams));
-        arena_init(&m->streams->arena, cg->heap, SIZE_MAX);
+        m->streams = heap_alloc(mg->heap, sizeof(*m->streams));
+        arena_init(&m->streams->arena, mg->heap, SIZE_MAX);
         proto_defaults(&StreamsGroupMemberMetadataValue_type, &m->streams->stored);
     }
     return m;
 }
 
-static void free_member(struct consumer_group *cg, struct consumer *m)
+static void free_member(struct modern_group *mg, struct modern_member *m)
 {
-    if (cg->members.count == 1) /* the application has shut down, and may start again */
-        membership_set_text(cg, &cg->streams->shutdown_by, SLICE_NULL);
+    if (mg->members.count == 1) /* the application has shut down, and may start again */
+        membership_set_text(mg, &mg->streams->shutdown_by, SLICE_NULL);
     if (m->streams->stored.user_endpoint)
-        cg->streams->endpoint_removed = true;
+        mg->streams->endpoint_removed = true;
     arena_drop(&m->streams->arena);
-    heap_free(cg->heap, m->streams->offsets.v);
-    heap_free(cg->heap, m->streams->end_offsets.v);
-    heap_free(cg->heap, m->streams);
+    heap_free(mg->heap, m->streams->offsets.v);
+    heap_free(mg->heap, m->streams->end_offsets.v);
+    heap_free(mg->heap, m->streams);
 }
 
-const struct topology *streams_topology_of(const struct groups *gs, const struct consumer_group *cg)
+const struct topology *streams_topology_of(const struct groups *gs, const struct modern_group *mg)
 {
-    struct streams_group *sg = cg->streams;
+    struct streams_group *sg = mg->streams;
 
     if (sg->topology && sg->images != gs->images)
         topology_resolve(sg->topology, gs->image);
@@ -161,16 +161,16 @@ const struct topology *streams_topology_of(const struct groups *gs, const struct
 /* ---- Replay ---- */
 
 /* Only a forged log replaces the topology of a group whose members have tasks. They lose them. */
-static void apply_topology(struct groups *gs, struct consumer_group *cg,
+static void apply_topology(struct groups *gs, struct modern_group *mg,
                            const struct StreamsGroupTopologyValue *v)
 {
-    struct streams_group *sg = cg->streams;
+    struct streams_group *sg = mg->streams;
     const struct assignment none = {0};
     const char *why;
 
-    map_each (struct consumer, m, &cg->members) {
-        membership_set_current(cg, m, none, none);
-        membership_set_target(cg, m, none);
+    map_each (struct modern_member, m, &mg->members) {
+        membership_set_current(mg, m, none, none);
+        membership_set_target(mg, m, none);
         m->streams->offsets.n = m->streams->end_offsets.n = 0;
     }
     arena_reset(&sg->arena);
@@ -178,29 +178,29 @@ static void apply_topology(struct groups *gs, struct consumer_group *cg,
     sg->images = gs->images - 1;
 }
 
-static void apply_group(struct consumer_group *cg, const struct StreamsGroupMetadataValue *v)
+static void apply_group(struct modern_group *mg, const struct StreamsGroupMetadataValue *v)
 {
     int64_t standbys = 0;
 
     for (int32_t i = 0; i < v->last_assignment_configs.n; i++)
         if (slice_is(v->last_assignment_configs.v[i].key, STANDBYS_KEY))
             (void)slice_int(v->last_assignment_configs.v[i].value, 0, INT32_MAX, &standbys);
-    cg->epoch = v->epoch;
-    cg->topics_hash = v->metadata_hash;
-    cg->streams->basis =
+    mg->epoch = v->epoch;
+    mg->topics_hash = v->metadata_hash;
+    mg->streams->basis =
         (struct streams_basis){v->metadata_hash, v->validated_topology_epoch, (int32_t)standbys};
 }
 
-static void apply_member(struct consumer_group *cg, struct consumer *m,
+static void apply_member(struct modern_group *mg, struct modern_member *m,
                          const struct StreamsGroupMemberMetadataValue *v)
 {
     const struct proto_type *type = &StreamsGroupMemberMetadataValue_type;
 
     arena_drop(&m->streams->arena);
-    arena_init(&m->streams->arena, cg->heap, SIZE_MAX);
+    arena_init(&m->streams->arena, mg->heap, SIZE_MAX);
     if (message_copy(&m->streams->arena, type, v, type, &m->streams->stored))
         proto_defaults(type, &m->streams->stored);
-    membership_set_instance_id(cg, m, v->instance_id);
+    membership_set_instance_id(mg, m, v->instance_id);
     m->rebalance_timeout_ms = v->rebalance_timeout_ms;
 }
 
@@ -241,21 +241,21 @@ static struct assignment tasks_read(const struct task_reader *r)
     return assignment_normalize((struct assignment){r->v, r->n});
 }
 
-static void apply_target(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+static void apply_target(struct groups *gs, struct modern_group *mg, struct modern_member *m,
                          const struct StreamsGroupTargetAssignmentMemberValue *v)
 {
-    struct task_reader target = {.arena = &gs->scratch, .topology = cg->streams->topology};
+    struct task_reader target = {.arena = &gs->scratch, .topology = mg->streams->topology};
 
     read_target(&target, TASK_ACTIVE, v->active_tasks.v, v->active_tasks.n);
     read_target(&target, TASK_STANDBY, v->standby_tasks.v, v->standby_tasks.n);
-    membership_set_target(cg, m, tasks_read(&target));
+    membership_set_target(mg, m, tasks_read(&target));
 }
 
-static void apply_current(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+static void apply_current(struct groups *gs, struct modern_group *mg, struct modern_member *m,
                           const struct StreamsGroupCurrentMemberAssignmentValue *v)
 {
     struct task_reader assigned = {
-        .arena = &gs->scratch, .topology = cg->streams->topology, .member_epoch = v->member_epoch};
+        .arena = &gs->scratch, .topology = mg->streams->topology, .member_epoch = v->member_epoch};
     struct task_reader revoking = assigned;
 
     read_current(&assigned, TASK_ACTIVE, v->active_tasks.v, v->active_tasks.n);
@@ -264,25 +264,25 @@ static void apply_current(struct groups *gs, struct consumer_group *cg, struct c
                  v->active_tasks_pending_revocation.n);
     read_current(&revoking, TASK_STANDBY, v->standby_tasks_pending_revocation.v,
                  v->standby_tasks_pending_revocation.n);
-    membership_set_current(cg, m, tasks_read(&assigned), tasks_read(&revoking));
+    membership_set_current(mg, m, tasks_read(&assigned), tasks_read(&revoking));
     m->epoch = v->member_epoch;
     m->previous_epoch = v->previous_member_epoch;
     m->state = (enum consumer_state)(v->state - STORED_STATE_OFFSET);
 }
 
-static void apply(struct groups *gs, struct consumer_group *cg, int16_t record, struct slice member,
+static void apply(struct groups *gs, struct modern_group *mg, int16_t record, struct slice member,
                   const void *value)
 {
     if (record == STREAMS_TOPOLOGY_RECORD)
-        apply_topology(gs, cg, value);
+        apply_topology(gs, mg, value);
     else if (record == STREAMS_GROUP_RECORD)
-        apply_group(cg, value);
+        apply_group(mg, value);
     else if (record == STREAMS_MEMBER_RECORD)
-        apply_member(cg, find_or_add_member(cg, member), value);
+        apply_member(mg, find_or_add_member(mg, member), value);
     else if (record == STREAMS_TARGET_RECORD)
-        apply_target(gs, cg, find_or_add_member(cg, member), value);
+        apply_target(gs, mg, find_or_add_member(mg, member), value);
     else
-        apply_current(gs, cg, find_or_add_member(cg, member), value);
+        apply_current(gs, mg, find_or_add_member(mg, member), value);
 }
 
 const struct membership_type streams_membership = {

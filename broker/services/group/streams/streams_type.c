@@ -6,7 +6,7 @@ static const char *const states[] = {"Empty", "NotReady", "Assigning", "Reconcil
 
 static const char *state(const struct group *g)
 {
-    const struct streams_group *sg = g->consumer->streams;
+    const struct streams_group *sg = g->modern->streams;
     bool ready = sg->topology && sg->topology->stored.epoch == sg->basis.ready_topology;
 
     return ready || membership_is_empty(g) ? membership_state(g) : "NotReady";
@@ -21,7 +21,7 @@ static struct slice protocol_type(const struct group *g)
 static bool find_assigned_id(const struct groups *gs, const struct group *g, struct slice name,
                              struct uuid *id)
 {
-    const struct topology *t = g->consumer->streams->topology;
+    const struct topology *t = g->modern->streams->topology;
     const struct topology_topic *topic = t ? topology_find_topic(t, name) : NULL;
 
     if (!topic || topic->reader < 0)
@@ -37,7 +37,7 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
 
 static void read_subscription(const struct group *g, struct subscription *out)
 {
-    const struct topology *t = membership_is_empty(g) ? NULL : g->consumer->streams->topology;
+    const struct topology *t = membership_is_empty(g) ? NULL : g->modern->streams->topology;
 
     for (int32_t i = 0; t && i < t->topics_n; i++)
         if (t->topics[i].reader >= 0)
@@ -50,7 +50,7 @@ static void read_subscription(const struct group *g, struct subscription *out)
 /* The endpoints' epoch isn't stored. If it began at 0 again, a member could mistake it for the epoch of its own, older list. */
 static void on_loaded(struct step *s, struct group *g)
 {
-    g->consumer->streams->endpoints_epoch = (int32_t)(s->now.wall_ms % (INT32_MAX / 2));
+    g->modern->streams->endpoints_epoch = (int32_t)(s->now.wall_ms % (INT32_MAX / 2));
     membership_loaded(s, g);
 }
 

@@ -1,8 +1,8 @@
 /* Clients can build large groups and transactions with many cheap requests. The step that follows must not take quadratic time. */
 #include "base/map.h"
-#include "broker/services/coordinator/marker_sender.h"
-#include "broker/services/coordinator/topic_search.h"
 #include "broker/services/group/assignor.h"
+#include "broker/services/group/topic_search.h"
+#include "broker/services/transaction/marker_sender.h"
 #include "broker/services/transaction/transaction_internal.h"
 #include "proto/bigend.h"
 #include "tests/unit/broker/services/group/group_world.h"

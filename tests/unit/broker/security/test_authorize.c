@@ -2,7 +2,7 @@
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"
 #include "broker/request/net.h"
-#include "broker/services/share_state/share_entry.h"
+#include "broker/services/share/state/share_entry.h"
 #include "proto/scrub_codes.h"
 #include "tests/unit/broker/support/node_world.h"
 

@@ -1,7 +1,7 @@
 /* A partition accepts transactional records only after the coordinator has confirmed that the partition is in the transaction. */
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/verification.h"
-#include "broker/services/coordinator/transaction_check.h"
+#include "broker/services/transaction/transaction_check.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 #include "tests/unit/broker/support/transaction_requests.h"

@@ -55,10 +55,10 @@ TEST(group_topics, a_stored_group_may_have_more_subscriptions)
     s.gs = w.groups;
     step_effects_reset(&w.fx);
     for (int i = 0; i < MEMBERS; i++) {
-        struct consumer m = {.id = name_of(&w.arena, "m", i),
-                             .client_id = SLICE(""),
-                             .client_host = SLICE(""),
-                             .own = {arena_alloc(&w.arena, N * sizeof(struct slice)), N}};
+        struct modern_member m = {.id = name_of(&w.arena, "m", i),
+                                  .client_id = SLICE(""),
+                                  .client_host = SLICE(""),
+                                  .own = {arena_alloc(&w.arena, N * sizeof(struct slice)), N}};
 
         for (int j = 0; j < N; j++)
             m.own.v[j] = name_of(&w.arena, "t", i * N + j);
@@ -115,7 +115,7 @@ TEST(group_topics, regex_matches_respect_the_subscription_limit)
                      ->error_code,
                  0);
     }
-    CHECK_EQ(group_find(w.groups, SLICE("g"))->consumer->topics.count, MEMBERS + 2);
+    CHECK_EQ(group_find(w.groups, SLICE("g"))->modern->topics.count, MEMBERS + 2);
     group_world_drop(&w);
 }
 

@@ -174,10 +174,10 @@ static void check_log(const struct group_world *w)
 
 static void check_owners(const struct group_world *w)
 {
-    const struct consumer_group *cg = consumer_group_of(group_find(w->groups, SLICE("g")));
+    const struct modern_group *mg = consumer_group_of(group_find(w->groups, SLICE("g")));
 
-    if (cg)
-        map_each (struct held_partition, p, &cg->held)
+    if (mg)
+        map_each (struct held_partition, p, &mg->held)
             CHECK_EQ(p->members, 1);
 }
 

@@ -2,7 +2,7 @@
 #include "base/account.h"
 #include "broker/node/node.h"
 #include "broker/security/authorize.h"
-#include "broker/services/share/dead_letter_batch.h"
+#include "broker/services/share/leader/dead_letter_batch.h"
 #include "tests/unit/broker/services/share/share_world.h"
 
 static struct share_world world_new(const char *setting)

@@ -1,5 +1,5 @@
 /* Tests the delivery states of records, without a broker. */
-#include "broker/services/share/in_flight.h"
+#include "broker/services/share/leader/in_flight.h"
 #include "tests/check.h"
 
 enum { LOCK_MS = 1000, ALICE = 1, BOB = 2 };

@@ -1,5 +1,5 @@
 /* Tests ShareFetch and ShareAcknowledge on a whole node. tests/interop/test_share_fetch.py has invalid requests, rights and transactions. */
-#include "broker/services/share/shares.h"
+#include "broker/services/share/leader/shares.h"
 #include "tests/unit/broker/services/share/share_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

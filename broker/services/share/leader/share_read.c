@@ -1,0 +1,145 @@
+#include "broker/services/share/leader/share_read.h"
+
+enum {
+    SEARCH_WORK = 32,            /* finding an offset costs as much as reading this many headers */
+    ABORTED_PER_WORK = 64,       /* comparing this many aborted transactions costs as much as one header */
+    BYTES_PER_WORK = 2048,       /* so does checking the CRC of this many bytes */
+    READ_BYTES = 1 << 20,        /* after one search; limits the list of aborted transactions */
+    MARKERS_SENT_BYTES_MAX = 512 /* between two batches. Sending them is cheaper than another piece */
+};
+
+/* A walk over consecutive batches. */
+struct walk {
+    struct share_read *read;
+    int64_t next;                /* the offset after the last batch */
+    bool is_over;                /* no other walk follows */
+    struct log_range *range;     /* the reader's */
+    struct aborted_list aborted; /* in the order of their markers */
+    int aborted_passed;
+    int64_t marker_bytes; /* since the last batch that is sent */
+};
+
+bool share_budget_is_left(const struct share_budget *b)
+{
+    return b->records > 0 && b->work > 0 && (b->bytes > 0 || !b->is_used) &&
+           held_files_may_add(b->files, !b->is_used);
+}
+
+void share_records_drop(struct share_records *records)
+{
+    while (records->pieces.n > 0)
+        log_range_drop(&records->pieces.v[--records->pieces.n]);
+}
+
+static bool is_aborted(struct walk *w, const struct batch_view *v)
+{
+    if (!(v->attributes & BATCH_TRANSACTIONAL))
+        return false;
+    while (w->aborted_passed < w->aborted.n && w->aborted.v[w->aborted_passed].last < v->base_offset)
+        w->aborted_passed++;
+    for (int i = w->aborted_passed; i < w->aborted.n; i++) {
+        const struct aborted *a = &w->aborted.v[i];
+
+        w->read->budget->work -= (i - w->aborted_passed + 1) % ABORTED_PER_WORK == 0;
+        if (a->producer_id == v->producer_id)
+            return a->first <= v->last_offset;
+        if (a->stable > v->last_offset)
+            break;
+    }
+    return false;
+}
+
+static void add_batch_to_pieces(struct walk *w, int64_t at, size_t len)
+{
+    struct share_records *out = w->read->out;
+    struct log_range *last = out->pieces.n > 0 ? &out->pieces.v[out->pieces.n - 1] : NULL;
+
+    if (last && last->file == w->range->file && w->marker_bytes <= MARKERS_SENT_BYTES_MAX &&
+        last->at + (int64_t)last->len + w->marker_bytes == at) {
+        len += (size_t)w->marker_bytes;
+        last->len += len;
+    } else {
+        held_files_add(w->read->budget->files, !last || last->file != w->range->file);
+        *vector_add(out->acquisition.arena, &out->pieces) = (struct log_range){
+            .file = file_ref(w->range->file), .at = at, .len = len, .warm = w->range->warm};
+    }
+    w->marker_bytes = 0;
+    w->read->budget->bytes -= (int64_t)len;
+    w->read->budget->is_used = true;
+}
+
+/* Returns true if the walk goes on with the next batch. */
+static bool take_batch(void *arg, const struct batch_view *v, int64_t at)
+{
+    struct walk *w = arg;
+    struct in_flight *f = w->read->in_flight;
+    struct share_budget *budget = w->read->budget;
+    struct acquisition *a = &w->read->out->acquisition;
+    int64_t first = v->base_offset > w->next ? v->base_offset : w->next, n;
+
+    budget->work -= 1 + (int)(v->len / BYTES_PER_WORK);
+    in_flight_skip(f, w->next, first);
+    w->next = v->last_offset + 1;
+    if (v->attributes & BATCH_CONTROL || v->count == 0 || is_aborted(w, v)) {
+        in_flight_skip(f, first, w->next);
+        w->marker_bytes += v->attributes & BATCH_CONTROL ? (int64_t)v->len : 0;
+    } else if (budget->is_used && (int64_t)v->len + w->marker_bytes > budget->bytes) {
+        budget->bytes = 0;
+    } else if ((n = in_flight_acquire(f, a, first, w->next)) > 0) {
+        budget->records -= n;
+        add_batch_to_pieces(w, at, v->len);
+    }
+    w->is_over = !share_budget_is_left(budget) || a->n_records >= a->max_records || w->next > f->end;
+    return !w->is_over && in_flight_next_available(f, w->next) == w->next;
+}
+
+/* True if waiting for more records would bring the fetch closer to min.bytes. */
+static bool is_too_little(const struct walk *w)
+{
+    const struct share_budget *budget = w->read->budget;
+
+    return !budget->is_used && (int64_t)w->range->len < budget->min_bytes && w->range->len < READ_BYTES &&
+           w->read->up_to - w->next < budget->records;
+}
+
+static enum err walk_batches(struct walk *w)
+{
+    struct share_read *read = w->read;
+    const struct log_limits limits = {.up_to = read->up_to,
+                                      .max_bytes = READ_BYTES,
+                                      .min_one = true,
+                                      .aborted = read->reads_committed ? &w->aborted : NULL};
+    enum err err = records_may_be_lost(read->partition, w->next, true)
+                       ? E_CORRUPT_MESSAGE
+                       : records_find(read->reader, read->partition, w->next, &limits);
+
+    read->budget->work -= SEARCH_WORK + w->aborted.n / ABORTED_PER_WORK;
+    w->is_over = true;
+    if (err)
+        return err;
+    if (w->range->file && !is_too_little(w))
+        return records_walk(read->reader, read->partition, take_batch, w);
+    log_range_drop(w->range);
+    return E_OK;
+}
+
+enum err share_read(struct share_read *read)
+{
+    struct in_flight *f = read->in_flight;
+    struct walk w = {0};
+    enum err err = E_OK;
+
+    read->out->acquisition.max_records = read->budget->records;
+    in_flight_skip(f, f->start, partition_start(read->partition));
+    while (!err && !w.is_over) {
+        w = (struct walk){.read = read,
+                          .range = &read->reader->range,
+                          .next = in_flight_next_available(f, w.next),
+                          .aborted.heap = f->heap};
+        if (w.next >= read->up_to)
+            break;
+        err = walk_batches(&w);
+        vector_drop(f->heap, &w.aborted);
+    }
+    return err;
+}

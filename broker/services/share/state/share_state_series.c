@@ -1,0 +1,73 @@
+#include "broker/services/share/state/share_state_series.h"
+
+enum { SLOTS_MAX = 500, TIMEOUT_MS = 10000 /* well below that of an admin's request */ };
+
+struct series_slot {
+    struct share_state_call call;
+    struct share_state_series *series;
+    int32_t index;
+};
+
+static void on_call_done(struct share_state_call *call);
+
+static void start_next_call(struct share_state_series *s, struct series_slot *slot)
+{
+    *slot = (struct series_slot){.call = s->prepare(s, s->started), .series = s, .index = s->started};
+    slot->call.user = s->user;
+    slot->call.timeout_ms = TIMEOUT_MS;
+    slot->call.done = on_call_done;
+    s->started++;
+    s->running++;
+    share_state_call_start(s->owner, &slot->call);
+}
+
+static void finish_if_idle(struct share_state_series *s)
+{
+    if (s->running > 0)
+        return;
+    share_state_series_cancel(s);
+    s->done(s);
+}
+
+static void on_call_done(struct share_state_call *call)
+{
+    struct series_slot *slot = container_of(call, struct series_slot, call);
+    struct share_state_series *s = slot->series;
+
+    s->running--;
+    s->result(s, slot->index, call);
+    while (call->err == E_COORDINATOR_NOT_AVAILABLE && s->started < s->n)
+        s->result(s, s->started++, call);
+    if (s->started < s->n)
+        start_next_call(s, slot);
+    finish_if_idle(s);
+}
+
+static void start_first_calls(struct timer *timer)
+{
+    struct share_state_series *s = container_of(timer, struct share_state_series, begin);
+
+    for (int32_t i = 0; i < s->slots_n; i++)
+        start_next_call(s, &s->slots[i]);
+    finish_if_idle(s);
+}
+
+void share_state_series_start(struct share_state_series *s)
+{
+    s->slots_n = s->n < SLOTS_MAX ? s->n : SLOTS_MAX;
+    s->slots = heap_alloc(s->owner->node->heap, (size_t)s->slots_n * sizeof(s->slots[0]));
+    list_init(&s->begin.link);
+    s->begin.fire = start_first_calls;
+    timer_set(s->owner->loop, &s->begin, loop_now(s->owner->loop));
+}
+
+void share_state_series_cancel(struct share_state_series *s)
+{
+    if (!s->begin.fire)
+        return;
+    timer_stop(&s->begin);
+    s->begin.fire = NULL;
+    for (int32_t i = 0; i < s->slots_n; i++)
+        share_state_call_cancel(&s->slots[i].call);
+    heap_free(s->owner->node->heap, s->slots);
+}

@@ -1,7 +1,8 @@
 #include "base/ip.h"
+#include <arpa/inet.h>
 #include <stdio.h>
 
-enum { GROUPS = 8, IPV4_AT = 12 };
+enum { IPV4_AT = 12 };
 
 static const uint8_t mapped[IPV4_AT] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
@@ -22,25 +23,17 @@ void ip_text(const uint8_t ip[IP_BYTES], char to[IP_TEXT_MAX])
         n += snprintf(to + n, (size_t)(IP_TEXT_MAX - n), "%s%x", i ? ":" : "", ip[i] << 8 | ip[i + 1]);
 }
 
-/* Reads a number of at most `digits` digits at *at, and moves *at past it. */
-static bool read_number(struct slice text, size_t *at, unsigned base, int digits, unsigned *out)
+/* Reads a number of at most three digits at *at, and moves *at past it. */
+static bool read_number(struct slice text, size_t *at, unsigned *out)
 {
     int n = 0;
 
-    for (*out = 0; *at < text.len && n < digits; ++*at, n++) {
-        uint8_t c = text.p[*at];
-        unsigned v = c >= '0' && c <= '9'   ? c - (unsigned)'0'
-                     : c >= 'a' && c <= 'f' ? c - (unsigned)'a' + 10
-                     : c >= 'A' && c <= 'F' ? c - (unsigned)'A' + 10
-                                            : base;
-
-        if (v >= base)
-            break;
-        *out = *out * base + v;
-    }
+    for (*out = 0; *at < text.len && n < 3 && text.p[*at] >= '0' && text.p[*at] <= '9'; ++*at, n++)
+        *out = *out * 10 + (text.p[*at] - (unsigned)'0');
     return n > 0;
 }
 
+/* inet_pton() refuses leading zeros. Java takes them, so a stored ACL may have them. */
 static bool parse_v4(struct slice text, uint8_t to[4])
 {
     size_t at = 0;
@@ -50,49 +43,21 @@ static bool parse_v4(struct slice text, uint8_t to[4])
 
         if (i > 0 && (at >= text.len || text.p[at++] != '.'))
             return false;
-        if (!read_number(text, &at, 10, 3, &v) || v > UINT8_MAX)
+        if (!read_number(text, &at, &v) || v > UINT8_MAX)
             return false;
         to[i] = (uint8_t)v;
     }
     return at == text.len;
 }
 
-/* Groups before "::" go to the front and those after it to the end. */
 static bool parse_v6(struct slice text, uint8_t ip[IP_BYTES])
 {
-    uint8_t v[IP_BYTES];
-    size_t at = 0;
-    int n = 0, gap = -1;
+    char string[INET6_ADDRSTRLEN] = "";
 
-    while (at < text.len && n < GROUPS) {
-        unsigned group;
-
-        if (text.len - at >= 2 && text.p[at] == ':' && text.p[at + 1] == ':' && gap < 0) {
-            gap = n;
-            at += 2;
-            continue;
-        }
-        if (at > 0 && text.p[at - 1] != ':' && text.p[at++] != ':')
-            return false;
-        if (n <= GROUPS - 2 && parse_v4(slice_of(text.p + at, text.len - at), v + 2 * n)) {
-            n += 2;
-            at = text.len;
-        } else if (read_number(text, &at, 16, 4, &group)) {
-            v[2 * n] = (uint8_t)(group >> 8);
-            v[2 * n + 1] = (uint8_t)group;
-            n++;
-        } else {
-            return false;
-        }
-    }
-    if (at != text.len || (gap < 0 ? n != GROUPS : n == GROUPS))
+    if (text.len == 0 || text.len >= sizeof(string) || memchr(text.p, 0, text.len))
         return false;
-    if (gap < 0)
-        gap = n;
-    memset(ip, 0, IP_BYTES);
-    memcpy(ip, v, (size_t)gap * 2);
-    memcpy(ip + IP_BYTES - 2 * (n - gap), v + (size_t)2 * gap, (size_t)(n - gap) * 2);
-    return true;
+    memcpy(string, text.p, text.len);
+    return inet_pton(AF_INET6, string, ip) == 1;
 }
 
 bool ip_parse(struct slice text, uint8_t ip[IP_BYTES])
@@ -122,7 +87,7 @@ bool ip_range_parse(struct slice text, struct ip_range *out)
 
     if (!ip_parse(address, out->ip))
         return false;
-    if (slash && (!read_number(text, &at, 10, 3, &bits) || at != text.len))
+    if (slash && (!read_number(text, &at, &bits) || at != text.len))
         return false;
     if (slash && is_v4(out->ip)) {
         if (memchr(address.p, ':', address.len))

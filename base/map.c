@@ -1,4 +1,5 @@
 #include "map.h"
+#include "base/siphash.h"
 #include "check.h"
 
 enum { CAPACITY_MIN = 8 };
@@ -7,49 +8,10 @@ enum { CAPACITY_MIN = 8 };
  * then miss rows. */
 #define SEQUENCE_MAX (UINT32_MAX / 2)
 
-static uint64_t rotl(uint64_t x, int by)
-{
-    return x << by | x >> (64 - by);
-}
-
-static inline void sip_round(uint64_t v[4])
-{
-    v[0] += v[1];
-    v[1] = rotl(v[1], 13) ^ v[0];
-    v[0] = rotl(v[0], 32);
-    v[2] += v[3];
-    v[3] = rotl(v[3], 16) ^ v[2];
-    v[0] += v[3];
-    v[3] = rotl(v[3], 21) ^ v[0];
-    v[2] += v[1];
-    v[1] = rotl(v[1], 17) ^ v[2];
-    v[2] = rotl(v[2], 32);
-}
-
-/* SipHash-1-3; the second half of its key is derived from the first, which is secret enough for a table. */
+/* The second half of the hash's key is derived from the first, which is secret enough for a table. */
 uint64_t map_hash(uint64_t seed, struct slice key)
 {
-    uint64_t k1 = seed * 0x9e3779b97f4a7c15u + 1, last = (uint64_t)key.len << 56, word;
-    uint64_t v[4] = {seed ^ 0x736f6d6570736575u, k1 ^ 0x646f72616e646f6du, seed ^ 0x6c7967656e657261u,
-                     k1 ^ 0x7465646279746573u};
-    const uint8_t *p = key.p;
-    size_t left = key.len;
-
-    for (; left >= 8; p += 8, left -= 8) {
-        memcpy(&word, p, 8);
-        v[3] ^= word;
-        sip_round(v);
-        v[0] ^= word;
-    }
-    for (size_t i = 0; i < left; i++)
-        last |= (uint64_t)p[i] << (8 * i);
-    v[3] ^= last;
-    sip_round(v);
-    v[0] ^= last;
-    v[2] ^= 0xff;
-    for (int i = 0; i < 3; i++)
-        sip_round(v);
-    return v[0] ^ v[1] ^ v[2] ^ v[3];
+    return siphash_64((const uint64_t[]){seed, seed * 0x9e3779b97f4a7c15u + 1}, key);
 }
 
 void map_init(struct map *m, struct heap *h, uint64_t seed)

@@ -68,3 +68,27 @@ bool slice_is_true(struct slice s)
 {
     return slice_is_caseless(slice_trim(s), "true");
 }
+
+int slice_edit_distance(struct slice a, struct slice b)
+{
+    enum { LEN_MAX = 255 };
+    int row[LEN_MAX + 1];
+
+    if (a.len > LEN_MAX || b.len > LEN_MAX)
+        return INT32_MAX;
+    for (size_t j = 0; j <= b.len; j++)
+        row[j] = (int)j;
+    for (size_t i = 1; i <= a.len; i++) {
+        int diagonal = row[0];
+
+        row[0] = (int)i;
+        for (size_t j = 1; j <= b.len; j++) {
+            const int replaced = diagonal + (a.p[i - 1] != b.p[j - 1]);
+            const int shifted = (row[j] < row[j - 1] ? row[j] : row[j - 1]) + 1;
+
+            diagonal = row[j];
+            row[j] = replaced < shifted ? replaced : shifted;
+        }
+    }
+    return row[b.len];
+}

@@ -13,3 +13,5 @@ bool slice_is_true(struct slice s); /* "true" in any case, with or without blank
 bool slice_is_shell_word(struct slice s);
 /* Decimal digits, with or without a sign. */
 bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out);
+/* How many letters have to be inserted, deleted or replaced. INT32_MAX if a text is longer than a topic's name can be. */
+int slice_edit_distance(struct slice a, struct slice b);

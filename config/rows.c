@@ -105,38 +105,18 @@ int config_family(enum config_id id, enum config_id to[3])
     return id == C_log_flush_interval_ms ? 2 : 1;
 }
 
-/* The Levenshtein distance, up to a limit. */
-static int edit_distance(struct slice a, const char *b)
-{
-    enum { NAME_MAX_ = 100 };
-    int len = (int)strlen(b), row[NAME_MAX_ + 1];
-
-    if (len > NAME_MAX_ || a.len > NAME_MAX_)
-        return NAME_MAX_;
-    for (int j = 0; j <= len; j++)
-        row[j] = j;
-    for (size_t i = 1; i <= a.len; i++) {
-        int diagonal = row[0];
-        row[0] = (int)i;
-        for (int j = 1; j <= len; j++) {
-            int change = diagonal + (a.p[i - 1] != (uint8_t)b[j - 1]);
-            int least = row[j] < row[j - 1] ? row[j] + 1 : row[j - 1] + 1;
-            diagonal = row[j];
-            row[j] = change < least ? change : least;
-        }
-    }
-    return row[len];
-}
-
 const char *config_nearest_name(enum config_resource resource, struct slice name)
 {
+    enum { NAME_LEN_MAX = 100 }; /* limits the work for a client */
     const char *best = NULL;
     int best_at = (int)name.len / 3 + 1;
 
+    if (name.len > NAME_LEN_MAX)
+        return NULL;
     for (int id = 0; id < CONFIG_COUNT; id++) {
         if (rows[id].resource != resource)
             continue;
-        int d = edit_distance(name, rows[id].name);
+        int d = slice_edit_distance(name, SLICE(rows[id].name));
         const char *dot = strchr(rows[id].name, '.');
 
         if (resource == CONFIG_GROUP && dot && slice_is(name, dot + 1))

@@ -1,5 +1,6 @@
 /* Prints any message as JSON. */
 #include "base/json.h"
+#include "base/crypto.h"
 #include "proto/field.h"
 #include <inttypes.h>
 #include <math.h>
@@ -10,18 +11,8 @@ static void write_struct(const struct proto_type *t, int version, const void *ms
 
 static void write_base64(struct slice s, struct bytes *out)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-
     bytes_add(out, "\"", 1);
-    for (size_t i = 0; i < s.len; i += 3) {
-        size_t n = s.len - i < 3 ? s.len - i : 3;
-        uint32_t v =
-            (uint32_t)s.p[i] << 16 | (n > 1 ? (uint32_t)s.p[i + 1] << 8 : 0) | (n > 2 ? s.p[i + 2] : 0u);
-        char four[4] = {digits[v >> 18], digits[v >> 12 & 63], n > 1 ? digits[v >> 6 & 63] : '=',
-                        n > 2 ? digits[v & 63] : '='};
-
-        bytes_add(out, four, 4);
-    }
+    base64_add(out, s);
     bytes_add(out, "\"", 1);
 }
 

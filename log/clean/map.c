@@ -1,69 +1,8 @@
 #include "log/clean/map.h"
-#include <endian.h>
+#include "base/siphash.h"
 
 enum { SLOTS_MIN = 2 };
 enum { BITMAP_SHARE = 32 }; /* of the memory: by default 4 MiB, for 33 million offsets */
-
-/* ---- the hash ---- */
-
-static uint64_t rotl(uint64_t x, int by)
-{
-    return x << by | x >> (64 - by);
-}
-
-static inline void sip_round(uint64_t v[4])
-{
-    v[0] += v[1];
-    v[1] = rotl(v[1], 13) ^ v[0];
-    v[0] = rotl(v[0], 32);
-    v[2] += v[3];
-    v[3] = rotl(v[3], 16) ^ v[2];
-    v[0] += v[3];
-    v[3] = rotl(v[3], 21) ^ v[0];
-    v[2] += v[1];
-    v[1] = rotl(v[1], 17) ^ v[2];
-    v[2] = rotl(v[2], 32);
-}
-
-static inline uint64_t sip_finish(uint64_t v[4])
-{
-    for (int i = 0; i < 4; i++)
-        sip_round(v);
-    return v[0] ^ v[1] ^ v[2] ^ v[3];
-}
-
-static uint64_t load_le(const uint8_t *p, size_t len)
-{
-    uint64_t v = 0;
-
-    if (len == sizeof(v)) {
-        memcpy(&v, p, sizeof(v));
-        return le64toh(v);
-    }
-    for (size_t i = 0; i < len; i++)
-        v |= (uint64_t)p[i] << (8 * i);
-    return v;
-}
-
-void siphash_128(const uint64_t key[2], struct slice in, uint64_t out[2])
-{
-    uint64_t v[4] = {key[0] ^ 0x736f6d6570736575u, key[1] ^ 0x646f72616e646f6du ^ 0xee,
-                     key[0] ^ 0x6c7967656e657261u, key[1] ^ 0x7465646279746573u};
-    size_t whole = in.len & ~(size_t)7;
-
-    for (size_t at = 0; at <= whole; at += 8) {
-        uint64_t word =
-            at < whole ? load_le(in.p + at, 8) : load_le(in.p + at, in.len - at) | (uint64_t)in.len << 56;
-        v[3] ^= word;
-        sip_round(v);
-        sip_round(v);
-        v[0] ^= word;
-    }
-    v[2] ^= 0xee;
-    out[0] = sip_finish(v);
-    v[1] ^= 0xdd;
-    out[1] = sip_finish(v);
-}
 
 /* ---- the table ---- */
 

@@ -49,5 +49,3 @@ int64_t clean_map_get(struct clean_map *m, struct slice key); /* -1: not found *
 int64_t clean_map_count_outdated(struct clean_map *m, int64_t first, int64_t last);
 /* The bitmap is right only if each record has a higher offset than the one before. Call this for a record that hasn't. */
 void clean_map_drop_bitmap(struct clean_map *m);
-
-void siphash_128(const uint64_t key[2], struct slice in, uint64_t out[2]);

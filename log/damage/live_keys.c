@@ -1,5 +1,6 @@
 #include "log/damage/live_keys.h"
 #include "base/codec.h"
+#include "base/siphash.h"
 #include "log/clean/batch.h"
 #include "log/marker.h"
 #include <stdlib.h>

@@ -59,6 +59,7 @@ ALLOWED = re.compile(
 ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_memalign|malloc_usable_size|(__)?explicit_bzero(_chk)?"),
               (r"base/(mem|check)", r"abort|fprintf|__fprintf_chk|stderr|fflush|fwrite|fputs|fputc"),
               (r"base/codec\w*", r"ZSTD_\w+|LZ4F?_\w+|LZ4\w+|XXH\w+|snappy_\w+|inflate\w*|deflate\w*|crc32\w*|isal_\w+"),
+              (r"base/ip", r"inet_pton"),
               (r"base/regex", r"pcre2_\w+"),
               (r"proto/protobuf|build/gen/\w+\.pb-c", r"protobuf_c_\w+"),
               (r"base/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1)_\w+|HMAC|i2d_\w+"),

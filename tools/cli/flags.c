@@ -1,37 +1,10 @@
 #include "tools/cli/flags.h"
 #include "base/check.h"
+#include "base/text.h"
 #include "tools/cli/table.h"
 #include <errno.h>
 #include <stdlib.h>
 #include <strings.h>
-
-enum { WORD_MAX = 64 };
-
-static int min_int(int a, int b)
-{
-    return a < b ? a : b;
-}
-
-/* The edit distance: how many letters have to be inserted, deleted or replaced. */
-static int edit_distance(const char *a, const char *b)
-{
-    int row[WORD_MAX + 1], na = min_int((int)strlen(a), WORD_MAX), nb = min_int((int)strlen(b), WORD_MAX);
-
-    for (int j = 0; j <= nb; j++)
-        row[j] = j;
-    for (int i = 1; i <= na; i++) {
-        int corner = row[0];
-
-        row[0] = i;
-        for (int j = 1; j <= nb; j++) {
-            int above = row[j];
-
-            row[j] = min_int(min_int(above, row[j - 1]) + 1, corner + (a[i - 1] != b[j - 1]));
-            corner = above;
-        }
-    }
-    return row[nb];
-}
 
 const char *closest_spelling(const char *word, const char *const *candidates, int n)
 {
@@ -39,7 +12,8 @@ const char *closest_spelling(const char *word, const char *const *candidates, in
     const char *best = NULL;
 
     for (int i = 0; i < n; i++) {
-        int d = strcasecmp(word, candidates[i]) == 0 ? 0 : edit_distance(word, candidates[i]);
+        int d =
+            strcasecmp(word, candidates[i]) == 0 ? 0 : slice_edit_distance(SLICE(word), SLICE(candidates[i]));
 
         if (d <= limit) {
             limit = d - 1;

@@ -1,3 +1,4 @@
+#include "base/siphash.h"
 #include "log/clean/map.h"
 #include "tests/check.h"
 

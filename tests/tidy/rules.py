@@ -27,8 +27,6 @@ WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane in
          (r"cluster/.*", r"base/(io|call|pool|trace)\.h", "cluster/ is pure")]
 PURE = ("base", "proto", "log", "metadata", "quorum", "config", "net", "cluster", "broker")
 PRODUCT = (*PURE, "tools")
-# Folders in which a struct's fields may be marked as one file's own.
-OWNED = ("quorum", "broker/data/replica", "broker/data/replica/repair", "broker/data/storage")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 
 # Headers that one place alone includes.
@@ -188,17 +186,32 @@ def check_node_fields(root, files):
             yield f"{p} sets node->{name}: only broker/server does"
 
 
+def without_comments(text):
+    return re.sub(r"/\*.*?\*/", "", text, flags=re.S)
+
+
+def uses_of_fields(text, headers, struct, fields):
+    """The fields that the text uses, of a variable or a member with that type. A variable counts to the end of its function."""
+    members = re.findall(rf"(?m)^    (?:const )?struct {struct} \*?(\w+)[;\[]", headers + re.sub(r"(?ms)^{$.*?^}$", "", text))
+    for function in text.split("\n}\n"):
+        variables = re.findall(rf"\bstruct {struct} \*(\w+)", function.split("\n};\n")[-1])
+        holders = [*(rf"(?:\.|->){name}" for name in members), *(rf"(?<![\w.>]){name}" for name in variables)]
+        yield from re.findall(rf"(?:{'|'.join(holders)})(?:\.|->)({'|'.join(fields)})\b", function) if holders else []
+
+
 def check_owners(root, files):
-    """Only NAME.c uses the fields of struct NAME that stand below "NAME.c's own". Other files call that struct NAME, too."""
-    for header in (p for p in sources(files) if os.path.dirname(p) in OWNED):
-        directory = os.path.dirname(header)
-        folder = [p for p in sources(files) if p.startswith(f"{directory}/")]
-        for module, section in re.findall(r"/\* ---- (\w+)\.c's own ---- \*/(.*?)\n};", read(root, header), re.S):
-            names = "|".join(re.findall(r"(\w+)\s*(?:\[\w+\])?[,;]", re.sub(r"/\*.*?\*/", "", section, flags=re.S)))
-            for p in folder:
-                used = re.findall(rf"(?:\.|->){module}(?:\.|->)({names})\b", read(root, p))
-                for name in sorted(set(used)) if p != f"{directory}/{module}.c" else []:
-                    yield f"{p} uses {name}, which belongs to {module}.c"
+    """Only NAME.c uses the fields of a struct that stand below "NAME.c's own"."""
+    texts = {p: read(root, p) for p in sources(files) if p.split("/")[0] in PRODUCT}
+    for header, text in texts.items():
+        for struct, owner, section in re.findall(r"(?ms)^struct (\w+) {(?:(?!^}).)*?/\* ---- (\w+\.c)'s own ---- \*/(.*?)^};", text):
+            directory = os.path.dirname(header)
+            fields = re.findall(r"(\w+)\s*(?:\[\w+\])?[,;]", without_comments(section))
+            headers = "".join(t for p, t in texts.items() if p.endswith(".h") and os.path.dirname(p) == directory)
+            for p, other in texts.items():
+                is_near = p.startswith(f"{directory}/")
+                if p != f"{directory}/{owner}" and (is_near or f"struct {struct} " in other):
+                    for field in sorted(set(uses_of_fields(without_comments(other), headers if is_near else "", struct, fields))):
+                        yield f"{p} uses {field} of struct {struct}, which belongs to {owner}"
 
 
 def check_words(root, files):

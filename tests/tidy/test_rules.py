@@ -5,6 +5,16 @@ from harness.process import run
 from tidy import rules
 
 ERR = "enum __attribute__((warn_unused_result)) err { E_OK };\nenum err f(void);\n"
+OWNED = """struct log_job {
+    int shared;
+    /* ---- jobs.c's own ---- */
+    int one, two; /* int three; */
+    char four[N_MAX];
+};
+struct holder {
+    struct log_job job;
+};
+"""
 LONG = "int f(void)\n{\n" + "    g();\n" * 70 + "}\n"
 
 
@@ -37,14 +47,15 @@ CASES = [
     (rules.check_walls, including("tools/node/a.c", "broker/server/a.h"), []),
     (rules.check_walls, including("net/a.c", "log/log.h"), ["know no log"]),
     (rules.check_walls, including("cluster/a.c", "base/io.h"), ["is pure"]),
-    (rules.check_owners, {"broker/data/replica/x.h": "struct x {\n    /* ---- a.c's own ---- */\n    int one;\n};\n",
-                          "broker/data/replica/a.c": "p->a.one = 1;\n", "broker/data/replica/b.c": "p->a.one = 2;\n"},
-     ["broker/data/replica/b.c uses one"]),
     (rules.check_node_calls, {"broker/api/a.c": "client_new(&o, &c);\nliveness_client_new(n);\n", "broker/peer/a.c": "client_new(&o, &c);\n",
                               "tools/a.c": "client_close(c, f, 0);\n"}, ["broker/api/a.c calls client_new"]),
     (rules.check_node_calls, {"broker/api/a.c": "ms = RETRY_MS << tries;\n", "broker/api/b.c": "s->wait_ms = 2 * s->wait_ms;\n",
                               "broker/api/c.c": "s->wait_ms = 2 * lag_ms;\n"}, ["a.c has a back-off", "b.c has a back-off"]),
     (rules.check_node_calls, {"broker/api/a.c": "user_channels_hold(c, u);"}, ["a.c has a sender"]),
+    (rules.check_owners, {"log/a.h": OWNED, "log/jobs.c": "struct log_job *j;\nj->one = 1;\n",
+                          "log/b.c": "q->one = q->job.shared + q->job.three + q->job.two;\n",
+                          "broker/c.c": "void f(struct log_job *j)\n{\nj->four[1];\n}\nvoid g(struct other *j)\n{\nj->one;\n}\n"},
+     ["log/b.c uses two", "broker/c.c uses four"]),
     (rules.check_log_door, {"broker/api/a.c": "log_end(partition_log(p));", "broker/services/group/a.h": "struct log *log;",
                             "broker/api/b.c": "struct log_range *r;", "broker/data/replica/a.c": "partition_log(p);"},
      ["api/a.c uses a log", "group/a.h uses a log"]),
@@ -55,10 +66,6 @@ CASES = [
                                "broker/server/a.c": "node->id = 1;\n"}, ["broker/api/a.c sets node->id"]),
     (rules.check_output_format, {"tools/admin/a.c": 'if (flag_given(&t->flags, "json"))', "tools/admin/b.c": "if (rows_are_text(r))",
                                  "tools/cli/a.c": "if (rows_are_text(r))"}, ["tools/admin/a.c asks", "tools/admin/b.c asks"]),
-    (rules.check_owners, {"quorum/a.h": "struct a {\n    int shared;\n    /* ---- a.c's own ---- */\n    int one, two; /* int three; */\n"
-                                        "    char four[N_MAX];\n};\n",
-                          "quorum/a.c": "q->a.one = 1;\n", "quorum/b.c": "q->one = q->a.shared + q->a.three + q->a.two + b->a->four[1];\n"},
-     ["quorum/b.c uses four", "quorum/b.c uses two"]),
     (rules.check_words, {"tools/a.c": "#include <regex.h>\n", "tools/b.c": '#include "base/regex.h"\n'}, ["tools/a.c:1 uses POSIX"]),
     (rules.check_words, {"a.c": "\nregcomp(x);\nmy_regexec(XXXX);\n", "a.py": "mark.no_sanitizer"}, ["a.c:2 uses POSIX"]),
     (rules.check_seams, {"broker/a.c": "#include <uv.h>\n"}, ["uv.h"]),
@@ -141,3 +148,9 @@ def test_rule_about_objects(rule, path, text, expected, tmp_path):
     write(tmp_path, {"a.c": text})
     run("gcc", "-w", "-O1", "-fPIE", "-fdata-sections", "-c", "a.c", cwd=tmp_path)
     assert_found(list(rule({path: tmp_path / "a.o"})), expected)
+
+
+def test_each_rule_has_a_case_that_it_refuses():
+    """No rule passes only because it matches nothing."""
+    refusing = {case[0].__name__ for case in CASES + OBJECTS if case[-1]}
+    assert refusing == {name for name in vars(rules) if name.startswith("check_")}

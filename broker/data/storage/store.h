@@ -142,8 +142,8 @@ struct log_job {
     void (*done)(struct log_job *job, enum err err); /* may free the job. E_CANCELED: `work` was skipped */
     const int64_t *truncates_to;                     /* NULL: `work` removes nothing from the log's end */
     struct open_log *open;                           /* set by store_run() */
+    struct store *store;                             /* set by store_run() */
     /* ---- jobs.c's own ---- */
-    struct store *store;
     struct log_reservation reservation;
     struct pool_job pool;
     struct log_env *fork;

@@ -67,19 +67,21 @@ struct round_result {
 
 struct repair_round {
     struct round_result result;
-    /* ---- repair_round.c's own ---- */
+    /* For repair_round.c and comparison.c. */
     struct partitions *ps;
-    void (*done)(struct repair_round *r);
     struct replica_reader reader;
     struct partition *partition; /* NULL: it is gone */
     struct round_options options;
-    int32_t leader_epoch;
     uint32_t truncations;
-    struct msg step;
     int64_t set_aside_room; /* for the job */
     struct log_job job;
-    struct store_task task;
     bool is_task_running;
+    struct comparison comparison;
+    /* ---- repair_round.c's own ---- */
+    void (*done)(struct repair_round *r);
+    int32_t leader_epoch;
+    struct msg step;
+    struct store_task task;
 
     /* The offsets that are being repaired. */
     struct repair_case repair;
@@ -94,8 +96,6 @@ struct repair_round {
     int32_t supplier;   /* the last source that has sent batches */
     int64_t generation; /* of the source's log; -1: not known yet */
     int64_t throttled_bytes;
-
-    struct comparison comparison;
 };
 
 void repair_round_init(struct repair_round *r, struct partitions *ps, void (*done)(struct repair_round *r));

@@ -229,7 +229,7 @@ static const char *dir_name(struct examination *x, const struct view_broker *b, 
     return arena_printf(x->arena, "%.*s of %s", (int)path.len, path.p, node_name(x, b));
 }
 
-static void ailing_dirs_check(struct examination *x, enum finding_id id)
+static void unhealthy_dirs_check(struct examination *x, enum finding_id id)
 {
     struct subjects dirs = {0};
 
@@ -754,8 +754,8 @@ static void examine(struct examination *x)
         x->broker_causes[i] = NO_FINDING;
     brokers_check(x);
     disks_check(x);
-    ailing_dirs_check(x, FINDING_DIRECTORY_HANGS);
-    ailing_dirs_check(x, FINDING_DIRECTORY_FULL);
+    unhealthy_dirs_check(x, FINDING_DIRECTORY_HANGS);
+    unhealthy_dirs_check(x, FINDING_DIRECTORY_FULL);
     network_check(x);
     losses_check(x);
     repairs_check(x);

@@ -88,7 +88,7 @@ static bool concerns_directory(const struct log *log, enum err err)
 {
     int64_t bytes_free, bytes;
 
-    return err_of_device(err) || log->promised ||
+    return err_of_device(err) || log->is_metadata ||
            (err == E_NOENT && path_space(log->env->io, log->dir->path, &bytes_free, &bytes));
 }
 

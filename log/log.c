@@ -258,7 +258,7 @@ enum err log_load(struct log *log, const struct log_start *from)
     ASSERT(log->state == LOG_UNLOADED);
     if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
-    log->promised = from->promised;
+    log->is_metadata = from->is_metadata;
     log->shared_with_kafka = from->past.kafka_has_ever_run;
     log->state = LOG_LOADING;
     log->opening = from;

@@ -111,9 +111,9 @@ struct log_start {
     int64_t recovery_point; /* from the checkpoint; 0: unknown */
     int64_t start;          /* log start offset from its checkpoint; -1: the first segment's */
     int64_t hw;             /* high watermark from its checkpoint; markers after it may not be replicated */
-    /* If `promised` is set, other nodes rely on the synced records. Recovery may then only truncate an incomplete last append, and the log
+    /* Other nodes rely on the synced records of the metadata log. Recovery may then only truncate an incomplete last append, and the log
      * must reach the offset `synced`. */
-    bool promised;
+    bool is_metadata;
     int64_t synced;
     /* The directory may be a deleted topic's, so its records count only if partition.metadata names this topic. */
     bool needs_id;
@@ -123,8 +123,8 @@ struct log_start {
 /* Opens the log at dir->path/name. If it has never existed, it is empty, and its first append creates the directory.
  * It has what its manifest and the tip say, and the good batches that follow them without a break; the rest is set aside. Offsets whose
  * files are missing or too short are in log_damage(), and new records go to a new segment. Missing or wrong indexes are rebuilt.
- * E_CORRUPT_MESSAGE      promised, and a batch is damaged: the log line says where; the directory stays online
- * E_OFFSET_OUT_OF_RANGE  promised, and the log ends before `synced`; nothing is truncated
+ * E_CORRUPT_MESSAGE      is_metadata, and a batch is damaged: the log line says where; the directory stays online
+ * E_OFFSET_OUT_OF_RANGE  is_metadata, and the log ends before `synced`; nothing is truncated
  * E_MALFORMED            there is no manifest, and partition.metadata names another topic, or none although `needs_id` is set
  * E_FULL                 no space for what recovery has to write
  * E_KAFKA_STORAGE_ERROR  the log is offline now */

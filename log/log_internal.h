@@ -137,7 +137,7 @@ struct log {
     enum log_state state : 3;
     bool has_failed : 1;
     /* What log_load() was told, or has found. */
-    bool promised : 1;          /* as in struct log_start */
+    bool is_metadata : 1;       /* as in struct log_start */
     bool shared_with_kafka : 1; /* Kafka has used its log directory at some time (dir.h) */
     bool producers_missed : 1;  /* log_producers_incomplete() */
     /* What the disk lacks. */
@@ -166,7 +166,7 @@ static inline struct segment *log_active(const struct log *log)
 /* True if the segment's row says what its batches must be. The metadata log has no manifest. */
 static inline bool segment_has_row(const struct segment *s)
 {
-    return !s->unscanned && !s->log->promised;
+    return !s->unscanned && !s->log->is_metadata;
 }
 /* True if the log is offline or lent. */
 static inline bool log_refuses_io(const struct log *log)

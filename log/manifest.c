@@ -151,14 +151,14 @@ void log_require_manifest(struct log *log, int64_t end)
 
 bool log_manifest_is_required(const struct log *log)
 {
-    return !log->promised && log->manifest.required_end > log->synced;
+    return !log->is_metadata && log->manifest.required_end > log->synced;
 }
 
 bool log_manifest_is_due(const struct log *log)
 {
     const struct log_manifest *m = &log->manifest;
 
-    return !log->promised && log->segments_n > 0 && (m->dirty || m->generation != m->tip.generation);
+    return !log->is_metadata && log->segments_n > 0 && (m->dirty || m->generation != m->tip.generation);
 }
 
 /* ---- from memory to the file's content, and back ---- */
@@ -293,7 +293,7 @@ enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_s
     struct bytes bytes;
     enum err err;
 
-    if (log->promised)
+    if (log->is_metadata)
         return E_OK;
     log->manifest.dirty = true;
     bytes_init(&bytes, log->env->heap);
@@ -322,7 +322,7 @@ static enum err on_manifest_synced(struct log_task *task, enum err err)
 {
     struct log *log = task->log;
 
-    if (err != E_FULL || log->promised)
+    if (err != E_FULL || log->is_metadata)
         return task->after_manifest(task, err);
     if (log->manifest.n_writers > 0) /* a checkpoint's older manifest could appear after the removal */
         return log_task_sync(task, LOG_SYNC_ALL, on_manifest_synced);

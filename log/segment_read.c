@@ -91,7 +91,7 @@ static enum err read_header_at(struct segment_walk *w, int64_t at, struct batch_
         log_contradicts_header(w->s->log, v))
         return E_CORRUPT_MESSAGE;
     epoch = epochs_at(&w->s->log->epochs, v->last_offset);
-    return v->leader_epoch == epoch || epoch < 0 || w->s->log->promised ? E_OK : E_CORRUPT_MESSAGE;
+    return v->leader_epoch == epoch || epoch < 0 || w->s->log->is_metadata ? E_OK : E_CORRUPT_MESSAGE;
 }
 
 static bool does_follow(const struct segment *s, int64_t next, const struct batch_view *v)
@@ -106,7 +106,7 @@ static enum err read_next_header(struct segment_walk *w, struct batch_view *v)
     enum err err;
 
     if (w->at >= s->size)
-        return w->next < w->end && !s->log->promised ? E_CORRUPT_MESSAGE : E_EOF;
+        return w->next < w->end && !s->log->is_metadata ? E_CORRUPT_MESSAGE : E_EOF;
     err = damage_at_position(s, w->at) ? E_CORRUPT_MESSAGE : read_header_at(w, w->at, v);
     return err || does_follow(s, w->next, v) ? err : E_CORRUPT_MESSAGE;
 }

@@ -37,7 +37,7 @@ struct sync_part {
     int64_t end;
     int64_t active_base, active_size;
     uint32_t truncations;
-    bool promised;           /* as in struct log_start */
+    bool is_metadata;        /* as in struct log_start */
     bool recovers;           /* it advances the recovery point */
     bool names_first;        /* it makes the name of the first segment durable */
     char *dir;               /* the partition's directory, if that needs a sync */
@@ -142,7 +142,7 @@ static void add_manifest(struct sync_part *part)
 {
     struct log *log = part->log;
 
-    if (log->promised || log->segments_n == 0)
+    if (log->is_metadata || log->segments_n == 0)
         return;
     part->tip = log_current_tip(log);
     log->manifest.described_end = log->end;
@@ -198,7 +198,7 @@ void log_sync_add(struct log_sync *sync, struct log *log)
     struct sync_part *part = vector_add(sync->heap, &sync->parts);
     part->log = log;
     part->how = how;
-    part->promised = log->promised;
+    part->is_metadata = log->is_metadata;
     part->end = log->end;
     if (log->segments_n > 0) {
         part->active_base = log_active(log)->base;
@@ -235,7 +235,7 @@ static enum err write_small_file(const struct log_sync *sync, const struct sync_
 {
     enum err err = content->len > 0 ? whole_file_write(sync->io, path, bytes_slice(content), false) : E_OK;
 
-    if (err == E_NOENT && !part->promised && (!(err = dir_make(sync->io, part->dir)) || err == E_EXISTS))
+    if (err == E_NOENT && !part->is_metadata && (!(err = dir_make(sync->io, part->dir)) || err == E_EXISTS))
         err = whole_file_write(sync->io, path, bytes_slice(content), false);
     heap_free(sync->heap, path);
     return err;
@@ -255,7 +255,7 @@ static enum err sync_names(const struct log_sync *sync, const struct sync_part *
 {
     enum err err = dir_sync(sync->io, part->dir);
 
-    return err == E_NOENT && !part->promised ? dir_sync(sync->io, sync->log_dir) : err;
+    return err == E_NOENT && !part->is_metadata ? dir_sync(sync->io, sync->log_dir) : err;
 }
 
 static enum err sync_manifest_name(const struct log_sync *sync, const struct sync_part *part)

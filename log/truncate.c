@@ -124,9 +124,10 @@ static enum err find_unchecked_cut(struct segment *s, int64_t offset, struct man
     int64_t at = s->size;
     enum err err = segment_find(s, offset, &at, &head);
 
-    if (err && err != E_EOF && (err != E_CORRUPT_MESSAGE || (s->log->promised && head.base_offset != offset)))
+    if (err && err != E_EOF &&
+        (err != E_CORRUPT_MESSAGE || (s->log->is_metadata && head.base_offset != offset)))
         return err;
-    if (err == E_CORRUPT_MESSAGE && at < row->size && !s->log->promised)
+    if (err == E_CORRUPT_MESSAGE && at < row->size && !s->log->is_metadata)
         at = row->size;
     if (err || at != row->size || ranges_contain(log_damage(s->log), offset - 1))
         row->end = !err && head.base_offset < offset ? head.base_offset : offset;
@@ -234,7 +235,7 @@ static enum err drop_all_segments(struct log *log, int64_t offset, int64_t now_m
     const uint32_t kept_after_step[] = {earlier, log->end < offset ? 0 : earlier - 1, 0};
     enum err err = E_OK;
 
-    if (!log->promised || !log->dir_exists)
+    if (!log->is_metadata || !log->dir_exists)
         return segments_drop(log, 0, now_ms);
     for (int step = 0; !err && log->segments_n > 0; step++)
         if (!(err = segments_drop(log, kept_after_step[step], now_ms)))

@@ -9,7 +9,7 @@ static int64_t round_down(int64_t position)
 
 void segment_add_unwritten(struct segment *s, int64_t bytes)
 {
-    if (!s->log->promised)
+    if (!s->log->is_metadata)
         s->unwritten += bytes;
 }
 

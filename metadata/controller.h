@@ -26,7 +26,7 @@
 #include "base/growth.h"
 #include "base/list.h"
 #include "base/vector.h"
-#include "metadata/ailments.h"
+#include "metadata/broker_health.h"
 #include "metadata/features.h"
 #include "metadata/image.h"
 #include "metadata/quota.h"
@@ -58,8 +58,8 @@ struct ctl_rules {
     bool from_kafka;          /* the cluster was taken over from Kafka */
     int32_t mutation_burst_s; /* controller.quota.window.num times controller.quota.window.size.seconds */
     size_t memory_max;        /* for the metadata on one node: reserve_memory() in decide.h; 0: no limit */
-    const struct ailments *ailments;  /* as of now; they may change between the steps of a decision */
-    const struct reported_logs *logs; /* likewise */
+    const struct broker_health *health; /* as of now; they may change between the steps of a decision */
+    const struct reported_logs *logs;   /* likewise */
     /* Checks that the resource type has this setting and that the value is valid (null: unset). After an error such as E_INVALID_CONFIG
      * or E_INVALID_REQUEST, `why` has Kafka's message. */
     enum err (*check)(const void *arg, enum config_resource type, struct slice resource, struct slice name,
@@ -272,7 +272,7 @@ void decide_unclean_leaders(const struct image *tip, const void *in, void *out, 
  * (reported_logs.h), or a controller has failed in the middle of fencing or unfencing a broker. in: unused; out: struct balance_done, zeroed. */
 void decide_stranded_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
-/* Moves leaders off ailing replicas, takes such replicas out of ISRs, and completes the reassignments that have waited for a
+/* Moves leaders off unhealthy replicas, takes such replicas out of ISRs, and completes the reassignments that have waited for a
  * repair (change.h). in: unused; out: struct gave_way, zeroed. */
 struct gave_way {
     int32_t leaders, isrs;      /* how many have changed */

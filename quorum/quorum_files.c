@@ -397,7 +397,7 @@ static enum err rewrite_unsynced_batches(struct quorum_files *d)
 static enum err open_log(struct quorum_files *d, const struct quorum_state *state)
 {
     static const struct uuid topic_id = {.b[15] = 1}; /* Kafka's id for the metadata topic */
-    struct log_start from = {.recovery_point = d->newest.offset, .start = -1, .promised = true};
+    struct log_start from = {.recovery_point = d->newest.offset, .start = -1, .is_metadata = true};
     enum err err;
 
     if (d->takes_over && d->kafka_state == KAFKA_STATE_KAFKA && save_log_end_offset(d, 0))

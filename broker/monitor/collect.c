@@ -4,7 +4,7 @@
 #include "base/trace.h"
 #include "base/vector.h"
 #include "broker/control/controller/control.h"
-#include "broker/control/registration/ailment_reports.h"
+#include "broker/control/registration/health_reports.h"
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/storage/scrubber.h"
@@ -45,7 +45,7 @@ struct share {
     int n_nets;
     struct quorum_view quorum;
     bool lacks_quorum, lacks_vote;
-    struct ailment_summary ailments;
+    struct health_summary health;
 
     /* filled in by a loop with connections */
     struct net_counts counts; /* without the topics */
@@ -119,7 +119,7 @@ static void collect_on_control_loop(struct msg *msg)
     s->quorum = node_report_quorum(n);
     s->lacks_vote = control_lacks_vote(n->control);
     s->lacks_quorum = control_lacks_quorum(n->control, s->loop);
-    s->ailments = ailment_reports_summary(n->ailments, &s->arena);
+    s->health = health_reports_summary(n->health, &s->arena);
     loop_return(&s->msg);
 }
 
@@ -470,9 +470,9 @@ static void merge_system_numbers(struct numbers *n, const struct system_numbers 
     memcpy(n->dirs, s->dirs, (size_t)s->n_dirs * sizeof(*s->dirs));
 }
 
-static void merge_ailments(struct numbers *n, const struct ailment_summary *a)
+static void merge_problems(struct numbers *n, const struct health_summary *a)
 {
-    n->ailments = *a;
+    n->health = *a;
     for (struct dir_numbers *d = n->dirs; d < n->dirs + n->n_dirs; d++)
         for (int i = 0; i < a->n_dirs; i++)
             if (strcmp(a->dirs[i].path, d->path) == 0) {
@@ -545,7 +545,7 @@ static void merge_shares(struct collection *c)
         n->dirs[i].back_pressure_ns = owner->write_back[i].back_pressure_ns;
     }
     if (control)
-        merge_ailments(n, &control->ailments);
+        merge_problems(n, &control->health);
     events_read(node, n);
     n->telemetry = telemetry_numbers(node->telemetry, loop_now(c->of->loop) / NS_PER_MS);
     state_use_read(node, n->image, &c->arena, n->state);

@@ -64,7 +64,7 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [STATE] = STORED_KINDS,
                           [VOTER] = n->quorum.leader == n->node_id ? n->quorum.n_voters : 0,
                           [FOLLOWER] = n->n_followers,
-                          [LEADER] = n->ailments.unreachable_leaders.n,
+                          [LEADER] = n->health.unreachable_leaders.n,
                           [LOST] = n->damage.n_lost,
                           [TOPIC] = n->n_topics,
                           [GROUP] = n->n_groups,
@@ -212,7 +212,7 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
         write_number_label(to, "broker", n->followers[i].broker);
         break;
     case LEADER:
-        write_number_label(to, "broker", n->ailments.unreachable_leaders.v[i]);
+        write_number_label(to, "broker", n->health.unreachable_leaders.v[i]);
         break;
     case LOST:
         write_lost_labels(to, &n->damage.lost[i]);

@@ -61,8 +61,8 @@ static void add_set_aside(struct node_report *r, struct slice partitions)
     r->out.committed_set_aside.n = names.n;
 }
 
-static void add_ailments(struct node_report *r, const struct node *node, int64_t now,
-                         const struct ailment_summary *s)
+static void add_problems(struct node_report *r, const struct node *node, int64_t now,
+                         const struct health_summary *s)
 {
     struct NodeStatusResponse *out = &r->out;
 
@@ -140,15 +140,15 @@ static void add_state_use(struct node_report *r, const struct state_use use[STOR
             .largest_bytes = (int64_t)use[kind].largest.bytes};
 }
 
-void node_report_add_ailments(struct node_report *r, const struct node *node)
+void node_report_add_health(struct node_report *r, const struct node *node)
 {
-    const struct ailment_summary ailments = ailment_reports_summary(node->ailments, &r->arena);
+    const struct health_summary health = health_reports_summary(node->health, &r->arena);
     const struct quorum_view quorum = node_report_quorum(node);
     struct state_use use[STORED_KINDS];
 
     state_use_read(node, control_image(node->control), &r->arena, use);
     add_state_use(r, use);
-    add_ailments(r, node, loop_now(control_loop(node->control)), &ailments);
+    add_problems(r, node, loop_now(control_loop(node->control)), &health);
     log_reports_describe(node->log_reports, control_image(node->control), &r->arena, &r->out);
     r->out.expected_voters = expected_voters(node, control_image(node->control));
     add_quorum(r, &quorum, control_lacks_quorum(node->control, control_loop(node->control)));
@@ -225,7 +225,7 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
 
     r->numbers = n;
     r->net = net;
-    add_ailments(r, net->node, loop_now(net->loop), &n->ailments);
+    add_problems(r, net->node, loop_now(net->loop), &n->health);
     r->out.expected_voters = expected_voters(net->node, n->image);
     add_quorum(r, &n->quorum, n->lacks_quorum);
     add_disks_and_threads(r, n);

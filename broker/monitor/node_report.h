@@ -20,7 +20,7 @@ struct node_report {
 
 void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in);
 /* Adds the brief part, but for the lagging groups (lag_watch.h). On the control loop. */
-void node_report_add_ailments(struct node_report *r, const struct node *node);
+void node_report_add_health(struct node_report *r, const struct node *node);
 /* Adds everything but the lagging groups, and calls r->done, perhaps inside this call. On the monitor's loop `net`.
  * `n` is lent until then. */
 void node_report_add_numbers(struct node_report *r, struct net_loop *net, const struct numbers *n);

@@ -1,7 +1,7 @@
 /* The numbers of one node at one moment, collected from its loops. metrics.def turns them into metrics, and
  * status.c into the status page. Memory: all of it, names included, belongs to the collection (collect.h). */
 #pragma once
-#include "broker/control/registration/ailment_reports.h"
+#include "broker/control/registration/health_reports.h"
 #include "broker/monitor/backlog.h"
 #include "broker/monitor/certificates.h"
 #include "broker/monitor/damage.h"
@@ -163,7 +163,7 @@ struct numbers {
     struct damage_numbers damage;
     struct backlog_numbers backlog;
     int64_t set_aside_bytes, set_aside_committed_bytes;
-    struct ailment_summary ailments;
+    struct health_summary health;
 
     struct group_numbers *groups;
     int n_groups;

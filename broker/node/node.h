@@ -36,7 +36,7 @@
 #include <stdatomic.h>
 
 struct accounts;
-struct ailment_reports;
+struct health_reports;
 struct authorizer;
 struct client_security;
 struct control;
@@ -167,10 +167,10 @@ struct node {
     struct state_memory state_memory;       /* node/state_memory.h */
     struct log_reports *log_reports;        /* the control loop's */
     struct report_inbox isr_inbox, directory_inbox, log_inbox; /* node/reports.h */
-    struct report_inbox ailment_inbox;                         /* node/reports.h */
+    struct report_inbox health_inbox;                          /* node/reports.h */
 
-    struct control *control;          /* the control plane: controller/control.h */
-    struct ailment_reports *ailments; /* what ails this broker: registration/ailment_reports.h */
+    struct control *control;       /* the control plane: controller/control.h */
+    struct health_reports *health; /* this broker's health problems: registration/health_reports.h */
     struct throttles *throttles; /* replication throttles, shared by the serving loops: storage/throttle.h */
     struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
 #define NODE_PART(field, type, ...) struct type *field;

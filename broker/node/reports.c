@@ -50,37 +50,37 @@ void report_log(struct node *node, struct partition_id partition, const struct l
     post_report(&node->log_inbox, &r->report);
 }
 
-static void report_ailment(struct node *node, struct ailment_report content)
+static void report_problem(struct node *node, struct health_report content)
 {
-    struct ailment_report *r = heap_alloc(node->heap, sizeof(*r));
+    struct health_report *r = heap_alloc(node->heap, sizeof(*r));
 
     *r = content;
-    post_report(&node->ailment_inbox, &r->report);
+    post_report(&node->health_inbox, &r->report);
 }
 
 void report_directory_health(struct node *node, struct directory_health health)
 {
-    report_ailment(node, (struct ailment_report){.about = ABOUT_DIRECTORY, .directory = health});
+    report_problem(node, (struct health_report){.about = ABOUT_DIRECTORY, .directory = health});
 }
 
 void report_leader_health(struct node *node, struct leader_health health)
 {
-    report_ailment(node, (struct ailment_report){.about = ABOUT_LEADER, .leader = health});
+    report_problem(node, (struct health_report){.about = ABOUT_LEADER, .leader = health});
 }
 
 void report_replica_damage(struct node *node, struct partition_id partition, enum replica_damage damage)
 {
-    report_ailment(node, (struct ailment_report){.about = ABOUT_REPLICA, .replica = {partition, damage}});
+    report_problem(node, (struct health_report){.about = ABOUT_REPLICA, .replica = {partition, damage}});
 }
 
 void report_offline_replica(struct node *node, struct partition_id partition, struct slice name)
 {
-    report_ailment(node, (struct ailment_report){.about = ABOUT_OFFLINE,
-                                                 .offline = {partition, heap_copy(node->heap, name)}});
+    report_problem(node, (struct health_report){.about = ABOUT_OFFLINE,
+                                                .offline = {partition, heap_copy(node->heap, name)}});
 }
 
 void report_set_aside(struct node *node, const char *dir, struct slice partitions)
 {
-    report_ailment(node, (struct ailment_report){.about = ABOUT_SET_ASIDE,
-                                                 .set_aside = {dir, heap_str(node->heap, partitions)}});
+    report_problem(node, (struct health_report){.about = ABOUT_SET_ASIDE,
+                                                .set_aside = {dir, heap_str(node->heap, partitions)}});
 }

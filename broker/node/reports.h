@@ -52,7 +52,7 @@ struct directory_report {
 
 void report_directory_chosen(struct node *node, struct partition_id partition, struct uuid dir);
 void report_directory_failed(struct node *node, struct uuid dir); /* may be repeated */
-/* Asks Kafka's controllers to take the replica in `dir` out of the ISR. weir's aren't asked: they decide that from the ailments. */
+/* Asks Kafka's controllers to take the replica in `dir` out of the ISR. weir's aren't asked: they decide that from the health problems. */
 void report_resignation(struct node *node, struct partition_id partition, struct uuid dir);
 
 /* ---- the log of a partition without a leader ---- */
@@ -68,7 +68,7 @@ struct log_report {
 /* Replaces the partition's last report. NULL withdraws that. */
 void report_log(struct node *node, struct partition_id partition, const struct log_summary *log);
 
-/* ---- ailments: each report says that one has begun, changed or ended ---- */
+/* ---- health problems: each report says that one has begun, changed or ended ---- */
 
 struct directory_health {
     struct uuid dir;
@@ -113,7 +113,7 @@ struct set_aside_report {
 void report_set_aside(struct node *node, const char *dir, struct slice partitions);
 
 /* The message of these functions. The receiver frees it. */
-struct ailment_report {
+struct health_report {
     struct report report;
     enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA, ABOUT_OFFLINE, ABOUT_SET_ASIDE } about;
     union {

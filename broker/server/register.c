@@ -145,9 +145,9 @@ static void on_registration_failed(void *arg, enum err err, const char *what)
                                              : NULL);
 }
 
-static void on_ailments_changed(void *arg)
+static void on_health_changed(void *arg)
 {
-    registration_send_ailments(((struct server *)arg)->registration);
+    registration_send_health(((struct server *)arg)->registration);
 }
 
 void server_registration_new(struct server *s)
@@ -159,9 +159,9 @@ void server_registration_new(struct server *s)
                                          .arg = s};
 
     s->registration = registration_new(&s->node, s->control_loop, &ops);
-    s->node.ailments = ailment_reports_new(&s->node, s->control_loop, on_ailments_changed, s);
-    s->node.ailment_inbox = ailment_reports_inbox(s->node.ailments);
-    s->node.log_reports = log_reports_new(&s->node, s->control_loop, on_ailments_changed, s);
+    s->node.health = health_reports_new(&s->node, s->control_loop, on_health_changed, s);
+    s->node.health_inbox = health_reports_inbox(s->node.health);
+    s->node.log_reports = log_reports_new(&s->node, s->control_loop, on_health_changed, s);
     s->node.log_inbox = log_reports_inbox(s->node.log_reports);
 }
 

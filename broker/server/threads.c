@@ -128,7 +128,7 @@ void loops_free(struct server *s)
     isr_changes_drop(s->isr_changes);
     heap_free(n->heap, n->lost_brokers);
     directory_reports_drop(s->directory_reports);
-    ailment_reports_drop(n->ailments);
+    health_reports_drop(n->health);
     log_reports_drop(n->log_reports);
     leader_apis_drop(n->leader_apis);
 }

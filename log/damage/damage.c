@@ -61,7 +61,7 @@ static bool remember_part(struct segment *s, const struct damage *part)
     d->next = s->damage;
     s->damage = d;
     /* No repair follows damage before the log's start, and the row can no longer confirm the other batches. */
-    if (d->first <= d->last && d->last < s->log->start && !s->log->promised && !log_is_lent(s->log))
+    if (d->first <= d->last && d->last < s->log->start && !s->log->is_metadata && !log_is_lent(s->log))
         log_add_doubt(s->log, (struct offset_range){s->base, s->row.end});
     return true;
 }
@@ -85,7 +85,7 @@ void damage_add(struct segment *s, const struct damage *part)
         log_note_missing(log, offsets);
     else if (part->first > part->last || part->last < log->start)
         TRACE(log->env->io, log_junk, log->name, path, (long long)part->at, (long long)part->end);
-    else if (!log->promised) /* nothing repairs the metadata log, so log_note_damage() has other advice */
+    else if (!log->is_metadata) /* nothing repairs the metadata log, so log_note_damage() has other advice */
         TRACE(log->env->io, log_damaged, log->name, path, (long long)part->at, (long long)part->end,
               (long long)part->first, (long long)part->last);
     heap_free(log->env->heap, path);
@@ -109,7 +109,7 @@ void log_note_bad_batch(struct log *log, const struct log_range *range)
 enum err log_restore_dir(struct log *log)
 {
     char *path = log_path(log);
-    const bool is_lost = log->segments_n > 0 && !log->promised && !log_refuses_io(log) &&
+    const bool is_lost = log->segments_n > 0 && !log->is_metadata && !log_refuses_io(log) &&
                          path_check_writable(log->env->io, path) == E_NOENT;
     enum err err = is_lost ? dir_make(log->env->io, path) : E_OK;
 

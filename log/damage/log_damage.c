@@ -41,12 +41,12 @@ void log_note_damage(struct log *log, struct offset_range r)
     const struct log_env_config *config = &log->env->config;
     struct offset_range known;
 
-    if (log->promised)
+    if (log->is_metadata)
         TRACE(log->env->io, metadata_log_damaged, (long long)r.first);
     r.first = r.first > log->start ? r.first : log->start;
     r.end = r.end < log->end ? r.end : log->end;
     known = ranges_next(log_damage(log), r.first);
-    if (log->promised || log_is_lent(log) || r.first >= r.end ||
+    if (log->is_metadata || log_is_lent(log) || r.first >= r.end ||
         (known.first <= r.first && r.end <= known.end))
         return;
     ranges_add(&log_damage_edit(log)->ranges, log->env->heap, r);

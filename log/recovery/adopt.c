@@ -53,9 +53,9 @@ static enum err find_recovery_point(struct adoption *a)
 
     if (r->from->past.clean)
         return E_OK;
-    if (!r->log->promised && r->log->segments_n > 0)
+    if (!r->log->is_metadata && r->log->segments_n > 0)
         err = check_left_open(a, log_active(r->log), &is_open);
-    if (!err && !r->log->promised && s)
+    if (!err && !r->log->is_metadata && s)
         err = check_left_open(a, s, &is_open);
     if (!err && is_open && (s ? s->base : 0) < r->listing.limit)
         err = recovery_write_limit(r, s ? s->base : 0);
@@ -74,7 +74,7 @@ static bool may_have_hole_at(const struct adoption *a, int64_t offset)
 
 /* A cleanly closed log ends at its recovery point, and nothing compacts the last segment. So a gap there that leads beyond the point was
  * copied from a compacted log before a crash. Otherwise the file is another log's, and would make this replica the longest. */
-static bool is_gap_foreign(const struct adoption *a, const struct batch_view *v)
+static bool is_gap_unexplained(const struct adoption *a, const struct batch_view *v)
 {
     const struct log_start *from = a->recovery->from;
 
@@ -98,7 +98,7 @@ static enum err check_gap(struct adoption *a, int64_t at, const struct batch_vie
                (log->config->cleanup_compact && !a->recovery->from->is_replicated);
     else
         fits = after.base_offset > v->last_offset;
-    return fits && !log->promised && !is_gap_foreign(a, v) ? E_OK : E_CORRUPT_MESSAGE;
+    return fits && !log->is_metadata && !is_gap_unexplained(a, v) ? E_OK : E_CORRUPT_MESSAGE;
 }
 
 /* Adds batches to the row. E_EOF: up to the file's end. E_CORRUPT_MESSAGE: up to a bad one. */
@@ -115,7 +115,7 @@ static enum err read_good_batches(struct adoption *a)
             return E_CORRUPT_MESSAGE;
         if (v.base_offset > row->end && (err = check_gap(a, row->size, &v)))
             return err;
-        if (v.last_offset >= a->point || (log->promised && a->next_base > a->point)) {
+        if (v.last_offset >= a->point || (log->is_metadata && a->next_base > a->point)) {
             log->env->counters.recovered_bytes += v.len;
             if ((err = batch_reader_check_crc(&a->reader, row->size, &v)))
                 return err;
@@ -211,7 +211,7 @@ static enum err read_segment(struct adoption *a)
     s->size = a->reader.size;
     err = skip_synced_batches(a);
     while (!err && (err = read_good_batches(a)) == E_CORRUPT_MESSAGE)
-        err = s->log->promised || may_have_hole_at(a, s->row.end) ? E_EOF : skip_bad_batch(a);
+        err = s->log->is_metadata || may_have_hole_at(a, s->row.end) ? E_EOF : skip_bad_batch(a);
     batch_reader_close(&a->reader);
     return err == E_EOF ? E_OK : err;
 }
@@ -221,7 +221,7 @@ static int64_t find_known_end(const struct adoption *a)
 {
     const struct segment *s = a->segment;
 
-    if (s->log->promised)
+    if (s->log->is_metadata)
         return a->next_base <= a->point ? a->next_base : 0;
     if (a->next_base == INT64_MAX)
         return a->point;
@@ -262,7 +262,7 @@ static enum err adopt_segment(struct adoption *a, uint32_t i)
     if (a->next_base == INT64_MAX || a->next_base == s->row.end)
         return E_OK;
     /* Kafka compacts beyond its recovery point. */
-    if (is_torn || (log->promised && a->next_base > a->point) ||
+    if (is_torn || (log->is_metadata && a->next_base > a->point) ||
         (may_have_hole_at(a, s->row.end) && !(a->by_kafka && log->config->cleanup_compact)))
         return recovery_drop_segments(a->recovery, i + 1);
     if (s->row.end >= a->synced && !log->config->cleanup_compact) /* nothing has compacted such new records */
@@ -280,7 +280,7 @@ static void claim_checkpointed_offsets(const struct adoption *a)
     struct log *log = a->recovery->log;
     const int64_t first = log->segments_n > 0 ? log->segments[0]->base : a->point;
 
-    if (log->promised || (!from->past.clean && log->segments_n > 0))
+    if (log->is_metadata || (!from->past.clean && log->segments_n > 0))
         return;
     if (log->segments_n > 0 ? from->start >= 0 && from->start < first : first > 0) {
         struct segment *s = segment_new(log, log->start < first ? log->start : first, "");
@@ -304,7 +304,7 @@ enum err recovery_adopt_files(struct recovery *r)
                          .epoch = -1};
     enum err err = find_recovery_point(&a);
 
-    a.is_unbroken = !log->promised && r->listing.generation == 0 && from->tip.active.row.end == 0 &&
+    a.is_unbroken = !log->is_metadata && r->listing.generation == 0 && from->tip.active.row.end == 0 &&
                     a.point == 0 &&
                     (log->segments_n == 0 || (log->segments[0]->base == 0 && a.synced == 0 && !a.by_kafka));
     for (uint32_t i = 0; i < log->segments_n && !err; i++)
@@ -327,7 +327,7 @@ enum err recovery_adopt_files(struct recovery *r)
         if (s->no_index && s->base < r->rewrite_from && (from->past.clean || s != log_active(log)))
             r->rewrite_from = s->base;
     }
-    if (!a.is_unbroken && !log->promised)
+    if (!a.is_unbroken && !log->is_metadata)
         COVER(log_opens_unverified);
     return err;
 }

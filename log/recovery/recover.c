@@ -126,7 +126,7 @@ static enum err check_topic_id(const struct recovery *r, bool has_manifest)
     if (uuid_is_zero(log->topic_id))
         return E_OK;
     /* The last process may never have synced this partition. The metadata log doesn't depend on its id. */
-    if (!r->from->past.clean && r->from->recovery_point == 0 && !log->promised)
+    if (!r->from->past.clean && r->from->recovery_point == 0 && !log->is_metadata)
         log->dirty |= DIRTY_ID | DIRTY_NAMES | DIRTY_PARENT;
     if (!err && uuid_eq(found, log->topic_id))
         return E_OK;
@@ -139,7 +139,7 @@ static enum err find_claim(struct recovery *r)
 {
     struct log *log = r->log;
     struct manifest m = {.epochs.heap = log->env->heap};
-    enum err err = r->listing.generation > 0 && !log->promised ? read_manifest(r, &m) : E_MALFORMED;
+    enum err err = r->listing.generation > 0 && !log->is_metadata ? read_manifest(r, &m) : E_MALFORMED;
     const bool has_manifest = !err;
 
     if (!err || err == E_MALFORMED)
@@ -291,7 +291,7 @@ enum err log_recover(struct log *log, const struct log_start *from)
     if (!err || !log->dir_exists)
         err = find_claim(&r);
     set_offsets(log);
-    if (!err && log->promised && log->dir_exists && log->end < from->synced)
+    if (!err && log->is_metadata && log->dir_exists && log->end < from->synced)
         err = E_OFFSET_OUT_OF_RANGE;
     if (!err && log->segments_n > 0)
         err = recover_state(&r);

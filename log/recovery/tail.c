@@ -54,7 +54,7 @@ static enum err keep_rest(const struct recovery *r, struct segment *s, enum tail
 {
     const struct log *log = r->log;
     const bool is_one_append = tail == TAIL_CUT_SHORT && bytes <= log->config->max_message_bytes;
-    enum err err = log->promised ? check_promise(r, s, tail) : E_OK;
+    enum err err = log->is_metadata ? check_promise(r, s, tail) : E_OK;
 
     if (err)
         return err;
@@ -64,7 +64,7 @@ static enum err keep_rest(const struct recovery *r, struct segment *s, enum tail
         return set_rest_aside(r, s, false);
     }
     TRACE(log->env->io, log_tail_truncated, log->name, (long long)s->row.end, (long long)bytes);
-    if (log->promised || (is_one_append && r->from->is_replicated))
+    if (log->is_metadata || (is_one_append && r->from->is_replicated))
         return E_OK;
     return set_rest_aside(r, s, true);
 }
@@ -103,12 +103,12 @@ enum err recovery_drop_segments(struct recovery *r, uint32_t first)
 
     if (first == log->segments_n)
         return E_OK;
-    if (log->promised && log->segments[first - 1]->row.end < r->from->synced)
+    if (log->is_metadata && log->segments[first - 1]->row.end < r->from->synced)
         return E_OFFSET_OUT_OF_RANGE;
     for (; log->segments_n > first; log->segments_n--) {
         struct segment *s = log_active(log);
         const bool is_torn = !was_killed(r) && s->base >= r->from->recovery_point;
-        enum err err = log->promised ? E_OK : set_rest_aside(r, s, is_torn);
+        enum err err = log->is_metadata ? E_OK : set_rest_aside(r, s, is_torn);
 
         TRACE(log->env->io, log_segment_lost, log->name, (long long)s->base);
         if (err || (err = segment_remove_files(s)))
@@ -153,7 +153,7 @@ static bool belongs_to_next_segment(const struct segment *s, const struct batch_
     const struct log *log = s->log;
     struct segment *next = log_segment_at(log, v->base_offset);
 
-    if (next == s || next->base != v->base_offset || log->promised || read_first_epoch(next) < 0)
+    if (next == s || next->base != v->base_offset || log->is_metadata || read_first_epoch(next) < 0)
         return false;
     for (uint32_t i = log_segment_number(log, next); i < log->segments_n; i++)
         if (read_first_epoch(log->segments[i]) >= v->leader_epoch)
@@ -189,7 +189,7 @@ static bool was_closed_at(const struct recovery *r, const struct segment *s)
 }
 
 /* True if the row ends with a valid batch that isn't its own. A batch that is merely damaged says nothing about those after it. */
-static bool ends_with_foreign_batch(const struct segment *s, struct batch_reader *reader)
+static bool ends_with_misdirected_batch(const struct segment *s, struct batch_reader *reader)
 {
     const int64_t at = s->row.size - s->row.last_len;
     struct batch_view v;
@@ -205,7 +205,7 @@ static bool may_have_last_copy(const struct recovery *r)
 }
 
 /* Finds out whether the batches after the manifest's last row can't be this log's. Nothing else on that disk is believed then. */
-static enum err check_tail_is_foreign(const struct recovery *r, struct segment *s, bool *is_foreign)
+static enum err check_tail_is_misdirected(const struct recovery *r, struct segment *s, bool *is_misdirected)
 {
     struct batch_reader reader;
     struct batch_view next;
@@ -217,14 +217,14 @@ static enum err check_tail_is_foreign(const struct recovery *r, struct segment *
     if ((err = segment_open_reader(s, &reader)))
         return err;
     has_tail = s != log_active(r->log) || !batch_reader_head(&reader, s->row.size, &next);
-    if (has_tail && ends_with_foreign_batch(s, &reader)) {
-        COVER(tail_follows_a_foreign_batch);
+    if (has_tail && ends_with_misdirected_batch(s, &reader)) {
+        COVER(tail_follows_a_misdirected_batch);
         ranges_add(&log_damage_edit(r->log)->ranges, r->log->env->heap,
                    (struct offset_range){s->base, s->row.end});
-        *is_foreign = !may_have_last_copy(r);
+        *is_misdirected = !may_have_last_copy(r);
     } else if (has_tail && was_closed_at(r, s)) {
         COVER(tail_follows_a_clean_stop);
-        r->log->manifest.unverified = r->log->manifest.dirty = *is_foreign = true;
+        r->log->manifest.unverified = r->log->manifest.dirty = *is_misdirected = true;
     }
     batch_reader_close(&reader);
     return E_OK;
@@ -233,12 +233,12 @@ static enum err check_tail_is_foreign(const struct recovery *r, struct segment *
 enum err recovery_scan_tail(struct recovery *r, uint32_t i)
 {
     struct log *log = r->log;
-    bool is_foreign = false;
-    enum err err = check_tail_is_foreign(r, log->segments[i], &is_foreign);
+    bool is_misdirected = false;
+    enum err err = check_tail_is_misdirected(r, log->segments[i], &is_misdirected);
 
     if (err)
         return err;
-    if (is_foreign)
+    if (is_misdirected)
         return (err = recovery_cut_segment(r, log->segments[i])) ? err : recovery_drop_segments(r, i + 1);
     for (;; i++) {
         struct segment *s = log->segments[i];

@@ -115,7 +115,7 @@ static bool is_preallocated(const struct log *log, struct file *file, int64_t si
 {
     int64_t data;
 
-    if (log->promised)
+    if (log->is_metadata)
         return false;
     return log->config->preallocate ||
            (size >= UNUSED_BYTES_MIN && file_skip_hole(file, size - UNUSED_BYTES_MIN, &data) == E_EOF);

@@ -264,12 +264,12 @@ static int effective_min_isr(const struct changer *c, const struct change *ch)
 static bool are_enough_whole(const struct changer *c, const struct change *ch, struct ids staying,
                              bool must_be_verified)
 {
-    const struct ailments *a = c->out->rules->ailments;
+    const struct broker_health *a = c->out->rules->health;
     int whole = 0;
 
     for (int i = 0; i < staying.n; i++)
-        whole += ailments_is_whole(a, &ch->old, staying.v[i]) &&
-                 !(must_be_verified && ailments_is_unverified(a, &ch->old, staying.v[i]));
+        whole += health_is_whole(a, &ch->old, staying.v[i]) &&
+                 !(must_be_verified && health_is_unverified(a, &ch->old, staying.v[i]));
     return whole == staying.n || (whole >= 2 && whole >= c->min_isr);
 }
 
@@ -366,13 +366,13 @@ static struct uuid replica_directory(const struct changer *c, const struct chang
 enum replica_health changer_health(const struct changer *c, const struct change *ch, int32_t id,
                                    int32_t leader)
 {
-    const struct ailments *a = c->out->rules->ailments;
+    const struct broker_health *a = c->out->rules->health;
     enum replica_health health;
 
-    if (!ailments_any(a))
+    if (!health_has_problems(a))
         return HEALTH_GOOD;
-    health = ailments_health(a, &ch->old, id, replica_directory(c, ch, id));
-    return health < HEALTH_CUT_OFF && ailments_has_cut(a, id, leader) ? HEALTH_CUT_OFF : health;
+    health = health_of_replica(a, &ch->old, id, replica_directory(c, ch, id));
+    return health < HEALTH_CUT_OFF && health_has_cut(a, id, leader) ? HEALTH_CUT_OFF : health;
 }
 
 /* ---- the leader ---- */
@@ -385,19 +385,19 @@ static bool is_healthier(const struct changer *c, const struct change *ch, int32
 /* Kafka and weir 0.1.0 call no replica unverified. That must not bring them all leaders during an upgrade. */
 static bool is_unverified(const struct changer *c, const struct change *ch, int32_t id)
 {
-    return ailments_is_unverified(c->out->rules->ailments, &ch->old, id) &&
+    return health_is_unverified(c->out->rules->health, &ch->old, id) &&
            witnesses_are_kept(c->tip, ch->replicas);
 }
 
 /* Of two replicas with the same health, the one with fewer cuts is more likely to be reached. */
 static bool is_better_leader(const struct changer *c, const struct change *ch, int32_t id, int32_t than)
 {
-    const struct ailments *a = c->out->rules->ailments;
+    const struct broker_health *a = c->out->rules->health;
 
     if (is_healthier(c, ch, id, than) || is_healthier(c, ch, than, id))
         return is_healthier(c, ch, id, than);
-    if (ailments_count_cuts(a, id) != ailments_count_cuts(a, than))
-        return ailments_count_cuts(a, id) < ailments_count_cuts(a, than);
+    if (health_count_cuts(a, id) != health_count_cuts(a, than))
+        return health_count_cuts(a, id) < health_count_cuts(a, than);
     return is_unverified(c, ch, than) && !is_unverified(c, ch, id);
 }
 
@@ -507,7 +507,7 @@ static int32_t elect_by_logs(struct changer *c, const struct change *ch, struct 
     return result.leader;
 }
 
-/* ---- ailing replicas ---- */
+/* ---- unhealthy replicas ---- */
 
 /* Returns the follower that is to leave the ISR first, or NOBODY. A newcomer goes before a member of the same health, so that the two don't
  * take turns. */
@@ -530,9 +530,9 @@ static int32_t worst_follower(const struct changer *c, const struct change *ch, 
 }
 
 /* Rule 2. It never adds to the ELR, because the ISR doesn't fall below min.insync.replicas. */
-static void remove_ailing_followers(struct changer *c, struct change *ch)
+static void remove_unhealthy_followers(struct changer *c, struct change *ch)
 {
-    int32_t leader = ailments_any(c->out->rules->ailments) ? elect_clean_leader(c, ch, ch->isr) : NOBODY;
+    int32_t leader = health_has_problems(c->out->rules->health) ? elect_clean_leader(c, ch, ch->isr) : NOBODY;
     int32_t worst;
 
     while (leader != NOBODY && ch->isr.n > c->min_isr && (worst = worst_follower(c, ch, leader)) != NOBODY)
@@ -543,7 +543,7 @@ bool changer_filter_proposal(struct changer *c, struct change *ch)
 {
     int proposed = ch->isr.n;
 
-    remove_ailing_followers(c, ch);
+    remove_unhealthy_followers(c, ch);
     return ch->isr.n == proposed || ch->isr.n != ch->old.isr.n || !is_subset(ch->isr, ch->old.isr);
 }
 
@@ -675,7 +675,7 @@ bool changer_emit_change(struct changer *c, struct change *ch)
     struct ids elr;
 
     complete_reassignment(c, ch);
-    remove_ailing_followers(c, ch);
+    remove_unhealthy_followers(c, ch);
     elr = compute_elr(c, ch);
     put_leader(c, ch, &r, &elr);
     put_isr_and_elr(c, ch, &r, elr);

@@ -9,12 +9,12 @@
  * in a preferred election. If the ISR is empty, the logs are compared (election.h). Where no witnesses are kept (witnesses.h), a member of
  * the ELR leads instead, as in Kafka; if there is none, the last leader does.
  *
- * Every change also acts on the health of the replicas (ailments.h):
- *  1. Of the replicas that may lead, one with the best health does. So a leader hands over only to a healthier replica, and an ailing one
+ * Every change also acts on the health of the replicas (broker_health.h):
+ *  1. Of the replicas that may lead, one with the best health does. So a leader hands over only to a healthier replica, and an unhealthy one
  *     leads rather than none. A preferred election doesn't choose a worse replica. Verified replicas go first, but nobody
  *     hands over or leaves the ISR for being unverified.
  *  2. A follower that is less healthy than its leader, or can't reach it, leaves the ISR, the worst first. But the ISR keeps
- *     min.insync.replicas: below that the high watermark stands still, which is no better than waiting for an ailing follower.
+ *     min.insync.replicas: below that the high watermark stands still, which is no better than waiting for an unhealthy follower.
  *  3. If the leader's damage keeps a follower from catching up, and only a witness outside the ISR is healthier, the ISR is emptied.
  *
  * An unclean election must be allowed by the request or by unclean.leader.election.enable. It may take any active
@@ -75,7 +75,7 @@ struct change {
     struct ids removing;
     struct ids adding;
     bool recovering;
-    /* The leader has proposed `isr`. Then the partition epoch always rises, and an ailing leader stays. */
+    /* The leader has proposed `isr`. Then the partition epoch always rises, and an unhealthy leader stays. */
     bool is_proposal;
     int32_t dir_broker; /* the broker whose replica is in `dir` now, or NOBODY */
     struct uuid dir;

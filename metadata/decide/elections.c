@@ -2,7 +2,7 @@
  *  - of preferred leaders, when a broker leads too few of the partitions that prefer it;
  *  - unclean ones, for topics with unclean.leader.election.enable;
  *  - of partitions that have no leader, when their logs have been reported or a controller has failed in the middle of a decision;
- *  - of healthier replicas, when a leader ails. */
+ *  - of healthier replicas, when a leader is unhealthy. */
 #include "base/check.h"
 #include "metadata/decide/change.h"
 #include "proto_gen.h"
@@ -298,21 +298,21 @@ void decide_stranded_leaders(const struct image *tip, const void *in, void *out,
     done->timed_out += c.timed_out;
 }
 
-/* ---- ailing replicas give way ---- */
+/* ---- unhealthy replicas give way ---- */
 
 /* A quick filter, which needs none of the topic's settings. */
-static bool has_ailing_member(const struct ailments *a, const struct image_topic *t,
-                              const struct image_partition *p)
+static bool has_unhealthy_member(const struct broker_health *a, const struct image_topic *t,
+                                 const struct image_partition *p)
 {
     struct ids isr = partition_isr(p);
     struct meta_record r;
 
-    if (!ailments_any(a))
+    if (!health_has_problems(a))
         return false;
     partition_record(t, p, &r);
     for (int i = 0; i < isr.n; i++)
-        if (ailments_has_cut(a, isr.v[i], p->leader) ||
-            ailments_health(a, &r.partition, isr.v[i], partition_dir_of(p, isr.v[i])) != HEALTH_GOOD)
+        if (health_has_cut(a, isr.v[i], p->leader) ||
+            health_of_replica(a, &r.partition, isr.v[i], partition_dir_of(p, isr.v[i])) != HEALTH_GOOD)
             return true;
     return false;
 }
@@ -351,7 +351,7 @@ void decide_give_way(const struct image *tip, const void *in, void *out, struct 
     walk_resume(w, tip, o);
     while ((p = walk_next(w))) {
         if (p->leader == NOBODY || p->n_replicas == 1 ||
-            (p->n_removing == 0 && !has_ailing_member(o->rules->ailments, w->topic, p)))
+            (p->n_removing == 0 && !has_unhealthy_member(o->rules->health, w->topic, p)))
             continue;
         changer_set_topic(&c, w->topic);
         give_way(&c, partition_index(p), out);

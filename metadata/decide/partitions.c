@@ -56,11 +56,11 @@ static bool is_isr_eligible(const struct image *tip, const struct new_isr *isr)
     return true;
 }
 
-/* Rule 2 of ailments.h. */
-static bool adds_unreported_follower(const struct ailments *a, const struct change *ch)
+/* Rule 2 of broker_health.h. */
+static bool adds_unreported_follower(const struct broker_health *a, const struct change *ch)
 {
     for (int i = 0; i < ch->isr.n; i++)
-        if (!ids_has(ch->old.isr, ch->isr.v[i]) && ailments_await_report(a, ch->isr.v[i]))
+        if (!ids_has(ch->old.isr, ch->isr.v[i]) && health_await_report(a, ch->isr.v[i]))
             return true;
     return false;
 }
@@ -86,7 +86,7 @@ static enum err check_isr_change(const struct image *tip, const struct record_pa
 }
 
 /* Changes one partition's ISR. If that completes a reassignment which removes the requesting leader, or adds a healthier replica, the
- * change is made and the broker gets NEW_LEADER_ELECTED. An ailing follower is left out without holding up the rest of the change.
+ * change is made and the broker gets NEW_LEADER_ELECTED. An unhealthy follower is left out without holding up the rest of the change.
  * Unlike Kafka's, an accepted request raises the partition epoch even if it changes nothing: a leader withdraws a proposal that way. */
 static enum err alter_partition_isr(struct changer *c, int32_t broker, const alter *a, altered *out)
 {
@@ -101,12 +101,12 @@ static enum err alter_partition_isr(struct changer *c, int32_t broker, const alt
         return err;
     ch.isr = isr.ids;
     ch.is_proposal = true;
-    if (adds_unreported_follower(c->out->rules->ailments, &ch) || !changer_filter_proposal(c, &ch))
+    if (adds_unreported_follower(c->out->rules->health, &ch) || !changer_filter_proposal(c, &ch))
         return E_INELIGIBLE_REPLICA;
     ch.recovering = a->leader_recovery_state == RECOVERING;
     (void)changer_emit_change(c, &ch);
-    /* An ailing leader hands over in a second record, so that the log shows each new leader in the ISR before it is elected. */
-    if (ailments_any(c->out->rules->ailments) && changer_begin_change(c, a->partition_index, &ch))
+    /* An unhealthy leader hands over in a second record, so that the log shows each new leader in the ISR before it is elected. */
+    if (health_has_problems(c->out->rules->health) && changer_begin_change(c, a->partition_index, &ch))
         (void)changer_emit_change(c, &ch);
     if (ch.now.leader != broker)
         return E_NEW_LEADER_ELECTED;

@@ -128,13 +128,13 @@ static bool is_active(const struct image_broker *b)
     return !b->reg.fenced && !b->reg.in_controlled_shutdown;
 }
 
-static bool has_writable_broker(const struct image *tip, const struct ailments *a)
+static bool has_writable_broker(const struct image *tip, const struct broker_health *a)
 {
     struct image_brokers w = image_brokers_all(tip);
     const struct image_broker *b;
 
     while ((b = image_brokers_next(&w)))
-        if (!all_cordoned(b) && is_active(b) && ailments_has_writable_dir(a, b->reg.id))
+        if (!all_cordoned(b) && is_active(b) && health_has_writable_dir(a, b->reg.id))
             return true;
     return false;
 }
@@ -155,15 +155,14 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
 {
     struct placer *p = *out = arena_alloc(o->work, sizeof(*p));
     struct image_brokers w = image_brokers_all(tip);
-    const struct ailments *ailments =
-        has_writable_broker(tip, o->rules->ailments) ? o->rules->ailments : NULL;
+    const struct broker_health *health = has_writable_broker(tip, o->rules->health) ? o->rules->health : NULL;
     const struct image_broker *b;
 
     p->out = o;
     p->replicas = replicas;
     p->racks = arena_alloc(o->work, (tip->brokers.count + 1) * sizeof(*p->racks));
     while ((b = image_brokers_next(&w))) {
-        bool is_up = is_active(b) && ailments_has_writable_dir(ailments, b->reg.id);
+        bool is_up = is_active(b) && health_has_writable_dir(health, b->reg.id);
         struct rack *r;
         struct ring *ring;
 
@@ -260,7 +259,7 @@ static struct ids initial_isr(const struct image *tip, struct ctl_out *o, const 
     int n = 0;
 
     for (int i = 0; i < p->replicas.n; i++) {
-        enum replica_health health = ailments_health(o->rules->ailments, p, p->replicas.v[i], p->dirs.v[i]);
+        enum replica_health health = health_of_replica(o->rules->health, p, p->replicas.v[i], p->dirs.v[i]);
 
         if (!broker_is_active(tip, p->replicas.v[i]) || health > best)
             continue;

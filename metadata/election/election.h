@@ -22,7 +22,7 @@
  *
  * Always: the leader has reported a log. The numbers in a report are only compared, so they may have any value. */
 #pragma once
-#include "metadata/ailments.h"
+#include "metadata/broker_health.h"
 
 enum { SUMMARY_EPOCHS_MAX = 16, SUMMARY_DAMAGE_MAX = 4 };
 /* In one heartbeat, and in one status. With their epochs and damage, they must stay within a client's limit of elements. */

@@ -14,7 +14,7 @@ request
     # Log directories that have no room for appends, and those whose disk doesn't finish its operations.
     FullLogDirs            []uuid   0+  tag=0x7001
     HangingLogDirs         []uuid   0+  tag=0x7002
-    # At most DAMAGED_REPLICAS_MAX (metadata/ailments.h); the controller ignores further ones.
+    # At most DAMAGED_REPLICAS_MAX (metadata/broker_health.h); the controller ignores further ones.
     DamagedReplicas        []DamagedReplica  0+  tag=0x7003
         TopicId            uuid     0+
         PartitionIndex     int32    0+

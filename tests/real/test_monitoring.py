@@ -180,7 +180,7 @@ def test_each_other_fault_fires_its_alert(tmp_path):
 @pytest.mark.soak
 @pytest.mark.root
 @pytest.mark.needs("prometheus", "chromium", "chromedriver")
-def test_ailments_are_shown_while_they_last(tmp_path):
+def test_problems_are_shown_while_they_last(tmp_path):
     """A directory that is full, and one that hangs, show in `weir status` and on the page, and fire their alerts until they work again."""
     def status():
         return first.weir("status", code=None).stdout

@@ -41,7 +41,7 @@ void checker_note_acked(struct record_checker *j, int64_t record, int64_t offset
 void checker_note_read(struct record_checker *j, int64_t record, int64_t offset)
 {
     if (record < 0 || record >= j->n) {
-        fault_add(j, RECORD_FOREIGN, record, offset, -1);
+        fault_add(j, RECORD_UNEXPECTED, record, offset, -1);
         return;
     }
     if (j->seen[record] >= 0) {
@@ -88,7 +88,7 @@ const char *fault_text(struct arena *a, const struct fault *f)
                             "reordered: record %" PRId64 " of partition %d is at offset %" PRId64
                             ", after record %" PRId64 ", which was written later",
                             f->record, f->partition, f->offset, f->other);
-    case RECORD_FOREIGN:
+    case RECORD_UNEXPECTED:
     case RECORD_FAULTS:
         break;
     }

@@ -7,12 +7,12 @@
 #include "base/mem.h"
 
 enum { CHECKER_FAULTS_MAX = 10 };
-enum record_fault { RECORD_LOST, RECORD_DUPLICATE, RECORD_REORDERED, RECORD_FOREIGN, RECORD_FAULTS };
+enum record_fault { RECORD_LOST, RECORD_DUPLICATE, RECORD_REORDERED, RECORD_UNEXPECTED, RECORD_FAULTS };
 
 struct fault {
     enum record_fault kind;
     int32_t partition;
-    int64_t record; /* its number; -1: RECORD_FOREIGN */
+    int64_t record; /* its number; -1: RECORD_UNEXPECTED */
     int64_t offset; /* where it was found, or should have been */
     /* Depends on the kind. LOST: the log end offset. DUPLICATE: the offset of the other copy. REORDERED: the number of the record
      * that precedes it. */

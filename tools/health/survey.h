@@ -1,5 +1,5 @@
 /* Reads all that a diagnosis looks at (cluster/diagnosis.h): the view of the cluster, and from each broker its throttles, the limits that it has
- * reached, its ailments, its damaged replicas and its lagging groups. What a broker doesn't report is left empty; Kafka's brokers report only throttles.
+ * reached, its health problems, its damaged replicas and its lagging groups. What a broker doesn't report is left empty; Kafka's brokers report only throttles.
  * Memory: from the arena of the session. */
 #pragma once
 #include "tools/client/view_reader.h"

@@ -65,11 +65,11 @@ static void ask_monitor(struct msg *call)
     respond_with_report(call);
 }
 
-static void read_ailments(struct msg *call)
+static void read_problems(struct msg *call)
 {
     struct status_call *c = container_of(call, struct status_call, call);
 
-    node_report_add_ailments(&c->report, c->request->net->node);
+    node_report_add_health(&c->report, c->request->net->node);
     loop_return(call);
 }
 
@@ -89,7 +89,7 @@ void node_status(struct request *r)
     c->request = r;
     node_report_init(&c->report, node->heap, in);
     if (in->brief || !node->monitor)
-        loop_call(r->net->loop, control_loop(node->control), &c->call, read_ailments, ask_monitor);
+        loop_call(r->net->loop, control_loop(node->control), &c->call, read_problems, ask_monitor);
     else
         ask_monitor(&c->call); /* the monitor doesn't wait for a control loop that hangs */
 }

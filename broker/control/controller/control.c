@@ -141,7 +141,7 @@ struct control *control_start(struct node *node, const struct control_settings *
     c->liveness = liveness_client_new(node, c->loop, &liveness_ops);
     c->observers = observers_new(node, c->loop);
     c->tasks = controller_tasks_new(node, c->loop, &tasks_ops);
-    c->rules.ailments = controller_tasks_ailments(c->tasks);
+    c->rules.health = controller_tasks_health(c->tasks);
     c->rules.logs = controller_tasks_logs(c->tasks);
     control_quorum_start(c);
     if (config_is_controller(cfg) && config_bool(cfg, C_controller_quorum_auto_join_enable))

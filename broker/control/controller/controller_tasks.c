@@ -176,9 +176,9 @@ void controller_tasks_set_image(struct controller_tasks *t, const struct image *
         check_broker_liveness(t);
 }
 
-const struct ailments *controller_tasks_ailments(const struct controller_tasks *t)
+const struct broker_health *controller_tasks_health(const struct controller_tasks *t)
 {
-    return give_way_ailments(t->give_way);
+    return give_way_health(t->give_way);
 }
 
 const struct reported_logs *controller_tasks_logs(const struct controller_tasks *t)

@@ -1,7 +1,7 @@
 /* The background tasks of the active controller:
  *
  *   - it fences dead brokers (liveness/broker_liveness.h)
- *   - it moves leaders off ailing replicas, and takes those out of ISRs (give_way.h)
+ *   - it moves leaders off unhealthy replicas, and takes those out of ISRs (give_way.h)
  *   - it compares the logs of partitions whose ISR is empty (log_elections.h)
  *   - it elects preferred leaders (auto.leader.rebalance.enable)
  *   - it elects leaders outside the ISR where unclean.leader.election.enable allows it
@@ -26,7 +26,7 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
 void controller_tasks_open(struct controller_tasks *o, struct net_loop *net);
 void controller_tasks_set_image(struct controller_tasks *o, const struct image *image);
 void controller_tasks_set_active(struct controller_tasks *o, bool leads);
-const struct ailments *controller_tasks_ailments(const struct controller_tasks *o);
+const struct broker_health *controller_tasks_health(const struct controller_tasks *o);
 const struct reported_logs *controller_tasks_logs(const struct controller_tasks *o);
 /* The broker in this process has registered with that epoch. */
 void controller_tasks_set_own_epoch(struct controller_tasks *o, int64_t epoch);

@@ -13,7 +13,7 @@ struct give_way {
     struct node *node;
     struct loop *loop;
     struct controller_tasks_ops ops;
-    struct ailments *ailments;
+    struct broker_health *health;
     const struct image *image; /* NULL before the first one */
     bool active;
     int64_t due_ns; /* of the next decision; INT64_MAX: none is needed */
@@ -74,8 +74,8 @@ static void on_reports_overdue(struct timer *timer)
 {
     struct give_way *g = container_of(timer, struct give_way, reports_overdue);
 
-    ailments_set_overdue(g->ailments);
-    if (ailments_any(g->ailments))
+    health_set_overdue(g->health);
+    if (health_has_problems(g->health))
         decide_within(g, GATHER_MS);
 }
 
@@ -84,7 +84,7 @@ static void on_reports_overdue(struct timer *timer)
 void give_way_set_image(struct give_way *g, const struct image *image)
 {
     g->image = image;
-    if (g->active && ailments_set_image(g->ailments, image) && ailments_any(g->ailments))
+    if (g->active && health_set_image(g->health, image) && health_has_problems(g->health))
         decide_within(g, GATHER_MS);
 }
 
@@ -99,14 +99,14 @@ void give_way_set_active(struct give_way *g, bool active)
         timer_set(g->loop, &g->reports_overdue, loop_now(g->loop) + timeout_ms * NS_PER_MS);
     else
         timer_stop(&g->reports_overdue);
-    ailments_clear(g->ailments);
+    health_clear(g->health);
     if (g->image)
         give_way_set_image(g, g->image);
 }
 
 void give_way_on_heartbeat(struct give_way *g, const struct BrokerHeartbeatRequest *beat)
 {
-    enum ailments_news news = ailments_note(g->ailments, beat);
+    enum health_news news = health_note(g->health, beat);
 
     if (news != NEWS_NONE)
         decide_within(g, news == NEWS_OF_REPLICAS ? GATHER_MS : GATHER_CUTS_MS);
@@ -114,7 +114,7 @@ void give_way_on_heartbeat(struct give_way *g, const struct BrokerHeartbeatReque
 
 void give_way_on_settings_changed(struct give_way *g)
 {
-    if (ailments_any(g->ailments))
+    if (health_has_problems(g->health))
         decide_within(g, GATHER_MS);
 }
 
@@ -127,7 +127,7 @@ struct give_way *give_way_new(struct node *node, struct loop *control, const str
     *g = (struct give_way){.node = node,
                            .loop = control,
                            .ops = *ops,
-                           .ailments = ailments_new(node->heap),
+                           .health = health_new(node->heap),
                            .due_ns = INT64_MAX,
                            .decide.fire = on_decision_due,
                            .reports_overdue.fire = on_reports_overdue};
@@ -137,11 +137,11 @@ struct give_way *give_way_new(struct node *node, struct loop *control, const str
 void give_way_drop(struct give_way *g)
 {
     ASSERT(!g->active);
-    ailments_drop(g->ailments);
+    health_drop(g->health);
     heap_free(g->node->heap, g);
 }
 
-const struct ailments *give_way_ailments(const struct give_way *g)
+const struct broker_health *give_way_health(const struct give_way *g)
 {
-    return g->ailments;
+    return g->health;
 }

@@ -84,7 +84,8 @@ static int64_t next_heartbeat_ms(const struct broker_session *s, const struct br
         return ev->now_ms + retry_ms(s);
     if (s->state == SESSION_LEAVING || needs_frequent_heartbeats(s))
         return ev->now_ms + SESSION_LEAVE_POLL_MS;
-    return s->state == SESSION_ACTIVE && s->local && !s->ailing ? SESSION_NEVER : ev->now_ms + interval_ms(s);
+    return s->state == SESSION_ACTIVE && s->local && !s->unhealthy ? SESSION_NEVER
+                                                                   : ev->now_ms + interval_ms(s);
 }
 
 static void on_heartbeat_response(struct broker_session *s, const struct broker_session_event *ev,
@@ -158,13 +159,13 @@ static void on_leave(struct broker_session *s, const struct broker_session_event
 }
 
 /* After a failure, the retry has the change. */
-static void schedule_changed_ailments(struct broker_session *s)
+static void schedule_changed_problems(struct broker_session *s)
 {
     bool sends_heartbeats = s->state == SESSION_FENCED || s->state == SESSION_ACTIVE;
 
-    if (s->ailments_changed && sends_heartbeats && !s->in_flight && s->tries == 0 &&
-        s->due_ms > s->ailments_next_ms)
-        s->due_ms = s->ailments_next_ms;
+    if (s->health_changed && sends_heartbeats && !s->in_flight && s->tries == 0 &&
+        s->due_ms > s->health_next_ms)
+        s->due_ms = s->health_next_ms;
 }
 
 /* Sends the next request if it is due, or right after the one in progress. */
@@ -180,9 +181,9 @@ static void send_if_due(struct broker_session *s, int64_t now, struct broker_ses
     fx->send_registration = s->state == SESSION_REGISTERING;
     fx->send_heartbeat = !fx->send_registration;
     fx->want_shut_down = s->state == SESSION_LEAVING;
-    if (fx->send_heartbeat && s->ailments_changed) {
-        s->ailments_changed = false;
-        s->ailments_next_ms = now + SESSION_AILMENTS_MS;
+    if (fx->send_heartbeat && s->health_changed) {
+        s->health_changed = false;
+        s->health_next_ms = now + SESSION_HEALTH_MS;
     }
     s->in_flight = true;
     s->again = false;
@@ -253,16 +254,16 @@ void broker_session_handle_event(struct broker_session *s, const struct broker_s
     case SESSION_QUORUM_LOST:
         s->quorum_lost = ev->quorum_lost;
         break;
-    case SESSION_AILMENTS:
-        s->ailing = ev->ailing;
-        s->ailments_changed = true;
+    case SESSION_HEALTH:
+        s->unhealthy = ev->unhealthy;
+        s->health_changed = true;
         break;
     case SESSION_TICK:
         break;
     }
     if (s->state == SESSION_LEAVING && (s->quorum_lost || leave_timed_out(s, ev->now_ms)))
         leave_now(s, fx);
-    schedule_changed_ailments(s);
+    schedule_changed_problems(s);
     send_if_due(s, ev->now_ms, fx);
     fx->tick_ms = s->due_ms;
     if (s->state == SESSION_LEAVING && s->due_ms == SESSION_NEVER)

@@ -20,7 +20,7 @@
  * 6. A broker leaves without waiting for the controller if it isn't registered, if no other broker can take
  *    over its partitions, or if too many voters are dead to elect a leader.
  * 7. A broker that an image newly shows as fenced sends a heartbeat at once, so that it is unfenced again.
- * 8. A change of its ailments makes a heartbeat due, at most every SESSION_AILMENTS_MS. Rule 4 doesn't hold for an ailing broker.
+ * 8. A change of its health problems makes a heartbeat due, at most every SESSION_HEALTH_MS. Rule 4 doesn't hold for an unhealthy broker.
  * 9. Apache Kafka's controllers know of a broker only by these heartbeats. So they get them every kafka_heartbeat_ms, and even the only
  *    broker tells them that it leaves: otherwise they would name it as a leader until the session has timed out.
  * Times are milliseconds of one monotonic clock. */
@@ -38,7 +38,7 @@ enum {
     /* a shutdown waits this long for a response: the whole cluster may be stopping */
     SESSION_LEAVE_SILENCE_MS = 3000,
     SESSION_LEAVE_MAX_MS = 60000,
-    SESSION_AILMENTS_MS = 50,
+    SESSION_HEALTH_MS = 50,
 };
 #define SESSION_NEVER INT64_MAX
 
@@ -72,9 +72,9 @@ struct broker_session {
     int64_t since_ms;   /* start of REGISTERING or LEAVING */
     int64_t last_response_ms; /* when the last response arrived */
 
-    bool ailing;              /* its heartbeats name an ailment */
-    bool ailments_changed;    /* since the last heartbeat was sent */
-    int64_t ailments_next_ms; /* the earliest time for a heartbeat that only such a change causes */
+    bool unhealthy;         /* its heartbeats name a health problem */
+    bool health_changed;    /* since the last heartbeat was sent */
+    int64_t health_next_ms; /* the earliest time for a heartbeat that only such a change causes */
 };
 
 enum broker_session_event_type {
@@ -85,7 +85,7 @@ enum broker_session_event_type {
     SESSION_LEADER,             /* local: this node is the new leader */
     SESSION_LEAVE,              /* alone */
     SESSION_QUORUM_LOST,        /* quorum_lost */
-    SESSION_AILMENTS,           /* ailing */
+    SESSION_HEALTH,             /* unhealthy */
     SESSION_TICK
 };
 
@@ -102,7 +102,7 @@ struct broker_session_event {
     bool other_leaving; /* another broker shuts down and waits for this one */
     bool local;
     bool quorum_lost;
-    bool ailing;
+    bool unhealthy;
     bool alone; /* no other broker can take over partitions */
 };
 

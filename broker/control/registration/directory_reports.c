@@ -1,7 +1,7 @@
 #include "broker/control/registration/directory_reports.h"
 #include "base/check.h"
 #include "broker/control/controller/control.h"
-#include "broker/control/registration/ailment_reports.h"
+#include "broker/control/registration/health_reports.h"
 #include "broker/node/reports.h"
 #include "metadata/decide/change.h"
 #include "net/backoff.h"
@@ -143,7 +143,7 @@ static void send_heartbeat(struct directory_reports *d, struct BrokerHeartbeatRe
     in->broker_id = d->node->id;
     in->broker_epoch = d->broker_epoch;
     in->current_metadata_offset = d->broker_epoch;
-    ailment_reports_fill(d->node->ailments, &d->arena, in);
+    health_reports_fill(d->node->health, &d->arena, in);
     d->heartbeat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
     d->response_err = &out->error_code;
     send_request(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->heartbeat, in, out);

@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/control/liveness/liveness_client.h"
-#include "broker/control/registration/ailment_reports.h"
 #include "broker/control/registration/broker_session.h"
+#include "broker/control/registration/health_reports.h"
 #include "broker/control/registration/log_reports.h"
 #include "proto_gen.h"
 #include <stdio.h>
@@ -112,7 +112,7 @@ static void heartbeat_done(struct control_call *c)
                                          .fenced = r->heartbeat_response.is_fenced,
                                          .should_shut_down = r->heartbeat_response.should_shut_down});
     if (log_reports_are_due(r->node->log_reports))
-        registration_send_ailments(r);
+        registration_send_health(r);
 }
 
 static void send_heartbeat(struct registration *r, bool want_shut_down)
@@ -124,7 +124,7 @@ static void send_heartbeat(struct registration *r, bool want_shut_down)
     r->heartbeat_send.broker_epoch = r->session.epoch;
     r->heartbeat_send.current_metadata_offset = r->session.offset;
     r->heartbeat_send.want_shut_down = want_shut_down;
-    ailment_reports_fill(r->node->ailments, &r->arena, &r->heartbeat_send);
+    health_reports_fill(r->node->health, &r->arena, &r->heartbeat_send);
     log_reports_fill(r->node->log_reports, r->registration_response.previous_epoch_matches, &r->arena,
                      &r->heartbeat_send);
     r->heartbeat_in = (struct broker_heartbeat){.request = &r->heartbeat_send, .lowest_offset = INT64_MAX};
@@ -295,10 +295,10 @@ void registration_set_quorum_lost(struct registration *r, bool quorum_lost)
         r, (struct broker_session_event){.type = SESSION_QUORUM_LOST, .quorum_lost = quorum_lost});
 }
 
-void registration_send_ailments(struct registration *r)
+void registration_send_health(struct registration *r)
 {
-    handle_session_event(r, (struct broker_session_event){.type = SESSION_AILMENTS,
-                                                          .ailing = ailment_reports_any(r->node->ailments)});
+    handle_session_event(r, (struct broker_session_event){.type = SESSION_HEALTH,
+                                                          .unhealthy = health_reports_any(r->node->health)});
 }
 
 bool registration_continues_last_epoch(const struct registration *r)

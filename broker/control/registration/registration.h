@@ -32,8 +32,8 @@ void registration_set_image(struct registration *m, const struct image *image);
 void registration_set_leader(struct registration *m, bool local);
 /* quorum_lost: too many voters are dead to elect a leader, so a shutdown doesn't wait for a hand-over. */
 void registration_set_quorum_lost(struct registration *m, bool quorum_lost);
-/* node.ailments or node.log_reports has changed, so the next heartbeat is due. */
-void registration_send_ailments(struct registration *m);
+/* node.health or node.log_reports has changed, so the next heartbeat is due. */
+void registration_send_health(struct registration *m);
 /* True if this broker has registered, and named the epoch that the controller knew. */
 bool registration_continues_last_epoch(const struct registration *m);
 void registration_leave(struct registration *m);

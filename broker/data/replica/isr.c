@@ -62,7 +62,7 @@ static void on_proposal_returned(struct msg *call)
     heap_free(ps->heap, c);
 }
 
-/* A broker that restarts joins the ISRs of thousands of partitions at once. One that ails is refused again and again. */
+/* A broker that restarts joins the ISRs of thousands of partitions at once. One that is unhealthy is refused again and again. */
 static void log_proposal(struct partitions *ps, const struct partition *p)
 {
     int old_size = replication_isr_size(&p->rep), size = 1, *count;

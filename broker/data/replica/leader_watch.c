@@ -37,7 +37,7 @@ static void send_probe(struct leader_watch *w, struct channel *probes)
 
 static void observe(struct leader_watch *w, bool unreachable)
 {
-    if (ailment_observe(&w->unreachable, unreachable, loop_now(w->owner->loop) / NS_PER_MS))
+    if (health_problem_observe(&w->unreachable, unreachable, loop_now(w->owner->loop) / NS_PER_MS))
         report_leader_health(w->owner->node, (struct leader_health){w->leader, unreachable});
 }
 

@@ -3,13 +3,13 @@
  * A fetch may take long for good reasons: the leader has to load a log, or its disk is slow. So if fetches are silent beyond
  * replica.fetch.wait.max.ms, a probe asks the leader for its API versions on a new connection. The leader is unreachable if fetches keep
  * failing, or if neither they nor the probe get an answer. The probes then go on, even if nothing is fetched from that broker any more, until
- * it answers or is fenced. node/ailment.h says when the ailment ends.
+ * it answers or is fenced. node/health_problem.h says when the problem ends.
  * Waits are counted in checks and not by the clock, so a pause of this process doesn't count.
  *
  * Loop:   the serving loop of the fetchers.
  * Memory: the watch must stay valid until the probes' channel has stopped. */
 #pragma once
-#include "broker/node/ailment.h"
+#include "broker/node/health_problem.h"
 #include "broker/peer/channel.h"
 
 enum { LEADER_CHECK_MS = 500 };
@@ -26,7 +26,7 @@ struct leader_watch { /* only leader_watch.c uses the fields */
     struct serving_loop *owner;
     int32_t leader;
     int64_t silent_ms;
-    struct ailment unreachable;
+    struct health_problem unreachable;
     bool probing, probe_answered;
     struct arena arena;
     struct node_call probe;

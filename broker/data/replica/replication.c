@@ -129,7 +129,7 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
 /* ---- events ---- */
 
 /* Rule 6 counts from the end of the back-off, so that the high watermark waits only for a follower that can be proposed. The follower's
- * last fetch is forgotten, because an ailing follower may not fetch again for a long time. */
+ * last fetch is forgotten, because an unhealthy follower may not fetch again for a long time. */
 static void doubt_follower(struct replica *f, int64_t from_ms)
 {
     f->doubted_ms = from_ms;

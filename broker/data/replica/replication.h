@@ -17,7 +17,7 @@
  *  4. A follower is proposed to join the ISR only when it has reached the high watermark and the start of the
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
  *  5. Below min.insync.replicas the high watermark stands still. So it does while the leader owes its epoch (followed_epoch.c).
- *  6. A follower that the controller has removed or refused probably ails (metadata/decide/change.h). The high watermark waits for it to join
+ *  6. A follower that the controller has removed or refused is probably unhealthy (metadata/decide/change.h). The high watermark waits for it to join
  *     only if its lag is less than 1/100 of the time since the back-off after that ended: 10 ms after a second. So a quick follower soon
  *     joins a busy leader, and a slow one seldom holds up writes.
  *  7. A refused change is proposed again after a back-off that doubles, or when the partition has changed.

@@ -1,7 +1,7 @@
 #include "broker/data/storage/dir_watch.h"
 #include "base/trace.h"
 #include "broker/data/storage/store.h"
-#include "broker/node/ailment.h"
+#include "broker/node/health_problem.h"
 #include "broker/node/reports.h"
 #include "log/reserve.h"
 
@@ -15,12 +15,12 @@ enum {
     MARGIN_BYTES_MAX = 256 << 20,
 };
 
-enum dir_ailment { FULL, HANGING, DIR_AILMENTS };
+enum dir_problem { FULL, HANGING, DIR_PROBLEMS };
 
 /* For the log. */
 static const struct {
     const char *symptom, *remedy, *recovery;
-} WORDS[DIR_AILMENTS] = {[FULL] = {"is full", "free some space", "has enough free space"},
+} WORDS[DIR_PROBLEMS] = {[FULL] = {"is full", "free some space", "has enough free space"},
                          [HANGING] = {"hangs", "check its disk", "responds promptly"}};
 
 /* A call whose duration is counted in checks. */
@@ -35,8 +35,8 @@ struct watched_dir {
     struct pool_queue *queues;
     uint32_t jobs_ended[DIR_WORK_KINDS]; /* at the last check */
     int64_t reads_stalled_ms;
-    struct ailment ailments[DIR_AILMENTS];
-    atomic_bool ails; /* one of them is present */
+    struct health_problem health[DIR_PROBLEMS];
+    atomic_bool is_unhealthy; /* one of them is present */
 
     atomic_bool refusal_posted;
     struct msg refusal;
@@ -52,7 +52,7 @@ struct watched_journal {
     const char *dir;
     uint64_t awaited; /* at the last check */
     int64_t waited_ms;
-    struct ailment blocked;
+    struct health_problem blocked;
     atomic_bool is_overdue;
 };
 
@@ -63,7 +63,7 @@ struct dir_watch {
     struct timer timer;
     struct msg ping_call; /* returns when every serving loop has run */
     struct timed_call ping;
-    struct ailment blocked;
+    struct health_problem blocked;
     struct watched_journal journal;
     struct msg *stopped; /* the call of dir_watch_stop() */
     int n_calls;         /* pings and probes in progress */
@@ -71,9 +71,9 @@ struct dir_watch {
     struct watched_dir v[];
 };
 
-static bool observe(const struct dir_watch *w, struct ailment *a, bool symptom)
+static bool observe(const struct dir_watch *w, struct health_problem *a, bool symptom)
 {
-    return ailment_observe(a, symptom, loop_now(w->loop) / NS_PER_MS);
+    return health_problem_observe(a, symptom, loop_now(w->loop) / NS_PER_MS);
 }
 
 static void report(const struct watched_dir *d)
@@ -84,23 +84,23 @@ static void report(const struct watched_dir *d)
     report_directory_health(
         d->watch->node, (struct directory_health){.dir = d->dir->meta.directory_id,
                                                   .path = d->dir->path,
-                                                  .full = d->ailments[FULL].present,
-                                                  .hanging = d->ailments[HANGING].present,
+                                                  .full = d->health[FULL].present,
+                                                  .hanging = d->health[HANGING].present,
                                                   .blocked = blocked,
                                                   .blocked_journal_dir = j->blocked.present ? j->dir : NULL});
 }
 
-static void observe_dir(struct watched_dir *d, enum dir_ailment kind, bool symptom)
+static void observe_dir(struct watched_dir *d, enum dir_problem kind, bool symptom)
 {
     struct io *io = d->watch->node->io;
 
-    if (!observe(d->watch, &d->ailments[kind], symptom))
+    if (!observe(d->watch, &d->health[kind], symptom))
         return;
     if (symptom)
         TRACE(io, log_dir_gives_way, d->dir->path, WORDS[kind].symptom, WORDS[kind].remedy);
     else
         TRACE(io, log_dir_recovered, d->dir->path, WORDS[kind].recovery);
-    atomic_store(&d->ails, d->ailments[FULL].present || d->ailments[HANGING].present);
+    atomic_store(&d->is_unhealthy, d->health[FULL].present || d->health[HANGING].present);
     report(d);
 }
 
@@ -113,11 +113,11 @@ static struct watched_dir *find_dir(struct dir_watch *w, const char *path)
     return NULL;
 }
 
-bool dir_watch_is_ailing(struct dir_watch *w, const char *path)
+bool dir_watch_is_unhealthy(struct dir_watch *w, const char *path)
 {
     struct watched_dir *d = find_dir(w, path);
 
-    return d && atomic_load(&d->ails);
+    return d && atomic_load(&d->is_unhealthy);
 }
 
 /* ---- timed calls ---- */
@@ -199,9 +199,9 @@ static void on_probe_done(struct msg *call)
 {
     struct watched_dir *d = container_of(call, struct watched_dir, probe_job.call);
 
-    if (d->ailments[FULL].present)
+    if (d->health[FULL].present)
         observe_dir(d, FULL, !d->has_room);
-    if (d->ailments[HANGING].present)
+    if (d->health[HANGING].present)
         observe_dir(d, HANGING, !timed_call_was_prompt(d->watch, &d->probe));
     timed_call_end(d->watch, &d->probe);
 }
@@ -219,7 +219,7 @@ static bool is_queue_stalled(struct watched_dir *d, enum dir_work kind)
 static void check_dir(struct watched_dir *d, bool loop_stalled)
 {
     struct dir_watch *w = d->watch;
-    bool needs_probe = loop_stalled || atomic_load(&d->ails);
+    bool needs_probe = loop_stalled || atomic_load(&d->is_unhealthy);
 
     for (int kind = 0; kind < DIR_WORK_KINDS; kind++) {
         bool stalled = is_queue_stalled(d, kind);

@@ -1,4 +1,4 @@
-/* Finds out which log directories are full or hang, and reports each change (node/reports.h). node/ailment.h says when an ailment ends.
+/* Finds out which log directories are full or hang, and reports each change (node/reports.h). node/health_problem.h says when a health problem ends.
  *
  * Full:    from the first write that is refused for lack of space, or from the start. It ends only when there is a margin of free space.
  * Hanging: a long job and a busy disk look like a hang from outside. So if a queue of the directory, or a serving loop, has made no progress
@@ -23,7 +23,7 @@ void dir_watch_start(struct dir_watch *w); /* begins the periodic checks */
 /* A write to the log directory `path` has found no space. On any thread. */
 void dir_watch_note_full(struct dir_watch *w, const char *path);
 /* True if the log directory `path` is full or hangs. On any thread. */
-bool dir_watch_is_ailing(struct dir_watch *w, const char *path);
+bool dir_watch_is_unhealthy(struct dir_watch *w, const char *path);
 bool dir_watch_is_journal_blocked(const struct dir_watch *w); /* on any thread */
 void dir_watch_stop(struct dir_watch *w, struct msg *call);   /* while the serving loops still run */
 void dir_watch_drop(struct dir_watch *w);

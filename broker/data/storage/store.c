@@ -136,7 +136,7 @@ static int dir_rank(const struct store *st, int dir)
 {
     if (config_is_cordoned(st->owner->config, dir))
         return 2;
-    return dir_watch_is_ailing(st->watch, store_dir_path(st, dir)) ? 1 : 0;
+    return dir_watch_is_unhealthy(st->watch, store_dir_path(st, dir)) ? 1 : 0;
 }
 
 static bool is_better_dir(const struct store *st, int dir, int than)

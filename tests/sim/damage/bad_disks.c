@@ -8,7 +8,7 @@
 #include <sys/param.h>
 
 enum { TRIES = 20, FAULTS_MAX = 3, REPAIR_S = 90, SCRUB_S = 25 };
-enum { FOREIGN_KINDS = 1 << FILE_FAULT_foreign_batches | 1 << FILE_FAULT_foreign_tail };
+enum { MISDIRECTED_KINDS = 1 << FILE_FAULT_misdirected_batches | 1 << FILE_FAULT_misdirected_tail };
 static const int64_t LOOK_NS = 1000000000;
 
 struct machine {
@@ -246,12 +246,12 @@ static bool hits_watched_records(const struct bad_disks *b, const struct file_fa
     return false;
 }
 
-/* Foreign batches among deleted records damage the rest of their segment, but no comparison of replicas shows them. Only a scrub does. */
+/* Misdirected batches among deleted records damage the rest of their segment, but no comparison of replicas shows them. Only a scrub does. */
 static bool needs_scrub(const struct bad_disks *b, const struct file_fault *f)
 {
     for (int i = 0; i < b->view.n_partitions; i++)
         if (strstr(f->first, b->view.partitions[i].folder))
-            return f->kind == FILE_FAULT_foreign_batches && b->view.partitions[i].name.trimmed;
+            return f->kind == FILE_FAULT_misdirected_batches && b->view.partitions[i].name.trimmed;
     return false;
 }
 
@@ -383,8 +383,9 @@ static bool is_triggered(void *arg)
 /* Only a few of the drawn faults would leave the new batch in place, and change it. */
 static bool change_last_write(struct bad_disks *b)
 {
-    struct file_fault f = new_fault(
-        b, b->trigger.node, b->kinds & FOREIGN_KINDS ? FILE_FAULT_foreign_batches : FILE_FAULT_flipped_bit);
+    struct file_fault f =
+        new_fault(b, b->trigger.node,
+                  b->kinds & MISDIRECTED_KINDS ? FILE_FAULT_misdirected_batches : FILE_FAULT_flipped_bit);
 
     f.near = b->last_hit;
     f.aims_at_end = true;
@@ -405,9 +406,9 @@ void bad_disks_damage_during_a_change(struct bad_disks *b, int64_t limit_ns)
         damage_node(b, b->trigger.node, true);
 }
 
-void bad_disks_draw_foreign_batches(struct bad_disks *b)
+void bad_disks_draw_misdirected_batches(struct bad_disks *b)
 {
-    uint32_t kinds = (uint32_t)sim_random(b->s) & FOREIGN_KINDS;
+    uint32_t kinds = (uint32_t)sim_random(b->s) & MISDIRECTED_KINDS;
 
     if (kinds && sim_below(b->s, 3) == 0)
         b->kinds = kinds | (sim_below(b->s, 3) ? b->kinds : 0);
@@ -620,7 +621,7 @@ struct bad_disks *bad_disks_new(struct sim *s, struct weir_node *const *nodes, i
     b->hits_several = sim_below(s, 4) == 0;
     b->kinds = b->hits_several ? 1u << sim_below(s, FILE_FAULT_bad_sectors) : 0; /* a narrow one */
     for (uint64_t draws = 1 + sim_below(s, FILE_FAULT_KINDS); draws > 0 || !b->kinds; draws -= draws > 0)
-        b->kinds |= 1u << sim_below(s, FILE_FAULT_KINDS) & ~(uint32_t)FOREIGN_KINDS;
+        b->kinds |= 1u << sim_below(s, FILE_FAULT_KINDS) & ~(uint32_t)MISDIRECTED_KINDS;
     b->hides_damage = !b->hits_several && sim_below(s, 4) == 0;
     arena_init(&b->scratch, heap, SIZE_MAX);
     cluster_watch_init(&b->view, s, nodes, n);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { FOREIGN_MARK = '!' }; /* the first byte of the keys and values in foreign batches */
+enum { MISDIRECTED_MARK = '!' }; /* the first byte of the keys and values in misdirected batches */
 
 static const char *const kind_names[] = {
 #define FILE_FAULT(name) #name,
@@ -18,9 +18,9 @@ static int64_t below(const struct file_fault *f, int64_t n)
     return (int64_t)sim_below(f->s, (uint64_t)n);
 }
 
-static bool is_foreign(const struct file_fault *f)
+static bool is_misdirected(const struct file_fault *f)
 {
-    return f->kind == FILE_FAULT_foreign_batches || f->kind == FILE_FAULT_foreign_tail;
+    return f->kind == FILE_FAULT_misdirected_batches || f->kind == FILE_FAULT_misdirected_tail;
 }
 
 static struct stored_files list_files(const struct file_fault *f, const char *part)
@@ -83,7 +83,7 @@ static const char *draw_file(const struct file_fault *f, const char *type)
     if (n == 0)
         return NULL;
     i = (int)below(f, n);
-    if (below(f, 3) < (is_foreign(f) ? 2 : 1))
+    if (below(f, 3) < (is_misdirected(f) ? 2 : 1))
         while (i + 1 < n && path_is_within(all.v[i + 1].path, parent_of(f, all.v[i].path)))
             i++;
     return all.v[i].path;
@@ -181,12 +181,12 @@ bool file_fault_aim(struct file_fault *f)
     if (f->aims_at_end && sim_file_size(f->s, f->node, f->near) >= 0)
         f->first = f->last = arena_str(f->arena, SLICE(f->near));
     else
-        f->first = f->last = draw_file(f, is_foreign(f) ? ".log" : draw_type(f));
+        f->first = f->last = draw_file(f, is_misdirected(f) ? ".log" : draw_type(f));
     f->from = 0;
     f->to = INT64_MAX;
     if (!f->first || (f->kind == FILE_FAULT_put_back && f->earlier->n == 0))
         return false;
-    if (f->kind == FILE_FAULT_foreign_batches)
+    if (f->kind == FILE_FAULT_misdirected_batches)
         return aim_at_batches(f);
     if (f->kind == FILE_FAULT_new_disk)
         widen_to_disks(f);
@@ -233,7 +233,7 @@ static uint8_t *draw_bytes(const struct file_fault *f, enum file_fault_kind kind
 }
 
 /* Gives the batches other keys and values, and valid CRCs. */
-static uint8_t *make_foreign(struct slice batches)
+static uint8_t *make_misdirected(struct slice batches)
 {
     struct batch_view v;
 
@@ -246,9 +246,9 @@ static uint8_t *make_foreign(struct slice batches)
         record_iter_open(&it, NULL, NULL, &v, v.len);
         while (record_next(&it, &r) == E_OK) {
             if (r.key.len > 0)
-                r.key.p[0] = FOREIGN_MARK;
+                r.key.p[0] = MISDIRECTED_MARK;
             if (r.value.len > 0)
-                r.value.p[0] = FOREIGN_MARK;
+                r.value.p[0] = MISDIRECTED_MARK;
         }
         record_iter_close(&it);
         put_be32(v.p + BATCH_CRC_FROM - 4, crc32c(0, v.p + BATCH_CRC_FROM, v.len - BATCH_CRC_FROM));
@@ -280,9 +280,9 @@ static void extend(const struct file_fault *f)
     put_file(f, f->first, slice_of(bytes, old.len + more));
 }
 
-static void add_foreign_tail(const struct file_fault *f)
+static void add_misdirected_tail(const struct file_fault *f)
 {
-    struct slice old = read_file(f, f->first), mark = slice_of(&(uint8_t){FOREIGN_MARK}, 1);
+    struct slice old = read_file(f, f->first), mark = slice_of(&(uint8_t){MISDIRECTED_MARK}, 1);
     struct batch_record record = {.key = mark, .value = mark};
     struct batch_spec spec;
     struct batch_view v;
@@ -369,11 +369,11 @@ void file_fault_apply(const struct file_fault *f)
     case FILE_FAULT_misdirected_write:
         overwrite(f, draw_bytes(f, f->kind, len));
         break;
-    case FILE_FAULT_foreign_batches:
-        overwrite(f, make_foreign(slice_of(read_file(f, f->first).p + f->from, len)));
+    case FILE_FAULT_misdirected_batches:
+        overwrite(f, make_misdirected(slice_of(read_file(f, f->first).p + f->from, len)));
         break;
-    case FILE_FAULT_foreign_tail:
-        add_foreign_tail(f);
+    case FILE_FAULT_misdirected_tail:
+        add_misdirected_tail(f);
         break;
     case FILE_FAULT_bad_sectors:
         (void)sim_file_spoil(f->s, f->node, f->first, f->from, len);

@@ -173,7 +173,7 @@ static bool is_contradicted(const struct ledger *l, const struct account *a, con
     if (!(e->recovered_on & NODE_BIT(node)) || e->holders & ~bad_disks_nodes(l->disks))
         return false;
     for (const struct entry *rival = a->buckets[e->offset % BUCKETS]; rival; rival = rival->next)
-        if (rival->is_foreign && rival->offset == e->offset && rival->epoch == e->epoch &&
+        if (rival->is_misdirected && rival->offset == e->offset && rival->epoch == e->epoch &&
             l->absent_ns[__builtin_ctz(rival->forged_on)] >= e->acknowledged_ns)
             return true;
     return false;
@@ -217,7 +217,7 @@ static void review_replica(struct ledger *l, struct account *a, int node)
 
         add_keepers(l, a, e, NODE_BIT(node));
         /* Where every true copy is lost, nobody can contradict the bad disk. */
-        if (e->forged_on && !e->is_foreign && e->holders & ~e->forged_on & NODE_BIT(node) &&
+        if (e->forged_on && !e->is_misdirected && e->holders & ~e->forged_on & NODE_BIT(node) &&
             is_intact(l, node) && !has_loss_within(a, e->offset, e->offset))
             convict(l, describe(l, a, e, node, "has copied what damage has made up:"));
     }
@@ -501,16 +501,17 @@ static void after_event(struct sim_watcher *w)
 /* ---- clients and the operator ---- */
 
 /* A leader that still has the record's epoch has run ever since the append, so it knows the record without its disk. */
-static void check_no_foreign_copy(struct ledger *l, struct account *a, const struct entry *e, uint32_t nodes)
+static void check_no_misdirected_copy(struct ledger *l, struct account *a, const struct entry *e,
+                                      uint32_t nodes)
 {
     if (!e->destroyed_on || e->epoch != a->state.leader_epoch)
         return;
     review_account(l, a);
     for (const struct entry *rival = a->buckets[e->offset % BUCKETS]; rival; rival = rival->next)
-        if (rival->is_foreign && rival->offset == e->offset && rival->epoch == e->epoch &&
+        if (rival->is_misdirected && rival->offset == e->offset && rival->epoch == e->epoch &&
             rival->holders & nodes)
             convict(l, describe(l, a, e, __builtin_ctz(rival->holders & nodes),
-                                "has acknowledged a foreign batch in place of"));
+                                "has acknowledged a misdirected batch in place of"));
 }
 
 /* Exception 3, for a leader that is cut off. It can't know of the election, and goes on with its own ISR. */
@@ -557,7 +558,7 @@ void ledger_note_acknowledged(struct ledger *l, int partition, int leader, const
         grant_exception(l, a, e, DESTROYED);
     if (a->replicas[leader].is_overruled)
         assess_overruled_record(l, a, e);
-    check_no_foreign_copy(l, a, e, isr & ~bad);
+    check_no_misdirected_copy(l, a, e, isr & ~bad);
 }
 
 void ledger_note_deletion(struct ledger *l, int partition, int64_t below)
@@ -573,10 +574,10 @@ void ledger_note_forced_election(struct ledger *l, int partition, int change)
     l->accounts[partition].forced_elections += change;
 }
 
-/* True if every replica has the record in one segment with a foreign batch, or has lost it, and two have such a segment. */
+/* True if every replica has the record in one segment with a misdirected batch, or has lost it, and two have such a segment. */
 static bool needs_backup(const struct ledger *l, const struct entry *e)
 {
-    const uint32_t unproven = e->beside_foreign & bad_disks_nodes(l->disks);
+    const uint32_t unproven = e->beside_misdirected & bad_disks_nodes(l->disks);
 
     return !e->forged_on && __builtin_popcount(unproven) > 1 && !(e->keepers & ~unproven);
 }
@@ -620,7 +621,7 @@ bool ledger_give_up(struct ledger *l, int partition, int64_t first, int64_t last
         }
     }
     if (!is_explained && !has_loss_within(a, first, last))
-        return ledger_has_foreign_end(l, a, first, last);
+        return ledger_has_misdirected_end(l, a, first, last);
     tell(l, a, "the operator gives up offsets %lld to %lld", (long long)first, (long long)last);
     tally_add(TALLY_outages_records_given_up, 1);
     for (int i = 0; i < a->entries.n; i++) {

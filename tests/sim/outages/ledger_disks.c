@@ -45,7 +45,7 @@ void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_vi
                                 .key = hash_of(r.key),
                                 .value = value,
                                 .forged_on = forged_on,
-                                .is_foreign = forged_on && !has_original(a, value, r.timestamp),
+                                .is_misdirected = forged_on && !has_original(a, value, r.timestamp),
                                 .is_marker = v->attributes & BATCH_CONTROL,
                                 .follows_coordinator_loss = has_coordinator_loss(l)};
             *vector_add(l->heap, &a->entries) = *bucket = e;
@@ -88,21 +88,22 @@ bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, co
 }
 
 /* The pass has just seen a file of these nodes with the offsets from `first` to `last`. */
-static void note_foreign_neighbours(const struct ledger *l, struct account *a, uint32_t nodes, int64_t first,
-                                    int64_t last)
+static void note_misdirected_neighbours(const struct ledger *l, struct account *a, uint32_t nodes,
+                                        int64_t first, int64_t last)
 {
-    bool has_foreign = false;
+    bool has_misdirected = false;
 
     for (int i = 0; i < a->entries.n; i++) {
         const struct entry *e = a->entries.v[i];
 
-        has_foreign |= e->is_foreign && e->seen == l->pass && e->offset >= first && e->offset <= last;
+        has_misdirected |= e->is_misdirected && e->seen == l->pass && e->offset >= first && e->offset <= last;
     }
     for (int i = 0; i < a->entries.n; i++) {
         struct entry *e = a->entries.v[i];
 
         if (e->offset >= first && e->offset <= last)
-            e->beside_foreign = has_foreign ? e->beside_foreign | nodes : e->beside_foreign & ~nodes;
+            e->beside_misdirected =
+                has_misdirected ? e->beside_misdirected | nodes : e->beside_misdirected & ~nodes;
     }
 }
 
@@ -120,7 +121,7 @@ static void see_file(struct ledger *l, struct account *a, int node, const char *
             last = MAX(last, v.last_offset);
         }
     if (forged_on)
-        note_foreign_neighbours(l, a, forged_on, first, last);
+        note_misdirected_neighbours(l, a, forged_on, first, last);
 }
 
 bool ledger_is_segment(const char *path)
@@ -278,7 +279,7 @@ bool ledger_has_tie(const struct ledger *l, struct account *a)
     for (int i = 0; i < a->entries.n; i++) {
         const struct entry *rival = a->entries.v[i];
 
-        for (const struct entry *e = *bucket_of(a, rival->offset); e && rival->is_foreign; e = e->next)
+        for (const struct entry *e = *bucket_of(a, rival->offset); e && rival->is_misdirected; e = e->next)
             if (!e->forged_on && e->offset == rival->offset && e->epoch == rival->epoch &&
                 __builtin_popcount(e->holders) == 1 &&
                 rival->forged_on & bad_disks_nodes(l->disks) & ~e->holders)
@@ -319,17 +320,17 @@ bool ledger_has_unseen_offset(const struct ledger *l, struct account *a, int64_t
     return false;
 }
 
-bool ledger_has_foreign_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last)
+bool ledger_has_misdirected_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last)
 {
-    int64_t last_foreign = -1, last_intact = -1;
+    int64_t last_misdirected = -1, last_intact = -1;
 
     for (int i = 0; i < a->entries.n; i++) {
         const struct entry *e = a->entries.v[i];
 
         if (e->holders & ~bad_disks_nodes(l->disks))
             last_intact = MAX(last_intact, e->offset);
-        else if (e->is_foreign && e->offset <= last)
-            last_foreign = MAX(last_foreign, e->offset);
+        else if (e->is_misdirected && e->offset <= last)
+            last_misdirected = MAX(last_misdirected, e->offset);
     }
-    return last_foreign >= first && last_foreign > last_intact;
+    return last_misdirected >= first && last_misdirected > last_intact;
 }

@@ -15,17 +15,17 @@ struct entry {
     int32_t epoch;
     uint64_t key, value; /* hashes */
     uint32_t forged_on;  /* the nodes on which a fault has made it up; 0: a leader wrote it */
-    bool is_marker, is_foreign;
+    bool is_marker, is_misdirected;
     bool follows_coordinator_loss; /* it has appeared after __transaction_state had lost a record */
     /* Sets of nodes: */
     uint32_t holders; /* have a copy */
     uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
     uint32_t
         torn; /* a fault has taken their copy beyond the checkpoint, so their later records don't count */
-    uint32_t recovered_on;           /* have gone down while their copy was beyond the checkpoint */
-    uint32_t destroyed_on;           /* a fault has ever taken their copy */
-    uint32_t beside_foreign;         /* the last fault has left their copy in one file with a foreign batch */
-    uint32_t hidden_on;              /* the last fault has left nothing that leads to their copy */
+    uint32_t recovered_on;       /* have gone down while their copy was beyond the checkpoint */
+    uint32_t destroyed_on;       /* a fault has ever taken their copy */
+    uint32_t beside_misdirected; /* the last fault has left their copy in one file with a misdirected batch */
+    uint32_t hidden_on;          /* the last fault has left nothing that leads to their copy */
     struct offset_range checksummed; /* with it, on the bad disk; empty: no checksum covers it */
     bool was_hit;                    /* a fault has destroyed a keeper's copy */
     bool was_replicated;             /* two members of the ISR have had it */
@@ -134,14 +134,14 @@ bool ledger_is_beyond_proof(const struct account *a, const struct entry *e,
 bool ledger_is_segment(const char *path);
 bool ledger_is_smuggled(const struct batch_view *v);
 bool ledger_is_listed_as_aborted(const struct FetchResponse_PartitionData *p, const struct batch_view *batch);
-/* True if a record has one copy, and another node's bad disk has shown a foreign batch with its offset and epoch. */
+/* True if a record has one copy, and another node's bad disk has shown a misdirected batch with its offset and epoch. */
 bool ledger_has_tie(const struct ledger *l, struct account *a);
 /* By its offset and value. NULL: no disk has had it. */
 struct entry *ledger_find_record(struct account *a, const struct record *r);
 /* True if no file has ever had one of these offsets, and only the bad disk has later records. Its node wrote into a file that was removed. */
 bool ledger_has_unseen_offset(const struct ledger *l, struct account *a, int64_t first, int64_t last);
-/* True if a foreign batch has one of these offsets, after all records of the intact replicas. */
-bool ledger_has_foreign_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last);
+/* True if a misdirected batch has one of these offsets, after all records of the intact replicas. */
+bool ledger_has_misdirected_end(const struct ledger *l, const struct account *a, int64_t first, int64_t last);
 /* These mark records as seen in this pass, and enter new ones. ledger_see_replica() begins a pass. */
 void ledger_see_batch(struct ledger *l, struct account *a, const struct batch_view *v, uint32_t forged_on);
 void ledger_see_replica(struct ledger *l, struct account *a, int node, bool after_fault);

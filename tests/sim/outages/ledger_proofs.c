@@ -148,7 +148,7 @@ bool ledger_is_beyond_proof(const struct account *a, const struct entry *e, uint
         const struct entry *displaced = a->entries.v[i];
 
         if (is_lost(displaced) &&
-            displaced->destroyed_on & displaced->beside_foreign & e->beside_foreign & bad_nodes)
+            displaced->destroyed_on & displaced->beside_misdirected & e->beside_misdirected & bad_nodes)
             return true;
     }
     return e->hidden_on & bad_nodes && !ledger_can_confirm(a, e);

@@ -403,7 +403,7 @@ static void make_world(struct world *w)
     w->keeps_machines_away = below(w, 3) == 0 || plan.forced_elections;
     make_nodes(w, &rules, n_dirs);
     w->disks = bad_disks_new(w->s, w->nodes, w->n, 0);
-    bad_disks_draw_foreign_batches(w->disks);
+    bad_disks_draw_misdirected_batches(w->disks);
     w->view = bad_disks_view(w->disks);
     for (int node = 1, apart = below(w, 2); apart && node <= w->n; node++)
         bad_disks_separate_metadata(w->disks, node);

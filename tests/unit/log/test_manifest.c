@@ -272,7 +272,7 @@ static void truncate_in_damaged_segment(struct run *r, struct log_world *w)
     CHECK(ranges_contain(log_damage(w->log), w->base[4]));
 }
 
-/* One foreign batch makes a whole segment damaged. A truncation keeps the batches before its offset, which may be the last copies. */
+/* One misdirected batch makes a whole segment damaged. A truncation keeps the batches before its offset, which may be the last copies. */
 TEST(manifest, truncation_keeps_the_batches_of_a_damaged_part)
 {
     run_variants(truncate_in_damaged_segment, 1);

@@ -105,7 +105,7 @@ TEST(repair, finds_a_wrong_epoch_in_the_first_batch)
     run(repair_a_plausible_first_epoch, 2, false);
 }
 
-static void plant_a_foreign_batch(struct repair_world *w)
+static void plant_a_misdirected_batch(struct repair_world *w)
 {
     const char *path = "data/events-0/00000000000000000000.log";
     uint8_t bytes[1000];
@@ -129,7 +129,7 @@ static void plant_a_foreign_batch(struct repair_world *w)
 /* A batch of another log has a right CRC, offset and epoch. The manifest shows that it is wrong, and the source's batch replaces it. */
 TEST(repair, installs_only_what_matches_the_manifest)
 {
-    run(plant_a_foreign_batch, 3, false);
+    run(plant_a_misdirected_batch, 3, false);
 }
 
 static void damage_both(struct repair_world *w)
@@ -726,11 +726,11 @@ TEST(repair, unknown_epochs_return_in_one_pass)
     run(lose_the_first_epochs, 1, false);
 }
 
-/* Offsets 1 and 2 get foreign batches, each in a segment of its own. Only the second is known to be damaged. */
+/* Offsets 1 and 2 get misdirected batches, each in a segment of its own. Only the second is known to be damaged. */
 static void plant_segments_and_repair(struct repair_world *w, int32_t epoch)
 {
     struct log *log = w->logs[0];
-    struct batch_record record = {.timestamp = w->now_ms, .key = SLICE("\1"), .value = SLICE("foreign")};
+    struct batch_record record = {.timestamp = w->now_ms, .key = SLICE("\1"), .value = SLICE("misdirected")};
     struct batch_spec spec;
     struct bytes batch;
 
@@ -762,7 +762,7 @@ static void end_a_segment_within_a_batch(struct repair_world *w)
     plant_segments_and_repair(w, w->epoch);
 }
 
-/* A segment of an unverified log ends with a foreign batch, within a right one. It is replaced together with the damaged one after it. */
+/* A segment of an unverified log ends with a misdirected batch, within a right one. It is replaced together with the damaged one after it. */
 TEST(repair, a_wrong_segment_border_prevents_no_repair)
 {
     run(end_a_segment_within_a_batch, 1, false);
@@ -775,7 +775,7 @@ static void end_a_segment_with_a_later_epoch(struct repair_world *w)
     plant_segments_and_repair(w, w->epoch + 1);
 }
 
-/* A foreign batch with a late leader epoch makes the right batches after it look damaged. The repair replaces that batch too. */
+/* A misdirected batch with a late leader epoch makes the right batches after it look damaged. The repair replaces that batch too. */
 TEST(repair, replaces_a_later_epoch_before_the_damage)
 {
     run(end_a_segment_with_a_later_epoch, 1, false);

@@ -155,7 +155,7 @@ TEST(scan, a_copy_gets_no_wrong_offset_from_a_large_segment)
         copy_before_and_after_damage);
 }
 
-static void replace_by_foreign_file(struct run *r)
+static void replace_by_misdirected_file(struct run *r)
 {
     struct bytes b = build_batch(r, 0, 0, SLICE("of another topic"));
 
@@ -167,9 +167,9 @@ static void replace_by_foreign_file(struct run *r)
 }
 
 /* Nothing is copied from another log's file, although its first batch has the right offset and epoch. */
-TEST(scan, a_copy_gets_nothing_from_a_foreign_file)
+TEST(scan, a_copy_gets_nothing_from_a_misdirected_file)
 {
-    run(&(struct run){.step = 1}, replace_by_foreign_file);
+    run(&(struct run){.step = 1}, replace_by_misdirected_file);
 }
 
 static void replace_by_smaller_batches(struct run *r)
@@ -215,7 +215,7 @@ static void replace_one_batch(struct run *r)
 static const int value_lens[] = {1, VALUE_MAX};
 
 /* Another log's batch isn't copied, although it has the right offset, epoch and size, and a good CRC. */
-TEST_EACH(scan, a_copy_gets_no_foreign_batch_that_fits, value_lens)
+TEST_EACH(scan, a_copy_gets_no_misdirected_batch_that_fits, value_lens)
 {
     run(&(struct run){.step = 1, .value_len = (size_t)*row, .batch = 9}, replace_one_batch);
 }

@@ -509,25 +509,25 @@ TEST(scrub, a_scan_finds_a_snapshot_that_hides_a_transaction)
 /* The snapshot claims that the batch ending at `offset` is the first one of an unknown producer. */
 static void start_with_stranger(struct run *r, int64_t id, int64_t offset)
 {
-    struct producers foreign;
+    struct producers misdirected;
 
-    producers_init(&foreign, io_heap(r->w.io), 1);
-    producers_advance(&foreign, log_end(r->w.log));
-    producers_put(&foreign, &(struct producer){.id = id,
-                                               .last_timestamp = io_wall_ms(r->w.io),
-                                               .txn_first = -1,
-                                               .n = 1,
-                                               .past = {{.last_offset = offset}}});
+    producers_init(&misdirected, io_heap(r->w.io), 1);
+    producers_advance(&misdirected, log_end(r->w.log));
+    producers_put(&misdirected, &(struct producer){.id = id,
+                                                   .last_timestamp = io_wall_ms(r->w.io),
+                                                   .txn_first = -1,
+                                                   .n = 1,
+                                                   .past = {{.last_offset = offset}}});
     for (uint32_t i = 0; i < r->w.log->producers.n; i++)
-        producers_put(&foreign, &r->w.log->producers.rows[i]);
+        producers_put(&misdirected, &r->w.log->producers.rows[i]);
     CHECK_OK(world_stop(&r->w));
     world_remove_manifest(&r->w);
-    CHECK_OK(snapshot_write(&foreign, r->w.io, WORLD_DIR "/" WORLD_LOG));
-    producers_drop(&foreign);
+    CHECK_OK(snapshot_write(&misdirected, r->w.io, WORLD_DIR "/" WORLD_LOG));
+    producers_drop(&misdirected);
     CHECK_OK(world_start(&r->w, r->w.io));
 }
 
-static void scan_foreign_producers(struct run *r)
+static void scan_misdirected_producers(struct run *r)
 {
     enum { STRANGER = 77 };
 
@@ -539,9 +539,9 @@ static void scan_foreign_producers(struct run *r)
 }
 
 /* Without a manifest, a batch that only a snapshot has is forgotten: the newest one at the start, and others by the scan. */
-TEST(scrub, a_foreign_snapshot_makes_no_batch_a_retry)
+TEST(scrub, a_misdirected_snapshot_makes_no_batch_a_retry)
 {
-    run(scan_foreign_producers);
+    run(scan_misdirected_producers);
 }
 
 static void scrub_shifted_batches(struct run *r)

@@ -32,7 +32,7 @@ void cluster_start_at(struct cluster *c, int16_t metadata_version)
     c->dirs = 1;
     c->kafka_broker = NOBODY;
     ctl_world_start_empty(&c->w);
-    c->w.rules.ailments = c->ailments = ailments_new(c->w.heap);
+    c->w.rules.health = c->health = health_new(c->w.heap);
     c->w.rules.logs = c->logs = reported_logs_new(c->w.heap, 1, ELECTION_TIMEOUT_MS);
     c->follower = ctl_new(c->w.heap, &c->w.rules, &FOLLOWER_OPS, c);
     cluster_call(c, decide_bootstrap, &b, NULL, 0);
@@ -43,7 +43,7 @@ void cluster_stop(struct cluster *c)
     image_unref(c->before, ctl_free_list(c->w.c));
     ctl_drop(c->follower);
     reported_logs_drop(c->logs);
-    ailments_drop(c->ailments);
+    health_drop(c->health);
     ctl_world_stop(&c->w);
 }
 
@@ -69,7 +69,7 @@ static void commit_one(struct cluster *c)
     CHECK_OK(
         ctl_replay_batch(c->follower, bytes_slice(&c->w.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
     ctl_world_commit(&c->w);
-    (void)ailments_set_image(c->ailments, ctl_image(c->w.c));
+    (void)health_set_image(c->health, ctl_image(c->w.c));
 }
 
 /* Runs and commits all pending decisions, and checks the image after each batch. call: the request in progress, or NULL. */
@@ -165,7 +165,7 @@ struct BrokerHeartbeatResponse cluster_beat(struct cluster *c, int32_t id,
     beat->broker_id = id;
     beat->broker_epoch = image_broker(ctl_image(c->w.c), id)->reg.epoch;
     beat->current_metadata_offset = ctl_image(c->w.c)->offset;
-    (void)ailments_note(c->ailments, beat);
+    (void)health_note(c->health, beat);
     cluster_call(c, decide_broker_heartbeat, &in, &resp, 2);
     CHECK_EQ(resp.error_code, 0);
     return resp;

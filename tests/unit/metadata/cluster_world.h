@@ -9,7 +9,7 @@
 struct cluster {
     struct ctl_world w;
     struct controller *follower;
-    struct ailments *ailments;
+    struct broker_health *health;
     struct reported_logs *logs;
     int64_t now_ms;       /* for their ages */
     struct image *before; /* the image before the last decision */
@@ -36,7 +36,7 @@ void cluster_settle(struct cluster *c);
 /* Registers a new incarnation of a broker. E_OK: its epoch is in the image. kept: the broker reports that it lost no records. */
 enum err cluster_register(struct cluster *c, int32_t id, const char *rack, bool kept);
 /* Sends `beat` as the heartbeat of a broker that has caught up. Fills in the broker's id, epoch and metadata offset. The
- * controller notes its ailments, but doesn't run decide_give_way() by itself. */
+ * controller notes its health problems, but doesn't run decide_give_way() by itself. */
 struct BrokerHeartbeatResponse cluster_beat(struct cluster *c, int32_t id,
                                             struct BrokerHeartbeatRequest *beat);
 void cluster_join(struct cluster *c, int32_t id, const char *rack); /* registers, unfences */

@@ -1,4 +1,4 @@
-/* What the controller does about the ailments that brokers report (metadata/ailments.h, metadata/decide/change.h). */
+/* What the controller does about the health problems that brokers report (metadata/broker_health.h, metadata/decide/change.h). */
 #include "tests/unit/metadata/cluster_world.h"
 
 static const int32_t ONE_TWO_THREE[] = {1, 2, 3};
@@ -14,7 +14,7 @@ static void start(struct cluster *c, const char *min_isr)
     cluster_set(c, CONFIG_BROKER, "", SETTING_MIN_ISR, min_isr);
 }
 
-/* A heartbeat with a report of one letter for each ailment: Full, Hanging, Damaged (t-0), Blocks a follower (of t-0), Unverified.
+/* A heartbeat with a report of one letter for each problem: Full, Hanging, Damaged (t-0), Blocks a follower (of t-0), Unverified.
  * A digit is an unreachable leader. */
 static void report(struct cluster *c, int32_t id, const char *what)
 {
@@ -69,18 +69,18 @@ static const struct {
     const char *reports[4]; /* of brokers 1 to 4 */
     const char *want;
 } CASES[] = {
-    /* one ails */
+    /* one is unhealthy */
     {"2", {"F", "", "", ""}, "1 2 3/2 3 L2 E1"},
     {"2", {"H", "", "", ""}, "1 2 3/2 3 L2 E1"},
     {"2", {"D", "", "", ""}, "1 2 3/2 3 L2 E1"},
     {"2", {"", "F", "", ""}, "1 2 3/1 3 L1 E0"},
     {"2", {"", "", "D", ""}, "1 2 3/1 2 L1 E0"},
     {"3", {"F", "", "", ""}, "1 2 3/1 2 3 L2 E1"},
-    /* two ail */
+    /* two are unhealthy */
     {"1", {"F", "H", "", ""}, "1 2 3/3 L3 E1"},
     {"2", {"F", "H", "", ""}, "1 2 3/2 3 L3 E1"},
     {"2", {"", "D", "F", ""}, "1 2 3/1 2 L1 E0"},
-    /* all ail */
+    /* all are unhealthy */
     {"1", {"F", "F", "F", ""}, "1 2 3/1 2 3 L1 E0"},
     {"1", {"H", "F", "H", ""}, "1 2 3/1 2 3 L1 E0"},
     {"1", {"D", "D", "D", ""}, "1 2 3/1 2 3 L1 E0"},
@@ -119,8 +119,8 @@ TEST_EACH(give_way, the_healthiest_replicas_lead_and_stay, CASES)
     cluster_stop(&c);
 }
 
-/* A preferred replica doesn't get its partition back while it ails, even if the others ail as much. */
-TEST(give_way, an_ailing_replica_is_not_preferred)
+/* A preferred replica doesn't get its partition back while it is unhealthy, even if the others are no better. */
+TEST(give_way, an_unhealthy_replica_is_not_preferred)
 {
     struct cluster c;
 
@@ -133,8 +133,8 @@ TEST(give_way, an_ailing_replica_is_not_preferred)
     cluster_stop(&c);
 }
 
-/* An ailing follower can't join the ISR until it reports that it is well. Then it may lead again. */
-TEST(give_way, a_follower_is_refused_while_it_ails)
+/* An unhealthy follower can't join the ISR until it reports that it is well. Then it may lead again. */
+TEST(give_way, a_follower_is_refused_while_it_is_unhealthy)
 {
     struct cluster c;
 
@@ -154,8 +154,8 @@ TEST(give_way, a_new_controller_waits_for_the_report_of_a_follower)
     struct cluster c;
 
     start(&c, "2");
-    ailments_clear(c.ailments);
-    (void)ailments_set_image(c.ailments, ctl_image(c.w.c));
+    health_clear(c.health);
+    (void)health_set_image(c.health, ctl_image(c.w.c));
     CHECK_OK(cluster_propose(&c, "12"));
     CHECK_EQ(cluster_propose(&c, "123"), E_INELIGIBLE_REPLICA);
     report(&c, 3, "");
@@ -169,19 +169,19 @@ TEST(give_way, a_broker_that_does_not_report_to_a_new_controller_gives_way)
     struct cluster c;
 
     start(&c, "2");
-    ailments_clear(c.ailments);
-    (void)ailments_set_image(c.ailments, ctl_image(c.w.c));
+    health_clear(c.health);
+    (void)health_set_image(c.health, ctl_image(c.w.c));
     for (int i = 2; i <= 4; i++)
         report(&c, i, "");
     CHECK_STR(give_way(&c), "1 2 3/1 2 3 L1 E0");
-    ailments_set_overdue(c.ailments);
+    health_set_overdue(c.health);
     CHECK_STR(give_way(&c), "1 2 3/2 3 L2 E1");
     report(&c, 1, "");
-    CHECK(!ailments_any(c.ailments));
+    CHECK(!health_has_problems(c.health));
     cluster_stop(&c);
 }
 
-/* An ailing follower in a proposal doesn't keep a healthy one out of the ISR. */
+/* An unhealthy follower in a proposal doesn't keep a healthy one out of the ISR. */
 TEST(give_way, the_rest_of_a_proposal_is_accepted)
 {
     struct cluster c;
@@ -211,7 +211,7 @@ TEST(give_way, min_isr_may_need_a_damaged_follower)
     cluster_stop(&c);
 }
 
-/* An ailing leader stays while no other replica is in sync, and hands over right after the change that adds one. */
+/* An unhealthy leader stays while no other replica is in sync, and hands over right after the change that adds one. */
 TEST(give_way, a_healthy_replica_leads_as_soon_as_it_joins)
 {
     struct cluster c;
@@ -226,7 +226,7 @@ TEST(give_way, a_healthy_replica_leads_as_soon_as_it_joins)
     cluster_stop(&c);
 }
 
-/* A failover passes over an ailing replica, but elects it rather than none. */
+/* A failover passes over an unhealthy replica, but elects it rather than none. */
 TEST(give_way, a_failover_prefers_a_healthy_replica)
 {
     struct cluster c;
@@ -240,7 +240,7 @@ TEST(give_way, a_failover_prefers_a_healthy_replica)
     cluster_stop(&c);
 }
 
-/* A new partition begins without its ailing replicas, unless it has no others. */
+/* A new partition begins without its unhealthy replicas, unless it has no others. */
 TEST(give_way, a_new_partition_begins_on_healthy_replicas)
 {
     struct cluster c;
@@ -370,13 +370,13 @@ TEST(give_way, reports_end_with_their_brokers)
 
     start(&c, "2");
     report(&c, 1, "F");
-    CHECK(ailments_any(c.ailments));
+    CHECK(health_has_problems(c.health));
     CHECK_OK(cluster_register(&c, 1, NULL, true));
-    CHECK(!ailments_any(c.ailments));
+    CHECK(!health_has_problems(c.health));
     report(&c, 4, "2");
-    CHECK(ailments_any(c.ailments));
+    CHECK(health_has_problems(c.health));
     CHECK(cluster_fence(&c, 4));
-    CHECK(!ailments_any(c.ailments));
+    CHECK(!health_has_problems(c.health));
     cluster_stop(&c);
 }
 
@@ -388,14 +388,14 @@ TEST(give_way, only_a_changed_report_is_news)
     struct cluster c;
 
     start(&c, "2");
-    CHECK_EQ(ailments_note(c.ailments, &beat), NEWS_NONE); /* another epoch */
+    CHECK_EQ(health_note(c.health, &beat), NEWS_NONE); /* another epoch */
     beat.broker_epoch = image_broker(ctl_image(c.w.c), 1)->reg.epoch;
-    CHECK_EQ(ailments_note(c.ailments, &beat), NEWS_OF_CUTS);
+    CHECK_EQ(health_note(c.health, &beat), NEWS_OF_CUTS);
     beat.unreachable_leaders.v++;
-    CHECK_EQ(ailments_note(c.ailments, &beat), NEWS_NONE);
+    CHECK_EQ(health_note(c.health, &beat), NEWS_NONE);
     beat.unreachable_leaders.n = 0;
     beat.current_metadata_offset = -1;
-    CHECK_EQ(ailments_note(c.ailments, &beat), NEWS_NONE);
+    CHECK_EQ(health_note(c.health, &beat), NEWS_NONE);
     cluster_stop(&c);
 }
 

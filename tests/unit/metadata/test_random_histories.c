@@ -85,8 +85,8 @@ static void check_gave_way(struct scenario *s, const struct image_topic *t, int3
     changer_end(&c);
 }
 
-/* A broker reports random ailments, and the controller acts on them. Doing that again changes nothing. */
-static void do_ail(struct scenario *s)
+/* A broker reports random health problems, and the controller acts on them. Doing that again changes nothing. */
+static void do_report_problems(struct scenario *s)
 {
     const struct image_broker *b = image_broker(ctl_image(s->c.w.c), any_broker(s));
     const struct image_topic *t = any_topic(s);
@@ -285,11 +285,12 @@ static void do_setting(struct scenario *s)
 }
 
 typedef void (*action)(struct scenario *);
-static const action ACTIONS[] = {do_register, do_beat,     do_beat,   do_beat,    do_beat,       do_fence,
-                                 do_fence,    do_create,   do_create, do_delete,  do_alter,      do_alter,
-                                 do_alter,    do_alter,    do_alter,  do_elect,   do_balance,    do_reassign,
-                                 do_reassign, do_reassign, do_assign, do_setting, do_unregister, do_ail,
-                                 do_ail,      do_ail};
+static const action ACTIONS[] = {
+    do_register,        do_beat,           do_beat,   do_beat,    do_beat,       do_fence,
+    do_fence,           do_create,         do_create, do_delete,  do_alter,      do_alter,
+    do_alter,           do_alter,          do_alter,  do_elect,   do_balance,    do_reassign,
+    do_reassign,        do_reassign,       do_assign, do_setting, do_unregister, do_report_problems,
+    do_report_problems, do_report_problems};
 
 static const int HISTORIES[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16};
 /* The last histories have these old levels of metadata.version. A decision fails if it writes what they lack. */

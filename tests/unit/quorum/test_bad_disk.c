@@ -343,7 +343,7 @@ TEST(bad_disk, entries_in_a_removed_file_are_missed)
 /* ---- valid batches of another log ---- */
 
 /* Gives the batch at `offset` another timestamp and a valid CRC. It can still be replayed. */
-static void put_foreign_batch(struct vworld *w, int node, int64_t offset)
+static void put_misdirected_batch(struct vworld *w, int node, int64_t offset)
 {
     enum { TIMESTAMP_LOW_AT = 34, CRC_AT = BATCH_CRC_FROM - 4 };
     const struct saved_file *f = newest_file(w, node, ".log");
@@ -362,7 +362,7 @@ static void put_foreign_batch(struct vworld *w, int node, int64_t offset)
 }
 
 /* The disk of a running voter changes a batch that an observer lacks. The voter stops, and the observer gets the batch from another. */
-TEST(bad_disk, a_voter_stops_before_it_sends_a_foreign_batch)
+TEST(bad_disk, a_voter_stops_before_it_sends_a_misdirected_batch)
 {
     struct vworld w;
 
@@ -371,7 +371,7 @@ TEST(bad_disk, a_voter_stops_before_it_sends_a_foreign_batch)
 
     vworld_stop(&w, OBSERVER);
     vworld_write(&w, 5);
-    put_foreign_batch(&w, leader->id, quorum_view(leader->quorum).end - 2);
+    put_misdirected_batch(&w, leader->id, quorum_view(leader->quorum).end - 2);
     vworld_start(&w, OBSERVER);
     CHECK(vworld_until(&w, has_failed, leader));
     CHECK_EQ(leader->failed, E_CORRUPT_MESSAGE);
@@ -411,12 +411,12 @@ TEST(bad_disk, a_node_stops_if_it_cannot_store_a_fetched_snapshot)
     vworld_drop(&w);
 }
 
-static const struct foreign_row {
+static const struct misdirected_row {
     int node, from_end;
-} foreign_rows[] = {{1, 1}, {1, 20}, {OBSERVER, 1}};
+} misdirected_rows[] = {{1, 1}, {1, 20}, {OBSERVER, 1}};
 
 /* A node doesn't start if its disk has changed a batch while it was down. */
-TEST_EACH(bad_disk, a_foreign_batch_stops_the_start, foreign_rows)
+TEST_EACH(bad_disk, a_misdirected_batch_stops_the_start, misdirected_rows)
 {
     struct vworld w;
 
@@ -425,7 +425,7 @@ TEST_EACH(bad_disk, a_foreign_batch_stops_the_start, foreign_rows)
     const int64_t end = quorum_view(victim->quorum).end;
 
     vworld_crash(&w, victim->id, SIM_PROCESS);
-    put_foreign_batch(&w, victim->id, end - row->from_end);
+    put_misdirected_batch(&w, victim->id, end - row->from_end);
     CHECK_EQ(try_start(&w, victim->id), E_CORRUPT_MESSAGE);
     vworld_drop(&w);
 }

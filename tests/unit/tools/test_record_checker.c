@@ -19,7 +19,7 @@ static const struct {
      RECORD_REORDERED,
      "reordered: record 1 of partition 7 is at offset 12, after record 2"},
     {{0, 10, 1, 11, 2, 12, 99, 13, 3, 14, 4, 15, -1},
-     RECORD_FOREIGN,
+     RECORD_UNEXPECTED,
      "altered: partition 7 has a record at offset 13"},
 };
 

@@ -66,11 +66,11 @@ static bool check_tokens(struct slice text, struct sql_error *e)
 #define USE_HOP    "this syntax for windows (write FROM topic, hop(timestamp, '5 minutes', '1 minute'))"
 
 /* The syntax of KSQL and Flink for which SQLite would only report a syntax error. The first row that matches counts. */
-static const struct foreign_syntax {
+static const struct other_dialect {
     const char *phrase;
     enum sql_token_kind next; /* the token after the phrase; SQL_TOKEN_END: any */
     const char *feature;
-} foreign_syntax[] = {
+} other_dialect[] = {
     {"WITHIN", SQL_TOKEN_NUMBER, "joins of two streams within a window"},
     {"WITHIN", SQL_TOKEN_STRING, "joins of two streams within a window"},
     {"WITHIN (", SQL_TOKEN_NUMBER, "joins of two streams within a window"},
@@ -99,12 +99,12 @@ static bool is_session_call(struct slice rest)
            !sql_accept(&rest, "AS (");
 }
 
-static bool check_foreign_syntax(struct slice rest, struct sql_error *e)
+static bool check_other_dialect(struct slice rest, struct sql_error *e)
 {
     if (is_session_call(rest))
         return sql_fail_unsupported(e, sql_token_peek(rest).text, "session windows");
-    for (size_t i = 0; i < sizeof(foreign_syntax) / sizeof(foreign_syntax[0]); i++) {
-        const struct foreign_syntax *f = &foreign_syntax[i];
+    for (size_t i = 0; i < sizeof(other_dialect) / sizeof(other_dialect[0]); i++) {
+        const struct other_dialect *f = &other_dialect[i];
         struct slice after = rest;
 
         if (sql_accept(&after, f->phrase) &&
@@ -117,7 +117,7 @@ static bool check_foreign_syntax(struct slice rest, struct sql_error *e)
 static bool check_words(struct slice rest, struct sql_error *e)
 {
     for (struct sql_token t; (t = sql_token_next(&rest)).kind != SQL_TOKEN_END;)
-        if (t.kind == SQL_TOKEN_WORD && !check_foreign_syntax(sql_span(t.text, rest), e))
+        if (t.kind == SQL_TOKEN_WORD && !check_other_dialect(sql_span(t.text, rest), e))
             return false;
     return true;
 }

@@ -5,7 +5,7 @@
 #include "broker/monitor/lag_watch.h"
 #include "broker/monitor/status.h"
 #include "broker/monitor/system.h"
-#include "broker/node/ailment.h"
+#include "broker/node/health_problem.h"
 #include "net/http/server.h"
 #include "tests/unit/broker/services/share/share_world.h"
 #include "tests/unit/config/settings_world.h"
@@ -220,7 +220,7 @@ TEST(monitor, shows_a_full_directory)
     CHECK(node_produce(w, "a", 0, &(struct node_batch){.producer_id = -1, .n = 1})->error_code != 0);
     check_response(w, GET("/metrics"), "HTTP/1.1 200 ", "\nweir_log_dir_full{dir=\"/data/0\"} 1\n");
     sim_disk_limit(w->sim, 1, -1);
-    node_run(w, 2 * AILMENT_HOLD_FIRST_MS);
+    node_run(w, 2 * PROBLEM_HOLD_FIRST_MS);
     check_response(w, GET("/metrics"), "HTTP/1.1 200 ", "\nweir_log_dir_full{dir=\"/data/0\"} 0\n");
     node_world_drop(w);
 }

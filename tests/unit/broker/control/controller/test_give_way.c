@@ -1,4 +1,4 @@
-/* Three whole nodes, of which one ails: clients are served again soon. tests/unit/metadata/test_give_way.c tests the rules. */
+/* Three whole nodes, of which one is unhealthy: clients are served again soon. tests/unit/metadata/test_give_way.c tests the rules. */
 #include "broker/node/reports.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
@@ -8,7 +8,7 @@ enum { FULL_MS = 1000, HANGING_MS = 7000, CUT_MS = 6000 };
 struct world {
     struct three_nodes nodes;
     struct uuid topic;
-    int sick;    /* the index of the node that ails */
+    int sick;    /* the index of the node that is unhealthy */
     int witness; /* of another one, whose metadata the test reads */
 };
 

@@ -297,43 +297,43 @@ TEST(broker_session, heartbeats_are_frequent_during_a_shutdown)
     CHECK(d.fx.tick_ms == d.now + INTERVAL);
 }
 
-static void ailments(struct fixture *d, bool ailing)
+static void health(struct fixture *d, bool unhealthy)
 {
-    deliver(d, (struct broker_session_event){.type = SESSION_AILMENTS, .ailing = ailing});
+    deliver(d, (struct broker_session_event){.type = SESSION_HEALTH, .unhealthy = unhealthy});
 }
 
-/* A change of the ailments is sent at once. Changes that follow closely share one heartbeat, and none is lost. */
-TEST(broker_session, changed_ailments_are_sent_at_once_but_not_too_often)
+/* A change of the health problems is sent at once. Changes that follow closely share one heartbeat, and none is lost. */
+TEST(broker_session, changed_problems_are_sent_at_once_but_not_too_often)
 {
     struct fixture d;
 
     make_active(&d);
-    ailments(&d, true);
+    health(&d, true);
     CHECK(d.fx.send_heartbeat);
-    ailments(&d, true);
+    health(&d, true);
     heartbeat_response(&d, E_OK, false, false);
-    ailments(&d, false);
+    health(&d, false);
     CHECK(!d.fx.send_heartbeat);
-    CHECK_EQ(d.fx.tick_ms, d.now + SESSION_AILMENTS_MS);
-    tick(&d, SESSION_AILMENTS_MS);
+    CHECK_EQ(d.fx.tick_ms, d.now + SESSION_HEALTH_MS);
+    tick(&d, SESSION_HEALTH_MS);
     CHECK(d.fx.send_heartbeat);
     heartbeat_response(&d, E_OK, false, false);
     CHECK_EQ(d.fx.tick_ms, d.now + INTERVAL);
 }
 
-/* The active controller's own broker needs no heartbeats to stay alive. But it sends them while it ails, and once more at the end. */
-TEST(broker_session, ailing_broker_sends_heartbeats_to_its_own_node)
+/* The active controller's own broker needs no heartbeats to stay alive. But it sends them while it is unhealthy, and once more at the end. */
+TEST(broker_session, unhealthy_broker_sends_heartbeats_to_its_own_node)
 {
     struct fixture d;
 
     make_active(&d);
-    ailments(&d, true);
+    health(&d, true);
     heartbeat_response(&d, E_OK, false, false);
     leader(&d, true);
     CHECK(d.fx.send_heartbeat);
     heartbeat_response(&d, E_OK, false, false);
     tick(&d, INTERVAL / 2);
-    ailments(&d, false);
+    health(&d, false);
     CHECK(d.fx.send_heartbeat);
     heartbeat_response(&d, E_OK, false, false);
     CHECK_EQ(d.fx.tick_ms, SESSION_NEVER);

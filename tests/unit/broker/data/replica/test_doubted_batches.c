@@ -58,8 +58,8 @@ static void update_crc(uint8_t *batch, size_t len)
     put_be32(batch + BATCH_MAGIC_AT + 1, crc32c(0, batch + BATCH_CRC_FROM, len - BATCH_CRC_FROM));
 }
 
-/* Gives node 0 foreign batches at these offsets. All batches have one record, and the same size. */
-static void put_foreign_batches(struct cluster *c, size_t first, size_t end)
+/* Gives node 0 misdirected batches at these offsets. All batches have one record, and the same size. */
+static void put_misdirected_batches(struct cluster *c, size_t first, size_t end)
 {
     uint8_t bytes[SEGMENT_BYTES];
     struct batch_view v;
@@ -125,13 +125,13 @@ TEST(doubted_batches, nothing_follows_a_clean_stop)
     produce(&c, 3);
     good = digest_files(&c, 0, FOLDER);
     stop_nodes(&c, "012");
-    put_foreign_batches(&c, 3, 5);
+    put_misdirected_batches(&c, 3, 5);
     start_nodes(&c, "012");
     check_all_have_and_drop(&c, good);
 }
 
 /* A longer file of another log doesn't lengthen this one, although a batch ends just where the manifest does. */
-TEST(doubted_batches, nothing_follows_a_foreign_batch_within_the_manifest)
+TEST(doubted_batches, nothing_follows_a_misdirected_batch_within_the_manifest)
 {
     struct cluster c;
     uint32_t good;
@@ -141,14 +141,14 @@ TEST(doubted_batches, nothing_follows_a_foreign_batch_within_the_manifest)
     three_nodes_run(&c.nodes, CHECKPOINT_MS);
     good = digest_files(&c, 0, FOLDER);
     kill_nodes(&c, "012");
-    put_foreign_batches(&c, 0, 5);
+    put_misdirected_batches(&c, 0, 5);
     start_nodes(&c, "012");
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_log_tail_damaged), 1); /* before any scrub */
     check_all_have_and_drop(&c, good);
 }
 
-/* After a power cut, the only copy of a record stays although it follows a foreign batch. */
-TEST(doubted_batches, a_last_copy_may_follow_a_foreign_batch)
+/* After a power cut, the only copy of a record stays although it follows a misdirected batch. */
+TEST(doubted_batches, a_last_copy_may_follow_a_misdirected_batch)
 {
     uint8_t bytes[SEGMENT_BYTES];
     struct cluster c;
@@ -165,7 +165,7 @@ TEST(doubted_batches, a_last_copy_may_follow_a_foreign_batch)
         weir_node_crash(c.nodes.v[i], SIM_POWER);
         CHECK_OK(sim_file_put(c.nodes.sim, i + 1, SEGMENT, bytes, i == 0 ? len : len / 4 * 3));
     }
-    put_foreign_batches(&c, 2, 3);
+    put_misdirected_batches(&c, 2, 3);
     start_nodes(&c, "012");
     check_all_have_and_drop(&c, good);
 }
@@ -203,7 +203,7 @@ TEST(doubted_batches, a_damaged_leader_lets_its_only_source_catch_up)
 
 static const char *const policies[] = {"delete", "compact"};
 
-/* A foreign tail wins the election by its length. The others refute its beginning, and none of it stays. */
+/* A misdirected tail wins the election by its length. The others refute its beginning, and none of it stays. */
 TEST_EACH(doubted_batches, a_refuted_tail_goes_as_a_whole, policies)
 {
     struct cluster c;
@@ -215,7 +215,7 @@ TEST_EACH(doubted_batches, a_refuted_tail_goes_as_a_whole, policies)
     produce(&c, 3);
     good = digest_files(&c, 0, FOLDER);
     kill_nodes(&c, "012");
-    put_foreign_batches(&c, 1, 5);
+    put_misdirected_batches(&c, 1, 5);
     start_nodes(&c, "012");
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped), 1);
     check_all_have_and_drop(&c, good);
@@ -233,7 +233,7 @@ TEST(doubted_batches, the_doubt_survives_a_restart)
     kill_nodes(&c, "0");
     three_nodes_run(&c.nodes, SETTLE_MS);
     stop_nodes(&c, "1");
-    put_foreign_batches(&c, 1, 2);
+    put_misdirected_batches(&c, 1, 2);
     start_nodes(&c, "0");
     stop_nodes(&c, "0");
     start_nodes(&c, "01");
@@ -244,20 +244,20 @@ TEST(doubted_batches, the_doubt_survives_a_restart)
 TEST(doubted_batches, the_loser_of_a_tie_is_set_aside)
 {
     struct cluster c;
-    uint32_t good, foreign;
+    uint32_t good, misdirected;
 
     cluster_init(&c, 2, "delete");
     produce(&c, 3);
     kill_nodes(&c, "012");
-    put_foreign_batches(&c, 0, 3);
-    foreign = digest_files(&c, 0, FOLDER);
+    put_misdirected_batches(&c, 0, 3);
+    misdirected = digest_files(&c, 0, FOLDER);
     good = digest_files(&c, 1, FOLDER);
     start_nodes(&c, "012");
     CHECK_EQ(digest_files(&c, 1, "weir-set-aside.committed."), good);
-    check_all_have_and_drop(&c, foreign);
+    check_all_have_and_drop(&c, misdirected);
 }
 
-/* A follower copies a foreign tail while the intact replica is away. The two don't outvote it when it returns. */
+/* A follower copies a misdirected tail while the intact replica is away. The two don't outvote it when it returns. */
 TEST(doubted_batches, a_copy_is_no_second_vote)
 {
     struct cluster c;
@@ -270,7 +270,7 @@ TEST(doubted_batches, a_copy_is_no_second_vote)
     good = digest_files(&c, 0, FOLDER);
     kill_nodes(&c, "0");
     stop_nodes(&c, "1");
-    put_foreign_batches(&c, 1, 3);
+    put_misdirected_batches(&c, 1, 3);
     start_nodes(&c, "02");
     three_nodes_run(&c.nodes, CHECKPOINT_MS);
     CHECK_EQ(digest_files(&c, 2, FOLDER), digest_files(&c, 0, FOLDER));
@@ -278,7 +278,7 @@ TEST(doubted_batches, a_copy_is_no_second_vote)
     check_all_have_and_drop(&c, good);
 }
 
-/* Other damage hides a foreign batch from the leader's row. A follower that has copied it gets the right one later. */
+/* Other damage hides a misdirected batch from the leader's row. A follower that has copied it gets the right one later. */
 TEST(doubted_batches, a_copy_from_a_damaged_segment_is_compared)
 {
     struct cluster c;
@@ -290,7 +290,7 @@ TEST(doubted_batches, a_copy_from_a_damaged_segment_is_compared)
     produce(&c, 2);
     good = digest_files(&c, 0, FOLDER);
     stop_nodes(&c, "1");
-    put_foreign_batches(&c, 2, 3);
+    put_misdirected_batches(&c, 2, 3);
     CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
     start_nodes(&c, "2");
     start_nodes(&c, "1");
@@ -307,7 +307,7 @@ static void scrub(struct cluster *c, int8_t action)
 }
 
 /* Damage before the log's start stays, so its segment never matches again. Each scrub has the rest compared instead. */
-TEST(doubted_batches, deleted_damage_hides_no_foreign_batch)
+TEST(doubted_batches, deleted_damage_hides_no_misdirected_batch)
 {
     struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = 2};
     struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"),
@@ -324,13 +324,13 @@ TEST(doubted_batches, deleted_damage_hides_no_foreign_batch)
     scrub(&c, SCRUB_START);
     three_nodes_run(&c.nodes, CHECKPOINT_MS);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 0);
-    put_foreign_batches(&c, 2, 3);
+    put_misdirected_batches(&c, 2, 3);
     scrub(&c, SCRUB_START);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 1);
     three_nodes_drop(&c.nodes);
 }
 
-/* An operator's skip keeps the rest of the damaged segment. A foreign batch in it is replaced when the intact replica returns. */
+/* An operator's skip keeps the rest of the damaged segment. A misdirected batch in it is replaced when the intact replica returns. */
 TEST(doubted_batches, what_a_skip_keeps_is_compared)
 {
     struct cluster c;
@@ -340,7 +340,7 @@ TEST(doubted_batches, what_a_skip_keeps_is_compared)
     produce(&c, 3);
     good = digest_files(&c, 0, FOLDER);
     stop_nodes(&c, "1");
-    put_foreign_batches(&c, 2, 3);
+    put_misdirected_batches(&c, 2, 3);
     CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_HEAD + 1, 1));
     scrub(&c, SCRUB_START);
     scrub(&c, SCRUB_SKIP);
@@ -363,10 +363,10 @@ TEST_EACH(doubted_batches, a_leader_sets_a_made_up_epoch_aside, IS_FULL_AT_FIRST
     three_nodes_set(&c.nodes, "min.insync.replicas", "2");
     produce(&c, 3);
     kill_nodes(&c, "012");
-    put_foreign_batches(&c, 3, 4);
+    put_misdirected_batches(&c, 3, 4);
     good = digest_files(&c, 0, FOLDER);
     size = sim_file_size(c.nodes.sim, 1, SEGMENT);
-    put_foreign_batches(&c, 4, 5);
+    put_misdirected_batches(&c, 4, 5);
     CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, size + EPOCH_BYTE, 1));
     if (*row)
         sim_disk_limit(c.nodes.sim, 1, sim_disk_used(c.nodes.sim, 1));
@@ -378,7 +378,7 @@ TEST_EACH(doubted_batches, a_leader_sets_a_made_up_epoch_aside, IS_FULL_AT_FIRST
     check_all_have_and_drop(&c, good);
 }
 
-/* Foreign batches replace those that a leader has just appended. No follower takes them, and the leader gives way. */
+/* Misdirected batches replace those that a leader has just appended. No follower takes them, and the leader gives way. */
 TEST(doubted_batches, followers_take_only_what_the_leader_has_appended)
 {
     struct cluster c;
@@ -393,14 +393,14 @@ TEST(doubted_batches, followers_take_only_what_the_leader_has_appended)
         (void)three_nodes_request(&c.nodes, 0, three_nodes_produce_in(&c.nodes, 0, c.topic, 0, 1, 1));
         three_nodes_run(&c.nodes, 20);
     }
-    put_foreign_batches(&c, 4, 5);
+    put_misdirected_batches(&c, 4, 5);
     sim_pause(c.nodes.sim, 2, false);
     sim_pause(c.nodes.sim, 3, false);
     three_nodes_run(&c.nodes, 3000);
     check_all_have_and_drop(&c, good);
 }
 
-/* Foreign batches replace committed ones on a running leader. A follower that lags gets the right ones, and so does the leader. */
+/* Misdirected batches replace committed ones on a running leader. A follower that lags gets the right ones, and so does the leader. */
 TEST(doubted_batches, a_lagging_follower_gets_the_committed_batches)
 {
     struct cluster c;
@@ -411,7 +411,7 @@ TEST(doubted_batches, a_lagging_follower_gets_the_committed_batches)
     stop_nodes(&c, "2");
     produce(&c, 3);
     good = digest_files(&c, 0, FOLDER);
-    put_foreign_batches(&c, 2, 3);
+    put_misdirected_batches(&c, 2, 3);
     start_nodes(&c, "2");
     check_all_have_and_drop(&c, good);
 }
@@ -439,7 +439,7 @@ TEST_EACH(doubted_batches, an_open_dispute_is_reported, policies)
     produce(&c, 3);
     good = digest_files(&c, 0, FOLDER);
     kill_nodes(&c, "012");
-    put_foreign_batches(&c, 1, 3);
+    put_misdirected_batches(&c, 1, 3);
     start_nodes(&c, "01");
     CHECK(sim_call(c.nodes.sim, c.nodes.client, LOOP_NET, three_nodes_client_dial, &c.nodes));
     three_nodes_run(&c.nodes, 1000);
@@ -451,7 +451,7 @@ TEST_EACH(doubted_batches, an_open_dispute_is_reported, policies)
 }
 
 /* Node 0 keeps its first batch. The others get this key, and move beyond the end of all replicas. */
-static void put_foreign_batches_after_gap(struct cluster *c, char key)
+static void put_misdirected_batches_after_gap(struct cluster *c, char key)
 {
     enum { GAP = 10 };
     uint8_t bytes[SEGMENT_BYTES];
@@ -478,9 +478,9 @@ static const struct {
             {1, THIRD_RETURNS, 'k'}, {1, THIRD_IS_LATE, 'k'}, {1, THIRD_LAGS, 'k'},
             {N, THIRD_RETURNS, 'k'}, {N, THIRD_IS_LATE, 'k'}, {N, THIRD_LAGS, 'k'}};
 
-/* A compacted log without a manifest wins an election by foreign batches after a gap. The records in that gap stay, even if a
+/* A compacted log without a manifest wins an election by misdirected batches after a gap. The records in that gap stay, even if a
  * replica that lags copies the gap. Then the operator decides, unless the batches have replaced their keys. */
-TEST_EACH(doubted_batches, a_foreign_gap_removes_no_record, gaps)
+TEST_EACH(doubted_batches, a_misdirected_gap_removes_no_record, gaps)
 {
     struct cluster c;
     uint32_t good;
@@ -495,7 +495,7 @@ TEST_EACH(doubted_batches, a_foreign_gap_removes_no_record, gaps)
     c.judged_end = 3;
     good = digest_files(&c, 0, FOLDER);
     kill_nodes(&c, row->third == THIRD_LAGS ? "01" : "012");
-    put_foreign_batches_after_gap(&c, row->key);
+    put_misdirected_batches_after_gap(&c, row->key);
     for (int i = 0; i < row->n_unverified; i++)
         three_nodes_remove_files(&c.nodes, i, "weir-manifest");
     start_nodes(&c, row->third == THIRD_IS_LATE ? "01" : "012");
@@ -550,7 +550,7 @@ static bool damage_unreplicated_batch(int pause_ms)
     three_nodes_set(&c.nodes, "min.insync.replicas", "2");
     produce(&c, 3);
     kill_nodes(&c, "012");
-    put_foreign_batches(&c, 3, 5);
+    put_misdirected_batches(&c, 3, 5);
     weir_node_start(c.nodes.v[0]);
     weir_node_start(c.nodes.v[1]);
     three_nodes_run(&c.nodes, pause_ms); /* the election waits for the third */

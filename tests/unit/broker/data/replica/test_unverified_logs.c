@@ -520,10 +520,10 @@ static uint32_t write_one_segment(struct three_nodes *w, const char *policy, int
 static const struct {
     const char *policy;
     int n_unverified;
-} foreign_batches[] = {{"delete", 1}, {"delete", N}, {"compact", 1}, {"compact", N}};
+} misdirected_batches[] = {{"delete", 1}, {"delete", N}, {"compact", 1}, {"compact", N}};
 
 /* A valid batch of another log is replaced, also in the middle of a segment. It reaches no other replica. */
-TEST_EACH(unverified_logs, a_foreign_batch_is_replaced, foreign_batches)
+TEST_EACH(unverified_logs, a_misdirected_batch_is_replaced, misdirected_batches)
 {
     struct three_nodes w;
     const uint32_t crc = write_one_segment(&w, row->policy, 3);
@@ -578,7 +578,7 @@ TEST(unverified_logs, a_batch_does_not_pass_for_an_older_one)
 }
 
 /* After a crash, all batches beyond the manifest are compared, not only the last one. */
-TEST(unverified_logs, a_foreign_batch_beyond_the_manifest_is_replaced)
+TEST(unverified_logs, a_misdirected_batch_beyond_the_manifest_is_replaced)
 {
     for (int is_compacted = 0; is_compacted < 2; is_compacted++) {
         struct three_nodes w;

@@ -177,7 +177,7 @@ static void fill_with_records(struct node_world *w)
 }
 
 /* Another program uses the rest of the disk. */
-static void fill_with_foreign_file(struct node_world *w, int64_t limit)
+static void fill_with_unrelated_file(struct node_world *w, int64_t limit)
 {
     size_t n = (size_t)(limit - sim_disk_used(w->sim, 1));
     void *p = calloc(1, n + DISK_SLACK);
@@ -223,7 +223,7 @@ TEST(full_disk, a_node_starts_on_a_full_disk)
             node_world_stop(w);
         else
             node_world_crash(w, seed % 4 ? SIM_POWER : SIM_PROCESS);
-        fill_with_foreign_file(w, limit);
+        fill_with_unrelated_file(w, limit);
         node_world_start(w);
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_reserve_used), 1);
         CHECK(!has_reserve(w));

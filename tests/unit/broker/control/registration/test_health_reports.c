@@ -1,13 +1,13 @@
 /* What a broker finds out about its own health, as its heartbeats say it. */
 #include "base/trace.h"
-#include "broker/control/registration/ailment_reports.h"
-#include "broker/node/ailment.h"
-#include "metadata/ailments.h"
+#include "broker/control/registration/health_reports.h"
+#include "broker/node/health_problem.h"
+#include "metadata/broker_health.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 enum { MIB = 1 << 20, HANG_FOUND_MS = 5000, UNREACHABLE_FOUND_MS = 4000 };
-enum { ENDS_MS = AILMENT_HOLD_FIRST_MS + 4000 };
+enum { ENDS_MS = PROBLEM_HOLD_FIRST_MS + 4000 };
 
 /* The lengths of the lists in a heartbeat. */
 struct named {
@@ -21,7 +21,7 @@ static struct named named_by(const struct weir_node *v)
     struct arena a;
 
     arena_init(&a, v->node->heap, SIZE_MAX);
-    ailment_reports_fill(v->node->ailments, &a, &in);
+    health_reports_fill(v->node->health, &a, &in);
     n = (struct named){in.full_log_dirs.n, in.hanging_log_dirs.n, in.unreachable_leaders.n,
                        in.damaged_replicas.n, 0};
     for (int i = 0; i < in.damaged_replicas.n; i++)
@@ -30,19 +30,19 @@ static struct named named_by(const struct weir_node *v)
     return n;
 }
 
-static bool ails(void *node)
+static bool is_unhealthy(void *node)
 {
-    return ailment_reports_any(((const struct weir_node *)node)->node->ailments);
+    return health_reports_any(((const struct weir_node *)node)->node->health);
 }
 
 static bool is_well(void *node)
 {
-    return !ails(node);
+    return !is_unhealthy(node);
 }
 
-static bool ails_within(struct sim *sim, struct weir_node *v, int64_t ms)
+static bool is_unhealthy_within(struct sim *sim, struct weir_node *v, int64_t ms)
 {
-    return sim_run(sim, ails, v, ms * NS_PER_MS);
+    return sim_run(sim, is_unhealthy, v, ms * NS_PER_MS);
 }
 
 static bool is_well_within(struct sim *sim, struct weir_node *v, int64_t ms)
@@ -86,23 +86,23 @@ static void begin_produce(struct node_world *w)
 }
 
 /* A directory is full from the first refused append. That ends without another append, but only with a margin of free space. */
-TEST(ailment_reports, full_directory_needs_a_margin_to_recover)
+TEST(health_reports, full_directory_needs_a_margin_to_recover)
 {
     struct node_world *w = world_with_topic(1);
 
     fill_and_get_refused(w);
-    CHECK(ails_within(w->sim, w->whole, 10));
+    CHECK(is_unhealthy_within(w->sim, w->whole, 10));
     CHECK_EQ(named_by(w->whole).full, 1);
     leave_free(w, 3 * MIB);
     CHECK(!is_well_within(w->sim, w->whole, 2 * ENDS_MS));
     leave_free(w, 100 * MIB);
-    CHECK(!is_well_within(w->sim, w->whole, AILMENT_HOLD_FIRST_MS / 2));
+    CHECK(!is_well_within(w->sim, w->whole, PROBLEM_HOLD_FIRST_MS / 2));
     CHECK(is_well_within(w->sim, w->whole, ENDS_MS));
     node_world_drop(w);
 }
 
 /* If no other replica can take over, appends don't wait for the margin. */
-TEST(ailment_reports, appends_resume_while_the_directory_still_counts_as_full)
+TEST(health_reports, appends_resume_while_the_directory_still_counts_as_full)
 {
     struct node_world *w = world_with_topic(1);
 
@@ -115,7 +115,7 @@ TEST(ailment_reports, appends_resume_while_the_directory_still_counts_as_full)
 }
 
 /* A broker that starts on a full disk knows it before it serves. */
-TEST(ailment_reports, full_directory_is_known_at_the_start)
+TEST(health_reports, full_directory_is_known_at_the_start)
 {
     struct node_world *w = world_with_topic(1);
 
@@ -127,14 +127,14 @@ TEST(ailment_reports, full_directory_is_known_at_the_start)
 }
 
 /* A sync that doesn't return marks its directory and no other one, until the disk works again. */
-TEST(ailment_reports, hanging_sync_marks_only_its_directory)
+TEST(health_reports, hanging_sync_marks_only_its_directory)
 {
     struct node_world *w = world_with_topic(2);
     const char *dir = sim_file_size(w->sim, 1, "/data/0/t-0/partition.metadata") >= 0 ? "/data/0" : "/data/1";
 
     sim_disk_slow(w->sim, 1, dir, SIM_FOREVER, sim_now(w->sim) + 20 * NS_PER_S);
     begin_produce(w);
-    CHECK(ails_within(w->sim, w->whole, HANG_FOUND_MS));
+    CHECK(is_unhealthy_within(w->sim, w->whole, HANG_FOUND_MS));
     CHECK(!is_well_within(w->sim, w->whole, 13000));
     CHECK_EQ(named_by(w->whole).hanging, 1);
     CHECK(is_well_within(w->sim, w->whole, HANG_FOUND_MS + ENDS_MS));
@@ -142,7 +142,7 @@ TEST(ailment_reports, hanging_sync_marks_only_its_directory)
 }
 
 /* A read that doesn't return marks its directory, even if the disk still syncs other files. */
-TEST(ailment_reports, hanging_read_marks_its_directory)
+TEST(health_reports, hanging_read_marks_its_directory)
 {
     static struct ListOffsetsRequest_ListOffsetsPartition partition = {.current_leader_epoch = -1};
     struct ListOffsetsRequest_ListOffsetsTopic topic = {.name = SLICE("t"), .partitions = {&partition, 1}};
@@ -155,7 +155,7 @@ TEST(ailment_reports, hanging_read_marks_its_directory)
     sim_cache_drop(w->sim, 1, "/data/0/t-0");
     sim_disk_slow(w->sim, 1, "/data/0/t-0", SIM_FOREVER, sim_now(w->sim) + 20 * NS_PER_S);
     node_send(w, 1, 7, search);
-    CHECK(ails_within(w->sim, w->whole, HANG_FOUND_MS));
+    CHECK(is_unhealthy_within(w->sim, w->whole, HANG_FOUND_MS));
     CHECK(!is_well_within(w->sim, w->whole, 13000));
     CHECK_EQ(named_by(w->whole).hanging, 1);
     CHECK(is_well_within(w->sim, w->whole, HANG_FOUND_MS + ENDS_MS));
@@ -163,7 +163,7 @@ TEST(ailment_reports, hanging_read_marks_its_directory)
 }
 
 /* New replicas go to a directory that works. */
-TEST(ailment_reports, new_replicas_avoid_an_ailing_directory)
+TEST(health_reports, new_replicas_avoid_an_unhealthy_directory)
 {
     struct node_world *w = world_with_topic(2);
     const char *dir = sim_file_size(w->sim, 1, "/data/0/t-0/partition.metadata") >= 0 ? "/data/0" : "/data/1";
@@ -172,7 +172,7 @@ TEST(ailment_reports, new_replicas_avoid_an_ailing_directory)
 
     sim_disk_slow(w->sim, 1, dir, SIM_FOREVER, sim_now(w->sim) + 10 * NS_PER_S);
     begin_produce(w);
-    CHECK(ails_within(w->sim, w->whole, HANG_FOUND_MS));
+    CHECK(is_unhealthy_within(w->sim, w->whole, HANG_FOUND_MS));
     CHECK_EQ(node_topic(w, "new", 8, NULL, 0), 0);
     CHECK(is_well_within(w->sim, w->whole, HANG_FOUND_MS + ENDS_MS));
     image = control_image(w->whole->node->control);
@@ -187,13 +187,13 @@ TEST(ailment_reports, new_replicas_avoid_an_ailing_directory)
 }
 
 /* A write that blocks a serving loop is seen from outside that loop. */
-TEST(ailment_reports, blocked_serving_loop_is_a_hang)
+TEST(health_reports, blocked_serving_loop_is_a_hang)
 {
     struct node_world *w = world_with_topic(1);
 
     sim_disk_stall(w->sim, 1, sim_now(w->sim) + 10 * NS_PER_S);
     begin_produce(w);
-    CHECK(ails_within(w->sim, w->whole, HANG_FOUND_MS));
+    CHECK(is_unhealthy_within(w->sim, w->whole, HANG_FOUND_MS));
     CHECK_EQ(trace_count(io_trace(w->whole->io), TR_serving_loop_blocked), 1);
     CHECK_EQ(named_by(w->whole).hanging, 1);
     CHECK(is_well_within(w->sim, w->whole, HANG_FOUND_MS + ENDS_MS));
@@ -201,7 +201,7 @@ TEST(ailment_reports, blocked_serving_loop_is_a_hang)
 }
 
 /* A disk whose syncs take 2 s is slow, and doesn't hang. Nor does it while the whole process is paused. */
-TEST(ailment_reports, slow_disk_or_paused_process_is_not_reported_as_hanging)
+TEST(health_reports, slow_disk_or_paused_process_is_not_reported_as_hanging)
 {
     struct node_world *w = world_with_topic(1);
 
@@ -209,7 +209,7 @@ TEST(ailment_reports, slow_disk_or_paused_process_is_not_reported_as_hanging)
     w->wires[1].timeout = 60 * NS_PER_S;
     for (int i = 0; i < 10; i++) {
         begin_produce(w);
-        CHECK(!ails_within(w->sim, w->whole, 1900));
+        CHECK(!is_unhealthy_within(w->sim, w->whole, 1900));
         sim_pause(w->sim, 1, true);
         node_run(w, i % 2 ? 8000 : 0);
         sim_pause(w->sim, 1, false);
@@ -230,7 +230,7 @@ static void report_all(struct node_world *w, int n, enum replica_damage damage)
 }
 
 /* A heartbeat names a limited number of damaged replicas. The others follow as the first ones are repaired. */
-TEST(ailment_reports, damaged_replicas_take_turns_in_heartbeats)
+TEST(health_reports, damaged_replicas_take_turns_in_heartbeats)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
 
@@ -281,7 +281,7 @@ static void pair_cut(struct pair *p, bool cut)
 }
 
 /* A leader that falls silent is reported until it answers again, also if nothing is fetched from it by then. */
-TEST(ailment_reports, silent_leader_is_reported_until_it_answers)
+TEST(health_reports, silent_leader_is_reported_until_it_answers)
 {
     struct pair p;
     struct weir_node *follower;
@@ -289,7 +289,7 @@ TEST(ailment_reports, silent_leader_is_reported_until_it_answers)
     pair_init_at(&p, 1);
     follower = p.nodes.v[p.follower];
     pair_cut(&p, true);
-    CHECK(ails_within(p.nodes.sim, follower, UNREACHABLE_FOUND_MS));
+    CHECK(is_unhealthy_within(p.nodes.sim, follower, UNREACHABLE_FOUND_MS));
     CHECK_EQ(named_by(follower).unreachable, 1);
     pair_assign(&p, 1);
     CHECK(!is_well_within(p.nodes.sim, follower, 45000));
@@ -299,7 +299,7 @@ TEST(ailment_reports, silent_leader_is_reported_until_it_answers)
 }
 
 /* A leader whose connections are reset again and again is reported. */
-TEST(ailment_reports, leader_that_resets_connections_is_reported)
+TEST(health_reports, leader_that_resets_connections_is_reported)
 {
     struct pair p;
     struct sim_link link;
@@ -308,14 +308,14 @@ TEST(ailment_reports, leader_that_resets_connections_is_reported)
     link = sim_link_plain(p.nodes.sim);
     link.reset_ppm = 1000000;
     sim_link(p.nodes.sim, p.follower + 1, p.leader + 1, &link);
-    CHECK(ails_within(p.nodes.sim, p.nodes.v[p.follower], UNREACHABLE_FOUND_MS + 1000));
+    CHECK(is_unhealthy_within(p.nodes.sim, p.nodes.v[p.follower], UNREACHABLE_FOUND_MS + 1000));
     sim_heal(p.nodes.sim);
     CHECK(is_well_within(p.nodes.sim, p.nodes.v[p.follower], ENDS_MS));
     three_nodes_drop(&p.nodes);
 }
 
 /* A response that takes ten seconds to arrive is no silence, and neither is a pause of the follower. */
-TEST(ailment_reports, long_response_and_pause_are_no_silence)
+TEST(health_reports, long_response_and_pause_are_no_silence)
 {
     struct pair p;
     struct sim_link link;
@@ -325,19 +325,19 @@ TEST(ailment_reports, long_response_and_pause_are_no_silence)
     link.bytes_per_s = 50000;
     sim_link(p.nodes.sim, p.leader + 1, p.follower + 1, &link);
     three_nodes_produce(&p.nodes, p.leader, p.topic, 0, 5000);
-    CHECK(!ails_within(p.nodes.sim, p.nodes.v[p.follower], 15000));
+    CHECK(!is_unhealthy_within(p.nodes.sim, p.nodes.v[p.follower], 15000));
     CHECK_EQ(three_nodes_replica_size(&p.nodes, p.follower, 0),
              three_nodes_replica_size(&p.nodes, p.leader, 0));
     sim_pause(p.nodes.sim, p.follower + 1, true);
     three_nodes_run(&p.nodes, 5000);
     sim_pause(p.nodes.sim, p.follower + 1, false);
-    CHECK(!ails_within(p.nodes.sim, p.nodes.v[p.follower], 5000));
+    CHECK(!is_unhealthy_within(p.nodes.sim, p.nodes.v[p.follower], 5000));
     sim_heal(p.nodes.sim);
     three_nodes_drop(&p.nodes);
 }
 
 /* A leader that takes long to load a log answers no fetch for it meanwhile. But it answers probes, so it is not unreachable. */
-TEST(ailment_reports, leader_with_a_slow_load_is_reachable)
+TEST(health_reports, leader_with_a_slow_load_is_reachable)
 {
     struct pair p;
     struct sim *sim;
@@ -354,7 +354,7 @@ TEST(ailment_reports, leader_with_a_slow_load_is_reachable)
     three_nodes_dial(&p.nodes);
     sim_disk_slow(sim, p.leader + 1, "/data/0/t-0", 10 * NS_PER_S, SIM_FOREVER);
     pair_assign(&p, 2);
-    CHECK(!ails_within(sim, p.nodes.v[p.follower], 8000));
+    CHECK(!is_unhealthy_within(sim, p.nodes.v[p.follower], 8000));
     CHECK(three_nodes_replica_size(&p.nodes, p.follower, 0) <= 0);
     CHECK(is_well(p.nodes.v[p.leader])); /* one long job on a disk that works */
     sim_disk_slow(sim, p.leader + 1, NULL, 0, 0);
@@ -370,7 +370,7 @@ static bool is_led_by_follower(void *arg)
 }
 
 /* The report of a hang needs no disk. So a leader gives way even if its metadata log is on the disk that hangs. */
-TEST(ailment_reports, leader_whose_only_disk_hangs_gives_way)
+TEST(health_reports, leader_whose_only_disk_hangs_gives_way)
 {
     for (int is_controller = 0; is_controller < 2; is_controller++) {
         struct pair p;

@@ -1,4 +1,4 @@
-#include "metadata/ailments.h"
+#include "metadata/broker_health.h"
 #include "metadata/decide/decide.h"
 #include "proto_gen.h"
 #include <stdlib.h>
@@ -30,7 +30,7 @@ struct broker_report {
     struct set unreachable; /* int32_t */
 };
 
-struct ailments {
+struct broker_health {
     struct heap *heap;
     VECTOR(struct broker_report) brokers; /* those of the image, by id */
     bool any;
@@ -105,12 +105,12 @@ static bool set_replace(struct heap *h, struct set *s, const struct set_kind *ki
 
 /* ---- brokers ---- */
 
-static struct broker_report *find_broker(const struct ailments *a, int32_t id)
+static struct broker_report *find_broker(const struct broker_health *a, int32_t id)
 {
     return set_find((struct set){a->brokers.v, a->brokers.n}, &BROKERS, &id);
 }
 
-static void remove_broker(struct ailments *a, int at)
+static void remove_broker(struct broker_health *a, int at)
 {
     heap_free(a->heap, a->brokers.v[at].unwritable.v);
     heap_free(a->heap, a->brokers.v[at].damaged.v);
@@ -125,7 +125,7 @@ static bool cut_counts(const struct broker_report *from, const struct broker_rep
 }
 
 /* Computes `any`, and each broker's n_cuts. */
-static void sum_up(struct ailments *a)
+static void sum_up(struct broker_health *a)
 {
     a->any = false;
     for (int i = 0; i < a->brokers.n; i++)
@@ -147,7 +147,7 @@ static void sum_up(struct ailments *a)
     }
 }
 
-bool ailments_set_image(struct ailments *a, const struct image *image)
+bool health_set_image(struct broker_health *a, const struct image *image)
 {
     struct image_brokers brokers = image_brokers_all(image);
     const struct image_broker *in;
@@ -224,10 +224,10 @@ static struct set unreachable_leaders(struct heap *h, const struct BrokerHeartbe
     return s;
 }
 
-enum ailments_news ailments_note(struct ailments *a, const struct BrokerHeartbeatRequest *beat)
+enum health_news health_note(struct broker_health *a, const struct BrokerHeartbeatRequest *beat)
 {
     struct broker_report *b = find_broker(a, beat->broker_id);
-    enum ailments_news news = NEWS_NONE;
+    enum health_news news = NEWS_NONE;
 
     /* A heartbeat without an offset only announces a connection, and has no report. */
     if (!b || b->epoch != beat->broker_epoch || beat->current_metadata_offset < 0)
@@ -249,7 +249,7 @@ enum ailments_news ailments_note(struct ailments *a, const struct BrokerHeartbea
     return news;
 }
 
-void ailments_set_overdue(struct ailments *a)
+void health_set_overdue(struct broker_health *a)
 {
     for (int i = 0; i < a->brokers.n; i++)
         if (a->brokers.v[i].state == REPORT_AWAITED)
@@ -259,38 +259,38 @@ void ailments_set_overdue(struct ailments *a)
 
 /* ---- queries ---- */
 
-bool ailments_any(const struct ailments *a)
+bool health_has_problems(const struct broker_health *a)
 {
     return a && a->any;
 }
 
-static const struct broker_report *find_report(const struct ailments *a, int32_t id)
+static const struct broker_report *find_report(const struct broker_health *a, int32_t id)
 {
-    return ailments_any(a) ? find_broker(a, id) : NULL;
+    return health_has_problems(a) ? find_broker(a, id) : NULL;
 }
 
-bool ailments_await_report(const struct ailments *a, int32_t broker)
+bool health_await_report(const struct broker_health *a, int32_t broker)
 {
     const struct broker_report *b = a ? find_broker(a, broker) : NULL;
 
     return b && b->state != REPORT_RECEIVED;
 }
 
-bool ailments_has_writable_dir(const struct ailments *a, int32_t broker)
+bool health_has_writable_dir(const struct broker_health *a, int32_t broker)
 {
     const struct broker_report *b = find_report(a, broker);
 
     return !b || (b->state != REPORT_OVERDUE && (b->unwritable.n == 0 || b->unwritable.n < b->n_dirs));
 }
 
-bool ailments_has_cut(const struct ailments *a, int32_t follower, int32_t leader)
+bool health_has_cut(const struct broker_health *a, int32_t follower, int32_t leader)
 {
     const struct broker_report *from = find_report(a, follower);
 
     return from && set_find(from->unreachable, &IDS, &leader) && cut_counts(from, find_broker(a, leader));
 }
 
-int ailments_count_cuts(const struct ailments *a, int32_t broker)
+int health_count_cuts(const struct broker_health *a, int32_t broker)
 {
     const struct broker_report *b = find_report(a, broker);
 
@@ -302,7 +302,7 @@ static const struct listed_replica *find_replica(struct set s, const struct reco
     return set_find(s, &REPLICAS, &(struct listed_replica){.topic = p->topic, .index = p->index});
 }
 
-bool ailments_is_whole(const struct ailments *a, const struct record_partition *p, int32_t broker)
+bool health_is_whole(const struct broker_health *a, const struct record_partition *p, int32_t broker)
 {
     const struct broker_report *b = a ? find_broker(a, broker) : NULL;
 
@@ -310,7 +310,7 @@ bool ailments_is_whole(const struct ailments *a, const struct record_partition *
                   !find_replica(b->damaged, p));
 }
 
-bool ailments_is_unverified(const struct ailments *a, const struct record_partition *p, int32_t broker)
+bool health_is_unverified(const struct broker_health *a, const struct record_partition *p, int32_t broker)
 {
     const struct broker_report *b = a ? find_broker(a, broker) : NULL;
 
@@ -318,23 +318,23 @@ bool ailments_is_unverified(const struct ailments *a, const struct record_partit
 }
 
 /* The directory of a new replica isn't known yet. Its broker chooses a writable one if it has any. */
-static bool is_unwritable(const struct ailments *a, const struct broker_report *b, struct uuid dir)
+static bool is_unwritable(const struct broker_health *a, const struct broker_report *b, struct uuid dir)
 {
     if (directory_is_reserved(&dir) || b->state == REPORT_OVERDUE)
-        return !ailments_has_writable_dir(a, b->id);
+        return !health_has_writable_dir(a, b->id);
     return set_find(b->unwritable, &DIRS, &dir) != NULL;
 }
 
-static bool is_cut_off(const struct ailments *a, const struct broker_report *b, struct ids replicas)
+static bool is_cut_off(const struct broker_health *a, const struct broker_report *b, struct ids replicas)
 {
     for (int i = 0; b->n_cuts > 0 && i < replicas.n; i++)
-        if (ailments_has_cut(a, replicas.v[i], b->id) && ailments_count_cuts(a, replicas.v[i]) < b->n_cuts)
+        if (health_has_cut(a, replicas.v[i], b->id) && health_count_cuts(a, replicas.v[i]) < b->n_cuts)
             return true;
     return false;
 }
 
-enum replica_health ailments_health(const struct ailments *a, const struct record_partition *p,
-                                    int32_t broker, struct uuid dir)
+enum replica_health health_of_replica(const struct broker_health *a, const struct record_partition *p,
+                                      int32_t broker, struct uuid dir)
 {
     const struct broker_report *b = find_report(a, broker);
     const struct listed_replica *damage;
@@ -351,24 +351,24 @@ enum replica_health ailments_health(const struct ailments *a, const struct recor
 
 /* ---- start and end ---- */
 
-struct ailments *ailments_new(struct heap *h)
+struct broker_health *health_new(struct heap *h)
 {
-    struct ailments *a = heap_alloc(h, sizeof(*a));
+    struct broker_health *a = heap_alloc(h, sizeof(*a));
 
     a->heap = h;
     return a;
 }
 
-void ailments_clear(struct ailments *a)
+void health_clear(struct broker_health *a)
 {
     while (a->brokers.n > 0)
         remove_broker(a, a->brokers.n - 1);
     a->any = false;
 }
 
-void ailments_drop(struct ailments *a)
+void health_drop(struct broker_health *a)
 {
-    ailments_clear(a);
+    health_clear(a);
     vector_drop(a->heap, &a->brokers);
     heap_free(a->heap, a);
 }

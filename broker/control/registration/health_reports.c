@@ -1,7 +1,7 @@
-#include "broker/control/registration/ailment_reports.h"
+#include "broker/control/registration/health_reports.h"
 #include "base/trace.h"
 #include "base/vector.h"
-#include "metadata/ailments.h"
+#include "metadata/broker_health.h"
 #include "proto_gen.h"
 
 struct unreachable_leader {
@@ -9,7 +9,7 @@ struct unreachable_leader {
     int n_loops; /* that can't fetch from it */
 };
 
-struct ailment_reports {
+struct health_reports {
     struct io *io;
     struct heap *heap;
     struct loop *loop;
@@ -25,7 +25,7 @@ struct ailment_reports {
 
 /* ---- receiving ---- */
 
-static void set_directory(struct ailment_reports *a, const struct directory_health *health)
+static void set_directory(struct health_reports *a, const struct directory_health *health)
 {
     for (int i = 0; i < a->directories.n; i++)
         if (uuid_eq(a->directories.v[i].dir, health->dir))
@@ -34,7 +34,7 @@ static void set_directory(struct ailment_reports *a, const struct directory_heal
         *vector_add(a->heap, &a->directories) = *health;
 }
 
-static void set_leader(struct ailment_reports *a, const struct leader_health *health)
+static void set_leader(struct health_reports *a, const struct leader_health *health)
 {
     int i = 0;
 
@@ -51,7 +51,7 @@ static void set_leader(struct ailment_reports *a, const struct leader_health *he
     }
 }
 
-static void note_set_aside(struct ailment_reports *a, const struct set_aside_report *now)
+static void note_set_aside(struct health_reports *a, const struct set_aside_report *now)
 {
     int i = 0;
 
@@ -63,7 +63,7 @@ static void note_set_aside(struct ailment_reports *a, const struct set_aside_rep
     a->set_aside.v[i] = *now;
 }
 
-static void list_replica(struct ailment_reports *a, struct map *list, const struct damage_report *now,
+static void list_replica(struct health_reports *a, struct map *list, const struct damage_report *now,
                          bool belongs)
 {
     struct damage_report *known = map_get(list, partition_id_key(&now->partition));
@@ -80,7 +80,7 @@ static void list_replica(struct ailment_reports *a, struct map *list, const stru
 }
 
 /* Returns false if the next periodic heartbeat is early enough: after an upgrade, thousands of replicas are verified one by one. */
-static bool set_replica(struct ailment_reports *a, const struct damage_report *now)
+static bool set_replica(struct health_reports *a, const struct damage_report *now)
 {
     const uint32_t n_damaged = a->damaged.count;
 
@@ -89,14 +89,14 @@ static bool set_replica(struct ailment_reports *a, const struct damage_report *n
     return now->damage != REPLICA_WHOLE || a->damaged.count != n_damaged || a->unverified.count == 0;
 }
 
-static void free_offline(struct ailment_reports *a, struct offline_report *r)
+static void free_offline(struct health_reports *a, struct offline_report *r)
 {
     if (r)
         heap_free(a->heap, r->name.p);
     heap_free(a->heap, r);
 }
 
-static void set_offline(struct ailment_reports *a, const struct offline_report *now)
+static void set_offline(struct health_reports *a, const struct offline_report *now)
 {
     struct offline_report *kept;
 
@@ -110,8 +110,8 @@ static void set_offline(struct ailment_reports *a, const struct offline_report *
 
 static void report_receive(struct msg *msg)
 {
-    struct ailment_report *r = container_of(msg, struct ailment_report, report.call);
-    struct ailment_reports *a = r->report.receiver;
+    struct health_report *r = container_of(msg, struct health_report, report.call);
+    struct health_reports *a = r->report.receiver;
     bool is_urgent = true;
 
     switch (r->about) {
@@ -139,13 +139,13 @@ static void report_receive(struct msg *msg)
 
 /* ---- reading ---- */
 
-bool ailment_reports_any(const struct ailment_reports *a)
+bool health_reports_any(const struct health_reports *a)
 {
     return a->directories.n > 0 || a->leaders.n > 0 || a->damaged.count > 0 || a->unverified.count > 0 ||
            a->offline.count > 0;
 }
 
-static void fill_directories(const struct ailment_reports *a, struct arena *arena,
+static void fill_directories(const struct health_reports *a, struct arena *arena,
                              struct BrokerHeartbeatRequest *out)
 {
     out->full_log_dirs.v = arena_alloc(arena, (size_t)a->directories.n * sizeof(struct uuid));
@@ -160,7 +160,7 @@ static void fill_directories(const struct ailment_reports *a, struct arena *aren
     }
 }
 
-static int32_t *copy_leader_ids(const struct ailment_reports *a, struct arena *arena)
+static int32_t *copy_leader_ids(const struct health_reports *a, struct arena *arena)
 {
     int32_t *ids = arena_alloc(arena, (size_t)a->leaders.n * sizeof(*ids));
 
@@ -169,7 +169,7 @@ static int32_t *copy_leader_ids(const struct ailment_reports *a, struct arena *a
     return ids;
 }
 
-static void fill_replicas(const struct ailment_reports *a, struct arena *arena,
+static void fill_replicas(const struct health_reports *a, struct arena *arena,
                           struct BrokerHeartbeatRequest *out)
 {
     VECTOR(struct BrokerHeartbeatRequest_DamagedReplica) all = {0};
@@ -188,7 +188,7 @@ static void fill_replicas(const struct ailment_reports *a, struct arena *arena,
     out->damaged_replicas.n = all.n;
 }
 
-static void fill_unverified(const struct ailment_reports *a, struct arena *arena,
+static void fill_unverified(const struct health_reports *a, struct arena *arena,
                             struct BrokerHeartbeatRequest *out)
 {
     int n =
@@ -204,10 +204,10 @@ static void fill_unverified(const struct ailment_reports *a, struct arena *arena
     }
 }
 
-void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
-                          struct BrokerHeartbeatRequest *out)
+void health_reports_fill(const struct health_reports *a, struct arena *arena,
+                         struct BrokerHeartbeatRequest *out)
 {
-    if (!ailment_reports_any(a))
+    if (!health_reports_any(a))
         return;
     fill_directories(a, arena, out);
     fill_replicas(a, arena, out);
@@ -216,7 +216,7 @@ void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
     out->unreachable_leaders.n = a->leaders.n;
 }
 
-struct ailment_summary ailment_reports_summary(const struct ailment_reports *a, struct arena *arena)
+struct health_summary health_reports_summary(const struct health_reports *a, struct arena *arena)
 {
     struct directory_health *dirs = arena_alloc(arena, (size_t)a->directories.n * sizeof(*dirs));
     const char *set_aside = "";
@@ -229,23 +229,23 @@ struct ailment_summary ailment_reports_summary(const struct ailment_reports *a, 
         set_aside = arena_printf(arena, "%s%s", set_aside, a->set_aside.v[i].partitions);
     for (int i = 0; i < a->directories.n; i++)
         dirs[i] = a->directories.v[i];
-    return (struct ailment_summary){.dirs = dirs,
-                                    .n_dirs = a->directories.n,
-                                    .offline_replicas = offline.v,
-                                    .n_offline_replicas = offline.n,
-                                    .set_aside = SLICE(set_aside),
-                                    .unreachable_leaders = {copy_leader_ids(a, arena), a->leaders.n}};
+    return (struct health_summary){.dirs = dirs,
+                                   .n_dirs = a->directories.n,
+                                   .offline_replicas = offline.v,
+                                   .n_offline_replicas = offline.n,
+                                   .set_aside = SLICE(set_aside),
+                                   .unreachable_leaders = {copy_leader_ids(a, arena), a->leaders.n}};
 }
 
 /* ---- beginning and end ---- */
 
-struct ailment_reports *ailment_reports_new(struct node *node, struct loop *control,
-                                            void (*changed)(void *arg), void *arg)
+struct health_reports *health_reports_new(struct node *node, struct loop *control, void (*changed)(void *arg),
+                                          void *arg)
 {
-    struct ailment_reports *a = heap_alloc(node->heap, sizeof(*a));
+    struct health_reports *a = heap_alloc(node->heap, sizeof(*a));
     uint64_t seed;
 
-    *a = (struct ailment_reports){
+    *a = (struct health_reports){
         .io = node->io, .heap = node->heap, .loop = control, .changed = changed, .arg = arg};
     io_random(node->io, &seed, sizeof(seed));
     map_init(&a->offline, a->heap, seed);
@@ -254,12 +254,12 @@ struct ailment_reports *ailment_reports_new(struct node *node, struct loop *cont
     return a;
 }
 
-struct report_inbox ailment_reports_inbox(struct ailment_reports *a)
+struct report_inbox health_reports_inbox(struct health_reports *a)
 {
     return (struct report_inbox){.loop = a->loop, .receive = report_receive, .receiver = a};
 }
 
-void ailment_reports_drop(struct ailment_reports *a)
+void health_reports_drop(struct health_reports *a)
 {
     map_each (struct damage_report, r, &a->damaged)
         heap_free(a->heap, r);

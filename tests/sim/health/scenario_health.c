@@ -138,21 +138,23 @@ static struct changes changes_of(const struct world *w, const struct newest_meta
     return c;
 }
 
-static void check_gave_way(struct world *w, int ailing)
+static void check_gave_way(struct world *w, int unhealthy)
 {
     struct newest_metadata m = newest_metadata_read(w->s);
 
     for (int p = 0; p < w->n; p++) {
         struct changes c = changes_of(w, &m, p);
 
-        SIM_CHECK(c.now.leader != ailing, "partition %d: broker %d ails, but still leads", p, ailing);
-        SIM_CHECK(!has_node(c.joined, ailing), "partition %d: broker %d ails, but was taken back", p, ailing);
-        SIM_CHECK(c.now.isr == (c.now.replicas & ~(1u << ailing)),
-                  "partition %d: broker %d ails, the replicas are %x and the ISR is %x", p, ailing,
+        SIM_CHECK(c.now.leader != unhealthy, "partition %d: broker %d is unhealthy, but still leads", p,
+                  unhealthy);
+        SIM_CHECK(!has_node(c.joined, unhealthy), "partition %d: broker %d is unhealthy, but was taken back",
+                  p, unhealthy);
+        SIM_CHECK(c.now.isr == (c.now.replicas & ~(1u << unhealthy)),
+                  "partition %d: broker %d is unhealthy, the replicas are %x and the ISR is %x", p, unhealthy,
                   c.now.replicas, c.now.isr);
-        SIM_CHECK(c.leaders <= (c.now.preferred == ailing), "partition %d has changed its leader %d times", p,
-                  c.leaders);
-        tally_add(TALLY_ailments_leaders_moved, (uint64_t)c.leaders);
+        SIM_CHECK(c.leaders <= (c.now.preferred == unhealthy), "partition %d has changed its leader %d times",
+                  p, c.leaders);
+        tally_add(TALLY_health_leaders_moved, (uint64_t)c.leaders);
     }
     newest_metadata_drop(&m);
 }
@@ -163,7 +165,7 @@ static void check_moves(struct world *w, int moves_max)
 
     for (int p = 0; p < w->n; p++)
         SIM_CHECK(changes_of(w, &m, p).leaders <= moves_max,
-                  "all brokers ail alike, but partition %d has changed its leader %d times", p,
+                  "all brokers are equally unhealthy, but partition %d has changed its leader %d times", p,
                   changes_of(w, &m, p).leaders);
     newest_metadata_drop(&m);
 }
@@ -191,32 +193,32 @@ static void await_health(struct world *w)
 
 /* ---- the faults ---- */
 
-static void one_broker_ails(struct world *w, enum lasting_kind kind)
+static void one_broker_is_unhealthy(struct world *w, enum lasting_kind kind)
 {
-    int ailing = 1 + (int)sim_below(w->s, (uint64_t)w->n);
+    int unhealthy = 1 + (int)sim_below(w->s, (uint64_t)w->n);
     bool stops_metadata_log =
         kind == LASTING_DISK_HANG || (kind == LASTING_DIRECTORY_HANG && !w->has_metadata_dir);
-    bool needs_new_controller = stops_metadata_log && ailing == w->controller;
+    bool needs_new_controller = stops_metadata_log && unhealthy == w->controller;
     int64_t gap_ms_max = needs_new_controller ? CONTROLLER_HANG_GAP_MS_MAX : GAP_MS_MAX[kind];
-    struct lasting_fault fault = lasting_fault_begin(w->s, kind, ailing, w->n);
+    struct lasting_fault fault = lasting_fault_begin(w->s, kind, unhealthy, w->n);
 
-    tally_add(TALLY_ailments_full_disks + kind, 1);
+    tally_add(TALLY_health_full_disks + kind, 1);
     run_for(w, gap_ms_max);
     if (kind == LASTING_FULL && sim_below(w->s, 2)) {
-        tally_add(TALLY_ailments_restarts, 1);
-        weir_node_crash(w->nodes[ailing], SIM_PROCESS);
-        weir_node_start(w->nodes[ailing]);
+        tally_add(TALLY_health_restarts, 1);
+        weir_node_crash(w->nodes[unhealthy], SIM_PROCESS);
+        weir_node_start(w->nodes[unhealthy]);
     }
     run_for(w, WATCHED_MS);
-    check_gave_way(w, ailing);
+    check_gave_way(w, unhealthy);
     SIM_CHECK(longest_gap_ms(w) <= gap_ms_max, "broker %d has fault %d, and writes stood still for %lld ms",
-              ailing, kind, (long long)longest_gap_ms(w));
+              unhealthy, kind, (long long)longest_gap_ms(w));
     lasting_fault_end(w->s, &fault);
-    if (weir_node_over(w->nodes[ailing])) /* it had no space to start */
-        weir_node_start(w->nodes[ailing]);
+    if (weir_node_over(w->nodes[unhealthy])) /* it had no space to start */
+        weir_node_start(w->nodes[unhealthy]);
 }
 
-/* The brokers notice at different times that they ail. Until then each may seem better than the leader. */
+/* The brokers notice at different times that they are unhealthy. Until then each may seem better than the leader. */
 static void check_settles(struct world *w)
 {
     run_for(w, NOTICED_MS);
@@ -230,7 +232,7 @@ static void all_disks_fill(struct world *w)
 {
     struct lasting_fault faults[BROKERS_MAX + 1];
 
-    tally_add(TALLY_ailments_all_full, 1);
+    tally_add(TALLY_health_all_full, 1);
     for (int i = 1; i <= w->n; i++)
         faults[i] = lasting_fault_begin(w->s, LASTING_FULL, i, w->n);
     check_settles(w);
@@ -243,7 +245,7 @@ static void all_disks_slow_down(struct world *w)
     bool hang = sim_below(w->s, 2);
     int64_t takes_ms = (hang ? 5000 : 100) + (int64_t)sim_below(w->s, 2000);
 
-    tally_add(TALLY_ailments_all_slow, 1);
+    tally_add(TALLY_health_all_slow, 1);
     for (int i = 1; i <= w->n; i++)
         sim_disk_slow(w->s, i, "/data/0", takes_ms * NS_PER_MS, SIM_FOREVER);
     if (hang)
@@ -292,7 +294,7 @@ static void start_nodes(struct world *w)
     SIM_CHECK(sim_run(w->s, are_all_ready, w, HEALED_S * NS_PER_S), "the cluster doesn't start");
 }
 
-void scenario_ailments(struct sim *s)
+void scenario_health(struct sim *s)
 {
     enum { ALL_FULL = LASTING_KINDS, ALL_SLOW, TRIALS };
     struct world *w = calloc(1, sizeof(*w));
@@ -313,7 +315,7 @@ void scenario_ailments(struct sim *s)
     else if (trial == ALL_SLOW)
         all_disks_slow_down(w);
     else
-        one_broker_ails(w, (enum lasting_kind)trial);
+        one_broker_is_unhealthy(w, (enum lasting_kind)trial);
     await_health(w);
     sim_crash(s, CLIENTS, SIM_PROCESS);
     for (int i = 0; i < w->n * w->n; i++)

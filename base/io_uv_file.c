@@ -32,8 +32,8 @@ struct file {
     /* The kernel reports a failed write to only one caller. So threads take turns to wait for a file, and the first one leaves a note. */
     sem_t sync_turn;
     bool sync_failed; /* permanent: the kernel may have discarded pages that it couldn't write */
-    int64_t
-        differs_at; /* the first byte that file_inspect() has seen differ in the page cache; INT64_MAX: none */
+    /* The first byte that file_inspect() has seen differ in the page cache; INT64_MAX: none. */
+    int64_t differs_at;
 };
 
 enum err err_of_errno(int error)

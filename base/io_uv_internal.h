@@ -119,8 +119,8 @@ bool run_in_background(void *(*fn)(void *), void *arg);
 void net_start(struct loop *loop);
 void net_wait(struct loop *loop, int64_t until); /* handles socket events until then; INT64_MAX: no limit */
 void net_flush(struct loop *loop);
-bool net_has_pending_work(
-    const struct loop *loop); /* true if the next turn has work, so the loop must not sleep */
+/* True if the next turn has work, so the loop must not sleep. */
+bool net_has_pending_work(const struct loop *loop);
 void net_close_all(struct loop *loop);
 bool net_has_no_sockets(const struct loop *loop); /* no connection, no listener */
 void net_end(struct loop *loop);

@@ -9,9 +9,9 @@
 
 struct kerberos_login {
     const char *principal; /* NULL: the principal of the tickets */
-    const char
-        *keytab;      /* a file with the principal's key; NULL: the system's, or none if there are tickets */
-    bool has_tickets; /* the client uses tickets that kinit has fetched */
+    /* A file with the principal's key; NULL: the system's, or none if there are tickets. */
+    const char *keytab;
+    bool has_tickets;    /* the client uses tickets that kinit has fetched */
     const char *tickets; /* the file with those tickets; NULL: the user's default */
 };
 

@@ -130,8 +130,8 @@ void view_sort(struct view *v);                                          /* its 
 const struct view_broker *view_broker(const struct view *v, int32_t id); /* NULL: there is none */
 const struct view_voter *view_voter(const struct view *v, int32_t id);
 struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id);
-int64_t view_partition_size(
-    const struct view_partition *p); /* the bytes of its largest replica; 0: unknown */
+/* The bytes of its largest replica; 0: unknown. */
+int64_t view_partition_size(const struct view_partition *p);
 const struct view_replica *view_replica(const struct view_partition *p, int32_t broker);
 /* True if that broker reports an error in the replica's files. It needs view_add_status(). */
 bool view_replica_is_offline(const struct view *v, const struct view_partition *p, int32_t broker);

@@ -115,8 +115,8 @@ bool config_is_throttle_rate(enum config_id id);
 /* listener.name.<listener>.<setting>: a setting of one listener alone. */
 enum config_own { OWN_NONE, OWN_CONNECTIONS, OWN_RATE, OWN_THREADS, OWN_SECURITY, OWN_OTHER };
 enum config_own config_classify_override(struct slice name, struct slice *listener);
-const struct config_row *config_override_row(
-    struct slice name); /* the row of <setting>; NULL: a listener can't have it */
+/* The row of <setting>; NULL: a listener can't have it. */
+const struct config_row *config_override_row(struct slice name);
 /* The parsed value of a listener's security setting, as text. NULL: it is invalid, or `name` is another setting. */
 const char *config_normalize_security_override(struct slice name, struct slice value, struct arena *a);
 /* The value of a security setting that is set for this listener alone. NULL: there is none. */

@@ -188,8 +188,8 @@ int64_t log_end(const struct log *log);
 int64_t log_synced(const struct log *log); /* records before it are on disk */
 /* For the checkpoint: everything before it is on disk, also the indexes. */
 int64_t log_recovery_point(const struct log *log);
-uint32_t log_truncations(
-    const struct log *log);                   /* how often it was truncated or restarted at another offset */
+/* How often it was truncated or restarted at another offset. */
+uint32_t log_truncations(const struct log *log);
 uint32_t log_rewrites(const struct log *log); /* how often compaction or a repair has replaced segments */
 int64_t log_size(const struct log *log);      /* bytes of its .log files */
 /* The last stable offset, for the high watermark `hw`: the first offset of the oldest transaction that is open, or whose marker isn't
@@ -239,8 +239,8 @@ struct log_append {
     int64_t last_offset;
     int64_t max_timestamp;
     bool duplicate; /* a resent batch; the offsets are those of the original */
-    bool
-        flush_due; /* sync before it is acknowledged: log_flush_due(), or the next roll needs that (append.c) */
+    /* Sync before it is acknowledged: log_flush_due(), or the next roll needs that (append.c). */
+    bool flush_due;
 };
 /* E_OK                  appended (or a duplicate, which changes nothing)
  * E_RECORD_LIST_TOO_LARGE   more than segment.bytes from a client
@@ -277,8 +277,8 @@ bool log_needs_sync(const struct log *log, enum log_sync_how how);
 bool log_has_much_to_sync(const struct log *log); /* a sync may take long */
 /* True if log.durable, flush.messages or the manifest requires a sync before the last records are acknowledged. */
 bool log_flush_due(const struct log *log);
-int log_files_awaiting_sync(
-    const struct log *log); /* with log.durable these stay open, even beyond files_max */
+/* With log.durable these stay open, even beyond files_max. */
+int log_files_awaiting_sync(const struct log *log);
 /* The wall time at which flush.ms, or the first roll of a new log, requires a sync; INT64_MAX: never. */
 int64_t log_sync_due(const struct log *log);
 
@@ -295,8 +295,8 @@ struct log_limits {
     /* For a reader that copies or replays the batches, and checks their CRCs: the log checks what those don't cover, the offset and the
      * epoch in each header. E_CORRUPT_MESSAGE then also means that damage elsewhere in the segment makes that impossible (scan.h). */
     bool checks_header;
-    bool
-        accepts_doubt; /* such a reader also takes the gaps of a damaged segment, and heeds log_range.is_unchecked */
+    /* Such a reader also takes the gaps of a damaged segment, and heeds log_range.is_unchecked. */
+    bool accepts_doubt;
     /* If not NULL, it is emptied, and receives the digests of the range's whole batches (digests.h). */
     struct bytes *digests;
     /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller

@@ -96,10 +96,10 @@ enum err segment_tail_write(struct segment *s); /* writes the buffered index row
 enum err segment_finish(struct segment *s); /* on roll or close: completes the indexes, trims preallocation */
 /* Truncates .log and .txnindex to `row`, after index_truncate(). Call segment_load_for_appends() after updating the log's end. */
 enum err segment_truncate(struct segment *s, const struct manifest_row *row);
-void segment_release_files(
-    struct segment *s); /* for an idle segment: closes its files, and frees its buffers */
-void segment_indexes_forget(
-    struct segment *s); /* drops all that memory has of the indexes, unwritten rows too */
+/* For an idle segment: closes its files, and frees its buffers. */
+void segment_release_files(struct segment *s);
+/* Drops all that memory has of the indexes, unwritten rows too. */
+void segment_indexes_forget(struct segment *s);
 void segment_indexes_close(struct segment *s);       /* the same, and closes their files */
 enum err segment_indexes_install(struct segment *s); /* renames rebuilt indexes into place, durably */
 enum err segment_rename(struct segment *s,

@@ -55,8 +55,8 @@ struct voters {
     bool is_partial;
     bool from_kafka; /* this configuration or an earlier one ended a takeover */
     struct voter v[VOTERS_MAX];
-    int32_t
-        awaited; /* node id + 1 of a fixed voter whose old directory was removed and whose new one isn't added yet; 0: none */
+    /* Node id + 1 of a fixed voter whose old directory was removed and whose new one isn't added yet; 0: none. */
+    int32_t awaited;
     /* From a snapshot's header: the Raft index of its last entry, and of this configuration. 0 in the log. */
     int64_t index;
     int64_t configuration_index;

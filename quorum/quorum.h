@@ -57,8 +57,8 @@ struct quorum_settings {
     bool fixed;
     bool joins;    /* this node doesn't begin a log; it observes until its directory is added to the voters */
     bool observes; /* this node is an observer and never votes */
-    int32_t
-        election_ms; /* quorum.election.ms (weir only): how long the leader may be silent before an election */
+    /* quorum.election.ms (weir only): how long the leader may be silent before an election. */
+    int32_t election_ms;
     int32_t heartbeat_ms;   /* between two heartbeats of the leader */
     int64_t snapshot_bytes; /* metadata.log.max.record.bytes.between.snapshots */
     /* The most entries kept in memory after a snapshot, for voters that lag; 0: the default, some thousands. */
@@ -134,8 +134,8 @@ struct quorum_fetched {
     int32_t leader;  /* as that voter knows; -1: unknown */
     int32_t epoch;   /* the newest that it knows */
     int64_t committed;
-    struct snapshot_id
-        snapshot; /* to fetch first, because the voter has deleted the log before it; offset -1: none */
+    /* To fetch first, because the voter has deleted the log before it; offset -1: none. */
+    struct snapshot_id snapshot;
     struct slice batches; /* committed batches, valid only during the call; the last may be incomplete */
 };
 void quorum_fetched(struct quorum *q, const struct quorum_fetched *f);

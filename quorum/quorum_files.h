@@ -40,13 +40,13 @@ struct quorum_files {
     struct log_config config;
     struct log_env *env;
     struct log *log; /* NULL: not open */
-    struct file
-        *end_file;   /* weir-log-end, which has the end of the log as last synced. NULL: not written yet */
-    int64_t reached; /* the offset in weir-log-end; -1: none */
-    int64_t least;   /* the log must reach this offset, unless `gives_up` is set */
-    bool gives_up;   /* set before loading, to accept a log that has lost its end */
-    bool takes_over; /* set before loading, to open Kafka's files (takeover_log.h) */
-    bool lacks;      /* the log ends before `least` */
+    /* weir-log-end, which has the end of the log as last synced. NULL: not written yet. */
+    struct file *end_file;
+    int64_t reached;                    /* the offset in weir-log-end; -1: none */
+    int64_t least;                      /* the log must reach this offset, unless `gives_up` is set */
+    bool gives_up;                      /* set before loading, to accept a log that has lost its end */
+    bool takes_over;                    /* set before loading, to open Kafka's files (takeover_log.h) */
+    bool lacks;                         /* the log ends before `least` */
     enum kafka_state_owner kafka_state; /* who wrote the quorum-state that loading found */
     struct stored_batches stored;
     struct free_list free_list;

@@ -32,8 +32,8 @@ struct snapshots {
 void snapshots_take_if_due(struct snapshots *s, bool due_now);
 bool snapshots_take_last(struct snapshots *s);             /* before a stop; false: no snapshot was begun */
 void snapshots_on_written(struct snapshots *s, bool good); /* from storage.written() */
-unsigned snapshots_count_trailing_entries(
-    const struct snapshots *s); /* how many entries covered by the newest snapshot stay in memory */
+/* How many entries covered by the newest snapshot stay in memory. */
+unsigned snapshots_count_trailing_entries(const struct snapshots *s);
 bool snapshots_busy(const struct snapshots *s);
 
 /* Begins to fetch that node's snapshot. Returns false if it isn't needed, if no log could continue it, or if another one is being

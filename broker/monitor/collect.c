@@ -80,8 +80,8 @@ struct collector {
     struct collection *current;   /* the collection in progress */
     struct collection *newest;    /* the last finished one, with a reference */
     int shares_out;
-    bool
-        finds_lag; /* one lag query at a time, so that copies of offsets don't pile up if a serving loop hangs */
+    /* One lag query at a time, so that copies of offsets don't pile up if a serving loop hangs. */
+    bool finds_lag;
     struct msg again; /* serves waiting requests with `newest`, and completes a stop */
     bool posted;
     struct list served; /* struct collect_wait.link */

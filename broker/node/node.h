@@ -123,8 +123,8 @@ struct serving_loop {
     struct net_loop *net; /* of the same loop */
     const struct image *image;
     const struct config *config;
-    struct list
-        long_shards; /* replica/scatter.c: shards that wait for the pool or take several steps, and shards queued behind them */
+    /* replica/scatter.c: shards that wait for the pool or take several steps, and shards queued behind them. */
+    struct list long_shards;
     struct list broker_channels; /* peer/channel.c */
     struct store *store;         /* storage/store.h */
 #define SERVING_PART(field, type, ...) struct type *field;

@@ -83,8 +83,8 @@ void sender_retry(struct send_item *item, int64_t first_ms,
                   int64_t max_ms);            /* with the delays of backoff_ms() */
 void sender_withdraw(struct send_item *item); /* makes it idle */
 void sender_remove(struct send_item *item);
-void sender_flush(
-    struct sender *s); /* sends now, not at the end of the turn. Not from a callback of the kind */
+/* Sends now, not at the end of the turn. Not from a callback of the kind. */
+void sender_flush(struct sender *s);
 
 /* For the kind's send() and responded(). */
 struct send_item *sender_take(struct send_queue *q); /* NULL: it is empty */

@@ -86,11 +86,11 @@ struct server {
     int64_t broker_epoch;
     enum phase phase;
     bool leaving; /* a controlled shutdown is in progress */
-    bool
-        doubts_logs; /* the logs may lack records despite a clean stop: server_doubts_logs() at its beginning */
-    bool restarts;   /* the node stops to start again */
-    bool serves;     /* it has the broker role */
-    enum err why;    /* the reason for the stop */
+    /* The logs may lack records despite a clean stop: server_doubts_logs() at its beginning. */
+    bool doubts_logs;
+    bool restarts; /* the node stops to start again */
+    bool serves;   /* it has the broker role */
+    enum err why;  /* the reason for the stop */
     char why_text[800];
     struct reloader *reloader; /* NULL: no image has been published yet */
     struct timer reminder;     /* logs what `waiting_stage` waits for */

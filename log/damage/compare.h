@@ -30,8 +30,8 @@ struct compare_order {
     int64_t compacted_below;         /* as this log has noted it */
     struct offset_range unexplained; /* a gap there may have had an abort marker (live_keys.h) */
     int64_t key_bytes;
-    bool
-        ends_early; /* compaction may have used later records, so only batches that don't fit mean anything */
+    /* Compaction may have used later records, so only batches that don't fit mean anything. */
+    bool ends_early;
 };
 
 struct log_compare {

@@ -22,8 +22,8 @@ struct refutation {
     struct offset_range offsets;
     bool exceeds_other_log; /* so it may have the last copy of a record */
     bool has_other_batches; /* another replica has different batches at the same offsets */
-    bool
-        is_outdated; /* a missed purge explains the difference (clean/purges.h), so nothing suggests a loss */
+    /* A missed purge explains the difference (clean/purges.h), so nothing suggests a loss. */
+    bool is_outdated;
 };
 /* Call it on a lent log before r->offsets are marked as damaged.
  * If one of them is doubted, all doubted batches from there on are set aside. r->offsets is extended over those of the same leader epoch,

@@ -78,8 +78,8 @@ struct log_election {
     struct contender *v; /* the registered replicas. Of equals, the first leads */
     int n;
     bool timed_out; /* no further replica has reported for leader.election.timeout.ms */
-    bool
-        is_overdue; /* nor for LOADING_TIMEOUTS times as long: two witnesses no longer wait for a log to load */
+    /* Nor for LOADING_TIMEOUTS times as long: two witnesses no longer wait for a log to load. */
+    bool is_overdue;
     enum {
         UNCLEAN_FORBIDDEN,
         UNCLEAN_ALLOWED, /* by the topic: after the timeout */

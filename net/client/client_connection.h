@@ -137,5 +137,5 @@ void local_abandon(struct client_call *call);                /* the call ends; a
 size_t call_response_max(const struct client_call *call, size_t request_bytes);
 void call_end(struct client_call *call, enum err err);
 void calls_fail(struct list *calls, enum err why, const struct connect_error *error);
-void client_on_peer_idle(
-    struct client *c); /* A connection has ended; client_close() may be waiting for it. */
+/* A connection has ended; client_close() may be waiting for it. */
+void client_on_peer_idle(struct client *c);

@@ -20,8 +20,8 @@ struct jwt_keys;
 /* Reads a JSON Web Key Set. NULL: it has no key that can verify signatures. */
 struct jwt_keys *jwt_keys_new(struct heap *h, struct slice json);
 void jwt_keys_drop(struct jwt_keys *k); /* NULL is fine */
-bool jwt_keys_need_refresh(
-    const struct jwt_keys *k); /* true if none of them verified some token, so there may be newer keys */
+/* True if none of them verified some token, so there may be newer keys. */
+bool jwt_keys_need_refresh(const struct jwt_keys *k);
 
 /* True: the keys come from an http: or https: URL, and jwt_check() is given the newest ones. */
 bool jwt_keys_are_fetched(const char *url);

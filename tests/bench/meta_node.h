@@ -46,5 +46,5 @@ struct node_pauses {
 };
 void node_clear(void);
 struct node_pauses node_pauses(void);
-void node_name_pause(
-    struct node_pauses *p); /* replaces the address in `what` with a function name, by running addr2line */
+/* Replaces the address in `what` with a function name, by running addr2line. */
+void node_name_pause(struct node_pauses *p);

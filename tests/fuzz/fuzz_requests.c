@@ -27,8 +27,8 @@ enum { WAIT = -1, RESTART = -2, RECORDS = -3, DISCONNECT = -4, ANY_API = -5, END
 struct step {
     uint8_t kind; /* a row of the table of handlers; higher numbers stand for WAIT to DISCONNECT */
     uint8_t version;
-    uint8_t
-        client; /* from the lowest bits on: the client, its group, and whether it prefers the controller port */
+    /* From the lowest bits on: the client, its group, and whether it prefers the controller port. */
+    uint8_t client;
     uint8_t seed[5];
     uint8_t odd[ODD_BYTES];
 };

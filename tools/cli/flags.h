@@ -25,8 +25,8 @@ struct flag {
     enum flag_kind kind;
     const char *value;  /* the value's placeholder in the help, such as FILE */
     const char *preset; /* the default; for FLAG_MAYBE, the value if none is given; NULL: none */
-    const char
-        *advice;      /* the flag isn't supported, and this sentence says what to do; NULL: it is supported */
+    /* The flag isn't supported, and this sentence says what to do; NULL: it is supported. */
+    const char *advice;
     const char *help; /* NULL: left out of the help */
 };
 

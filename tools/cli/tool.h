@@ -26,8 +26,8 @@ struct tool_world {
     bool (*read_line)(void *arg, char *to, size_t size);
     void (*exec)(void *arg, const char *program,
                  char **argv); /* from this program's directory; returns only if that fails */
-    void (*interruptible)(
-        void *arg); /* long work on the main thread follows: Ctrl-C ends the process at once */
+    /* Long work on the main thread follows: Ctrl-C ends the process at once. */
+    void (*interruptible)(void *arg);
     /* Lets the event loops run briefly. NULL except in the simulator, where loops have no threads of their own. */
     void (*yield)(void *arg);
     void *arg;
@@ -51,8 +51,8 @@ struct tool {
     bool raw;         /* stdout carries record data to a file or pipe: don't escape it */
     /* Used only by commands that send requests. */
     bool running; /* loops have started: main() waits for them */
-    bool
-        lookup_hangs; /* a name server hasn't answered yet, so the loops can't stop: main() exits without them */
+    /* A name server hasn't answered yet, so the loops can't stop: main() exits without them. */
+    bool lookup_hangs;
     bool to_controllers; /* the client's bootstrap servers are controllers */
     struct loop *net;
     struct pool *pool;

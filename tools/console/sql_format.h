@@ -15,8 +15,8 @@ struct sql_formatter;
 struct sql_formatter *sql_formatter_new(struct bytes *out, const struct sql_result *result,
                                         enum sql_format format, int screen_width);
 void sql_formatter_add(struct sql_formatter *f, const struct sql_row *row);
-void sql_formatter_flush(
-    struct sql_formatter *f); /* prints the rows that a table holds back to choose its widths */
+/* Prints the rows that a table holds back to choose its widths. */
+void sql_formatter_flush(struct sql_formatter *f);
 bool sql_formatter_end(struct sql_formatter *f); /* frees it; true if any text was shortened */
 
 /* Appends the message, and the line of `text` in which the error is, with marks below its place. path NULL: the text is from no file. */

@@ -15,7 +15,7 @@ struct sql_table *sql_table_new(struct bytes *out, const struct sql_result *resu
                                 bool vertical);
 void sql_table_add(struct sql_table *t, const struct sql_row *row); /* prints the batch when it is full */
 void sql_table_flush(struct sql_table *t);
-bool sql_table_end(
-    struct sql_table *t); /* prints the rest and frees the table; true if any text was shortened */
+/* Prints the rest and frees the table; true if any text was shortened. */
+bool sql_table_end(struct sql_table *t);
 
 int text_screen_width(struct slice printable); /* a Chinese character takes two columns, an accent none */

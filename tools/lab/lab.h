@@ -21,8 +21,8 @@ enum { LAB_NODES_MAX = 30, LAB_VOTERS = 3 };
 struct lab_node {
     int32_t id;
     const char *dir; /* DIR/N */
-    const char
-        *settings; /* the path of its server.properties, which identifies its process by the command line */
+    /* The path of its server.properties, which identifies its process by the command line. */
+    const char *settings;
     const char *program; /* weir's; NULL: it has never run weir */
     const char *kafka;   /* the folder of Kafka's jars; NULL: it has never run Kafka */
     bool runs_kafka;     /* now, or else at its next start */

@@ -35,8 +35,8 @@ struct migration_node {
     bool has_damage, moves_between_dirs;        /* one of its replicas does */
     const char *refusal;                        /* why TLS or the login has failed; or NULL */
     const struct ApiVersionsResponse *versions; /* NULL: it hasn't responded */
-    const struct DescribeConfigsResponse_DescribeConfigsResult
-        *settings; /* NULL: it hasn't responded, or has refused */
+    /* NULL: it hasn't responded, or has refused. */
+    const struct DescribeConfigsResponse_DescribeConfigsResult *settings;
 };
 
 struct migration {

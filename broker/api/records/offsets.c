@@ -50,8 +50,8 @@ struct list_shard {
     struct scatter_item *next;   /* the first unfinished item */
     struct record_reader search; /* for `next` */
     struct msg step;
-    bool
-        is_for_replica; /* it gets the log's end: Kafka's followers truncate there after OFFSET_OUT_OF_RANGE */
+    /* It gets the log's end: Kafka's followers truncate there after OFFSET_OUT_OF_RANGE. */
+    bool is_for_replica;
 };
 
 static bool is_timestamp_supported(int64_t timestamp, int16_t version)

@@ -91,8 +91,8 @@ void control_send_responses(struct control *c); /* sends the responses whose ima
 /* Returns true if the response was queued until its change is visible on this broker. */
 bool wait_for_image(struct control_call *call);
 void send_visible_responses(struct control *c); /* sends the queued responses whose change is visible now */
-void send_waiting_responses(
-    struct control *c); /* sends all queued responses, even if their change isn't visible */
+/* Sends all queued responses, even if their change isn't visible. */
+void send_waiting_responses(struct control *c);
 
 /* ---- control_quorum.c ---- */
 void control_quorum_start(struct control *c);

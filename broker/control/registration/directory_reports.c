@@ -16,8 +16,8 @@ struct directory_reports {
     int64_t broker_epoch; /* -1: not registered yet */
     struct list choices;
     struct list failures; /* not reported in this epoch yet */
-    struct list
-        reported; /* failures that the controller knows; it forgets them when the broker registers again */
+    /* Failures that the controller knows; it forgets them when the broker registers again. */
+    struct list reported;
     struct uuids cordoned;     /* to be reported; n is -1 if there is nothing to report */
     struct timer report_timer; /* runs while failed directories are unreported */
     struct timer flush_timer;  /* runs during directory_reports_flush() */

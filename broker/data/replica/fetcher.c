@@ -74,8 +74,8 @@ struct follower_job {
     struct partitions *ps;
     struct partition *partition; /* NULL: it was forgotten meanwhile */
     struct follower_work work;
-    const struct FetchResponse_PartitionData
-        *response; /* that needs the work; valid while the stream waits */
+    /* That needs the work; valid while the stream waits. */
+    const struct FetchResponse_PartitionData *response;
     int32_t leader_epoch;
     int64_t began;
 };

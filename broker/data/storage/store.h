@@ -75,8 +75,8 @@ void store_await_files(struct store *st, const struct open_log *o, struct msg *c
 /* Returns `call` when the checkpoint files have no offset beyond what is left of the log (stale_rows.h). */
 void store_truncated(struct store *st, struct open_log *o, struct msg *call);
 int64_t store_set_aside_room(const struct store *st, const struct open_log *o); /* for log_set_aside() */
-void store_offsets_changed(
-    struct store *st); /* a high watermark has changed, so the next checkpoint must be written */
+/* A high watermark has changed, so the next checkpoint must be written. */
+void store_offsets_changed(struct store *st);
 /* Moves the log's start up to `offset`, and has the segments before it deleted soon. */
 enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
 int64_t store_compacted_below(const struct store *st,
@@ -163,8 +163,8 @@ struct warm_job {
     struct pool_job pool;
     const atomic_bool *canceled; /* if this is set before the job's turn, nothing is read. May be NULL */
     enum err err;                /* the result: E_OK, E_CANCELED, or E_KAFKA_STORAGE_ERROR */
-    enum err (*read)(
-        struct warm_job *job); /* reads `range` in the pool, if the caller needs the bytes. May be NULL */
+    /* Reads `range` in the pool, if the caller needs the bytes. May be NULL. */
+    enum err (*read)(struct warm_job *job);
     struct log_range range;
     struct store_dir *dir;
 };

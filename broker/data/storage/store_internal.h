@@ -51,9 +51,9 @@ struct stored_partition {
     int32_t index;
     int dir;    /* index in log.dirs */
     bool fresh; /* placed since this start and never loaded */
-    bool
-        may_have_gaps; /* between segments; weir 0.1.0 accepts them only without a row in CHECKPOINT_TOPICS */
-    bool closed;       /* by store_close() */
+    /* Between segments; weir 0.1.0 accepts them only without a row in CHECKPOINT_TOPICS. */
+    bool may_have_gaps;
+    bool closed;            /* by store_close() */
     bool retention_due;     /* maintenance.c waits for its load */
     int64_t recovery_point; /* while it is open: as the checkpoint file has it */
     int64_t start;          /* the same */

@@ -24,8 +24,8 @@ struct coordinator_calls {
     struct step_request
         common;         /* the template of each call's request; has the client's API, version and id */
     bool release_frame; /* the core copies what it needs, so a waiting call frees the request's bytes */
-    void (*run)(
-        struct coordinator_call *call); /* the first step on the serving loop: coordinator_call_decide() */
+    /* The first step on the serving loop: coordinator_call_decide(). */
+    void (*run)(struct coordinator_call *call);
     /* private */
     struct scatter *scatter;
     struct frame_release release;

@@ -68,8 +68,8 @@ struct coordinator_kind {
 
 extern const struct coordinator_kind group_coordinator, transaction_coordinator, share_coordinator;
 
-const struct coordinator_kind *coordinator_kind_by_key_type(
-    int8_t key_type); /* of FindCoordinator; NULL: none */
+/* Of FindCoordinator; NULL: none. */
+const struct coordinator_kind *coordinator_kind_by_key_type(int8_t key_type);
 const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic); /* NULL: none */
 /* The partition whose leader coordinates a key of FindCoordinator. NULL: the kind's topic doesn't exist. Any loop. */
 const struct image_partition *coordinator_partition(const struct image *image,

@@ -21,8 +21,8 @@ struct group_shared {
     struct share_tasks share_tasks;
     struct turns searches; /* struct searching_call.link; a turn is one step */
     struct timer search_turn;
-    const struct topic_search
-        *finished; /* the search of the heartbeat that is being decided; NULL: it has none */
+    /* The search of the heartbeat that is being decided; NULL: it has none. */
+    const struct topic_search *finished;
 };
 
 /* A heartbeat that waits until the topics for its regular expression are found. */

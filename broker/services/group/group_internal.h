@@ -449,8 +449,8 @@ const struct assigned *assignment_find(struct assignment a, struct uuid topic_id
 
 struct reconcile {
     const struct modern_group *group;
-    const struct assignment
-        *unreleased; /* what the member must wait for; NULL: all that is held in `group` */
+    /* What the member must wait for; NULL: all that is held in `group`. */
+    const struct assignment *unreleased;
     int32_t target_epoch;
     struct assignment target;
     const struct uuid *topics; /* topics that exist and that the member subscribes to, sorted; NULL: all */

@@ -83,8 +83,8 @@ struct step_effects {
     struct list responses_committed;     /* they wait for the high watermark */
     struct list again;          /* requests whose wait is over: each is decided again, in a step of its own */
     VECTOR(const void *) tasks; /* work outside the partition; the core's header gives their type */
-    struct slice
-        no_memory_for; /* the group or id that hit the memory limit; null: none. Lent by the request */
+    /* The group or id that hit the memory limit; null: none. Lent by the request. */
+    struct slice no_memory_for;
     /* The records are charged to it; NULL: no limit. If it is exceeded, records may be missing, so the caller must append none. */
     struct allowance *allowance;
     struct arena arena;   /* for records, tasks, and whatever else the step needs */

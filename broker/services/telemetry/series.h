@@ -18,8 +18,8 @@ struct series_table {
 
 /* The series of one client. */
 struct series_set {
-    struct slice
-        labels; /* that each of them begins with, and that no other set has: {user="a",client_instance_id="b" */
+    /* That each of them begins with, and that no other set has: {user="a",client_instance_id="b". */
+    struct slice labels;
     struct list series;
     size_t bytes; /* the sum of their series_cost() */
 };
@@ -38,8 +38,8 @@ void series_clear(struct series_table *t, struct series_set *set);
 struct scrape {
     struct series_table *table;
     struct list link;
-    uint64_t
-        serial; /* newer series and families are left out: they may have been written before they were added again */
+    /* Newer series and families are left out: they may have been written before they were added again. */
+    uint64_t serial;
     uint32_t family_at;  /* for map_next() */
     struct series *next; /* NULL: the next family */
 };

@@ -26,8 +26,8 @@ struct pacing {
     int32_t subscription_id;
     int64_t due_at; /* an interval after the last request that was in time */
     bool may_push;  /* before then: the first push comes at a random time */
-    bool
-        may_subscribe; /* before then: the last push has shown that the client's subscription is out of date */
+    /* Before then: the last push has shown that the client's subscription is out of date. */
+    bool may_subscribe;
     bool terminated;
 };
 

@@ -122,8 +122,8 @@ struct clients {
     struct clients_tally tally;
     int64_t clock_changed; /* when the server's wall clock last changed, in ns */
     int64_t ahead_ms;      /* how far the server's clock has been ahead since then */
-    int64_t
-        behind_until; /* when the server's clock was last so far behind that batches were rejected, in ns */
+    /* When the server's clock was last so far behind that batches were rejected, in ns. */
+    int64_t behind_until;
     struct msg start;
     const struct bad_disks *injector; /* NULL: nothing is damaged */
     bool one_of_several;

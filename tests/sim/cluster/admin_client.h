@@ -29,7 +29,7 @@ void admin_clients_spare(struct admin_clients *c, int broker);
 void admin_clients_goal(struct admin_clients *c);
 bool admin_clients_reached(const struct admin_clients *c);
 void admin_clients_clear_goal(struct admin_clients *c); /* clears the goal */
-void admin_clients_print_progress(
-    const struct admin_clients *c); /* prints each client's progress to stderr */
+/* Prints each client's progress to stderr. */
+void admin_clients_print_progress(const struct admin_clients *c);
 const struct admin_clients_tally *admin_clients_tally(const struct admin_clients *c);
 void admin_clients_drop(struct admin_clients *c); /* also ends the clients' machine */

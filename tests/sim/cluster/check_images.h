@@ -26,14 +26,14 @@ void metadata_check_new_disk(struct metadata_check *b,
 void metadata_check_line(void *history, int node, struct slice line); /* a sim_log_hook */
 /* Checks the disk of a node that is down. Returns true if the end of its log is torn. */
 bool metadata_check_disk(struct metadata_check *b, int node);
-void metadata_check_majority(
-    struct metadata_check *b); /* checks that a majority of the voters' disks has every committed batch */
+/* Checks that a majority of the voters' disks has every committed batch. */
+void metadata_check_majority(struct metadata_check *b);
 /* True if all nodes have published the newest image. */
 bool metadata_check_agree(const struct metadata_check *b);
 int metadata_check_leader(const struct metadata_check *b); /* the last leader; 0: there was none */
 int64_t metadata_check_image(const struct metadata_check *b,
                              int node); /* its image's offset; -1: none since it started */
-int64_t metadata_check_end(
-    const struct metadata_check *b); /* the offset after what is known to have committed */
+/* The offset after what is known to have committed. */
+int64_t metadata_check_end(const struct metadata_check *b);
 const struct model *metadata_check_model(const struct metadata_check *b);
 const struct metadata_check_seen *metadata_check_seen(const struct metadata_check *b);

@@ -15,8 +15,8 @@ struct machine {
     struct recipes recipes;
     struct arena arena; /* of `earlier` */
     struct stored_files earlier;
-    const char
-        *diverged; /* a folder in `earlier` with records that the node has truncated since; NULL: none */
+    /* A folder in `earlier` with records that the node has truncated since; NULL: none. */
+    const char *diverged;
     VECTOR(uint64_t)
     misplaced; /* hashes of the headers that faults have made or moved, of batches with valid CRCs */
     bool hit_txnindex;

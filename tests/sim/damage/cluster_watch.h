@@ -30,8 +30,8 @@ struct cluster_watch {
     int n;
     struct viewed_partition partitions[VIEW_PARTITIONS_MAX];
     int n_partitions;
-    uint32_t
-        unread; /* the nodes that haven't started since their last damage, and so know nothing of files that it has added */
+    /* The nodes that haven't started since their last damage, and so know nothing of files that it has added. */
+    uint32_t unread;
     int64_t offset; /* in the metadata log */
     /* True if some partition with several replicas, followed or not, has fewer than two in its ISR. */
     bool has_exposed_partition;

@@ -98,8 +98,8 @@ void end_gone(struct end *e);
 void end_over(struct end *e, enum err why); /* cancels unsent outputs; `closed` follows */
 void end_kill(struct end *e, enum sim_crash how);
 void end_more(struct end *e); /* sock_resume_reading() */
-void fill_kernel_buffer(
-    struct end *e); /* copies queued outputs into the kernel buffer, unless the process is paused */
+/* Copies queued outputs into the kernel buffer, unless the process is paused. */
+void fill_kernel_buffer(struct end *e);
 
 /* net_dial.c */
 void net_own_loop(const struct loop *l); /* asserts that the caller runs on this NET loop */

@@ -20,8 +20,8 @@ struct entry {
     /* Sets of nodes: */
     uint32_t holders; /* have a copy */
     uint32_t keepers; /* have had theirs ever since a moment at which they were in the ISR */
-    uint32_t
-        torn; /* a fault has taken their copy beyond the checkpoint, so their later records don't count */
+    /* A fault has taken their copy beyond the checkpoint, so their later records don't count. */
+    uint32_t torn;
     uint32_t recovered_on;       /* have gone down while their copy was beyond the checkpoint */
     uint32_t destroyed_on;       /* a fault has ever taken their copy */
     uint32_t beside_misdirected; /* the last fault has left their copy in one file with a misdirected batch */

@@ -44,14 +44,14 @@ void oworld_init_with(struct observer_world *w, uint64_t seed, int64_t segment_b
 bool oworld_start(struct observer_world *w); /* false: the node crashed */
 /* Serves fetches until the observer has reported all that the voter has committed. Returns false if the observer crashed or failed. */
 bool oworld_follow(struct observer_world *w);
-bool oworld_await_snapshot(
-    struct observer_world *w); /* waits until no snapshot is being written; false: crashed */
+/* Waits until no snapshot is being written; false: crashed. */
+bool oworld_await_snapshot(struct observer_world *w);
 bool oworld_stop(struct observer_world *w);
 void oworld_begin(struct observer_world *w); /* stops the node if it runs, and creates a new process */
 /* Delivers one response with all new batches, and returns when the observer has reported only some of them. */
 void oworld_report_partly(struct observer_world *w);
 void oworld_restart(struct observer_world *w);
-int oworld_topics(
-    const struct observer_world *w); /* counts the reported topics and checks that none is missing */
+/* Counts the reported topics and checks that none is missing. */
+int oworld_topics(const struct observer_world *w);
 void oworld_write(struct observer_world *w, int topics); /* the voter commits that many topics */
 void oworld_drop(struct observer_world *w);

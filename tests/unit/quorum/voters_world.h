@@ -111,6 +111,6 @@ void vworld_submit(struct vworld *w, struct vnode *n, int topics);
 enum err vworld_change(struct vworld *w, enum quorum_change_kind kind, int node, int tries, char *why);
 /* Waits until all running nodes have all acknowledged topics and agree on the voters. */
 void vworld_agree(struct vworld *w);
-int vworld_voters(
-    struct vworld *w); /* the leader's voters as bits (1 << node); checks that all of them vote */
+/* The leader's voters as bits (1 << node); checks that all of them vote. */
+int vworld_voters(struct vworld *w);
 void vworld_drop(struct vworld *w);

@@ -46,8 +46,8 @@ struct net_world *net_world_new(uint64_t seed);
 struct net_world *net_world_make(uint64_t seed); /* not started yet: set limits, then net_world_start() */
 void net_world_start(struct net_world *w);
 void net_world_stop(struct net_world *w); /* a clean shutdown, with a grace period of half a second */
-void net_world_drop(
-    struct net_world *w); /* stops the node if it still runs, and checks that no memory has leaked */
+/* Stops the node if it still runs, and checks that no memory has leaked. */
+void net_world_drop(struct net_world *w);
 struct net_world *net_world_of(const struct request *r);
 
 /* The default Metadata handler holds every request. The next three functions finish the i-th held request, in any order. */

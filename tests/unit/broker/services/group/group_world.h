@@ -48,8 +48,8 @@ struct group_world {
 };
 
 void group_world_init(struct group_world *w);
-void group_world_drop(
-    struct group_world *w); /* checks that every request got a response and nothing leaked */
+/* Checks that every request got a response and nothing leaked. */
+void group_world_drop(struct group_world *w);
 /* Creates a topic or adds partitions to it. Its id begins with the first letter of its name. */
 void group_world_topic(struct group_world *w, const char *name, int32_t partitions);
 void group_world_log_in(struct group_world *w, const char *user); /* "admin" is a super user */

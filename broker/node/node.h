@@ -4,7 +4,7 @@
  *   net[0]    NET loop of the cluster: Raft, liveness, heartbeats; no client (voters/, liveness/, peer/)
  *   net[1]    NET loop of the acceptor; serves clients of the controller listener, and forwards
  *             requests of clients to the active controller
- *   net[2…]   SERVING loops, also in serving[]: each has a share of the connections (net/, api/) and a
+ *   net[2…]   SERVING loops, also in serving[]: each has a share of the connections (request/, api/) and a
  *             share of the partitions (replica/, storage/, coordinator/)
  *   quorum    DISK loop: writes and reads the metadata log                 (quorum/storage.h)
  *   monitor   NET loop: the status page and /metrics                       (monitor/)

@@ -3,6 +3,8 @@
 #include "metadata/program.h"
 #include "net/backoff.h"
 
+enum { STEP_NS = NS_PER_MS, STEP_ITEMS = 10000 }; /* for each half of a flush */
+
 struct send_queue {
     struct list link;
     struct sender *sender;
@@ -40,47 +42,76 @@ int64_t sender_room(const struct send_queue *q)
     return s->kind->weight_max - q->weight;
 }
 
-/* An item that failed() queues again waits for the next flush. */
-static void fail_unsendable(struct sender *s)
+/* Finding a broker may hash a long key, so it is done once for each image. */
+static bool knows_broker(const struct send_item *item)
 {
-    struct list items;
-    struct send_item *item;
+    return item->image_offset == item->sender->net->image->offset;
+}
 
-    list_init(&items);
-    list_take(&items, &s->unsendable);
-    while ((item = list_first(&items, struct send_item, link))) {
-        sender_withdraw(item);
-        s->kind->failed(item, s->has_stopped ? E_CANCELED : E_LEADER_NOT_AVAILABLE);
+static int32_t find_broker(struct send_item *item)
+{
+    if (!knows_broker(item))
+        item->broker = item->sender->kind->find_broker(item);
+    item->image_offset = item->sender->net->image->offset;
+    return item->broker;
+}
+
+static void route_some_items(struct sender *s)
+{
+    const int64_t until = loop_spent(s->net->loop) + STEP_NS;
+    struct list *turn;
+
+    for (int i = 0; i < STEP_ITEMS && (turn = turns_take(&s->unrouted)); i++) {
+        struct send_item *item = container_of(turn, struct send_item, link);
+
+        item->state = SEND_IDLE;
+        if (s->has_stopped || find_broker(item) < 0)
+            s->kind->failed(item, s->has_stopped ? E_CANCELED : E_LEADER_NOT_AVAILABLE);
+        else
+            sender_queue(item);
+        if (loop_spent(s->net->loop) > until)
+            break;
     }
 }
 
-/* The queues take turns, too. */
-void sender_flush(struct sender *s)
+/* Gives each queue one turn. Returns true if any has sent something. */
+static bool send_round(struct sender *s)
 {
-    fail_unsendable(s);
-    for (bool has_sent = true; has_sent;) {
-        has_sent = false;
-        list_each (it, &s->queues) {
-            struct send_queue *q = container_of(it, struct send_queue, link);
+    bool has_sent = false;
 
-            if (!turns_empty(&q->turns) && sender_room(q) > 0) {
-                s->kind->send(q);
-                has_sent = true;
-            }
+    list_each (it, &s->queues) {
+        struct send_queue *q = container_of(it, struct send_queue, link);
+
+        if (!turns_empty(&q->turns) && sender_room(q) > 0) {
+            s->kind->send(q);
+            has_sent = true;
         }
     }
+    return has_sent;
 }
 
-static void flush_soon(struct sender *s);
+/* Returns true if there may be more to do. */
+static bool flush_some(struct sender *s)
+{
+    route_some_items(s);
+    for (const int64_t until = loop_spent(s->net->loop) + STEP_NS; send_round(s);)
+        if (loop_spent(s->net->loop) > until)
+            return true;
+    return !turns_empty(&s->unrouted);
+}
+
+void sender_flush(struct sender *s)
+{
+    (void)flush_some(s); /* sender_queue() has posted a flush for the rest */
+}
 
 static void on_flush(struct msg *msg)
 {
     struct sender *s = container_of(msg, struct sender, flush);
 
-    sender_flush(s);
-    s->is_flush_posted = false;
-    if (!list_empty(&s->unsendable))
-        flush_soon(s);
+    s->is_flush_posted = flush_some(s);
+    if (s->is_flush_posted)
+        loop_post(s->net->loop, msg, on_flush);
 }
 
 static void flush_soon(struct sender *s)
@@ -139,6 +170,7 @@ void sender_add(struct sender *s, struct send_item *item, uint64_t user, int64_t
     *item = (struct send_item){
         .sender = s,
         .user = user,
+        .image_offset = INT64_MIN,
         .channel = s->kind->has_one_channel ? 0 : user_channels_hold(&s->channels, user),
         .timeout_at_ms = timeout_ms == SEND_NO_TIMEOUT ? INT64_MAX : now_ms(s) + timeout_ms};
     list_init(&item->link);
@@ -172,14 +204,13 @@ void sender_remove(struct send_item *item)
 void sender_queue(struct send_item *item)
 {
     struct sender *s = item->sender;
-    const int32_t broker = s->has_stopped ? -1 : s->kind->find_broker(item);
 
     sender_withdraw(item);
     item->state = SEND_QUEUED;
-    if (broker < 0)
-        list_add(&s->unsendable, &item->link);
+    if (s->has_stopped || !knows_broker(item) || item->broker < 0)
+        turns_add(&s->unrouted, item->user, &item->link);
     else
-        turns_add(&find_or_add_queue(s, broker, item->channel)->turns, item->user, &item->link);
+        turns_add(&find_or_add_queue(s, item->broker, item->channel)->turns, item->user, &item->link);
     flush_soon(s);
 }
 
@@ -200,15 +231,17 @@ void sender_retry(struct send_item *item, int64_t first_ms, int64_t max_ms)
 
 struct send_item *sender_take(struct send_queue *q)
 {
-    for (struct list *turn; (turn = turns_take(&q->turns));) {
-        struct send_item *item = container_of(turn, struct send_item, link);
+    struct list *turn = turns_take(&q->turns);
+    struct send_item *item;
 
-        ASSERT(item->state == SEND_QUEUED);
-        item->state = SEND_IDLE;
-        if (q->sender->kind->find_broker(item) == q->broker)
-            return item;
-        sender_queue(item);
-    }
+    if (!turn)
+        return NULL;
+    item = container_of(turn, struct send_item, link);
+    ASSERT(item->state == SEND_QUEUED);
+    item->state = SEND_IDLE;
+    if (find_broker(item) == q->broker)
+        return item;
+    sender_queue(item);
     return NULL;
 }
 
@@ -266,7 +299,7 @@ void sender_init(struct sender *s, struct net_loop *net, const struct sender_kin
     deadlines_init(&s->deadlines, net->node->heap);
     list_init(&s->queues);
     list_init(&s->backing_off);
-    list_init(&s->unsendable);
+    turns_init(&s->unrouted, net->node->heap);
     list_init(&s->timer.link);
 }
 
@@ -282,14 +315,17 @@ void sender_stop(struct sender *s, struct msg *call)
     user_channels_stop(&s->channels, s->net->loop, call);
 }
 
-struct send_item *sender_late_item(const struct sender *s)
+struct send_item *sender_late_item(struct sender *s)
 {
-    return list_first(&s->unsendable, struct send_item, link);
+    struct list *turn = turns_take(&s->unrouted);
+
+    return turn ? container_of(turn, struct send_item, link) : NULL;
 }
 
 void sender_drop(struct sender *s)
 {
-    ASSERT(list_empty(&s->backing_off) && list_empty(&s->unsendable));
+    ASSERT(list_empty(&s->backing_off));
+    turns_drop(&s->unrouted);
     list_each_safe (it, &s->queues) {
         struct send_queue *q = container_of(it, struct send_queue, link);
 

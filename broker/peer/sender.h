@@ -7,7 +7,7 @@
  * There is a queue for each broker and channel (user_channels.h), in which users take turns. Queues are sent at the end of the loop's
  * turn, as far as their limits allow. So the items that come meanwhile share requests.
  *
- * Loop:   one that has connections and an image. Only sender_flush() runs a callback other than find_broker() inside a call.
+ * Loop:   one that has connections and an image. Only sender_flush() runs a callback inside a call.
  * Memory: an item is lent from sender_add() until sender_remove(), which may come at any time.
  * Always: 1. an item leaves only for the broker that the newest image names
  *         2. an idle item's link is the kind's to use; otherwise it is the sender's
@@ -27,6 +27,8 @@ struct send_item {
     uint64_t user;
     /* private */
     int channel;
+    int32_t broker;
+    int64_t image_offset; /* of the image that has named it */
     int64_t timeout_at_ms;
     struct deadline due; /* of its retry, or else of its timeout */
 };
@@ -47,7 +49,7 @@ struct sender_kind {
      * while it has any request in flight, and so fills fewer and larger ones. */
     bool waits_for_kafka;
     bool has_one_channel;                           /* for all users */
-    int32_t (*find_broker)(struct send_item *item); /* negative: there is none */
+    int32_t (*find_broker)(struct send_item *item); /* negative: none. Only an image changes it */
     void (*send)(struct send_queue *q); /* calls sender_take() at least once, and sends what it has taken */
     void (*responded)(struct send_request *r); /* or r->call.err is set. The request is freed afterwards */
     /* E_LEADER_NOT_AVAILABLE: it has no broker. E_TIMEOUT: the kind must remove it. E_CANCELED: the sender has stopped. */
@@ -61,7 +63,8 @@ struct sender {
     const struct sender_kind *kind;
     struct user_channels channels;
     struct list queues;
-    struct list backing_off, unsendable; /* items */
+    struct turns unrouted;   /* items whose broker isn't known */
+    struct list backing_off; /* items */
     struct deadlines deadlines;
     struct timer timer;
     struct msg flush;
@@ -71,7 +74,7 @@ struct sender {
 void sender_init(struct sender *s, struct net_loop *net, const struct sender_kind *kind);
 void sender_stop(struct sender *s, struct msg *call); /* returns `call` when the connections have closed */
 /* After the loop has ended: an item that came too late to fail. Remove each before sender_drop(). NULL: there is none. */
-struct send_item *sender_late_item(const struct sender *s);
+struct send_item *sender_late_item(struct sender *s);
 void sender_drop(struct sender *s);
 
 enum { SEND_NO_TIMEOUT = -1 };
@@ -87,7 +90,7 @@ void sender_remove(struct send_item *item);
 void sender_flush(struct sender *s);
 
 /* For the kind's send() and responded(). */
-struct send_item *sender_take(struct send_queue *q); /* NULL: it is empty */
+struct send_item *sender_take(struct send_queue *q); /* NULL: it is empty, or its next item has moved */
 int64_t sender_room(const struct send_queue *q);     /* the weight that is left */
 struct send_request *sender_new_request(struct send_queue *q);
 void sender_send(struct send_request *r);

@@ -245,7 +245,7 @@ static int32_t find_live_coordinator(struct send_item *item)
     const struct transaction_check *c = check_of(item);
     const struct image *image = c->owner->image;
     const struct image_partition *p =
-        image ? coordinator_partition(image, &transaction_coordinator, c->transactional_id) : NULL;
+        coordinator_partition(image, &transaction_coordinator, c->transactional_id);
     const struct image_broker *b = p && p->leader >= 0 ? image_broker(image, p->leader) : NULL;
 
     return b && !b->reg.fenced ? b->reg.id : -1;

@@ -188,18 +188,12 @@ static void create_state_topic(struct share_state_calls *all, struct uuid topic_
     channel_send(all->to_self, &all->creation);
 }
 
-static const struct image_partition *find_state_partition(const struct pending_state_call *p)
-{
-    const struct share_state_call *c = p->call;
-
-    return coordinator_partition(p->all->owner->image, &share_coordinator,
-                                 share_key_text(c->group_id, c->topic_id, c->partition, &p->all->key));
-}
-
 static int32_t find_coordinator_id(struct send_item *item)
 {
-    const struct image_partition *ip =
-        find_state_partition(container_of(item, struct pending_state_call, item));
+    const struct pending_state_call *p = container_of(item, struct pending_state_call, item);
+    const struct slice key =
+        share_key_text(p->call->group_id, p->call->topic_id, p->call->partition, &p->all->key);
+    const struct image_partition *ip = coordinator_partition(p->all->owner->image, &share_coordinator, key);
 
     return ip ? ip->leader : -1;
 }
@@ -212,7 +206,8 @@ static void on_call_failed(struct send_item *item, enum err why)
         finish_call(p, E_COORDINATOR_NOT_AVAILABLE);
         return;
     }
-    if (!p->all->is_creating_topic && !find_state_partition(p))
+    if (!p->all->is_creating_topic &&
+        !image_topic_by_name(p->all->owner->image, SLICE(share_coordinator.topic)))
         create_state_topic(p->all, p->call->topic_id);
     retry_later(p);
 }

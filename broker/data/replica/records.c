@@ -84,8 +84,11 @@ enum err records_try_find(const struct partition *p, int64_t offset, const struc
 enum err records_find(struct record_reader *r, const struct partition *p, int64_t offset,
                       const struct log_limits *limits)
 {
+    enum err err;
+
     ASSERT(!r->is_pending && !r->range.file);
-    return await_if_needed(r, p, records_try_find(p, offset, limits, &r->range), &r->range);
+    err = records_try_find(p, offset, limits, &r->range);
+    return err == E_PENDING && r->has_others_waiting ? E_BUSY : await_if_needed(r, p, err, &r->range);
 }
 
 /* ---- reading them on the loop ---- */

@@ -26,9 +26,11 @@ struct record_reader {
     /* Set by the caller, who zeroes the rest. */
     struct serving_loop *owner;
     void (*resume)(struct record_reader *r);
-    uint64_t user;           /* whose turns it takes at the unpacker */
-    bool decompresses;       /* in records_process() */
-    int64_t deadline;        /* loop time after which a search gives up; 0: never */
+    uint64_t user; /* whose turns it takes at the unpacker */
+    bool
+        has_others_waiting; /* so records_find() returns E_BUSY while the pool has the log, which may take long */
+    bool decompresses;      /* in records_process() */
+    int64_t deadline;       /* loop time after which a search gives up; 0: never */
     atomic_bool is_canceled; /* any loop may set it */
 
     /* Results. */

@@ -698,7 +698,8 @@ struct coordinators *coordinators_new(struct serving_loop *owner)
         struct coordinator_set *set = &all->sets[i];
 
         set->owner = owner;
-        set->reader = (struct record_reader){.owner = owner, .resume = on_reader_resumed};
+        set->reader =
+            (struct record_reader){.owner = owner, .resume = on_reader_resumed, .has_others_waiting = true};
         bytes_init(&set->chunk, owner->node->heap);
         set->kind = kinds[i];
         set->shared = set->kind->shared_new ? set->kind->shared_new(owner) : NULL;

@@ -427,8 +427,11 @@ static void begin_write(struct dead_letter_source *s)
     s->all->writes++;
     w->all = s->all;
     w->source = s;
-    w->originals = (struct record_reader){
-        .owner = s->all->owner, .resume = read_originals, .user = s->client->user, .decompresses = true};
+    w->originals = (struct record_reader){.owner = s->all->owner,
+                                          .resume = read_originals,
+                                          .user = s->client->user,
+                                          .has_others_waiting = true,
+                                          .decompresses = true};
     sender_add(&s->all->sender, &w->item, s->client->user, SEND_NO_TIMEOUT);
     arena_init(&w->arena, owner->node->heap, SIZE_MAX);
     bytes_init(&w->batch.bytes, owner->node->heap);

@@ -52,11 +52,16 @@ static bool parse_v4(struct slice text, uint8_t to[4])
 
 static bool parse_v6(struct slice text, uint8_t ip[IP_BYTES])
 {
-    char string[INET6_ADDRSTRLEN] = "";
+    char string[INET6_ADDRSTRLEN] = "", *end;
+    uint8_t v4[4];
 
     if (text.len == 0 || text.len >= sizeof(string) || memchr(text.p, 0, text.len))
         return false;
     memcpy(string, text.p, text.len);
+    end = strrchr(string, ':');
+    if (end && parse_v4(SLICE(end + 1), v4)) /* removes its leading zeros */
+        (void)snprintf(end, sizeof(string) - (size_t)(end - string), ":%d.%d.%d.%d", v4[0], v4[1], v4[2],
+                       v4[3]);
     return inet_pton(AF_INET6, string, ip) == 1;
 }
 

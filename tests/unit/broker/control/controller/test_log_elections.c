@@ -103,6 +103,8 @@ static struct partition *replica(const struct three_nodes *w, int i)
     const struct control *control = weir_node_control(w->v[i]);
     const struct image_topic *t = image_topic_by_name(control_image(control), SLICE("t"));
 
+    if (!t)
+        return NULL;
     return partition_find_loaded(partition_loop(control->node, t->name, 0)->partitions,
                                  &(struct partition_id){t->id, 0});
 }
@@ -368,7 +370,7 @@ static bool are_all_in_sync_again(void *arg)
     const struct image_topic *t = image_topic_by_name(control_image(weir_node_control(w->v[2])), SLICE("t"));
 
     for (int i = 0; i < MANY; i++)
-        if (image_partition(t, i)->leader_epoch == 0 || partition_isr(image_partition(t, i)).n < 2)
+        if (!t || image_partition(t, i)->leader_epoch == 0 || partition_isr(image_partition(t, i)).n < 2)
             return false;
     return true;
 }

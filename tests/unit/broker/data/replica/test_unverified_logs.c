@@ -436,6 +436,7 @@ TEST_EACH(unverified_logs, a_diverged_follower_supplies_what_precedes_a_shared_b
     three_nodes_set(&w, "segment.ms", "1000");
     for (int leader = 0; leader < 2; leader++, settle(&w)) {
         three_nodes_produce(&w, leader, topic, 0, 1);
+        three_nodes_run(&w, 500); /* it has acks=1 */
         three_nodes_stop(&w, leader);
         weir_node_start(w.v[leader]);
     }

@@ -16,13 +16,17 @@ MODULES := libuv libzstd liblz4 snappy zlib libisal libxxhash jansson libprotobu
 CONSOLE_MODULES := rdkafka libedit sqlite3
 ALL_MODULES := $(MODULES) $(CONSOLE_MODULES) krb5-gssapi
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
+# The HTTP parser is llhttp if the system has it. Otherwise it is http-parser, which pkg-config doesn't know.
+LLHTTP_LIBS := $(call pkg_config,--libs libllhttp)
+HTTP_CFLAGS := $(if $(LLHTTP_LIBS),-DHAVE_LLHTTP $(call pkg_config,--cflags libllhttp))
+HTTP_LIBS := $(or $(LLHTTP_LIBS),-lhttp_parser)
 include deploy/libraft.mk
 
-REQUIRE = CC='$(CC)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.sh $(ALL_MODULES)
+REQUIRE = CC='$(CC)' CPPFLAGS='$(CPPFLAGS)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.sh $(ALL_MODULES)
 INSTALL := deploy/packages.sh
 DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
 	zlib1g-dev libisal-dev libjansson-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
-	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev
+	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev
 # Empty if the system has everything, from whatever source.
 BUILD_PACKAGES = $(shell $(REQUIRE) 2>/dev/null || echo $(DEBIAN_PACKAGES))
 
@@ -44,11 +48,11 @@ LDFLAGS.tsan := -fsanitize=thread
 # The user's CPPFLAGS, CFLAGS and LDFLAGS come last, so they override ours.
 CODE_FLAGS := $(or $(CFLAGS.$(V)),$(CFLAGS.opt)) -fno-common -pthread -ffunction-sections -fdata-sections \
 	$(HARDEN) $(CPPFLAGS) $(CFLAGS)
-INCLUDES := -I. -isystem $(GEN) $(patsubst -I%,-isystem %,$(RAFT_CFLAGS) $(call pkg_config,--cflags $(ALL_MODULES)))
+INCLUDES := -I. -isystem $(GEN) $(patsubst -I%,-isystem %,$(RAFT_CFLAGS) $(HTTP_CFLAGS) $(call pkg_config,--cflags $(ALL_MODULES)))
 ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE $(INCLUDES) $(WARN) $(WERROR) $(CODE_FLAGS)
 # Without --exclude-libs, a shared library that has a function of the same name as ours would call ours: sasl_client_step().
 ALL_LDFLAGS := $(LDFLAGS.$(V)) -pthread -Wl,--gc-sections -Wl,-z,relro,-z,now -Wl,--exclude-libs,libweir.a $(CFLAGS) $(LDFLAGS)
-LIBS := $(RAFT_LIBS) $(call pkg_config,--libs $(MODULES)) -lm $(LDLIBS)
+LIBS := $(RAFT_LIBS) $(call pkg_config,--libs $(MODULES)) $(HTTP_LIBS) -lm $(LDLIBS)
 CONSOLE_LIBS := $(call pkg_config,--libs $(CONSOLE_MODULES))
 SQL_LIBS := $(call pkg_config,--libs sqlite3)
 

@@ -15,3 +15,5 @@ enum { LOOP_STACK_BYTES = 256 * 1024, LOOP_GUARD_BYTES = 1024 * 1024 };
 struct io *io_uv_new(void);
 void io_uv_run(struct io *io);
 void io_uv_drop(struct io *io); /* after all loops have stopped; writes pending log lines first */
+/* Takes over a connected socket, such as one to a child process, and returns a ticket for sock_adopt(). */
+int io_uv_socket_ticket(struct io *io, int fd);

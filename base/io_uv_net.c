@@ -3,10 +3,11 @@
 #include "io_uv_net.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-enum { BACKLOG = 1024, ACCEPTS_PER_TURN = 64, ACCEPT_PAUSE_MS = 100 };
+enum { BACKLOG = 1024, ACCEPTS_PER_TURN = 64, ACCEPT_PAUSE_MS = 100, DEFER_ACCEPT_S = 30 };
 
 /* A listening socket. spare_fd is held in reserve: when descriptors run out, it is closed to accept a connection and
  * refuse it. Otherwise the listener would stay readable and the loop would spin. */
@@ -163,6 +164,12 @@ int ticket_add(struct io *io, const struct listener *from, int fd)
     return number;
 }
 
+int io_uv_socket_ticket(struct io *io, int fd)
+{
+    ASSERT(fcntl(fd, F_SETFL, O_NONBLOCK) == 0);
+    return ticket_add(io, NULL, fd);
+}
+
 int ticket_take(struct io *io, int number)
 {
     int fd = -1;
@@ -237,10 +244,11 @@ static void accept_failed(struct listening *g, int error)
 static void on_connection(uv_poll_t *poll, int status, int events)
 {
     struct listening *g = container_of(poll, struct listening, poll);
+    const int accepts = g->owner->waits_for_data ? 1 : ACCEPTS_PER_TURN;
     struct sockaddr_storage ss;
 
     step_begin(g->loop);
-    for (int i = 0; i < ACCEPTS_PER_TURN && !g->closing; i++) {
+    for (int i = 0; i < accepts && !g->closing; i++) {
         socklen_t len = sizeof(ss);
         int fd = accept4(g->fd, (struct sockaddr *)&ss, &len, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (fd >= 0) {
@@ -286,6 +294,8 @@ static int open_listening_socket(const struct listener *l, struct addr *at)
         errno = error;
         return -1;
     }
+    if (l->waits_for_data)
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){DEFER_ACCEPT_S}, sizeof(int));
     at->port = addr_from_native(&ss).port;
     return fd;
 }

@@ -1,6 +1,6 @@
 #!/bin/sh
-# requirements.sh MODULE...: fails and names what is missing, unless the system has the programs that build weir
-# and these modules of pkg-config. The Makefile sets CC, AR and PKG_CONFIG.
+# requirements.sh MODULE...: fails and names what is missing, unless the system has the programs that build weir,
+# an HTTP parser, and these modules of pkg-config. The Makefile sets CC, CPPFLAGS, AR and PKG_CONFIG.
 set -u
 
 programs=
@@ -16,6 +16,8 @@ for module in "$@"; do
     esac
     $PKG_CONFIG --cflags --libs "$wanted" >/dev/null 2>&1 || libraries="${libraries:+$libraries,} $wanted"
 done
+$PKG_CONFIG --exists libllhttp 2>/dev/null || echo '#include <http_parser.h>' | $CC $CPPFLAGS -E - >/dev/null 2>&1 ||
+    libraries="${libraries:+$libraries,} libllhttp (or http-parser)"
 
 [ -n "$programs$libraries" ] || exit 0
 {

@@ -111,6 +111,7 @@ int main(int argc, char **argv)
                                             .terminal_columns = terminal_columns,
                                             .read_line = read_line,
                                             .exec = program_exec,
+                                            .socket_ticket = io_uv_socket_ticket,
                                             .interruptible = unblock_signals};
     struct io *io = io_uv_new();
     struct tool t;

@@ -1,7 +1,6 @@
 #include "broker/monitor/monitor.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "base/ip.h"
 #include "base/text.h"
 #include "broker/control/controller/control.h"
 #include "broker/monitor/collect.h"
@@ -9,12 +8,11 @@
 #include "broker/monitor/lag_watch.h"
 #include "broker/monitor/node_report.h"
 #include "broker/monitor/page.h"
+#include "broker/monitor/port.h"
 #include "broker/monitor/status.h"
-#include "net/http/server.h"
 #include <proto_gen.h>
 #include <strings.h>
 
-#define TEXT_PLAIN   "text/plain; charset=utf-8"
 #define TEXT_JSON    "application/json; charset=utf-8"
 #define TEXT_METRICS "text/plain; version=0.0.4; charset=utf-8"
 
@@ -27,16 +25,13 @@ struct monitor {
     struct node *node;
     struct net_loop net; /* for its channels: only node, loop, image, config and names are set */
     struct loop *loop;
-    struct addr at;
-    const char *host; /* of metrics.listener */
-    char machine[256];
+    struct port port;
     struct image_slot slot; /* the metadata */
     struct health health;
     struct timer recount;
     _Atomic enum node_stage stage;
     bool has_caught_up, vote_is_settled; /* at some time since the start */
     bool stopping;
-    struct http *http;
     struct collector *collector; /* for /metrics and the status page */
     struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
     struct lag_watch *lag_watch;
@@ -51,13 +46,9 @@ struct monitor {
     struct msg *stopped;
 };
 
-/* Responds with 503 if many requests wait already, so that connections are left for health checks. */
-static bool refuse_if_busy(struct monitor *m, struct http_request *r)
+static struct monitor *monitor_of(const struct http_request *r)
 {
-    if (!http_is_busy(m->http))
-        return false;
-    http_respond_static(r, 503, TEXT_PLAIN, SLICE("Too many requests are waiting. Try again.\n"));
-    return true;
+    return container_of(r->arg, struct monitor, port);
 }
 
 /* ---- /metrics ---- */
@@ -94,14 +85,15 @@ static void on_metrics_collected(struct collect_wait *w, struct collection *c)
     a->exposition =
         exposition_begin(&c->numbers, config_bool(a->monitor->node->config, C_metrics_partitions));
     a->body = (struct http_body){.more = write_next_metrics, .end = free_metrics_response};
-    http_respond(a->request, 200, TEXT_METRICS, &a->body);
+    http_respond_in_pieces(a->request, TEXT_METRICS, &a->body);
 }
 
-static void serve_metrics(struct monitor *m, struct http_request *r)
+static void serve_metrics(struct http_request *r)
 {
+    struct monitor *m = monitor_of(r);
     struct metrics_response *a;
 
-    if (refuse_if_busy(m, r))
+    if (port_refuse_if_busy(r))
         return;
     a = heap_alloc(m->node->heap, sizeof(*a));
     a->monitor = m;
@@ -130,13 +122,14 @@ static void free_clients_response(struct http_body *body)
     heap_free(a->scrape.table->heap, a);
 }
 
-static void serve_client_metrics(struct monitor *m, struct http_request *r)
+static void serve_client_metrics(struct http_request *r)
 {
+    struct monitor *m = monitor_of(r);
     struct clients_response *a = heap_alloc(m->node->heap, sizeof(*a));
 
     a->body = (struct http_body){.more = write_next_client_metrics, .end = free_clients_response};
     telemetry_begin_scrape(m->node->telemetry, &a->scrape, loop_now(m->loop) / NS_PER_MS);
-    http_respond(r, 200, TEXT_METRICS, &a->body);
+    http_respond_in_pieces(r, TEXT_METRICS, &a->body);
 }
 
 /* ---- /health ---- */
@@ -157,10 +150,10 @@ static void on_liveness_collected(struct collect_wait *w, struct collection *c)
         late |= c->numbers.loops[i].late;
     collection_release(c);
     if (late)
-        http_respond_static(a->request, 503, TEXT_PLAIN,
-                            SLICE("A thread of this node hasn't responded for 3 s. Restart the process.\n"));
+        http_respond_text(a->request, 503,
+                          "A thread of this node hasn't responded for 3 s. Restart the process.\n");
     else
-        http_respond_static(a->request, 200, TEXT_PLAIN, SLICE("This node works.\n"));
+        http_respond_text(a->request, 200, "This node works.\n");
     heap_free(a->monitor->node->heap, a);
 }
 
@@ -175,15 +168,9 @@ static void begin_health_check(struct monitor *m, struct http_request *r,
     collect(m->pulse, &a->wait);
 }
 
-static void serve_liveness(struct monitor *m, struct http_request *r)
+static void serve_liveness(struct http_request *r)
 {
-    begin_health_check(m, r, on_liveness_collected);
-}
-
-void monitor_respond_while_forming(void *unused, struct http_request *r)
-{
-    http_respond_static(r, slice_is(r->path, "/health/live") ? 200 : 503, TEXT_PLAIN,
-                        SLICE("This node is starting: it waits for the other machines of its cluster.\n"));
+    begin_health_check(monitor_of(r), r, on_liveness_collected);
 }
 
 /* Once is enough. Otherwise one slow leader would make all its followers unready. */
@@ -232,9 +219,9 @@ static void respond_with_readiness(struct monitor *m, struct http_request *r)
     note_if_caught_up(m);
     const char *why = not_ready_reason(m);
     if (why)
-        http_respond_static(r, 503, TEXT_PLAIN, SLICE(why));
+        http_respond_text(r, 503, why);
     else
-        http_respond_static(r, 200, TEXT_PLAIN, SLICE("This node is ready for clients.\n"));
+        http_respond_text(r, 200, "This node is ready for clients.\n");
 }
 
 static void on_vote_collected(struct collect_wait *w, struct collection *c)
@@ -247,8 +234,10 @@ static void on_vote_collected(struct collect_wait *w, struct collection *c)
     heap_free(a->monitor->node->heap, a);
 }
 
-static void serve_readiness(struct monitor *m, struct http_request *r)
+static void serve_readiness(struct http_request *r)
 {
+    struct monitor *m = monitor_of(r);
+
     if (awaits_vote(m) && atomic_load(&m->stage) == NODE_SERVES)
         begin_health_check(m, r, on_vote_collected);
     else
@@ -277,7 +266,6 @@ struct status_get {
     struct collect_wait wait;
     struct monitor *monitor;
     struct http_request *request;
-    struct http_body body;
     struct bytes text;
     struct collection *collection;
     struct channel *channels[2]; /* by enum dial_to */
@@ -288,23 +276,6 @@ struct status_get {
     int n_queries, n_pending;
     struct msg stop;
 };
-
-/* Writes the whole text at once. Returns false: no piece follows. */
-static bool write_status_body(struct http_body *body, struct bytes *to)
-{
-    const struct status_get *g = container_of(body, struct status_get, body);
-
-    bytes_add(to, g->text.p, g->text.len);
-    return false;
-}
-
-static void free_status_response(struct http_body *body)
-{
-    struct status_get *g = container_of(body, struct status_get, body);
-
-    bytes_drop(&g->text);
-    heap_free(g->monitor->node->heap, g);
-}
 
 static void send_combined_status(struct msg *call)
 {
@@ -322,8 +293,9 @@ static void send_combined_status(struct msg *call)
     arena_drop(&g->own.arena);
     arena_drop(&g->arena);
     collection_release(g->collection);
-    g->body = (struct http_body){.more = write_status_body, .end = free_status_response};
-    http_respond(g->request, 200, TEXT_JSON, &g->body);
+    http_respond(g->request, 200, TEXT_JSON, bytes_slice(&g->text));
+    bytes_drop(&g->text);
+    heap_free(g->monitor->node->heap, g);
 }
 
 static void count_node_response(struct status_get *g)
@@ -434,12 +406,13 @@ static void on_own_status_collected(struct collect_wait *w, struct collection *c
     report_numbers(g->monitor, &g->own, c);
 }
 
-static void serve_status_json(struct monitor *m, struct http_request *r)
+static void serve_status_json(struct http_request *r)
 {
+    struct monitor *m = monitor_of(r);
     struct status_get *g;
     int64_t from;
 
-    if (refuse_if_busy(m, r))
+    if (port_refuse_if_busy(r))
         return;
     g = heap_alloc(m->node->heap, sizeof(*g));
     g->monitor = m;
@@ -448,9 +421,9 @@ static void serve_status_json(struct monitor *m, struct http_request *r)
     bytes_init(&g->text, m->node->heap);
     arena_init(&g->arena, m->node->heap, SIZE_MAX);
     proto_defaults(&NodeStatusRequest_type, &g->wanted);
-    g->wanted.topic = http_parameter(r, "topic", &g->arena);
-    g->wanted.group = http_parameter(r, "group", &g->arena);
-    if (slice_int(http_parameter(r, "from", &g->arena), 0, INT32_MAX, &from))
+    g->wanted.topic = http_parameter(r, "topic");
+    g->wanted.group = http_parameter(r, "group");
+    if (slice_int(http_parameter(r, "from"), 0, INT32_MAX, &from))
         g->wanted.first_partition = (int32_t)from;
     collect(m->collector, &g->wait);
 }
@@ -524,90 +497,34 @@ void monitor_add_to_report(struct monitor *m, struct node_report *report, struct
 
 /* ---- the page itself ---- */
 
-static void serve_page(struct monitor *m, struct http_request *r)
+static void serve_page(struct http_request *r)
 {
-    (void)m;
-    http_respond_static(r, 200, "text/html; charset=utf-8", page_html());
+    http_respond(r, 200, "text/html; charset=utf-8", page_html());
 }
 
-static void serve_stylesheet(struct monitor *m, struct http_request *r)
+static void serve_stylesheet(struct http_request *r)
 {
-    (void)m;
-    http_respond_static(r, 200, "text/css; charset=utf-8", page_css());
+    http_respond(r, 200, "text/css; charset=utf-8", page_css());
 }
 
-static void serve_script(struct monitor *m, struct http_request *r)
+static void serve_script(struct http_request *r)
 {
-    (void)m;
-    http_respond_static(r, 200, "text/javascript; charset=utf-8", page_js());
+    http_respond(r, 200, "text/javascript; charset=utf-8", page_js());
 }
 
-/* ---- dispatch ---- */
+/* ---- routes ---- */
 
-/* A web page can make its own host name resolve to this node (DNS rebinding), and the browser then lets it read the responses. Such a
- * request has that name in its Host header. So each route says which clients it serves if the Host header has an unknown name. */
-enum other_names {
-    NOBODY,
-    PROGRAMS, /* anything but a browser, if the port is open to other machines: Prometheus may know this node by any name */
-    EVERYBODY
+static const struct http_route routes[] = {
+    {"GET", "/", serve_page, 0, &for_page},
+    {"GET", "/page.css", serve_stylesheet, 0, &for_page},
+    {"GET", "/page.js", serve_script, 0, &for_page},
+    {"GET", "/status.json", serve_status_json, 0, &for_page},
+    {"GET", "/metrics", serve_metrics, 0, &for_metrics},
+    {"GET", "/metrics/clients", serve_client_metrics, 0, &for_metrics},
+    {"GET", "/health/live", serve_liveness, 0, &for_everybody},
+    {"GET", "/health/ready", serve_readiness, 0, &for_everybody},
+    {0},
 };
-
-static const struct route {
-    const char *path;
-    void (*get)(struct monitor *m, struct http_request *r);
-    enum other_names other_names;
-} routes[] = {
-    {"/", serve_page, NOBODY},
-    {"/page.css", serve_stylesheet, NOBODY},
-    {"/page.js", serve_script, NOBODY},
-    {"/status.json", serve_status_json, NOBODY},
-    {"/metrics", serve_metrics, PROGRAMS},
-    {"/metrics/clients", serve_client_metrics, PROGRAMS},
-    {"/health/live", serve_liveness, EVERYBODY},
-    {"/health/ready", serve_readiness, EVERYBODY},
-};
-
-static bool is_own_host(const struct monitor *m, struct slice host)
-{
-    uint8_t ip[IP_BYTES];
-    int n_listeners, n_voters;
-    const struct config_listener *listeners = config_listeners(m->node->config, &n_listeners);
-    const struct config_voter *voters = config_voters(m->node->config, &n_voters);
-    bool own = host.len == 0 || ip_parse(host, ip) || slice_is_caseless(host, "localhost") ||
-               slice_is_caseless(host, m->machine) || slice_is_caseless(host, m->host);
-
-    for (int i = 0; i < n_listeners; i++)
-        own = own || slice_is_caseless(host, listeners[i].host) ||
-              slice_is_caseless(host, listeners[i].advertised_host);
-    for (int i = 0; i < n_voters; i++)
-        own = own || slice_is_caseless(host, voters[i].host);
-    return own;
-}
-
-static bool is_host_header_allowed(const struct monitor *m, const struct route *route,
-                                   const struct http_request *r)
-{
-    return route->other_names == EVERYBODY || is_own_host(m, r->host) ||
-           (route->other_names == PROGRAMS && !r->from_browser && !ip_is_loopback(m->at.ip));
-}
-
-static void route_http_request(void *arg, struct http_request *r)
-{
-    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
-        if (!slice_eq(r->path, SLICE(routes[i].path)))
-            continue;
-        if (is_host_header_allowed(arg, &routes[i], r))
-            routes[i].get(arg, r);
-        else
-            http_respond_static(
-                r, 403, TEXT_PLAIN,
-                SLICE("This node doesn't know that host name. Use its IP address, or the name "
-                      "in metrics.listener or advertised.listeners.\n"));
-        return;
-    }
-    http_respond_static(r, 404, TEXT_PLAIN,
-                        SLICE("Try /, /metrics, /metrics/clients, /health/live or /health/ready.\n"));
-}
 
 /* ---- start and stop ---- */
 
@@ -615,7 +532,7 @@ static void start_listening(struct msg *call)
 {
     struct monitor *m = container_of(call, struct monitor, open);
 
-    m->listen_err = http_listen(m->http, &m->at);
+    m->listen_err = port_open(&m->port);
     loop_return(call);
 }
 
@@ -640,14 +557,13 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
 {
     struct monitor *m = heap_alloc(node->heap, sizeof(*m));
 
-    *m = (struct monitor){.node = node, .at = *at, .host = host, .failed = failed, .failed_arg = arg};
-    host_name(node->io, m->machine, sizeof(m->machine));
+    *m = (struct monitor){.node = node, .failed = failed, .failed_arg = arg};
     m->loop = loop_start(node->io, LOOP_NET, "monitor");
     m->net = (struct net_loop){.node = node, .loop = m->loop, .config = node->config};
     pool_queue_init(&m->net.dialing, node->pool, DIALING_JOBS);
     list_init(&m->recount.link);
     m->recount.fire = health_recount;
-    m->http = http_new(node->io, m->loop, route_http_request, m);
+    port_init(&m->port, &m->net, host, at, routes);
     m->collector = collector_new(&m->net, &m->slot);
     m->pulse = collector_new(&m->net, NULL);
     m->lag_watch = lag_watch_new(&m->net, &m->slot);
@@ -679,7 +595,7 @@ static void on_collectors_stopped(struct msg *call)
     collector_drop(m->collector);
     collector_drop(m->pulse);
     lag_watch_drop(m->lag_watch);
-    http_drop(m->http);
+    port_drop(&m->port);
     loop_return(m->stopped);
 }
 
@@ -702,7 +618,7 @@ static void monitor_close(struct msg *msg)
 
     m->stopping = true;
     timer_stop(&m->recount);
-    http_stop(m->http, call_group_add(g, NULL));
+    http_stop(m->port.http, call_group_add(g, NULL));
     lag_watch_stop(m->lag_watch, call_group_add(g, NULL));
     if (m->reports > 0)
         m->reports_done = call_group_add(g, NULL);

@@ -19,11 +19,8 @@ enum node_stage {
     NODE_LEAVES, /* other brokers take over its partitions */
 };
 
-struct http_request;
 struct monitor;
 struct node_report;
-/* The http_handler of a node that has no cluster yet, and so no monitor: it is live, and not ready. Any NET loop. */
-void monitor_respond_while_forming(void *unused, struct http_request *r);
 /* `failed` runs on the control loop if the port can't be opened. The other functions may still be called then. */
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
                               const struct addr *at, void (*failed)(void *arg, enum err err), void *arg);

@@ -2,11 +2,12 @@
 #include "broker/server/forming.h"
 #include "base/account.h"
 #include "base/call.h"
+#include "base/text.h"
 #include "broker/api/handlers.h"
+#include "broker/monitor/port.h"
 #include "broker/peer/channel.h"
 #include "broker/server/server_internal.h"
 #include "net/client/client_security.h"
-#include "net/http/server.h"
 #include <stdio.h>
 
 enum { POLL_MS = 300, RESPONSE_TIMEOUT_MS = 2000, QUIET_MS = 1000, REMIND_MS = 10000, START_MORE_S = 60 };
@@ -30,8 +31,7 @@ struct forming {
     struct net_loop net;
     struct net_limits limits;
     struct listener_open listener; /* config is NULL on a node that has no controller listener */
-    struct http *http;             /* for health checks */
-    struct addr http_at;           /* port 0: there is no metrics.listener */
+    struct port port;              /* for health checks; its number is 0 if there is no metrics.listener */
     struct identity_query *v;
     struct machine *machines; /* what is known about v[i] */
     int n, self;
@@ -61,8 +61,6 @@ static void free_and_report_result(struct msg *msg)
     char cluster_id[sizeof(f->cluster_id)];
 
     memcpy(cluster_id, f->cluster_id, sizeof(cluster_id));
-    if (f->http)
-        http_drop(f->http);
     if (f->net.net)
         net_free(f->net.net);
     if (f->node.net_shared)
@@ -114,6 +112,7 @@ static void on_connections_closed(struct msg *call)
 {
     struct forming *f = container_of(call, struct forming, end);
 
+    port_drop(&f->port);
     loop_post(f->control, &f->end, on_network_closed);
 }
 
@@ -132,7 +131,7 @@ static void finish_forming(struct forming *f, enum err err, const char *cluster_
     g = call_group_new(f->node.heap, f->net.loop, call_begin(f->net.loop, &f->end, on_connections_closed));
     for (int i = 0; i < f->n; i++)
         channel_stop(f->v[i].channel, call_group_add(g, NULL));
-    http_stop(f->http, call_group_add(g, NULL));
+    http_stop(f->port.http, call_group_add(g, NULL));
     net_stop(f->net.net, 0, call_group_add(g, NULL));
     call_group_close(g);
 }
@@ -308,8 +307,8 @@ static void begin_network(struct msg *msg)
         finish_forming(f, err, "");
         return;
     }
-    if (f->http_at.port) /* the monitor tries again, and logs a failure */
-        (void)http_listen(f->http, &f->http_at);
+    if (f->port.at.port) /* the monitor tries again, and logs a failure */
+        (void)port_open(&f->port);
     for (int i = 0; i < f->n; i++)
         f->v[i].channel = channel_new(&o, "weir");
     f->timer.fire = query_all_machines;
@@ -324,6 +323,15 @@ static const struct handler *find_forming_handler(int16_t key)
 
     return logs_in || key == API_ApiVersions || key == API_NodeIdentity ? handler_find_controller(key) : NULL;
 }
+
+/* The node is live, and not ready. */
+static void serve_health(struct http_request *r)
+{
+    http_respond_text(r, slice_is(r->path, "/health/live") ? 200 : 503,
+                      "This node is starting: it waits for the other machines of its cluster.\n");
+}
+
+static const struct http_route routes[] = {{"GET", "/*", serve_health, 0, &for_everybody}, {0}};
 
 static void machine_add(struct forming *f, int32_t node, const char *name)
 {
@@ -399,8 +407,9 @@ static void begin_forming(struct msg *msg)
     f->node.pool = pool_start(f->node.io);
     pool_queue_init(&f->net.dialing, f->node.pool, DIALING_JOBS);
     f->net.net = net_new(f->node.net_shared, &f->net);
-    f->http = http_new(f->node.io, f->net.loop, monitor_respond_while_forming, NULL);
-    (void)metrics_listener_resolve(&f->node, &f->arena, &f->http_at);
+    struct addr at = {0};
+    const char *host = metrics_listener_resolve(&f->node, &f->arena, &at);
+    port_init(&f->port, &f->net, host, &at, routes);
     loop_post(f->net.loop, &f->begin, begin_network);
 }
 

@@ -1,371 +1,475 @@
+/*     ┌───────────────────────── keep-alive ──────────────────────────┐
+ *     ▼                                                               │
+ *   READING_HEAD ──► ADMITTING ──► READING_BODY ──► SERVING ──► RESPONDING ──► ENDING
+ *     └──────────────────┴── a refusal ──┴────────────────────────────┘
+ *
+ * 1. In ADMITTING and SERVING the server's owner has the request. So the connection has no deadline, and isn't freed.
+ * 2. Nothing is read between a request and the end of its response, because a client may close its half of the connection and still
+ *    wait. Only a live body needs to notice that the client has gone.
+ * 3. Only a complete request is followed by another one. So no part of a refused request is ever taken for a new one.
+ * 4. ENDING drops what the client may still send. Closing at once would reset the connection, and lose the response. */
 #include "net/http/server.h"
-#include "base/call.h"
 #include "base/check.h"
-#include "base/list.h"
 #include "base/text.h"
+#include "net/http/reader.h"
+#include "net/stream.h"
+#include <stdio.h>
 
-enum { CHUNK_HEAD = 10 /* eight digits and the end of the line */ };
+enum { READ_BYTES = 8192 };
 
-enum state {
-    READING,   /* the request */
-    HANDLING,  /* the handler has it */
-    SENDING,   /* the response */
-    FINISHING, /* all of it is sent or the client has gone */
-};
+enum state { READING_HEAD, ADMITTING, READING_BODY, SERVING, RESPONDING, ENDING };
+enum after_response { KEEP_ALIVE, CLOSE, DRAIN };
 
 struct conn {
-    struct sock sock;
+    struct stream stream;
     struct http *http;
     struct list link;
-    struct http_request request;
     struct timer deadline;
     enum state state;
-    bool closed;  /* the socket has ended */
-    bool chunked; /* the client speaks HTTP/1.1 */
-    bool last;    /* the piece under way is the last one */
-    struct http_body *body;
-    struct http_body static_body;
-    struct slice static_text;
-    struct bytes piece;
+    enum { OPEN, ABORTED, CLOSED } socket;
+
+    struct http_request request;
+    struct http_reader *reader; /* NULL: no byte of a request has arrived */
+    struct slice unread;        /* of `in` */
+    uint8_t in[READ_BYTES];
+
+    enum after_response after_response;
+    struct http_body *body; /* NULL: no piece follows */
+    bool is_live, is_chunked;
+    struct bytes piece; /* empty: nothing is being sent */
     struct part part;
-    struct out out;
-    size_t len;
-    char in[HTTP_REQUEST_MAX];
+    struct out out, interim;
 };
 
 struct http {
-    struct io *io;
+    struct http_options options;
     struct loop *loop;
     struct heap *heap;
-    http_handler handler;
-    void *arg;
     struct listener listener;
     bool listens;
-    struct list conns;
+    struct stream_tls tls;
+    struct stream_buffers tls_buffers;
+    struct pool_queue handshakes;
+    struct list conns; /* in the order in which they began to wait for their current request */
     int n_conns;
     struct msg *stopped;
 };
+
+/* ---- Connections ---- */
 
 static void set_deadline(struct conn *c, int64_t ms)
 {
     timer_set(c->http->loop, &c->deadline, loop_now(c->http->loop) + ms * NS_PER_MS);
 }
 
-static void conn_abort(struct conn *c)
+static void abort_conn(struct conn *c)
 {
-    sock_close(&c->sock);
-    sock_close(&c->sock);
+    if (c->socket != OPEN)
+        return;
+    c->socket = ABORTED;
+    stream_close(&c->stream);
+    stream_close(&c->stream); /* the second call discards what is queued */
 }
 
-static void on_conn_deadline(struct timer *timer)
+static void on_deadline(struct timer *timer)
 {
-    conn_abort(container_of(timer, struct conn, deadline));
+    abort_conn(container_of(timer, struct conn, deadline));
 }
 
-static void body_end(struct conn *c)
+static bool is_with_owner(const struct conn *c)
+{
+    return c->state == ADMITTING || c->state == SERVING;
+}
+
+static bool is_busy(const struct conn *c)
+{
+    return is_with_owner(c) || c->state == READING_BODY || c->is_live;
+}
+
+static void end_body(struct conn *c)
 {
     struct http_body *body = c->body;
 
     c->body = NULL;
-    if (body && body->end)
+    if (body)
         body->end(body);
 }
 
-/* Frees the connection once neither the socket nor the handler needs it. */
-static void conn_free(struct conn *c)
+static void end_request(struct conn *c)
+{
+    end_body(c);
+    bytes_drop(&c->piece);
+    arena_drop(&c->request.arena);
+    http_reader_drop(c->reader);
+    c->reader = NULL;
+    c->is_live = false;
+}
+
+static void free_conn(struct conn *c)
 {
     struct http *h = c->http;
 
-    if (!c->closed || c->state == HANDLING)
-        return;
-    body_end(c);
+    ASSERT(c->socket == CLOSED && !is_with_owner(c));
+    end_request(c);
     timer_stop(&c->deadline);
     list_remove(&c->link);
-    bytes_drop(&c->piece);
     heap_free(h->heap, c);
-    h->n_conns--;
-    if (h->n_conns == 0 && h->stopped)
+    if (--h->n_conns > 0)
+        return;
+    stream_buffers_drop(&h->tls_buffers);
+    if (h->stopped)
         loop_return(h->stopped);
 }
 
-/* ---- the response ---- */
-
-static void on_piece_sent(struct out *out, enum err err);
-
-static void piece_send(struct conn *c)
+/* Takes the request back from the owner. False: the client has gone, and `c` must not be used. */
+static bool enter_state(struct conn *c, enum state state)
 {
-    c->part = (struct part){.mem = bytes_slice(&c->piece), .len = c->piece.len};
-    c->out = (struct out){.v = &c->part, .n = 1, .done = on_piece_sent};
-    set_deadline(c, HTTP_SEND_MS);
-    sock_send(&c->sock, &c->out);
+    const bool is_open = c->socket == OPEN;
+
+    c->state = is_open ? state : ENDING;
+    if (c->socket == CLOSED)
+        free_conn(c);
+    return is_open;
 }
 
-/* Adds the next piece of the body, with chunked encoding if the client supports it. */
-static void piece_add(struct conn *c)
-{
-    size_t head = c->piece.len, len;
-    char size[CHUNK_HEAD + 1];
+/* ---- Routes ---- */
 
-    if (c->chunked)
-        memset(bytes_more(&c->piece, CHUNK_HEAD), '0', CHUNK_HEAD);
-    c->last = !c->body->more(c->body, &c->piece);
-    if (!c->chunked)
+static bool matches_path(struct slice pattern, struct slice path)
+{
+    if (pattern.p[pattern.len - 1] == '*')
+        path = slice_head(path, --pattern.len);
+    return slice_eq(pattern, path);
+}
+
+/* A null path matches every route. */
+static const struct http_route *find_route(const struct http *h, const char *method, struct slice path)
+{
+    for (const struct http_route *route = h->options.routes; route->method; route++)
+        if (strcmp(route->method, method) == 0 && (!path.p || matches_path(SLICE(route->path), path)))
+            return route;
+    return NULL;
+}
+
+static void add_allow_header(const struct http *h, struct bytes *to)
+{
+    for (const struct http_route *route = h->options.routes; route->method; route++)
+        if (route == find_route(h, route->method, SLICE_NULL))
+            bytes_printf(to, "%s%s", route == h->options.routes ? "Allow: " : ", ", route->method);
+    bytes_printf(to, "\r\n");
+}
+
+/* ---- The response ---- */
+
+static void read_request(struct conn *c);
+static void on_piece_sent(struct out *out, enum err err);
+
+static void finish_response(struct conn *c)
+{
+    end_request(c);
+    c->state = c->after_response == KEEP_ALIVE ? READING_HEAD : ENDING;
+    set_deadline(c, c->state == READING_HEAD ? HTTP_IDLE_MS : HTTP_REQUEST_MS);
+    list_remove(&c->link);
+    list_add(&c->http->conns, &c->link);
+    if (c->after_response == CLOSE) {
+        stream_close(&c->stream);
         return;
-    len = c->piece.len - head - CHUNK_HEAD;
-    if (len == 0) {
-        c->piece.len = head;
-    } else {
-        struct bytes text;
-        bytes_init(&text, c->http->heap);
-        bytes_printf(&text, "%08zx\r\n", len);
-        memcpy(size, text.p, CHUNK_HEAD);
-        bytes_drop(&text);
-        memcpy(c->piece.p + head, size, CHUNK_HEAD);
-        bytes_add(&c->piece, "\r\n", 2);
     }
-    if (c->last)
-        bytes_add(&c->piece, "0\r\n\r\n", 5);
+    stream_resume_reading(&c->stream);
+    if (c->state == READING_HEAD && c->unread.len > 0)
+        read_request(c);
+}
+
+static bool add_chunk(struct http_body *body, struct bytes *to)
+{
+    char size[sizeof("00000000\r\n")];
+    const size_t size_at = to->len, size_len = sizeof(size) - 1;
+
+    (void)bytes_more(to, size_len);
+    const bool has_more = body->more(body, to);
+    const size_t len = to->len - size_at - size_len;
+
+    (void)snprintf(size, sizeof(size), "%08x\r\n", (unsigned)len);
+    memcpy(to->p + size_at, size, size_len);
+    bytes_printf(to, "\r\n");
+    if (len == 0) /* an empty chunk would end the body */
+        to->len = size_at;
+    if (!has_more)
+        bytes_printf(to, "0\r\n\r\n");
+    return has_more;
+}
+
+/* Sends what c->piece has, together with the next piece of the body. */
+static void send_piece(struct conn *c)
+{
+    ASSERT(c->state == RESPONDING && c->socket == OPEN);
+    while (c->body) {
+        if (!(c->is_chunked ? add_chunk(c->body, &c->piece) : c->body->more(c->body, &c->piece)))
+            end_body(c);
+        if (c->piece.len > 0 || c->is_live)
+            break;
+    }
+    if (c->piece.len > 0) {
+        c->part = (struct part){.mem = bytes_slice(&c->piece), .len = c->piece.len};
+        c->out = (struct out){.v = &c->part, .n = 1, .done = on_piece_sent};
+        if (!c->is_live)
+            set_deadline(c, HTTP_PIECE_MS);
+        stream_send(&c->stream, &c->out);
+    } else if (!c->body) {
+        finish_response(c);
+    }
 }
 
 static void on_piece_sent(struct out *out, enum err err)
 {
     struct conn *c = container_of(out, struct conn, out);
 
-    if (err || c->last) {
-        c->state = FINISHING;
-        body_end(c);
-        sock_close(&c->sock);
-        return;
-    }
+    if (err || c->socket != OPEN)
+        return; /* on_closed() follows */
     c->piece.len = 0;
-    piece_add(c);
-    if (c->piece.len > 0)
-        piece_send(c);
-    else
-        on_piece_sent(out, E_OK);
+    send_piece(c);
 }
 
-const char *http_reason_phrase(int status)
+static const char *reason_phrase(int status)
 {
-    switch (status) {
-    case 200:
-        return "OK";
-    case 400:
-        return "Bad Request";
-    case 403:
-        return "Forbidden";
-    case 404:
-        return "Not Found";
-    case 405:
-        return "Method Not Allowed";
-    case 413:
-        return "Content Too Large";
-    default:
-        return "Service Unavailable";
-    }
+    static const struct {
+        int status;
+        const char *phrase;
+    } phrases[] = {{200, "OK"},
+                   {400, "Bad Request"},
+                   {401, "Unauthorized"},
+                   {403, "Forbidden"},
+                   {404, "Not Found"},
+                   {405, "Method Not Allowed"},
+                   {413, "Content Too Large"},
+                   {503, "Service Unavailable"}};
+
+    for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++)
+        if (phrases[i].status == status)
+            return phrases[i].phrase;
+    return "";
 }
 
-void http_respond(struct http_request *r, int status, const char *type, struct http_body *body)
+static enum after_response decide_after_response(const struct conn *c)
+{
+    const struct http_framing framing = http_reader_framing(c->reader);
+    const bool has_sent_all = c->state == SERVING || (c->state == ADMITTING && framing.body_min == 0);
+    /* With keep-alive, clients that send requests without a pause could keep all connections busy. */
+    const bool is_crowded = c->http->n_conns > c->http->options.conns_max / 2;
+
+    if (c->is_live || (has_sent_all && !framing.keep_alive))
+        return CLOSE;
+    return c->state == SERVING && !is_crowded ? KEEP_ALIVE : DRAIN;
+}
+
+/* Writes the head, except for the body's length and the empty line. Returns false like enter_state(). */
+static bool begin_response(struct conn *c, int status, const char *type)
+{
+    ASSERT(c->state < RESPONDING && c->piece.len == 0);
+    c->after_response = decide_after_response(c);
+    bytes_printf(&c->piece,
+                 "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nCache-Control: no-store\r\n"
+                 "X-Content-Type-Options: nosniff\r\n%s",
+                 status, reason_phrase(status), type, c->http->options.headers);
+    if (c->after_response != KEEP_ALIVE)
+        bytes_printf(&c->piece, "Connection: close\r\n");
+    if (status == 405)
+        add_allow_header(c->http, &c->piece);
+    return enter_state(c, RESPONDING);
+}
+
+void http_respond(struct http_request *r, int status, const char *type, struct slice text)
 {
     struct conn *c = container_of(r, struct conn, request);
 
-    ASSERT(c->state == HANDLING);
+    if (!begin_response(c, status, type))
+        return;
+    bytes_printf(&c->piece, "Content-Length: %zu\r\n\r\n", text.len);
+    bytes_add(&c->piece, text.p, text.len);
+    send_piece(c);
+}
+
+void http_respond_text(struct http_request *r, int status, const char *text)
+{
+    http_respond(r, status, HTTP_TEXT, SLICE(text));
+}
+
+void http_respond_in_pieces(struct http_request *r, const char *type, struct http_body *body)
+{
+    struct conn *c = container_of(r, struct conn, request);
+
+    ASSERT(c->state == SERVING);
     c->body = body;
-    if (c->closed) {
-        c->state = FINISHING;
-        conn_free(c);
+    c->is_live = body->is_live;
+    c->is_chunked = http_reader_framing(c->reader).is_http_1_1 && !c->is_live;
+    if (!begin_response(c, 200, type))
         return;
-    }
-    c->state = SENDING;
-    /* The security headers keep the page from loading foreign content, and from running names in the cluster as scripts. */
-    bytes_printf(
-        &c->piece,
-        "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nConnection: close\r\nCache-Control: no-store\r\n"
-        "Content-Security-Policy: default-src 'self'; img-src 'self' data:; frame-ancestors 'none'\r\n"
-        "X-Content-Type-Options: nosniff\r\n%s%s\r\n",
-        status, http_reason_phrase(status), type, status == 405 ? "Allow: GET\r\n" : "",
-        c->chunked ? "Transfer-Encoding: chunked\r\n" : "");
-    piece_add(c);
-    piece_send(c);
+    bytes_printf(&c->piece, "%s\r\n", c->is_chunked ? "Transfer-Encoding: chunked\r\n" : "");
+    if (c->is_live)
+        stream_resume_reading(&c->stream);
+    send_piece(c);
 }
 
-/* Writes the whole text at once. Returns false: no piece follows. */
-static bool write_static_body(struct http_body *body, struct bytes *to)
-{
-    const struct conn *c = container_of(body, struct conn, static_body);
-
-    bytes_add(to, c->static_text.p, c->static_text.len);
-    return false;
-}
-
-void http_respond_static(struct http_request *r, int status, const char *type, struct slice text)
+void http_resume(struct http_request *r)
 {
     struct conn *c = container_of(r, struct conn, request);
 
-    c->static_text = text;
-    c->static_body = (struct http_body){.more = write_static_body};
-    http_respond(r, status, type, &c->static_body);
+    ASSERT(c->is_live && c->body);
+    if (c->socket == OPEN && c->piece.len == 0)
+        send_piece(c);
 }
 
-/* ---- the request ---- */
+/* ---- The request ---- */
 
-#define TEXT_PLAIN "text/plain; charset=utf-8"
-
-struct slice http_header(const struct http_request *r, const char *name)
+static void begin_request(struct conn *c)
 {
-    struct slice rest = r->headers, value, key;
+    struct http *h = c->http;
 
-    while (slice_cut(&rest, '\n', &value))
-        if (slice_cut(&value, ':', &key) && value.p && slice_is_caseless(key, name))
-            return slice_trim(value);
-    return SLICE_NULL;
+    c->request = (struct http_request){.peer = c->request.peer, .arg = h->options.arg};
+    arena_init(&c->request.arena, h->heap, SIZE_MAX);
+    c->reader = http_reader_new(h->heap, &c->request);
+    set_deadline(c, HTTP_REQUEST_MS);
 }
 
-static void headers_read(struct http_request *r)
+static void refuse_long_body(struct http_request *r)
 {
-    struct slice host = http_header(r, "Host"), agent = http_header(r, "User-Agent");
-    bool brackets = host.len > 0 && host.p[0] == '[';
-    const uint8_t *stop = host.len ? memchr(host.p, brackets ? ']' : ':', host.len) : NULL;
-
-    r->host = stop ? slice_of(host.p + brackets, (size_t)(stop - host.p) - brackets) : host;
-    /* In some browsers a page may replace User-Agent, but it can't remove Accept-Language. */
-    r->from_browser = slice_is(slice_head(agent, 8), "Mozilla/") || http_header(r, "Accept-Language").p;
+    http_respond_text(r, 413,
+                      arena_printf(&r->arena, "The body of this request may have at most %zu bytes.\n",
+                                   r->route->body_max));
 }
 
-static int hex_digit(uint8_t c)
+static void read_request(struct conn *c)
 {
-    return c >= '0' && c <= '9'                     ? c - '0'
-           : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
-                                                    : -1;
-}
+    const struct http_options *o = &c->http->options;
+    struct http_request *r = &c->request;
 
-/* As in browsers, a '%' without two hexadecimal digits stands for itself. */
-static struct slice query_decode(struct slice text, struct arena *a)
-{
-    uint8_t *out = arena_alloc(a, text.len + 1);
-    size_t n = 0;
+    ASSERT(c->state == READING_HEAD || c->state == READING_BODY);
+    if (!c->reader)
+        begin_request(c);
+    const size_t pieces = http_reader_body_bytes(c->reader) / HTTP_PIECE;
 
-    for (size_t i = 0; i < text.len; i++) {
-        if (text.p[i] == '%' && i + 2 < text.len && hex_digit(text.p[i + 1]) >= 0 &&
-            hex_digit(text.p[i + 2]) >= 0) {
-            out[n++] = (uint8_t)(hex_digit(text.p[i + 1]) * 16 + hex_digit(text.p[i + 2]));
-            i += 2;
-        } else {
-            out[n++] = text.p[i] == '+' ? ' ' : text.p[i];
-        }
+    switch (http_read(c->reader, &c->unread, c->state == READING_HEAD ? o->head_max : r->route->body_max)) {
+    case READ_NEEDS_MORE:
+        ASSERT(c->unread.len == 0);
+        if (http_reader_body_bytes(c->reader) / HTTP_PIECE > pieces)
+            set_deadline(c, HTTP_PIECE_MS);
+        break;
+    case READ_HEAD:
+        timer_stop(&c->deadline);
+        c->state = ADMITTING;
+        r->route = find_route(c->http, r->method, r->path);
+        o->admit(r);
+        break;
+    case READ_COMPLETE:
+        ASSERT(c->state == READING_BODY);
+        timer_stop(&c->deadline);
+        c->state = SERVING;
+        r->route->serve(r);
+        break;
+    case READ_MALFORMED:
+        http_respond_text(r, 400, "This isn't an HTTP request.\n");
+        break;
+    case READ_TOO_LONG:
+        if (c->state == READING_HEAD)
+            http_respond_text(r, 400, "The headers of the request are too long.\n");
+        else
+            refuse_long_body(r);
+        break;
     }
-    return slice_of(out, n);
 }
 
-struct slice http_parameter(const struct http_request *r, const char *name, struct arena *a)
+static void on_interim_sent(struct out *out, enum err err)
 {
-    struct slice rest = r->query, value, key;
-
-    while (slice_cut(&rest, '&', &value))
-        if (slice_cut(&value, '=', &key) && slice_is(key, name))
-            return query_decode(value, a);
-    return SLICE_NULL;
+    (void)err; /* on_closed() gets it too */
 }
 
-size_t http_head_length(struct slice received)
+static void begin_body(struct conn *c)
 {
-    const uint8_t *end = memmem(received.p, received.len, "\r\n\r\n", 4);
+    static const char text[] = "HTTP/1.1 100 Continue\r\n\r\n";
+    static const struct part interim = {.mem = {(uint8_t *)text, sizeof(text) - 1}, .len = sizeof(text) - 1};
 
-    return end ? (size_t)(end - received.p) + 4 : 0;
-}
-
-bool http_request_parse(struct slice head, struct http_request *r)
-{
-    struct slice line, target;
-
-    *r = (struct http_request){0};
-    if (!slice_cut(&head, '\r', &line) || !slice_cut(&line, ' ', &r->method) ||
-        !slice_cut(&line, ' ', &target) || !line.p || !slice_is(slice_head(target, 1), "/"))
-        return false;
-    slice_cut(&target, '?', &r->path);
-    r->query = target;
-    r->version = line;
-    r->headers = head;
-    headers_read(r);
-    return true;
-}
-
-static void request_read(struct conn *c)
-{
-    const size_t len = http_head_length(slice_of(c->in, c->len));
-
-    if (!len && c->len == sizeof(c->in))
-        conn_abort(c);
-    if (!len)
-        return;
-    c->state = HANDLING;
-    timer_stop(&c->deadline);
-    if (!http_request_parse(slice_of(c->in, len), &c->request)) {
-        http_respond_static(&c->request, 400, TEXT_PLAIN, SLICE("This isn't an HTTP request.\n"));
-        return;
+    if (http_reader_framing(c->reader).is_http_1_1 &&
+        slice_is_caseless(http_header(&c->request, "Expect"), "100-continue")) {
+        c->interim = (struct out){.v = &interim, .n = 1, .done = on_interim_sent};
+        stream_send(&c->stream, &c->interim);
     }
-    c->chunked = slice_is(c->request.version, "HTTP/1.1");
-    if (!slice_is(c->request.method, "GET")) {
-        http_respond_static(&c->request, 405, TEXT_PLAIN,
-                            SLICE("Only GET is supported. Nothing can be changed here.\n"));
+    set_deadline(c, HTTP_PIECE_MS);
+    stream_resume_reading(&c->stream);
+    read_request(c);
+}
+
+void http_admit(struct http_request *r)
+{
+    struct conn *c = container_of(r, struct conn, request);
+
+    ASSERT(c->state == ADMITTING);
+    if (!find_route(c->http, r->method, SLICE_NULL))
+        http_respond_text(r, 405, "This method isn't supported here.\n");
+    else if (!r->route)
+        http_respond_text(r, 404, c->http->options.not_found);
+    else if (http_reader_framing(c->reader).body_min > r->route->body_max)
+        refuse_long_body(r);
+    else if (enter_state(c, READING_BODY))
+        begin_body(c);
+}
+
+/* ---- The socket ---- */
+
+static bool is_reading(const struct conn *c)
+{
+    return c->state == READING_HEAD || c->state == READING_BODY;
+}
+
+static void on_open(struct sock *s)
+{
+    (void)s; /* the client speaks first */
+}
+
+static struct slice get_buffer(struct sock *s)
+{
+    struct conn *c = container_of(s, struct conn, stream.sock);
+
+    return is_reading(c) || c->is_live || c->state == ENDING ? slice_of(c->in, sizeof(c->in)) : SLICE_NULL;
+}
+
+static void on_received(struct sock *s, size_t len)
+{
+    struct conn *c = container_of(s, struct conn, stream.sock);
+
+    if (!is_reading(c))
         return;
+    ASSERT(c->unread.len == 0);
+    c->unread = slice_of(c->in, len);
+    read_request(c);
+}
+
+static void on_closed(struct sock *s, enum err why)
+{
+    struct conn *c = container_of(s, struct conn, stream.sock);
+
+    c->socket = CLOSED;
+    if (!is_with_owner(c))
+        free_conn(c);
+}
+
+static const struct sock_ops conn_ops = {
+    .open = on_open, .get_buffer = get_buffer, .received = on_received, .closed = on_closed};
+
+/* Neither idle clients nor slow readers can keep a new client out. */
+static struct conn *choose_conn_to_close(struct http *h, struct conn *newest)
+{
+    struct conn *chosen = newest;
+
+    list_each (it, &h->conns) {
+        struct conn *c = container_of(it, struct conn, link);
+
+        if (c == newest || c->socket != OPEN || is_busy(c))
+            continue;
+        if (c->state != RESPONDING)
+            return c;
+        if (chosen == newest)
+            chosen = c;
     }
-    c->http->handler(c->http->arg, &c->request);
-}
-
-static void on_conn_open(struct sock *s)
-{
-    (void)s;
-}
-
-static struct slice conn_get_buffer(struct sock *s)
-{
-    struct conn *c = container_of(s, struct conn, sock);
-
-    return c->state == READING ? slice_of(c->in + c->len, sizeof(c->in) - c->len) : SLICE_NULL;
-}
-
-static void on_conn_received(struct sock *s, size_t len)
-{
-    struct conn *c = container_of(s, struct conn, sock);
-
-    c->len += len;
-    request_read(c);
-}
-
-static void on_conn_closed(struct sock *s, enum err why)
-{
-    struct conn *c = container_of(s, struct conn, sock);
-
-    (void)why;
-    c->closed = true;
-    conn_free(c);
-}
-
-static const struct sock_ops conn_ops = {.open = on_conn_open,
-                                         .get_buffer = conn_get_buffer,
-                                         .received = on_conn_received,
-                                         .closed = on_conn_closed};
-
-static struct conn *oldest_conn_in_state(struct http *h, enum state state)
-{
-    list_each (it, &h->conns)
-        if (container_of(it, struct conn, link)->state == state)
-            return container_of(it, struct conn, link);
-    return NULL;
-}
-
-/* Closes one connection in favor of a new one, so that neither idle clients nor slow readers block health checks. */
-static void surplus_close(struct http *h, struct conn *newest)
-{
-    struct conn *c = oldest_conn_in_state(h, READING), *slow = oldest_conn_in_state(h, SENDING);
-
-    if (c == newest && slow)
-        c = slow;
-    if (!c)
-        return;
-    c->state = FINISHING;
-    conn_abort(c);
+    return chosen;
 }
 
 static void on_conn_arrived(struct listener *l, int ticket, const struct addr *peer)
@@ -373,29 +477,40 @@ static void on_conn_arrived(struct listener *l, int ticket, const struct addr *p
     struct http *h = container_of(l, struct http, listener);
     struct conn *c = heap_alloc(h->heap, sizeof(*c));
 
-    (void)peer;
     c->http = h;
+    c->request.peer = *peer;
     bytes_init(&c->piece, h->heap);
     list_add(&h->conns, &c->link);
     list_init(&c->deadline.link);
-    c->deadline.fire = on_conn_deadline;
-    h->n_conns++;
-    sock_adopt(h->loop, &c->sock, &conn_ops, ticket);
+    c->deadline.fire = on_deadline;
+    stream_adopt(&c->stream, h->loop, &conn_ops, ticket, &h->tls);
     set_deadline(c, HTTP_REQUEST_MS);
-    if (h->n_conns > HTTP_CONNS_MAX)
-        surplus_close(h, c);
+    if (++h->n_conns > h->options.conns_max)
+        abort_conn(choose_conn_to_close(h, c));
 }
 
-/* ---- the server ---- */
+/* ---- The server ---- */
 
-struct http *http_new(struct io *io, struct loop *loop, http_handler handler, void *arg)
+struct http *http_new(struct io *io, struct loop *loop, const struct http_options *options)
 {
     struct http *h = heap_alloc(io_heap(io), sizeof(*h));
 
-    *h = (struct http){.io = io, .loop = loop, .heap = io_heap(io), .handler = handler, .arg = arg};
-    h->listener.arrived = on_conn_arrived;
+    *h = (struct http){.options = *options,
+                       .loop = loop,
+                       .heap = io_heap(io),
+                       .listener = {.arrived = on_conn_arrived, .waits_for_data = options->waits_for_data},
+                       .tls = {.io = io, .buffers = &h->tls_buffers, .handshakes = &h->handshakes},
+                       .tls_buffers = {.heap = io_heap(io)}};
+    if (options->pool)
+        pool_queue_init(&h->handshakes, options->pool, 1);
     list_init(&h->conns);
     return h;
+}
+
+void http_set_tls(struct http *h, struct tls_context *tls)
+{
+    ASSERT(h->options.pool);
+    h->tls.context = tls;
 }
 
 enum err http_listen(struct http *h, struct addr *at)
@@ -406,13 +521,13 @@ enum err http_listen(struct http *h, struct addr *at)
     return err;
 }
 
-bool http_is_busy(const struct http *h)
+int http_count_busy(const struct http *h)
 {
-    int handling = 0;
+    int n = 0;
 
     list_each (it, &h->conns)
-        handling += container_of(it, struct conn, link)->state == HANDLING;
-    return handling > HTTP_CONNS_MAX * 3 / 4;
+        n += is_busy(container_of(it, struct conn, link));
+    return n;
 }
 
 void http_stop(struct http *h, struct msg *call)
@@ -420,8 +535,8 @@ void http_stop(struct http *h, struct msg *call)
     if (h->listens)
         listener_close(&h->listener);
     h->listens = false;
-    list_each_safe (it, &h->conns)
-        conn_abort(container_of(it, struct conn, link));
+    list_each (it, &h->conns)
+        abort_conn(container_of(it, struct conn, link));
     h->stopped = call;
     if (h->n_conns == 0)
         loop_return(call);

@@ -1,56 +1,73 @@
-/* A small HTTP server for the status page, metrics and health checks: GET only, one request per connection.
- * Loop:   one NET loop.
- * Memory: HTTP_CONNS_MAX connections, each with a request of HTTP_REQUEST_MAX bytes and a piece of a response. One more
- *         closes the oldest one whose request isn't complete, else the oldest one whose response is being sent, else itself.
- *         Responses are made piece by piece while they are sent, so a long response never is in memory as a whole.
- * Always: a connection is closed if its request is longer, if the request isn't complete after HTTP_REQUEST_MS, or if the
- *         client reads nothing of the response for HTTP_SEND_MS. */
+/* An HTTP/1.1 server with a table of routes. README.md has the recipe for a new route.
+ *
+ *   the head arrives ──► admit() ──http_admit()──► the body arrives ──► the route's serve() ──► http_respond()
+ *                           └── a refusal ──────────────────────────────────────────────────────────┘
+ *
+ * Loop:   one NET loop. Only http_new() and http_drop() may run on another.
+ * Order:  a connection has one request at a time. admit() and serve() may go on later, and the request stays valid until they do, even if
+ *         the client has gone. If the body never arrives, serve() isn't called: so admit() keeps its results in the request's arena.
+ * Memory: `conns_max` connections, each with a head and a piece of a response. Only an admitted request has a body.
+ * Always: 1. One connection too many closes the one that has waited longest for a request, else the oldest one that is getting a response,
+ *            else itself. It never closes a busy one: see http_count_busy().
+ *         2. A client has HTTP_REQUEST_MS for a head, HTTP_PIECE_MS for each piece of a body in either direction, and HTTP_IDLE_MS between
+ *            two requests.
+ *         3. While more than half of the connections are in use, each response ends its connection. */
 #pragma once
-#include "base/io.h"
+#include "net/http/request.h"
 
-enum {
-    HTTP_CONNS_MAX = 32,
-    HTTP_REQUEST_MAX = 8192,
-    HTTP_PIECE = 64 * 1024,
-    HTTP_REQUEST_MS = 5000,
-    HTTP_SEND_MS = 20000
+#define HTTP_TEXT "text/plain; charset=utf-8"
+
+enum { HTTP_PIECE = 64 * 1024, HTTP_REQUEST_MS = 5000, HTTP_PIECE_MS = 20000, HTTP_IDLE_MS = 75000 };
+
+struct http_route {
+    const char *method;
+    const char *path; /* a star at its end matches any rest */
+    void (*serve)(struct http_request *r);
+    size_t body_max;
+    const void *data; /* for admit() and serve() */
 };
 
-/* A response's body. `more` appends the next piece, about HTTP_PIECE bytes, and returns false after the last one. `end` runs once, even if
- * the client disconnects, and may free `body`. `end` may be NULL. */
-struct http_body {
-    bool (*more)(struct http_body *body, struct bytes *to);
-    void (*end)(struct http_body *body);
+struct pool;
+struct http_options {                /* what it points to must outlive the server */
+    const struct http_route *routes; /* the first match counts; a row of zeros ends them */
+    /* Gets every request, also one without a route, and calls http_admit() or responds. */
+    void (*admit)(struct http_request *r);
+    void *arg;
+    const char *headers;   /* lines for every response, each with its \r\n */
+    const char *not_found; /* the text of a 404 */
+    int conns_max;
+    size_t head_max;
+    bool waits_for_data; /* as in struct listener */
+    struct pool *pool;   /* for TLS handshakes; NULL: it never has TLS */
 };
-
-struct http_request {
-    struct slice method, version, headers;
-    struct slice path;  /* without what follows a '?' */
-    struct slice query; /* what follows the '?' */
-    struct slice host;  /* of the header Host, without the port and without brackets; null: there is none */
-    bool from_browser;  /* it has a header that browsers send and monitoring programs don't */
-};
-
-/* These five functions are pure. `weir ui` uses them, too. */
-size_t http_head_length(struct slice received); /* including the empty line; 0: the head isn't complete */
-/* Reads "GET /path?query HTTP/1.1" and the header lines. `r` points into `head`. False: it is no request. */
-bool http_request_parse(struct slice head, struct http_request *r);
-struct slice http_header(const struct http_request *r, const char *name); /* null: there is none */
-const char *http_reason_phrase(int status);
-/* Returns the decoded value of a parameter in the query, allocated from `a`. Null: there is no such parameter. */
-struct slice http_parameter(const struct http_request *r, const char *name, struct arena *a);
 
 struct http;
-/* Calls http_respond() once for each request, at once or later. */
-typedef void (*http_handler)(void *arg, struct http_request *r);
-struct http *http_new(struct io *io, struct loop *loop, http_handler handler, void *arg);
-enum err http_listen(struct http *h, struct addr *at); /* port 0 is filled in */
-/* True if most connections wait for http_respond(). They can't be closed for new ones, so slow requests should be refused now. */
-bool http_is_busy(const struct http *h);
-/* type: the media type. */
-void http_respond(struct http_request *r, int status, const char *type, struct http_body *body);
-/* The same for bytes that outlive the server. */
-void http_respond_static(struct http_request *r, int status, const char *type, struct slice text);
+struct tls_context;
+struct http *http_new(struct io *io, struct loop *loop, const struct http_options *options);
+void http_set_tls(struct http *h, struct tls_context *tls); /* for new connections; lent; NULL: plain text */
+enum err http_listen(struct http *h, struct addr *at);      /* port 0 is filled in */
+/* Counts the requests between admit() and their response, and those with a live body. admit() must keep this below `conns_max`. That also
+ * bounds the memory of bodies. */
+int http_count_busy(const struct http *h);
 /* Closes everything. Returns `call` when every connection has ended and every request has its response. */
 void http_stop(struct http *h, struct msg *call);
 void http_drop(struct http *h);
+
+/* Lets a request go on to its route. The server itself refuses it if there is none, or if its body is too long. */
+void http_admit(struct http_request *r);
+/* Copies `text`. type: the media type. The request must not be used afterwards. */
+void http_respond(struct http_request *r, int status, const char *type, struct slice text);
+void http_respond_text(struct http_request *r, int status, const char *text);
+
+/* A body that is made while it is sent, so that it never is in memory as a whole. */
+struct http_body {
+    /* Appends the next piece, about HTTP_PIECE bytes. Returns false after the last one. */
+    bool (*more)(struct http_body *body, struct bytes *to);
+    /* Runs once, even if the client disconnects, and may free `body`. It ends the request. */
+    void (*end)(struct http_body *body);
+    /* A live body may have nothing to append, and then waits for http_resume(). It has no time limit, so it is for trusted clients. It ends
+     * together with its connection. */
+    bool is_live;
+};
+void http_respond_in_pieces(struct http_request *r, const char *type, struct http_body *body); /* 200 */
+void http_resume(struct http_request *r); /* may call `more` and `end` */

@@ -44,7 +44,7 @@ class Server(Ui):
         return self.call("sql", sql, code=1)[-1]["error"]
 
     def children(self):
-        return [int(pid) for pid in Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split()]
+        return [int(pid) for file in Path(f"/proc/{self.pid}/task").glob("*/children") for pid in file.read_text().split()]
 
 
 def next_event(response, name):

@@ -35,6 +35,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
          (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|xxhash\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/codec\w*\.c"),
          (r"pcre2\.h", r"base/regex\.c"),
          (r"jansson\.h", r"net/sasl/jwt\.c|tools/.*"),
+         (r"llhttp\.h|http_parser\.h", r"net/http/reader\.c"),
          (r"protobuf-c/.*", r"proto/protobuf\.h"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
          (r"otlp\.pb-c\.h", r"broker/services/telemetry/payload\.c"),
@@ -64,6 +65,7 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
               (r"net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS\d+|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"(a2i|OSSL|X509at|PBE2?PARAM|PBKDF2PARAM)_\w+"),
               (r"net/sasl/jwt", r"json_(loadb|delete|(object|array|string|number)_\w+)"),
+              (r"net/http/reader", r"llhttp_\w+|http_(parser_\w+|method_str|should_keep_alive)"),
               (r"quorum/\w+", r"raft_\w+")]
 # base/io_uv* may do everything, but for what libuv would do behind our back.
 BANNED_UV = re.compile(r"uv_(fs_\w+|queue_work|read_start|write2?|try_write2?|tcp_\w+|pipe_\w+|udp_\w+|getaddrinfo|"

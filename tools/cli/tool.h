@@ -28,6 +28,7 @@ struct tool_world {
                  char **argv); /* from this program's directory; returns only if that fails */
     /* Long work on the main thread follows: Ctrl-C ends the process at once. */
     void (*interruptible)(void *arg);
+    int (*socket_ticket)(struct io *io, int fd); /* see io_uv_socket_ticket() */
     /* Lets the event loops run briefly. NULL except in the simulator, where loops have no threads of their own. */
     void (*yield)(void *arg);
     void *arg;

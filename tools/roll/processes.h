@@ -1,5 +1,5 @@
 /* Starts and signals other processes, for `weir lab`, `weir roll` and `weir ui`.
- * Loop: the main thread. */
+ * Loop: one thread, which outlives the children of process_start_self(). */
 #pragma once
 #include <stdbool.h>
 #include <sys/types.h>

@@ -3,7 +3,6 @@
 #include "tools/cli/commands.h"
 #include "tools/client/session.h"
 #include "tools/ui/server.h"
-#include <errno.h>
 #include <inttypes.h>
 
 /* clang-format off */
@@ -57,39 +56,39 @@ static void print_address(struct tool *t, const struct ui_options *options, uint
         "Open this address in a browser. Keep it secret: it gives your access to the cluster. Ctrl-C stops.");
 }
 
-static void serve(struct tool *t, const char *host, uint16_t port, bool is_loopback)
+static void serve(struct tool *t, const char *host, struct addr at)
 {
     const struct ui_options options = {.host = host,
                                        .secret = make_secret(t),
                                        .bootstrap = t->options.bootstrap,
                                        .command_config = flag_text(&t->flags, "command-config"),
                                        .read_only = flag_given(&t->flags, "read-only")};
-    struct ui_server *server = ui_server_new(t->heap, &options, &port);
+    struct ui_server *server;
+    const enum err err = ui_server_start(t, &options, &at, &server);
 
-    if (!server) {
-        tool_fail(t, "port %d of %s can't be used: %s; choose another with --port or --host", port, host,
-                  strerror(errno));
+    if (err) {
+        tool_fail(t, "port %d of %s can't be used: %s; choose another with --port or --host", at.port, host,
+                  err == E_NOENT ? "this machine has no such address" : err_text(err));
         return;
     }
-    print_address(t, &options, port);
-    if (!is_loopback)
+    print_address(t, &options, at.port);
+    if (!ip_is_loopback(at.ip))
         tool_warn(t,
                   "The page listens on %s without TLS: whoever can watch that network can read the secret.",
                   host);
-    ui_server_run(server);
-    ui_server_drop(server);
+    ui_server_wait(server);
 }
 
 void cmd_ui(struct tool *t)
 {
     const int64_t port = flag_number(&t->flags, "port");
     const char *host = flag_text(&t->flags, "host");
-    uint8_t ip[IP_BYTES];
+    struct addr at = {.port = (uint16_t)port};
 
     if (port < 0 || port > UINT16_MAX)
         tool_usage(t, "--port takes a number up to %d, not %" PRId64, UINT16_MAX, port);
-    else if (!ip_parse(SLICE(host), ip))
+    else if (!ip_parse(SLICE(host), at.ip))
         tool_usage(t, "--host takes an IP address, such as 0.0.0.0, not \"%s\"", host);
     else if (check_cluster(t))
-        serve(t, host, (uint16_t)port, ip_is_loopback(ip));
+        serve(t, host, at);
 }

@@ -2,9 +2,21 @@
 #include "base/crypto.h"
 #include "base/json.h"
 #include "base/text.h"
+#include "base/vector.h"
 #include "metadata/topic_name.h"
-#include "net/http/server.h"
 #include "tools/ui/files.h"
+
+enum { CONNS_MAX = 128, COMMANDS_MAX = 32 };
+enum { HEAD_MAX = 64 << 10 }; /* browsers also send the cookies of all other servers on this host */
+
+/* The page can run only its own files, can't turn text into HTML, talks only to this server, and can't be embedded in another page. */
+static const char HEADERS[] =
+    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; "
+    "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
+    "require-trusted-types-for 'script'\r\n"
+    "Cross-Origin-Opener-Policy: same-origin\r\n"
+    "Cross-Origin-Resource-Policy: same-origin\r\n"
+    "Referrer-Policy: same-origin\r\n";
 
 /* A parameter of a request becomes the command's flag of the same name. The command checks numbers and dates. */
 struct parameter {
@@ -14,44 +26,11 @@ struct parameter {
     const char *otherwise; /* the flag to pass if the request lacks the parameter; NULL: none */
 };
 
-struct route {
-    const char *path;
-    const char *command;
+struct command {
+    const char *words;
     enum { READS, WRITES, TAKES_READ_ONLY_FLAG } access;
     struct parameter parameters[8]; /* until one without a name */
 };
-
-/* clang-format off */
-static const struct route routes[] = {
-    {"/api/topics", "topics --json --describe", READS,
-     {{"topic", .kind = TOPIC_PATTERN}}},
-    {"/api/offsets", "get-offsets --json", READS,
-     {{"time", .is_required = true}, {"topic", .kind = TOPIC_PATTERN}}},
-    {"/api/configs", "configs --json --describe --all", READS,
-     {{"topic", TOPIC, .is_required = true}}},
-    {"/api/create-topic", "topics --json --create", WRITES,
-     {{"topic", TOPIC, .is_required = true}, {"partitions", .kind = TEXT}, {"replication-factor", .kind = TEXT},
-      {"config", .kind = TEXT}}},
-    {"/api/alter-configs", "configs --json --alter", WRITES,
-     {{"topic", TOPIC, .is_required = true}, {"add-config", .kind = TEXT}, {"delete-config", .kind = TEXT}}},
-    {"/api/apply-preview", "apply /proc/self/fd/0 --json --dry-run", .access = READS},
-    {"/api/groups", "groups --json --list", .access = READS},
-    {"/api/consumer-groups", "consumer-groups --json --describe", READS,
-     {{"group", .otherwise = "--all-groups"}}},
-    {"/api/reset-preview", "consumer-groups --json --reset-offsets --dry-run", READS,
-     {{"group", .is_required = true}, {"topic", TOPIC, .otherwise = "--all-topics"},
-      {"to-earliest", .kind = NO_VALUE}, {"to-latest", .kind = NO_VALUE},
-      {"to-offset", .kind = TEXT}, {"shift-by", .kind = TEXT}, {"to-datetime", .kind = TEXT}}},
-    {"/api/reset", "consumer-groups --json --reset-offsets --execute --from-file=/proc/self/fd/0", WRITES,
-     {{"group", .is_required = true}}},
-    {"/api/sql", "sql --events", .access = TAKES_READ_ONLY_FLAG},
-};
-/* clang-format on */
-
-struct ui_response ui_refusal(int status, const char *sentence)
-{
-    return (struct ui_response){.status = status, .type = "text/plain", .text = SLICE(sentence)};
-}
 
 /* ---- access ---- */
 
@@ -81,7 +60,28 @@ static bool has_secret(const struct http_request *r, const char *secret, struct 
     return secret_eq(http_header(r, "Authorization"), SLICE(expected));
 }
 
-/* ---- commands ---- */
+static void admit(struct http_request *r)
+{
+    struct ui_options *options = r->arg;
+    const struct command *command = r->route ? r->route->data : NULL;
+    const bool needs_secret = command || strcmp(r->method, "POST") == 0;
+
+    if (!is_allowed_host(options, http_host(r)))
+        http_respond_text(r, 403, "Use the address 127.0.0.1.");
+    else if (!is_same_origin(r, &r->arena))
+        http_respond_text(r, 403, "Other web sites can't use this page.");
+    else if (needs_secret && !has_secret(r, options->secret, &r->arena))
+        http_respond_text(r, 403,
+                          "The secret is missing or wrong. Open the address that `weir ui` has printed.");
+    else if (command && options->read_only && command->access == WRITES)
+        http_respond_text(r, 403, "Nothing can be changed, because `weir ui` runs with --read-only.");
+    else if (command && options->count_commands(options) > COMMANDS_MAX)
+        http_respond_text(r, 503, "Too many queries are running. Stop one, and try again.");
+    else
+        http_admit(r);
+}
+
+/* ---- routes ---- */
 
 /* Returns NULL if the value is invalid. */
 static char *parameter_to_flag(const struct parameter *p, struct slice value, struct arena *a)
@@ -98,81 +98,101 @@ static char *parameter_to_flag(const struct parameter *p, struct slice value, st
     return arena_printf(a, "--%s=%.*s", p->name, (int)value.len, value.p);
 }
 
-static struct ui_response build_command(const struct ui_options *options, const struct route *route,
-                                        const struct http_request *r, struct arena *a)
+static void serve_command(struct http_request *r)
 {
-    struct ui_response out = {.status = 200, .type = "application/x-ndjson"};
-    const struct slice length = http_header(r, "Content-Length");
+    const struct ui_options *options = r->arg;
+    const struct command *command = r->route->data;
+    struct arena *a = &r->arena;
+    VECTOR(char *) argv = {0};
 
-    if (options->read_only && route->access == WRITES)
-        return ui_refusal(403, "Nothing can be changed, because `weir ui` runs with --read-only.");
-    if (http_header(r, "Transfer-Encoding").p ||
-        (length.p && !slice_int(length, 0, INT64_MAX, &out.input_len)))
-        return ui_refusal(400, "A request with a body needs a valid Content-Length.");
-    if (out.input_len > UI_BODY_MAX)
-        return ui_refusal(413, arena_printf(a, "A request may have at most %d MiB.", UI_BODY_MAX >> 20));
-
-    for (char *words = arena_printf(a, "weir %s", route->command); words;)
-        *vector_add(a, &out.argv) = strsep(&words, " ");
-    for (const struct parameter *p = route->parameters; p->name; p++) {
-        const struct slice value = http_parameter(r, p->name, a);
+    for (char *words = arena_printf(a, "weir %s", command->words); words;)
+        *vector_add(a, &argv) = strsep(&words, " ");
+    for (const struct parameter *p = command->parameters; p->name; p++) {
+        const struct slice value = http_parameter(r, p->name);
         char *flag = value.p ? parameter_to_flag(p, value, a) : (char *)p->otherwise;
 
-        if (flag)
-            *vector_add(a, &out.argv) = flag;
-        else if (value.p || p->is_required)
-            return ui_refusal(400, arena_printf(a, "The request names no valid %s.", p->name));
+        if (flag) {
+            *vector_add(a, &argv) = flag;
+        } else if (value.p || p->is_required) {
+            http_respond_text(r, 400, arena_printf(a, "The request names no valid %s.", p->name));
+            return;
+        }
     }
-    if (options->read_only && route->access == TAKES_READ_ONLY_FLAG)
-        *vector_add(a, &out.argv) = "--read-only";
-    *vector_add(a, &out.argv) = arena_printf(a, "--bootstrap-server=%s", options->bootstrap);
+    if (options->read_only && command->access == TAKES_READ_ONLY_FLAG)
+        *vector_add(a, &argv) = "--read-only";
+    *vector_add(a, &argv) = arena_printf(a, "--bootstrap-server=%s", options->bootstrap);
     if (options->command_config)
-        *vector_add(a, &out.argv) = arena_printf(a, "--command-config=%s", options->command_config);
-    *vector_add(a, &out.argv) = NULL;
-    return out;
+        *vector_add(a, &argv) = arena_printf(a, "--command-config=%s", options->command_config);
+    *vector_add(a, &argv) = NULL;
+    options->run_command(r, argv.v);
 }
 
-static struct ui_response describe_server(const struct ui_options *options, struct arena *a)
+static void serve_description(struct http_request *r)
 {
-    struct ui_response out = {.status = 200, .type = "application/json"};
+    const struct ui_options *options = r->arg;
     struct bytes text;
     struct json j = {.out = &text};
 
-    bytes_init(&text, a->heap);
+    bytes_init(&text, r->arena.heap);
     json_open(&j, NULL, '{');
     json_str(&j, "cluster", options->bootstrap);
     json_bool(&j, "readOnly", options->read_only);
     json_close(&j, '}');
-    out.text = arena_copy(a, bytes_slice(&text));
+    http_respond(r, 200, "application/json; charset=utf-8", bytes_slice(&text));
     bytes_drop(&text);
-    return out;
 }
 
-struct ui_response ui_route(const struct ui_options *options, struct slice head, struct arena *a)
+static void serve_file(struct http_request *r)
 {
-    struct http_request r;
+    const char *type;
+    const struct slice file = ui_find_file(r->path, &type);
 
-    if (!http_request_parse(head, &r))
-        return ui_refusal(400, "This isn't an HTTP request.");
-    if (!is_allowed_host(options, r.host))
-        return ui_refusal(403, "Use the address 127.0.0.1.");
-    if (!is_same_origin(&r, a))
-        return ui_refusal(403, "Other web sites can't use this page.");
-    if (slice_is(r.method, "GET")) {
-        struct ui_response file = {.status = 200};
+    if (file.p)
+        http_respond(r, 200, arena_printf(&r->arena, "%s; charset=utf-8", type), file);
+    else
+        http_respond_text(r, 404, "There is no such file.");
+}
 
-        file.text = ui_find_file(r.path, &file.type);
-        return file.text.p ? file : ui_refusal(404, "There is no such file.");
-    }
-    if (!slice_is(r.method, "POST"))
-        return ui_refusal(405, "Only GET and POST are supported.");
-    if (!has_secret(&r, options->secret, a))
-        return ui_refusal(403,
-                          "The secret is missing or wrong. Open the address that `weir ui` has printed.");
-    if (slice_is(r.path, "/api/server"))
-        return describe_server(options, a);
-    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++)
-        if (slice_is(r.path, routes[i].path))
-            return build_command(options, &routes[i], &r, a);
-    return ui_refusal(404, "There is no such request.");
+/* clang-format off */
+#define COMMAND(path, ...) {"POST", path, serve_command, UI_BODY_MAX, &(const struct command){__VA_ARGS__}}
+
+static const struct http_route routes[] = {
+    {"GET", "/*", serve_file, 0, NULL},
+    {"POST", "/api/server", serve_description, 0, NULL},
+    COMMAND("/api/topics", "topics --json --describe", READS,
+     {{"topic", .kind = TOPIC_PATTERN}}),
+    COMMAND("/api/offsets", "get-offsets --json", READS,
+     {{"time", .is_required = true}, {"topic", .kind = TOPIC_PATTERN}}),
+    COMMAND("/api/configs", "configs --json --describe --all", READS,
+     {{"topic", TOPIC, .is_required = true}}),
+    COMMAND("/api/create-topic", "topics --json --create", WRITES,
+     {{"topic", TOPIC, .is_required = true}, {"partitions", .kind = TEXT}, {"replication-factor", .kind = TEXT},
+      {"config", .kind = TEXT}}),
+    COMMAND("/api/alter-configs", "configs --json --alter", WRITES,
+     {{"topic", TOPIC, .is_required = true}, {"add-config", .kind = TEXT}, {"delete-config", .kind = TEXT}}),
+    COMMAND("/api/apply-preview", "apply /proc/self/fd/0 --json --dry-run", .access = READS),
+    COMMAND("/api/groups", "groups --json --list", .access = READS),
+    COMMAND("/api/consumer-groups", "consumer-groups --json --describe", READS,
+     {{"group", .otherwise = "--all-groups"}}),
+    COMMAND("/api/reset-preview", "consumer-groups --json --reset-offsets --dry-run", READS,
+     {{"group", .is_required = true}, {"topic", TOPIC, .otherwise = "--all-topics"},
+      {"to-earliest", .kind = NO_VALUE}, {"to-latest", .kind = NO_VALUE},
+      {"to-offset", .kind = TEXT}, {"shift-by", .kind = TEXT}, {"to-datetime", .kind = TEXT}}),
+    COMMAND("/api/reset", "consumer-groups --json --reset-offsets --execute --from-file=/proc/self/fd/0", WRITES,
+     {{"group", .is_required = true}}),
+    COMMAND("/api/sql", "sql --events", .access = TAKES_READ_ONLY_FLAG),
+    {0},
+};
+/* clang-format on */
+
+struct http_options ui_http_options(struct ui_options *options)
+{
+    return (struct http_options){.routes = routes,
+                                 .admit = admit,
+                                 .arg = options,
+                                 .headers = HEADERS,
+                                 .not_found = "There is no such request.",
+                                 .conns_max = CONNS_MAX,
+                                 .head_max = HEAD_MAX,
+                                 .waits_for_data = true};
 }

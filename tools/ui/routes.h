@@ -1,10 +1,12 @@
-/* Decides what a request to `weir ui` gets. README.md lists the requests. Pure.
+/* Decides what a request to `weir ui` gets. README.md lists the requests.
  *
  * Always: 1. Without the secret, a request gets a file of the page or a refusal.
  *         2. A command comes from a fixed table. A parameter becomes only the value of a flag, as in --group=NAME.
- *         3. With `read_only`, no command changes the cluster. */
+ *         3. With `read_only`, no command changes the cluster.
+ *         4. Only a request with the secret keeps a connection busy. So other users of the machine can neither use up the connections nor
+ *            end a command. */
 #pragma once
-#include "base/vector.h"
+#include "net/http/server.h"
 
 #define UI_DEFAULT_HOST "127.0.0.1"
 
@@ -16,16 +18,8 @@ struct ui_options {
     const char *bootstrap;
     const char *command_config; /* a path; NULL: none */
     bool read_only;
+    int (*count_commands)(struct ui_options *options); /* including those whose requests are still arriving */
+    void (*run_command)(struct http_request *r, char *const *argv); /* responds */
 };
 
-struct ui_response {
-    int status;
-    const char *type;    /* the media type */
-    struct slice text;   /* the body, unless a command writes it */
-    VECTOR(char *) argv; /* the command, with NULL at the end; empty: none */
-    int64_t input_len;   /* the length of the request's body, which is the command's stdin */
-};
-
-/* head: the request up to its body. The response is allocated from `a`. */
-struct ui_response ui_route(const struct ui_options *options, struct slice head, struct arena *a);
-struct ui_response ui_refusal(int status, const char *sentence);
+struct http_options ui_http_options(struct ui_options *options); /* borrows `options` */

@@ -1,13 +1,12 @@
-/* The HTTP server of `weir ui`: one request per connection. A command gets the request's body as its stdin and the connection itself as
- * its stdout. base/io.h can't give a socket to another process, so this server polls its descriptors itself.
- *
- * Loop:   the main thread. All other threads must block SIGINT and SIGTERM.
- * Always: a command ends when its connection closes, or when this process ends in any way. */
+/* Runs the HTTP server of `weir ui` on the tool's NET loop.
+ * Loop: the main thread. All other threads must block SIGINT and SIGTERM. */
 #pragma once
+#include "tools/cli/tool.h"
 #include "tools/ui/routes.h"
 
 struct ui_server;
-/* Listens on options->host. Port 0 is replaced by a free one. Borrows `options`. NULL: errno says why. */
-struct ui_server *ui_server_new(struct heap *heap, const struct ui_options *options, uint16_t *port);
-void ui_server_run(struct ui_server *s); /* returns after SIGINT or SIGTERM, when all commands have ended */
-void ui_server_drop(struct ui_server *s);
+/* Port 0 is replaced by a free one. The server is in the tool's arena. It sets the callbacks of its copy of `options`. */
+enum err ui_server_start(struct tool *t, const struct ui_options *options, struct addr *at,
+                         struct ui_server **out);
+/* Returns after SIGINT or SIGTERM, when the server has stopped and all commands have ended. */
+void ui_server_wait(struct ui_server *s);

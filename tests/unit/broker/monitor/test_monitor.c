@@ -3,10 +3,10 @@
 #include "broker/monitor/exposition.h"
 #include "broker/monitor/group_details.h"
 #include "broker/monitor/lag_watch.h"
+#include "broker/monitor/port.h"
 #include "broker/monitor/status.h"
 #include "broker/monitor/system.h"
 #include "broker/node/health_problem.h"
-#include "net/http/server.h"
 #include "tests/unit/broker/services/share/share_world.h"
 #include "tests/unit/config/settings_world.h"
 #include <proto_gen.h>
@@ -241,7 +241,8 @@ TEST(monitor, a_stopped_broker_is_not_leaving)
     node_world_drop(w);
 }
 
-#define GET_AS(path, host, more) "GET " path " HTTP/1.1\r\n" more "hOST: " host "\r\n\r\n"
+#define GET_AS(path, host, more)                                                                             \
+    "GET " path " HTTP/1.1\r\nConnection: close\r\n" more "hOST: " host "\r\n\r\n"
 
 /* To prevent DNS rebinding, the HTTP status port refuses a browser's request with an unknown Host header. Prometheus and health checks may
  * use any host name. */
@@ -268,7 +269,7 @@ TEST(monitor, refuses_browser_requests_with_a_foreign_host_header)
  * HTTP error. */
 TEST(monitor, serves_health_checks_and_rejects_bad_requests)
 {
-    static char too_long[HTTP_REQUEST_MAX + 100];
+    static char too_long[PORT_HEAD_MAX + 100];
     struct node_world *w = node_world_new(2, 1, sets, 3);
 
     check_response(w, GET("/health/live"), "HTTP/1.1 200 ", "works");
@@ -281,23 +282,23 @@ TEST(monitor, serves_health_checks_and_rejects_bad_requests)
     node_world_drop(w);
 }
 
-/* The HTTP status port closes a connection that sends nothing, after HTTP_REQUEST_MS or as soon as HTTP_CONNS_MAX newer connections
+/* The HTTP status port closes a connection that sends nothing, after HTTP_REQUEST_MS or as soon as PORT_CONNS_MAX newer connections
  * exist. */
 TEST(monitor, closes_silent_and_surplus_connections)
 {
     struct node_world *w = node_world_new(3, 1, sets, 3);
-    struct getter *v[HTTP_CONNS_MAX + 1];
+    struct getter *v[PORT_CONNS_MAX + 1];
 
-    for (int i = 0; i <= HTTP_CONNS_MAX; i++) {
+    for (int i = 0; i <= PORT_CONNS_MAX; i++) {
         v[i] = get_begin(w, "");
         node_run(w, 10);
     }
     node_run(w, 100);
-    for (int i = 0; i <= HTTP_CONNS_MAX; i++)
+    for (int i = 0; i <= PORT_CONNS_MAX; i++)
         CHECK_EQ(v[i]->closed, i == 0);
-    check_response(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    check_response(w, "GET /health/live HTTP/1.1\r\n\r\n", "HTTP/1.1 200 ", "Connection: close");
     node_run(w, HTTP_REQUEST_MS);
-    for (int i = 0; i <= HTTP_CONNS_MAX; i++) {
+    for (int i = 0; i <= PORT_CONNS_MAX; i++) {
         CHECK(v[i]->closed);
         get_end(v[i]);
     }
@@ -308,11 +309,11 @@ TEST(monitor, closes_silent_and_surplus_connections)
 TEST(monitor, closes_a_slow_reader_for_a_new_connection)
 {
     struct node_world *w = node_world_new(3, 1, sets, 3);
-    struct getter *v[HTTP_CONNS_MAX];
+    struct getter *v[PORT_CONNS_MAX];
     char topic[250] = {0};
 
     CHECK_EQ(node_topic(w, memset(topic, 't', 240), 1000, NULL, 0), 0);
-    for (int i = 0; i < HTTP_CONNS_MAX; i++) {
+    for (int i = 0; i < PORT_CONNS_MAX; i++) {
         v[i] = get_begin(w, GET("/metrics"));
         v[i]->reads_nothing = true;
         node_run(w, 20);
@@ -320,7 +321,7 @@ TEST(monitor, closes_a_slow_reader_for_a_new_connection)
     node_run(w, 1000);
     check_response(w, GET("/health/live"), "HTTP/1.1 200 ", "");
     node_world_drop(w);
-    for (int i = 0; i < HTTP_CONNS_MAX; i++)
+    for (int i = 0; i < PORT_CONNS_MAX; i++)
         free(v[i]);
 }
 
@@ -328,14 +329,14 @@ TEST(monitor, closes_a_slow_reader_for_a_new_connection)
 TEST(monitor, keeps_connections_for_health_checks)
 {
     struct node_world *w = node_world_new(3, 1, sets, 3);
-    struct getter *v[HTTP_CONNS_MAX];
+    struct getter *v[PORT_CONNS_MAX];
 
     sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)COLLECT_MS * NS_PER_MS);
-    for (int i = 0; i < HTTP_CONNS_MAX; i++)
+    for (int i = 0; i < PORT_CONNS_MAX; i++)
         v[i] = get_begin(w, i % 2 ? GET("/metrics") : GET("/status.json"));
     node_run(w, 100);
     check_response(w, GET("/health/live"), "HTTP/1.1 200 ", "");
-    for (int i = 0; i < HTTP_CONNS_MAX; i++) {
+    for (int i = 0; i < PORT_CONNS_MAX; i++) {
         (void)get_wait(v[i], WAIT_MS);
         get_end(v[i]);
     }

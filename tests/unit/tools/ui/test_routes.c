@@ -1,5 +1,7 @@
 #include "tests/check.h"
+#include "tests/sim/clients/http_world.h"
 #include "tools/ui/routes.h"
+#include <stdlib.h>
 
 #define REQUEST(line, headers) line " HTTP/1.1\r\n" headers "\r\n"
 #define HOST                   "Host: 127.0.0.1:8080\r\n"
@@ -12,23 +14,63 @@ struct outcome {
     char command[512]; /* each argument follows a '|' */
 };
 
+struct ui_world {
+    struct ui_options options;
+    struct http_world http;
+    struct outcome outcome;
+};
+
+static int count_commands(struct ui_options *options)
+{
+    return 1;
+}
+
+static void note_command(struct http_request *r, char *const *argv)
+{
+    struct outcome *out = &container_of(r->arg, struct ui_world, options)->outcome;
+    const char *command = "";
+
+    for (; *argv; argv++)
+        command = arena_printf(&r->arena, "%s|%s", command, *argv);
+    snprintf(out->command, sizeof(out->command), "%s", command);
+    http_respond_text(r, 200, "");
+}
+
+static void ui_world_init(struct ui_world *w, bool read_only)
+{
+    const struct http_options http = ui_http_options(&w->options);
+
+    w->options = (struct ui_options){.host = UI_DEFAULT_HOST,
+                                     .secret = "s3cret",
+                                     .bootstrap = "a:1",
+                                     .read_only = read_only,
+                                     .count_commands = count_commands,
+                                     .run_command = note_command};
+    http_world_init(&w->http, &http);
+}
+
+/* If the server waits for a body, it gets the longest one. */
+static struct outcome exchange(struct ui_world *w, struct slice head)
+{
+    static char body[UI_BODY_MAX];
+
+    w->outcome = (struct outcome){0};
+    const char *response = http_world_send(&w->http, head, 10);
+    if (http_count_busy(w->http.http) > 0)
+        response = http_world_send(&w->http, slice_of(body, sizeof(body)), HTTP_PIECE_MS);
+    if (*response)
+        w->outcome.status = atoi(response + strlen("HTTP/1.1 "));
+    http_world_disconnect(&w->http);
+    return w->outcome;
+}
+
 static struct outcome route(struct slice head, bool read_only)
 {
-    const struct ui_options options = {
-        .host = UI_DEFAULT_HOST, .secret = "s3cret", .bootstrap = "a:1", .read_only = read_only};
-    struct heap *heap = heap_new(false);
-    const char *command = "";
-    struct arena a;
+    struct ui_world w;
 
-    arena_init(&a, heap, SIZE_MAX);
-    const struct ui_response response = ui_route(&options, arena_copy(&a, head), &a);
-    struct outcome out = {.status = response.status};
-
-    for (int i = 0; i < response.argv.n - 1; i++)
-        command = arena_printf(&a, "%s|%s", command, response.argv.v[i]);
-    snprintf(out.command, sizeof(out.command), "%s", command);
-    arena_drop(&a);
-    heap_drop(heap);
+    ui_world_init(&w, read_only);
+    const struct outcome out = exchange(&w, head);
+    http_world_drop(&w.http);
     return out;
 }
 
@@ -51,7 +93,8 @@ static const struct {
     {SQL_WITH(HOST SECRET "Content-Length: 16777216\r\n"), 200},
     {SQL_WITH(HOST SECRET "Content-Length: 16777217\r\n"), 413},
     {SQL_WITH(HOST SECRET "Content-Length: -1\r\n"), 400},
-    {SQL_WITH(HOST SECRET "Transfer-Encoding: chunked\r\n"), 400},
+    {SQL_WITH(HOST SECRET "Transfer-Encoding: chunked\r\n") "x\r\n", 400},
+    {SQL_WITH(HOST SECRET "Transfer-Encoding: chunked\r\n") "1\r\n;\r\n0\r\n\r\n", 200},
     {REQUEST("POST /api/server", HOST), 403},
     {REQUEST("OPTIONS /api/sql", HOST), 405},
     {REQUEST("GET /api/topics", HOST SECRET), 404},
@@ -119,14 +162,17 @@ TEST(ui_routes, damaged_requests_are_harmless)
 {
     static const char damage[] = "\r\n :?&=%[]/\xff";
     struct test_random r = {1};
+    struct ui_world w;
 
+    ui_world_init(&w, false);
     for (int i = 0; i < 20000; i++) {
         char head[] = API("reset-preview?group=g%20&topic=a.b&shift-by=1");
         const size_t len = i % 2 ? sizeof(head) - 1 : test_random_below(&r, sizeof(head));
 
         for (int k = 0; k < 3; k++)
             head[test_random_below(&r, sizeof(head))] = damage[test_random_below(&r, sizeof(damage))];
-        const struct outcome out = route(slice_of(head, len), false);
+        const struct outcome out = exchange(&w, slice_of(head, len));
         CHECK(!out.command[0] || memmem(head, len, "s3cret", 6));
     }
+    http_world_drop(&w.http);
 }

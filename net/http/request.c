@@ -1,0 +1,56 @@
+#include "net/http/request.h"
+#include "base/text.h"
+
+struct slice http_header(const struct http_request *r, const char *name)
+{
+    struct slice rest = r->headers, value, key;
+
+    while (slice_cut(&rest, '\n', &value))
+        if (slice_cut(&value, ':', &key) && value.p && slice_is_caseless(key, name))
+            return slice_trim(value);
+    return SLICE_NULL;
+}
+
+struct slice http_host(const struct http_request *r)
+{
+    const struct slice host = http_header(r, "Host");
+    const bool brackets = host.len > 0 && host.p[0] == '[';
+    const uint8_t *stop = host.len ? memchr(host.p, brackets ? ']' : ':', host.len) : NULL;
+
+    return stop ? slice_of(host.p + brackets, (size_t)(stop - host.p) - brackets) : host;
+}
+
+static int hex_digit(uint8_t c)
+{
+    return c >= '0' && c <= '9'                     ? c - '0'
+           : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
+                                                    : -1;
+}
+
+/* As in browsers, a '%' without two hexadecimal digits stands for itself. */
+static struct slice query_decode(struct slice text, struct arena *a)
+{
+    uint8_t *out = arena_alloc(a, text.len + 1);
+    size_t n = 0;
+
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.p[i] == '%' && i + 2 < text.len && hex_digit(text.p[i + 1]) >= 0 &&
+            hex_digit(text.p[i + 2]) >= 0) {
+            out[n++] = (uint8_t)(hex_digit(text.p[i + 1]) * 16 + hex_digit(text.p[i + 2]));
+            i += 2;
+        } else {
+            out[n++] = text.p[i] == '+' ? ' ' : text.p[i];
+        }
+    }
+    return slice_of(out, n);
+}
+
+struct slice http_parameter(struct http_request *r, const char *name)
+{
+    struct slice rest = r->query, value, key;
+
+    while (slice_cut(&rest, '&', &value))
+        if (slice_cut(&value, '=', &key) && slice_is(key, name))
+            return query_decode(value, &r->arena);
+    return SLICE_NULL;
+}

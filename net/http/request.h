@@ -1,0 +1,22 @@
+/* An HTTP request, as a route sees it. All its slices are valid until its response has ended. */
+#pragma once
+#include "base/io.h"
+
+struct http_request {
+    const char *method;
+    struct slice path;    /* not decoded, and without what follows a '?' */
+    struct slice query;   /* what follows the '?' */
+    struct slice headers; /* lines of name:value, for http_header() */
+    struct slice body;    /* null until the request is complete */
+    struct arena arena;   /* for whoever serves the request */
+    /* The server sets these. */
+    struct addr peer;
+    const struct http_route *route; /* NULL: none matches */
+    void *arg;                      /* of the server's options */
+};
+
+struct slice http_header(const struct http_request *r, const char *name); /* null: there is none */
+/* The header Host, without the port and without brackets. Null: there is none. */
+struct slice http_host(const struct http_request *r);
+/* The decoded value of a parameter in the query. Null: there is no such parameter. */
+struct slice http_parameter(struct http_request *r, const char *name);

@@ -1,0 +1,86 @@
+#include "tests/sim/clients/http_echo.h"
+#include "base/check.h"
+#include "base/text.h"
+
+static void serve_echo(struct http_request *r)
+{
+    ASSERT(r->body.len <= ECHO_BODY_MAX && !http_header(r, "Refuse").p);
+    http_respond_text(r, 200, arena_printf(&r->arena, "[%s]", arena_str(&r->arena, r->body)));
+}
+
+struct pieces {
+    struct http_body body;
+    struct heap *heap;
+    int n;
+};
+
+/* Every second piece is empty. */
+static bool write_piece(struct http_body *body, struct bytes *to)
+{
+    struct pieces *p = container_of(body, struct pieces, body);
+
+    if (p->n % 2 == 0)
+        bytes_printf(to, "piece");
+    return ++p->n < 6;
+}
+
+static void free_pieces(struct http_body *body)
+{
+    struct pieces *p = container_of(body, struct pieces, body);
+
+    heap_free(p->heap, p);
+}
+
+static void serve_pieces(struct http_request *r)
+{
+    struct pieces *p = heap_alloc(r->arena.heap, sizeof(*p));
+
+    *p = (struct pieces){{write_piece, free_pieces, slice_is(r->path, "/live")}, .heap = r->arena.heap};
+    http_respond_in_pieces(r, HTTP_TEXT, &p->body);
+}
+
+struct delay {
+    struct timer timer;
+    struct http_request *request;
+};
+
+static void on_delay_over(struct timer *timer)
+{
+    http_admit(container_of(timer, struct delay, timer)->request);
+}
+
+static void admit(struct http_request *r)
+{
+    const struct http_world *w = r->arg;
+
+    ASSERT(!r->body.p && r->path.len + r->query.len + r->headers.len <= ECHO_HEAD_MAX);
+    ASSERT(http_host(r).len <= r->headers.len && http_parameter(r, "a").len <= r->query.len);
+    if (http_header(r, "Refuse").p) {
+        http_respond_text(r, 403, "refused");
+    } else if (http_header(r, "Slow").p) {
+        struct delay *d = arena_alloc(&r->arena, sizeof(*d));
+
+        *d = (struct delay){.timer.fire = on_delay_over, .request = r};
+        timer_set(w->loop, &d->timer, loop_now(w->loop) + ECHO_SLOW_MS * NS_PER_MS);
+    } else {
+        http_admit(r);
+    }
+}
+
+static const struct http_route routes[] = {
+    {"POST", "/echo", serve_echo, ECHO_BODY_MAX, NULL},
+    {"GET", "/pieces", serve_pieces, 0, NULL},
+    {"GET", "/live", serve_pieces, 0, NULL},
+    {0},
+};
+
+void http_echo_init(struct http_world *w)
+{
+    http_world_init(w, &(struct http_options){.routes = routes,
+                                              .admit = admit,
+                                              .arg = w,
+                                              .headers = "",
+                                              .not_found = "none",
+                                              .conns_max = 2,
+                                              .head_max = ECHO_HEAD_MAX});
+}

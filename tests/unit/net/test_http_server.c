@@ -1,0 +1,126 @@
+/* The HTTP server by itself. test_monitor.c has the tests of too many connections. */
+#include "base/text.h"
+#include "tests/check.h"
+#include "tests/sim/clients/http_echo.h"
+
+#define POST(headers) "POST /echo HTTP/1.1\r\n" headers "\r\n"
+#define CHUNKED       "Transfer-Encoding: chunked\r\n"
+#define TEN           "0123456789"
+#define HUNDRED       TEN TEN TEN TEN TEN TEN TEN TEN TEN TEN
+#define NEXT          POST("Content-Length: 4\r\n") "next"
+
+static const struct {
+    const char *request, *response;
+    bool keeps_alive;
+} exchanges[] = {
+    {POST(""), "Content-Length: 2\r\n\r\n[]", true},
+    {POST("Content-Length: 20\r\n") TEN TEN, "[" TEN TEN "]", true},
+    {POST("Slow:\r\nContent-Length: 2\r\n") "ab", "[ab]", true},
+    {POST(CHUNKED) "1\r\na\r\n2;x=y\r\nbc\r\n0\r\nRefuse: too late\r\n\r\n", "[abc]", true},
+    {POST("Connection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 2\r\n") "ab", "[ab]", true},
+    {"GET /pieces?a=b HTTP/1.1\r\n\r\n", "piece\r\n00000005\r\npiece\r\n0\r\n\r\n", true},
+    {"GET /pieces HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", "\r\n\r\npiecepiecepiece", false},
+    {POST("Connection: close\r\n"), "[]", false},
+    {POST("Empty:\r\nRefuse:\r\nContent-Length: 9\r\n"), " 403 ", false},
+    {POST("Content-Length: 21\r\n"), " 413 ", false},
+    {POST(CHUNKED) "14\r\n" TEN TEN "\r\n1\r\na\r\n0\r\n\r\n", " 413 ", false},
+    {"GET /pieces HTTP/1.1\r\n" CHUNKED "\r\n", " 413 ", false},
+    {POST("Cookie: " HUNDRED HUNDRED HUNDRED "\r\n"), "too long", false},
+    {POST(CHUNKED "Content-Length: 5\r\n") "0\r\n\r\n", " 400 ", false},
+    {POST("Content-Length: 0\r\nContent-Length: 1\r\n"), " 400 ", false},
+    {POST("Content-Length : 0\r\n"), " 400 ", false},
+    {POST("Transfer-Encoding: gzip, chunked\r\n") "0\r\n\r\n", " 400 ", false},
+    {POST(CHUNKED) "x\r\n", " 400 ", false},
+    {"GET http://a/pieces HTTP/1.1\r\n\r\n", " 400 ", false},
+    {"GET /piece HTTP/1.1\r\n\r\n", " 404 ", false},
+    {"HEAD /pieces HTTP/1.1\r\n\r\n", "Allow: POST, GET\r\n", false},
+};
+
+/* A request gets the same response however it is split. Only a complete request is followed by another one on its connection. */
+TEST_EACH(http_server, responds_however_a_request_is_split, exchanges)
+{
+    static const size_t steps[] = {1, 7, 1000};
+    char text[1000];
+    const size_t len = (size_t)snprintf(text, sizeof(text), "%s" NEXT, row->request);
+
+    for (int i = 0; i < 3; i++) {
+        struct http_world w;
+
+        http_echo_init(&w);
+        const char *got = http_world_send(&w, SLICE_NULL, 10);
+
+        for (size_t at = 0; at < len && w.is_connected; at += steps[i])
+            got = http_world_send(&w, slice_head(SLICE(text + at), steps[i]), 10);
+        if (w.is_connected)
+            got = http_world_send(&w, SLICE_NULL, 2 * HTTP_REQUEST_MS);
+        if (!strstr(got, row->response))
+            test_fail(__FILE__, __LINE__, "in steps of %zu, the response is: %s", steps[i], got);
+        CHECK_EQ(strstr(got, "[next]") != NULL, row->keeps_alive);
+        CHECK_EQ(w.is_connected, row->keeps_alive);
+        http_world_drop(&w);
+    }
+}
+
+/* A client that waits for permission to send its body gets that only if its request is admitted. */
+TEST(http_server, asks_only_for_an_admitted_body)
+{
+#define EXPECT "Expect: 100-continue\r\nContent-Length: 2\r\n"
+    struct http_world w;
+
+    http_echo_init(&w);
+    const char *got = http_world_send(&w, SLICE(POST(EXPECT)), 10);
+    CHECK_STR(got, "HTTP/1.1 100 Continue\r\n\r\n");
+    CHECK(strstr(http_world_send(&w, SLICE("ab"), 10), "[ab]"));
+    CHECK(strstr(http_world_send(&w, SLICE(POST(EXPECT "Refuse: 1\r\n")), 10), "[ab]HTTP/1.1 403 "));
+    http_world_drop(&w);
+}
+
+static const struct {
+    const char *begin, *trickle;
+    int limit_ms;
+} slow_clients[] = {
+    {"", "", HTTP_REQUEST_MS},
+    {"GET /", "a", HTTP_REQUEST_MS},
+    {POST("") "GET /", "a", HTTP_REQUEST_MS},
+    {POST("Content-Length: 20\r\n"), "a", HTTP_PIECE_MS},
+    {POST("Content-Length: 99\r\n"), "a", HTTP_REQUEST_MS},
+    {POST(""), "", HTTP_IDLE_MS},
+};
+
+/* A byte now and then doesn't extend a time limit. */
+TEST_EACH(http_server, closes_a_slow_client, slow_clients)
+{
+    struct http_world w;
+
+    http_echo_init(&w);
+    (void)http_world_send(&w, SLICE(row->begin), row->limit_ms - 100);
+    CHECK(w.is_connected);
+    (void)http_world_send(&w, SLICE(row->trickle), 200);
+    CHECK(!w.is_connected);
+    http_world_drop(&w);
+}
+
+/* A live body has no time limit, and ends as soon as its client has gone. */
+TEST(http_server, a_live_body_ends_with_its_connection)
+{
+    struct http_world w;
+
+    http_echo_init(&w);
+    CHECK(
+        strstr(http_world_send(&w, SLICE("GET /live HTTP/1.1\r\n\r\n"), 2 * HTTP_IDLE_MS), "\r\n\r\npiece"));
+    CHECK_EQ(http_count_busy(w.http), 1);
+    http_world_disconnect(&w);
+    CHECK_EQ(http_count_busy(w.http), 0);
+    http_world_drop(&w);
+}
+
+/* A server that stops waits for a request that its owner still has. */
+TEST(http_server, stops_during_an_admission)
+{
+    struct http_world w;
+
+    http_echo_init(&w);
+    (void)http_world_send(&w, SLICE(POST("Slow: 1\r\n")), ECHO_SLOW_MS / 2);
+    CHECK_EQ(http_count_busy(w.http), 1);
+    http_world_drop(&w);
+}

@@ -53,7 +53,8 @@ const char *acl_permission_name(int number);
 struct principal {
     struct slice type;
     struct slice name;
-    bool by_token; /* it has logged in with a delegation token */
+    bool by_token;       /* it has logged in with a delegation token */
+    bool is_this_broker; /* only principal_broker has it: no login and no message can set it */
 };
 struct slice principal_join(struct slice type, struct slice name, struct arena *a);
 struct principal principal_split(struct slice text); /* at the first colon; without one the type is empty */

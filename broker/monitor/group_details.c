@@ -39,6 +39,7 @@ static void describe(struct group_details *d, struct details_call *c, int16_t ap
     c->of = d;
     c->call = (struct node_call){.to = to_node(d->net->node->id),
                                  .api_key = api_key,
+                                 .as_broker = true,
                                  .in = in,
                                  .arena = d->arena,
                                  .response_more = STATUS_BYTES_MAX,

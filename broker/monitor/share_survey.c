@@ -98,6 +98,7 @@ const struct DescribeShareGroupOffsetsRequest *share_offsets_request(struct aren
 static void call_this_broker(struct run *r, struct node_call *call)
 {
     call->to = to_node(r->survey->net->node->id);
+    call->as_broker = true;
     call->response_more = RESPONSE_MAX;
     r->pending++;
     channel_send(r->survey->channel, call);

@@ -128,6 +128,7 @@ static void call_send(struct msg *msg)
     sent->records_max = call->records_max;
     sent->only_to_weir = call->only_to_weir;
     sent->as_user = call->as_user;
+    sent->as_broker = call->as_broker;
     sent->buffer = call->buffer;
     sent->done = on_client_call_done;
     ch->n_calls++;

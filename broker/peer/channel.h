@@ -13,7 +13,8 @@
  * Memory: a call is lent, with all that it points to, until `done`. The response is in its arena, which must have no limit. client.h
  *         has the limits of a response.
  * Order:  calls to one node leave in the order given. `done` runs once for each call, never inside a function of this header.
- * Self:   a call to this node as a broker takes no socket and needs no permission: see request_run_local().
+ * Self:   a call to this node as a broker takes no socket and has no login. So a call that may go there sets either
+ *         `as_user` or `as_broker`. Otherwise it fails with E_CLUSTER_AUTHORIZATION_FAILED, even without ACLs.
  * Errors: `err` is E_OK if a response came, whatever it says. E_BROKER_NOT_AVAILABLE: the node's address is unknown.
  *         E_INVALID_REQUEST: the given address is malformed. E_CANCELED: channel_cancel(), channel_stop() or
  *         channels_disconnect_broker(). client.h has the others. */
@@ -64,7 +65,8 @@ struct node_call {
     int16_t api_key;
     int16_t version_min;  /* the highest version that both nodes support is used, if it is at least this */
     bool only_to_weir;    /* Kafka doesn't get the request: E_UNSUPPORTED_VERSION */
-    struct slice as_user; /* of a call to this node itself; null: the broker */
+    struct slice as_user; /* the principal of a call to this node itself: that user, */
+    bool as_broker;       /* or the broker, which may do everything */
     const void *in;
     struct arena *arena;
     int64_t timeout_ms;                /* 0: the channel's */

@@ -146,6 +146,7 @@ static void send_list_offsets(struct end_offsets *e, struct ends_request *r, str
     r->all = e;
     r->call = (struct node_call){.to = to_node(leader),
                                  .api_key = API_ListOffsets,
+                                 .as_broker = true,
                                  .in = in,
                                  .timeout_ms = e->timeout_ms,
                                  .arena = &e->arena,

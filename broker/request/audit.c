@@ -19,17 +19,22 @@
 
 enum { WHO_MAX = CLIENT_NAME_MAX + 64, DETAILS_LINE_MAX = 560 };
 
+static char *caller_text(char to[WHO_MAX], const struct principal *who, const struct addr *peer)
+{
+    char ip[IP_TEXT_MAX], name[CLIENT_NAME_MAX];
+
+    ip_text(peer->ip, ip);
+    (void)snprintf(to, WHO_MAX, "%.*s:%s from %s", (int)who->type.len, who->type.p,
+                   client_name_text(name, who->name), ip);
+    return to;
+}
+
 static const char *principal_and_ip_text(const struct request *r)
 {
     struct net_request *q = container_of(r, struct net_request, r);
-    char ip[IP_TEXT_MAX], name[CLIENT_NAME_MAX];
 
-    if (q->who)
-        return q->who;
-    ip_text(r->peer->ip, ip);
-    q->who = arena_alloc(&q->r.arena, WHO_MAX);
-    (void)snprintf(q->who, WHO_MAX, "%.*s:%s from %s", (int)r->principal->type.len, r->principal->type.p,
-                   client_name_text(name, r->principal->name), ip);
+    if (!q->who)
+        q->who = caller_text(arena_alloc(&q->r.arena, WHO_MAX), r->principal, r->peer);
     return q->who;
 }
 
@@ -48,7 +53,7 @@ static void details_flush(struct details *d)
 {
     TRACE_ALWAYS(d->io, audit_details, principal_and_ip_text(d->r), proto_api(d->r->handler->key)->name,
                  (int)d->len, d->line);
-    audit_backlog_add_line(d->r);
+    audit_backlog_add_line(d->r->net->net, request_account(d->r));
     d->len = 0;
 }
 
@@ -221,13 +226,38 @@ static void log_request_details(const struct request *r)
 
 /* ---- Decisions ---- */
 
-static bool is_change(const struct request *r, enum acl_operation op)
+static bool is_change(enum acl_operation op)
 {
-    bool only_reads = r->handler->key == API_DescribeCluster || r->handler->key == API_NodeLog;
-
-    return !only_reads && (op == OP_CREATE || op == OP_DELETE || op == OP_ALTER || op == OP_ALTER_CONFIGS ||
-                           op == OP_CREATE_TOKENS);
+    return op == OP_CREATE || op == OP_DELETE || op == OP_ALTER || op == OP_ALTER_CONFIGS ||
+           op == OP_CREATE_TOKENS;
 }
+
+bool audit_caller(const struct caller_identity *c, bool allowed, enum acl_operation op,
+                  enum acl_resource type, struct slice name)
+{
+    const struct node *node = c->net->node;
+    char who[WHO_MAX], text[CLIENT_NAME_MAX];
+
+    if (!allowed && client_log_admits(c->log, c->peer, TR_audit_denied))
+        TRACE(node->io, audit_denied, caller_text(who, c->principal, c->peer), acl_operation_name((int)op),
+              acl_resource_name((int)type), client_name_text(text, name), c->request_name);
+    if (!allowed || !node->authorizer || !is_change(op))
+        return allowed;
+
+    ASSERT(c->net->net);
+    struct account *account = open_account_of(node, c->principal);
+    allowed = audit_backlog_admits(c->net->net, account, c->peer);
+    if (allowed) {
+        TRACE_ALWAYS(node->io, audit_allowed, caller_text(who, c->principal, c->peer),
+                     acl_operation_name((int)op), acl_resource_name((int)type), client_name_text(text, name),
+                     c->request_name);
+        audit_backlog_add_line(c->net->net, account);
+    }
+    account_unref(account);
+    return allowed;
+}
+
+/* ---- Decisions about Kafka's requests, which are admitted once and logged with their fields ---- */
 
 /* False if the resource's name describes the change completely: a deletion by name, or a topic that is created automatically. */
 static bool has_details(const struct request *r, enum acl_operation op, enum acl_resource type)
@@ -257,25 +287,25 @@ static void log_change(const struct request *r, const struct request *payer, enu
                  acl_resource_name((int)type), client_name_text(text, name),
                  proto_api(r->handler->key)->name);
     q->last_logged = hash;
-    audit_backlog_add_line(payer);
+    audit_backlog_add_line(r->net->net, request_account(payer));
 }
 
 bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
            struct slice name)
 {
-    char text[CLIENT_NAME_MAX];
+    const bool only_reads = r->handler->key == API_DescribeCluster || r->handler->key == API_NodeLog;
 
-    if (!r->net->node->authorizer || (allowed && !is_change(r, op)))
-        return allowed;
-    if (allowed && request_may_change(r)) {
-        log_change(r, r, op, type, name);
+    if (!allowed) {
+        const struct caller_identity c = request_caller(r);
+
+        return audit_caller(&c, false, op, type, name);
+    }
+    if (!r->net->node->authorizer || !is_change(op) || only_reads)
         return true;
-    }
-    if (!allowed && client_log_admits(r->net->net, r->peer, TR_audit_denied)) {
-        TRACE(r->net->node->io, audit_denied, principal_and_ip_text(r), acl_operation_name((int)op),
-              acl_resource_name((int)type), client_name_text(text, name), proto_api(r->handler->key)->name);
-    }
-    return false;
+    if (!request_may_change(r))
+        return false;
+    log_change(r, r, op, type, name);
+    return true;
 }
 
 void audit_request(const struct request *r)

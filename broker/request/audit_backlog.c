@@ -19,16 +19,15 @@ static void check_later(struct net *net)
 
 /* ---- Lines ---- */
 
-void audit_backlog_add_line(const struct request *r)
+void audit_backlog_add_line(struct net *net, struct account *user)
 {
-    struct net *net = r->net->net;
     struct list *charges = &net->audit.charges;
     struct line_charge *c =
         list_empty(charges) ? NULL : container_of(charges->prev, struct line_charge, link);
 
-    if (!c || c->account != request_account(r) || c->at != loop_now(net->loop)) {
+    if (!c || c->account != user || c->at != loop_now(net->loop)) {
         c = heap_alloc(net->heap, sizeof(*c));
-        *c = (struct line_charge){.account = account_ref(request_account(r)), .at = loop_now(net->loop)};
+        *c = (struct line_charge){.account = account_ref(user), .at = loop_now(net->loop)};
         list_add(charges, &c->link);
         check_later(net);
     }
@@ -49,20 +48,27 @@ static void release_lines(struct net *net, uint64_t written)
     }
 }
 
-/* ---- Requests ---- */
-
-static bool try_admit(struct net_request *q)
+static bool has_room(const struct net *net, struct account *user)
 {
-    const struct node *node = q->net->shared->node;
-    const struct growth g = {.bytes = 1,
-                             .user = account_growth_user(request_account(&q->r), ACCOUNT_LOG_LINES)};
+    const struct node *node = net->shared->node;
+    const struct growth g = {.bytes = 1, .user = account_growth_user(user, ACCOUNT_LOG_LINES)};
     const size_t max = NODE_LINES_MIN + (size_t)io_memory_max(node->io) / MEMORY_PER_LINE;
 
-    q->may_change =
-        g.user.bytes < AUDIT_USER_LINES_MAX &&
-        (g.user.rank == USER_SUPER || growth_fits(g, accounts_used(node->accounts, ACCOUNT_LOG_LINES), max));
-    return q->may_change;
+    return g.user.bytes < AUDIT_USER_LINES_MAX &&
+           (g.user.rank == USER_SUPER ||
+            growth_fits(g, accounts_used(node->accounts, ACCOUNT_LOG_LINES), max));
 }
+
+bool audit_backlog_admits(struct net *net, struct account *user, const struct addr *peer)
+{
+    release_lines(net, io_log_progress(net->io).written);
+    if (has_room(net, user))
+        return true;
+    TRACE_CLIENT(net, peer, audit_behind);
+    return false;
+}
+
+/* ---- Requests ---- */
 
 bool request_may_change(const struct request *r)
 {
@@ -70,9 +76,7 @@ bool request_may_change(const struct request *r)
 
     if (q->may_change || !r->net->node->authorizer)
         return true;
-    release_lines(q->net, io_log_progress(q->net->io).written);
-    if (!try_admit(q))
-        TRACE_CLIENT(q->net, r->peer, audit_behind);
+    q->may_change = audit_backlog_admits(q->net, request_account(r), r->peer);
     return q->may_change;
 }
 
@@ -108,7 +112,8 @@ static void on_check_due(struct timer *timer)
     list_each_safe (it, &net->audit.waiting) {
         struct net_request *q = container_of(it, struct net_request, turn);
 
-        if (try_admit(q))
+        q->may_change = has_room(net, request_account(&q->r));
+        if (q->may_change)
             end_wait(q);
     }
     if (!list_empty(&net->audit.charges) || !list_empty(&net->audit.waiting))

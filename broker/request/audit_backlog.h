@@ -12,6 +12,8 @@
 
 enum { AUDIT_USER_LINES_MAX = 16384 };
 
+struct account;
+struct net;
 struct request;
 
 struct audit_backlog {
@@ -21,6 +23,8 @@ struct audit_backlog {
 };
 
 void audit_backlog_init(struct audit_backlog *b);
-void audit_backlog_stop(struct audit_backlog *b);     /* after the loop's last request */
-void audit_backlog_add_line(const struct request *r); /* call it after the line was logged */
+void audit_backlog_stop(struct audit_backlog *b); /* after the loop's last request */
+/* False: the user has too many lines waiting, and the log says so. */
+bool audit_backlog_admits(struct net *net, struct account *user, const struct addr *peer);
+void audit_backlog_add_line(struct net *net, struct account *user); /* call it after the line was logged */
 void audit_backlog_wait(struct request *r, void (*on_admitted)(struct request *r));

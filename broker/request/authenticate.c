@@ -166,8 +166,10 @@ void identity_copy(const struct conn *c, struct net_request *q)
     q->r.principal = &q->principal;
 }
 
-static struct account *open_account_of(const struct node *node, const struct principal *who)
+struct account *open_account_of(const struct node *node, const struct principal *who)
 {
+    if (who->is_this_broker)
+        return account_open(node->accounts, SLICE_NULL);
     struct account *a = account_open(node->accounts, who->name.p ? who->name : SLICE(""));
 
     account_set_super(a, node->authorizer && authorizer_is_super_user(node->authorizer, who));
@@ -189,9 +191,7 @@ struct account *request_account(const struct request *r)
 
     if (q->account)
         return q->account;
-    if (request_is_local(r))
-        q->account = account_open(r->net->node->accounts, SLICE_NULL);
-    else if (r->conn && !conn_is_unauthenticated(r->conn))
+    if (r->conn && !conn_is_unauthenticated(r->conn))
         q->account = account_ref(conn_account(r->conn));
     else
         q->account = open_account_of(r->net->node, r->principal);

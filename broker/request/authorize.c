@@ -2,34 +2,53 @@
 #include "broker/request/internal.h"
 #include "broker/security/quotas.h"
 
-static struct acl_question make_acl_question(const struct request *r, enum acl_operation op,
+static struct acl_question make_acl_question(const struct caller_identity *c, enum acl_operation op,
                                              enum acl_resource type, struct slice name)
 {
     return (struct acl_question){
-        .who = *r->principal, .ip = r->peer->ip, .operation = op, .type = type, .name = name};
+        .who = *c->principal, .ip = c->peer->ip, .operation = op, .type = type, .name = name};
 }
 
-/* NULL: the request is allowed everything. */
-static const struct authorizer *authorizer_for_request(const struct request *r)
+bool caller_may(const struct caller_identity *c, enum acl_operation op, enum acl_resource type,
+                struct slice name)
 {
-    return request_is_local(r) ? NULL : r->net->node->authorizer;
+    const struct authorizer *a = c->net->node->authorizer;
+
+    if (!a)
+        return true;
+    const struct acl_question q = make_acl_question(c, op, type, name);
+    return authorizer_allows(a, c->net->image, &q);
+}
+
+bool caller_authorize(const struct caller_identity *c, enum acl_operation op, enum acl_resource type,
+                      struct slice name)
+{
+    return audit_caller(c, caller_may(c, op, type, name), op, type, name);
+}
+
+/* ---- Kafka's requests ---- */
+
+struct caller_identity request_caller(const struct request *r)
+{
+    return (struct caller_identity){.net = r->net,
+                                    .log = &r->net->net->log,
+                                    .principal = r->principal,
+                                    .peer = r->peer,
+                                    .request_name = proto_api(r->handler->key)->name};
 }
 
 bool may(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name)
 {
-    const struct authorizer *a = authorizer_for_request(r);
-    struct acl_question q;
+    const struct caller_identity c = request_caller(r);
 
-    if (!a)
-        return true;
-    q = make_acl_question(r, op, type, name);
-    return authorizer_allows(a, r->net->image, &q);
+    return caller_may(&c, op, type, name);
 }
 
 bool may_some(const struct request *r, enum acl_operation op, enum acl_resource type)
 {
-    const struct authorizer *a = authorizer_for_request(r);
-    struct acl_question q = make_acl_question(r, op, type, SLICE_NULL);
+    const struct authorizer *a = r->net->node->authorizer;
+    const struct caller_identity c = request_caller(r);
+    const struct acl_question q = make_acl_question(&c, op, type, SLICE_NULL);
 
     return !a || authorizer_allows_some(a, r->net->image, &q);
 }

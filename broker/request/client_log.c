@@ -3,9 +3,9 @@
 #include "broker/request/internal.h"
 #include <stdio.h>
 
-struct io *client_log_io(const struct net *net)
+struct client_log *net_client_log(struct net *net)
 {
-    return net->io;
+    return &net->log;
 }
 
 void client_log_flush(struct client_log *log)
@@ -16,7 +16,7 @@ void client_log_flush(struct client_log *log)
         if (row->events <= CLIENT_LINES_MAX)
             continue;
         ip_text(row->ip, ip);
-        trace_about(container_of(log, struct net, log)->io, TR_lines_left_out, ip, TR_FORMAT_lines_left_out,
+        trace_about(log->io, TR_lines_left_out, ip, TR_FORMAT_lines_left_out,
                     (long long)(row->events - CLIENT_LINES_MAX), trace_name(row->kind), CLIENT_LOG_S);
     }
     log->n = 0;
@@ -28,9 +28,9 @@ static void on_log_period_over(struct timer *timer)
     client_log_flush(container_of(timer, struct client_log, period));
 }
 
-static struct client_lines *find_or_add_row(struct net *net, const struct addr *peer, enum trace_id kind)
+static struct client_lines *find_or_add_row(struct client_log *log, const struct addr *peer,
+                                            enum trace_id kind)
 {
-    struct client_log *log = &net->log;
     struct client_lines *row;
 
     for (row = log->rows; row < log->rows + log->n; row++)
@@ -40,7 +40,7 @@ static struct client_lines *find_or_add_row(struct net *net, const struct addr *
         client_log_flush(log);
     if (log->n == 0) {
         log->period.fire = on_log_period_over;
-        timer_set(net->loop, &log->period, loop_now(net->loop) + CLIENT_LOG_S * NS_PER_S);
+        timer_set(log->loop, &log->period, loop_now(log->loop) + CLIENT_LOG_S * NS_PER_S);
     }
     row = &log->rows[log->n++];
     *row = (struct client_lines){.kind = kind};
@@ -48,11 +48,11 @@ static struct client_lines *find_or_add_row(struct net *net, const struct addr *
     return row;
 }
 
-bool client_log_admits(struct net *net, const struct addr *peer, enum trace_id kind)
+bool client_log_admits(struct client_log *log, const struct addr *peer, enum trace_id kind)
 {
-    if (trace_is_enabled(net->io, kind) && ++find_or_add_row(net, peer, kind)->events <= CLIENT_LINES_MAX)
+    if (trace_is_enabled(log->io, kind) && ++find_or_add_row(log, peer, kind)->events <= CLIENT_LINES_MAX)
         return true;
-    trace_count_only(net->io, kind);
+    trace_count_only(log->io, kind);
     return false;
 }
 

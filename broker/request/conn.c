@@ -724,6 +724,8 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     net->loop = loop->loop;
     net->io = s->io;
     net->heap = s->heap;
+    net->log.io = net->io;
+    net->log.loop = net->loop;
     net->idle.fire = close_idle_conns;
     net->grace.fire = on_shutdown_grace_over;
     net->slow.fire = close_slow_conns;

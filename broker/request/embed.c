@@ -102,6 +102,8 @@ void request_run_local(struct msg *call)
     struct net_request *q;
 
     local->err = proto_request_header(frame, &head);
+    if (local->as_broker == (local->user.p != NULL))
+        local->err = E_CLUSTER_AUTHORIZATION_FAILED;
     if (!atomic_load(&net->shared->serves) || net->stopping)
         local->err = E_BROKER_NOT_AVAILABLE;
     if (local->err) {
@@ -111,8 +113,8 @@ void request_run_local(struct msg *call)
     q = request_of_frame(net, frame, &head, net_handler(net->shared, head.key));
     ASSERT(q->r.handler);
     q->local = local; /* request_free() returns the call */
-    q->local_user = (struct principal){.type = SLICE("User"), .name = local->user};
-    q->r.principal = local->user.p ? &q->local_user : &principal_anonymous;
+    q->principal = (struct principal){.type = SLICE("User"), .name = local->user};
+    q->r.principal = local->as_broker ? &principal_broker : &q->principal;
     q->r.peer = &no_address;
     q->r.listener = &no_listener;
     q->r.received_at = loop_now(net->loop);
@@ -125,13 +127,6 @@ void request_run_local(struct msg *call)
     }
     local->err = E_RESET; /* until there is a response */
     q->r.handler->run(&q->r);
-}
-
-bool request_is_local(const struct request *r)
-{
-    const struct local_request *local = container_of(r, struct net_request, r)->local;
-
-    return local && !local->user.p;
 }
 
 void request_respond_local(struct net_request *q)

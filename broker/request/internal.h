@@ -5,7 +5,7 @@
 #include "base/trace.h"
 #include "broker/request/audit_backlog.h"
 #include "broker/request/budget.h"
-#include "broker/request/client_log.h"
+#include "broker/request/caller.h"
 #include "broker/request/held_files.h"
 #include "broker/request/listener_security.h"
 #include "broker/request/long_response.h"
@@ -163,17 +163,16 @@ struct net_request {
     int64_t throttled;          /* its part of net.slot_throttled */
     struct account *account;    /* NULL until request_account() */
     struct held_files files;
-    struct principal principal; /* copied from its connection, like `peer` */
+    struct principal principal; /* copied from its connection or its local request */
     struct addr peer;
     struct request *outer_request; /* the Envelope that contained it; then it has no connection */
     request_embedded_done inside_done;
     struct local_request *local; /* it comes from this node itself, without a connection */
-    struct principal local_user;
-    char *who;            /* "User:ann from 192.0.2.8" for the audit log; NULL until its first line */
-    bool may_change;      /* request_may_change() has admitted it */
-    bool details_logged;  /* the audit log has the request's fields */
-    uint64_t last_logged; /* a hash of the last change that was written to the audit log */
-    int64_t pooled_at;    /* while it is in net.pool */
+    char *who;                   /* "User:ann from 192.0.2.8" for the audit log; NULL until its first line */
+    bool may_change;             /* request_may_change() has admitted it */
+    bool details_logged;         /* the audit log has the request's fields */
+    uint64_t last_logged;        /* a hash of the last change that was written to the audit log */
+    int64_t pooled_at;           /* while it is in net.pool */
 };
 
 enum conn_state { CONN_OPEN, CONN_DRAINING, CONN_CLOSING };
@@ -279,6 +278,10 @@ void nodes_conn_closed(struct conn *c);
 /* Logs a decision if it is a refusal or allows a change. Returns the decision, but false for a change that can't be logged. */
 bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
            struct slice name);
+bool audit_caller(const struct caller_identity *c, bool allowed, enum acl_operation op,
+                  enum acl_resource type, struct slice name);
+struct caller_identity request_caller(const struct request *r);
+struct account *open_account_of(const struct node *node, const struct principal *who);
 
 /* ---- Requests (dispatch.c, response.c) ---- */
 

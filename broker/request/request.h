@@ -126,7 +126,7 @@ void request_resume_connection(struct request *r, int64_t busy_ns);
 enum { ELEMENTS_PER_STEP = 512 };
 typedef void (*element_fn)(struct request *r, int32_t index, void *state);
 void request_for_each(struct request *r, int32_t n, void *state, element_fn each, void (*done)(void *state));
-/* The account of its user; the common one for a local request. It is valid until the request ends, also on other loops. */
+/* The account of its user; the common one for the broker itself. It is valid until the request ends, also on other loops. */
 struct account *request_account(const struct request *r);
 uint64_t request_user_hash(const struct request *r);  /* of user_or_address() */
 void request_end_without_response(struct request *r); /* no response: acks=0 */
@@ -150,7 +150,6 @@ bool request_is_embedded(const struct request *r); /* true if another broker for
 /* Runs a struct local_request (net/client/local_request.h), whose `server` is this loop's struct net_loop. It has no connection, its
  * listener has no name, and it uses the cluster's memory. */
 void request_run_local(struct msg *call);
-bool request_is_local(const struct request *r);
 
 /* The client's library, as its connection's first ApiVersions has named it. Long texts are cut. Both are "unknown" until then. */
 struct client_software {

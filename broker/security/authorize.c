@@ -6,6 +6,11 @@ const struct principal principal_anonymous = {
     .type = {.p = (uint8_t *)"User", .len = sizeof("User") - 1},
     .name = {.p = (uint8_t *)ANONYMOUS_USER, .len = sizeof(ANONYMOUS_USER) - 1}};
 
+const struct principal principal_broker = {
+    .type = {.p = (uint8_t *)"Broker", .len = sizeof("Broker") - 1},
+    .name = {.p = (uint8_t *)ANONYMOUS_USER, .len = sizeof(ANONYMOUS_USER) - 1},
+    .is_this_broker = true};
+
 bool authorizer_init(struct authorizer *a, const struct config *c)
 {
     const char *name = config_str(c, C_authorizer_class_name);
@@ -32,7 +37,7 @@ bool authorizer_allows(const struct authorizer *a, const struct image *image, co
 {
     enum acl_result said;
 
-    if (authorizer_is_super_user(a, &q->who))
+    if (q->who.is_this_broker || authorizer_is_super_user(a, &q->who))
         return true;
     if (!image)
         return false;

@@ -6,6 +6,8 @@
 #include "metadata/acl.h"
 
 extern const struct principal principal_anonymous;
+/* This broker, in a request to itself. It may do everything. It has no login, so quotas count it as ANONYMOUS. */
+extern const struct principal principal_broker;
 
 struct authorizer {
     const char *super_users; /* "User:a;User:b"; NULL: none */

@@ -108,7 +108,8 @@ struct client_call {
     const struct proto_api *api;
     int16_t version_min, version_max; /* the highest of these versions that the node supports is used */
     bool only_to_weir;                /* Kafka doesn't get the request: E_UNSUPPORTED_VERSION */
-    struct slice as_user;             /* of a call to this node itself; null: the broker */
+    struct slice as_user;             /* the principal of a call to this node itself: that user, */
+    bool as_broker;                   /* or the broker, which may do everything */
     struct client_route route;
     const void *in;
     struct arena *arena;

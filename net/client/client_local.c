@@ -46,6 +46,7 @@ void local_send(struct client *c, struct client_call *call)
     list_remove(&call->link);
     list_add(&c->local_calls, &call->link);
     r->server = c->o.local.server;
+    r->as_broker = call->as_broker;
     r->user = heap_copy(c->heap, call->as_user);
     bytes_init(&r->frame, c->heap);
     bytes_init(&r->response, c->heap);

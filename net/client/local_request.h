@@ -12,7 +12,9 @@ struct local_server {
 struct local_request {
     struct msg call;
     void *server;
-    struct slice user;            /* whose rights, quotas and account the request has; null: the broker's */
+    /* Whose rights, quotas and account the request has. Unless exactly one is set, it gets E_CLUSTER_AUTHORIZATION_FAILED. */
+    struct slice user;
+    bool as_broker;
     struct bytes frame, response; /* each with its length */
     /* E_BROKER_NOT_AVAILABLE: this broker doesn't serve requests yet, or no longer. E_RESET: the handler gave no response. Or an error
      * of decoding or encoding. */

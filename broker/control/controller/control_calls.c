@@ -248,7 +248,7 @@ struct control_call control_call_for_request(struct request *r, ctl_decide_fn de
 {
     return (struct control_call){.node = r->net->node,
                                  .back = r->net->loop,
-                                 .request = request_is_local(r) ? NULL : r, /* the broker acts as itself */
+                                 .request = r->principal->is_this_broker ? NULL : r,
                                  .api_key = r->handler->key,
                                  .decide = decide,
                                  .in = in,

@@ -63,8 +63,7 @@ bool coordinator_call_may(const struct coordinator_call *call, enum acl_operatio
     const struct acl_question q = {
         .who = *r->principal, .ip = r->peer->ip, .operation = op, .type = type, .name = name};
 
-    return !owner->node->authorizer || request_is_local(r) ||
-           authorizer_allows(owner->node->authorizer, owner->image, &q);
+    return !owner->node->authorizer || authorizer_allows(owner->node->authorizer, owner->image, &q);
 }
 
 static void continue_listing(struct shard_turn *turn)

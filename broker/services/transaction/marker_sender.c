@@ -236,8 +236,8 @@ static void send_markers(struct send_queue *from)
         m->slot = &r->markers[r->n++];
         *m->slot = m;
     } while (r->n < MARKERS_MAX && (m = take_marker(from)));
-    request->call =
-        (struct node_call){.api_key = API_WriteTxnMarkers, .in = build_request(&request->arena, r)};
+    request->call = (struct node_call){
+        .api_key = API_WriteTxnMarkers, .as_broker = true, .in = build_request(&request->arena, r)};
     sender_send(request);
 }
 

@@ -236,7 +236,8 @@ static void send_checks(struct send_queue *q)
     in = proto_new(&AddPartitionsToTxnRequest_type, &r->arena, 1);
     in->transactions.v = transactions.v;
     in->transactions.n = transactions.n;
-    r->call = (struct node_call){.api_key = API_AddPartitionsToTxn, .version_min = VERSION_MIN, .in = in};
+    r->call = (struct node_call){
+        .api_key = API_AddPartitionsToTxn, .as_broker = true, .version_min = VERSION_MIN, .in = in};
     sender_send(r);
 }
 

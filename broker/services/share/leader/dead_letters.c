@@ -259,6 +259,7 @@ static void send_request(struct send_queue *q)
     r->state = w;
     r->call = (struct node_call){.api_key = w->api_key,
                                  .as_user = w->api_key == API_CreateTopics ? w->named_by : SLICE_NULL,
+                                 .as_broker = w->api_key != API_CreateTopics || !w->named_by.p,
                                  .in = w->in};
     sender_send(r);
 }

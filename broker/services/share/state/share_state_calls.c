@@ -181,6 +181,7 @@ static void create_state_topic(struct share_state_calls *all, struct uuid topic_
     in->coordinator_keys.v[0] = arena_copy(a, share_key_text(SLICE("any"), topic_id, 0, &all->key));
     all->creation = (struct node_call){.to = to_node(all->owner->node->id),
                                        .api_key = API_FindCoordinator,
+                                       .as_broker = true,
                                        .in = in,
                                        .arena = a,
                                        .done = on_topic_created};
@@ -277,7 +278,8 @@ static int send_request(struct send_queue *q, struct pending_state_call **calls,
         r->weight += call_weight(calls[i]->call);
     }
     share_entries_write(entries, api->request, in, &r->arena);
-    r->call = (struct node_call){.api_key = api->key, .only_to_weir = calls[0]->call->only_to_weir, .in = in};
+    r->call = (struct node_call){
+        .api_key = api->key, .as_broker = true, .only_to_weir = calls[0]->call->only_to_weir, .in = in};
     if (api->key == API_ReadShareGroupState)
         r->call.response_more = (size_t)entries.n * SHARE_BATCHES_MAX * sizeof(struct share_batch);
     sender_send(r);

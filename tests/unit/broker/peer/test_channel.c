@@ -16,6 +16,8 @@ struct caller {
     struct MetadataRequest in;
     struct arena arena;
     struct msg stop;
+    struct slice as_user;
+    bool as_broker;
     int n_done;
     int n_done_at_stop; /* -1: the channel hasn't stopped */
 };
@@ -34,6 +36,7 @@ static void caller_init(struct caller *c, void (*handler)(struct request *r))
 
     *c = (struct caller){.w = w,
                          .options = {.net = &w->loops[0], .to = DIAL_BROKERS, .timeout_ms = TIMEOUT_MS},
+                         .as_broker = true,
                          .n_done_at_stop = -1};
     w->run = handler;
     w->node.id = SELF;
@@ -65,8 +68,13 @@ static void send_run(struct loop *loop, void *arg)
 /* Sends a call, and lets a tenth of its timeout pass. */
 static void send_from(struct caller *c, enum loop_kind home, struct target to)
 {
-    c->call = (struct node_call){
-        .to = to, .api_key = API_Metadata, .in = &c->in, .arena = &c->arena, .done = call_done};
+    c->call = (struct node_call){.to = to,
+                                 .api_key = API_Metadata,
+                                 .as_user = c->as_user,
+                                 .as_broker = c->as_broker,
+                                 .in = &c->in,
+                                 .arena = &c->arena,
+                                 .done = call_done};
     CHECK(sim_call(c->w->sim, c->w->io, home, send_run, c));
     net_world_run(c->w, TIMEOUT_MS / 10);
 }
@@ -181,6 +189,26 @@ TEST(channel, only_an_in_process_request_needs_no_acl)
     send_to(&c, to_node(SELF));
     CHECK(was_allowed(&c));
     send_to(&c, to_address(ADDRESS));
+    CHECK(!was_allowed(&c));
+    caller_drop(&c);
+}
+
+/* A request to the node itself gets no rights from being local: a user has its own, and a request without a principal is refused. */
+TEST(channel, a_request_to_itself_needs_a_principal)
+{
+    const struct authorizer only_ann = {.super_users = "User:ann"};
+    struct caller c;
+
+    caller_init(&c, respond);
+    c.as_broker = false;
+    send_to(&c, to_node(SELF));
+    CHECK(c.n_done == 1 && c.call.err == E_CLUSTER_AUTHORIZATION_FAILED);
+    c.w->node.authorizer = &only_ann;
+    c.as_user = SLICE("ann");
+    send_to(&c, to_node(SELF));
+    CHECK(was_allowed(&c));
+    c.as_user = principal_broker.name;
+    send_to(&c, to_node(SELF));
     CHECK(!was_allowed(&c));
     caller_drop(&c);
 }

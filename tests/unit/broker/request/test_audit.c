@@ -1,7 +1,7 @@
 /* The audit log, and the limit on lines about clients. */
 #include "broker/api/handlers.h"
 #include "broker/node/node.h"
-#include "broker/request/client_log.h"
+#include "broker/request/caller.h"
 #include "broker/request/net.h"
 #include "proto/field.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -203,16 +203,16 @@ struct flooding {
 static void flood_run(struct msg *msg)
 {
     struct flooding *f = container_of(msg, struct flooding, msg);
-    struct net *net = f->on->net;
+    struct client_log *log = net_client_log(f->on->net);
     const struct addr attacker = sim_addr(5, 1);
     int lines = 0;
 
     for (int i = 0; i < 1000; i++)
-        lines += client_log_admits(net, &attacker, TR_net_bad_request);
+        lines += client_log_admits(log, &attacker, TR_net_bad_request);
     CHECK_EQ(lines, CLIENT_LINES_MAX);
-    CHECK(client_log_admits(net, &attacker, TR_net_refused_login));
+    CHECK(client_log_admits(log, &attacker, TR_net_refused_login));
     for (int i = 0; i < 4 * CLIENT_LOG_ROWS; i++)
-        CHECK(client_log_admits(net, &(struct addr){.ip = {1, (uint8_t)i, (uint8_t)(i >> 8)}},
+        CHECK(client_log_admits(log, &(struct addr){.ip = {1, (uint8_t)i, (uint8_t)(i >> 8)}},
                                 TR_net_bad_request));
     f->done = true;
 }
@@ -227,5 +227,37 @@ TEST(audit, rate_limit_is_per_address_and_kind_of_line)
     loop_post(f.on->loop, &f.msg, flood_run);
     node_run(w, 10);
     CHECK(f.done);
+    end(w);
+}
+
+struct other_protocol {
+    struct msg msg;
+    struct net_loop *on;
+};
+
+static void authorize_without_request(struct msg *msg)
+{
+    struct net_loop *on = container_of(msg, struct other_protocol, msg)->on;
+    const struct principal impostor = {.type = principal_broker.type, .name = principal_broker.name};
+    const struct addr peer = sim_addr(5, 1);
+    struct caller_identity c = {on, net_client_log(on->net), &impostor, &peer, "/path"};
+
+    CHECK(!caller_authorize(&c, OP_DELETE, RES_TOPIC, SLICE("a")));
+    c.principal = &principal_broker;
+    CHECK(caller_authorize(&c, OP_DELETE, RES_TOPIC, SLICE("b")));
+    CHECK(caller_authorize(&c, OP_READ, RES_TOPIC, SLICE("c")));
+}
+
+/* A request of another protocol is authorized and logged like one of Kafka's. The broker's name alone gives no rights. */
+TEST(audit, needs_no_kafka_request)
+{
+    struct node_world *w = begin(&refuses);
+    struct other_protocol call = {.on = w->whole->node->net[0]};
+
+    loop_post(call.on->loop, &call.msg, authorize_without_request);
+    node_run(w, 100);
+    CHECK_EQ(logged(w, "denied: Broker:ANONYMOUS from 10.0.0.5: DELETE TOPIC a (/path)"), 1);
+    CHECK_EQ(logged(w, "allowed: Broker:ANONYMOUS from 10.0.0.5: DELETE TOPIC b (/path)"), 1);
+    CHECK_EQ(logged(w, "(/path)"), 2);
     end(w);
 }

@@ -139,6 +139,9 @@ const char *config_metadata_dir(const struct config *c);  /* metadata.log.dir, e
 /* Reads metrics.listener. *host is allocated from `a`; ""
  * means all addresses. Returns false if the setting is empty. */
 bool config_metrics_listener(const struct config *c, struct arena *a, const char **host, uint16_t *port);
+/* For its security settings, metrics.listener counts as a listener of this name. The result has only a name and a protocol. */
+#define METRICS_LISTENER "METRICS"
+struct config_listener config_metrics_security(const struct config *c);
 
 /* A name and its value, as the image stores overrides; value.p == NULL is null. The bytes are borrowed. */
 struct config_entry {

@@ -279,7 +279,8 @@ bool config_uses_listener(const struct config *c, struct slice who)
     for (int i = 0; i < names.n; i++)
         if (names_listener(who, names.v[i]))
             return true;
-    return false;
+    return names_listener(who, METRICS_LISTENER) &&
+           strcmp(config_str(c, C_metrics_security_protocol), "PLAINTEXT") != 0;
 }
 
 const struct config_listener *config_listener_with_protocol(const struct config *c, struct slice who)
@@ -577,13 +578,26 @@ static bool check_oauth_claims(const struct config *c, const struct config_liste
     return true;
 }
 
+static bool check_metrics_login(const struct config *c, char *why, size_t why_size)
+{
+    const char *mechanisms = config_listener_value(c, METRICS_LISTENER, "sasl.enabled.mechanisms");
+
+    if (!strstr(config_metrics_security(c).protocol, "SASL") ||
+        (mechanisms && (strstr(mechanisms, "PLAIN") || strstr(mechanisms, "SCRAM"))))
+        return true;
+    return fail_with_reason(why, why_size,
+                            "metrics.security.protocol: a login needs PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 "
+                            "in listener.name.metrics.sasl.enabled.mechanisms");
+}
+
 bool config_check_consistency(const struct config *c, char *why, size_t why_size)
 {
     int64_t threads = config_int(c, C_log_cleaner_threads), bytes = config_int(c, C_queued_max_request_bytes);
     const char *between = config_str(c, C_inter_broker_listener_name);
     bool found = !between || !config_is_broker(c);
 
-    if (!check_quorum_settings(c, why, why_size) || !check_log_times(c, why, why_size))
+    if (!check_quorum_settings(c, why, why_size) || !check_log_times(c, why, why_size) ||
+        !check_metrics_login(c, why, why_size))
         return false;
     for (int i = 0; i < c->n_listeners; i++)
         if (!check_oauth_claims(c, &c->listeners[i], why, why_size))
@@ -616,4 +630,13 @@ bool config_metrics_listener(const struct config *c, struct arena *a, const char
         return false;
     *host = arena_str(a, name);
     return true;
+}
+
+struct config_listener config_metrics_security(const struct config *c)
+{
+    const bool listens = *config_str(c, C_metrics_listener);
+
+    return (struct config_listener){.name = METRICS_LISTENER,
+                                    .protocol =
+                                        listens ? config_str(c, C_metrics_security_protocol) : "PLAINTEXT"};
 }

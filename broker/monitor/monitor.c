@@ -553,7 +553,8 @@ static void health_recount(struct timer *timer)
 }
 
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
-                              const struct addr *at, void (*failed)(void *arg, enum err err), void *arg)
+                              const struct addr *at, struct listener_security *security,
+                              void (*failed)(void *arg, enum err err), void *arg)
 {
     struct monitor *m = heap_alloc(node->heap, sizeof(*m));
 
@@ -563,12 +564,36 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     pool_queue_init(&m->net.dialing, node->pool, DIALING_JOBS);
     list_init(&m->recount.link);
     m->recount.fire = health_recount;
-    port_init(&m->port, &m->net, host, at, routes);
+    port_init(&m->port, &m->net, host, at, security, routes);
     m->collector = collector_new(&m->net, &m->slot);
     m->pulse = collector_new(&m->net, NULL);
     m->lag_watch = lag_watch_new(&m->net, &m->slot);
     loop_call(control, m->loop, &m->open, start_listening, on_listen_result);
     return m;
+}
+
+struct renewal {
+    struct msg msg;
+    struct monitor *monitor;
+    struct listener_security *security;
+};
+
+static void apply_renewal(struct msg *msg)
+{
+    struct renewal *r = container_of(msg, struct renewal, msg);
+
+    port_set_security(&r->monitor->port, r->security);
+    listener_security_unref(r->security);
+    heap_free(r->monitor->node->heap, r);
+}
+
+void monitor_renew_security(struct monitor *m, struct listener_security *renewed)
+{
+    struct renewal *r = heap_alloc(m->node->heap, sizeof(*r));
+
+    ASSERT(!m->stopped);
+    *r = (struct renewal){.monitor = m, .security = renewed};
+    loop_post(m->loop, &r->msg, apply_renewal);
 }
 
 static void on_new_image(struct image_slot *slot, const struct published *old, const struct published *now)

@@ -19,11 +19,15 @@ enum node_stage {
     NODE_LEAVES, /* other brokers take over its partitions */
 };
 
+struct listener_security;
 struct monitor;
 struct node_report;
 /* `failed` runs on the control loop if the port can't be opened. The other functions may still be called then. */
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
-                              const struct addr *at, void (*failed)(void *arg, enum err err), void *arg);
+                              const struct addr *at, struct listener_security *security,
+                              void (*failed)(void *arg, enum err err), void *arg);
+/* Takes over the reference. Not after monitor_stop(). */
+void monitor_renew_security(struct monitor *m, struct listener_security *renewed);
 void monitor_subscribe_to_images(struct monitor *m);
 struct loop *monitor_loop(const struct monitor *m);               /* any loop */
 void monitor_set_stage(struct monitor *m, enum node_stage stage); /* each at most once; m may be NULL */

@@ -158,12 +158,16 @@ bool security_trial_passes(const struct node *node, const struct config *before,
     struct trial t = {.node = node, .before = before, .after = after};
     int n;
     const struct config_listener *all = config_listeners(after, &n);
+    const struct config_listener metrics = config_metrics_security(after);
 
-    for (int i = 0; i < n; i++)
-        if (!try_listener(&t, &all[i])) {
-            snprintf(why, why_size, "Listener %s can't use these settings: %s", all[i].name, t.reason);
+    for (int i = 0; i <= n; i++) {
+        const struct config_listener *l = i < n ? &all[i] : &metrics;
+
+        if (!try_listener(&t, l)) {
+            snprintf(why, why_size, "Listener %s can't use these settings: %s", l->name, t.reason);
             return false;
         }
+    }
     if (try_connections(&t, DIAL_BROKERS) && try_connections(&t, DIAL_CONTROLLERS))
         return true;
     snprintf(why, why_size, "These settings can't be used: %s", t.reason);

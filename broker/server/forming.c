@@ -32,6 +32,7 @@ struct forming {
     struct net_limits limits;
     struct listener_open listener; /* config is NULL on a node that has no controller listener */
     struct port port;              /* for health checks; its number is 0 if there is no metrics.listener */
+    struct listener_security *port_security;
     struct identity_query *v;
     struct machine *machines; /* what is known about v[i] */
     int n, self;
@@ -68,6 +69,7 @@ static void free_and_report_result(struct msg *msg)
     if (f->node.pool)
         pool_drop(f->node.pool);
     listener_security_unref(f->listener.security); /* NULL if the listener was opened and took it over */
+    listener_security_unref(f->port_security);
     client_security_unref(f->node.to_brokers);
     client_security_unref(f->node.to_controllers);
     accounts_free(f->node.accounts);
@@ -392,6 +394,8 @@ static void begin_forming(struct msg *msg)
     for (int i = 0; i < n && !err; i++)
         if (l[i].controller && !f->listener.config)
             err = listener_prepare(f->node.io, c, &l[i], why, sizeof(why), &f->listener);
+    if (!err)
+        err = port_read_security(f->node.io, c, why, sizeof(why), &f->port_security);
     if (err)
         TRACE(f->node.io, server_failed, why);
     if (err || f->canceled) {
@@ -409,7 +413,7 @@ static void begin_forming(struct msg *msg)
     f->net.net = net_new(f->node.net_shared, &f->net);
     struct addr at = {0};
     const char *host = metrics_listener_resolve(&f->node, &f->arena, &at);
-    port_init(&f->port, &f->net, host, &at, routes);
+    port_init(&f->port, &f->net, host, &at, f->port_security, routes);
     loop_post(f->net.loop, &f->begin, begin_network);
 }
 

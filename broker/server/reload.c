@@ -24,11 +24,11 @@ struct reloader {
     struct pool_job job;
     bool has_limits;
     struct net_limits limits;
-    struct listener_security *renewed[LISTENERS_MAX]; /* NULL: unchanged */
+    struct listener_security *renewed[LISTENERS_MAX], *renewed_monitor; /* NULL: unchanged */
 
     /* Digests of settings and files, as the last check found them. */
     bool has_digests;
-    uint8_t listeners[LISTENERS_MAX][DIGEST_MAX];
+    uint8_t listeners[LISTENERS_MAX][DIGEST_MAX], monitor[DIGEST_MAX];
     struct peer_credentials {
         uint8_t digest[DIGEST_MAX];
         bool connected; /* to this node itself, with those in use */
@@ -54,9 +54,9 @@ static bool update_digest(struct reloader *r, const char *listener, uint8_t *las
 }
 
 /* NULL: the listener stays as it is. */
-static struct listener_security *read_listener_if_changed(struct reloader *r, int i)
+static struct listener_security *read_listener_if_changed(struct reloader *r, const struct config_listener *l,
+                                                          uint8_t *digest)
 {
-    const struct config_listener *l = r->server->listeners[i].config;
     struct io *io = r->server->node.io;
     struct listener_security *renewed;
     char why[400];
@@ -64,7 +64,7 @@ static struct listener_security *read_listener_if_changed(struct reloader *r, in
     for (enum dial_to to = DIAL_BROKERS; to <= DIAL_CONTROLLERS; to++)
         if (r->peers[to].refused && strcmp(l->name, dial_peer_settings(&r->server->node, to)->listener) == 0)
             return NULL;
-    if (strcmp(l->protocol, "PLAINTEXT") == 0 || !update_digest(r, l->name, r->listeners[i]))
+    if (strcmp(l->protocol, "PLAINTEXT") == 0 || !update_digest(r, l->name, digest))
         return NULL;
     if (listener_security_new(io, r->held->config, l, why, sizeof(why), &renewed)) {
         TRACE(io, net_certificates_bad, l->name, why);
@@ -102,11 +102,13 @@ static void read_changes(struct pool_job *job)
 {
     struct reloader *r = container_of(job, struct reloader, job);
     struct server *s = r->server;
+    const struct config_listener metrics = config_metrics_security(s->node.config);
 
     renew_peer_credentials_if_changed(r, DIAL_BROKERS);
     renew_peer_credentials_if_changed(r, DIAL_CONTROLLERS);
     for (int i = 0; i < s->n_listeners; i++)
-        r->renewed[i] = read_listener_if_changed(r, i);
+        r->renewed[i] = read_listener_if_changed(r, s->listeners[i].config, r->listeners[i]);
+    r->renewed_monitor = read_listener_if_changed(r, &metrics, r->monitor);
     r->has_digests = true;
     if (r->has_limits) /* they may have host names */
         net_limits_from_config(s->node.io, s->node.heap, r->held->config, &r->limits);
@@ -152,6 +154,10 @@ static void end_check(struct msg *call)
 
     for (int i = 0; i < s->n_listeners; i++) /* they are left only if the node stops */
         listener_security_unref(r->renewed[i]);
+    if (r->renewed_monitor && s->node.monitor && s->phase != STOPPING)
+        monitor_renew_security(s->node.monitor, r->renewed_monitor);
+    else
+        listener_security_unref(r->renewed_monitor);
     if (r->has_limits)
         heap_free(s->node.heap, (void *)r->limits.per_ip);
     slot_release(&r->slot, r->held);

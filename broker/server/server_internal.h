@@ -92,11 +92,12 @@ struct server {
     bool serves;   /* it has the broker role */
     enum err why;  /* the reason for the stop */
     char why_text[800];
-    struct reloader *reloader; /* NULL: no image has been published yet */
-    struct timer reminder;     /* logs what `waiting_stage` waits for */
-    struct timer service_tick; /* service.c */
-    struct addr monitor_at;    /* metrics.listener; port 0: there is none */
-    bool watchdog_waits;       /* for the loops of node.net */
+    struct reloader *reloader;                  /* NULL: no image has been published yet */
+    struct timer reminder;                      /* logs what `waiting_stage` waits for */
+    struct timer service_tick;                  /* service.c */
+    struct addr monitor_at;                     /* metrics.listener; port 0: there is none */
+    struct listener_security *monitor_security; /* at the start; may be NULL */
+    bool watchdog_waits;                        /* for the loops of node.net */
     struct msg watchdog, signal;
 };
 

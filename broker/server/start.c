@@ -10,6 +10,7 @@
 #include "base/version.h"
 #include "broker/api/handlers.h"
 #include "broker/api/transactions/init_producer_id.h"
+#include "broker/monitor/port.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/dial.h"
 #include "broker/security/authorize.h"
@@ -277,6 +278,9 @@ static enum err credentials_read(struct server *s)
 {
     enum err err = listeners_resolve(s);
 
+    if (!err)
+        err = port_read_security(s->node.io, s->options.config, s->log_dirs.why, sizeof(s->log_dirs.why),
+                                 &s->monitor_security);
     return err ? err
                : dial_load_credentials(&s->node, s->options.config, s->log_dirs.why, sizeof(s->log_dirs.why));
 }
@@ -319,6 +323,7 @@ const char *server_check(struct io *io, const struct config *config, bool format
     why = err ? arena_str(a, SLICE(s->log_dirs.why)) : NULL;
     for (int i = 0; i < s->n_listeners; i++)
         listener_security_unref(s->listeners[i].security);
+    listener_security_unref(s->monitor_security);
     client_security_unref(s->node.to_brokers);
     client_security_unref(s->node.to_controllers);
     arena_drop(&s->arena);
@@ -360,8 +365,8 @@ static void start_quorum(struct server *s, struct msg *call)
     parts_run(OF_NODE, &s->node, (struct part_event){.kind = PART_CREATE});
     const char *monitor_host = metrics_listener_resolve(&s->node, &s->arena, &s->monitor_at);
     if (s->monitor_at.port)
-        s->node.monitor =
-            monitor_start(&s->node, s->control_loop, monitor_host, &s->monitor_at, on_monitor_failed, s);
+        s->node.monitor = monitor_start(&s->node, s->control_loop, monitor_host, &s->monitor_at,
+                                        s->monitor_security, on_monitor_failed, s);
     loop_return(call);
 }
 

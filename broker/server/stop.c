@@ -249,6 +249,7 @@ void server_free(struct server *s)
     loops_free(s);
     for (int i = 0; i < s->n_listeners; i++) /* NULL if the listener was opened and took it over */
         listener_security_unref(s->listeners[i].security);
+    listener_security_unref(s->monitor_security);
     client_security_unref(s->node.to_brokers);
     client_security_unref(s->node.to_controllers);
     accounts_free(s->node.accounts);

@@ -3,7 +3,7 @@
  *   the head arrives ──► admit() ──http_admit()──► the body arrives ──► the route's serve() ──► http_respond()
  *                           └── a refusal ──────────────────────────────────────────────────────────┘
  *
- * Loop:   one NET loop. Only http_new() and http_drop() may run on another.
+ * Loop:   one NET loop. Another loop may set the server up before http_listen(), and drop it.
  * Order:  a connection has one request at a time. admit() and serve() may go on later, and the request stays valid until they do, even if
  *         the client has gone. If the body never arrives, serve() isn't called: so admit() keeps its results in the request's arena.
  * Memory: `conns_max` connections, each with a head and a piece of a response. Only an admitted request has a body.

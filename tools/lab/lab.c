@@ -166,9 +166,11 @@ const char *lab_status_page(const struct lab *lab, const struct lab_node *n)
     const char *at =
         tool_read_properties(lab->t, n->settings, &p) ? properties_get(&p, "metrics.listener") : NULL;
 
-    return at && *at && !n->runs_kafka
-               ? arena_printf(&lab->t->arena, "http://%s%s", *at == ':' ? "127.0.0.1" : "", at)
-               : NULL;
+    if (!at || !*at || n->runs_kafka)
+        return NULL;
+    const char *protocol = properties_get(&p, "metrics.security.protocol");
+    return arena_printf(&lab->t->arena, "%s://%s%s", protocol && strstr(protocol, "SSL") ? "https" : "http",
+                        *at == ':' ? "127.0.0.1" : "", at);
 }
 
 const char *lab_resolve_program(struct tool *t, const char *path)

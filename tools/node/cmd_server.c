@@ -65,7 +65,9 @@ static void print_getting_started(struct server *s, unsigned port)
                 "The last command keeps waiting for new records, until you press Ctrl-C there.\n",
                 program, flags, program, flags, program, flags);
     if (*page)
-        rows_printf(&t->rows, "The status page is at http://%s%s\n", *page == ':' ? "127.0.0.1" : "", page);
+        rows_printf(&t->rows, "The status page is at %s://%s%s\n",
+                    strstr(config_metrics_security(s->config).protocol, "SSL") ? "https" : "http",
+                    *page == ':' ? "127.0.0.1" : "", page);
     rows_printf(&t->rows, "Ctrl-C here stops the node; what it stores stays in %s.\n",
                 flag_text(&t->flags, "data"));
 }

@@ -343,6 +343,25 @@ TEST(monitor, keeps_connections_for_health_checks)
     node_world_drop(w);
 }
 
+/* A flood of wrong passwords blocks neither a health check nor the node's stop. */
+TEST(monitor, wrong_logins_leave_room_for_health_checks)
+{
+    static const char *const login[] = {"metrics.listener=:9404", "metrics.security.protocol=SASL_PLAINTEXT",
+                                        "sasl.enabled.mechanisms=SCRAM-SHA-256",
+                                        "connection.failed.authentication.delay.ms=1000"};
+    struct node_world *w = node_world_new(3, 1, login, 4);
+    struct getter *v[PORT_CONNS_MAX];
+
+    for (int i = 0; i < PORT_CONNS_MAX; i++)
+        v[i] = get_begin(w, GET_AS("/metrics", "localhost", "Authorization: Basic YTpi\r\n"));
+    node_run(w, 100);
+    check_response(w, GET("/health/live"), "HTTP/1.1 200 ", "");
+    CHECK_EQ(v[0]->got.len, 0);
+    node_world_drop(w);
+    for (int i = 0; i < PORT_CONNS_MAX; i++)
+        free(v[i]);
+}
+
 /* Commits the offset for n partitions, and waits for the coordinator if necessary. */
 static void commit(struct node_world *w, const char *group, const char *topic, int first, int n,
                    int64_t offset, struct slice metadata)

@@ -30,11 +30,11 @@ RUN objdump -p /installed/usr/bin/* | awk '$1 == "NEEDED" { print "*/" $2 }' | x
 
 
 FROM $BASE
-# Kerberos is loaded when a setting asks for it. Many health checks use netcat.
+# Kerberos and libcurl are loaded when they are needed. Many health checks use netcat.
 COPY --from=build /weir/packages /tmp/
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        $(cat /tmp/packages) ca-certificates libgssapi-krb5-2 netcat-openbsd \
+        $(cat /tmp/packages) ca-certificates libcurl4 libgssapi-krb5-2 netcat-openbsd \
     && rm -rf /tmp/packages /var/lib/apt/lists/* /var/cache/apt/*
 COPY --from=build /installed/usr /usr
 COPY deploy/image /tmp/image

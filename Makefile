@@ -10,11 +10,11 @@ B := build/$(V)
 GEN := build/gen
 BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
 
-# The libraries, by their names in pkg-config. Kerberos isn't linked: it is loaded when a setting asks for it.
+# The libraries, by their names in pkg-config. Kerberos and libcurl aren't linked: they are loaded when they are needed.
 PKG_CONFIG ?= pkg-config
 MODULES := libuv libzstd liblz4 snappy zlib libisal libxxhash jansson libprotobuf-c libpcre2-8 libssl libcrypto
 CONSOLE_MODULES := rdkafka libedit sqlite3
-ALL_MODULES := $(MODULES) $(CONSOLE_MODULES) krb5-gssapi
+ALL_MODULES := $(MODULES) $(CONSOLE_MODULES) krb5-gssapi libcurl
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
 # The HTTP parser is llhttp if the system has it. Otherwise it is http-parser, which pkg-config doesn't know.
 LLHTTP_LIBS := $(call pkg_config,--libs libllhttp)
@@ -26,7 +26,7 @@ REQUIRE = CC='$(CC)' CPPFLAGS='$(CPPFLAGS)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)
 INSTALL := deploy/packages.sh
 DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
 	zlib1g-dev libisal-dev libjansson-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
-	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev
+	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev libcurl4-openssl-dev
 # Empty if the system has everything, from whatever source.
 BUILD_PACKAGES = $(shell $(REQUIRE) 2>/dev/null || echo $(DEBIAN_PACKAGES))
 

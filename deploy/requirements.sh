@@ -12,6 +12,7 @@ libraries=
 for module in "$@"; do
     case $module in
     libssl | libcrypto) wanted="$module >= 3" ;;
+    libcurl) wanted="$module >= 7.77" ;;
     *) wanted=$module ;;
     esac
     $PKG_CONFIG --cflags --libs "$wanted" >/dev/null 2>&1 || libraries="${libraries:+$libraries,} $wanted"

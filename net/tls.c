@@ -1,6 +1,7 @@
 /* One TLS connection between two byte buffers, and the certificates and rules that connections share. OpenSSL reads
  * from and writes to our buffers through a BIO of our own, so it never sees a socket. */
 #include "base/check.h"
+#include "base/http_client.h"
 #include "base/text.h"
 #include "base/trace.h"
 #include "net/key_file.h"
@@ -19,6 +20,7 @@ struct tls_context {
     struct tls_expiry expiry;
     _Atomic int refs;
     bool server;
+    bool has_trust_store;
     bool checks_host; /* ssl.endpoint.identification.algorithm */
 };
 
@@ -232,6 +234,11 @@ static const SSL_CIPHER *cipher_find(SSL_CTX *ctx, struct slice name)
     return NULL;
 }
 
+static bool is_for_tls_1_3(const SSL_CIPHER *c)
+{
+    return SSL_CIPHER_get_protocol_id(c) >> 8 == 0x13;
+}
+
 /* A suite that can't be used is left out, because that allows less and never more. */
 static enum err ciphers_set(const struct loading *l, bool server)
 {
@@ -246,7 +253,7 @@ static enum err ciphers_set(const struct loading *l, bool server)
     bytes_init(&new, io_heap(l->io));
     while (next_word(&at, &word)) {
         const SSL_CIPHER *c = cipher_find(l->ctx, word);
-        struct bytes *to = c && SSL_CIPHER_get_protocol_id(c) >> 8 == 0x13 ? &new : &old;
+        struct bytes *to = c && is_for_tls_1_3(c) ? &new : &old;
 
         if (c)
             bytes_printf(to, "%s%s", to->len ? ":" : "", SSL_CIPHER_get_name(c));
@@ -355,6 +362,8 @@ enum err tls_context_new(struct io *io, const struct security_settings *settings
     if (server)
         (void)SSL_CTX_set_max_cert_list(c->ctx, CLIENT_CHAIN_MAX);
     c->checks_host = !server && (!check || *check); /* only the empty value turns it off */
+    c->has_trust_store = nonempty_setting(&l, "ssl.truststore.certificates") ||
+                         nonempty_setting(&l, "ssl.truststore.location");
     options_set(c->ctx);
     err = protocols_set(&l);
     if (!err)
@@ -392,6 +401,51 @@ void tls_context_unref(struct tls_context *c)
     SSL_CTX_free(c->ctx);
     BIO_meth_free(c->bio);
     heap_free(c->heap, c);
+}
+
+/* ---- A context for the HTTP client ---- */
+
+/* Each part may be NULL. */
+static const char *pem_text(EVP_PKEY *key, X509 *first, const STACK_OF(X509) * others, struct arena *a)
+{
+    BIO *out = BIO_new(BIO_s_mem());
+    char *text;
+
+    if (key)
+        (void)PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL);
+    if (first)
+        (void)PEM_write_bio_X509(out, first);
+    for (int i = 0; i < sk_X509_num(others); i++)
+        (void)PEM_write_bio_X509(out, sk_X509_value(others, i));
+    const long len = BIO_get_mem_data(out, &text);
+    const char *copy = len ? arena_str(a, slice_of(text, (size_t)len)) : "";
+
+    BIO_free(out);
+    return copy;
+}
+
+void tls_context_export(const struct tls_context *c, struct arena *a, struct http_tls *out)
+{
+    STACK_OF(X509) *trusted = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(c->ctx)), *issuers;
+    STACK_OF(SSL_CIPHER) *ciphers = SSL_CTX_get_ciphers(c->ctx);
+    X509 *own = SSL_CTX_get0_certificate(c->ctx);
+
+    *out = (struct http_tls){.authorities = c->has_trust_store ? pem_text(NULL, NULL, trusted, a) : NULL,
+                             .refuses_1_2 = SSL_CTX_get_min_proto_version(c->ctx) == TLS1_3_VERSION,
+                             .refuses_1_3 = SSL_CTX_get_max_proto_version(c->ctx) == TLS1_2_VERSION,
+                             .accepts_any_host = !c->checks_host};
+    sk_X509_pop_free(trusted, X509_free);
+    if (own && SSL_CTX_get0_chain_certs(c->ctx, &issuers)) {
+        out->certificates = pem_text(NULL, own, issuers, a);
+        out->key = pem_text(SSL_CTX_get0_privatekey(c->ctx), NULL, NULL, a);
+    }
+    for (int i = 0; i < sk_SSL_CIPHER_num(ciphers); i++) {
+        const SSL_CIPHER *cipher = sk_SSL_CIPHER_value(ciphers, i);
+        const char **list = is_for_tls_1_3(cipher) ? &out->ciphers_1_3 : &out->ciphers_1_2;
+
+        *list = *list ? arena_printf(a, "%s:%s", *list, SSL_CIPHER_get_name(cipher))
+                      : SSL_CIPHER_get_name(cipher);
+    }
 }
 
 /* ---- One connection ---- */

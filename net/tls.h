@@ -24,6 +24,9 @@ enum err tls_context_new(struct io *io, const struct security_settings *settings
  * store. If it returns false, `why` has the reason. */
 bool tls_store_as_pem(struct slice store, const char *store_password, const char *key_password,
                       struct bytes *certificates, struct bytes *key, char *why, size_t why_size);
+/* Gives the HTTP client the certificates and rules of a client's context. */
+struct http_tls;
+void tls_context_export(const struct tls_context *c, struct arena *a, struct http_tls *out);
 struct tls_context *tls_context_ref(struct tls_context *c); /* any thread */
 void tls_context_unref(struct tls_context *c);              /* any thread; NULL is fine */
 

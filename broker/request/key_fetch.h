@@ -8,7 +8,6 @@
  * Memory: a response has at most 256 KiB. Between two fetches, only the keys stay in memory.
  * Errors: if a fetch fails, the old keys stay in use. Until the first keys arrive, every token is refused. */
 #pragma once
-#include "net/http/response.h"
 #include "net/sasl/jwt.h"
 #include "net/tls.h"
 

@@ -11,8 +11,8 @@ top=$work/$(basename "$archive" .tar.gz)
 system=/usr/lib/$(dpkg-architecture -q DEB_HOST_MULTIARCH)
 
 # What is loaded while a program runs, and so isn't listed by ldd: Kerberos, the way of librdkafka to Kerberos,
-# and the ciphers of old PKCS#12 files.
-modules=(libgssapi_krb5.so.2 sasl2/libgssapiv2.so ossl-modules/legacy.so)
+# libcurl, and the ciphers of old PKCS#12 files.
+modules=(libgssapi_krb5.so.2 sasl2/libgssapiv2.so libcurl.so.4 ossl-modules/legacy.so)
 
 # dpkg knows a file in /usr/lib by that path or by its old one in /lib.
 package_of() {

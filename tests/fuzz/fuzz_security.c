@@ -4,7 +4,6 @@
  *
  * FUZZ_CANARY: a server that fails on a SCRAM message that names a user and a nonce. */
 #include "fuzz.h"
-#include "net/http/response.h"
 #include "net/jaas.h"
 #include "net/sasl/jwt.h"
 #include "net/sasl/name_rules.h"
@@ -22,7 +21,6 @@ enum {
     NAME,
     LOGIN,
     RULES,
-    HTTP,
     PRINCIPAL,
     TOKEN,
     TOKEN_HEADER,
@@ -195,21 +193,6 @@ static void principal(struct slice in, struct heap *h)
     bytes_drop(&to);
 }
 
-/* Parses the input as the HTTP response of a JWKS server, and as a URL. */
-static void http(struct slice in, struct arena *a)
-{
-    struct http_url url;
-    struct bytes body;
-    char why[200];
-
-    bytes_init(&body, a->heap);
-    if (http_response_parse(in, true, &body, why, sizeof(why)) == HTTP_DONE)
-        ASSERT(body.len <= in.len);
-    if (http_url_parse(arena_str(a, in), &url))
-        http_write_get_request(&url, "*/*", &body);
-    bytes_drop(&body);
-}
-
 /* A valid input for each parser. Random bytes seldom get past the first character of a message. */
 static const char *const valid[PARSER_COUNT] = {
     [SCRAM_USER] = "n,a=b=2Cc,n=b=2Cc,r=abc",
@@ -222,7 +205,6 @@ static const char *const valid[PARSER_COUNT] = {
     [NAME] = "\x30\x0c\x31\x0a\x30\x08\x06\x03\x55\x04\x03\x0c\x01\x61", /* CN=a */
     [LOGIN] = "a.PlainLoginModule required username=\"a\" password='b';",
     [RULES] = "RULE:^CN=(.*?),O=(.*)$/$1@$2/L,DEFAULT",
-    [HTTP] = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n",
     [PRINCIPAL] = "alice/admin@REALM",
     [TOKEN] = "eyJhbGciOiJFUzI1NiJ9.e30."
               "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
@@ -278,8 +260,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
         stores(parser, in);
     else if (parser == NAME)
         name(in, h);
-    else if (parser == HTTP)
-        http(in, &a);
     else if (parser == PRINCIPAL)
         principal(in, h);
     else

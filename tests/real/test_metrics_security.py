@@ -1,4 +1,6 @@
 """TLS, logins and host names on metrics.listener. The client is curl."""
+import tarfile
+
 import pytest
 
 from harness.certificates import Authority
@@ -74,6 +76,12 @@ def test_a_user_needs_its_current_password_and_the_rights_to_all_that_is_shown(s
     secured.await_status(200, "/status.json", "ann:a:b")
     secured.set_password("ann", "new", mechanism)
     secured.await_status(401, "/metrics", "ann:a:b")
+
+
+def test_a_report_logs_in_for_the_metrics(secured, tmp_path):
+    secured.as_admin("report", "--output", tmp_path / "report.tar.gz")
+    with tarfile.open(tmp_path / "report.tar.gz") as archive:
+        assert b"\nweir_controller_active 1\n" in archive.extractfile("report/broker-1/metrics.txt").read()
 
 
 def test_a_login_counts_for_one_request_of_a_connection(tmp_path):

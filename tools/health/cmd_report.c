@@ -1,12 +1,14 @@
 /* `weir report`: writes an archive for a bug report. It contains the state of the cluster and the last log lines of each node that
  * responds. A node sends those since its start. For the cluster's nodes on this machine, the archive also has what their log file or the
  * journal holds, so it works for a node that doesn't respond and has the lines before a restart. */
+#include "base/http_client.h"
+#include "base/text.h"
 #include "base/units.h"
 #include "cluster/diagnosis.h"
 #include "config/config.h"
+#include "net/client/client_security.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
-#include "tools/client/http_get.h"
 #include "tools/health/archive.h"
 #include "tools/health/survey.h"
 #include "tools/node/local_nodes.h"
@@ -23,6 +25,7 @@ const struct flag flags_report[] = {
 /* clang-format on */
 
 enum { TIMEOUT_MS = 5000, LOG_BYTES = 1 << 20, OF_BROKER = 4, HTTP_S = 3 };
+enum { METRICS_MAX = 64 << 20 };
 
 struct report {
     struct tool *t;
@@ -75,33 +78,59 @@ static void settings_add(struct report *r, const struct client_call *call, const
     archive_text_as_file(r, name);
 }
 
+/* "": the broker doesn't have it. */
+static char *setting_value(const struct client_call *settings, const char *name, struct arena *a)
+{
+    const struct DescribeConfigsResponse *out = settings->err ? NULL : settings->out;
+
+    for (int i = 0; out && out->results.n == 1 && i < out->results.v[0].configs.n; i++)
+        if (slice_is(out->results.v[0].configs.v[i].name, name))
+            return arena_str(a, out->results.v[0].configs.v[i].value);
+    return "";
+}
+
+/* The password leaves only over TLS, and so only to a server that this command's own settings trust. */
+static void use_own_credentials(struct tool *t, const char *protocol, struct http_get *get)
+{
+    const struct tls_context *tls = client_security_tls(t->options.security);
+    const struct sasl_login *login = client_security_login(t->options.security);
+
+    if (!tls)
+        return;
+    tls_context_export(tls, &t->arena, &get->tls);
+    if (login && strcmp(protocol, "SASL_SSL") == 0) {
+        get->user = login->user;
+        get->password = login->password;
+    }
+}
+
 /* Adds the metrics that the broker serves at metrics.listener (HOST:PORT). An empty or wildcard host means the broker's advertised
  * host. */
 static void metrics_add(struct report *r, const struct view_broker *b, const struct client_call *settings,
                         const char *name)
 {
-    const struct DescribeConfigsResponse *out = settings->err ? NULL : settings->out;
     struct arena *a = &r->t->arena;
+    const char *protocol = setting_value(settings, "metrics.security.protocol", a);
+    char *host = setting_value(settings, "metrics.listener", a), *colon = strrchr(host, ':');
+    struct http_get get = {.timeout_ms = HTTP_S * 1000, .body_max = METRICS_MAX};
 
-    for (int i = 0; out && out->results.n == 1 && i < out->results.v[0].configs.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
-            &out->results.v[0].configs.v[i];
-
-        if (!slice_eq(c->name, SLICE("metrics.listener")) || c->value.len == 0)
-            continue;
-        char *host = arena_str(a, c->value), *colon = strrchr(host, ':');
-        if (!colon)
-            return;
-        *colon = 0;
-        if (!*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "[::]") == 0)
-            host = arena_printf(a, memchr(b->host.p, ':', b->host.len) ? "[%.*s]" : "%.*s", (int)b->host.len,
-                                b->host.p);
-        if (http_get(arena_printf(a, "http://%s:%s/metrics", host, colon + 1), HTTP_S, &r->text)) {
-            r->metrics = true;
-            archive_text_as_file(r, name);
-        }
+    if (!colon)
         return;
+    *colon = 0;
+    if (!*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "[::]") == 0)
+        host = arena_printf(a, memchr(b->host.p, ':', b->host.len) ? "[%.*s]" : "%.*s", (int)b->host.len,
+                            b->host.p);
+    get.url =
+        arena_printf(a, "%s://%s:%s/metrics", strstr(protocol, "SSL") ? "https" : "http", host, colon + 1);
+    use_own_credentials(r->t, protocol, &get);
+
+    const bool has_responded = http_get(r->t->io, &get, &r->text);
+    if (!has_responded) {
+        r->text.len = 0;
+        bytes_printf(&r->text, "The metrics can't be read: %s\n", get.why);
     }
+    r->metrics |= has_responded && get.status == 200;
+    archive_text_as_file(r, name); /* the body of a refusal has its reason */
 }
 
 /* Adds the node's newest log lines, or the reason why they are missing. */

@@ -85,6 +85,8 @@ struct sim {
     } names[SIM_NODES_MAX];
     sim_tap tap;
     void *tap_arg;
+    sim_web web;
+    void *web_arg;
     sim_log_hook log_hook;
     void *log_hook_arg;
     sim_path_hook path_hook;

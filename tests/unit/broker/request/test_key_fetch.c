@@ -2,98 +2,39 @@
 #include "broker/request/key_fetch.h"
 #include "tests/unit/broker/support/net_world.h"
 
-enum { KEY_SERVER = 2, PORT = 80 };
 #define KEYS                                                                                                 \
     "{\"keys\":[{\"kty\":\"EC\",\"crv\":\"P-256\",\"x\":\"axfR8uEsQkf4vOblY6RA8ncDfYEt6zOg9KE5RdiYwpY\","    \
     "\"y\":\"T-NC4v4af5uO5-tKfA-eFivOM1drMV7Oy7ZAaDe_UfU\"}]}"
 
+static const struct served {
+    int status; /* 0: the server never responds */
+    const char *body;
+    bool endless, works;
+} served[] = {
+    {200, KEYS, false, true}, {200, "{}", false, false}, {404, KEYS, false, false},
+    {200, KEYS, true, false}, {0, "", false, false},
+};
+
 struct key_server {
-    const char *response; /* NULL: the server never responds */
-    bool endless;         /* the server repeats the response forever */
-    struct io *io;
-    struct listener listener;
-    struct sock sock;
-    struct part part;
-    struct out out;
-    uint8_t buffer[1000];
+    const struct served *serves;
     int n_requests;
 };
 
-static void response_sent(struct out *out, enum err err)
-{
-    struct key_server *k = container_of(out, struct key_server, out);
-
-    if (!err && k->endless)
-        sock_send(&k->sock, out);
-}
-
-static void opened(struct sock *s)
-{
-    (void)s;
-}
-
-static struct slice get_buffer(struct sock *s)
-{
-    struct key_server *k = container_of(s, struct key_server, sock);
-
-    return slice_of(k->buffer, sizeof(k->buffer));
-}
-
-static void received(struct sock *s, size_t len)
-{
-    struct key_server *k = container_of(s, struct key_server, sock);
-
-    CHECK(memmem(k->buffer, len, "Host: node2:80\r\n", 16) != NULL);
-    k->n_requests++;
-    if (!k->response)
-        return;
-    k->part = (struct part){.mem = SLICE(k->response), .len = strlen(k->response)};
-    k->out = (struct out){.v = &k->part, .n = 1, .done = response_sent};
-    sock_send(s, &k->out);
-}
-
-static void closed(struct sock *s, enum err why)
-{
-    (void)s;
-    (void)why;
-}
-
-static void arrived(struct listener *l, int ticket, const struct addr *peer)
-{
-    static const struct sock_ops ops = {
-        .open = opened, .get_buffer = get_buffer, .received = received, .closed = closed};
-    struct key_server *k = container_of(l, struct key_server, listener);
-
-    (void)peer;
-    sock_adopt(k->sock.loop, &k->sock, &ops, ticket);
-}
-
-static void serve(struct loop *loop, void *arg)
+static int serve(void *arg, const char *url, struct slice *body)
 {
     struct key_server *k = arg;
-    struct addr at = sim_addr(KEY_SERVER, PORT);
 
-    k->sock.loop = loop;
-    k->listener.arrived = arrived;
-    CHECK_OK(sock_listen(loop, &k->listener, &at));
+    CHECK(strstr(url, "http://node2:80/") == url);
+    k->n_requests++;
+    *body = slice_of(k->serves->body, k->serves->endless ? SIZE_MAX : strlen(k->serves->body));
+    return k->serves->status;
 }
-
-static const struct served {
-    const char *response;
-    bool endless, works;
-} served[] = {
-    {"HTTP/1.1 200 OK\r\nContent-Length: 137\r\n\r\n" KEYS, false, true},
-    {"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}", false, false},
-    {"HTTP/1.1 200 OK\r\n\r\n                                                                     ", true,
-     false},
-    {NULL, false, false},
-};
 
 /* An OAUTHBEARER listener opens before it has fetched the keys that verify tokens. A JWKS server that never responds, or responds
  * endlessly, neither delays the node's shutdown nor makes it use unlimited memory. */
 TEST_EACH(key_fetch, a_listener_fetches_jwks_keys_in_the_background, served)
 {
-    struct key_server k = {.response = row->response, .endless = row->endless};
+    struct key_server k = {.serves = row};
     struct net_world *w = net_world_make(1);
     const struct listener_security *s;
 
@@ -101,8 +42,7 @@ TEST_EACH(key_fetch, a_listener_fetches_jwks_keys_in_the_background, served)
                     "sasl.enabled.mechanisms=OAUTHBEARER\n"
                     "sasl.oauthbearer.expected.issuer=us\nsasl.oauthbearer.expected.audience=kafka\n"
                     "sasl.oauthbearer.jwks.endpoint.url=http://node2:80/keys\n";
-    k.io = sim_node(w->sim, KEY_SERVER);
-    CHECK(sim_call(w->sim, k.io, LOOP_NET, serve, &k));
+    sim_web_set(w->sim, serve, &k);
     net_world_start(w);
     s = w->shared->net_listeners[0].security;
     CHECK(!token_keys_newest(s->keys));
@@ -138,13 +78,12 @@ static void settings_change(struct loop *loop, void *arg)
  * URL, it keeps its keys. */
 TEST(key_fetch, a_changed_jwks_url_takes_effect)
 {
-    struct key_server k = {.response = served[0].response};
+    struct key_server k = {.serves = &served[0]};
     struct net_world *w = net_world_make(1);
     const struct token_keys *first, *second;
 
     w->properties = SETTINGS "first\n";
-    k.io = sim_node(w->sim, KEY_SERVER);
-    CHECK(sim_call(w->sim, k.io, LOOP_NET, serve, &k));
+    sim_web_set(w->sim, serve, &k);
     net_world_start(w);
     net_world_run(w, 800);
     first = w->shared->net_listeners[0].security->keys;

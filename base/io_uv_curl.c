@@ -5,6 +5,7 @@
 #include <dlfcn.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { HEAD_MAX = 64 << 10 };
 
@@ -81,16 +82,22 @@ static void set_pem(struct transfer *t, CURLoption option, const char *pem)
         SET(t, option, (&(struct curl_blob){(void *)pem, strlen(pem), CURL_BLOB_COPY}));
 }
 
+static const char *readable_path_in(const char *variable)
+{
+    const char *path = getenv(variable);
+
+    return path && access(path, R_OK) == 0 ? path : NULL;
+}
+
 /* libcurl itself ignores OpenSSL's variables for the system's authorities. */
 static void set_tls_options(struct transfer *t, const struct http_tls *tls)
 {
-    const char *file = getenv("SSL_CERT_FILE"), *dir = getenv("SSL_CERT_DIR");
     const long min = tls->refuses_1_2 ? CURL_SSLVERSION_TLSv1_3 : CURL_SSLVERSION_TLSv1_2;
 
-    if (tls->authorities || file)
-        SET(t, CURLOPT_CAINFO, tls->authorities ? NULL : file);
-    if (tls->authorities || dir)
-        SET(t, CURLOPT_CAPATH, tls->authorities ? NULL : dir);
+    if (tls->authorities || getenv("SSL_CERT_FILE"))
+        SET(t, CURLOPT_CAINFO, tls->authorities ? NULL : readable_path_in("SSL_CERT_FILE"));
+    if (tls->authorities || getenv("SSL_CERT_DIR"))
+        SET(t, CURLOPT_CAPATH, tls->authorities ? NULL : readable_path_in("SSL_CERT_DIR"));
     set_pem(t, CURLOPT_CAINFO_BLOB, tls->authorities);
     set_pem(t, CURLOPT_SSLCERT_BLOB, tls->certificates);
     set_pem(t, CURLOPT_SSLKEY_BLOB, tls->key);

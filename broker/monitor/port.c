@@ -73,7 +73,7 @@ bool port_refuse_if_busy(struct http_request *r)
     return true;
 }
 
-/* A response has all topics and groups. Only an ACL for all of them matches the name "*". */
+/* A response has all topics and groups. */
 static void admit_user(struct http_request *r, const struct principal *user)
 {
     struct port *p = r->arg;
@@ -85,11 +85,11 @@ static void admit_user(struct http_request *r, const struct principal *user)
                                       .request_name = r->route->path};
 
     if (!caller_authorize(&c, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME) ||
-        !caller_authorize(&c, OP_DESCRIBE, RES_TOPIC, SLICE("*")) ||
-        !caller_authorize(&c, OP_DESCRIBE, RES_GROUP, SLICE("*")))
+        !caller_authorize_all(&c, OP_DESCRIBE, RES_TOPIC) ||
+        !caller_authorize_all(&c, OP_DESCRIBE, RES_GROUP))
         http_respond_text(r, 403,
                           "This needs the permission Describe on the cluster, all topics and all groups.\n");
-    else if (access->shows_settings && !caller_authorize(&c, OP_DESCRIBE_CONFIGS, RES_TOPIC, SLICE("*")))
+    else if (access->shows_settings && !caller_authorize_all(&c, OP_DESCRIBE_CONFIGS, RES_TOPIC))
         http_respond_text(r, 403, "This needs the permission DescribeConfigs on all topics.\n");
     else
         http_admit(r);

@@ -26,6 +26,17 @@ bool caller_authorize(const struct caller_identity *c, enum acl_operation op, en
     return audit_caller(c, caller_may(c, op, type, name), op, type, name);
 }
 
+/* No ACL has an empty name, so only those for all resources match it. */
+bool caller_authorize_all(const struct caller_identity *c, enum acl_operation op, enum acl_resource type)
+{
+    const struct authorizer *a = c->net->node->authorizer;
+    const struct acl_question q = make_acl_question(c, op, type, SLICE(""));
+    const bool is_allowed =
+        !a || authorizer_allows(&(struct authorizer){.super_users = a->super_users}, c->net->image, &q);
+
+    return audit_caller(c, is_allowed, op, type, SLICE("*"));
+}
+
 /* ---- Kafka's requests ---- */
 
 struct caller_identity request_caller(const struct request *r)

@@ -22,3 +22,6 @@ bool caller_authorize(const struct caller_identity *c, enum acl_operation op, en
 /* The same without the audit log. */
 bool caller_may(const struct caller_identity *c, enum acl_operation op, enum acl_resource type,
                 struct slice name);
+/* caller_authorize() for all resources of a type at once. That takes a super user, or an ACL for the literal name "*". The ACLs of single
+ * resources don't count, and neither does allow.everyone.if.no.acl.found. */
+bool caller_authorize_all(const struct caller_identity *c, enum acl_operation op, enum acl_resource type);

@@ -454,20 +454,36 @@ static void on_closed(struct sock *s, enum err why)
 static const struct sock_ops conn_ops = {
     .open = on_open, .get_buffer = get_buffer, .received = on_received, .closed = on_closed};
 
-/* Neither idle clients nor slow readers can keep a new client out. */
+static int count_conns_of_address(const struct http *h, const struct addr *peer)
+{
+    int n = 0;
+
+    list_each (it, &h->conns) {
+        const struct conn *c = container_of(it, struct conn, link);
+
+        n += c->socket == OPEN && memcmp(c->request.peer.ip, peer->ip, sizeof(peer->ip)) == 0;
+    }
+    return n;
+}
+
+/* Neither idle clients nor slow readers can keep a new client out, and a flood displaces only its own connections. */
 static struct conn *choose_conn_to_close(struct http *h, struct conn *newest)
 {
     struct conn *chosen = newest;
+    int most = 0;
 
     list_each (it, &h->conns) {
         struct conn *c = container_of(it, struct conn, link);
 
-        if (c == newest || c->socket != OPEN || is_busy(c))
+        if (c->socket != OPEN || is_busy(c))
             continue;
-        if (c->state != RESPONDING)
-            return c;
-        if (chosen == newest)
+        const int n = count_conns_of_address(h, &c->request.peer);
+        const bool is_idler = chosen->state == RESPONDING && c->state != RESPONDING && c != newest;
+
+        if (n > most || (n == most && is_idler)) {
             chosen = c;
+            most = n;
+        }
     }
     return chosen;
 }

@@ -7,8 +7,8 @@
  * Order:  a connection has one request at a time. admit() and serve() may go on later, and the request stays valid until they do, even if
  *         the client has gone. If the body never arrives, serve() isn't called: so admit() keeps its results in the request's arena.
  * Memory: `conns_max` connections, each with a head and a piece of a response. Only an admitted request has a body.
- * Always: 1. One connection too many closes the one that has waited longest for a request, else the oldest one that is getting a response,
- *            else itself. It never closes a busy one: see http_count_busy().
+ * Always: 1. One connection too many closes one of the address that has the most: the one that has waited longest for a request, else the
+ *            oldest one that is getting a response, else itself. It never closes a busy one: see http_count_busy().
  *         2. A client has HTTP_REQUEST_MS for a head, HTTP_PIECE_MS for each piece of a body in either direction, and HTTP_IDLE_MS between
  *            two requests.
  *         3. While more than half of the connections are in use, each response ends its connection. */

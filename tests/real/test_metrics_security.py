@@ -1,4 +1,6 @@
 """TLS, logins and host names on metrics.listener. The client is curl."""
+import contextlib
+import socket
 import tarfile
 
 import pytest
@@ -7,7 +9,7 @@ from harness.certificates import Authority
 from harness.node import Node
 from harness.ports import free_port
 from harness.process import run
-from harness.wait import until
+from harness.wait import LIMIT, until
 from real.monitored import serve_metrics
 
 pytestmark = [pytest.mark.needs("curl", "openssl"), pytest.mark.asan]
@@ -25,8 +27,8 @@ def status(node, path, *flags, ca=None):
 class SecuredNode(Node):
     """Has secure=true, and TLS and a login on its metrics.listener."""
 
-    def __init__(self, directory):
-        super().__init__(directory, ["metrics.security.protocol=SASL_SSL"], ["--secure"])
+    def __init__(self, directory, *settings):
+        super().__init__(directory, ["metrics.security.protocol=SASL_SSL", *settings], ["--secure"])
         serve_metrics(self).start()
 
     def as_admin(self, *words):
@@ -78,10 +80,11 @@ def test_a_user_needs_its_current_password_and_the_rights_to_all_that_is_shown(s
     secured.await_status(401, "/metrics", "ann:a:b")
 
 
-def test_a_report_logs_in_for_the_metrics(secured, tmp_path):
-    secured.as_admin("report", "--output", tmp_path / "report.tar.gz")
+@pytest.mark.parametrize("flags, text", [([], b"Log in"), (["--metrics-login"], b"\nweir_controller_active 1\n")], ids=["default", "flag"])
+def test_a_report_sends_its_password_only_on_request(secured, tmp_path, flags, text):
+    secured.as_admin("report", *flags, "--output", tmp_path / "report.tar.gz")
     with tarfile.open(tmp_path / "report.tar.gz") as archive:
-        assert b"\nweir_controller_active 1\n" in archive.extractfile("report/broker-1/metrics.txt").read()
+        assert text in archive.extractfile("report/broker-1/metrics.txt").read()
 
 
 def test_a_login_counts_for_one_request_of_a_connection(tmp_path):
@@ -127,3 +130,27 @@ def test_a_node_does_not_start_without_the_protection_that_was_asked_for(tmp_pat
 def test_the_page_is_served_under_further_host_names(tmp_path):
     node = serve_metrics(Node(tmp_path / "node", ["metrics.host.names=a.example,b.example"])).start()
     assert [status(node, "/", "-H", f"Host: {host}") for host in ("B.example:443", "c.example", "a.example.evil")] == [200, 403, 403]
+
+
+def test_only_an_acl_for_all_topics_shows_all_topics(tmp_path):
+    """Neither the absence of ACLs does, nor one for the prefix *."""
+    node = SecuredNode(tmp_path / "node", "allow.everyone.if.no.acl.found=true")
+    allow = "acls --add --allow-principal User:ann --operation Describe"
+    node.as_admin(allow, "--cluster", "--group", "*")
+    node.set_password("ann", "a")
+    node.await_status(403, "/metrics", "ann:a")
+    node.as_admin(allow, "--topic", "*", "--resource-pattern-type", "prefixed")
+    node.set_password("ann", "b")
+    node.await_status(403, "/metrics", "ann:b")
+    node.as_admin(allow, "--topic", "*")
+    node.await_status(200, "/metrics", "ann:b")
+
+
+def test_a_flood_displaces_no_connection_from_another_address(tmp_path):
+    node = serve_metrics(Node(tmp_path / "node")).start()
+    with contextlib.ExitStack() as stack:
+        probe, *flood = [stack.enter_context(socket.create_connection(("127.0.0.1", node.metrics_port), LIMIT, (source, 0)))
+                         for source in ["127.0.0.2"] + ["127.0.0.1"] * 64]
+        assert flood[0].recv(1) == b""
+        probe.sendall(b"GET /health/live HTTP/1.0\r\n\r\n")
+        assert probe.recv(12) == b"HTTP/1.1 200"

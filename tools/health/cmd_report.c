@@ -19,12 +19,13 @@
 /* clang-format off */
 const struct flag flags_report[] = {
     {"output", 'o', FLAG_TEXT, "FILE", NULL, NULL, "the archive to write; the default is weir-report-TIME.tar.gz"},
+    {"metrics-login", 0, FLAG_BOOL, NULL, NULL, NULL, "send the password, over TLS, to metrics ports that need a login"},
     FLAGS_CLIENT,
     {0},
 };
 /* clang-format on */
 
-enum { TIMEOUT_MS = 5000, LOG_BYTES = 1 << 20, OF_BROKER = 4, HTTP_S = 3 };
+enum { TIMEOUT_MS = 5000, LOG_BYTES = 1 << 20, OF_BROKER = 4, HTTP_S = 3, HTTP_TOTAL_S = 60 };
 enum { METRICS_MAX = 64 << 20 };
 
 struct report {
@@ -89,7 +90,8 @@ static char *setting_value(const struct client_call *settings, const char *name,
     return "";
 }
 
-/* The password leaves only over TLS, and so only to a server that this command's own settings trust. */
+/* The password leaves only over TLS, and so only to a server that this command's own settings trust. With SCRAM a broker
+ * never learns it otherwise, so the user must ask for that. */
 static void use_own_credentials(struct tool *t, const char *protocol, struct http_get *get)
 {
     const struct tls_context *tls = client_security_tls(t->options.security);
@@ -98,7 +100,8 @@ static void use_own_credentials(struct tool *t, const char *protocol, struct htt
     if (!tls)
         return;
     tls_context_export(tls, &t->arena, &get->tls);
-    if (login && strcmp(protocol, "SASL_SSL") == 0) {
+    if (login && !login->by_token && flag_given(&t->flags, "metrics-login") &&
+        strcmp(protocol, "SASL_SSL") == 0) {
         get->user = login->user;
         get->password = login->password;
     }
@@ -112,7 +115,8 @@ static void metrics_add(struct report *r, const struct view_broker *b, const str
     struct arena *a = &r->t->arena;
     const char *protocol = setting_value(settings, "metrics.security.protocol", a);
     char *host = setting_value(settings, "metrics.listener", a), *colon = strrchr(host, ':');
-    struct http_get get = {.timeout_ms = HTTP_S * 1000, .body_max = METRICS_MAX};
+    struct http_get get = {
+        .timeout_ms = HTTP_S * 1000, .total_ms = HTTP_TOTAL_S * 1000, .body_max = METRICS_MAX};
 
     if (!colon)
         return;

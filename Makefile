@@ -96,8 +96,8 @@ $(B)/tests/unit/quorum/test_message_format.o: $(GEN)/newer.pb-c.h
 $(B)/%.o: %.c $(GEN_STAMP)
 	@mkdir -p $(@D)
 	@echo "  cc $<"; $(CC) $(ALL_CFLAGS) -MD -MP -c $< -o $@
-# The tools compute with numbers that come from brokers. An absurd number may give an absurd result, but no undefined behaviour.
-$(B)/tools/%.o: ALL_CFLAGS += -fwrapv
+# These compute with numbers that come from brokers. An absurd number may give an absurd result, but no undefined behaviour.
+$(B)/tools/%.o $(B)/cluster/%.o: ALL_CFLAGS += -fwrapv
 $(B)/broker/monitor/page.o: $(wildcard broker/monitor/page.*)
 $(B)/net/http/page_css.o: net/http/page.css
 $(B)/tools/ui/files.o: $(wildcard tools/ui/page/*)

@@ -277,7 +277,7 @@ bool log_needs_sync(const struct log *log, enum log_sync_how how);
 bool log_has_much_to_sync(const struct log *log); /* a sync may take long */
 /* True if log.durable, flush.messages or the manifest requires a sync before the last records are acknowledged. */
 bool log_flush_due(const struct log *log);
-/* With log.durable these stay open, even beyond files_max. */
+/* Counts the files that wait for a sync. With log.durable they stay open, even beyond files_max. */
 int log_files_awaiting_sync(const struct log *log);
 /* The wall time at which flush.ms, or the first roll of a new log, requires a sync; INT64_MAX: never. */
 int64_t log_sync_due(const struct log *log);
@@ -295,7 +295,7 @@ struct log_limits {
     /* For a reader that copies or replays the batches, and checks their CRCs: the log checks what those don't cover, the offset and the
      * epoch in each header. E_CORRUPT_MESSAGE then also means that damage elsewhere in the segment makes that impossible (scan.h). */
     bool checks_header;
-    /* Such a reader also takes the gaps of a damaged segment, and heeds log_range.is_unchecked. */
+    /* With checks_header: the reader also takes the gaps of a damaged segment, and heeds log_range.is_unchecked. */
     bool accepts_doubt;
     /* If not NULL, it is emptied, and receives the digests of the range's whole batches (digests.h). */
     struct bytes *digests;

@@ -13,5 +13,5 @@ enum transaction_status {
 };
 enum { TRANSACTION_STATE_NAMES = 8 }; /* with the two transient states that only Kafka uses */
 
-/* Kafka's name for the number of a stored state, such as Ongoing. NULL: there is no such state. */
+/* Returns Kafka's name for a state, such as "Ongoing", or NULL if the number is unknown. */
 const char *transaction_state_name(int state);

@@ -134,7 +134,7 @@ struct quorum_fetched {
     int32_t leader;  /* as that voter knows; -1: unknown */
     int32_t epoch;   /* the newest that it knows */
     int64_t committed;
-    /* To fetch first, because the voter has deleted the log before it; offset -1: none. */
+    /* The snapshot to fetch first, because the voter has deleted the log before it; offset -1: none. */
     struct snapshot_id snapshot;
     struct slice batches; /* committed batches, valid only during the call; the last may be incomplete */
 };

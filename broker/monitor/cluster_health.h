@@ -10,7 +10,7 @@ struct cluster_counts {
 };
 struct cluster_counts cluster_count(const struct image *image); /* NULL: all zero */
 bool partition_is_moving(const struct image_partition *p);
-/* A replica that isn't being added is out of sync. */
+/* True if a replica is out of sync. Replicas that a move is adding don't count. */
 bool partition_is_under_replicated(const struct image_partition *p);
 /* True if this process of the broker is unfenced, and its replicas are in their ISRs. Partitions without a leader don't count, because
  * they may wait for a broker that is started only after this one. Nor do replicas that a move is adding: no write needs them yet. */

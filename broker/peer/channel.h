@@ -109,5 +109,5 @@ void channels_disconnect_broker(struct serving_loop *loop, int32_t broker);
 /* These two are for inspect(), or for done() if `home` is the loop of `net`. Their results are lent for that callback. */
 const struct ApiVersionsResponse *node_call_versions(
     const struct node_call *call); /* if a response came from another node */
-/* After E_TLS or an error of SASL: the reason. */
+/* Returns the reason for E_TLS or for an error of SASL. */
 const char *node_call_error_text(const struct node_call *call);

@@ -3,7 +3,7 @@
 #include "metadata/program.h"
 #include "net/backoff.h"
 
-enum { STEP_NS = NS_PER_MS, STEP_ITEMS = 10000 }; /* for each half of a flush */
+enum { STEP_NS = NS_PER_MS, STEP_ITEMS = 10000 }; /* limits of one step of routing or sending */
 
 struct send_queue {
     struct list link;

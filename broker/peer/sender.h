@@ -9,8 +9,8 @@
  *
  * Loop:   one that has connections and an image. Only sender_flush() runs a callback inside a call.
  * Memory: an item is lent from sender_add() until sender_remove(), which may come at any time.
- * Always: 1. an item leaves only for the broker that the newest image names
- *         2. an idle item's link is the kind's to use; otherwise it is the sender's
+ * Always: 1. an item is sent only to the broker that the newest image names
+ *         2. the kind may use an item's link only while the item is idle
  *         3. after sender_stop() no request leaves, and each item that is queued or retried fails */
 #pragma once
 #include "base/deadlines.h"
@@ -51,7 +51,7 @@ struct sender_kind {
     bool has_one_channel;                           /* for all users */
     int32_t (*find_broker)(struct send_item *item); /* negative: none. Only an image changes it */
     void (*send)(struct send_queue *q); /* calls sender_take() at least once, and sends what it has taken */
-    void (*responded)(struct send_request *r); /* or r->call.err is set. The request is freed afterwards */
+    void (*responded)(struct send_request *r); /* also runs if the call fails; then `r` is freed */
     /* E_LEADER_NOT_AVAILABLE: it has no broker. E_TIMEOUT: the kind must remove it. E_CANCELED: the sender has stopped. */
     void (*failed)(struct send_item *item, enum err why);
 };
@@ -63,7 +63,7 @@ struct sender {
     const struct sender_kind *kind;
     struct user_channels channels;
     struct list queues;
-    struct turns unrouted;   /* items whose broker isn't known */
+    struct turns unrouted;   /* items that still need a broker */
     struct list backing_off; /* items */
     struct deadlines deadlines;
     struct timer timer;
@@ -73,20 +73,20 @@ struct sender {
 
 void sender_init(struct sender *s, struct net_loop *net, const struct sender_kind *kind);
 void sender_stop(struct sender *s, struct msg *call); /* returns `call` when the connections have closed */
-/* After the loop has ended: an item that came too late to fail. Remove each before sender_drop(). NULL: there is none. */
+/* Returns an item that was still queued when the loop ended, or NULL. Remove each before sender_drop(). */
 struct send_item *sender_late_item(struct sender *s);
 void sender_drop(struct sender *s);
 
 enum { SEND_NO_TIMEOUT = -1 };
 void sender_add(struct sender *s, struct send_item *item, uint64_t user, int64_t timeout_ms);
 int sender_count_items(const struct sender *s, uint64_t user); /* not with has_one_channel */
-/* These four take an item in any state, and out of any list. */
+/* These four accept an item in any state, and first remove it from its list. */
 void sender_queue(struct send_item *item);
 void sender_retry(struct send_item *item, int64_t first_ms,
                   int64_t max_ms);            /* with the delays of backoff_ms() */
 void sender_withdraw(struct send_item *item); /* makes it idle */
 void sender_remove(struct send_item *item);
-/* Sends now, not at the end of the turn. Not from a callback of the kind. */
+/* Sends now instead of at the end of the turn. The kind's callbacks must not call it. */
 void sender_flush(struct sender *s);
 
 /* For the kind's send() and responded(). */

@@ -78,7 +78,7 @@ struct log_election {
     struct contender *v; /* the registered replicas. Of equals, the first leads */
     int n;
     bool timed_out; /* no further replica has reported for leader.election.timeout.ms */
-    /* Nor for LOADING_TIMEOUTS times as long: two witnesses no longer wait for a log to load. */
+    /* LOADING_TIMEOUTS timeouts have passed, so two witnesses no longer wait for a log to load. */
     bool is_overdue;
     enum {
         UNCLEAN_FORBIDDEN,

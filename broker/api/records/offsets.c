@@ -50,7 +50,7 @@ struct list_shard {
     struct scatter_item *next;   /* the first unfinished item */
     struct record_reader search; /* for `next` */
     struct msg step;
-    /* It gets the log's end: Kafka's followers truncate there after OFFSET_OUT_OF_RANGE. */
+    /* A replica gets the log's end, because Kafka's followers truncate there after OFFSET_OUT_OF_RANGE. */
     bool is_for_replica;
 };
 

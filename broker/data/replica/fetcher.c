@@ -74,7 +74,7 @@ struct follower_job {
     struct partitions *ps;
     struct partition *partition; /* NULL: it was forgotten meanwhile */
     struct follower_work work;
-    /* That needs the work; valid while the stream waits. */
+    /* The response that has caused this job. It is valid while the stream waits. */
     const struct FetchResponse_PartitionData *response;
     int32_t leader_epoch;
     int64_t began;

@@ -56,7 +56,7 @@ struct scatter {
     struct request *request;
     const void *sender; /* the request's connection; only compared */
     void (*each)(struct shard *shard, struct scatter_item *item); /* may be NULL */
-    /* After all items; must lead to one shard_return(), at once or later. */
+    /* Runs after all items. It must lead to one shard_return(), at once or later. */
     void (*pass)(struct shard *shard);
     void (*done)(struct scatter *s);
     /* Run pass() and done() even if the request has exceeded its memory, because they free other resources. */

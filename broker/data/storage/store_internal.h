@@ -51,7 +51,7 @@ struct stored_partition {
     int32_t index;
     int dir;    /* index in log.dirs */
     bool fresh; /* placed since this start and never loaded */
-    /* Between segments; weir 0.1.0 accepts them only without a row in CHECKPOINT_TOPICS. */
+    /* Offsets may be missing between segments. weir 0.1.0 accepts that only without a row in CHECKPOINT_TOPICS. */
     bool may_have_gaps;
     bool closed;            /* by store_close() */
     bool retention_due;     /* maintenance.c waits for its load */

@@ -68,7 +68,7 @@ struct coordinator_kind {
 
 extern const struct coordinator_kind group_coordinator, transaction_coordinator, share_coordinator;
 
-/* Of FindCoordinator; NULL: none. */
+/* Returns the kind for a key type of FindCoordinator, or NULL. */
 const struct coordinator_kind *coordinator_kind_by_key_type(int8_t key_type);
 const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic); /* NULL: none */
 /* The partition whose leader coordinates a key of FindCoordinator. NULL: the kind's topic doesn't exist. Any loop. */

@@ -449,7 +449,7 @@ const struct assigned *assignment_find(struct assignment a, struct uuid topic_id
 
 struct reconcile {
     const struct modern_group *group;
-    /* What the member must wait for; NULL: all that is held in `group`. */
+    /* The partitions that other members haven't released yet. NULL: all that members of `group` hold. */
     const struct assignment *unreleased;
     int32_t target_epoch;
     struct assignment target;

@@ -18,7 +18,7 @@ struct series_table {
 
 /* The series of one client. */
 struct series_set {
-    /* That each of them begins with, and that no other set has: {user="a",client_instance_id="b". */
+    /* The labels that all its series begin with. No other set has them: {user="a",client_instance_id="b". */
     struct slice labels;
     struct list series;
     size_t bytes; /* the sum of their series_cost() */

@@ -23,7 +23,7 @@ struct subscription {
 };
 
 bool subscriptions_exist(const struct image *image); /* quick */
-/* Quick: the result if no subscription matches. */
+/* Returns what a client gets if no subscription matches. It is quick. */
 struct subscription subscription_none(struct uuid instance);
 struct subscription subscription_match(const struct image *image, const struct config *config,
                                        const struct client_identity *client, struct arena *a);

@@ -26,7 +26,7 @@ struct pacing {
     int32_t subscription_id;
     int64_t due_at; /* an interval after the last request that was in time */
     bool may_push;  /* before then: the first push comes at a random time */
-    /* Before then: the last push has shown that the client's subscription is out of date. */
+    /* The client may subscribe early, because its last push had an outdated subscription. */
     bool may_subscribe;
     bool terminated;
 };

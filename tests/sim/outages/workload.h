@@ -5,7 +5,7 @@
 
 struct workload_plan {
     int partitions; /* the first ones of the view; each is a topic */
-    /* The longest between two batches; a long one leaves leader epochs with one batch or none. */
+    /* The longest pause between two batches; a long one leaves leader epochs with one batch or none. */
     uint64_t pause_ms;
     bool transactions;
     bool broker_moves, directory_moves;

@@ -36,7 +36,7 @@ static const struct {
     {"HEAD /pieces HTTP/1.1\r\n\r\n", "Allow: POST, GET\r\n", false},
 };
 
-/* A request gets the same response however it is split. Only a complete request is followed by another one on its connection. */
+/* A request gets the same response however it is split. After an incomplete request, the connection serves no other. */
 TEST_EACH(http_server, responds_however_a_request_is_split, exchanges)
 {
     static const size_t steps[] = {1, 7, 1000};

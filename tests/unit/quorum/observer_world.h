@@ -44,7 +44,7 @@ void oworld_init_with(struct observer_world *w, uint64_t seed, int64_t segment_b
 bool oworld_start(struct observer_world *w); /* false: the node crashed */
 /* Serves fetches until the observer has reported all that the voter has committed. Returns false if the observer crashed or failed. */
 bool oworld_follow(struct observer_world *w);
-/* Waits until no snapshot is being written; false: crashed. */
+/* Waits until no snapshot is being written. Returns false if the node has crashed. */
 bool oworld_await_snapshot(struct observer_world *w);
 bool oworld_stop(struct observer_world *w);
 void oworld_begin(struct observer_world *w); /* stops the node if it runs, and creates a new process */

@@ -72,7 +72,7 @@ struct comparison_case {
     /* No replica's compaction has used a later record. INT64_MAX: this one is outside the ISR, and can't know. */
     int64_t compaction_bound;
     bool lags; /* behind the leader's high watermark */
-    /* The first one that no replica shares, if compaction can't explain it; empty: none. */
+    /* The first gap that no other replica has, if compaction can't explain it; empty: none. */
     struct offset_range gap;
     struct offset_range final_gap; /* after the last batch of a compacted log */
 };

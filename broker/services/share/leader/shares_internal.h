@@ -39,7 +39,7 @@ struct group_settings {
     int refs;
     int64_t image_offset; /* at which the settings were read */
     struct share_settings settings;
-    struct share_client client; /* of the latest operation */
+    struct share_client client; /* who sent the latest request */
 };
 
 enum share_phase {

@@ -73,7 +73,7 @@ static bool may_marker_roll(const struct log *log, int64_t bytes)
 {
     enum { SEGMENT_BYTES_MIN = 2048 };
 
-    return log->shared_with_kafka && bytes > log->config->segment_bytes && bytes > SEGMENT_BYTES_MIN;
+    return log->from_kafka && bytes > log->config->segment_bytes && bytes > SEGMENT_BYTES_MIN;
 }
 
 /* Returns a segment's minimum size and age, in STEP_BYTES and STEP_MS. 0: the topic's settings apply unchanged. */
@@ -273,7 +273,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         log->jitter_ms = (int32_t)(random % (uint64_t)log->config->segment_jitter_ms);
     }
     log->env->counters.rolls++;
-    if (old && (log->shared_with_kafka || log->epochs_dirty || log->saving_epochs))
+    if (old && (log->from_kafka || log->epochs_dirty || log->saving_epochs))
         create_index(fresh);
     if (old)
         TRACE(log->env->io, log_rolled, log->name, (long long)base);

@@ -144,7 +144,7 @@ enum err checkpoint_load(struct checkpoint *c, struct io *io, const char *dir, c
     return err == E_NOENT ? E_OK : err;
 }
 
-bool checkpoint_is_kafkas(struct io *io, const char *dir, const char *name)
+bool checkpoint_is_written_by_kafka(struct io *io, const char *dir, const char *name)
 {
     char *path = path_join(io_heap(io), dir, name), end[sizeof(CHECKSUM_TOPIC " 2147483647 4294967295\n")];
     struct file *file;

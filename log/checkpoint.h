@@ -48,6 +48,6 @@ int64_t checkpoint_get(const struct checkpoint *c, struct slice topic, int32_t p
  * before it are kept. */
 enum err checkpoint_load(struct checkpoint *c, struct io *io, const char *dir, const char *name);
 /* True if Kafka has written the file: it is complete, and has no checksum row. Only its end is read. */
-bool checkpoint_is_kafkas(struct io *io, const char *dir, const char *name);
+bool checkpoint_is_written_by_kafka(struct io *io, const char *dir, const char *name);
 /* Replaces the file atomically and syncs it. */
 enum err checkpoint_save(const struct checkpoint *c, struct io *io, const char *dir, const char *name);

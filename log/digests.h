@@ -8,7 +8,7 @@
  * 3. A batch that differs from its remembered digest is damaged.
  * 4. A batch whose digest finds no room goes to a segment that has a row, and a follower that keeps up gets it only if that row confirms it.
  *    A damaged segment's row confirms nothing. Such a follower then gets E_CORRUPT_MESSAGE, and producers with acks=all wait until the
- *    segment is repaired or the leader has given way. A follower that catches up gets the batch as doubted (damage/doubt.h).
+ *    segment is repaired or the leader has given way. A follower that catches up gets the batch as suspect (log/damage/suspect.h).
  *
  * Loop:   the log's.
  * Memory: 24 bytes for each uncommitted batch, for about DIGESTS_MAX of a log and LOOP_DIGESTS_MAX of a loop. */

@@ -235,9 +235,10 @@ static void find_signs_of_kafka(struct io *io, const char *dir, struct log_dir_l
     struct bytes text;
 
     for (int i = 0; i < ROWS_TOPICS; i++)
-        out->kafka_checkpoints |= (uint8_t)(checkpoint_is_kafkas(io, dir, checkpoint_names[i]) << i);
-    out->kafka_has_run |= out->kafka_checkpoints != 0;
-    out->kafka_has_ever_run = read_small_file(io, dir, KAFKA_FILE, &text) == E_OK || out->kafka_has_run;
+        out->kafka_checkpoints |=
+            (uint8_t)(checkpoint_is_written_by_kafka(io, dir, checkpoint_names[i]) << i);
+    out->written_by_kafka |= out->kafka_checkpoints != 0;
+    out->from_kafka = read_small_file(io, dir, KAFKA_FILE, &text) == E_OK || out->written_by_kafka;
     bytes_drop(&text);
 }
 
@@ -263,7 +264,7 @@ enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_la
         if (epoch)
             out->broker_epoch = strtoll(epoch + strlen("\"brokerEpoch\":"), NULL, 10);
         id = strstr((char *)text.p, "\"incarnationId\":\"");
-        out->kafka_has_run = !id;
+        out->written_by_kafka = !id;
         out->is_complete = strstr((char *)text.p, "\"complete\":true");
         if (id) {
             id += strlen("\"incarnationId\":\"");

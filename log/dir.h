@@ -72,10 +72,10 @@ struct log_dir_last_run {
     /* The next three are set after a clean shutdown. That process may have registered without learning its broker epoch. */
     int64_t broker_epoch;      /* its last known epoch; -1: none */
     struct uuid incarnation;   /* zero: not written */
-    bool is_complete;          /* that process had no reason to doubt its logs */
+    bool is_complete;          /* that process knew that its logs were complete */
     uint8_t kafka_checkpoints; /* a bit for each of checkpoint_names that Kafka has written last */
-    bool kafka_has_run;        /* since weir's last checkpoint */
-    bool kafka_has_ever_run;   /* on this directory */
+    bool written_by_kafka;     /* since weir's last checkpoint */
+    bool from_kafka;           /* on this directory */
 };
 enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out);
 /* Durably removes the clean-shutdown marker, and writes the boot id if it has changed. */

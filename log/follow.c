@@ -112,7 +112,7 @@ static struct follow_step decide_out_of_range(const struct follow_replica *r, co
 }
 
 /* A log can't end within a batch. An empty one seems to after DeleteRecords, and begins anew with that batch. A member of the ISR has the
- * right end, so the batch's offset is wrong: no checksum covers it. A doubted batch may be another log's. */
+ * right end, so the batch's offset is wrong: no checksum covers it. A suspect batch may be another log's. */
 static struct follow_step decide_for_batch(const struct follow_replica *r, const struct follow_answer *a)
 {
     if (a->batch.first >= r->log.end)
@@ -121,7 +121,7 @@ static struct follow_step decide_for_batch(const struct follow_replica *r, const
         return (struct follow_step){.action = FOLLOW_WAIT};
     if (is_empty(r))
         return (struct follow_step){.action = FOLLOW_RESTART, .offset = a->batch.first};
-    return r->in_isr || a->is_batch_doubted ? (struct follow_step){.action = FOLLOW_WAIT}
+    return r->in_isr || a->is_batch_suspect ? (struct follow_step){.action = FOLLOW_WAIT}
                                             : remove_from(r, a, a->batch.first);
 }
 
@@ -223,12 +223,12 @@ bool follow_entry_is_outdated(struct log_claim log, const struct epochs *entry)
     return at < log.end && epochs_at(log.epochs, at) <= epochs_latest(entry);
 }
 
-int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range doubted)
+int64_t follow_probe_end(struct log_claim log, const struct epochs *entry, struct offset_range suspect)
 {
-    if (range_is_empty(doubted) || doubted.first <= log.start ||
-        epochs_at(log.epochs, doubted.first - 1) == epochs_at(log.epochs, doubted.end - 1))
+    if (range_is_empty(suspect) || suspect.first <= log.start ||
+        epochs_at(log.epochs, suspect.first - 1) == epochs_at(log.epochs, suspect.end - 1))
         return -1;
-    if (first_described(log, entry) < doubted.first && first_difference(log, entry) >= doubted.end)
+    if (first_described(log, entry) < suspect.first && first_difference(log, entry) >= suspect.end)
         return -1;
-    return doubted.first;
+    return suspect.first;
 }

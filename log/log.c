@@ -164,7 +164,7 @@ static enum err write_partition_metadata(struct log *log, const char *path)
 {
     char *name = path_join(log->env->heap, path, METADATA_FILE);
     char *tmp = path_join(log->env->heap, path, METADATA_FILE ".tmp");
-    const bool syncs = log->shared_with_kafka && !log->env->config.never_wait;
+    const bool syncs = log->from_kafka && !log->env->config.never_wait;
     char id[UUID_TEXT_LEN + 1];
     struct bytes text;
     enum err err;
@@ -259,7 +259,7 @@ enum err log_load(struct log *log, const struct log_start *from)
     if (log_refuses_io(log))
         return E_KAFKA_STORAGE_ERROR;
     log->is_metadata = from->is_metadata;
-    log->shared_with_kafka = from->past.kafka_has_ever_run;
+    log->from_kafka = from->past.from_kafka;
     log->state = LOG_LOADING;
     log->opening = from;
     log->active_ms = io_wall_ms(log->env->io);

@@ -296,7 +296,7 @@ struct log_limits {
      * epoch in each header. E_CORRUPT_MESSAGE then also means that damage elsewhere in the segment makes that impossible (scan.h). */
     bool checks_header;
     /* With checks_header: the reader also takes the gaps of a damaged segment, and heeds log_range.is_unchecked. */
-    bool accepts_doubt;
+    bool accepts_suspect;
     /* If not NULL, it is emptied, and receives the digests of the range's whole batches (digests.h). */
     struct bytes *digests;
     /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller

@@ -106,7 +106,7 @@ struct log_manifest {
     int64_t generation;          /* of the last one whose writing has begun */
     int64_t described_end;       /* no manifest or tip reaches further */
     int64_t required_end;        /* the records before it need a manifest to survive a crash */
-    struct offset_range doubted; /* damage/doubt.h */
+    struct offset_range suspect; /* log/damage/suspect.h */
     int64_t purged_below;        /* clean/purges.h */
     uint8_t n_writers;           /* running syncs that write one */
     bool unverified;
@@ -137,9 +137,9 @@ struct log {
     enum log_state state : 3;
     bool has_failed : 1;
     /* What log_load() was told, or has found. */
-    bool is_metadata : 1;       /* as in struct log_start */
-    bool shared_with_kafka : 1; /* Kafka has used its log directory at some time (dir.h) */
-    bool producers_missed : 1;  /* log_producers_incomplete() */
+    bool is_metadata : 1;      /* as in struct log_start */
+    bool from_kafka : 1;       /* Kafka has used its log directory at some time (dir.h) */
+    bool producers_missed : 1; /* log_producers_incomplete() */
     /* What the disk lacks. */
     bool dir_exists : 1;          /* the partition directory exists */
     bool epochs_dirty : 1;        /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "base/cover.h"
 #include "base/whole_file.h"
-#include "log/damage/doubt.h"
+#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/task.h"
@@ -123,9 +123,9 @@ enum err log_inherit_claim(struct log *copy, const struct log *original)
     if (log_damage(copy)->n > 0 || log_damage(original)->n > 0 || !log_is_verified(copy) ||
         !log_is_verified(original))
         return E_CORRUPT_MESSAGE;
-    log_end_doubt(copy, copy->end);
-    log_add_doubt(copy, log_doubted(original));
-    copy->manifest.dirty |= !range_is_empty(log_doubted(copy));
+    log_clear_suspect(copy, copy->end);
+    log_mark_suspect(copy, log_suspect_offsets(original));
+    copy->manifest.dirty |= !range_is_empty(log_suspect_offsets(copy));
     if (log_was_compacted(original))
         log_set_compacted(copy);
     err = log_start_set(copy, original->start, original->start);
@@ -185,7 +185,7 @@ struct manifest_tip log_current_tip(const struct log *log)
     struct manifest_tip tip = log->manifest.tip;
 
     tip.active = describe_segment(log_active(log));
-    tip.doubted = log_doubted(log);
+    tip.suspect = log_suspect_offsets(log);
     tip.has_producers = log->producers.n > 0;
     tip.snapshot = log->producers.snapshot;
     tip.snapshot_crc = log->producers.snapshot_crc;
@@ -251,7 +251,7 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
         log->damage->missed_purges_below = m->missed_purges_below;
     }
     log->manifest = (struct log_manifest){.tip = m->tip,
-                                          .doubted = m->tip.doubted,
+                                          .suspect = m->tip.suspect,
                                           .generation = m->tip.generation,
                                           .described_end = m->tip.active.row.end,
                                           .purged_below = m->purged_below,
@@ -289,7 +289,7 @@ static enum err write_manifest(struct log *log, int64_t generation, struct slice
 
 enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_segment last)
 {
-    struct manifest_tip tip = {.active = last, .doubted = log_doubted(log), .has_producers = true};
+    struct manifest_tip tip = {.active = last, .suspect = log_suspect_offsets(log), .has_producers = true};
     struct bytes bytes;
     enum err err;
 

@@ -51,7 +51,7 @@ struct manifest_tip {
     uint32_t manifest_crc;
     uint32_t log_id; /* random; tells the copies of a partition apart, whose generations can't be compared */
     struct manifest_segment active;
-    struct offset_range doubted; /* damage/doubt.h */
+    struct offset_range suspect; /* log/damage/suspect.h */
     int64_t snapshot;            /* the offset of the producers' newest snapshot */
     uint32_t snapshot_crc;
     bool has_producers;

@@ -204,7 +204,7 @@ enum err segment_walk_seek(struct segment_walk *w, struct index_row row)
     enum err err = read_header_at(w, row.at, &v);
 
     for (int64_t end = row.at + COARSE_BYTES;
-         w->s->log->shared_with_kafka && !err && v.last_offset < row.offset && row.at < end;) {
+         w->s->log->from_kafka && !err && v.last_offset < row.offset && row.at < end;) {
         row.at += (int64_t)v.len;
         err = read_header_at(w, row.at, &v);
     }
@@ -353,7 +353,7 @@ enum err segment_walk_to(struct segment_walk *w, struct segment *s, int64_t offs
 
 int64_t segment_sparse_bytes(const struct segment *s)
 {
-    return segment_index_interval(s) + (s->log->shared_with_kafka ? COARSE_BYTES : SPARSE_BYTES);
+    return segment_index_interval(s) + (s->log->from_kafka ? COARSE_BYTES : SPARSE_BYTES);
 }
 
 /* Walks on to the first batch whose last offset is >= `offset`. E_TOO_SLOW: it has passed a batch that the index should have had a row for. */

@@ -55,7 +55,7 @@ void log_task_view(struct log_task *task, uint32_t first, uint32_t n)
     task->view = view = log_new(fork, log_fork_dir(fork, log->dir), log->name, &log->topic_id, &task->config);
     view->state = LOG_VIEW;
     view->has_failed = log->has_failed;
-    view->shared_with_kafka = log->shared_with_kafka;
+    view->from_kafka = log->from_kafka;
     view->manifest = log->manifest;
     view->start = log->start;
     view->end = log_segment_end(log, first + n - 1);

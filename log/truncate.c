@@ -6,7 +6,7 @@
 #include "base/cover.h"
 #include "base/whole_file.h"
 #include "log/aborted.h"
-#include "log/damage/doubt.h"
+#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "log/recovery/reader.h"
 #include <stdio.h>
@@ -64,7 +64,7 @@ static enum err truncation_sync(struct log *log)
 {
     log->dirty |= DIRTY_NAMES;
     log->manifest.dirty = true;
-    log->manifest.doubted = log_doubted(log);
+    log->manifest.suspect = log_suspect_offsets(log);
     if (log->manifest.required_end > log->end)
         log->manifest.required_end = log->end;
     return log_sync(&log, 1, LOG_SYNC_ALL);

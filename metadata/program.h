@@ -1,5 +1,9 @@
 /* Which program a node runs. A cluster has both while it moves from Kafka to weir, or back. A node's supported features tell them apart.
- * It may change its program at any restart, so ask again for each registration or connection. */
+ * It may change its program at any restart, so ask again for each registration or connection.
+ *
+ * Files outlive the program that wrote them. Two flags tell their past, and have the same names everywhere:
+ *     written_by_kafka    Kafka has written this log, directory or record last
+ *     from_kafka          Kafka has used this directory or cluster at some time, and may come back to it */
 #pragma once
 #include <stdint.h>
 

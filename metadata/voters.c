@@ -108,7 +108,7 @@ static struct control_record version_record(const struct voters *voters, struct 
     r.kraft_version = voters->kraft_version;
     r.awaited_node_id = voters->awaited - 1;
     r.from_kafka = voters->from_kafka;
-    PROTO_ARRAY_NEW(a, KRaftVersionRecord_Server, r.servers, voters->by_kafka ? 0 : voters->n);
+    PROTO_ARRAY_NEW(a, KRaftVersionRecord_Server, r.servers, voters->written_by_kafka ? 0 : voters->n);
     for (int i = 0; i < r.servers.n; i++) {
         const struct voter *from = &voters->v[i];
         struct KRaftVersionRecord_Server *to = &r.servers.v[i];
@@ -264,7 +264,8 @@ bool is_kafka_voters_batch(const struct batch_content *c, struct arena *a)
 
 enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struct voters *out)
 {
-    struct voters found = {.kraft_version = 1, .by_kafka = true}; /* only that version has the record */
+    struct voters found = {.kraft_version = 1,
+                           .written_by_kafka = true}; /* only that version has the record */
     struct VotersRecord r;
     int at = c->n - 1;
 
@@ -299,5 +300,5 @@ enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struc
 
 bool voters_have_raft_place(const struct voters *voters)
 {
-    return voters->index > 0 && voters->configuration_index > 0 && voters->n > 0 && !voters->by_kafka;
+    return voters->index > 0 && voters->configuration_index > 0 && voters->n > 0 && !voters->written_by_kafka;
 }

@@ -61,13 +61,13 @@ void observer_stop(struct observer *o)
  * its log, so its leader may have a lower epoch than a leader of weir's that has committed nothing. */
 static void learn_leader(struct observer *o, const struct quorum_fetched *f)
 {
-    if (f->epoch < (f->from_kafka ? last_epoch(o) : o->epoch))
+    if (f->epoch < (f->program == PROGRAM_KAFKA ? last_epoch(o) : o->epoch))
         return;
     if (f->leader >= 0) {
         if (f->epoch != o->epoch || o->leader < 0)
             o->goal = f->committed;
         o->epoch = f->epoch;
-        o->follows_kafka = f->from_kafka;
+        o->leader_program = f->program;
     }
     o->leader = f->leader;
 }

@@ -22,9 +22,9 @@ struct observer {
     const struct delivery *delivery;
     struct entries *log;
     struct snapshots *snapshots;
-    int32_t leader;     /* as reported by the voters; -1: unknown */
-    int32_t epoch;      /* the newest epoch with a known leader; -1: none */
-    bool follows_kafka; /* that epoch's leader is Apache Kafka */
+    int32_t leader;                   /* as reported by the voters; -1: unknown */
+    int32_t epoch;                    /* the newest epoch with a known leader; -1: none */
+    enum node_program leader_program; /* in that epoch */
 
     /* ---- observer.c's own ---- */
     int64_t goal;       /* the committed offset when this node first learned of this leader */

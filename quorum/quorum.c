@@ -700,7 +700,7 @@ struct quorum_view quorum_view(const struct quorum *q)
     view.snapshot = q->storage.newest.id.offset;
     view.syncs = q->storage.syncs;
     view.observes = q->core.observes || q->phase == TAKING_OVER;
-    view.follows_kafka = q->observer.follows_kafka;
+    view.leader_program = q->observer.leader_program;
     view.removed = q->storage.state.removed_index > 0;
     peers_describe_voters(&q->peers, v, &view);
     return view;

@@ -19,6 +19,7 @@
 #include "base/call.h"
 #include "base/histogram.h"
 #include "log/log.h"
+#include "metadata/program.h"
 #include "metadata/snapshot.h"
 
 struct quorum;
@@ -126,13 +127,13 @@ struct quorum *quorum_start(struct io *io, struct loop *control, struct free_lis
 /* The response to ops.fetch(). Bytes that don't continue this node's log are dropped and fetched again. If the voter's log contradicts
  * this one, the quorum stops, because committed batches are never truncated. */
 struct quorum_fetched {
-    int64_t offset;  /* the offset that was requested */
-    int32_t node;    /* the responding voter; its snapshot may be fetched next */
-    enum err err;    /* E_OFFSET_OUT_OF_RANGE if that voter leads and its log ends before `offset` */
-    bool diverges;   /* the voter has a different batch before `offset` */
-    bool from_kafka; /* the voter is Apache Kafka, and leads */
-    int32_t leader;  /* as that voter knows; -1: unknown */
-    int32_t epoch;   /* the newest that it knows */
+    int64_t offset; /* the offset that was requested */
+    int32_t node;   /* the responding voter; its snapshot may be fetched next */
+    enum err err;   /* E_OFFSET_OUT_OF_RANGE if that voter leads and its log ends before `offset` */
+    bool diverges;  /* the voter has a different batch before `offset` */
+    enum node_program program; /* the voter's; if that is Kafka, it leads */
+    int32_t leader;            /* as that voter knows; -1: unknown */
+    int32_t epoch;             /* the newest that it knows */
     int64_t committed;
     /* The snapshot to fetch first, because the voter has deleted the log before it; offset -1: none. */
     struct snapshot_id snapshot;
@@ -253,11 +254,11 @@ struct quorum_view {
     } progress[QUORUM_VOTERS_MAX]; /* indexed like `voters` */
     struct histogram syncs;        /* of this node's log */
     int kraft_version;
-    bool from_kafka;    /* the cluster was taken over from Kafka */
-    bool observes;      /* this node is an observer, or its takeover has not ended */
-    bool follows_kafka; /* the last leader that it has observed is Apache Kafka */
-    bool removed;       /* it was a voter, and was removed */
-    enum err failed;    /* E_OK: none */
+    bool from_kafka;                  /* the cluster was taken over from Kafka */
+    bool observes;                    /* this node is an observer, or its takeover has not ended */
+    enum node_program leader_program; /* of the last leader that it has observed */
+    bool removed;                     /* it was a voter, and was removed */
+    enum err failed;                  /* E_OK: none */
 };
 struct quorum_view quorum_view(const struct quorum *q);
 /* The node's index in `voters` and `progress`; -1: it is no voter. */

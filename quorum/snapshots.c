@@ -40,7 +40,7 @@ static void take_snapshot(struct snapshots *s)
     place.voters.index = (int64_t)index;
     place.voters.configuration_index = (int64_t)at;
     /* Kafka's voters may have several listeners. A Kafka broker that starts on this snapshot needs the one that this node uses. */
-    for (int i = 0; i < place.voters.n && place.voters.by_kafka && s->env->ops.endpoint; i++) {
+    for (int i = 0; i < place.voters.n && place.voters.written_by_kafka && s->env->ops.endpoint; i++) {
         struct voter *v = &place.voters.v[i];
         struct voter_endpoint used = s->env->ops.endpoint(s->env->ops.arg, v->node);
 

@@ -110,7 +110,7 @@ static int expected_voters(const struct node *node, const struct image *image)
 static void add_quorum(struct node_report *r, const struct quorum_view *q, bool lacks_quorum)
 {
     r->out.lacks_quorum = lacks_quorum;
-    r->out.follows_kafka = q->follows_kafka;
+    r->out.follows_kafka = q->leader_program == PROGRAM_KAFKA;
     r->out.voters.v = ids_copy(&r->arena, q->voters, q->n_voters);
     r->out.voters.n = q->n_voters;
 }

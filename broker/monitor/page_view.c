@@ -122,7 +122,7 @@ struct view page_view(struct arena *a, const struct numbers *n, const struct nod
 {
     struct view v = {.controller = n->quorum.leader, .now_ms = n->wall_ms};
 
-    v.controllers_program = n->quorum.follows_kafka ? PROGRAM_KAFKA : PROGRAM_WEIR;
+    v.controllers_program = n->quorum.leader_program == PROGRAM_KAFKA ? PROGRAM_KAFKA : PROGRAM_WEIR;
     nodes_fill(a, &v, n->image, nodes, n_nodes);
     voters_fill(a, &v, n);
     partitions_fill(a, &v, n);

@@ -61,7 +61,7 @@ static void read_attempt_response(struct node_call *attempt)
     const struct ApiVersionsResponse *has = attempt->err ? NULL : node_call_versions(attempt);
 
     c->out = attempt->out;
-    c->from_kafka = program_of_peer(has) == PROGRAM_KAFKA;
+    c->program = program_of_peer(has);
     c->version = attempt->version;
     if (!attempt->err && c->read)
         attempt->err = c->read(c);
@@ -111,7 +111,7 @@ static void send_or_wait(struct controller_call *c)
         call_end(c, E_NOT_CONTROLLER);
     } else if (u->leader == u->node->id) {
         c->here = true;
-        c->from_kafka = false;
+        c->program = PROGRAM_UNKNOWN;
         call_end(c, E_NOT_CONTROLLER);
     } else if (now >= c->deadline) {
         call_end(c, E_REQUEST_TIMED_OUT);
@@ -166,7 +166,8 @@ void controller_channel_send(struct controller_channel *u, struct controller_cal
     list_init(&c->timer.link);
     c->to = -1;
     c->failures = 0;
-    c->made = c->here = c->from_kafka = false;
+    c->made = c->here = false;
+    c->program = PROGRAM_UNKNOWN;
     c->out = NULL;
     list_init(&c->link);
     send_or_wait(c);

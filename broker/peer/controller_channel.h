@@ -14,6 +14,7 @@
  *          the same leader after the back-off. The controller then decides it again. */
 #pragma once
 #include "broker/peer/channel.h"
+#include "metadata/program.h"
 
 enum {
     CHANNEL_GRACE_MS = 2000,
@@ -39,10 +40,10 @@ struct controller_call {
     void (*done)(struct controller_call *c);
     void *arg;
     /* the response */
-    enum err err;    /* E_NOT_CONTROLLER: `here` is set, or this node stops */
-    bool here;       /* this node is the active controller: decide it locally */
-    bool from_kafka; /* the controller that has responded is Apache Kafka */
-    int failures;    /* attempts that got no response, or NOT_CONTROLLER */
+    enum err err;              /* E_NOT_CONTROLLER: `here` is set, or this node stops */
+    bool here;                 /* this node is the active controller: decide it locally */
+    enum node_program program; /* of the other node whose controller has responded */
+    int failures;              /* attempts that got no response, or NOT_CONTROLLER */
     void *out;
     int16_t version;
     /* private */

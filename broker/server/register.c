@@ -186,7 +186,7 @@ void server_leave(struct server *s)
     if (s->phase == STOPPING || s->leaving)
         return;
     s->leaving = true;
-    s->doubts_logs = server_doubts_logs(s);
+    s->may_lack_records = server_may_lack_records(s);
     monitor_set_stage(s->node.monitor, NODE_LEAVES);
     if (s->phase == STARTING || !s->serves || !config_bool(s->node.config, C_controlled_shutdown_enable))
         server_stop(s, "asked to");

@@ -86,8 +86,8 @@ struct server {
     int64_t broker_epoch;
     enum phase phase;
     bool leaving; /* a controlled shutdown is in progress */
-    /* The logs may lack records despite a clean stop: server_doubts_logs() at its beginning. */
-    bool doubts_logs;
+    /* The logs may lack records despite a clean stop: server_may_lack_records() at its beginning. */
+    bool may_lack_records;
     bool restarts; /* the node stops to start again */
     bool serves;   /* it has the broker role */
     enum err why;  /* the reason for the stop */
@@ -151,4 +151,4 @@ void reloader_stop(struct reloader *r, struct msg *call); /* heap_free() frees i
 /* After a clean stop the controller believes that a broker's logs are complete, and may elect one without comparing it with a second
  * (metadata/election/election.h). True if that would be wrong: this process began after a crash or from an older disk, and some of its replicas
  * haven't caught up since. Call it before a controlled shutdown, which takes all replicas out of their ISRs. */
-bool server_doubts_logs(const struct server *s);
+bool server_may_lack_records(const struct server *s);

@@ -457,7 +457,7 @@ static void prefetch_ids_on_loop(struct msg *call)
 static void prefetch_producer_ids(struct server *s, struct msg *call)
 {
     struct call_group *g = call_group_new(s->node.heap, s->control_loop, call);
-    const bool is_needed = s->serves && control_quorum_view(s->node.control).follows_kafka;
+    const bool is_needed = s->serves && control_quorum_view(s->node.control).leader_program == PROGRAM_KAFKA;
 
     for (int i = FIRST_SERVING_LOOP; is_needed && i < s->node.n_net; i++)
         loop_post(s->node.net[i]->loop, call_group_add(g, s->node.net[i]->producer_ids),

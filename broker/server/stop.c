@@ -130,7 +130,7 @@ static void end_pool(struct server *s, struct msg *call)
 static void mark_directories_clean(struct server *s, struct msg *call)
 {
     if (s->storage)
-        log_storage_mark_clean(s->storage, s->broker_epoch, s->doubts_logs);
+        log_storage_mark_clean(s->storage, s->broker_epoch, s->may_lack_records);
     loop_return(call);
 }
 
@@ -183,7 +183,7 @@ const struct stage STOP_STAGES[] = {
     {0}, /* server_free() follows */
 };
 
-bool server_doubts_logs(const struct server *s)
+bool server_may_lack_records(const struct server *s)
 {
     bool began_clean = registration_continues_last_epoch(s->registration);
 
@@ -200,7 +200,7 @@ void server_stop(struct server *s, const char *why)
     if (s->phase == STOPPING)
         return;
     if (!s->leaving)
-        s->doubts_logs = server_doubts_logs(s);
+        s->may_lack_records = server_may_lack_records(s);
     s->phase = STOPPING;
     service_notify_stopping(s);
     isr_changes_stop(s->isr_changes);

@@ -1,6 +1,6 @@
 #include "log/damage/damage.h"
 #include "base/cover.h"
-#include "log/damage/doubt.h"
+#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 
 const struct damage *damage_at_position(const struct segment *s, int64_t at)
@@ -33,7 +33,7 @@ int64_t damage_next(const struct segment *s, int64_t at)
 
 const struct manifest_row *log_checkpointed_row(const struct log *log)
 {
-    if (log->opening && !log_has_manifest(log) && !log->opening->past.kafka_has_run)
+    if (log->opening && !log_has_manifest(log) && !log->opening->past.written_by_kafka)
         return &log->opening->tip.active.row;
     return &log->manifest.tip.active.row;
 }
@@ -62,7 +62,7 @@ static bool remember_part(struct segment *s, const struct damage *part)
     s->damage = d;
     /* No repair follows damage before the log's start, and the row can no longer confirm the other batches. */
     if (d->first <= d->last && d->last < s->log->start && !s->log->is_metadata && !log_is_lent(s->log))
-        log_add_doubt(s->log, (struct offset_range){s->base, s->row.end});
+        log_mark_suspect(s->log, (struct offset_range){s->base, s->row.end});
     return true;
 }
 

@@ -3,8 +3,8 @@
 #include "log/clean/purges.h"
 #include "log/clean/swap.h"
 #include "log/damage/damage.h"
-#include "log/damage/doubt.h"
 #include "log/damage/gaps.h"
+#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 
 enum { STEP_BYTES = 1 << 20, UNSYNCED_BYTES_MAX = 32 << 20 };
@@ -29,7 +29,7 @@ struct repair {
     struct bytes batch; /* one that is read or made here */
     int64_t bytes_written, bytes_synced;
     struct epochs epochs;
-    struct offset_range doubted; /* by a source */
+    struct offset_range suspect; /* by a source */
     struct ranges lost;          /* they stay damaged */
     bool has_skipped, is_compacted, needs_reindex;
     bool refutes_epochs;
@@ -287,14 +287,14 @@ static bool refutes_epochs(const struct repair *r, const struct batch_view *v)
            v->leader_epoch != epochs_at(log_epochs(r->task.view), v->base_offset);
 }
 
-/* If an undoubted batch of that source reaches into the range, or has a lower epoch, the batch before the range is wrong. */
+/* If a trusted batch of that source reaches into the range, or has a lower epoch, the batch before the range is wrong. */
 static bool refutes_border(const struct repair *r, const struct batch_view *v)
 {
     const bool overlaps = !last_fresh(r) && v->base_offset < r->range.first;
 
     return r->order.method == REPAIR_COPY && (overlaps || v->leader_epoch < epoch_before_range(r)) &&
            range_is_empty(
-               range_intersection(r->piece.doubted, (struct offset_range){v->base_offset, r->offset + 1})) &&
+               range_intersection(r->piece.suspect, (struct offset_range){v->base_offset, r->offset + 1})) &&
            batch_crc_ok(v);
 }
 
@@ -441,16 +441,16 @@ static void on_switched(struct log_task *task)
 
     r->outcome = OUTCOME_INSTALLED;
     state->repairs++;
-    /* Doubted batches may have brought the producers of another log, and a missed marker leaves its transaction open. */
+    /* Suspect batches may have brought the producers of another log, and a missed marker leaves its transaction open. */
     if (r->needs_reindex || log_missed_purges_below(log) > 0 ||
-        !range_is_empty(range_intersection(log_doubted(log), r->range)))
+        !range_is_empty(range_intersection(log_suspect_offsets(log), r->range)))
         state->reindex_from = lower(state->reindex_from, r->range.first);
     if (r->order.method == REPAIR_MATCH)
         return;
     /* No row has confirmed an older broker's batches, or those that a fill has kept. */
     if (r->order.accepts_older || (r->order.method == REPAIR_FILL && log_is_verified(log)))
-        r->doubted = r->range;
-    log_add_doubt(log, range_intersection(r->doubted, r->range));
+        r->suspect = r->range;
+    log_mark_suspect(log, range_intersection(r->suspect, r->range));
     if (r->is_compacted) {
         log_set_compacted(log);
         log_note_purges(log, r->range.end);
@@ -570,7 +570,7 @@ void repair_supply(struct repair *r, const struct repair_piece *piece)
     if (!batch_head(piece->batches, &v) && v.last_offset >= r->offset)
         next = v.base_offset > r->offset ? v.base_offset : v.last_offset + 1;
     r->lacking_end = lower(r->lacking_end, next);
-    r->doubted = range_span(r->doubted, piece->doubted);
+    r->suspect = range_span(r->suspect, piece->suspect);
     r->piece = *piece;
     r->needs_piece = false;
     r->n_asked++;

@@ -293,7 +293,7 @@ enum err segment_check_headers(struct segment *s, int64_t offset, const struct b
     if (!limits->checks_header) /* rule 4 of digests.h: a producer may be waiting for this copy */
         return refuse_damaged(s);
     /* Without gaps, a walk knows each offset and epoch. But a file of the wrong size may be another log's, whose first batches fit by chance. */
-    if (limits->accepts_doubt || (!s->row.compacted && (size == s->row.size || s->preallocated)))
+    if (limits->accepts_suspect || (!s->row.compacted && (size == s->row.size || s->preallocated)))
         return walk_headers(s, first, at, end, limits->digests);
     return refuse_damaged(s);
 }

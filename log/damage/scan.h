@@ -8,7 +8,7 @@
  * 4. A scan for a copy may begin at a row that the segment had earlier. So a follower that lacks little causes a short scan.
  *
  * Limit:  no scan can confirm a segment with known damage. Its good batches are still handed out,
- *         because they may be the last copy. A replica that takes them doubts them (doubt.h).
+ *         because they may be the last copy. A replica that takes them suspects them (suspect.h).
  * Loop:   the log's.
  * Memory: a segment that segment_check_headers() had to scan keeps a row for each 256 KB, until the next segment is scanned.
  *         The past rows of a segment of 1 GB take less than 2 KB. */

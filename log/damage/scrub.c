@@ -3,8 +3,8 @@
 #include "log/aborted.h"
 #include "log/damage/abort_check.h"
 #include "log/damage/damage.h"
-#include "log/damage/doubt.h"
 #include "log/damage/scan.h"
+#include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "log/recovery/recovery.h"
 
@@ -40,7 +40,7 @@ static enum err check_index_row(struct stretch *x, const struct batch_view *v, i
     note_indexed_offset(x->scrub, row.offset);
     if (row.at < x->indexed_end || (row.at > at && row.at < at + (int64_t)v->len))
         return E_MALFORMED;
-    if (x->s->log->shared_with_kafka && row.at <= at) /* segment_walk_row() checks where such a row begins */
+    if (x->s->log->from_kafka && row.at <= at) /* segment_walk_row() checks where such a row begins */
         row.at = row.offset > v->last_offset ? at + (int64_t)v->len : at;
     if (row.offset > v->last_offset && row.at > at)
         return !x->scrub->active && at - x->indexed_at > segment_sparse_bytes(x->s) ? E_MALFORMED : E_OK;
@@ -383,7 +383,7 @@ static enum err save_progress(struct log_scrub *scrub)
     segment_scans_drop(s);
     scrub->is_partial = !scrub->active && is_at_empty_segment(s->log, scrub->next);
     if (copy->damage && !needs_repair(copy)) /* its row can't be checked, so the other replicas have to do */
-        log_add_doubt(s->log, (struct offset_range){s->base, s->row.end});
+        log_mark_suspect(s->log, (struct offset_range){s->base, s->row.end});
     if (needs_repair(copy) || s->preallocated)
         return E_OK;
     err = trim_file(copy, SEGMENT_LOG, s->size);

@@ -8,18 +8,18 @@
 #include "base/cover.h"
 #include "log/clean/purges.h"
 #include "log/damage/damage.h"
-#include "log/damage/doubt.h"
+#include "log/damage/suspect.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
 #include "log/set_aside.h"
 
 struct adoption {
     struct recovery *recovery;
-    int64_t point;    /* the recovery point */
-    int64_t synced;   /* the records before it were on disk, with their index rows */
-    bool by_kafka;    /* Kafka may have written the files last */
-    bool is_unbroken; /* see 3 */
-    int32_t epoch;    /* of the last batch */
+    int64_t point;         /* the recovery point */
+    int64_t synced;        /* the records before it were on disk, with their index rows */
+    bool written_by_kafka; /* Kafka may have written the files last */
+    bool is_unbroken;      /* see 3 */
+    int32_t epoch;         /* of the last batch */
     /* The segment that is being read. */
     struct segment *segment;
     int64_t next_base; /* INT64_MAX: it is the last one */
@@ -35,7 +35,7 @@ static enum err check_left_open(const struct adoption *a, struct segment *s, boo
     enum err err = s->no_index ? E_OK : index_load_row_counts(s);
 
     if (err || s->no_index || s->index_n == 0 ||
-        (!a->by_kafka && s->index_n != (uint32_t)s->log->config->segment_index_bytes / INDEX_ROW))
+        (!a->written_by_kafka && s->index_n != (uint32_t)s->log->config->segment_index_bytes / INDEX_ROW))
         return err;
     err = index_get(s, s->index_n - 1, &last);
     *is_open |= !err && last.at == 0;
@@ -59,7 +59,7 @@ static enum err find_recovery_point(struct adoption *a)
         err = check_left_open(a, s, &is_open);
     if (!err && is_open && (s ? s->base : 0) < r->listing.limit)
         err = recovery_write_limit(r, s ? s->base : 0);
-    a->by_kafka |= r->listing.limit < INT64_MAX;
+    a->written_by_kafka |= r->listing.limit < INT64_MAX;
     a->synced = a->point = r->listing.limit < a->point ? r->listing.limit : a->point;
     return err;
 }
@@ -79,7 +79,7 @@ static bool is_gap_unexplained(const struct adoption *a, const struct batch_view
     const struct log_start *from = a->recovery->from;
 
     return from->is_replicated && a->next_base == INT64_MAX && v->last_offset >= a->point &&
-           (from->past.clean || !(a->by_kafka || a->segment->log->config->cleanup_compact));
+           (from->past.clean || !(a->written_by_kafka || a->segment->log->config->cleanup_compact));
 }
 
 /* A gap may be a damaged offset. So it counts only if what follows the batch leaves room for it. A last batch after a true gap
@@ -263,7 +263,7 @@ static enum err adopt_segment(struct adoption *a, uint32_t i)
         return E_OK;
     /* Kafka compacts beyond its recovery point. */
     if (is_torn || (log->is_metadata && a->next_base > a->point) ||
-        (may_have_hole_at(a, s->row.end) && !(a->by_kafka && log->config->cleanup_compact)))
+        (may_have_hole_at(a, s->row.end) && !(a->written_by_kafka && log->config->cleanup_compact)))
         return recovery_drop_segments(a->recovery, i + 1);
     if (s->row.end >= a->synced && !log->config->cleanup_compact) /* nothing has compacted such new records */
         s->row.end = a->next_base;
@@ -300,13 +300,13 @@ enum err recovery_adopt_files(struct recovery *r)
     struct adoption a = {.recovery = r,
                          .point = from->recovery_point <= OFFSET_MAX ? from->recovery_point : 0,
                          .synced = INT64_MAX,
-                         .by_kafka = from->past.kafka_has_run,
+                         .written_by_kafka = from->past.written_by_kafka,
                          .epoch = -1};
     enum err err = find_recovery_point(&a);
 
-    a.is_unbroken = !log->is_metadata && r->listing.generation == 0 && from->tip.active.row.end == 0 &&
-                    a.point == 0 &&
-                    (log->segments_n == 0 || (log->segments[0]->base == 0 && a.synced == 0 && !a.by_kafka));
+    a.is_unbroken =
+        !log->is_metadata && r->listing.generation == 0 && from->tip.active.row.end == 0 && a.point == 0 &&
+        (log->segments_n == 0 || (log->segments[0]->base == 0 && a.synced == 0 && !a.written_by_kafka));
     for (uint32_t i = 0; i < log->segments_n && !err; i++)
         err = adopt_segment(&a, i);
     log->start = from->start > 0 && !a.is_unbroken ? from->start : 0;
@@ -318,7 +318,7 @@ enum err recovery_adopt_files(struct recovery *r)
         struct segment *s = log->segments[i];
 
         if (a.is_unbroken && from->is_replicated)
-            log_add_doubt(log, (struct offset_range){s->base, s->row.end});
+            log_mark_suspect(log, (struct offset_range){s->base, s->row.end});
         s->unscanned = !a.is_unbroken && s->row.end > s->base;
         log->manifest.compacted |= a.is_unbroken && s->row.compacted;
         if (s->unscanned || s->row.compacted)

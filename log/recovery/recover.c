@@ -119,7 +119,7 @@ static enum err check_topic_id(const struct recovery *r, bool has_manifest)
     struct log *log = r->log;
     struct uuid found;
     enum err err = log_dir_topic_id(log->env->io, log->dir->path, log->name, &found);
-    bool is_in_doubt = !err && !has_manifest;
+    bool may_be_other_topic = !err && !has_manifest;
 
     if (err && err != E_NOENT && err != E_MALFORMED)
         return err;
@@ -130,9 +130,9 @@ static enum err check_topic_id(const struct recovery *r, bool has_manifest)
         log->dirty |= DIRTY_ID | DIRTY_NAMES | DIRTY_PARENT;
     if (!err && uuid_eq(found, log->topic_id))
         return E_OK;
-    if (!has_manifest && r->from->needs_id && (err = check_has_records(r, &is_in_doubt)))
+    if (!has_manifest && r->from->needs_id && (err = check_has_records(r, &may_be_other_topic)))
         return err;
-    return is_in_doubt ? E_MALFORMED : log_create_dir(log);
+    return may_be_other_topic ? E_MALFORMED : log_create_dir(log);
 }
 
 static enum err find_claim(struct recovery *r)

@@ -1,10 +1,10 @@
 /* Recovers what was appended since the last checkpoint. No CRC covers a batch's offset and leader epoch, so a batch counts only if it
  * continues the offsets, and its epoch doesn't fall. The log ends at the first one that doesn't count.
  *
- * Batches that count may still be another log's, so the other replicas have to confirm them (damage/doubt.h). */
+ * Batches that count may still be another log's, so the other replicas have to confirm them (log/damage/suspect.h). */
 #include "base/cover.h"
-#include "log/damage/doubt.h"
 #include "log/damage/scan.h"
+#include "log/damage/suspect.h"
 #include "log/recovery/reader.h"
 #include "log/recovery/recovery.h"
 #include "log/recovery/torn.h"
@@ -129,7 +129,7 @@ static void add_batch(struct segment *s, const struct batch_view *v)
     segment_extend_row(s, v);
     log->manifest.dirty |= begins_epoch;
     if (log->opening->is_replicated)
-        log_add_doubt(log, (struct offset_range){v->base_offset, v->last_offset + 1});
+        log_mark_suspect(log, (struct offset_range){v->base_offset, v->last_offset + 1});
     log->env->counters.recovered_bytes += v->len;
 }
 

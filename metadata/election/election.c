@@ -33,7 +33,7 @@ static int64_t epoch_end(const struct log_summary *log, int row)
 /* From here on a bad disk may have made up the epochs. Those of Kafka have to be believed. */
 static int64_t first_unproven(const struct log_summary *log)
 {
-    return log->from_kafka ? log->end : log->followed_end;
+    return log->written_by_kafka ? log->end : log->followed_end;
 }
 
 static bool is_proven(const struct log_summary *log, int row)
@@ -203,7 +203,7 @@ static int32_t upgrade_epoch(const struct log_election *e, int64_t fork)
     int32_t epoch = -1;
 
     each_candidate (c, e)
-        if (c->is_witness && c->log->from_kafka && c->log->followed_epoch > epoch &&
+        if (c->is_witness && c->log->written_by_kafka && c->log->followed_epoch > epoch &&
             first_fork_of(e, c) == fork)
             epoch = c->log->followed_epoch;
     return epoch;

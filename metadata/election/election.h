@@ -36,10 +36,10 @@ struct log_summary {
     int32_t leader_epoch; /* of the partition */
     bool offline;         /* the log can't be opened, and the rest is zero */
     bool verified, damaged;
-    bool durable;         /* log.durable */
-    bool was_in_sync;     /* this process has had the log open as a member of the ISR */
-    bool stopped_cleanly; /* in the broker epoch that the controller knew before this one */
-    bool from_kafka;      /* Kafka or weir 0.1.0 has run up to followed_epoch, and nothing is stored */
+    bool durable;          /* log.durable */
+    bool was_in_sync;      /* this process has had the log open as a member of the ISR */
+    bool stopped_cleanly;  /* in the broker epoch that the controller knew before this one */
+    bool written_by_kafka; /* Kafka or weir 0.1.0 has run up to followed_epoch, and nothing is stored */
     /* A checksum proves that the log up to followed_end is a part of the log of that epoch's leader. A replica stores this before it
      * acknowledges a record, and before it joins or proposes an ISR. */
     int32_t followed_epoch;

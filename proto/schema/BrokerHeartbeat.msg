@@ -33,7 +33,7 @@ request
         LeaderEpoch        int32    0+
         FollowedEpoch      int32    0+
         FollowedEndOffset  int64    0+
-        FromKafka          bool     0+
+        WrittenByKafka     bool     0+
         Offline            bool     0+
         Verified           bool     0+
         Damaged            bool     0+

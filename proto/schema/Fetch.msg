@@ -63,8 +63,8 @@ response
             Records               records?                  0+
             # weir's own, after OwesEpoch: the follower has all records of earlier epochs, and may store this one.
             HasReachedEpoch       bool                      12+   tag=0x7000
-            # weir's own: from this offset on, only the leader's disk vouches for Records (log/damage/doubt.h).
-            DoubtedFrom           int64                     12+   tag=0x7001 default=-1 ignorable
+            # weir's own: from this offset on, only the leader's disk vouches for Records (log/damage/suspect.h).
+            SuspectFrom           int64                     12+   tag=0x7001 default=-1 ignorable
             # weir's own: of the batches that Records must begin with (log/digests.h).
             Digests               bytes?                    12+   tag=0x7002 default=null ignorable
             # weir's own: tombstones or markers may have been purged from Records (log/clean/purges.h).

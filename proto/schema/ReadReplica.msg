@@ -27,6 +27,6 @@ response
     IsDamaged         bool   0+  tag=4
     MayBeCompacted    bool   0+  tag=5
     HeadersCrc        int64  0+  tag=6 default=-1
-    DoubtedFirst      int64  0+  tag=7
-    DoubtedEnd        int64  0+  tag=8
+    SuspectFirst      int64  0+  tag=7
+    SuspectEnd        int64  0+  tag=8
     MissedPurgesBelow int64  0+  tag=9

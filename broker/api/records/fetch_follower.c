@@ -97,17 +97,17 @@ static enum err compare_logs(const struct fetch_read *read)
 }
 
 /* Producers wait for a member of the ISR, so nothing is withheld from it. */
-static void mark_or_withhold_doubted(const struct fetch_read *read, struct replica *follower)
+static void mark_or_withhold_suspect(const struct fetch_read *read, struct replica *follower)
 {
     struct fetch_records *records = read->part->records;
     const int64_t offset = read->part->offset;
 
     if (records->is_search)
         return;
-    records->doubted_from = partition_doubted_from(read->partition, offset, &records->range);
-    follower->stuck_at = records->doubted_from == offset && records->range.base_offset < offset ? offset : 0;
-    if (records->doubted_from >= 0 && !follower->in_isr &&
-        partition_withholds_doubted(read->owner->partitions, read->partition))
+    records->suspect_from = partition_suspect_from(read->partition, offset, &records->range);
+    follower->stuck_at = records->suspect_from == offset && records->range.base_offset < offset ? offset : 0;
+    if (records->suspect_from >= 0 && !follower->in_isr &&
+        partition_withholds_suspect(read->owner->partitions, read->partition))
         fetch_part_drop_records(read->part, read->owner->node->heap, read->found);
 }
 
@@ -169,7 +169,7 @@ static enum err follower_read(const struct fetch_read *read)
     if (part->records) {
         part->records->is_throttled = is_throttled;
         part->records->may_be_purged = reader->wants_digests && part->offset < partition_purged_below(p);
-        mark_or_withhold_doubted(read, follower);
+        mark_or_withhold_suspect(read, follower);
     }
     return err;
 }

@@ -72,7 +72,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
                                       .max_bytes = (size_t)max_bytes,
                                       .min_one = true,
                                       .checks_header = must_check_headers(read),
-                                      .accepts_doubt = true,
+                                      .accepts_suspect = true,
                                       .digests = read->reader->wants_digests ? &digests : NULL,
                                       .aborted = read->reader->reads_committed ? &aborted : NULL};
     struct log_range range;
@@ -99,7 +99,7 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
                                             .dir = partition_dir(read->owner->partitions, read->partition),
                                             .aborted = aborted,
                                             .digests = digests,
-                                            .doubted_from = -1,
+                                            .suspect_from = -1,
                                             .is_search = err == E_COLD};
     part->is_idle = false;
     count_records(read->found, part->records, 1);

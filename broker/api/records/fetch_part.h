@@ -13,7 +13,7 @@ struct fetch_records {
     struct store_dir *dir;       /* for reading the range from disk */
     struct aborted_list aborted; /* for read_committed */
     struct bytes digests;        /* for a follower that wants them */
-    int64_t doubted_from;        /* for a follower: partition_doubted_from() */
+    int64_t suspect_from;        /* for a follower: partition_suspect_from() */
     bool may_be_purged;          /* for a follower: log/clean/purges.h */
     bool is_search;    /* `range` isn't the records yet, but what the log needs in memory to find them */
     bool is_throttled; /* they count against leader.replication.throttled.rate */

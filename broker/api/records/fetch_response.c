@@ -157,7 +157,7 @@ static void fill_records(struct response *x, struct fetch_part *part, struct Fet
                                .observer = x->observes ? fetch_tls_observer(r, part) : NULL};
 
     out->records = request_attach_range(r, &range);
-    out->doubted_from = records->doubted_from;
+    out->suspect_from = records->suspect_from;
     out->may_be_purged = records->may_be_purged;
     if (x->reader->wants_digests)
         out->digests = copy_digests(r, records);

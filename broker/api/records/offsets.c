@@ -80,7 +80,7 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
     enum err err = E_OK, not_known = E_OK;
 
     if (part->timestamp != LATEST &&
-        (l->is_for_replica ? partition_doubts_start(p) : partition_withholds_start(p)))
+        (l->is_for_replica ? partition_start_is_unconfirmed(p) : partition_withholds_start(p)))
         return retry;
     if (l->is_for_replica)
         end = partition_end(p);

@@ -4,7 +4,7 @@
 
 static int64_t interval_ms(const struct broker_session *s)
 {
-    return s->follows_kafka ? s->kafka_heartbeat_ms : s->heartbeat_ms;
+    return s->controller_program == PROGRAM_KAFKA ? s->kafka_heartbeat_ms : s->heartbeat_ms;
 }
 
 static int64_t retry_ms(const struct broker_session *s)
@@ -150,7 +150,8 @@ static void on_leave(struct broker_session *s, const struct broker_session_event
 {
     if (s->state == SESSION_LEAVING || s->state == SESSION_LEFT)
         return;
-    if ((ev->alone && !s->follows_kafka) || (s->state != SESSION_FENCED && s->state != SESSION_ACTIVE)) {
+    if ((ev->alone && s->controller_program != PROGRAM_KAFKA) ||
+        (s->state != SESSION_FENCED && s->state != SESSION_ACTIVE)) {
         leave_now(s, fx);
         return;
     }
@@ -220,7 +221,7 @@ static void on_response(struct broker_session *s, const struct broker_session_ev
     ASSERT(s->in_flight);
     s->in_flight = s->again = false;
     if (!ev->err)
-        s->follows_kafka = ev->from_kafka;
+        s->controller_program = ev->program;
     if (ev->type == SESSION_REGISTERED)
         on_registered(s, ev, fx);
     else

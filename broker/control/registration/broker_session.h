@@ -26,6 +26,7 @@
  * Times are milliseconds of one monotonic clock. */
 #pragma once
 #include "base/err.h"
+#include "metadata/program.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -56,15 +57,15 @@ struct broker_session {
     enum broker_session_state state;
     int64_t heartbeat_ms;       /* between two heartbeats */
     int64_t kafka_heartbeat_ms; /* the same under Kafka's controllers; set it after broker_session_init() */
-    bool follows_kafka;         /* the last successful response came from Apache Kafka */
-    int64_t registration_ms;    /* initial.broker.registration.timeout.ms */
-    int64_t epoch;              /* -1: not registered yet */
-    bool local;                 /* this node is the active controller */
-    bool in_flight;             /* a request is in progress */
-    bool again;                 /* send another request right after this one */
-    bool ready;                 /* the `ready` effect has been reported */
-    bool unfenced;              /* as the image says */
-    bool quorum_lost;           /* too many voters are dead to elect a leader */
+    enum node_program controller_program; /* as of the last successful response */
+    int64_t registration_ms;              /* initial.broker.registration.timeout.ms */
+    int64_t epoch;                        /* -1: not registered yet */
+    bool local;                           /* this node is the active controller */
+    bool in_flight;                       /* a request is in progress */
+    bool again;                           /* send another request right after this one */
+    bool ready;                           /* the `ready` effect has been reported */
+    bool unfenced;                        /* as the image says */
+    bool quorum_lost;                     /* too many voters are dead to elect a leader */
     bool other_leaving; /* another broker shuts down and waits for the offset in this one's heartbeats */
     int tries;          /* consecutive failures */
     int64_t offset;     /* the offset of this node's metadata image */
@@ -79,8 +80,8 @@ struct broker_session {
 
 enum broker_session_event_type {
     SESSION_START,
-    SESSION_REGISTERED,         /* err, from_kafka, epoch */
-    SESSION_HEARTBEAT_RESPONSE, /* err, from_kafka, fenced, should_shut_down */
+    SESSION_REGISTERED,         /* err, program, epoch */
+    SESSION_HEARTBEAT_RESPONSE, /* err, program, fenced, should_shut_down */
     SESSION_IMAGE,              /* offset, unfenced, other_leaving */
     SESSION_LEADER,             /* local: this node is the new leader */
     SESSION_LEAVE,              /* alone */
@@ -94,7 +95,7 @@ struct broker_session_event {
     int64_t now_ms;
     enum err err;
     int64_t epoch;
-    bool from_kafka;
+    enum node_program program;
     bool fenced;
     bool should_shut_down; /* ShouldShutDown */
     int64_t offset;

@@ -265,7 +265,8 @@ static void report_receive(struct msg *msg)
     struct directory_report *t = container_of(msg, struct directory_report, report.call);
     struct directory_reports *d = t->report.receiver;
 
-    if (t->step != RESIGNATION_NONE && (d->stopped || !control_quorum_view(d->node->control).follows_kafka)) {
+    if (t->step != RESIGNATION_NONE &&
+        (d->stopped || control_quorum_view(d->node->control).leader_program != PROGRAM_KAFKA)) {
         heap_free(d->node->heap, t);
         return;
     }

@@ -74,14 +74,15 @@ static void register_broker_done(struct control_call *c)
     struct registration *r = c->arg;
     enum err err = call_error(c, r->registration_response.error_code);
 
-    if (err == E_DUPLICATE_BROKER_REGISTRATION && c->forwarded.from_kafka && !r->awaits_old_session)
+    if (err == E_DUPLICATE_BROKER_REGISTRATION && c->forwarded.program == PROGRAM_KAFKA &&
+        !r->awaits_old_session)
         TRACE(r->node->io, registration_waits, r->node->id);
     r->awaits_old_session = err == E_DUPLICATE_BROKER_REGISTRATION;
     if (!err && !r->stopped)
         r->ops.joined(r->ops.arg, r->registration_response.broker_epoch);
     handle_session_event(r, (struct broker_session_event){.type = SESSION_REGISTERED,
                                                           .err = err,
-                                                          .from_kafka = c->forwarded.from_kafka,
+                                                          .program = c->forwarded.program,
                                                           .epoch = r->registration_response.broker_epoch});
 }
 
@@ -108,7 +109,7 @@ static void heartbeat_done(struct control_call *c)
     handle_session_event(
         r, (struct broker_session_event){.type = SESSION_HEARTBEAT_RESPONSE,
                                          .err = call_error(c, r->heartbeat_response.error_code),
-                                         .from_kafka = c->forwarded.from_kafka,
+                                         .program = c->forwarded.program,
                                          .fenced = r->heartbeat_response.is_fenced,
                                          .should_shut_down = r->heartbeat_response.should_shut_down});
     if (log_reports_are_due(r->node->log_reports))

@@ -319,17 +319,17 @@ static enum err response_read(struct metadata_fetch_client *f, const struct Fetc
     const struct FetchResponse_PartitionData *p;
     struct source *s = &f->sources[f->at];
     const struct ApiVersionsResponse *has = node_call_versions(&q->call);
-    const bool is_kafka = program_of_peer(has) == PROGRAM_KAFKA;
+    const enum node_program program = program_of_peer(has);
     enum err err = metadata_fetch_read(out, &p);
 
     if (!has) /* the connection has ended since the response */
         return E_RESET;
     s->program = program_of_peer(has);
-    if (is_kafka && f->transport)
+    if (program == PROGRAM_KAFKA && f->transport)
         return E_INCONSISTENT_VOTER_SET;
     if (!p)
         return err;
-    s->epoch = is_kafka ? p->current_leader.leader_epoch : -1;
+    s->epoch = program == PROGRAM_KAFKA ? p->current_leader.leader_epoch : -1;
     if (p->current_leader.leader_epoch >= 0)
         leader_learn(f, p->current_leader.leader_id, out);
     if (err && err != E_OFFSET_OUT_OF_RANGE)
@@ -337,14 +337,14 @@ static enum err response_read(struct metadata_fetch_client *f, const struct Fetc
     q->result = (struct quorum_fetched){
         .offset = q->offset,
         .node = s->node,
-        .from_kafka = is_kafka,
+        .program = program,
         .err = err,
         .diverges = p->diverging_epoch.end_offset >= 0,
         .leader = p->current_leader.leader_id,
         .epoch = p->current_leader.leader_epoch,
         .committed = p->high_watermark,
         .snapshot = {p->snapshot_id.end_offset, p->snapshot_id.epoch},
-        .batches = is_kafka ? metadata_fetch_committed(p) : p->records,
+        .batches = program == PROGRAM_KAFKA ? metadata_fetch_committed(p) : p->records,
     };
     q->awaits_commit = p->records.len > 0 && q->result.batches.len == 0;
     return E_OK;

@@ -2,7 +2,7 @@
  * or moved away, leaders, ISRs, and settings. */
 #include "broker/data/replica/partitions_internal.h"
 #include "config/topic_config.h"
-#include "log/damage/doubt.h"
+#include "log/damage/suspect.h"
 
 static struct partition *find_loaded_partition(struct partitions *ps, const struct image_topic *topic,
                                                int32_t index)

@@ -13,7 +13,7 @@
  * Epoch 0 begins at offset 0, and needs no entry. Nor does a single replica. */
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
-#include "log/damage/doubt.h"
+#include "log/damage/suspect.h"
 #include "log/epoch_journal.h"
 #include "metadata/election/reported_logs.h"
 
@@ -28,7 +28,7 @@ static int64_t vouched_end(const struct log *log)
 {
     if (!log_is_verified(log) || log_damage(log)->n > 0)
         return 0;
-    return range_is_empty(log_doubted(log)) ? log_end(log) : log_doubted(log).first;
+    return range_is_empty(log_suspect_offsets(log)) ? log_end(log) : log_suspect_offsets(log).first;
 }
 
 void followed_epoch_load(struct partitions *ps, struct partition *p)
@@ -62,10 +62,10 @@ struct epoch_end partition_followed_epoch(const struct partition *p)
 
 int64_t followed_epoch_probe_end(const struct partition *p)
 {
-    return follow_probe_end(log_claim(p->log), &p->followed.entry, log_doubted(p->log));
+    return follow_probe_end(log_claim(p->log), &p->followed.entry, log_suspect_offsets(p->log));
 }
 
-bool partition_is_from_kafka(const struct partition *p)
+bool partition_is_written_by_kafka(const struct partition *p)
 {
     return p->followed.entry.v[0].start == EPOCH_START_UNKNOWN;
 }
@@ -75,16 +75,16 @@ void followed_epoch_summarize(const struct partition *p, struct log_summary *out
     const struct epochs *entry = &p->followed.entry;
     const struct epoch_end followed = partition_followed_epoch(p);
 
-    out->from_kafka = partition_is_from_kafka(p);
+    out->written_by_kafka = partition_is_written_by_kafka(p);
     out->followed_epoch = followed.epoch;
     out->followed_end = followed.end;
-    for (int i = summary_first_row(entry->n); i < entry->n && !out->from_kafka; i++)
+    for (int i = summary_first_row(entry->n); i < entry->n && !out->written_by_kafka; i++)
         out->stored[out->n_stored++] = (struct summary_epoch){entry->v[i].epoch, entry->v[i].start};
 }
 
 bool partition_owes_epoch(const struct partition *p, int32_t leader_epoch)
 {
-    return partition_is_from_kafka(p) || p->followed.stored_epoch < leader_epoch ||
+    return partition_is_written_by_kafka(p) || p->followed.stored_epoch < leader_epoch ||
            follow_entry_is_outdated(log_claim(p->log), &p->followed.entry);
 }
 

@@ -4,7 +4,7 @@
 #include "broker/data/storage/write_back.h"
 #include "broker/peer/channel.h"
 #include "log/clean/purges.h"
-#include "log/damage/doubt.h"
+#include "log/damage/suspect.h"
 #include "log/digests.h"
 #include "log/old_format.h"
 #include "proto_gen.h"
@@ -84,7 +84,7 @@ static struct follow_answer read_answer(const struct partition *p,
              (first.base_offset >= log_end(p->log) || batch_crc_ok(&first)))
         a.batch = (struct offset_range){first.base_offset,
                                         first.last_offset + 1}; /* an append checks the CRC itself */
-    a.is_batch_doubted = in->doubted_from >= 0 && in->doubted_from < a.batch.end && first.count > 0;
+    a.is_batch_suspect = in->suspect_from >= 0 && in->suspect_from < a.batch.end && first.count > 0;
     return a;
 }
 
@@ -163,9 +163,9 @@ static enum err append_records(struct partitions *ps, struct partition *p,
 
     note_purges(ps, p, in, a.bytes);
     err = a.bytes.len > 0 ? log_append(p->log, &a) : E_CORRUPT_MESSAGE;
-    if (in->doubted_from >= 0 && a.base_offset >= 0) {
-        COVER(follower_copies_doubted_batches);
-        log_add_doubt(p->log, (struct offset_range){in->doubted_from, log_end(p->log)});
+    if (in->suspect_from >= 0 && a.base_offset >= 0) {
+        COVER(follower_copies_suspect_batches);
+        log_mark_suspect(p->log, (struct offset_range){in->suspect_from, log_end(p->log)});
         repair_check(ps, p, false);
     }
     partition_advance_hw(ps, p); /* even after an error: earlier batches stay appended */
@@ -246,7 +246,7 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     ASSERT(p->rep.role == ROLE_FOLLOWER && p->n_truncations == 0);
     *work = (struct follower_work){.kind = WORK_NONE};
     if (probe_offset(p) >= 0 && passes_probe(in, err)) {
-        COVER(follower_probes_before_doubted_epochs);
+        COVER(follower_probes_before_suspect_epochs);
         p->follower.has_probed = true;
         return E_OK;
     }

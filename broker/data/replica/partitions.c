@@ -410,7 +410,7 @@ int64_t partition_confirmed_start(const struct partition *p)
     return p->deleted_below < start ? p->deleted_below : start;
 }
 
-bool partition_doubts_start(const struct partition *p)
+bool partition_start_is_unconfirmed(const struct partition *p)
 {
     return p->rep.n > 0 && partition_confirmed_start(p) < log_start(p->log);
 }

@@ -87,7 +87,7 @@ struct follow_answer partition_answer_follower(const struct partition *p, int32_
 void partition_note_deleted(struct partition *p, int64_t offset);
 int64_t partition_confirmed_start(const struct partition *p); /* as in struct follow_source */
 /* True while the log may have lost its first segments, which another replica has. No reader may move on to its start yet. */
-bool partition_doubts_start(const struct partition *p);
+bool partition_start_is_unconfirmed(const struct partition *p);
 /* True if this leader may tell a consumer that the partition ends before `offset` (replication.h). If not, waiting fetches are woken
  * when it may. */
 bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset);
@@ -136,7 +136,7 @@ void partition_wait_deleted(struct partitions *ps, struct partition *p, struct h
 
 /* The last leader epoch that the replica has stored, and the offset up to which its log is known to be a part of that leader's. */
 struct epoch_end partition_followed_epoch(const struct partition *p);
-bool partition_is_from_kafka(const struct partition *p); /* log_summary.from_kafka */
+bool partition_is_written_by_kafka(const struct partition *p); /* log_summary.written_by_kafka */
 /* A follower fetches from `offset`, so it has all records before it. This is what raises the high watermark.
  * E_NOT_LEADER_OR_FOLLOWER: it isn't a replica, or that process isn't the registered one any more */
 enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p, int32_t replica,

@@ -3,7 +3,7 @@
 #include "base/cover.h"
 #include "net/backoff.h"
 
-enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000, DOUBTED_LAG_SHARE = 100 };
+enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000, PROBATION_LAG_SHARE = 100 };
 enum { CONFIRMING_FETCHES = 2, CONFIRMATION_MS = 5000 };
 
 void replication_init(struct replication *r, int32_t self, int64_t end, int64_t hw, int32_t lag_max_ms)
@@ -89,9 +89,10 @@ bool replication_awaits_release(const struct replication *r)
 /* ---- the high watermark ---- */
 
 /* Rule 6. */
-static bool is_doubted(const struct replica *f, int64_t now_ms)
+static bool is_on_probation(const struct replica *f, int64_t now_ms)
 {
-    return f->doubted_ms > 0 && now_ms - f->caught_up_ms >= (now_ms - f->doubted_ms) / DOUBTED_LAG_SHARE;
+    return f->probation_ms > 0 &&
+           now_ms - f->caught_up_ms >= (now_ms - f->probation_ms) / PROBATION_LAG_SHARE;
 }
 
 /* A follower that is about to join the ISR counts, too. Otherwise the high watermark of a busy leader would always be ahead
@@ -99,7 +100,7 @@ static bool is_doubted(const struct replica *f, int64_t now_ms)
 static bool hw_waits_for(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
     return f->in_isr || f->proposed || is_witness_outside_isr(f) ||
-           (may_join_isr(f) && !is_doubted(f, now_ms) && is_caught_up(r, f, now_ms));
+           (may_join_isr(f) && !is_on_probation(f, now_ms) && is_caught_up(r, f, now_ms));
 }
 
 bool replication_commits_alone(const struct replication *r, int64_t now_ms)
@@ -130,9 +131,9 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
 
 /* Rule 6 counts from the end of the back-off, so that the high watermark waits only for a follower that can be proposed. The follower's
  * last fetch is forgotten, because an unhealthy follower may not fetch again for a long time. */
-static void doubt_follower(struct replica *f, int64_t from_ms)
+static void begin_probation(struct replica *f, int64_t from_ms)
 {
-    f->doubted_ms = from_ms;
+    f->probation_ms = from_ms;
     f->broker_epoch = -1;
 }
 
@@ -143,7 +144,7 @@ static void update_follower(const struct replication *r, struct replica *f, cons
     bool removed_by_controller = f->in_isr && f->proposed && !now->in_isr;
 
     if (f->in_isr != now->in_isr || f->active != now->active || f->image_epoch != now->image_epoch) {
-        f->doubted_ms = f->retry_ms = 0;
+        f->probation_ms = f->retry_ms = 0;
         f->refusals = 0;
     }
     /* A restarted follower has to catch up again: its disk may be full now. */
@@ -155,7 +156,7 @@ static void update_follower(const struct replication *r, struct replica *f, cons
     }
     if (removed_by_controller && now->active) {
         COVER(controller_removes_a_running_follower);
-        doubt_follower(f, now_ms + REFUSED_BACKOFF_MS);
+        begin_probation(f, now_ms + REFUSED_BACKOFF_MS);
     }
     f->in_isr = now->in_isr;
     f->witness = now->witness;
@@ -372,6 +373,6 @@ void replication_on_proposal_refused(struct replication *r, int64_t now_ms)
         f->proposed = f->in_isr;
         f->retry_ms = now_ms + backoff_ms(f->refusals++, REFUSED_BACKOFF_MS, REFUSED_BACKOFF_MAX_MS);
         if (!f->in_isr)
-            doubt_follower(f, f->retry_ms);
+            begin_probation(f, f->retry_ms);
     }
 }

@@ -30,7 +30,7 @@ struct dir_checkpoint {
     bool is_requested; /* by checkpointer_request() */
     atomic_bool is_request_posted;
     struct msg request;
-    bool is_kafkas; /* log_dir_take_from_kafka() is due */
+    bool written_by_kafka; /* log_dir_take_from_kafka() is due */
     struct msg *started, *stopped;
 
     struct sync_job sync;       /* sync.job.call is the call */
@@ -63,9 +63,9 @@ static void rows_drop(struct dir_rows *rows)
 
 static enum err rows_save(struct dir_checkpoint *d)
 {
-    enum err err = d->is_kafkas ? log_dir_take_from_kafka(d->all->node->io, d->path) : E_OK;
+    enum err err = d->written_by_kafka ? log_dir_take_from_kafka(d->all->node->io, d->path) : E_OK;
 
-    d->is_kafkas = err != E_OK;
+    d->written_by_kafka = err != E_OK;
     if (!err)
         err = manifest_checkpoint_save(d->all->node->io, d->path, bytes_slice(&d->rows.tips));
     for (int i = 0; i < ROWS_KINDS && !err; i++)
@@ -339,7 +339,7 @@ static void add_directory(struct checkpointer *c, int dir, const char *path, str
 
     *d = (struct dir_checkpoint){
         .all = c, .dir = dir, .path = path, .queue = queue, .timer.fire = begin_checkpoint, .saved = true};
-    d->is_kafkas = dir != METADATA_DIR && c->dirs->dirs[dir].past.kafka_has_run;
+    d->written_by_kafka = dir != METADATA_DIR && c->dirs->dirs[dir].past.written_by_kafka;
     list_init(&d->timer.link);
 }
 

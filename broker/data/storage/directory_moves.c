@@ -18,8 +18,8 @@
 #include "broker/data/storage/throttle.h"
 #include "broker/node/reports.h"
 #include "log/clean/purges.h"
-#include "log/damage/doubt.h"
 #include "log/damage/scan.h"
+#include "log/damage/suspect.h"
 #include "log/digests.h"
 #include "log/follow.h"
 
@@ -141,12 +141,11 @@ static void run_job(struct directory_move *m, move_work_fn work, move_done_fn do
 static enum err open_copy(struct directory_move *m, struct log *copy)
 {
     const struct log_dir_last_run *past = &m->store->dirs[m->target->dir].past;
-    struct log_start from = {
-        .start = -1,
-        .past = {.clean = true, .same_boot = true, .kafka_has_ever_run = past->kafka_has_ever_run}};
+    struct log_start from = {.start = -1,
+                             .past = {.clean = true, .same_boot = true, .from_kafka = past->from_kafka}};
     enum err err = log_load(copy, &from);
 
-    m->starts_over = !err && (!log_is_verified(copy) || !range_is_empty(log_doubted(copy)));
+    m->starts_over = !err && (!log_is_verified(copy) || !range_is_empty(log_suspect_offsets(copy)));
     if (!err)
         err = log_skip_to(copy, log_end(copy), io_wall_ms(m->store->io)); /* creates its directory */
     return err ? err : log_sync_name(copy);

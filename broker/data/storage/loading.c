@@ -201,7 +201,7 @@ static bool lower_recovery_point(struct store *st, const struct open_log *o)
 {
     struct stored_partition *s = o->stored;
 
-    if (s->recovery_point <= log_end(o->log) || st->dirs[s->dir].past.kafka_has_run)
+    if (s->recovery_point <= log_end(o->log) || st->dirs[s->dir].past.written_by_kafka)
         return false;
     s->recovery_point = log_recovery_point(o->log);
     stale_rows_add(st, s->topic, s->index);

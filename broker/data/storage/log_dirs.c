@@ -65,7 +65,7 @@ static enum err read_dir(struct log_dirs *all, struct locked_dir *d, enum err er
                       "meta.properties is damaged: a line is missing or wrong. " DAMAGED_META_ADVICE);
     if (!err)
         err = log_dir_last_run_read(all->io, d->path, &d->past);
-    return err || !d->past.kafka_has_run ? err : refuse_old_formats(all, d->path);
+    return err || !d->past.written_by_kafka ? err : refuse_old_formats(all, d->path);
 }
 
 static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
@@ -419,7 +419,7 @@ static void get_rows(const struct search *s, int dir, const struct image_topic *
         if (rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id) &&
             !(past->kafka_checkpoints & 1 << i))
             rows[i] = -1; /* the row belongs to a deleted topic */
-    if (past->kafka_has_run)
+    if (past->written_by_kafka)
         rows[ROWS_TOPICS] = -1;
 }
 

@@ -205,7 +205,7 @@ static bool is_dir_clean(const struct log_storage *s, int dir)
     return true;
 }
 
-void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool doubts_logs)
+void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool may_lack_records)
 {
     const int64_t epoch = broker_epoch > 0 ? broker_epoch : s->previous_epoch;
 
@@ -217,7 +217,7 @@ void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool do
             continue;
         err = checkpointer_write_last(s->checkpointer, i);
         if (!err && is_dir_clean(s, i))
-            err = log_dir_mark_clean(s->node->io, dir->path, epoch, s->node->incarnation, !doubts_logs);
+            err = log_dir_mark_clean(s->node->io, dir->path, epoch, s->node->incarnation, !may_lack_records);
         if (err)
             TRACE(s->node->io, checkpoint_failed, dir->path, err_text(err));
     }

@@ -29,9 +29,9 @@ void log_storage_start_on_loop(struct serving_loop *owner); /* after the loop's 
 void log_storage_registered(struct log_storage *s);
 void log_storage_stop_watching(struct log_storage *s, struct msg *call);
 void log_storage_stop(struct serving_loop *owner, struct msg *call);
-/* Marks the directories as closed cleanly. broker_epoch is 0 or less if the broker never registered. doubts_logs: they may still lack records
+/* Marks the directories as closed cleanly. broker_epoch is 0 or less if the broker never registered. may_lack_records: they may still lack records
  * from an earlier crash. The next process then skips their recovery, but an election counts them as after a kill. */
-void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool doubts_logs);
+void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch, bool may_lack_records);
 void log_storage_drop(struct log_storage *s); /* with the stores of all loops */
 
 /* For the registration: the epoch of the previous process if no record can be missing since, else -1. */

@@ -56,7 +56,7 @@ void open_log_set_user(struct open_log *o, struct partition *user);
 struct partition *open_log_user(const struct open_log *o); /* NULL: the partition is gone */
 struct log *open_log_current(const struct open_log *o);    /* valid until ops.log_replaced */
 int64_t open_log_checkpointed_hw(const struct open_log *o);
-/* True if the last process has stopped cleanly in the log's directory, and didn't doubt its logs. */
+/* True if the last process has stopped cleanly in the log's directory, and knew that its logs were complete. */
 bool store_was_closed_cleanly(const struct store *st, const struct open_log *o);
 struct uuid store_dir_id(const struct store *st, const struct open_log *o);
 

@@ -78,7 +78,7 @@ static void without_ours(const struct proto_type *t, void *msg)
         for (int i = 0; i < r->responses.n; i++)
             for (int k = 0; k < r->responses.v[i].partitions.n; k++) {
                 r->responses.v[i].partitions.v[k].has_reached_epoch = false;
-                r->responses.v[i].partitions.v[k].doubted_from = -1;
+                r->responses.v[i].partitions.v[k].suspect_from = -1;
                 r->responses.v[i].partitions.v[k].may_be_purged = false;
                 r->responses.v[i].partitions.v[k].digests = SLICE_NULL;
             }

@@ -46,7 +46,7 @@ void judge_check_disks(struct judge *j)
 
         /* An only voter's batches, after a power cut. */
         b->is_lost |=
-            !b->by_kafka && b->voters == 1u << b->leader && b->epoch > j->logs[b->leader].last->epoch;
+            !b->written_by_kafka && b->voters == 1u << b->leader && b->epoch > j->logs[b->leader].last->epoch;
         if (!b->is_lost && b->epoch > epoch_max)
             epoch_max = b->epoch;
     }
@@ -60,13 +60,13 @@ void judge_check_disks(struct judge *j)
     for (; j->n_judged < t->batches.n; j->n_judged++) {
         struct tree_batch *b = t->batches.v[j->n_judged];
 
-        SIM_CHECK(b->by_kafka || b->voters == b->previous->voters,
+        SIM_CHECK(b->written_by_kafka || b->voters == b->previous->voters,
                   "weir changes the voters from %#x to %#x at offset %lld", b->previous->voters, b->voters,
                   (long long)b->previous->end);
-        if (!b->by_kafka && b->previous->by_kafka)
+        if (!b->written_by_kafka && b->previous->written_by_kafka)
             check_takeover(j, b);
         tally_add(TALLY_takeover_kafka_continues_weirs_log,
-                  b->by_kafka && !b->previous->by_kafka && b->previous->end > 0);
+                  b->written_by_kafka && !b->previous->written_by_kafka && b->previous->end > 0);
     }
 }
 

@@ -69,7 +69,7 @@ static void append_batch(struct kafka_controller *c, struct bytes *batch)
 {
     c->log.last = log_tree_add(c->kafka->tree, c->log.last, bytes_slice(batch));
     bytes_drop(batch);
-    c->log.last->by_kafka = true;
+    c->log.last->written_by_kafka = true;
 }
 
 static void append_control(struct kafka_controller *c, const struct control_record *v, int n)

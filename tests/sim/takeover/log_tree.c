@@ -116,7 +116,7 @@ struct tree_batch *log_tree_add(struct log_tree *t, struct tree_batch *previous,
     b->previous = previous;
     b->sibling = previous->child;
     b->child = NULL;
-    b->by_kafka = b->is_lost = false;
+    b->written_by_kafka = b->is_lost = false;
     b->end = v.last_offset + 1;
     b->epoch = v.leader_epoch;
     b->bytes = arena_copy(&t->arena, bytes);

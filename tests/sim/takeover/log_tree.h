@@ -23,7 +23,7 @@ struct tree_batch {
     int64_t end; /* the offset after it */
     int32_t epoch;
     int32_t leader; /* of that epoch */
-    bool by_kafka;
+    bool written_by_kafka;
     bool is_lost; /* no other node has seen it, so its epoch may be used again */
     struct slice bytes;
     /* The metadata after this batch. */

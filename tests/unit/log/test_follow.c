@@ -253,14 +253,14 @@ TEST(follow, a_wrong_epoch_on_the_own_disk_is_no_loss)
 }
 
 /* A replica that ends within a batch of its source gives way only when that batch is confirmed. */
-TEST(follow, a_doubted_batch_removes_nothing)
+TEST(follow, a_suspect_batch_removes_nothing)
 {
     struct model m = {.end = 3};
     const struct follow_replica r = {.log = claim_of(&m)};
     struct follow_answer a = {.verdict = FOLLOW_MATCHES, .batch = {2, 4}};
 
     CHECK_EQ(follow_decide(&r, &a).action, FOLLOW_TRUNCATE);
-    a.is_batch_doubted = true;
+    a.is_batch_suspect = true;
     CHECK_EQ(follow_decide(&r, &a).action, FOLLOW_WAIT);
 }
 

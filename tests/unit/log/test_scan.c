@@ -392,7 +392,7 @@ TEST(scan, a_scrub_computes_a_missing_row)
 static void read_before_a_cut(struct run *r)
 {
     const struct log_limits limits = {
-        .up_to = INT64_MAX, .max_bytes = INT32_MAX, .checks_header = true, .accepts_doubt = true};
+        .up_to = INT64_MAX, .max_bytes = INT32_MAX, .checks_header = true, .accepts_suspect = true};
     struct log_range range;
 
     fill(r);

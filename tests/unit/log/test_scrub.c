@@ -564,7 +564,7 @@ static void scrub_row_within_batch(struct run *r)
 {
     struct index_row row;
 
-    r->w.log->shared_with_kafka = true;
+    r->w.log->from_kafka = true;
     CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
     CHECK_OK(index_get(r->w.log->segments[0], 0, &row));
     CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".index", INDEX_ROW - 1, (uint8_t)(row.at & -row.at)));
@@ -581,7 +581,7 @@ static void scrub_row_before_the_previous(struct run *r)
 {
     struct index_row first, second;
 
-    r->w.log->shared_with_kafka = true;
+    r->w.log->from_kafka = true;
     CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
     CHECK_OK(index_get(r->w.log->segments[0], 0, &first));
     CHECK_OK(index_get(r->w.log->segments[0], 1, &second));

@@ -29,7 +29,7 @@ static struct contender parse_replica(const char *text, struct log_summary *log)
 
     *log = (struct log_summary){.leader_epoch = 8,
                                 .verified = !strpbrk(text, "UK"),
-                                .from_kafka = !is_covered,
+                                .written_by_kafka = !is_covered,
                                 .followed_epoch = is_covered ? 0 : 7,
                                 .durable = strchr(text, 'D'),
                                 .was_in_sync = strchr(text, 'R'),
@@ -60,7 +60,7 @@ static struct contender parse_replica(const char *text, struct log_summary *log)
     }
     if (strchr(text, 'F'))
         log->followed_epoch = strchr(text, 'F')[1] - '0';
-    if (!log->from_kafka)
+    if (!log->written_by_kafka)
         add_epoch(log->stored, &log->n_stored, log->followed_epoch, log->followed_end);
     if (strchr(text, '>'))
         add_lost_records(log, strchr(text, '>') + 1);
@@ -238,7 +238,7 @@ TEST(election, accepts_any_reports)
             logs[i].end = any_number(&r);
             logs[i].followed_epoch = (int32_t)any_number(&r);
             logs[i].followed_end = any_number(&r);
-            logs[i].from_kafka = test_random_below(&r, 2);
+            logs[i].written_by_kafka = test_random_below(&r, 2);
             for (int j = 0; j < logs[i].n_epochs; j++) {
                 logs[i].epochs[j].epoch = (int32_t)any_number(&r);
                 logs[i].epochs[j].start = any_number(&r);

@@ -66,7 +66,7 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
     struct observer_world *w = arg;
 
     CHECK(w->loaded == 1 && !self && next_offset == -1);
-    CHECK(epoch >= w->epoch || w->follows_kafka);
+    CHECK(epoch >= w->epoch || w->leader_program == PROGRAM_KAFKA);
     w->led++;
     w->leader = leader;
     w->epoch = epoch;

@@ -33,8 +33,8 @@ struct observer_world {
     int reported_before;
     int64_t fetched_max; /* the highest offset fetched; the log before it is on disk */
     size_t fetch_bytes, piece_bytes;
-    bool follows_kafka; /* the epoch may go back */
-    bool twice;         /* deliver each response twice in a row */
+    enum node_program leader_program; /* with Kafka, the epoch may go back */
+    bool twice;                       /* deliver each response twice in a row */
     /* If set, modifies each response before it is delivered. */
     void (*tamper)(struct observer_world *w, struct quorum_fetched *f);
 };

@@ -545,7 +545,7 @@ static void from_a_leader_that_commits_nothing(struct observer_world *w, struct 
 
 static void from_kafka(struct observer_world *w, struct quorum_fetched *f)
 {
-    f->from_kafka = w->follows_kafka = true;
+    f->program = w->leader_program = PROGRAM_KAFKA;
 }
 
 /* An observer follows Kafka's leader even if the last leader before it had a higher epoch, which no committed batch has. */

@@ -3,8 +3,8 @@
 #include "broker/data/replica/repair/repair_round.h"
 #include "broker/data/storage/throttle.h"
 #include "log/clean/purges.h"
-#include "log/damage/doubt.h"
 #include "log/damage/scrub.h"
+#include "log/damage/suspect.h"
 #include "log/manifest.h"
 
 enum {
@@ -176,13 +176,13 @@ static void judge_records(struct repair_round *r, struct partition *p)
     }
     report_verdict(r, &v, log_is_scanned(p->log) && (log_is_verified(p->log) || r->options.scanned_end >= 0));
     if (v.right_below > 0)
-        log_end_doubt(p->log, v.right_below);
+        log_clear_suspect(p->log, v.right_below);
     if (r->result.is_confirmed) {
         if (log_is_verified(p->log))
-            log_end_doubt(p->log, r->options.doubted.end);
+            log_clear_suspect(p->log, r->options.suspect.end);
         else
             log_set_verified(p->log);
-        log_add_doubt(p->log, v.doubted);
+        log_mark_suspect(p->log, v.suspect);
         store_offsets_changed(r->ps->store); /* the next checkpoint saves it */
         watchers_wake_followers(p);
     }
@@ -339,7 +339,7 @@ static void advance_comparison(struct repair_round *r)
     }
     if (!c->known.own.is_verified && !c->known.own.may_be_compacted &&
         c->compare.order.depth != COMPARE_KEYS &&
-        !replica_doubts(&last_opinion(r)->facts, (struct offset_range){0, c->compare.offset})) {
+        !replica_suspects(&last_opinion(r)->facts, (struct offset_range){0, c->compare.offset})) {
         last_opinion(r)->equal = (struct offset_range){last_opinion(r)->facts.start, c->compare.offset};
         r->result.equal_below = comparison_skip_equal(&c->known, c->known.offsets.first);
     }
@@ -397,7 +397,7 @@ static void begin_vote_on_records(struct repair_round *r, const struct partition
 
     known->n_others = 0;
     if (log_is_verified(p->log)) {
-        known->offsets = r->options.doubted;
+        known->offsets = r->options.suspect;
     } else {
         known->offsets.first = known->own.may_be_compacted ? 0 : r->options.equal_below;
         known->offsets.end = partition_unverified_end(p);
@@ -495,7 +495,7 @@ void comparison_begin(struct repair_round *r)
                                        .copied_below = r->options.copied_below,
                                        .expired_ms = find_expired_ms(r, p->log),
                                        .starts_within_segment = log_starts_within_segment(p->log)},
-                             .is_start_right = !partition_doubts_start(p),
+                             .is_start_right = !partition_start_is_unconfirmed(p),
                              .began_ms = partitions_now_ms(r->ps)};
     list_init(&c->pause.link);
     describe_own_log(r, p);

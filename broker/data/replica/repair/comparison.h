@@ -1,6 +1,6 @@
 /* The part of a round (repair_round.h) that compares a log with the other replicas. It carries out what comparison_rules.h decides:
  *
- *     a doubted start:   each replica in turn votes on it ──► damaged, or go on
+ *     an unproven start: each replica in turn votes on it ──► damaged, or go on
  *     the records:       each replica in turn: ask what it has ──► compare headers ──► compare batches or keys ──► it votes
  *                        then: look for a gap ──► verified, damaged, or the round is repeated
  *

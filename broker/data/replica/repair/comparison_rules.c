@@ -115,7 +115,7 @@ static struct offset_range find_unexplained(const struct comparison_case *c)
 }
 
 /* Keys are compared up to an offset that no compaction has passed. Otherwise a later record may be why one of them lacks an earlier one.
- * But a replica that ends within a doubted batch never gets that far. So in the end those and a leader's are compared without keys. */
+ * But a replica that ends within a suspect batch never gets that far. So in the end those and a leader's are compared without keys. */
 static bool choose_keys(const struct comparison_case *c, const struct replica_facts *other,
                         struct compare_order *order)
 {
@@ -199,10 +199,10 @@ static bool is_equal(const struct comparison_case *c, const struct opinion *o)
     return o->vote == VOTE_FOR && !(starts_later(c, o) && is_questioned_before(c, o->facts.start));
 }
 
-static bool is_equal_beyond_doubt(const struct comparison_case *c, const struct opinion *o)
+static bool is_equal_and_trusted(const struct comparison_case *c, const struct opinion *o)
 {
     return is_equal(c, o) && (c->own.is_verified ? replica_vouches_for(&o->facts, c->offsets)
-                                                 : !replica_doubts(&o->facts, c->offsets));
+                                                 : !replica_suspects(&o->facts, c->offsets));
 }
 
 /* Rules 7 and 8. */
@@ -214,7 +214,7 @@ static bool may_hide_purge(const struct comparison_case *c, const struct opinion
 
 bool comparison_is_confirmed_by(const struct comparison_case *c, const struct opinion *o)
 {
-    return is_equal_beyond_doubt(c, o) && !starts_later(c, o) && !may_hide_purge(c, o);
+    return is_equal_and_trusted(c, o) && !starts_later(c, o) && !may_hide_purge(c, o);
 }
 
 static bool awaits_verified_replica(const struct comparison_case *c)
@@ -284,8 +284,8 @@ static void judge_first_difference(const struct comparison_case *c, struct verdi
         v->kind = VERDICT_WRONG;
 }
 
-/* Rule 2. Unverified replicas never vouch. But of two that don't doubt their own batches, one has the right ones. */
-static struct verdict judge_doubted(const struct comparison_case *c)
+/* Rule 2. Unverified replicas never vouch. But of two that don't suspect their own batches, one has the right ones. */
+static struct verdict judge_suspect(const struct comparison_case *c)
 {
     struct verdict v = {.kind = VERDICT_OPEN};
     bool is_unsure = false;
@@ -297,7 +297,7 @@ static struct verdict judge_doubted(const struct comparison_case *c)
         if (o->vote != VOTE_AGAINST)
             continue;
         n_firm_objections += replica_is_older_broker(&o->facts) ||
-                             (!o->differs_by_gap && !replica_doubts(&o->facts, o->cause));
+                             (!o->differs_by_gap && !replica_suspects(&o->facts, o->cause));
         if (is_refuted_by(o) || n_firm_objections == 2)
             return (struct verdict){.kind = VERDICT_WRONG, .wrong = o->difference};
         v.wrong = range_span(v.wrong, o->difference);
@@ -338,14 +338,15 @@ static bool may_have_copied_damage(const struct comparison_case *c, const struct
     const struct replica_facts *other = &o->facts;
 
     return !other->is_verified && other->missed_purges_below == 0 && c->own.missed_purges_below == 0 &&
-           other->doubted.first <= o->difference.first && o->difference.end <= other->doubted.end &&
-           !o->differs_by_gap && !replica_doubts(&c->own, o->cause);
+           other->suspect.first <= o->difference.first && o->difference.end <= other->suspect.end &&
+           !o->differs_by_gap && !replica_suspects(&c->own, o->cause);
 }
 
 /* Rule 7. */
 static bool has_copied_false_gap(const struct comparison_case *c, const struct opinion *o)
 {
-    return o->has_recent_batch && replica_doubts(&c->own, o->cause) && !replica_doubts(&o->facts, o->cause);
+    return o->has_recent_batch && replica_suspects(&c->own, o->cause) &&
+           !replica_suspects(&o->facts, o->cause);
 }
 
 static struct verdict judge_unverified(const struct comparison_case *c)
@@ -357,7 +358,7 @@ static struct verdict judge_unverified(const struct comparison_case *c)
 
     for (const struct opinion *o = c->others; o < c->others + c->n_others; o++) {
         if (is_equal(c, o))
-            v.doubted = range_intersection(o->facts.doubted, c->offsets);
+            v.suspect = range_intersection(o->facts.suspect, c->offsets);
         awaits_replica |= is_awaited(c, o);
         v.has_silent |= o->vote == VOTE_SILENT;
         has_damaged |= o->facts.is_damaged;
@@ -370,19 +371,19 @@ static struct verdict judge_unverified(const struct comparison_case *c)
         if (!is_refuted)
             v.wrong = o->difference;
         is_refuted |= is_refuted_by(o);
-        n_firm_objections += o->differs_by_gap || !replica_doubts(&o->facts, o->cause);
+        n_firm_objections += o->differs_by_gap || !replica_suspects(&o->facts, o->cause);
         has_false_gap |= has_copied_false_gap(c, o);
         has_rival |= !may_have_copied_damage(c, o);
         v.has_objection = true;
     }
     if (c->gap.first < c->gap.end &&
-        (can_fill_gap || (!awaits_replica && !v.has_objection && range_is_empty(v.doubted))))
+        (can_fill_gap || (!awaits_replica && !v.has_objection && range_is_empty(v.suspect))))
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->gap};
     if (is_end_out_of_reach(c))
         return (struct verdict){.kind = VERDICT_WRONG, .wrong = c->final_gap};
     if (is_refuted || (n_firm_objections >= 2 && may_be_outvoted(c)))
         v.kind = VERDICT_WRONG;
-    else if (!range_is_empty(v.doubted) && n_firm_objections == 0 && !is_unsure && !awaits_replica)
+    else if (!range_is_empty(v.suspect) && n_firm_objections == 0 && !is_unsure && !awaits_replica)
         v.kind = VERDICT_RIGHT;
     else if (!has_rival && has_damaged && !c->awaits_agreement && (!awaits_replica || c->has_timed_out))
         v.kind = VERDICT_RIGHT;
@@ -398,10 +399,10 @@ struct verdict comparison_judge_records(const struct comparison_case *c)
     struct verdict v;
 
     for (int i = 0; i < c->n_others; i++)
-        is_right |= is_equal_beyond_doubt(c, &c->others[i]);
+        is_right |= is_equal_and_trusted(c, &c->others[i]);
     if (is_right && !waits)
         return (struct verdict){.kind = VERDICT_RIGHT};
-    v = c->own.is_verified ? judge_doubted(c) : judge_unverified(c);
+    v = c->own.is_verified ? judge_suspect(c) : judge_unverified(c);
     if (v.kind == VERDICT_RIGHT && waits)
         v.kind = VERDICT_OPEN;
     return v;

@@ -3,7 +3,7 @@
  * At most one disk is bad. So:
  *  1. A log is right if it equals one other replica. It is also right if another one is damaged, and none differs or is down.
  *     More disks may be bad after all, so that one first gets some time to be repaired and to vote.
- *     An unverified one may differ in batches that only it doubts: it has copied them from the damaged one.
+ *     An unverified one may differ in batches that only it suspects: it has copied them from the damaged one.
  *     A replica says nothing about the offsets before its own start. They pass unless they have a gap, or another replica differs there.
  *  2. Records are replaced only if two replicas are against them, or one that vouches for its own: it has received them itself, or has
  *     equaled another. One against one decides nothing: if only one of two compacted logs has a key, the other may have lost its value, or
@@ -13,16 +13,16 @@
  *  4. The start is lowered only to the highest start of the other replicas, so it undoes no DeleteRecords that one of them knows of. Those
  *     that don't answer are awaited, unless the records can be copied now.
  *
- * Two replicas that doubt the same batches (log/damage/doubt.h) may have them from the same disk. So rule 1 doesn't hold for those:
- *  5. The doubt ends if an equal replica vouches for them, or if all replicas have answered and none differs. An unverified log that is
- *     confirmed by doubted batches takes over the doubt. Against a gap in it, even doubted batches count in full.
- *  6. If they differ and nobody vouches, the majority ends its doubt, and rule 2 replaces the rest. A follower that equals the leader may
+ * Two replicas that suspect the same batches (log/damage/suspect.h) may have them from the same disk. So rule 1 doesn't hold for those:
+ *  5. The suspicion ends if an equal replica vouches for them, or if all replicas have answered and none differs. An unverified log that is
+ *     confirmed by suspect batches takes over the suspicion. Against a gap in it, even suspect batches count in full.
+ *  6. If they differ and nobody vouches, the majority ends its suspicion, and rule 2 replaces the rest. A follower that equals the leader may
  *     have copied it, and leaves that to the leader. In a tie a verified log wins, or else the leader: clients may have read its version.
  *     If all three differ, the first difference is decided alone. Compacted logs can't be mixed: the one that vouches there replaces both.
  *
  * Two replicas on intact disks may have missed the same tombstone (log/clean/purges.h):
  *  7. If either of two equal logs may have missed one, rule 1 holds only if the other one is verified, or if no verified replica could vote.
- *     If they differ and the third is damaged, a doubted gap yields to an undoubted batch that is younger than delete.retention.ms.
+ *     If they differ and the third is damaged, a suspect gap yields to a trusted batch that is younger than delete.retention.ms.
  *
  * A log with the right keys may still be suspected of lacking an abort marker (log/damage/live_keys.h):
  *  8. That is enough to copy a verified replica. An unverified one neither confirms nor contradicts the log. It is awaited, because this
@@ -30,7 +30,7 @@
 #pragma once
 #include "broker/data/replica/repair/repair_rules.h"
 #include "log/damage/compare.h"
-#include "log/damage/doubt.h"
+#include "log/damage/suspect.h"
 
 enum vote {
     VOTE_SILENT,
@@ -81,8 +81,8 @@ struct verdict {
     enum { VERDICT_OPEN, VERDICT_RIGHT, VERDICT_WRONG, VERDICT_DISPUTED } kind;
     struct offset_range wrong;
     /* Only of the records. */
-    struct offset_range doubted; /* VERDICT_RIGHT: by rule 5 */
-    int64_t right_below;         /* VERDICT_OPEN: the doubt ends up to here; 0: nowhere */
+    struct offset_range suspect; /* VERDICT_RIGHT: by rule 5 */
+    int64_t right_below;         /* VERDICT_OPEN: the suspicion ends up to here; 0: nowhere */
     bool has_silent, has_objection;
     bool needs_all_replicas; /* those that have answered have nothing more to say */
     int64_t contested_end;   /* of the longest replica that differs, for whatever reason; 0: none does */

@@ -4,8 +4,8 @@
 #include "broker/node/reports.h"
 #include "log/clean/clean.h"
 #include "log/clean/purges.h"
-#include "log/damage/doubt.h"
 #include "log/damage/scrub.h"
+#include "log/damage/suspect.h"
 #include "log/manifest.h"
 #include "net/backoff.h"
 
@@ -20,7 +20,7 @@ enum {
     COSTLY_ROUND_FACTOR = 10
 };
 
-/* A replica that is damaged or unverified, has doubted batches, or whose leader is damaged. */
+/* A replica that is damaged or unverified, has suspect batches, or whose leader is damaged. */
 struct damaged_replica {
     struct repairer *repairer;
     struct partition *partition;
@@ -52,7 +52,7 @@ enum queue_kind {
     QUEUE_COORDINATORS,
     QUEUE_CONSUMERS,
     QUEUE_STARTS,
-    QUEUE_SOON, /* doubted batches and compacted logs, for which followers and compaction may wait */
+    QUEUE_SOON, /* suspect batches and compacted logs, for which followers and compaction may wait */
     QUEUE_BACKGROUND,
     QUEUES
 };
@@ -82,9 +82,9 @@ static bool is_damaged(const struct partition *p)
     return log_damage(p->log)->n > 0;
 }
 
-static bool has_doubts(const struct partition *p)
+static bool has_suspect_batches(const struct partition *p)
 {
-    return !range_is_empty(log_doubted(p->log));
+    return !range_is_empty(log_suspect_offsets(p->log));
 }
 
 static bool is_reelected(const struct damaged_replica *d)
@@ -97,8 +97,8 @@ static bool needs_round(const struct damaged_replica *d)
     const struct log *log = d->partition->log;
 
     return is_damaged(d->partition) || d->next.alerts_leader ||
-           (log_is_verified(log) ? has_doubts(d->partition)
-                                 : log_is_scanned(log) || partition_doubts_start(d->partition) ||
+           (log_is_verified(log) ? has_suspect_batches(d->partition)
+                                 : log_is_scanned(log) || partition_start_is_unconfirmed(d->partition) ||
                                        partition_is_hurried(d->partition));
 }
 
@@ -110,7 +110,8 @@ static enum queue_kind choose_queue(const struct damaged_replica *d)
         return QUEUE_REPAIRS;
     if (partition_is_hurried(p))
         return d->reader == READER_COORDINATOR ? QUEUE_COORDINATORS : QUEUE_CONSUMERS;
-    if (partition_doubts_start(p) && (!log_is_scanned(p->log) || d->backoff.failures < AGREEMENT_ROUNDS))
+    if (partition_start_is_unconfirmed(p) &&
+        (!log_is_scanned(p->log) || d->backoff.failures < AGREEMENT_ROUNDS))
         return QUEUE_STARTS;
     return log_is_verified(p->log) || log_settings(p->log)->cleanup_compact ? QUEUE_SOON : QUEUE_BACKGROUND;
 }
@@ -174,7 +175,7 @@ static void begin_round(struct msg *step)
     q->began = loop_now(q->repairer->ps->owner->loop);
     note_scanned_end(d);
     options = d->next;
-    options.doubted = log_doubted(d->partition->log);
+    options.suspect = log_suspect_offsets(d->partition->log);
     options.n_failed = d->backoff.failures;
     options.is_reelected = is_reelected(d);
     options.has_timed_out = has_timed_out(d);
@@ -384,8 +385,9 @@ void repair_retry(struct partitions *ps, struct partition *p)
 
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
 {
-    struct damaged_replica *d =
-        is_damaged(p) || has_doubts(p) || !log_is_verified(p->log) ? find_or_add_replica(ps, p) : p->damaged;
+    struct damaged_replica *d = is_damaged(p) || has_suspect_batches(p) || !log_is_verified(p->log)
+                                    ? find_or_add_replica(ps, p)
+                                    : p->damaged;
 
     if (is_damaged(p) && (has_grown || d->state == REPAIR_NONE)) {
         d->found_ms = d->state == REPAIR_NONE ? partitions_now_ms(ps) : d->found_ms;
@@ -511,7 +513,7 @@ bool partition_holds_back_coordinator(const struct partition *p, int64_t since_n
 
     if (partition_is_hurried(p) && partition_holds_back_readers(p))
         return true;
-    if (!d || !has_doubts(p) || p->rep.n == 0 ||
+    if (!d || !has_suspect_batches(p) || p->rep.n == 0 ||
         (d->backoff.failures >= AGREEMENT_ROUNDS && !d->is_contradicted))
         return false;
     const struct serving_loop *owner = d->repairer->ps->owner;
@@ -525,7 +527,8 @@ bool partition_withholds_start(const struct partition *p)
     const bool is_vote_pending =
         d && (d->running || !list_empty(&d->due)) && d->backoff.failures < AGREEMENT_ROUNDS;
 
-    return partition_doubts_start(p) && !(is_vote_pending && have_readers_waited_enough(d, d->due_ms));
+    return partition_start_is_unconfirmed(p) &&
+           !(is_vote_pending && have_readers_waited_enough(d, d->due_ms));
 }
 
 bool partition_is_hurried(const struct partition *p)
@@ -556,17 +559,17 @@ uint32_t partition_refutations(const struct partition *p)
 
 /* ---- a replica as the source ---- */
 
-int64_t partition_doubted_from(const struct partition *p, int64_t offset, const struct log_range *range)
+int64_t partition_suspect_from(const struct partition *p, int64_t offset, const struct log_range *range)
 {
-    const struct offset_range doubted =
-        range_intersection(log_doubted(p->log), (struct offset_range){offset, INT64_MAX});
+    const struct offset_range suspect =
+        range_intersection(log_suspect_offsets(p->log), (struct offset_range){offset, INT64_MAX});
 
     if (range->is_unchecked || (!log_is_verified(p->log) && offset < partition_unverified_end(p)))
         return offset;
-    return range_is_empty(doubted) ? -1 : doubted.first;
+    return range_is_empty(suspect) ? -1 : suspect.first;
 }
 
-bool partition_withholds_doubted(const struct partitions *ps, struct partition *p)
+bool partition_withholds_suspect(const struct partitions *ps, struct partition *p)
 {
     struct damaged_replica *d = p->damaged;
 
@@ -594,7 +597,7 @@ struct replica_facts partition_facts(const struct partitions *ps, const struct p
                                   .agrees = partition_agrees_with_leader(p),
                                   .is_verified = log_is_verified(log),
                                   .is_damaged = is_damaged(p),
-                                  .doubted = log_doubted(log),
+                                  .suspect = log_suspect_offsets(log),
                                   .missed_purges_below = log_missed_purges_below(log),
                                   .may_be_compacted =
                                       log_was_compacted(log) || (!log_is_verified(log) && has_compaction),

@@ -54,7 +54,7 @@ static void log_success(const struct repair_round *r, const struct log *log)
     const int64_t damage_end = r->repair.damage_end < offsets.end ? r->repair.damage_end : offsets.end;
 
     if (repair_has_skipped(r->pass) && range_is_empty(r->repair.skip))
-        TRACE(r->ps->io, doubted_offsets_skipped, log_name(log), (long long)skip.first,
+        TRACE(r->ps->io, suspect_offsets_skipped, log_name(log), (long long)skip.first,
               (long long)skip.end - 1);
     else if (repair_has_skipped(r->pass))
         TRACE(r->ps->io, damage_skipped, log_name(log), (long long)skip.first, (long long)skip.end - 1);
@@ -111,14 +111,14 @@ static void on_pass_done(struct store_task *t, enum err err)
     end_pass(r);
 }
 
-/* A source that doubts a shared batch may have its epoch wrong. The copy of all that precedes it is then doubted too. */
+/* A source that suspects a shared batch may have its epoch wrong. The copy of all that precedes it is then suspect too. */
 static void note_shared_history(struct repair_piece *piece, const struct replica_facts *source)
 {
     const struct offset_range shared = {0, source->shared_below};
 
     piece->shared_below = shared.end;
-    if (replica_doubts(source, shared))
-        piece->doubted = range_span(piece->doubted, shared);
+    if (replica_suspects(source, shared))
+        piece->suspect = range_span(piece->suspect, shared);
 }
 
 /* If the source was compacted between two pieces, the first may have had a value, and the second no longer its tombstone. */
@@ -352,7 +352,7 @@ static void examine_log(struct replica_reader *reader)
     struct repair_round *r = container_of(reader, struct repair_round, reader);
     struct partition *p = round_partition(r);
 
-    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || !range_is_empty(r->options.doubted)))
+    if (p && log_damage(p->log)->n == 0 && (!log_is_verified(p->log) || !range_is_empty(r->options.suspect)))
         comparison_begin(r);
     else
         repair_next_segment(r, 0);

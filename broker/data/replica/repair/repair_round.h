@@ -34,7 +34,7 @@ enum standing {
 
 struct round_options {
     struct offset_range skip;    /* the operator's; empty: none */
-    struct offset_range doubted; /* log_doubted() when the round began */
+    struct offset_range suspect; /* log_suspect_offsets() when the round began */
     int64_t scanned_end;         /* of an unverified log when its scan had ended; -1: it hasn't */
     bool compares_records;       /* and not only the start */
     bool is_hurried;             /* it ends when partition_is_hurried() does */

@@ -7,14 +7,14 @@ bool replica_is_older_broker(const struct replica_facts *replica)
     return replica->end == INT64_MAX;
 }
 
-bool replica_doubts(const struct replica_facts *replica, struct offset_range offsets)
+bool replica_suspects(const struct replica_facts *replica, struct offset_range offsets)
 {
-    return !range_is_empty(range_intersection(replica->doubted, offsets));
+    return !range_is_empty(range_intersection(replica->suspect, offsets));
 }
 
 bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets)
 {
-    return replica->is_verified && !replica->is_damaged && !replica_doubts(replica, offsets);
+    return replica->is_verified && !replica->is_damaged && !replica_suspects(replica, offsets);
 }
 
 void repair_rank_sources(struct replica_facts *others, int n, struct offset_range offsets)
@@ -169,7 +169,7 @@ static bool choose_copy(const struct repair_case *c, struct repair_attempts *a, 
     return false;
 }
 
-/* Returns the doubted offsets that no other replica has reached. Had recovery seen their damage, the log would have ended before it.
+/* Returns the suspect offsets that no other replica has reached. Had recovery seen their damage, the log would have ended before it.
  * A hole could break a producer's sequence. So if batches follow, the leader rather gives way, and truncates. */
 static struct offset_range find_unreplicated(const struct repair_case *c)
 {
@@ -180,7 +180,7 @@ static struct offset_range find_unreplicated(const struct repair_case *c)
             return (struct offset_range){0};
         rest.first = other->end > rest.first ? other->end : rest.first;
     }
-    return range_intersection(rest, range_intersection(c->own.doubted, c->offsets));
+    return range_intersection(rest, range_intersection(c->own.suspect, c->offsets));
 }
 
 static bool choose_skip(const struct repair_case *c, struct repair_attempts *a, struct repair_order *order,

@@ -5,14 +5,14 @@
  *     REPAIR_MATCH   in a verified log. If the result doesn't match, each other replica in turn gets the first word
  *     REPAIR_FILL    in an unverified log, which has no rows to match, unless it may have been compacted
  *     REPAIR_COPY    from each replica that qualifies. An unverified log takes all later segments too, if that replica has them
- *     REPAIR_FILL    that skips offsets: with the operator's permission, or doubted ones that no other replica has reached
+ *     REPAIR_FILL    that skips offsets: with the operator's permission, or suspect ones that no other replica has reached
  *
  * Always:
  *  1. REPAIR_MATCH waits for no leader and no high watermark. Bytes that match the manifest are right, whoever sends them.
  *  2. The other methods need both logs to be a part of the leader's. They then have the same batches, committed or not. Only an
  *     unverified leader that has no other source relies on equal leader epochs instead.
  *  3. Only a verified replica is copied. The exception is a compacted topic whose other replicas all run Kafka or weir 0.1.0, which are
- *     never verified. A verified log then copies one of them, because its manifest shows that its own disk is bad. It doubts that copy.
+ *     never verified. A verified log then copies one of them, because its manifest shows that its own disk is bad. It suspects that copy.
  *  4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture could bring a deleted key
  *     back: one replica may have its value, and the other may have removed its tombstone. Only the operator may accept that.
  *  5. Nothing else is tried after an interrupted pass, which may succeed in the next round. */
@@ -33,10 +33,10 @@ struct replica_facts {
     int64_t shared_below; /* it doesn't agree, but equals the leader's log before that offset; 0: not known */
     int64_t compacted_below;
     int64_t missed_purges_below; /* log/clean/purges.h */
-    struct offset_range doubted; /* log/damage/doubt.h */
+    struct offset_range suspect; /* log/damage/suspect.h */
 };
 bool replica_is_older_broker(const struct replica_facts *replica); /* Kafka or weir 0.1.0 */
-bool replica_doubts(const struct replica_facts *replica, struct offset_range offsets); /* any of them */
+bool replica_suspects(const struct replica_facts *replica, struct offset_range offsets); /* any of them */
 /* True if its batches there are right whichever disk is bad: they match rows that were made from the right ones. */
 bool replica_vouches_for(const struct replica_facts *replica, struct offset_range offsets);
 

@@ -12,7 +12,7 @@ static void end_read(struct replica_reader *r)
     r->facts.id = r->call.to.node;
     r->facts.has_offset = !r->piece.is_lacking;
     r->piece.may_diverge = !r->facts.agrees;
-    r->piece.doubted = r->facts.doubted;
+    r->piece.suspect = r->facts.suspect;
     r->is_reading = false;
     r->done(r);
 }
@@ -102,7 +102,7 @@ static void take_response(struct replica_reader *r, const struct ReadReplicaResp
     r->facts = (struct replica_facts){.has_answered = true,
                                       .agrees = out->agrees_with_leader,
                                       .is_verified = out->is_verified,
-                                      .doubted = {out->doubted_first, out->doubted_end},
+                                      .suspect = {out->suspect_first, out->suspect_end},
                                       .is_damaged = out->is_damaged,
                                       .may_be_compacted = out->may_be_compacted,
                                       .start = out->log_start_offset,

@@ -419,13 +419,13 @@ TEST(log_elections, kafka_makes_the_stored_epoch_unknown)
         weir_node_crash(w.v[0], SIM_POWER);
         weir_node_start(w.v[0]);
         three_nodes_run(&w, SETTLE_MS);
-        CHECK(partition_is_from_kafka(replica(&w, 0)));
+        CHECK(partition_is_written_by_kafka(replica(&w, 0)));
         CHECK(partition_followed_epoch(replica(&w, 0)).epoch >= 1);
         CHECK_EQ(partition_followed_epoch(replica(&w, 0)).end, 0);
     }
     weir_node_start(w.v[1]);
     three_nodes_run(&w, SETTLE_MS);
-    CHECK(!partition_is_from_kafka(replica(&w, 0)));
+    CHECK(!partition_is_written_by_kafka(replica(&w, 0)));
     CHECK_EQ(partition_followed_epoch(replica(&w, 0)).epoch, partition(&w)->leader_epoch);
     three_nodes_drop(&w);
 }

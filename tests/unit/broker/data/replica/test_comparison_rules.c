@@ -7,7 +7,7 @@ enum { END = 9 };
 
 /* One letter for each other replica. s: it has the same; d: it differs; D: it differs and is verified; b: it is behind; x: it is damaged;
  * u: it differs, but lags; r: it was rewritten meanwhile; -: it is down; m: it has the same, but may have missed a purge;
- * c: it differs in batches that it has copied, and doubts. */
+ * c: it differs in batches that it has copied, and suspects. */
 static const struct {
     enum subject subject;
     const char *others;
@@ -35,7 +35,7 @@ static struct opinion opinion_of_letter(char letter)
                                       .is_verified = letter == 'D',
                                       .is_damaged = letter == 'x',
                                       .missed_purges_below = letter == 'm' ? END : 0,
-                                      .doubted = {0, letter == 'c' ? END : 0},
+                                      .suspect = {0, letter == 'c' ? END : 0},
                                       .end = END},
                             .is_running = letter != '-',
                             .vote = of_letter[(int)letter],
@@ -208,13 +208,13 @@ TEST(comparison_rules, no_timeout_lets_a_copy_confirm_its_original)
     const struct comparison_case c = {
         .own.end = END, .others = others, .n_others = 2, .has_timed_out = true, .offsets = {1, END}};
 
-    others[0].facts.doubted = c.offsets;
+    others[0].facts.suspect = c.offsets;
     CHECK(comparison_judge_records(&c).kind == VERDICT_OPEN);
     others[1] = opinion_of_letter('b');
     CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
 }
 
-/* All three doubt their batches, and both followers contradict the leader. They win, even if one of them is unverified. */
+/* All three suspect their batches, and both followers contradict the leader. They win, even if one of them is unverified. */
 TEST(comparison_rules, an_unverified_replica_counts_for_the_majority)
 {
     struct opinion others[] = {opinion_of_letter('D'), opinion_of_letter('d')};
@@ -224,7 +224,7 @@ TEST(comparison_rules, an_unverified_replica_counts_for_the_majority)
                                 .leader = 1,
                                 .offsets = {1, END}};
 
-    others[0].facts.doubted = others[1].facts.doubted = c.offsets;
+    others[0].facts.suspect = others[1].facts.suspect = c.offsets;
     others[0].cause = others[1].cause = (struct offset_range){2, 3};
     CHECK(comparison_judge_records(&c).kind == VERDICT_OPEN);
     c.leader = others[0].facts.id = 2;
@@ -232,14 +232,14 @@ TEST(comparison_rules, an_unverified_replica_counts_for_the_majority)
     CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
 }
 
-/* Three replicas with three versions of doubted batches have no majority. The first difference is decided all the same. */
+/* Three replicas with three versions of suspect batches have no majority. The first difference is decided all the same. */
 TEST(comparison_rules, three_versions_are_no_deadlock)
 {
     struct opinion others[] = {opinion_of_letter('D'), opinion_of_letter('D')};
     const struct comparison_case c = {
         .own = {.is_verified = true, .end = END}, .others = others, .n_others = 2, .offsets = {1, END}};
 
-    others[0].facts.doubted = others[1].facts.doubted = c.offsets;
+    others[0].facts.suspect = others[1].facts.suspect = c.offsets;
     others[0].cause = others[1].cause = (struct offset_range){2, 3};
     CHECK_EQ(comparison_judge_records(&c).right_below, 0);
     others[0].cause = (struct offset_range){7, 8};
@@ -249,7 +249,7 @@ TEST(comparison_rules, three_versions_are_no_deadlock)
     others[0].facts.is_verified = true;
     others[0].facts.may_be_compacted = true;
     CHECK(comparison_judge_records(&c).kind == VERDICT_OPEN && comparison_judge_records(&c).right_below == 0);
-    others[0].facts.doubted.first = 5;
+    others[0].facts.suspect.first = 5;
     CHECK(comparison_judge_records(&c).kind == VERDICT_WRONG);
 }
 
@@ -258,11 +258,11 @@ TEST(comparison_rules, the_first_difference_shows_who_has_copied_damage)
 {
     struct opinion others[] = {opinion_of_letter('x'), opinion_of_letter('c')};
     struct comparison_case c = {
-        .own = {.end = END, .doubted = {5, END}}, .others = others, .n_others = 2, .offsets = {1, 5}};
+        .own = {.end = END, .suspect = {5, END}}, .others = others, .n_others = 2, .offsets = {1, 5}};
 
     others[1].cause = (struct offset_range){2, 3};
     CHECK(comparison_judge_records(&c).kind == VERDICT_RIGHT);
-    c.own.doubted.first = 2;
+    c.own.suspect.first = 2;
     CHECK(comparison_judge_records(&c).kind == VERDICT_DISPUTED);
 }
 
@@ -281,8 +281,8 @@ TEST(comparison_rules, damaged_replicas_get_time_to_vote)
     }
 }
 
-/* A compacted replica that can't catch up votes against doubted batches that differ from its own. Its keys don't count. */
-TEST(comparison_rules, a_replica_that_stays_behind_votes_on_doubted_batches)
+/* A compacted replica that can't catch up votes against suspect batches that differ from its own. Its keys don't count. */
+TEST(comparison_rules, a_replica_that_stays_behind_votes_on_suspect_batches)
 {
     const struct comparison_case c = {.own = {.is_verified = true, .may_be_compacted = true, .end = END + 1},
                                       .offsets = {0, END + 1},
@@ -364,18 +364,18 @@ TEST_EACH(comparison_rules, a_copied_gap_yields_to_a_recent_batch, is_recent)
 {
     struct opinion others[] = {opinion_of_letter('d'), opinion_of_letter('x')};
     const struct comparison_case c = {
-        .own = {.may_be_compacted = true, .end = END, .missed_purges_below = END, .doubted = {2, END}},
+        .own = {.may_be_compacted = true, .end = END, .missed_purges_below = END, .suspect = {2, END}},
         .others = others,
         .n_others = 2,
         .offsets = {0, END}};
 
-    others[0].facts.doubted = (struct offset_range){3, END};
+    others[0].facts.suspect = (struct offset_range){3, END};
     others[0].cause = (struct offset_range){2, 3};
     others[0].has_recent_batch = *row;
     CHECK_EQ(comparison_judge_records(&c).kind, *row ? VERDICT_WRONG : VERDICT_DISPUTED);
 }
 
-/* A short replica copies the leader's disputed batches while it is compared. If it counted for this log, both rivals would end their doubt. */
+/* A short replica copies the leader's disputed batches while it is compared. If it counted for this log, both rivals would end their suspicion. */
 TEST(comparison_rules, only_compared_batches_count_for_a_majority)
 {
     const struct log_compare done = {.order.offsets = {0, 2}, .result = COMPARE_EQUAL};
@@ -398,7 +398,7 @@ TEST(comparison_rules, only_compared_batches_count_for_a_majority)
 TEST(comparison_rules, two_originals_refute_any_number_of_copies)
 {
     struct opinion others[] = {opinion_of_letter('s'), opinion_of_letter('d'), opinion_of_letter('d')};
-    const struct comparison_case c = {.own = {.id = 1, .is_verified = true, .end = END, .doubted = {0, END}},
+    const struct comparison_case c = {.own = {.id = 1, .is_verified = true, .end = END, .suspect = {0, END}},
                                       .others = others,
                                       .n_others = 3,
                                       .leader = 1,

@@ -162,7 +162,7 @@ TEST(repair_rules, giving_way_goes_before_a_hole)
 {
     struct replica_facts other = {.id = 2, .has_answered = true, .agrees = true, .end = 10};
     const struct repair_case c = {
-        .own = {.id = 1, .agrees = true, .is_verified = true, .end = 30, .doubted = {10, 30}},
+        .own = {.id = 1, .agrees = true, .is_verified = true, .end = 30, .suspect = {10, 30}},
         .others = &other,
         .n_others = 1,
         .leader = 1,

@@ -419,7 +419,7 @@ TEST(unverified_logs, a_diverged_follower_waits_for_no_dead_replica)
     three_nodes_drop(&w);
 }
 
-/* A follower's manifest ends after offset 0, so one that keeps it doubts the later batches. */
+/* A follower's manifest ends after offset 0, so one that keeps it suspects the later batches. */
 static const struct {
     bool shares_batch, keeps_manifest;
 } forked_followers[] = {{false, false}, {false, true}, {true, false}, {true, true}};

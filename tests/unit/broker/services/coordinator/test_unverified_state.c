@@ -1,4 +1,4 @@
-/* Tests coordinators whose logs have no manifest, as after an upgrade, or have doubted batches after a crash. */
+/* Tests coordinators whose logs have no manifest, as after an upgrade, or have suspect batches after a crash. */
 #include "proto/bigend.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

@@ -1,4 +1,4 @@
-/* A disk shows valid batches of another log, with fitting offsets and leader epochs (log/damage/doubt.h). On whole nodes. */
+/* A disk shows valid batches of another log, with fitting offsets and leader epochs (log/damage/suspect.h). On whole nodes. */
 #include "base/codec.h"
 #include "proto/bigend.h"
 #include "proto/scrub_codes.h"
@@ -116,7 +116,7 @@ static void check_all_have_and_drop(struct cluster *c, uint32_t digest)
 }
 
 /* Batches that appear after a clean stop reach no replica. */
-TEST(doubted_batches, nothing_follows_a_clean_stop)
+TEST(suspect_batches, nothing_follows_a_clean_stop)
 {
     struct cluster c;
     uint32_t good;
@@ -131,7 +131,7 @@ TEST(doubted_batches, nothing_follows_a_clean_stop)
 }
 
 /* A longer file of another log doesn't lengthen this one, although a batch ends just where the manifest does. */
-TEST(doubted_batches, nothing_follows_a_misdirected_batch_within_the_manifest)
+TEST(suspect_batches, nothing_follows_a_misdirected_batch_within_the_manifest)
 {
     struct cluster c;
     uint32_t good;
@@ -148,7 +148,7 @@ TEST(doubted_batches, nothing_follows_a_misdirected_batch_within_the_manifest)
 }
 
 /* After a power cut, the only copy of a record stays although it follows a misdirected batch. */
-TEST(doubted_batches, a_last_copy_may_follow_a_misdirected_batch)
+TEST(suspect_batches, a_last_copy_may_follow_a_misdirected_batch)
 {
     uint8_t bytes[SEGMENT_BYTES];
     struct cluster c;
@@ -182,7 +182,7 @@ static void produce_two_keys(struct cluster *c)
 }
 
 /* Only a replica that lags can repair the compacted log of its leader. It catches up through the damaged segment, and is then copied. */
-TEST(doubted_batches, a_damaged_leader_lets_its_only_source_catch_up)
+TEST(suspect_batches, a_damaged_leader_lets_its_only_source_catch_up)
 {
     struct cluster c;
 
@@ -204,7 +204,7 @@ TEST(doubted_batches, a_damaged_leader_lets_its_only_source_catch_up)
 static const char *const policies[] = {"delete", "compact"};
 
 /* A misdirected tail wins the election by its length. The others refute its beginning, and none of it stays. */
-TEST_EACH(doubted_batches, a_refuted_tail_goes_as_a_whole, policies)
+TEST_EACH(suspect_batches, a_refuted_tail_goes_as_a_whole, policies)
 {
     struct cluster c;
     uint32_t good;
@@ -217,12 +217,12 @@ TEST_EACH(doubted_batches, a_refuted_tail_goes_as_a_whole, policies)
     kill_nodes(&c, "012");
     put_misdirected_batches(&c, 1, 5);
     start_nodes(&c, "012");
-    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped), 1);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_suspect_offsets_skipped), 1);
     check_all_have_and_drop(&c, good);
 }
 
 /* One replica that has received the batches itself refutes the other's tail, even if that was checkpointed and loaded again meanwhile. */
-TEST(doubted_batches, the_doubt_survives_a_restart)
+TEST(suspect_batches, they_stay_suspect_after_a_restart)
 {
     struct cluster c;
     uint32_t good;
@@ -241,7 +241,7 @@ TEST(doubted_batches, the_doubt_survives_a_restart)
 }
 
 /* Nobody can tell which of two tails is right. The replicas become equal, and the other version is kept for the operator. */
-TEST(doubted_batches, the_loser_of_a_tie_is_set_aside)
+TEST(suspect_batches, the_loser_of_a_tie_is_set_aside)
 {
     struct cluster c;
     uint32_t good, misdirected;
@@ -258,7 +258,7 @@ TEST(doubted_batches, the_loser_of_a_tie_is_set_aside)
 }
 
 /* A follower copies a misdirected tail while the intact replica is away. The two don't outvote it when it returns. */
-TEST(doubted_batches, a_copy_is_no_second_vote)
+TEST(suspect_batches, a_copy_is_no_second_vote)
 {
     struct cluster c;
     uint32_t good;
@@ -279,7 +279,7 @@ TEST(doubted_batches, a_copy_is_no_second_vote)
 }
 
 /* Other damage hides a misdirected batch from the leader's row. A follower that has copied it gets the right one later. */
-TEST(doubted_batches, a_copy_from_a_damaged_segment_is_compared)
+TEST(suspect_batches, a_copy_from_a_damaged_segment_is_compared)
 {
     struct cluster c;
     uint32_t good;
@@ -307,7 +307,7 @@ static void scrub(struct cluster *c, int8_t action)
 }
 
 /* Damage before the log's start stays, so its segment never matches again. Each scrub has the rest compared instead. */
-TEST(doubted_batches, deleted_damage_hides_no_misdirected_batch)
+TEST(suspect_batches, deleted_damage_hides_no_misdirected_batch)
 {
     struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = 2};
     struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"),
@@ -331,7 +331,7 @@ TEST(doubted_batches, deleted_damage_hides_no_misdirected_batch)
 }
 
 /* An operator's skip keeps the rest of the damaged segment. A misdirected batch in it is replaced when the intact replica returns. */
-TEST(doubted_batches, what_a_skip_keeps_is_compared)
+TEST(suspect_batches, what_a_skip_keeps_is_compared)
 {
     struct cluster c;
     uint32_t good;
@@ -352,7 +352,7 @@ TEST(doubted_batches, what_a_skip_keeps_is_compared)
 static const bool IS_FULL_AT_FIRST[] = {false, true};
 
 /* The longest log ends with an epoch that no leader has had. It leads without that batch, which no follower would take. */
-TEST_EACH(doubted_batches, a_leader_sets_a_made_up_epoch_aside, IS_FULL_AT_FIRST)
+TEST_EACH(suspect_batches, a_leader_sets_a_made_up_epoch_aside, IS_FULL_AT_FIRST)
 {
     enum { EPOCH_BYTE = 13 };
     struct cluster c;
@@ -379,7 +379,7 @@ TEST_EACH(doubted_batches, a_leader_sets_a_made_up_epoch_aside, IS_FULL_AT_FIRST
 }
 
 /* Misdirected batches replace those that a leader has just appended. No follower takes them, and the leader gives way. */
-TEST(doubted_batches, followers_take_only_what_the_leader_has_appended)
+TEST(suspect_batches, followers_take_only_what_the_leader_has_appended)
 {
     struct cluster c;
     uint32_t good = 0;
@@ -401,7 +401,7 @@ TEST(doubted_batches, followers_take_only_what_the_leader_has_appended)
 }
 
 /* Misdirected batches replace committed ones on a running leader. A follower that lags gets the right ones, and so does the leader. */
-TEST(doubted_batches, a_lagging_follower_gets_the_committed_batches)
+TEST(suspect_batches, a_lagging_follower_gets_the_committed_batches)
 {
     struct cluster c;
     uint32_t good;
@@ -428,7 +428,7 @@ static bool reports_difference(struct cluster *c)
 }
 
 /* The operator learns of two tails that differ, for as long as the replica that can decide is down. */
-TEST_EACH(doubted_batches, an_open_dispute_is_reported, policies)
+TEST_EACH(suspect_batches, an_open_dispute_is_reported, policies)
 {
     struct cluster c;
     uint32_t good;
@@ -480,7 +480,7 @@ static const struct {
 
 /* A compacted log without a manifest wins an election by misdirected batches after a gap. The records in that gap stay, even if a
  * replica that lags copies the gap. Then the operator decides, unless the batches have replaced their keys. */
-TEST_EACH(doubted_batches, a_misdirected_gap_removes_no_record, gaps)
+TEST_EACH(suspect_batches, a_misdirected_gap_removes_no_record, gaps)
 {
     struct cluster c;
     uint32_t good;
@@ -512,7 +512,7 @@ TEST_EACH(doubted_batches, a_misdirected_gap_removes_no_record, gaps)
 
 /* A disk has the files from before a truncation, and one right segment from after it. No comparison refutes that segment, but the
  * record before it is replaced all the same. */
-TEST(doubted_batches, a_later_epoch_hides_no_fork)
+TEST(suspect_batches, a_later_epoch_hides_no_fork)
 {
     uint8_t bytes[SEGMENT_BYTES];
     struct cluster c;
@@ -560,14 +560,14 @@ static bool damage_unreplicated_batch(int pause_ms)
     three_nodes_run(&c.nodes, 100);
     scrub(&c, SCRUB_START);
     start_nodes(&c, "2");
-    has_skipped = three_nodes_log_count(&c.nodes, 0, TR_doubted_offsets_skipped) > 0;
+    has_skipped = three_nodes_log_count(&c.nodes, 0, TR_suspect_offsets_skipped) > 0;
     CHECK(digest_files(&c, 0, "weir-set-aside.") != 0);
     three_nodes_drop(&c.nodes);
     return has_skipped;
 }
 
 /* A damaged batch that only the leader has is set aside, also if the leader skips it by itself. */
-TEST(doubted_batches, skipped_batches_are_set_aside)
+TEST(suspect_batches, skipped_batches_are_set_aside)
 {
     for (int pause_ms = 2000; !damage_unreplicated_batch(pause_ms); pause_ms += 17)
         CHECK(pause_ms < 3000);

@@ -18,8 +18,9 @@
     X(IO,                                      56, "input or output error")                            \
     X(UNSUITABLE,                              56, "unsuitable name, size or type of file")            \
     X(BUSY,                                    -1, "in use elsewhere")                                 \
-    X(PENDING,                                -1, "not finished yet")                                  \
-    X(TOO_SLOW,                               -1, "takes too long for a serving loop")                 \
+    X(LENT,                                    56, "the log is being loaded, truncated or repaired")   \
+    X(PENDING,                                 -1, "not finished yet")                                 \
+    X(TOO_SLOW,                                -1, "takes too long for a serving loop")                \
     X(COLD,                                    -1, "not in memory")                                    \
     X(EOF,                                     -1, "ended")                                            \
     X(RESET,                                   -1, "connection reset")                                 \

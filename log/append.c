@@ -454,8 +454,8 @@ static enum err validate_append(struct log *log, const struct log_append *a, str
     struct batch_view v;
     enum err err = E_OK;
 
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     if (log_is_still_full(log, a->now_ms))
         return E_FULL;
     err = log_check_space(log, a->bytes.len, a->now_ms);

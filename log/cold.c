@@ -183,7 +183,7 @@ static enum err reindex_segment(struct segment *s)
 
 enum err log_reindex(struct log *log)
 {
-    enum err err = log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : log_restore_dir(log);
+    enum err err = log_unavailable(log) ? log_unavailable(log) : log_restore_dir(log);
 
     for (uint32_t i = 0; i < log->segments_n && !err; i++)
         err = reindex_segment(log->segments[i]);

@@ -96,7 +96,7 @@ void log_fail(struct log *log, enum err why, const char *doing)
 {
     if (!log_is_lent(log) && concerns_directory(log, why))
         log_dir_fail(log->env, log->dir, why, doing);
-    if (log_refuses_io(log))
+    if (log_unavailable(log))
         return;
     if (why != E_KAFKA_STORAGE_ERROR)
         TRACE(log->env->io, log_failed, log->dir->path, log->name, err_text(why), doing);
@@ -108,8 +108,9 @@ enum err log_handle_error(struct log *log, enum err err, const char *doing)
     const struct log_env_config *config = &log->env->config;
     struct log_dir *dir = log->dir;
 
-    if (err == E_KAFKA_STORAGE_ERROR || dir->offline || log_is_lent(log) ||
-        (log->has_failed && !err_of_device(err)))
+    if (log_is_lent(log))
+        return log_unavailable(log);
+    if (err == E_KAFKA_STORAGE_ERROR || dir->offline || (log->has_failed && !err_of_device(err)))
         return E_KAFKA_STORAGE_ERROR;
     if (err_damaged(err))
         return E_CORRUPT_MESSAGE;

@@ -1,7 +1,6 @@
-/* Lends logs to another thread (log.h, "lending").
- *
- * The borrower gets a new struct log, to which the segments, files, epochs and producers move. The lender keeps its own struct as a
+/* The borrower gets a new struct log, to which the segments, files, epochs and producers move. The lender keeps its own struct as a
  * stand-in. So the two threads share no memory, whatever the lender does with its pointer. */
+#include "log/lend.h"
 #include "base/check.h"
 #include "log/log_internal.h"
 

@@ -68,7 +68,7 @@ void log_assert_valid(const struct log *log)
     const struct segment *s = log_active(log);
 
     log_assert_state(log);
-    if (log_refuses_io(log)) /* an operation may have failed halfway, and the log only returns errors now */
+    if (log_unavailable(log)) /* an operation may have failed halfway, and the log only returns errors now */
         return;
     ASSERT(log->start <= log->end);
     ASSERT(log->recovered <= log->synced && log->synced <= log->end);
@@ -256,8 +256,8 @@ enum err log_load(struct log *log, const struct log_start *from)
     enum err err;
 
     ASSERT(log->state == LOG_UNLOADED);
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     log->is_metadata = from->is_metadata;
     log->from_kafka = from->past.from_kafka;
     log->state = LOG_LOADING;
@@ -305,8 +305,8 @@ enum err log_prepare_appends(struct log *log)
     enum err err = E_OK;
 
     ASSERT(log_is_loaded(log));
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     log->env->now_ms = now_ms;
     if (log->segments_n == 0) {
         err = log_is_still_full(log, now_ms) ? E_FULL : log_check_space(log, CREATION_BYTES, now_ms);
@@ -348,7 +348,7 @@ enum err log_finish(struct log *const *v, int n)
 
     ASSERT(n <= FINISH_MAX);
     for (int i = 0; i < n; i++) {
-        if (log_refuses_io(v[i]))
+        if (log_unavailable(v[i]))
             continue;
         err = write_final_state(v[i], &snapshots[snapshots_n]);
         snapshots_n += snapshots[snapshots_n] != NULL;
@@ -365,7 +365,7 @@ enum err log_finish(struct log *const *v, int n)
 
 enum err log_close(struct log *log)
 {
-    enum err err = !log_refuses_io(log) && log_active(log) ? log_finish(&log, 1) : E_OK;
+    enum err err = !log_unavailable(log) && log_active(log) ? log_finish(&log, 1) : E_OK;
 
     log_abandon(log);
     return err;
@@ -376,7 +376,7 @@ enum err log_release_files(struct log *log)
     for (uint32_t i = 0; i < log->segments_n; i++)
         if (!(log->config->durable && (log->segments[i]->unsynced | log->segments[i]->syncing)))
             segment_release_files(log->segments[i]);
-    return log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : E_OK;
+    return log_unavailable(log);
 }
 
 void log_configure(struct log *log, const struct log_config *config)

@@ -1,6 +1,7 @@
-/* One partition's append-only log, in Kafka's format on disk (log/segment.h has the files).
+/* One partition's append-only log, in Kafka's format on disk (log/segment.h has the files). read.h finds its records, and sync.h
+ * makes them durable.
  * Loop:   a log belongs to the loop of its log_env, and every call is done when it returns. A serving loop leaves the calls that wait
- *         for the disk to the pool: see "lending". Nothing here keeps a timer: the owner calls log_env_run_due().
+ *         for the disk to the pool (lend.h, task.h).
  * Memory: an idle log uses a few hundred bytes and no descriptor. log_append() borrows its bytes for the
  *         call; log_read() returns a reference to a file and copies nothing.
  * Order:  offsets rise; an append is all or nothing to readers in this process.
@@ -11,67 +12,11 @@
 #pragma once
 #include "base/vector.h"
 #include "log/damage/ranges.h"
-#include "log/dir.h"
+#include "log/env.h"
 #include "log/epochs.h"
 #include "log/manifest.h"
 #include "log/producers.h"
 #include "proto/batch.h"
-#include <stdatomic.h>
-
-struct log;
-struct log_env;
-
-/* ---- the environment that all logs of one loop share ---- */
-struct log_env_config {
-    struct io *io;
-    struct codec_cache *codecs;
-    int files_max;       /* limit of open descriptors; at least SEGMENT_FILES */
-    int index_pages_max; /* cached index pages of 4 KB */
-    int64_t producer_expiration_ms;
-    /* Memory limit for the producer state of all logs. owners.c divides it. 0: no limit. */
-    int64_t producers_bytes_max;
-    /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
-    int64_t segments_max;
-    /* For a serving loop. log_append() waits for no sync: the owner syncs when log_sync_due() says so. Reads return E_COLD or E_PENDING. */
-    bool never_wait;
-    /* A segment is on disk before the next one exists, so a power cut leaves no gap. Not with `never_wait`. */
-    bool syncs_before_roll;
-    bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
-    int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
-    /* When it rises, appends check the free space again, so that they don't use a released reserve (reserve.h). May be NULL. */
-    const atomic_uint *reserve_releases;
-    /* Called once for each directory that goes offline. May be NULL. */
-    void (*failed)(void *arg, struct log_dir *dir);
-    /* Called once when log_has_failed() becomes true; for a log that is lent, when it comes back. May be NULL. */
-    void (*log_failed)(void *arg, struct log *log);
-    /* A write to that log directory has found no space. May be NULL. For a log that is lent, it runs on the borrower's thread. */
-    void (*no_space)(void *arg, const char *dir);
-    /* That log directory has a new file of set_aside.h. May be NULL. It runs on the same thread as `no_space`. */
-    void (*set_aside)(void *arg, const char *dir);
-    /* With `never_wait`: a read of this log returns E_PENDING until log_reindex() has run. Returns false if it won't run. */
-    bool (*needs_reindex)(void *arg, struct log *log);
-    /* log_damage() of a loaded log has grown. May be NULL. It runs inside calls such as log_read(), and not while the log is lent. */
-    void (*damaged)(void *arg, struct log *log);
-    void *arg;
-};
-struct log_counters {
-    uint64_t appends, bytes_in, rolls, syncs, files_opened, index_reads, recovered_bytes, truncations,
-        reconfigurations;
-};
-struct log_env *log_env_new(const struct log_env_config *config);
-void log_env_drop(struct log_env *env); /* close all its logs first */
-void log_env_set_producer_expiration(struct log_env *env, int64_t ms);
-struct log_dir *log_env_dir(struct log_env *env,
-                            const char *path); /* returns the same object for the same path */
-/* Takes the directory offline, and logs the error `why` and the failed operation `what`. If `why` is E_KAFKA_STORAGE_ERROR, another loop
- * has already logged it. */
-void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const char *what);
-const struct log_counters *log_env_counters(const struct log_env *env);
-/* Closes idle files. Returns the wall time at which to call it again; INT64_MAX: no file is open. */
-int64_t log_env_close_idle(struct log_env *env, int64_t now_ms);
-/* The same, but also deletes the files whose delay has expired. A serving loop has the pool do that (removals.h). */
-int64_t log_env_run_due(struct log_env *env, int64_t now_ms);
-int log_env_files_open(const struct log_env *env);
 
 /* ---- topic settings, with Kafka's names and defaults; many logs may borrow the same struct ---- */
 struct log_config {
@@ -168,20 +113,6 @@ void log_configure(struct log *log, const struct log_config *config); /* switche
 /* Closes files and frees buffers of a log that nobody uses. */
 enum err log_release_files(struct log *log);
 
-/* ---- lending: how a loop has another thread make the calls that wait for the disk ----
- *
- *     fork = log_env_fork(env);  lent = log_lend(log, fork);  ──►  log_truncate(lent, …)  ──►  log_env_join(fork);
- *
- * Only the borrower uses `fork` and `lent` in between. The loop may go on using `log`: its accessors return what they did before,
- * except that it has no producers. log_read() returns E_PENDING, and other calls that need its files return
- * E_KAFKA_STORAGE_ERROR. The loop must not free it.
- * If the borrower frees `lent` (log_close(), log_delete()), the loop calls log_abandon(log) after the join. */
-struct log_env *log_env_fork(struct log_env *env);
-struct log *log_lend(struct log *log, struct log_env *fork);
-bool log_is_lent(const struct log *log);
-/* Returns the logs, passes on the files to remove and a failed or full directory, and frees `fork`. */
-void log_env_join(struct log_env *fork);
-
 /* ---- accessors ---- */
 int64_t log_start(const struct log *log);
 int64_t log_end(const struct log *log);
@@ -204,6 +135,7 @@ struct log_dir *log_directory(const struct log *log);
  * or closed. Both last until the next start, which recovers the files as after a crash. */
 bool log_has_failed(const struct log *log);
 bool log_is_offline(const struct log *log); /* it has failed, or its directory has */
+bool log_is_lent(const struct log *log);    /* lend.h */
 const struct log_config *log_settings(const struct log *log);
 const struct epochs *log_epochs(const struct log *log);
 const struct producers *log_producers(const struct log *log);
@@ -252,110 +184,6 @@ struct log_append {
  * E_FULL                nothing was appended; try again
  * E_KAFKA_STORAGE_ERROR the log is offline */
 enum err log_append(struct log *log, struct log_append *a);
-
-/* ---- flush ---- */
-enum log_sync_how {
-    LOG_SYNC_DATA, /* only the records */
-    LOG_SYNC_ALL /* also the indexes, leader epochs and manifest; advances the recovery point to the log's end */
-};
-/* Syncs many logs together. If a sync fails, its directory goes offline, and the logs in other directories are still synced. Returns the
- * first error. E_FULL: there was no space or no descriptor; try again. */
-enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
-
-/* The same in steps, for a loop that must not wait. The sync covers what each log had when it was added. Until its end the logs may be
- * appended to, read, and synced again, and they may lose segments. They must not be freed, renamed or lent. */
-struct log_sync;
-struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how);
-void log_sync_add(struct log_sync *sync, struct log *log); /* all logs of a sync lie in one directory */
-/* These two wait for the disk, on any thread that may block; they touch no log. The first is optional: it writes the records a piece at a time, so that
- * appends to them hardly wait during the second. */
-void log_sync_write_back(struct log_sync *sync);
-void log_sync_run(struct log_sync *sync);
-enum err log_sync_end(struct log_sync *sync); /* advances the logs' offsets, and frees `sync` */
-
-bool log_needs_sync(const struct log *log, enum log_sync_how how);
-bool log_has_much_to_sync(const struct log *log); /* a sync may take long */
-/* True if log.durable, flush.messages or the manifest requires a sync before the last records are acknowledged. */
-bool log_flush_due(const struct log *log);
-/* Counts the files that wait for a sync. With log.durable they stay open, even beyond files_max. */
-int log_files_awaiting_sync(const struct log *log);
-/* The wall time at which flush.ms, or the first roll of a new log, requires a sync; INT64_MAX: never. */
-int64_t log_sync_due(const struct log *log);
-
-/* ---- read ---- */
-struct aborted_list {
-    struct heap *heap;
-    VECTOR(struct aborted);
-    uint32_t rows_read; /* .txnindex rows read by the search */
-};
-struct log_limits {
-    int64_t up_to;    /* only batches that end before this offset: the high watermark or last stable offset */
-    size_t max_bytes; /* may end the range inside a batch */
-    bool min_one;     /* return the whole first batch even if it exceeds max_bytes */
-    /* For a reader that copies or replays the batches, and checks their CRCs: the log checks what those don't cover, the offset and the
-     * epoch in each header. E_CORRUPT_MESSAGE then also means that damage elsewhere in the segment makes that impossible (scan.h). */
-    bool checks_header;
-    /* With checks_header: the reader also takes the gaps of a damaged segment, and heeds log_range.is_unchecked. */
-    bool accepts_suspect;
-    /* If not NULL, it is emptied, and receives the digests of the range's whole batches (digests.h). */
-    struct bytes *digests;
-    /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
-     * frees aborted->v. Such a read treats a transactional batch as damaged if there is damage after it, which may hide its marker. */
-    struct aborted_list *aborted;
-};
-struct log_range {
-    struct file *file; /* the caller must unref it; NULL if len is 0 */
-    int64_t at;
-    size_t len;
-    int64_t base_offset; /* of the first batch */
-    int64_t first_end;   /* the offset after that batch */
-    size_t first_len;    /* full size of the first batch, which may exceed `len` */
-    bool warm;           /* it was appended a moment ago, so it is in the page cache */
-    bool is_unchecked; /* despite checks_header: its segment is damaged or unscanned, so no row confirms it */
-};
-/* Returns the file range from the batch with `offset`, or the next batch, up to the segment's end or a known damaged part.
- * E_OFFSET_OUT_OF_RANGE: outside start … end. At the end or past up_to: E_OK and an empty range.
- * E_CORRUPT_MESSAGE: that batch is damaged; the log line says where readers can continue. Only headers are checked here; checksums are
- * for the reader to check.
- * E_COLD: the search would wait for the disk. *out is the range that it needs: have the pool file_warm() it, drop it, and call again.
- * E_PENDING: call again after log_reindex(), or when the log is no longer lent. Only a serving loop gets these two. */
-enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
-void log_range_drop(struct log_range *r);
-/* Notes that the first batch of `range` has a wrong CRC, and logs it. The range may have been dropped. */
-void log_note_bad_batch(struct log *log, const struct log_range *range);
-/* Looks for damage in about `max_bytes` of batches from `offset` on, as far as they are in the page cache. Returns the bytes that it read. */
-int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes);
-/* Does the long work that reads have left to it (`needs_reindex`), such as rebuilding a wrong index. It waits for the disk. */
-enum err log_reindex(struct log *log);
-
-/* ---- search by timestamp ---- */
-struct log_at {
-    int64_t offset; /* -1: none */
-    int64_t timestamp;
-    int32_t leader_epoch;
-};
-/* A search for the first record at or after a timestamp. The caller sets the first four fields and zeroes the rest. */
-struct log_search {
-    int64_t timestamp;
-    bool largest; /* find the largest timestamp, and ignore `timestamp` */
-    int64_t up_to;
-    struct loop *short_on; /* each call has a time limit on this loop (codec.h); NULL: no limit */
-    struct log_at found;
-    struct log_range batch; /* a batch too slow to search within the limit; file is NULL: none */
-    struct log_range cold;  /* after E_COLD: as for log_read() */
-
-    enum { SEARCH_NEW, SEARCH_LARGEST, SEARCH_RECORD } phase;
-    int64_t start;        /* the log's start offset */
-    int64_t from;         /* the batches below this offset have been searched */
-    int64_t largest_from; /* the largest timestamp so far is at or after this offset */
-    uint32_t truncations; /* the log's, at the last step */
-    bool damaged;         /* a batch with a matching timestamp was damaged */
-    bool batch_failed;    /* log_search_batch() found that out; the next step notes it */
-};
-/* E_PENDING, E_COLD: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */
-enum err log_search(struct log *log, struct log_search *s);
-/* Reads s->batch, searches it and drops it. On any thread that may wait: it doesn't touch the log. */
-enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_cache *codecs);
 
 /* ---- truncation and retention ---- */
 /* Durably truncates the log at `offset`, or at the start of the batch or damaged part that contains it. `offset` must not be below

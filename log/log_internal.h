@@ -8,6 +8,7 @@
 #include "log/recent.h"
 #include "log/removals.h"
 #include "log/segment.h"
+#include "log/sync.h"
 
 /* No leader may move a log beyond this offset, so that later appends can't overflow. */
 #define OFFSET_MAX (INT64_MAX / 2)
@@ -168,10 +169,12 @@ static inline bool segment_has_row(const struct segment *s)
 {
     return !s->unscanned && !s->log->is_metadata;
 }
-/* True if the log is offline or lent. */
-static inline bool log_refuses_io(const struct log *log)
+/* Why the log's files can't be used now; E_OK: they can. */
+static inline enum err log_unavailable(const struct log *log)
 {
-    return log->state == LOG_LENT || log->has_failed || log->dir->offline;
+    if (log->has_failed || log->dir->offline)
+        return E_KAFKA_STORAGE_ERROR;
+    return log->state == LOG_LENT ? E_LENT : E_OK;
 }
 static inline bool log_unsynced(const struct log *log)
 {

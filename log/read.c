@@ -1,10 +1,10 @@
 /* Finds offsets and timestamps in the segments. A read by offset looks at batch headers only and returns a range
  * of the file. A search by timestamp also decodes the records of a batch. */
+#include "log/read.h"
 #include "base/check.h"
 #include "log/aborted.h"
 #include "log/damage/damage.h"
 #include "log/damage/scan.h"
-#include "log/headers.h"
 #include "log/log_internal.h"
 
 enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30, SEARCH_STEP_BYTES = 2 << 20, CHECK_BYTES_MAX = 256 << 10 };
@@ -294,7 +294,7 @@ int64_t log_check_batches(struct log *log, int64_t offset, int64_t max_bytes)
 {
     struct log_range cold = {0};
 
-    if (log_refuses_io(log) || offset < log->start || offset >= log->end ||
+    if (log_unavailable(log) || offset < log->start || offset >= log->end ||
         ranges_contain(log_damage(log), offset))
         return 0;
     cold_begin(log);
@@ -478,8 +478,8 @@ enum err log_search(struct log *log, struct log_search *s)
     enum err err;
 
     ASSERT(!s->batch.file && !s->cold.file);
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     if (s->truncations != log->truncations)
         s->phase = SEARCH_NEW;
     else if (s->batch_failed)

@@ -70,8 +70,8 @@ bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
     const struct log_retention r = {.now_ms = now_ms, .up_to = up_to};
     const char *why;
 
-    return !log_refuses_io(log) && (find_deletion_reason(&r, log, 0, log_size(log), &why) == E_COLD || why ||
-                                    log_awaits_reindex(log));
+    return !log_unavailable(log) && (find_deletion_reason(&r, log, 0, log_size(log), &why) == E_COLD || why ||
+                                     log_awaits_reindex(log));
 }
 
 /* ---- work ---- */

@@ -20,6 +20,7 @@
  * Memory: about 200 bytes while idle, and 1 KB more while it is appended to. See also scan.h. */
 #pragma once
 #include "log/log.h"
+#include "log/read.h"
 
 enum segment_file { SEGMENT_LOG, SEGMENT_INDEX, SEGMENT_TIME, SEGMENT_ABORTED, SEGMENT_FILES };
 enum { INDEX_ROW = 8, TIME_ROW = 12, INDEX_TAIL_MAX = 32 };

@@ -163,8 +163,8 @@ static enum err set_offsets_aside(struct log *log, struct offset_range offsets, 
     uint32_t first;
     enum err err;
 
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     if (from >= log->end || max_bytes == SET_ASIDE_NOTHING)
         return E_OK;
     first = log_segment_number(log, log_segment_at(log, from));

@@ -185,7 +185,7 @@ static enum err write_index_rows(struct log *log)
 void log_sync_add(struct log_sync *sync, struct log *log)
 {
     const enum log_sync_how how = log_manifest_is_required(log) ? LOG_SYNC_ALL : sync->how;
-    enum err err = log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : E_OK;
+    enum err err = log_unavailable(log);
 
     ASSERT(sync->parts.n == 0 || sync->parts.v[0].log->dir == log->dir);
     if (!err && how == LOG_SYNC_ALL)
@@ -410,7 +410,7 @@ static bool is_newer_tip(const struct manifest_tip *a, const struct manifest_tip
 static enum err end_part(const struct log_sync *sync, const struct sync_part *part)
 {
     struct log *log = part->log;
-    enum err err = sync->err || log_refuses_io(log) ? log_handle_error(log, sync->err, "syncing") : E_OK;
+    enum err err = sync->err || log_unavailable(log) ? log_handle_error(log, sync->err, "syncing") : E_OK;
 
     if (part->err)
         err = log_handle_error(log, part->err, "syncing");

@@ -3,6 +3,7 @@
 #include "log/task.h"
 #include "base/check.h"
 #include "log/damage/damage.h"
+#include "log/lend.h"
 #include "log/log_internal.h"
 
 /* ---- the view ---- */
@@ -94,7 +95,7 @@ enum err log_task_advance(struct log_task *task, int64_t now_ms)
     if (task->sync)
         task->err = log_sync_end(task->sync);
     task->sync = NULL;
-    if (log_refuses_io(log) || (task->view && log_refuses_io(task->view)))
+    if (log_unavailable(log) || (task->view && log_unavailable(task->view)))
         task->err = E_KAFKA_STORAGE_ERROR;
     task->canceled |= log_task_is_stale(task);
     err = task->advance(task, task->err);

@@ -10,6 +10,7 @@
  * Memory: the task is embedded in its owner. It frees its view when it ends. */
 #pragma once
 #include "log/log.h"
+#include "log/sync.h"
 
 struct log_task;
 typedef enum err (*log_work_fn)(struct log_task *task);

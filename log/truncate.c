@@ -190,8 +190,8 @@ enum err log_truncate(struct log *log, int64_t offset)
     struct manifest_segment cut;
     enum err err;
 
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     ASSERT(offset >= log->start);
     if (offset >= log->end)
         return E_OK;
@@ -247,8 +247,8 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
 {
     enum err err;
 
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     if (offset > OFFSET_MAX)
         return E_OFFSET_OUT_OF_RANGE;
     log->env->now_ms = now_ms;
@@ -282,8 +282,8 @@ enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
 {
     enum err err;
 
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     ASSERT(offset >= log->end);
     log->env->now_ms = now_ms;
     err = log->segments_n == 0 ? log_roll(log, log->end, now_ms) : log_prepare_roll(log);
@@ -305,8 +305,8 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
 {
     if (offset > up_to || offset > log->end)
         return E_OFFSET_OUT_OF_RANGE;
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     if (offset <= log->start)
         return E_OK;
     /* Damage may have hidden the marker of a transaction that seems open, and no repair will bring it back. */
@@ -336,7 +336,7 @@ static enum err delete_log_directory(struct log *log, int64_t now_ms, bool sync)
 {
     struct log_env *env = log->env;
     char *name, *from, *to;
-    enum err err = log->dir->offline || log_is_lent(log) ? E_KAFKA_STORAGE_ERROR
+    enum err err = log->dir->offline || log_is_lent(log) ? log_unavailable(log)
                    : log_is_loaded(log)                  ? E_OK
                                                          : find_own_directory(log);
 
@@ -393,7 +393,7 @@ enum err log_rename(struct log *log, const char *name)
 {
     struct log_env *env = log->env;
     char *from = log_path(log), *to = path_join(env->heap, log->dir->path, name);
-    enum err err = log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : E_OK;
+    enum err err = log_unavailable(log);
 
     for (uint32_t i = 0; i < log->segments_n; i++)
         segment_files_close(log->segments[i]);
@@ -410,7 +410,7 @@ enum err log_rename(struct log *log, const char *name)
 
 enum err log_sync_name(struct log *log)
 {
-    enum err err = log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : dir_sync(log->env->io, log->dir->path);
+    enum err err = log_unavailable(log) ? log_unavailable(log) : dir_sync(log->env->io, log->dir->path);
 
     return err ? log_handle_error(log, err, "renaming a log") : E_OK;
 }

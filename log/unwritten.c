@@ -64,7 +64,7 @@ int64_t log_unwritten_bytes(const struct log *log)
 
     for (uint32_t i = first_unwritten_segment(log); i < log->segments_n; i++)
         bytes += segment_unwritten_range(log->segments[i]).len;
-    return log_refuses_io(log) ? 0 : bytes;
+    return log_unavailable(log) ? 0 : bytes;
 }
 
 struct log_piece log_take_piece(struct log *log, int64_t max_bytes)

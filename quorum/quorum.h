@@ -19,6 +19,7 @@
 #include "base/call.h"
 #include "base/histogram.h"
 #include "log/log.h"
+#include "log/read.h"
 #include "metadata/program.h"
 #include "metadata/snapshot.h"
 

@@ -15,7 +15,9 @@
 #include "base/trace.h"
 #include "base/whole_file.h"
 #include "log/dir.h"
+#include "log/read.h"
 #include "log/reserve.h"
+#include "log/sync.h"
 #include "quorum/quorum_state.h"
 #include "quorum/stamp.h"
 #include <inttypes.h>

@@ -1,4 +1,5 @@
 #include "quorum/storage.h"
+#include "log/read.h"
 
 enum { FULL_RETRY_MS = 500 };
 

@@ -1,6 +1,7 @@
 #include "quorum/takeover_log.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "log/sync.h"
 #include "metadata/image_check.h"
 #include "quorum/stamp.h"
 #include <stdio.h>

@@ -109,7 +109,7 @@ void log_note_bad_batch(struct log *log, const struct log_range *range)
 enum err log_restore_dir(struct log *log)
 {
     char *path = log_path(log);
-    const bool is_lost = log->segments_n > 0 && !log->is_metadata && !log_refuses_io(log) &&
+    const bool is_lost = log->segments_n > 0 && !log->is_metadata && !log_unavailable(log) &&
                          path_check_writable(log->env->io, path) == E_NOENT;
     enum err err = is_lost ? dir_make(log->env->io, path) : E_OK;
 

@@ -607,8 +607,8 @@ enum err repair_prepare(struct log *log, const struct repair_order *order)
 {
     int64_t bytes = 0;
 
-    if (log_refuses_io(log))
-        return E_KAFKA_STORAGE_ERROR;
+    if (log_unavailable(log))
+        return log_unavailable(log);
     for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base < order->offsets.end; i++)
         if (log_segment_end(log, i) > order->offsets.first)
             bytes += log->segments[i]->row.size;
@@ -621,7 +621,7 @@ enum err repair_prepare(struct log *log, const struct repair_order *order)
 
 enum err repair_finish(const struct repair *r, struct log *log)
 {
-    enum err err = log_refuses_io(log) ? E_KAFKA_STORAGE_ERROR : log_reindex_repaired(log);
+    enum err err = log_unavailable(log) ? log_unavailable(log) : log_reindex_repaired(log);
 
     ASSERT(r->outcome == OUTCOME_INSTALLED);
     if (err || log->truncations != r->task.truncations)

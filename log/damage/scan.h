@@ -13,6 +13,7 @@
  * Memory: a segment that segment_check_headers() had to scan keeps a row for each 256 KB, until the next segment is scanned.
  *         The past rows of a segment of 1 GB take less than 2 KB. */
 #pragma once
+#include "log/read.h"
 #include "log/segment.h"
 
 /* `seen` is manifest_row_empty(s->base) at first. End with segment_walk_close(). */

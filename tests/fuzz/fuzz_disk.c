@@ -10,7 +10,9 @@
 #include "log/checkpoint.h"
 #include "log/damage/scrub.h"
 #include "log/manifest_file.h"
+#include "log/read.h"
 #include "log/set_aside.h"
+#include "log/sync.h"
 #include "quorum/quorum_state.h"
 #include <stdio.h>
 #include <stdlib.h>

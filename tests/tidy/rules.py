@@ -176,6 +176,13 @@ def check_log_door(root, files):
             yield f"{p} uses a log: read records through broker/data/replica/records.h"
 
 
+def check_log_jobs(root, files):
+    """In broker/, one file takes logs and their ranges to the pool."""
+    for p in (p for p in sources(files) if p.startswith("broker/") and p != "broker/data/storage/jobs.c"):
+        for name in sorted(set(re.findall(r"\b(log_lend|log_env_fork|log_sync_begin|file_warm)\(", read(root, p)))):
+            yield f"{p} calls {name}: use a job of broker/data/storage/jobs.h"
+
+
 def check_loop_calls(root, files):
     """Outside base/, the product uses no field of a struct msg. It passes functions to loop_post() and to base/call.h."""
     for p in (p for p in sources(files) if not p.startswith(("base/", "tests/"))):

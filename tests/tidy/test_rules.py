@@ -56,6 +56,8 @@ CASES = [
                           "log/b.c": "q->one = q->job.shared + q->job.three + q->job.two;\n",
                           "broker/c.c": "void f(struct log_job *j)\n{\nj->four[1];\n}\nvoid g(struct other *j)\n{\nj->one;\n}\n"},
      ["log/b.c uses two", "broker/c.c uses four"]),
+    (rules.check_log_jobs, {"broker/data/storage/a.c": "log_lend(log, fork);", "broker/data/storage/jobs.c": "log_lend(log, fork);"},
+     ["a.c calls log_lend"]),
     (rules.check_log_door, {"broker/api/a.c": "log_end(partition_log(p));", "broker/services/group/a.h": "struct log *log;",
                             "broker/api/b.c": "struct log_range *r;", "broker/data/replica/a.c": "partition_log(p);"},
      ["api/a.c uses a log", "group/a.h uses a log"]),

@@ -96,7 +96,6 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
     part->records = heap_alloc(heap, sizeof(*part->records));
     *part->records = (struct fetch_records){.range = range,
                                             .held_in = read->reader->files,
-                                            .dir = partition_dir(read->owner->partitions, read->partition),
                                             .aborted = aborted,
                                             .digests = digests,
                                             .suspect_from = -1,

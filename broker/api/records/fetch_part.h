@@ -10,7 +10,6 @@
 struct fetch_records {
     struct log_range range;
     struct held_files *held_in;
-    struct store_dir *dir;       /* for reading the range from disk */
     struct aborted_list aborted; /* for read_committed */
     struct bytes digests;        /* for a follower that wants them */
     int64_t suspect_from;        /* for a follower: partition_suspect_from() */

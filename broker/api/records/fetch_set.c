@@ -1,7 +1,7 @@
 #include "broker/api/records/fetch_set.h"
 #include "base/call.h"
 #include "base/check.h"
-#include "broker/data/storage/store.h"
+#include "broker/data/replica/records.h"
 
 enum {
     STEP_PARTS = 500, /* a pass reads this many parts in one callback */
@@ -33,7 +33,7 @@ struct loading {
 };
 
 struct fetch_job {
-    struct warm_job warm;
+    struct read_job warm;
     struct list link; /* in fetch_set.finished_jobs */
     struct fetch_set *set;
     struct fetch_part *part; /* NULL: forgotten */
@@ -142,11 +142,10 @@ static void load_and_read(struct fetch_part *part)
                       call_begin(shard->owner->loop, &loading->call, on_partition_loaded));
 }
 
-/* Spares most reads the lookup in partition_is_ready(). A log that is lent to the pool can still be read at its end, so the creation of
- * a partition's first files delays no fetch. */
+/* Spares most reads the lookup in partition_is_ready(). */
 static bool must_prepare(const struct fetch_part *part, const struct partition *p, enum err err)
 {
-    if (!err && (!partition_is_lent(p) || part->offset == partition_end(p)))
+    if (!err && records_are_ready(p, part->offset))
         return false;
     return !partition_is_ready(part->shard->owner->partitions, &part->id, FOR_READING);
 }
@@ -434,7 +433,7 @@ static void on_range_warmed(struct msg *call)
 void fetch_set_warm(struct fetch_set *set, struct fetch_part *part, size_t len)
 {
     const struct fetch_records *records = part->records;
-    const struct log_range range = {.file = records->range.file, .at = records->range.at, .len = len};
+    struct log_range range = records->range;
     struct fetch_job *job;
 
     if (part->job)
@@ -446,7 +445,8 @@ void fetch_set_warm(struct fetch_set *set, struct fetch_part *part, size_t len)
                               .warm.canceled = &set->is_abandoned,
                               .is_search = records->is_search};
     set->jobs++;
-    store_warm(set->home, records->dir, &range, &job->warm, on_range_warmed);
+    range.len = len;
+    read_job_start(&job->warm, set->home, &range, on_range_warmed);
 }
 
 void fetch_set_abandon_jobs(struct fetch_set *set)

@@ -81,7 +81,7 @@ struct received partition_received(const struct partition *p)
 
 enum err partition_delete_records(struct partitions *ps, struct partition *p, int64_t offset)
 {
-    enum err err = store_delete_records(ps->store, p->open, offset);
+    enum err err = records_delete_before(p, offset);
 
     if (!err)
         partition_note_deleted(p, offset);

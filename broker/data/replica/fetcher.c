@@ -430,7 +430,7 @@ static void fill_partition(struct fetch_stream *s, struct partition *p,
     out->current_leader_epoch = p->rep.leader_epoch;
     out->fetch_offset = p->following.sent_offset = follower_fetch_offset(p);
     out->last_fetched_epoch = follower_last_epoch(p);
-    out->log_start_offset = log_start(p->log);
+    out->log_start_offset = partition_start(p);
     out->partition_max_bytes = (int32_t)config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
     out->high_watermark = p->rep.hw;
     out->owes_epoch = partition_owes_epoch(p, p->rep.leader_epoch);

@@ -96,6 +96,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     struct partition *p = heap_alloc(ps->heap, sizeof(*p));
 
     open_log_set_user(o, p);
+    p->all = ps;
     p->id = *id;
     p->open = o;
     p->log = open_log_current(p->open);
@@ -207,14 +208,16 @@ enum err partition_check_prepared(struct partitions *ps, struct partition *p)
 {
     if (log_is_prepared(p->log))
         return E_OK;
-    if (log_is_offline(p->log) || log_is_lent(p->log))
+    if (log_is_offline(p->log))
         return E_KAFKA_STORAGE_ERROR;
+    if (log_is_lent(p->log))
+        return E_LENT;
     partition_prepare(ps, &p->id, FOR_APPENDING, NULL);
     return E_FULL;
 }
 
 struct truncation_job {
-    struct log_job job;
+    struct exclusive_job job;
     struct partitions *ps;
     struct follow_step step;
     int64_t set_aside_room;
@@ -223,7 +226,7 @@ struct truncation_job {
     struct msg *call;
 };
 
-static enum err truncate_log(struct log_job *job, struct log *log)
+static enum err truncate_log(struct exclusive_job *job, struct log *log)
 {
     const struct truncation_job *t = container_of(job, struct truncation_job, job);
     const bool restarts = t->step.action == FOLLOW_RESTART;
@@ -239,7 +242,7 @@ static enum err truncate_log(struct log_job *job, struct log *log)
     return err ? err : log_prepare_appends(log);
 }
 
-static void on_truncated(struct log_job *job, enum err err)
+static void on_truncated(struct exclusive_job *job, enum err err)
 {
     struct truncation_job *t = container_of(job, struct truncation_job, job);
     struct partition *p = open_log_user(job->open);
@@ -274,7 +277,7 @@ void partition_truncate(struct partitions *ps, struct partition *p, const struct
                                  .call = call};
     t->job.truncates_to = &t->step.offset;
     p->n_truncations++;
-    store_run(ps->store, p->open, &t->job);
+    exclusive_job_start(&t->job, p->open);
 }
 
 /* ---- a partition's state ---- */
@@ -282,12 +285,6 @@ void partition_truncate(struct partitions *ps, struct partition *p, const struct
 const struct partition_id *partition_id(const struct partition *p)
 {
     return &p->id;
-}
-
-/* The local log is the only source of records so far. */
-int64_t partition_start(const struct partition *p)
-{
-    return partition_local_start(p);
 }
 
 int64_t partition_local_start(const struct partition *p)
@@ -340,11 +337,6 @@ bool partition_is_verified(const struct partition *p)
     return log_is_verified(p->log);
 }
 
-bool partition_is_lent(const struct partition *p)
-{
-    return log_is_lent(p->log);
-}
-
 int64_t partition_oldest_transaction_ms(const struct partition *p, int64_t now_ms)
 {
     return log_oldest_transaction_ms(p->log, now_ms);
@@ -358,11 +350,6 @@ struct log *partition_log(const struct partition *p)
 const struct replication *partition_replication(const struct partition *p)
 {
     return &p->rep;
-}
-
-struct store_dir *partition_dir(const struct partitions *ps, const struct partition *p)
-{
-    return store_dir_of(ps->store, p->open);
 }
 
 int64_t partition_hw(const struct partition *p)
@@ -500,6 +487,7 @@ struct partitions *partitions_new(struct serving_loop *owner)
     map_init(&ps->topics, ps->heap, seed);
     turns_init(&ps->scatter.steps, ps->heap);
     turns_init(&ps->scatter.held, ps->heap);
+    records_init(ps);
     waits_init(ps);
     isr_init(ps);
     leaderless_init(ps, seed);

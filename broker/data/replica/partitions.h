@@ -16,6 +16,7 @@
 #include "broker/node/partition_id.h"
 #include "log/follow.h"
 #include "log/log.h"
+#include "log/read.h"
 
 struct partitions;
 struct partition;
@@ -63,12 +64,9 @@ const struct epochs *partition_leader_epochs(const struct partition *p);
 const struct producers *partition_producers(const struct partition *p);
 const struct ranges *partition_damage(const struct partition *p); /* the offsets that it can't serve */
 bool partition_is_verified(const struct partition *p);            /* log/manifest.h */
-bool partition_is_lent(const struct partition *p);                /* the pool has its log */
 int64_t partition_oldest_transaction_ms(const struct partition *p, int64_t now_ms);
 struct log *partition_log(const struct partition *p); /* only for broker/data and for tests */
 const struct replication *partition_replication(const struct partition *p); /* role, epochs, ISR */
-struct store_dir *partition_dir(const struct partitions *ps,
-                                const struct partition *p); /* for store_warm() */
 int64_t partition_hw(const struct partition *p);
 /* The last stable offset. Below it no transaction is open and all markers are replicated. Consumers with
  * isolation.level=read_committed read only up to there. */

@@ -91,6 +91,12 @@ struct loop_follower {
     uint64_t replicated_bytes;
 };
 
+struct loop_sources {
+    /* ---- records.c's own ---- */
+    const struct record_source *const *v;
+    int n;
+};
+
 struct loop_leaderless {
     /* ---- leaderless.c's own ---- */
     struct map ids;      /* struct partition_id: those that had no leader at the last look */
@@ -106,6 +112,7 @@ struct loop_follow_metadata {
 
 struct partition {
     /* Set by partitions.c. */
+    struct partitions *all;
     struct partition_id id;
     struct list link; /* in partitions.loaded */
     struct open_log *open;
@@ -154,6 +161,7 @@ struct partitions {
     bool stopping;                   /* since partitions_stop_replication() */
 
     struct loop_follow_metadata follow_metadata;
+    struct loop_sources sources;
     struct loop_scatter scatter;
     struct loop_waits waits;
     struct loop_read_checks read_checks;
@@ -204,6 +212,10 @@ void followed_epoch_check_leader(struct partitions *ps, struct partition *p);
 void partition_advance_hw(struct partitions *ps, struct partition *p);
 void partition_hw_rose(struct partitions *ps,
                        struct partition *p); /* notifies waiting requests and fetches */
+
+/* records.c */
+void records_init(struct partitions *ps);
+enum err records_delete_before(struct partition *p, int64_t offset); /* in all sources */
 
 /* waits.c */
 void waits_init(struct partitions *ps);

@@ -2,7 +2,55 @@
 #include "base/call.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/repair/repair.h"
+#include "broker/data/replica/sources/source.h"
 #include "log/damage/gaps.h"
+
+/* ---- sources ---- */
+
+void records_init(struct partitions *ps)
+{
+    static const struct record_source *const all[] = {
+#define SOURCE(name) &name,
+#include "broker/data/replica/sources/sources.def"
+#undef SOURCE
+    };
+
+    ps->sources = (struct loop_sources){all, sizeof(all) / sizeof(*all)};
+    ASSERT(all[ps->sources.n - 1] == &local_source);
+}
+
+/* If no source has the offset, the local log says so. */
+static const struct record_source *source_of(const struct partition *p, int64_t offset)
+{
+    const struct loop_sources *sources = &p->all->sources;
+
+    for (int i = sources->n - 1; i >= 0; i--)
+        if (sources->v[i]->start(p) <= offset)
+            return sources->v[i];
+    return &local_source;
+}
+
+int64_t partition_start(const struct partition *p)
+{
+    int64_t start = INT64_MAX;
+
+    for (int i = 0; i < p->all->sources.n; i++) {
+        const int64_t own = p->all->sources.v[i]->start(p);
+
+        start = own < start ? own : start;
+    }
+    return start;
+}
+
+/* The oldest records go first, so an error leaves no gap. */
+enum err records_delete_before(struct partition *p, int64_t offset)
+{
+    enum err err = offset > p->rep.hw ? E_OFFSET_OUT_OF_RANGE : E_OK;
+
+    for (int i = 0; i < p->all->sources.n && !err; i++)
+        err = p->all->sources.v[i]->delete_before(p, offset);
+    return err;
+}
 
 /* ---- waiting ---- */
 
@@ -11,7 +59,7 @@ static void begin_wait(struct record_reader *r)
     ASSERT(!r->is_pending);
     r->is_pending = true;
     r->err = E_OK;
-    r->warm = (struct warm_job){.canceled = &r->is_canceled};
+    r->job = (struct read_job){.canceled = &r->is_canceled};
     r->unpack.user = r->user;
 }
 
@@ -22,17 +70,11 @@ static void end_wait(struct record_reader *r, void (*then)(struct record_reader 
     then(r); /* may free the reader */
 }
 
-static void read_in_pool(struct record_reader *r, const struct partition *p, const struct log_range *range,
-                         msg_fn done)
-{
-    store_warm(r->owner->loop, partition_dir(r->owner->partitions, p), range, &r->warm, done);
-}
-
 static struct record_reader *take_read_result(struct msg *call)
 {
-    struct record_reader *r = container_of(call, struct record_reader, warm.pool.call);
+    struct record_reader *r = container_of(call, struct record_reader, job.pool.call);
 
-    r->err = r->warm.err == E_CANCELED ? E_REQUEST_TIMED_OUT : r->warm.err;
+    r->err = r->job.err == E_CANCELED ? E_REQUEST_TIMED_OUT : r->job.err ? E_KAFKA_STORAGE_ERROR : E_OK;
     return r;
 }
 
@@ -47,20 +89,25 @@ static enum err await_log(struct record_reader *r, const struct partition_id *id
 {
     begin_wait(r);
     partition_prepare(r->owner->partitions, id, FOR_READING,
-                      call_begin(r->owner->loop, &r->warm.pool.call, on_ready));
+                      call_begin(r->owner->loop, &r->job.pool.call, on_ready));
     return E_PENDING;
 }
 
-/* Takes the log's result, and gets what the log lacks for a better one. */
+/* Takes a source's result, and gets what the source lacks for a better one. */
 static enum err await_if_needed(struct record_reader *r, const struct partition *p, enum err err,
                                 struct log_range *cold)
 {
     if (err != E_COLD)
         return err == E_PENDING ? await_log(r, &p->id) : err;
     begin_wait(r);
-    read_in_pool(r, p, cold, on_ready);
+    read_job_start(&r->job, r->owner->loop, cold, on_ready);
     log_range_drop(cold);
     return E_PENDING;
+}
+
+bool records_are_pending(const struct record_reader *r)
+{
+    return r->is_pending;
 }
 
 enum err records_await_partition(struct record_reader *r, const struct partition_id *id)
@@ -70,15 +117,22 @@ enum err records_await_partition(struct record_reader *r, const struct partition
 
 /* ---- finding records by offset ---- */
 
+/* A log that is lent can still be read at its end, so the creation of a partition's first files delays no fetch. */
+bool records_are_ready(const struct partition *p, int64_t offset)
+{
+    return !log_is_lent(p->log) || offset == log_end(p->log);
+}
+
 bool records_may_be_lost(const struct partition *p, int64_t offset, bool is_for_consumer)
 {
-    return log_may_have_lost(p->log, offset, is_for_consumer && partition_holds_back_readers(p));
+    return source_of(p, offset) == &local_source &&
+           log_may_have_lost(p->log, offset, is_for_consumer && partition_holds_back_readers(p));
 }
 
 enum err records_try_find(const struct partition *p, int64_t offset, const struct log_limits *limits,
                           struct log_range *out)
 {
-    return log_read(p->log, offset, limits, out);
+    return source_of(p, offset)->find(p, offset, limits, out);
 }
 
 enum err records_find(struct record_reader *r, const struct partition *p, int64_t offset,
@@ -87,7 +141,8 @@ enum err records_find(struct record_reader *r, const struct partition *p, int64_
     enum err err;
 
     ASSERT(!r->is_pending && !r->range.file);
-    err = records_try_find(p, offset, limits, &r->range);
+    r->source = source_of(p, offset);
+    err = r->source->find(p, offset, limits, &r->range);
     return err == E_PENDING && r->has_others_waiting ? E_BUSY : await_if_needed(r, p, err, &r->range);
 }
 
@@ -104,7 +159,7 @@ enum err records_copy(struct record_reader *r, const struct partition *p, struct
     err = file_peek(r->range.file, r->range.at, bytes_more(to, r->range.len), r->range.len, &got);
     to->len = err ? 0 : batches_trim_partial(slice_of(to->p, got)).len;
     if (!err && (batch_view(bytes_slice(to), &first) || !batch_crc_ok(&first))) {
-        log_note_bad_batch(p->log, &r->range);
+        r->source->note_bad_batch(p, &r->range);
         err = E_CORRUPT_MESSAGE;
     }
     err = await_if_needed(r, p, err, &r->range);
@@ -118,7 +173,7 @@ enum err records_walk(struct record_reader *r, const struct partition *p, log_he
     enum err err;
 
     ASSERT(r->range.file);
-    err = log_read_headers(p->log, &r->range, each, arg, &cold);
+    err = r->source->walk(p, &r->range, each, arg, &cold);
     log_range_drop(&r->range);
     return await_if_needed(r, p, err, &cold);
 }
@@ -141,9 +196,9 @@ static enum err read_and_process(struct record_reader *r, struct codec_cache *co
     return err;
 }
 
-static enum err process_at_disk(struct warm_job *job)
+static enum err process_at_disk(struct read_job *job)
 {
-    return read_and_process(container_of(job, struct record_reader, warm), NULL);
+    return read_and_process(container_of(job, struct record_reader, job), NULL);
 }
 
 static void process_at_unpacker(struct unpack_job *job, struct codec_cache *codecs)
@@ -159,7 +214,7 @@ static enum err note_bad_first_batch(const struct record_reader *r)
 
     if (!p || log_is_lent(p->log) || log_truncations(p->log) != r->truncations)
         return E_OFFSET_NOT_AVAILABLE;
-    log_note_bad_batch(p->log, &r->range);
+    r->source->note_bad_batch(p, &r->range);
     return E_CORRUPT_MESSAGE;
 }
 
@@ -198,8 +253,8 @@ void records_process(struct record_reader *r, const struct partition *p, records
     r->truncations = log_truncations(p->log);
     r->process = process;
     r->processed = done;
-    r->warm.read = r->decompresses ? NULL : process_at_disk;
-    read_in_pool(r, p, &r->range, on_range_read);
+    r->job.read = r->decompresses ? NULL : process_at_disk;
+    read_job_start(&r->job, r->owner->loop, &r->range, on_range_read);
 }
 
 /* ---- finding a record by timestamp ---- */
@@ -238,11 +293,30 @@ static void on_batch_read(struct msg *call)
     }
 }
 
-/* True if the record that was looked for may be among the damaged ones: they come just before the one that was found, or end the range. */
-static bool may_have_missed(const struct log *log, const struct log_search *s)
+/* The first source with a match has the result. Only a search for the largest timestamp has to ask all. */
+static enum err search_sources(struct record_reader *r, const struct partition *p, int64_t timestamp,
+                               int64_t up_to)
 {
-    return ranges_contain(log_damage(log),
-                          (s->found.offset < 0 || s->largest ? s->up_to : s->found.offset) - 1);
+    const struct loop_sources *sources = &p->all->sources;
+    struct log_search *s = &r->search;
+
+    for (;; r->n_searched++) {
+        enum err err;
+
+        if (s->phase == SEARCH_NEW)
+            *s = (struct log_search){.timestamp = timestamp,
+                                     .largest = timestamp == LARGEST_TIMESTAMP,
+                                     .up_to = up_to,
+                                     .short_on = r->owner->loop};
+        if ((err = sources->v[r->n_searched]->search(p, s)))
+            return err;
+        if (r->n_searched == 0 || r->best.offset < 0 ||
+            (s->found.offset >= 0 && s->found.timestamp > r->best.timestamp))
+            r->best = s->found;
+        if (r->n_searched == sources->n - 1 || (r->best.offset >= 0 && !s->largest))
+            return E_OK;
+        s->phase = SEARCH_NEW;
+    }
 }
 
 enum err records_search(struct record_reader *r, const struct partition *p, int64_t timestamp, int64_t up_to,
@@ -257,19 +331,12 @@ enum err records_search(struct record_reader *r, const struct partition *p, int6
         return E_REQUEST_TIMED_OUT;
     if (records_await_partition(r, &p->id))
         return E_PENDING;
-    if (s->phase == SEARCH_NEW)
-        *s = (struct log_search){.timestamp = timestamp,
-                                 .largest = timestamp == LARGEST_TIMESTAMP,
-                                 .up_to = up_to,
-                                 .short_on = r->owner->loop};
-    err = log_search(p->log, s);
-    *at = s->found;
-    if (!err && may_have_missed(p->log, s))
-        return E_KAFKA_STORAGE_ERROR;
+    err = search_sources(r, p, timestamp, up_to);
+    *at = err ? s->found : r->best;
     if (!s->batch.file)
         return await_if_needed(r, p, err, &s->cold);
     begin_wait(r);
-    read_in_pool(r, p, &s->batch, on_batch_read);
+    read_job_start(&r->job, r->owner->loop, &s->batch, on_batch_read);
     return E_PENDING;
 }
 
@@ -277,5 +344,6 @@ void records_end_search(struct record_reader *r)
 {
     ASSERT(!r->is_pending);
     r->search.phase = SEARCH_NEW;
+    r->n_searched = 0;
     r->err = E_OK;
 }

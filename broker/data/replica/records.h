@@ -1,4 +1,4 @@
-/* The door to a partition's records. Nothing outside broker/data sees the log that has them.
+/* The door to a partition's records. Nothing outside broker/data sees the log or the other source that has them (sources/source.h).
  *
  * A function with a reader responds at once, or returns E_PENDING and calls resume() later. By then the log is back from the pool, its
  * index is rebuilt, or its bytes are in the page cache. Anything else may have changed too, so the caller looks for its partition again,
@@ -15,8 +15,8 @@
 #pragma once
 #include "base/unpacker.h"
 #include "broker/data/replica/partitions.h"
-#include "broker/data/storage/store.h"
-#include "log/headers.h"
+#include "broker/data/storage/jobs.h"
+#include "log/read.h"
 
 struct record_reader;
 /* Runs in the pool. `batches` are whole and intact, and valid for this call. `codecs` is NULL unless the reader `decompresses`. */
@@ -40,15 +40,19 @@ struct record_reader {
 
     /* ---- records.c's own ---- */
     bool is_pending;
-    struct warm_job warm;
+    struct read_job job;
     struct unpack_job unpack;
+    const struct record_source *source; /* of `range` */
     struct log_search search;
+    int n_searched;     /* sources */
+    struct log_at best; /* what they have found */
     struct partition_id id;
     uint32_t truncations; /* of the log, when processing began */
     records_fn process;
     void (*processed)(struct record_reader *r);
 };
 
+bool records_are_pending(const struct record_reader *r);
 /* E_PENDING: the partition is being loaded, or the pool has its log. */
 enum err records_await_partition(struct record_reader *r, const struct partition_id *id);
 
@@ -75,8 +79,9 @@ enum err records_search(struct record_reader *r, const struct partition *p, int6
 void records_end_search(struct record_reader *r); /* before the next one */
 
 /* records_find() without its waiting. It is for a Fetch, which must respond for its other partitions meanwhile, and on another loop.
- * E_COLD: call store_warm() for *out first. E_PENDING: call partition_prepare() first. */
+ * E_COLD: start a read job for *out first. E_PENDING: call partition_prepare() first. */
 enum err records_try_find(const struct partition *p, int64_t offset, const struct log_limits *limits,
                           struct log_range *out);
+bool records_are_ready(const struct partition *p, int64_t offset); /* false: expect E_PENDING */
 /* True if a reader must not pass over the offset, because its records may be lost (log/damage/gaps.h). */
 bool records_may_be_lost(const struct partition *p, int64_t offset, bool is_for_consumer);

@@ -92,7 +92,7 @@ void waits_follower_fetched(struct partition *p)
 
     if (list_empty(&p->waits.for_deletion))
         return;
-    low = replication_low_watermark(&p->rep, log_start(p->log));
+    low = replication_low_watermark(&p->rep, partition_start(p));
     list_each_safe (it, &p->waits.for_deletion) {
         struct hw_wait *w = container_of(it, struct hw_wait, link);
 

@@ -33,7 +33,7 @@ struct dir_checkpoint {
     bool written_by_kafka; /* log_dir_take_from_kafka() is due */
     struct msg *started, *stopped;
 
-    struct sync_job sync;       /* sync.job.call is the call */
+    struct write_job sync;      /* sync.pool.call is the call */
     struct serving_loop *owner; /* the loop that is visited */
     uint32_t at;                /* position in that loop's partitions */
     bool changed;               /* the files have to be written */
@@ -44,7 +44,7 @@ struct dir_checkpoint {
 
 static struct dir_checkpoint *checkpoint_of(struct msg *call)
 {
-    return container_of(call, struct dir_checkpoint, sync.job.call);
+    return container_of(call, struct dir_checkpoint, sync.pool.call);
 }
 
 static void rows_init(struct dir_rows *rows, struct heap *heap)
@@ -81,7 +81,7 @@ static void visit_next_loop(struct dir_checkpoint *d, msg_fn visit, msg_fn then)
 
     d->at = 0;
     d->owner = serving->v[next % serving->n];
-    loop_post(d->owner->loop, &d->sync.job.call, next < serving->n ? visit : then);
+    loop_post(d->owner->loop, &d->sync.pool.call, next < serving->n ? visit : then);
 }
 
 /* ---- on the first serving loop: the end ---- */
@@ -108,7 +108,7 @@ static void schedule_next(struct dir_checkpoint *d)
     if (d->is_started && !d->due)
         d->due = loop_now(first->loop) + (starts_ms < ms ? starts_ms : ms) * NS_PER_MS;
     if (d->started)
-        pool_call(first->loop, d->queue, &d->sync.job, mark_recovered, on_marked_recovered);
+        pool_call(first->loop, d->queue, &d->sync.pool, mark_recovered, on_marked_recovered);
     else if (d->stopped)
         loop_return(d->stopped);
     else if (d->is_requested || d->due)
@@ -183,7 +183,7 @@ static void begin_writing(struct msg *call)
         d->err = E_CANCELED;
         tell_loops(call);
     } else {
-        pool_call(c->first->loop, d->queue, &d->sync.job, write_files, on_files_written);
+        pool_call(c->first->loop, d->queue, &d->sync.pool, write_files, on_files_written);
     }
 }
 
@@ -213,20 +213,9 @@ static void on_all_synced(struct msg *call)
 static void sync_next_logs(struct msg *call);
 static void sync_if_changed(struct msg *call);
 
-static void run_sync(struct pool_job *job)
+static void on_logs_synced(struct write_job *job, enum err err)
 {
-    struct log_sync *sync = container_of(job, struct sync_job, job)->sync;
-
-    log_sync_write_back(sync);
-    sync_job_run(job);
-}
-
-static void on_logs_synced(struct msg *call)
-{
-    struct dir_checkpoint *d = checkpoint_of(call);
-
-    sync_job_end(d->owner->store, &d->sync, NULL);
-    sync_next_logs(call);
+    sync_next_logs(&job->pool.call);
 }
 
 /* A log can't be truncated or deleted during its sync. So a log that takes long is the last one of its job. */
@@ -237,15 +226,15 @@ static void sync_next_logs(struct msg *call)
     bool wanted = !atomic_load(&d->all->stopping) && !store_dir_is_offline(st, d->dir);
     struct open_log *o = NULL;
 
-    for (int i = 0; wanted && i < SEARCH_STEP && d->sync.logs.n < SYNC_STEP; i++) {
+    for (int i = 0; wanted && i < SEARCH_STEP && d->sync.to_sync.n < SYNC_STEP; i++) {
         if (!(o = store_next_open(st, &d->at)))
             break;
         if (o->stored->dir == d->dir && log_needs_sync(o->log, LOG_SYNC_ALL) &&
-            sync_job_add(st, &d->sync, o, LOG_SYNC_ALL) && log_has_much_to_sync(o->log))
+            write_job_add_sync(&d->sync, o, LOG_SYNC_ALL) && log_has_much_to_sync(o->log))
             break;
     }
-    if (d->sync.logs.n > 0)
-        pool_call(d->owner->loop, d->queue, &d->sync.job, run_sync, on_logs_synced);
+    if (d->sync.to_sync.n > 0)
+        write_job_start(&d->sync, &st->dirs[d->dir], DIR_BACKGROUND, NULL, on_logs_synced);
     else if (o)
         loop_post(d->owner->loop, call, sync_next_logs);
     else
@@ -279,11 +268,11 @@ static void begin_checkpoint(struct timer *t)
     d->is_requested = false;
     rows_init(&d->rows, d->all->node->heap);
     if (d->dir == METADATA_DIR)
-        begin_writing(&d->sync.job.call);
+        begin_writing(&d->sync.pool.call);
     else if (is_regular)
-        sync_if_changed(&d->sync.job.call);
+        sync_if_changed(&d->sync.pool.call);
     else
-        add_rows(&d->sync.job.call);
+        add_rows(&d->sync.pool.call);
 }
 
 void checkpointer_start(struct checkpointer *c, struct msg *call)

@@ -57,12 +57,11 @@ struct directory_move {
     struct log *log;      /* the copy; from SWITCHED on, the old log */
     struct log_config config;
     /* The rest is the pool's during a job. */
-    struct pool_job job;
+    struct read_job read;
+    struct write_job write;
     move_work_fn work;
     move_done_fn done;
-    struct log_env *fork;
     struct log *lent;
-    enum err err;
     char *name;        /* of the replica */
     char *placeholder; /* its path; NULL: there is none yet */
     int64_t offset;    /* to truncate at, or the replica's end when the piece was chosen */
@@ -106,20 +105,18 @@ static void answer(struct move_request *r, enum err err)
 
 /* ---- jobs that have m->log to themselves ---- */
 
-static void work_on_log(struct pool_job *job)
+static enum err work_on_log(struct write_job *job)
 {
-    struct directory_move *m = container_of(job, struct directory_move, job);
+    struct directory_move *m = container_of(job, struct directory_move, write);
 
-    m->err = m->work(m, m->lent);
+    return m->work(m, m->lent);
 }
 
-static void on_job_done(struct msg *call)
+static void on_job_done(struct write_job *job, enum err err)
 {
-    struct directory_move *m = container_of(call, struct directory_move, job.call);
+    struct directory_move *m = container_of(job, struct directory_move, write);
 
-    log_env_join(m->fork);
-    retention_files_renamed(m->store->retention);
-    m->done(m, m->err);
+    m->done(m, err);
 }
 
 static void run_job(struct directory_move *m, move_work_fn work, move_done_fn done)
@@ -132,10 +129,9 @@ static void run_job(struct directory_move *m, move_work_fn work, move_done_fn do
     m->busy = true;
     m->work = work;
     m->done = done;
-    m->fork = log_env_fork(st->env);
-    m->lent = log_lend(m->log, m->fork);
-    pool_call(st->owner->loop, &dir->queues[m->phase == OPENING ? DIR_OPEN : DIR_BACKGROUND], &m->job,
-              work_on_log, on_job_done);
+    m->lent = write_job_borrow(&m->write, st, m->log);
+    write_job_start(&m->write, dir, m->phase == OPENING ? DIR_OPEN : DIR_BACKGROUND, work_on_log,
+                    on_job_done);
 }
 
 static enum err open_copy(struct directory_move *m, struct log *copy)
@@ -319,14 +315,15 @@ static void move_free(struct directory_move *m, enum err err)
     count_down(t->all);
 }
 
-static void remove_placeholder_at_last(struct pool_job *job)
+static enum err remove_placeholder_at_last(struct write_job *job)
 {
-    remove_placeholder(container_of(job, struct directory_move, job));
+    remove_placeholder(container_of(job, struct directory_move, write));
+    return E_OK;
 }
 
-static void on_placeholder_removed(struct msg *call)
+static void on_placeholder_removed(struct write_job *job, enum err err)
 {
-    move_free(container_of(call, struct directory_move, job.call), E_OK);
+    move_free(container_of(job, struct directory_move, write), err);
 }
 
 /* If the old directory has failed, the old log may come back. Then the replica's syncs wait until the placeholder is gone, too. */
@@ -350,8 +347,8 @@ static void on_old_name_synced(struct directory_move *m, enum err err)
     if (o)
         report_directory_chosen(st->owner->node, (struct partition_id){o->topic_id, o->stored->index},
                                 store_dir_id(st, o));
-    pool_call(st->owner->loop, &st->dirs[m->target->dir].queues[DIR_BACKGROUND], &m->job,
-              remove_placeholder_at_last, on_placeholder_removed);
+    write_job_start(&m->write, &st->dirs[m->target->dir], DIR_BACKGROUND, remove_placeholder_at_last,
+                    on_placeholder_removed);
 }
 
 /* ---- one piece ---- */
@@ -393,31 +390,23 @@ static void end_piece(struct directory_move *m, enum err err)
     end_step(m, err);
 }
 
-/* m->err is the result of find_piece(). */
-static void read_piece(struct pool_job *job)
+static enum err read_piece(struct read_job *job)
 {
-    struct directory_move *m = container_of(job, struct directory_move, job);
-    struct log_range *r = &m->range;
-    enum err err = E_OK;
+    struct bytes *piece = &container_of(job, struct directory_move, read)->piece;
+    const struct log_range *r = &job->range;
+    const enum err err = file_read(r->file, r->at, bytes_more(piece, r->len), r->len, &piece->len);
 
-    if (m->err == E_COLD)
-        err = file_warm(r->file, r->at, r->len);
-    else if (r->len > 0)
-        err = file_read(r->file, r->at, bytes_more(&m->piece, r->len), r->len, &m->piece.len);
-    if (!err && !m->err && m->piece.len < r->first_len && r->len > 0)
-        err = E_CORRUPT_MESSAGE;
-    m->err = err ? err : m->err;
-    log_range_drop(r);
+    return !err && piece->len < r->first_len ? E_CORRUPT_MESSAGE : err;
 }
 
 static void on_piece_read(struct msg *call)
 {
-    struct directory_move *m = container_of(call, struct directory_move, job.call);
+    struct directory_move *m = container_of(call, struct directory_move, read.pool.call);
 
-    if (!is_source_unchanged(m) || m->err == E_COLD)
+    if (!is_source_unchanged(m))
         end_piece(m, E_OK);
-    else if (m->err)
-        end_piece(m, m->err);
+    else if (m->read.err || !m->read.read) /* after E_COLD, the next step looks for the piece again */
+        end_piece(m, m->read.err);
     else
         run_job(m, append_piece, end_piece);
 }
@@ -427,14 +416,19 @@ static void copy_next_piece(struct directory_move *m)
     struct store *st = m->store;
     /* A throttled move copies small pieces, so that the load on the disks is even. */
     int64_t bytes = m->reserved ? MOVE_BYTES : move_rate(st).bytes / 4;
+    const enum err err = find_piece(m, bytes < MOVE_BYTES ? bytes : MOVE_BYTES);
 
     m->reserved_pieces++;
-    m->err = find_piece(m, bytes < MOVE_BYTES ? bytes : MOVE_BYTES);
-    if (m->err && m->err != E_COLD)
-        end_step(m, m->err);
-    else
-        pool_call(st->owner->loop, store_queue(st, m->source, DIR_BACKGROUND), &m->job, read_piece,
-                  on_piece_read);
+    if (err && err != E_COLD) {
+        end_step(m, err);
+    } else if (!m->range.file) {
+        run_job(m, append_piece, end_piece);
+    } else {
+        m->range.origin = &open_log_dir(m->source)->for_moves;
+        m->read.read = err ? NULL : read_piece;
+        read_job_start(&m->read, st->owner->loop, &m->range, on_piece_read);
+        log_range_drop(&m->range);
+    }
 }
 
 /* ---- the switch, on the loop ---- */
@@ -475,6 +469,7 @@ static enum err switch_logs(struct directory_move *m)
     heap_free(st->heap, name);
     if (err)
         return err;
+    ASSERT(reservation_is_granted(&m->reservation, o) && log_end(m->log) == log_end(old));
     log_configure(m->log, log_settings(old));
     log_configure(old, &m->config);
     store_replace_log(st, o, m->log, m->target->dir);
@@ -497,7 +492,7 @@ static void enter_next_phase(struct directory_move *m, enum err err)
 
 static void on_source_reserved(struct msg *call)
 {
-    struct directory_move *m = container_of(call, struct directory_move, job.call);
+    struct directory_move *m = container_of(call, struct directory_move, write.pool.call);
 
     m->reserved_pieces = 0;
     enter_next_phase(m, E_OK);
@@ -546,7 +541,7 @@ static void end_phase(struct directory_move *m)
     case PREPARED:
         m->reserved = m->source;
         store_reserve(m->source, &m->reservation,
-                      call_begin(m->store->owner->loop, &m->job.call, on_source_reserved));
+                      call_begin(m->store->owner->loop, &m->write.pool.call, on_source_reserved));
         break;
     case RESERVED:
         if ((err = log_inherit_claim(m->log, m->source->log)))
@@ -580,6 +575,7 @@ static void begin_step(struct directory_move *m)
 {
     const struct log *log = m->source ? m->source->log : NULL;
 
+    ASSERT(!m->busy && m->target->turn == m && !log_is_lent(m->log));
     m->busy = true;
     if (m->phase == SWITCHED) {
         run_job(m, sync_old_name, on_old_name_synced);
@@ -692,7 +688,7 @@ static void cancel_move(struct directory_move *m)
 
 static void on_stale_rows_replaced(struct msg *call)
 {
-    run_job(container_of(call, struct directory_move, job.call), open_copy, enter_next_phase);
+    run_job(container_of(call, struct directory_move, write.pool.call), open_copy, enter_next_phase);
 }
 
 /* `name` is that of an intact copy, or NULL. */
@@ -715,7 +711,8 @@ static void move_begin(struct store *st, struct open_log *o, int dir, const char
     o->move = m;
     st->moves->n_moves++;
     m->busy = true;
-    stale_rows_replace(st, dir, o->stored, call_begin(st->owner->loop, &m->job.call, on_stale_rows_replaced));
+    stale_rows_replace(st, dir, o->stored,
+                       call_begin(st->owner->loop, &m->write.pool.call, on_stale_rows_replaced));
 }
 
 void directory_move_start(struct move_request *r, struct open_log *o)

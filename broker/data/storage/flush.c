@@ -16,7 +16,7 @@ struct dir_flush {
     struct flusher *flusher;
     struct list due; /* log_flush.due */
     bool busy;       /* a sync is about to begin, or is running */
-    struct sync_job sync;
+    struct write_job sync;
     int n_files;                     /* that stay open for this sync and the due ones */
     VECTOR(struct msg *) file_waits; /* only while it is busy */
 };
@@ -26,50 +26,6 @@ struct flush_wait {
     int64_t end; /* of the log when the call came */
     struct msg *call;
 };
-
-/* ---- one sync ---- */
-
-bool sync_job_add(struct store *st, struct sync_job *j, struct open_log *o, enum log_sync_how how)
-{
-    if (!store_job_begin(o))
-        return false;
-    if (j->logs.n == 0)
-        j->sync = log_sync_begin(st->io, how);
-    j->how = how;
-    *vector_add(st->heap, &j->logs) = o;
-    log_sync_add(j->sync, o->log);
-    return true;
-}
-
-void sync_job_run(struct pool_job *job)
-{
-    struct sync_job *j = container_of(job, struct sync_job, job);
-    const int64_t began = loop_clock(job->loop);
-
-    log_sync_run(j->sync);
-    j->took_ns = loop_clock(job->loop) - began;
-}
-
-const struct dir_syncs *store_dir_syncs(const struct store *st, int dir)
-{
-    return &st->dirs[dir].syncs;
-}
-
-void sync_job_end(struct store *st, struct sync_job *j, void (*each)(struct open_log *o, enum err err))
-{
-    struct dir_syncs *syncs = &st->dirs[j->logs.v[0]->stored->dir].syncs;
-    enum err err = log_sync_end(j->sync);
-
-    histogram_add(j->how == LOG_SYNC_DATA ? &syncs->flushes : &syncs->checkpoints, j->took_ns);
-    if (err)
-        TRACE(st->io, sync_failed, j->logs.n);
-    for (int i = 0; i < j->logs.n; i++) {
-        if (each)
-            each(j->logs.v[i], open_log_own_error(j->logs.v[i], err));
-        store_job_end(j->logs.v[i]);
-    }
-    vector_drop(st->heap, &j->logs);
-}
 
 /* ---- descriptors ---- */
 
@@ -139,7 +95,7 @@ static void add_to_next_sync(struct open_log *o)
         return;
     d->busy = true;
     f->n_busy++;
-    loop_post(f->loop, &d->sync.job.call, begin_sync); /* after the appends that are queued now */
+    loop_post(f->loop, &d->sync.pool.call, begin_sync); /* after the appends that are queued now */
 }
 
 /* A call that came during the sync, and needs more than it has covered, has made the log due again. */
@@ -166,7 +122,7 @@ static void continue_or_rest(struct dir_flush *d)
         loop_return(d->file_waits.v[i]);
     vector_drop(f->store->heap, &d->file_waits);
     if (!list_empty(&d->due)) {
-        loop_post(f->loop, &d->sync.job.call, begin_sync);
+        loop_post(f->loop, &d->sync.pool.call, begin_sync);
         return;
     }
     d->busy = false;
@@ -174,17 +130,14 @@ static void continue_or_rest(struct dir_flush *d)
         loop_return(f->stopped);
 }
 
-static void end_sync(struct msg *call)
+static void end_sync(struct write_job *job, enum err err)
 {
-    struct dir_flush *d = container_of(call, struct dir_flush, sync.job.call);
-
-    sync_job_end(d->flusher->store, &d->sync, on_log_synced);
-    continue_or_rest(d);
+    continue_or_rest(container_of(job, struct dir_flush, sync));
 }
 
 static void begin_sync(struct msg *msg)
 {
-    struct dir_flush *d = container_of(msg, struct dir_flush, sync.job.call);
+    struct dir_flush *d = container_of(msg, struct dir_flush, sync.pool.call);
     struct flusher *f = d->flusher;
     struct open_log *o;
 
@@ -194,15 +147,14 @@ static void begin_sync(struct msg *msg)
             add_to_next_sync(o);
         else if (log_synced(o->log) == log_end(o->log)) /* by an earlier sync */
             on_log_synced(o, E_OK);
-        else if (sync_job_add(f->store, &d->sync, o, LOG_SYNC_DATA))
+        else if (write_job_add_sync(&d->sync, o, LOG_SYNC_DATA))
             o->flush.running = true;
         else
             o->flush.postponed = true;
         count_files(o);
     }
-    if (d->sync.logs.n > 0)
-        pool_call(f->loop, store_queue(f->store, d->sync.logs.v[0], DIR_SYNC), &d->sync.job, sync_job_run,
-                  end_sync);
+    if (d->sync.to_sync.n > 0)
+        write_job_start(&d->sync, open_log_dir(d->sync.to_sync.v[0]), DIR_SYNC, NULL, end_sync);
     else
         continue_or_rest(d);
 }
@@ -292,6 +244,7 @@ struct flusher *flusher_new(struct store *st)
     f->dirs = heap_alloc(st->heap, (size_t)st->n_dirs * sizeof(*f->dirs));
     for (int i = 0; i < st->n_dirs; i++) {
         f->dirs[i].flusher = f;
+        f->dirs[i].sync.log_synced = on_log_synced;
         list_init(&f->dirs[i].due);
     }
     list_init(&f->timed);

@@ -1,4 +1,4 @@
-/* Syncs the logs of one serving loop in the pool: when a request waits for that, and when flush.ms has expired.
+/* Syncs the logs of one serving loop in the pool: when a request waits for that (store_flush()), and when flush.ms has expired.
  *
  * This is a group commit for each log directory. The logs that became due during one turn of the loop share one sync, and those that become
  * due while it runs share the next one. So a slow directory delays no other.
@@ -8,23 +8,6 @@
  * Order:  after a sync, store_ops.log_synced runs before the calls are returned. */
 #pragma once
 #include "broker/data/storage/store.h"
-
-/* ---- one sync of open logs, which lie in the same directory; also for the checkpointer ---- */
-
-struct sync_job {
-    struct pool_job job;
-    struct log_sync *sync;
-    enum log_sync_how how;
-    int64_t took_ns;
-    VECTOR(struct open_log *) logs;
-};
-bool sync_job_add(struct store *st, struct sync_job *j, struct open_log *o,
-                  enum log_sync_how how); /* false: the log is reserved */
-void sync_job_run(struct pool_job *job);  /* in the pool */
-/* Ends the sync of a job that has logs. If there is an `each`, it is called for each log. The job is empty afterwards. */
-void sync_job_end(struct store *st, struct sync_job *j, void (*each)(struct open_log *o, enum err err));
-
-/* ---- flushes; store_flush() in store.h asks for one ---- */
 
 /* Part of each open log. */
 struct log_flush {

@@ -1,9 +1,134 @@
-/* Keeps the pool's jobs on one log from disturbing each other (store.h, "work in the pool"). */
 #include "broker/data/storage/store_internal.h"
+#include "log/lend.h"
 
-struct pool_queue *store_queue(const struct store *st, const struct open_log *o, enum dir_work kind)
+/* ---- reading ---- */
+
+static enum err read_range(struct read_job *job)
 {
-    return &st->dirs[o->stored->dir].queues[kind];
+    const struct log_range *range = &job->range;
+    enum err err = range->origin->load ? range->origin->load(range->origin, range) : E_OK;
+
+    if (!err)
+        err = job->read ? job->read(job) : file_warm(range->file, range->at, range->len);
+    if (err && range->origin->failed)
+        range->origin->failed(range->origin, err);
+    return err;
+}
+
+static void run_read_job(struct pool_job *pool)
+{
+    struct read_job *job = container_of(pool, struct read_job, pool);
+
+    job->err = job->canceled && atomic_load(job->canceled) ? E_CANCELED : read_range(job);
+    file_unref(job->range.file);
+}
+
+void read_job_start(struct read_job *job, struct loop *here, const struct log_range *range, msg_fn done)
+{
+    ASSERT(range->file && range->origin);
+    job->range = *range;
+    file_ref(range->file);
+    pool_call(here, range->origin->queue, &job->pool, run_read_job, done);
+}
+
+/* ---- writing ---- */
+
+bool write_job_add_sync(struct write_job *job, struct open_log *o, enum log_sync_how how)
+{
+    ASSERT(!job->dir && (!job->sync || job->how == how));
+    if (!store_job_begin(o))
+        return false;
+    if (!job->sync)
+        job->sync = log_sync_begin(o->store->io, how);
+    job->how = how;
+    *vector_add(o->store->heap, &job->to_sync) = o;
+    log_sync_add(job->sync, o->log);
+    return true;
+}
+
+struct log *write_job_borrow(struct write_job *job, struct store *st, struct log *log)
+{
+    ASSERT(!job->dir);
+    if (!job->fork)
+        job->fork = log_env_fork(st->env);
+    return log_lend(log, job->fork);
+}
+
+static void run_sync(struct write_job *job)
+{
+    int64_t began;
+
+    if (job->how == LOG_SYNC_ALL) /* no request waits for it, so it takes the time to spare appends */
+        log_sync_write_back(job->sync);
+    began = loop_clock(job->pool.loop);
+    log_sync_run(job->sync);
+    job->sync_ns = loop_clock(job->pool.loop) - began;
+}
+
+static void run_write_job(struct pool_job *pool)
+{
+    struct write_job *job = container_of(pool, struct write_job, pool);
+
+    if (job->sync)
+        run_sync(job);
+    job->err = job->work ? job->work(job) : E_OK;
+}
+
+static void end_sync(struct write_job *job)
+{
+    struct store_dir *dir = job->dir;
+    const enum err err = log_sync_end(job->sync);
+
+    histogram_add(job->how == LOG_SYNC_DATA ? &dir->syncs.flushes : &dir->syncs.checkpoints, job->sync_ns);
+    if (err)
+        TRACE(dir->store->io, sync_failed, job->to_sync.n);
+    for (int i = 0; i < job->to_sync.n; i++) {
+        struct open_log *o = job->to_sync.v[i];
+
+        ASSERT(open_log_dir(o) == dir); /* a move would have needed a reservation */
+        if (job->log_synced)
+            job->log_synced(o, open_log_own_error(o, err));
+        store_job_end(o);
+    }
+    vector_drop(dir->store->heap, &job->to_sync);
+}
+
+static void end_write_job(struct msg *call)
+{
+    struct write_job *job = container_of(call, struct write_job, pool.call);
+
+    if (job->sync)
+        end_sync(job);
+    if (job->fork) {
+        log_env_join(job->fork);
+        retention_files_renamed(job->dir->store->retention);
+    }
+    job->sync = NULL;
+    job->fork = NULL;
+    job->dir = NULL;
+    job->done(job, job->err);
+}
+
+void write_job_start(struct write_job *job, struct store_dir *dir, enum dir_work kind, write_work_fn work,
+                     write_done_fn done)
+{
+    ASSERT(!job->dir && (work || job->sync));
+    job->dir = dir;
+    job->work = work;
+    job->done = done;
+    pool_call(dir->store->owner->loop, &dir->queues[kind], &job->pool, run_write_job, end_write_job);
+}
+
+const struct dir_syncs *store_dir_syncs(const struct store *st, int dir)
+{
+    return &st->dirs[dir].syncs;
+}
+
+/* ---- reservations ---- */
+
+bool reservation_is_granted(const struct log_reservation *r, const struct open_log *o)
+{
+    return o->reservations.next == &r->link && o->n_jobs == 0;
 }
 
 static void grant_first_reservation(struct open_log *o)
@@ -16,6 +141,7 @@ bool store_job_begin(struct open_log *o)
 {
     if (!list_empty(&o->reservations))
         return false;
+    ASSERT(!log_is_lent(o->log));
     o->n_jobs++;
     return true;
 }
@@ -40,7 +166,7 @@ void store_reserve(struct open_log *o, struct log_reservation *r, struct msg *ca
 
 void store_release(struct open_log *o)
 {
-    ASSERT(!list_empty(&o->reservations));
+    ASSERT(!list_empty(&o->reservations) && !log_is_lent(o->log));
     list_remove(o->reservations.next);
     flush_resume(o);
     retention_resume(o);
@@ -51,7 +177,7 @@ void store_release(struct open_log *o)
 
 /* `done` may free the job, and its reservation with it. It counts as a job on the log, so the calls that it returns arrive before the next
  * reservation is granted, and don't find the log lent again. */
-static void end_job(struct log_job *job, enum err err)
+static void end_job(struct exclusive_job *job, enum err err)
 {
     struct open_log *o = job->open;
 
@@ -62,26 +188,24 @@ static void end_job(struct log_job *job, enum err err)
     store_job_end(o);
 }
 
-static void work_on_lent_log(struct pool_job *pool)
+static enum err work_on_lent_log(struct write_job *write)
 {
-    struct log_job *job = container_of(pool, struct log_job, pool);
+    struct exclusive_job *job = container_of(write, struct exclusive_job, write);
+    const enum err err = log_is_loaded(job->lent) ? log_restore_dir(job->lent)
+                                                  : store_read_files(write->dir->store->io, job->lent,
+                                                                     &job->from, &job->was_stray);
 
-    job->err = log_is_loaded(job->lent)
-                   ? log_restore_dir(job->lent)
-                   : store_read_files(job->store->io, job->lent, &job->from, &job->was_stray);
-    if (!job->err && !job->was_stray)
-        job->err = job->work(job, job->lent);
+    return err || job->was_stray ? err : job->work(job, job->lent);
 }
 
 static void on_log_reserved(struct msg *call);
 
-static void on_work_done(struct msg *call)
+static void on_work_done(struct write_job *write, enum err err)
 {
-    struct log_job *job = container_of(call, struct log_job, pool.call);
-    struct store *st = job->store;
+    struct exclusive_job *job = container_of(write, struct exclusive_job, write);
+    struct store *st = job->open->store;
     struct open_log *o = job->open;
 
-    log_env_join(job->fork);
     st->dirty = true;
     if (job->was_stray) { /* the checkpoint files may have the rows of the directory that was set aside */
         stale_rows_add_above(st, o->stored, 0, 0);
@@ -90,40 +214,38 @@ static void on_work_done(struct msg *call)
         if (!st->stopping)
             set_aside_files_note_added(st->set_aside, st->dirs[o->stored->dir].log_dir->path);
     }
-    if (job->was_stray && !job->err) { /* its own work is still to do */
-        on_log_reserved(call);
+    if (job->was_stray && !err) { /* its own work is still to do */
+        on_log_reserved(&write->pool.call);
         return;
     }
     if (o->stored->open == o)
         scrubber_check_log(st->scrubber, o->stored, false);
     if (o->user)
         st->ops->log_synced(st->owner, o->user);
-    end_job(job, job->err);
-    retention_files_renamed(st->retention);
+    end_job(job, err);
 }
 
 static void begin_job(struct msg *call)
 {
-    struct log_job *job = container_of(call, struct log_job, pool.call);
-    struct store *st = job->store;
+    struct exclusive_job *job = container_of(call, struct exclusive_job, write.pool.call);
+    struct store *st = job->open->store;
     const struct stored_partition *s = job->open->stored;
 
+    ASSERT(reservation_is_granted(&job->reservation, job->open));
     if ((!s->open && !s->opening) || (job->begin && !job->begin(job))) {
         end_job(job, E_CANCELED);
         return;
     }
     job->from = store_log_start(st, job->open);
     job->was_stray = false;
-    job->fork = log_env_fork(st->env);
-    job->lent = log_lend(job->open->log, job->fork);
-    pool_call(st->owner->loop, store_queue(st, job->open, job->queue), &job->pool, work_on_lent_log,
-              on_work_done);
+    job->lent = write_job_borrow(&job->write, st, job->open->log);
+    write_job_start(&job->write, open_log_dir(job->open), job->queue, work_on_lent_log, on_work_done);
 }
 
 static void on_log_reserved(struct msg *call)
 {
-    struct log_job *job = container_of(call, struct log_job, pool.call);
-    struct store *st = job->store;
+    struct exclusive_job *job = container_of(call, struct exclusive_job, write.pool.call);
+    struct store *st = job->open->store;
     const struct stored_partition *s = job->open->stored;
 
     job->open->truncates_to = job->truncates_to;
@@ -135,9 +257,9 @@ static void on_log_reserved(struct msg *call)
         begin_job(call);
 }
 
-void store_run(struct store *st, struct open_log *o, struct log_job *job)
+void exclusive_job_start(struct exclusive_job *job, struct open_log *o)
 {
-    job->store = st;
     job->open = o;
-    store_reserve(o, &job->reservation, call_begin(st->owner->loop, &job->pool.call, on_log_reserved));
+    store_reserve(o, &job->reservation,
+                  call_begin(o->store->owner->loop, &job->write.pool.call, on_log_reserved));
 }

@@ -11,7 +11,7 @@
 #include "config/topic_config.h"
 
 struct load {
-    struct log_job job;
+    struct exclusive_job job;
     struct store *store;
     enum partition_use use;
     bool counted;              /* in store.n_loading */
@@ -161,7 +161,7 @@ static bool must_sync(const struct log *log)
     return log_settings(log)->durable && log_synced(log) < log_end(log);
 }
 
-static bool begin_load(struct log_job *job)
+static bool begin_load(struct exclusive_job *job)
 {
     struct load *l = container_of(job, struct load, job);
     const struct open_log *o = job->open;
@@ -174,7 +174,7 @@ static bool begin_load(struct log_job *job)
 }
 
 /* A failed preparation doesn't fail the load: the partition can be read, and its next append tries again. */
-static enum err run_load(struct log_job *job, struct log *log)
+static enum err run_load(struct exclusive_job *job, struct log *log)
 {
     const struct load *l = container_of(job, struct load, job);
     enum err err = must_sync(log) ? log_sync(&log, 1, LOG_SYNC_DATA) : E_OK;
@@ -228,14 +228,14 @@ static bool end_opening(struct store *st, struct open_log *o, enum err err)
     return true;
 }
 
-static void on_load_done(struct log_job *job, enum err err)
+static void on_load_done(struct exclusive_job *job, enum err err)
 {
     struct load *l = container_of(job, struct load, job);
     struct store *st = l->store;
     struct open_log *o = job->open;
 
     if (err != E_CANCELED && o->stored->opening == o && !end_opening(st, o, err)) {
-        store_run(st, o, job);
+        exclusive_job_start(job, o);
         return;
     }
     if (l->call)
@@ -253,12 +253,13 @@ static struct load *start_load(struct store *st, struct open_log *o, enum dir_wo
 {
     struct load *l = heap_alloc(st->heap, sizeof(*l));
 
-    l->job = (struct log_job){.queue = queue, .begin = begin_load, .work = run_load, .done = on_load_done};
+    l->job =
+        (struct exclusive_job){.queue = queue, .begin = begin_load, .work = run_load, .done = on_load_done};
     l->store = st;
     l->counted = !o->user;
     if (l->counted)
         count_loads(st, 1);
-    store_run(st, o, &l->job);
+    exclusive_job_start(&l->job, o);
     return l;
 }
 

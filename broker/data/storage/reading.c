@@ -1,4 +1,4 @@
-/* The pool's part of reading a log: it loads the ranges that aren't in the page cache, and rebuilds wrong indexes (log/cold.h). */
+/* What a read leaves to the store (log/cold.h): ranges that aren't in the page cache, and wrong indexes. */
 #include "broker/data/storage/store_internal.h"
 
 /* ---- cold ranges ---- */
@@ -19,58 +19,45 @@ static void on_read_failed(struct msg *msg)
     heap_free(st->heap, f);
 }
 
-struct store_dir *store_dir_of(const struct store *st, const struct open_log *o)
+static void post_read_failure(struct range_origin *origin, enum err err)
 {
-    return &st->dirs[o->stored->dir];
+    struct store_dir *dir = container_of(origin, struct store_dir, for_requests);
+    struct read_failure *f = heap_alloc(dir->store->heap, sizeof(*f));
+
+    *f = (struct read_failure){.dir = dir, .err = err};
+    loop_post(dir->store->owner->loop, &f->msg, on_read_failed);
 }
 
-static void warm_range(struct pool_job *pool)
+void store_dir_init_origins(struct store_dir *dir)
 {
-    struct warm_job *job = container_of(pool, struct warm_job, pool);
-    const struct store *st = job->dir->store;
-    struct read_failure *f;
-
-    if (job->canceled && atomic_load(job->canceled))
-        job->err = E_CANCELED;
-    else
-        job->err = job->read ? job->read(job) : file_warm(job->range.file, job->range.at, job->range.len);
-    file_unref(job->range.file);
-    if (!job->err || job->err == E_CANCELED)
-        return;
-    f = heap_alloc(st->heap, sizeof(*f));
-    *f = (struct read_failure){.dir = job->dir, .err = job->err};
-    loop_post(st->owner->loop, &f->msg, on_read_failed);
-    job->err = E_KAFKA_STORAGE_ERROR;
+    dir->for_requests = (struct range_origin){.queue = &dir->queues[DIR_READ], .failed = post_read_failure};
+    dir->for_moves = (struct range_origin){.queue = &dir->queues[DIR_BACKGROUND]};
 }
 
-void store_warm(struct loop *here, struct store_dir *dir, const struct log_range *range, struct warm_job *job,
-                msg_fn done)
+struct range_origin *open_log_origin(const struct open_log *o)
 {
-    job->dir = dir;
-    job->range = *range;
-    file_ref(range->file);
-    pool_call(here, &dir->queues[DIR_READ], &job->pool, warm_range, done);
+    return &open_log_dir(o)->for_requests;
 }
 
 /* ---- wrong indexes ---- */
 
-static enum err reindex_log(struct log_job *job, struct log *log)
+static enum err reindex_log(struct exclusive_job *job, struct log *log)
 {
     return log_reindex(log);
 }
 
 /* The log has dealt with any error: it is offline, or readers do without the index. */
-static void on_log_reindexed(struct log_job *job, enum err err)
+static void on_log_reindexed(struct exclusive_job *job, enum err err)
 {
     job->open->reindexing = false;
-    heap_free(job->store->heap, job);
+    heap_free(job->open->store->heap, job);
 }
 
 bool store_reindex(void *store, struct log *log)
 {
     struct store *st = store;
     const struct stored_partition *s = map_get(&st->partitions, SLICE(log_name(log)));
-    struct log_job *job;
+    struct exclusive_job *job;
 
     if (!s || !s->open || st->stopping)
         return false;
@@ -78,8 +65,8 @@ bool store_reindex(void *store, struct log *log)
         return true;
     s->open->reindexing = true;
     job = heap_alloc(st->heap, sizeof(*job));
-    *job = (struct log_job){.queue = DIR_OPEN, .work = reindex_log, .done = on_log_reindexed};
-    store_run(st, s->open, job);
+    *job = (struct exclusive_job){.queue = DIR_OPEN, .work = reindex_log, .done = on_log_reindexed};
+    exclusive_job_start(job, s->open);
     return true;
 }
 

@@ -613,6 +613,7 @@ struct store *store_new(struct log_storage *storage, struct serving_loop *owner,
                                          .queues = &queues[i * DIR_WORK_KINDS],
                                          .id = dir->meta.directory_id,
                                          .failure_known = ATOMIC_FLAG_INIT};
+        store_dir_init_origins(&st->dirs[i]);
         checkpoint_init(&st->dirs[i].stale_rows.replaced_by, st->heap, 0);
         list_init(&st->dirs[i].backlog);
         list_init(&st->dirs[i].unloading);

@@ -9,7 +9,7 @@
  *         ended and its reservations are released. */
 #pragma once
 #include "base/histogram.h"
-#include "base/pool.h"
+#include "broker/data/storage/jobs.h"
 #include "broker/node/partition_id.h"
 #include "log/log.h"
 
@@ -26,7 +26,7 @@ struct store_ops {
     void (*closing)(struct serving_loop *owner, struct partition *p); /* store_close() takes its log away */
     int64_t (*high_watermark)(const struct partition *p);
     void (*log_replaced)(struct partition *p); /* by its copy in another directory */
-    void (*log_synced)(struct serving_loop *owner, struct partition *p);  /* or changed by store_run() */
+    void (*log_synced)(struct serving_loop *owner, struct partition *p);  /* or changed by a job */
     void (*log_damaged)(struct serving_loop *owner, struct partition *p); /* as log_env_config.damaged */
     void (*log_failed)(struct partition *p);                              /* as log_env_config.log_failed */
     void (*dir_failed)(struct serving_loop *owner, const struct log_dir *dir);
@@ -103,75 +103,10 @@ bool store_is_journal_blocked(const struct store *st); /* dir_watch.h */
 /* Adds the epochs of the entry that the partition had when the node started, if any. */
 void store_find_epochs(const struct store *st, const struct partition_id *id, struct epochs *out);
 
-/* ---- work in the pool ---- */
-
-/* Each log directory has a queue for each kind of work, which all loops share. So a slow disk delays no other directory, and slow syncs
- * delay no reads. */
-enum dir_work {
-    DIR_SYNC,       /* syncs that a request waits for */
-    DIR_READ,       /* reads that a request waits for */
-    DIR_OPEN,       /* loading a log for a request, truncating one, and rebuilding its indexes */
-    DIR_CREATE,     /* creating the files of a new log, which takes a sync only where Kafka has run */
-    DIR_BACKLOG,    /* loading the logs that no request waits for */
-    DIR_WRITE_BACK, /* write_back.h */
-    DIR_BACKGROUND, /* checkpoints, deletions, compaction, moves */
-    DIR_WORK_KINDS
-};
-struct pool_queue *store_queue(const struct store *st, const struct open_log *o, enum dir_work kind);
-
-/* Several jobs of the pool may use a log's files while its loop appends and reads. Work that would disturb them, such as deleting or
- * truncating the log, reserves it first. A reservation is granted when the jobs have ended and the earlier reservations are released.
- * It cancels retention and compaction of the log (tasks.h). */
-bool store_job_begin(struct open_log *o); /* false: the log is reserved, or is about to be */
-void store_job_end(struct open_log *o);
-struct log_reservation {
-    struct list link;
-    struct msg *call;
-};
-void store_reserve(struct open_log *o, struct log_reservation *r,
-                   struct msg *call); /* returns `call` when it is granted */
-void store_release(struct open_log *o);
-
-/* A job that has a log to itself, and may make any call of log.h except those that free it. store_run() reserves the log, lends it to the
- * pool (log.h, "lending"), takes it back, releases it, and calls `done`. Meanwhile the partition isn't ready, so its requests wait.
- * A log whose files haven't been read yet is loaded first. The job is skipped if the partition was deleted before its turn. */
-struct log_job {
-    enum dir_work queue;
-    bool (*begin)(struct log_job *job); /* when the log is reserved; false skips `work`. May be NULL */
-    enum err (*work)(struct log_job *job, struct log *log); /* in the pool */
-    void (*done)(struct log_job *job, enum err err); /* may free the job. E_CANCELED: `work` was skipped */
-    const int64_t *truncates_to;                     /* NULL: `work` removes nothing from the log's end */
-    struct open_log *open;                           /* set by store_run() */
-    struct store *store;                             /* set by store_run() */
-    /* ---- jobs.c's own ---- */
-    struct log_reservation reservation;
-    struct pool_job pool;
-    struct log_env *fork;
-    struct log *lent;
-    struct log_start from;
-    bool was_stray; /* its directory was another topic's, and was renamed */
-    enum err err;
-};
-void store_run(struct store *st, struct open_log *o, struct log_job *job);
-
 /* ---- reading (reading.c) ---- */
 
-struct store_dir; /* a log directory, as one store sees it; it lives as long as the store */
-struct store_dir *store_dir_of(const struct store *st, const struct open_log *o);
-
-struct warm_job {
-    struct pool_job pool;
-    const atomic_bool *canceled; /* if this is set before the job's turn, nothing is read. May be NULL */
-    enum err err;                /* the result: E_OK, E_CANCELED, or E_KAFKA_STORAGE_ERROR */
-    /* Reads `range` in the pool, if the caller needs the bytes. May be NULL. */
-    enum err (*read)(struct warm_job *job);
-    struct log_range range;
-    struct store_dir *dir;
-};
-/* Has the pool load a range of a log into the page cache; then `done` gets job->pool.call. On any serving loop. The caller may drop its
- * range at once. */
-void store_warm(struct loop *here, struct store_dir *dir, const struct log_range *range, struct warm_job *job,
-                msg_fn done);
+struct range_origin *open_log_origin(
+    const struct open_log *o); /* of its ranges; it lives as long as the store */
 /* A read that finds a wrong index returns E_PENDING, and the pool rebuilds the index. This is true until the pool has finished.
  * store_prepare() waits for that. */
 bool open_log_is_reindexing(const struct open_log *o);

@@ -30,6 +30,7 @@ struct store_dir {
     struct uuid id; /* zero: the directory couldn't be read at the start */
     uint32_t n_partitions;
     struct pool_queue *queues; /* one for each enum dir_work */
+    struct range_origin for_requests, for_moves;
     bool close_failed;
     bool changed; /* since its last checkpoint began */
     struct stale_rows stale_rows;
@@ -41,7 +42,7 @@ struct store_dir {
     int n_unload_jobs;
     struct msg start_unloading;
     bool unloading_posted;
-    struct dir_syncs syncs; /* flush.c changes it */
+    struct dir_syncs syncs; /* jobs.c changes it */
 };
 
 /* A partition that has, or will have, a directory. */
@@ -134,6 +135,11 @@ struct store {
     struct found_copies *found_copies;
 };
 
+static inline struct store_dir *open_log_dir(const struct open_log *o)
+{
+    return &o->store->dirs[o->stored->dir];
+}
+
 static inline const char *store_dir_path(const struct store *st, int dir)
 {
     return st->dirs[dir].log_dir->path;
@@ -190,6 +196,9 @@ bool store_may_have_directory(const struct store *st, struct slice name); /* for
 /* Keeps jobs off a new log until the removal of its predecessor with the same name has ended. */
 void store_follow_removal(struct store *st, struct open_log *o);
 
+/* ---- reading.c ---- */
+
+void store_dir_init_origins(struct store_dir *dir);
 bool store_reindex(void *store, struct log *log); /* log_env_config.needs_reindex */
 
 /* ---- checkpoints ---- */

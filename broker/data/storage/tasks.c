@@ -7,9 +7,15 @@ enum {
 
 static void advance_task(struct msg *call);
 
-static void work_on_task(struct pool_job *job)
+static enum err work_on_task(struct write_job *job)
 {
     log_task_work(container_of(job, struct store_task, job)->task);
+    return E_OK; /* the task keeps its result */
+}
+
+static void on_work_done(struct write_job *job, enum err err)
+{
+    advance_task(&job->pool.call);
 }
 
 static void start_work(struct timer *pause)
@@ -22,17 +28,18 @@ static void start_work(struct timer *pause)
     if (t->pausing)
         timer_set(loop, pause, loop_now(loop) + (ns < PAUSE_MAX_NS ? ns : PAUSE_MAX_NS));
     else
-        pool_call(loop, store_queue(t->store, t->open, DIR_BACKGROUND), &t->job, work_on_task, advance_task);
+        write_job_start(&t->job, open_log_dir(t->open), DIR_BACKGROUND, work_on_task, on_work_done);
 }
 
 static void advance_task(struct msg *call)
 {
-    struct store_task *t = container_of(call, struct store_task, job.call);
+    struct store_task *t = container_of(call, struct store_task, job.pool.call);
     struct store *st = t->store;
     struct open_log *o = t->open;
     int64_t start = log_start(o->log), synced = log_synced(o->log);
     enum err err = log_task_advance(t->task, io_wall_ms(st->io));
 
+    ASSERT(o->task == t && o->n_jobs > 0 && !log_is_lent(o->log));
     st->dirty |= log_start(o->log) != start || log_needs_sync(o->log, LOG_SYNC_ALL) ||
                  log_manifest_tip(o->log)->generation != o->stored->tip.generation;
     if (log_synced(o->log) != synced && o->user)
@@ -64,7 +71,7 @@ void store_task_start(struct store *st, struct open_log *o, struct store_task *t
     t->pausing = false;
     t->pause.fire = start_work;
     list_init(&t->pause.link);
-    loop_post(st->owner->loop, &t->job.call, advance_task);
+    loop_post(st->owner->loop, &t->job.pool.call, advance_task);
 }
 
 void store_task_cancel(struct open_log *o)

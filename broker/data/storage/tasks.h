@@ -1,6 +1,6 @@
-/* Runs a task of an open log (log/task.h), such as retention or compaction: its work in the pool, the rest on the log's loop.
+/* Runs a task of an open log (log/task.h), such as retention or compaction: each piece of work as a write job, the rest on the log's loop.
  * Loop:   the store's.
- * Order:  a log has one task at a time. It counts as a job, and a reservation cancels it (store.h).
+ * Order:  a log has one task at a time. It counts as a job, and a reservation cancels it (jobs.h).
  *         `done` is called once, and never inside store_task_start() or store_task_cancel().
  * Memory: embedded in its owner, who keeps it until `done`. */
 #pragma once
@@ -14,7 +14,7 @@ struct store_task {
     /* ---- tasks.c's own ---- */
     struct store *store;
     struct open_log *open;
-    struct pool_job job;
+    struct write_job job;
     struct timer pause;
     bool pausing;
 };

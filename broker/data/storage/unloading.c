@@ -31,10 +31,9 @@ struct unload {
 };
 
 struct unload_job {
-    struct pool_job pool;
+    struct write_job write;
     struct store_dir *dir;
     struct io *io;
-    struct log_env *fork;
     struct list logs; /* struct unload */
 };
 
@@ -92,9 +91,9 @@ static enum err set_log_aside(struct io *io, const struct stored_partition *s, s
     return err;
 }
 
-static void unload_logs(struct pool_job *pool)
+static enum err unload_logs(struct write_job *write)
 {
-    struct unload_job *job = container_of(pool, struct unload_job, pool);
+    struct unload_job *job = container_of(write, struct unload_job, write);
     struct log *closing[FINISH_MAX];
     int n = 0;
     enum err err;
@@ -107,16 +106,11 @@ static void unload_logs(struct pool_job *pool)
         else
             u->err = (u->ending == DELETE ? delete_log : set_log_aside)(job->io, u->open->stored, u->lent);
     }
-    log_deletions_sync(job->fork);
+    log_deletions_sync(write->fork);
     err = log_finish(closing, n);
-    list_each (it, &job->logs) {
-        struct unload *u = container_of(it, struct unload, link);
-
-        if (u->ending == CLOSE)
-            u->err = err;
-    }
     while (n > 0)
         (void)!log_release_files(closing[--n]);
+    return err;
 }
 
 /* ---- on the loop ---- */
@@ -164,7 +158,7 @@ static void end_unload(struct unload *u)
     struct store *st = u->store;
     struct open_log *o = u->open;
 
-    ASSERT(!o->move);
+    ASSERT(!o->move && !o->task && !o->user && reservation_is_granted(&u->reservation, o));
     if (u->ending == CLOSE)
         record_closed(st, u);
     else
@@ -188,7 +182,7 @@ static int logs_per_job(const struct store *st)
     return !st->closed ? REMOVALS_PER_JOB : n < 1 ? 1 : n < FINISH_MAX ? n : FINISH_MAX;
 }
 
-static void on_job_done(struct msg *call);
+static void on_job_done(struct write_job *write, enum err closing_err);
 
 static void start_jobs(struct msg *msg)
 {
@@ -199,17 +193,18 @@ static void start_jobs(struct msg *msg)
     while (!list_empty(&dir->unloading) && dir->n_unload_jobs < (st->closed ? CLOSING_JOBS : 1)) {
         struct unload_job *job = heap_alloc(st->heap, sizeof(*job));
 
-        *job = (struct unload_job){.dir = dir, .io = st->io, .fork = log_env_fork(st->env)};
+        *job = (struct unload_job){.dir = dir, .io = st->io};
         list_init(&job->logs);
         for (int n = logs_per_job(st); n > 0 && !list_empty(&dir->unloading); n--) {
             struct unload *u = list_first(&dir->unloading, struct unload, link);
 
             list_remove(&u->link);
             list_add(&job->logs, &u->link);
-            u->lent = log_lend(u->open->log, job->fork);
+            ASSERT(reservation_is_granted(&u->reservation, u->open));
+            u->lent = write_job_borrow(&job->write, st, u->open->log);
         }
         dir->n_unload_jobs++;
-        pool_call(st->owner->loop, &dir->queues[DIR_SYNC], &job->pool, unload_logs, on_job_done);
+        write_job_start(&job->write, dir, DIR_SYNC, unload_logs, on_job_done);
     }
 }
 
@@ -222,15 +217,18 @@ static void schedule_jobs(struct store_dir *dir)
     loop_post(dir->store->owner->loop, &dir->start_unloading, start_jobs);
 }
 
-static void on_job_done(struct msg *call)
+static void on_job_done(struct write_job *write, enum err closing_err)
 {
-    struct unload_job *job = container_of(call, struct unload_job, pool.call);
+    struct unload_job *job = container_of(write, struct unload_job, write);
     struct store *st = job->dir->store;
 
-    log_env_join(job->fork);
-    retention_files_renamed(st->retention);
-    list_each_safe (it, &job->logs)
-        end_unload(container_of(it, struct unload, link));
+    list_each_safe (it, &job->logs) {
+        struct unload *u = container_of(it, struct unload, link);
+
+        if (u->ending == CLOSE)
+            u->err = closing_err;
+        end_unload(u);
+    }
     job->dir->n_unload_jobs--;
     schedule_jobs(job->dir);
     heap_free(st->heap, job);

@@ -26,12 +26,11 @@ struct dir_writer {
     struct list due, small; /* log_write_back.link: with a block, and with less */
     struct timer timer;
     /* The step that is in the pool, if there are pieces. */
-    struct pool_job job;
+    struct write_job job;
     struct log_piece pieces[PIECES_MAX];
     int n_pieces;
     int64_t began_at, taken, written;
     bool began_with_excess;
-    enum err err;
 };
 
 struct write_back {
@@ -111,11 +110,11 @@ void write_back_forget(struct open_log *o)
 
 static void schedule_step(struct dir_writer *d);
 
-static void run_step(struct pool_job *job)
+static enum err run_step(struct write_job *job)
 {
     struct dir_writer *d = container_of(job, struct dir_writer, job);
 
-    d->err = log_pieces_write_back(d->all->store->io, d->pieces, d->n_pieces, &d->written);
+    return log_pieces_write_back(d->all->store->io, d->pieces, d->n_pieces, &d->written);
 }
 
 static int64_t warnings_due(int64_t back_pressure_ns)
@@ -140,9 +139,9 @@ static void measure_step(struct dir_writer *d)
               1e3 * (double)speed.bytes / (double)speed.ns);
 }
 
-static void end_step(struct msg *call)
+static void end_step(struct write_job *job, enum err err)
 {
-    struct dir_writer *d = container_of(call, struct dir_writer, job.call);
+    struct dir_writer *d = container_of(job, struct dir_writer, job);
     struct write_back *w = d->all;
 
     measure_step(d);
@@ -150,8 +149,8 @@ static void end_step(struct msg *call)
     d->backlog->due_bytes -= d->taken;
     while (d->n_pieces > 0)
         heap_free(w->store->heap, d->pieces[--d->n_pieces].path);
-    if (d->err)
-        log_dir_fail(w->store->env, d->dir->log_dir, d->err, "writing records to the disk");
+    if (err)
+        log_dir_fail(w->store->env, d->dir->log_dir, err, "writing records to the disk");
     if (--w->n_steps == 0 && w->stopped)
         loop_return(w->stopped);
     schedule_step(d);
@@ -200,7 +199,7 @@ static void begin_step(struct timer *timer)
     d->began_at = loop_now(d->all->loop);
     d->began_with_excess = backlog_excess(&b) > 0;
     d->all->n_steps++;
-    pool_call(d->all->loop, &d->dir->queues[DIR_WRITE_BACK], &d->job, run_step, end_step);
+    write_job_start(&d->job, d->dir, DIR_WRITE_BACK, run_step, end_step);
 }
 
 static void schedule_step(struct dir_writer *d)

@@ -1,5 +1,7 @@
 #include "tests/unit/log/clean_world.h"
 #include "log/log_internal.h"
+#include "log/read.h"
+#include "log/sync.h"
 #include <limits.h>
 #include <stdio.h>
 

@@ -1,6 +1,8 @@
 #include "tests/unit/log/log_world.h"
 #include "log/manifest_file.h"
 #include "log/marker.h"
+#include "log/read.h"
+#include "log/sync.h"
 
 void world_config(struct log_world *w)
 {

@@ -3,6 +3,8 @@
 #pragma once
 #include "log/checkpoint.h"
 #include "log/log.h"
+#include "log/read.h"
+#include "log/sync.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 

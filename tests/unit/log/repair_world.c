@@ -3,6 +3,8 @@
 #include "log/clean/clean.h"
 #include "log/log_internal.h"
 #include "log/marker.h"
+#include "log/read.h"
+#include "log/sync.h"
 
 enum { PIECE_BYTES = 700, PRODUCER = 7, RECORDS_MAX = 4 };
 

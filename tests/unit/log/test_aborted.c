@@ -2,6 +2,8 @@
 #include "log/aborted.h"
 #include "log/log_internal.h"
 #include "log/marker.h"
+#include "log/read.h"
+#include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,3 +1,4 @@
+#include "log/read.h"
 #include "tests/unit/log/clean_world.h"
 #include <limits.h>
 

@@ -2,6 +2,7 @@
 #include "log/clean/clean.h"
 #include "log/log_internal.h"
 #include "log/marker.h"
+#include "log/read.h"
 #include "tests/unit/log/clean_world.h"
 #include <stdlib.h>
 

@@ -1,5 +1,7 @@
 /* Disk corruption affects only the damaged batches. Reading them returns E_CORRUPT_MESSAGE, and the rest of the log and of its directory
  * stays available. */
+#include "log/read.h"
+#include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 #include <inttypes.h>
 #include <stdlib.h>

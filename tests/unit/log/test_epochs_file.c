@@ -1,4 +1,5 @@
 #include "log/epochs.h"
+#include "log/sync.h"
 #include "proto/bigend.h"
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/log_world.h"

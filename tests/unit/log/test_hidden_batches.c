@@ -1,4 +1,5 @@
 /* A destroyed header hides the batches behind it, which may be the last copy. The checkpoint still leads to some of them. */
+#include "log/read.h"
 #include "tests/unit/log/manifest_world.h"
 
 enum { LOSES_MANIFEST = 1, IS_KILLED = 2, LOSES_LAST_HEADER = 4, VARIANTS = 8 };

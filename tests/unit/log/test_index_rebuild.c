@@ -1,5 +1,6 @@
 /* Tests of rebuilding the indexes of old segments at startup. A crash must not leave a wrong index there, because no later recovery scans
  * these segments. */
+#include "log/sync.h"
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>

@@ -3,6 +3,7 @@
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/old_format.h"
+#include "log/sync.h"
 #include "proto/bigend.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>

@@ -1,4 +1,7 @@
 /* Tests lending a log to a fork of its environment. Borrower and lender take turns on one loop. */
+#include "log/lend.h"
+#include "log/read.h"
+#include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 
@@ -51,8 +54,8 @@ static void truncate_while_lent(struct run *r)
     calls = sim_file_calls(r->sim, 1);
     CHECK(log_end(w->log) == w->base[BATCHES] && log_size(w->log) == size);
     CHECK_EQ(log_read(w->log, 0, &limits, &range), E_PENDING);
-    CHECK_EQ(log_sync(&w->log, 1, LOG_SYNC_ALL), E_KAFKA_STORAGE_ERROR);
-    CHECK_EQ(log_truncate(w->log, 0), E_KAFKA_STORAGE_ERROR);
+    CHECK_EQ(log_sync(&w->log, 1, LOG_SYNC_ALL), E_LENT);
+    CHECK_EQ(log_truncate(w->log, 0), E_LENT);
     CHECK(sim_file_calls(r->sim, 1) == calls && log_env_files_open(w->env) == 0);
     log_env_join(r->fork);
     CHECK(log_end(w->log) == w->base[BATCHES / 2] && w->offline == 0);

@@ -1,4 +1,6 @@
 /* Tests of one log on the simulator, without disk faults. */
+#include "log/read.h"
+#include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 

@@ -1,4 +1,6 @@
 /* Tests of how often a log syncs, and of what it does when a sync fails. */
+#include "log/read.h"
+#include "log/sync.h"
 #include "tests/unit/log/kafka_rules.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>

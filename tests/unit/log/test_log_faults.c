@@ -2,6 +2,7 @@
  * 
  * After a power cut the log has at least the synced records, and after a process crash at least the appended ones. It never has more than
  * was attempted. Its content and its lookups match the model, and the next append gets the next offset. */
+#include "log/sync.h"
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/kafka_rules.h"
 #include "tests/unit/log/log_world.h"

@@ -1,5 +1,6 @@
 /* Compares a log with its model over random appends, syncs, checkpoints, truncations, idle periods, shutdowns and crashes. Also checks the
  * file formats byte for byte. */
+#include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 

@@ -2,6 +2,7 @@
 #include "base/whole_file.h"
 #include "log/damage/damage.h"
 #include "log/damage/scrub.h"
+#include "log/sync.h"
 #include "tests/unit/log/manifest_world.h"
 #include <stdlib.h>
 

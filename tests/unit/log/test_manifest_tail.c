@@ -2,6 +2,7 @@
 #include "base/whole_file.h"
 #include "log/damage/scrub.h"
 #include "log/damage/suspect.h"
+#include "log/sync.h"
 #include "tests/unit/log/manifest_world.h"
 #include <stdio.h>
 #include <stdlib.h>

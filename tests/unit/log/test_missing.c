@@ -1,6 +1,8 @@
 /* What a log's files have lost is in log_damage() once the log is opened, and a healthy log has nothing there. */
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
+#include "log/read.h"
+#include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 #include <inttypes.h>
 #include <stdlib.h>

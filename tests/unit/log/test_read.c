@@ -1,5 +1,6 @@
 /* Tests of what reading a log costs: file calls, the density of its index, and waits for the disk. */
 #include "log/cold.h"
+#include "log/read.h"
 #include "log/recent.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>

@@ -4,6 +4,7 @@
 #include "log/damage/compare.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
+#include "log/read.h"
 #include "log/retention.h"
 #include "log/snapshot_files.h"
 #include "tests/unit/log/repair_world.h"

@@ -1,6 +1,7 @@
 /* Tests repairs with a fault at each of their file calls. */
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
+#include "log/read.h"
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/repair_world.h"
 

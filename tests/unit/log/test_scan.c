@@ -3,6 +3,8 @@
 #include "log/damage/scan.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
+#include "log/read.h"
+#include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 
 #define FOLDER  WORLD_DIR "/" WORLD_LOG

@@ -4,6 +4,7 @@
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
 #include "log/snapshot_files.h"
+#include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>
 

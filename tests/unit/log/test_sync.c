@@ -1,4 +1,6 @@
 /* Tests syncs that run while the log is in use, and what a power cut leaves of appends that never wait for a sync. */
+#include "log/read.h"
+#include "log/sync.h"
 #include "log/unwritten.h"
 #include "tests/unit/log/log_world.h"
 

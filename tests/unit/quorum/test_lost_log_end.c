@@ -1,5 +1,6 @@
 /* A metadata log that has lost segments, or the end of one. */
 #include "base/trace.h"
+#include "log/sync.h"
 #include "quorum/opening.h"
 #include "quorum/quorum_files.h"
 #include "quorum/recover.h"

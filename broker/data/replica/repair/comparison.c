@@ -107,7 +107,7 @@ static bool take_facts(struct repair_round *r)
 
 /* ---- the verdict ---- */
 
-static enum err note_difference(struct log_job *job, struct log *log)
+static enum err note_difference(struct exclusive_job *job, struct log *log)
 {
     const struct repair_round *r = container_of(job, struct repair_round, job);
     struct refutation refutation = r->comparison.refutation;
@@ -121,7 +121,7 @@ static enum err note_difference(struct log_job *job, struct log *log)
     return err;
 }
 
-static void on_difference_noted(struct log_job *job, enum err err)
+static void on_difference_noted(struct exclusive_job *job, enum err err)
 {
     struct repair_round *r = container_of(job, struct repair_round, job);
 
@@ -136,8 +136,8 @@ static void refute_log(struct repair_round *r, struct offset_range wrong)
     COVER(verification_finds_a_difference);
     r->comparison.refutation = comparison_explain(&r->comparison.known, wrong);
     r->set_aside_room = store_set_aside_room(r->ps->store, r->partition->open);
-    r->job = (struct log_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
-    store_run(r->ps->store, r->partition->open, &r->job);
+    r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = note_difference, .done = on_difference_noted};
+    exclusive_job_start(&r->job, r->partition->open);
 }
 
 static void report_verdict(struct repair_round *r, const struct verdict *v, bool is_scanned)

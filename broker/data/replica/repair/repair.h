@@ -14,6 +14,7 @@
 #pragma once
 #include "base/io.h"
 #include "broker/data/replica/repair/repair_rules.h"
+#include "log/read.h"
 
 struct partition;
 struct partitions;

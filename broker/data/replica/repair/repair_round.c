@@ -43,7 +43,7 @@ void round_start_task(struct repair_round *r, struct store_task task)
 
 /* ---- a pass ---- */
 
-static enum err finish_log(struct log_job *job, struct log *log)
+static enum err finish_log(struct exclusive_job *job, struct log *log)
 {
     return repair_finish(container_of(job, struct repair_round, job)->pass, log);
 }
@@ -63,7 +63,7 @@ static void log_success(const struct repair_round *r, const struct log *log)
               r->supplier);
 }
 
-static void on_log_finished(struct log_job *job, enum err err)
+static void on_log_finished(struct exclusive_job *job, enum err err)
 {
     struct repair_round *r = container_of(job, struct repair_round, job);
 
@@ -95,8 +95,8 @@ static void end_pass(struct repair_round *r)
     if (r->is_task_running || r->reader.is_reading)
         return;
     if (outcome == OUTCOME_INSTALLED && r->partition) {
-        r->job = (struct log_job){.queue = DIR_OPEN, .work = finish_log, .done = on_log_finished};
-        store_run(r->ps->store, r->partition->open, &r->job);
+        r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = finish_log, .done = on_log_finished};
+        exclusive_job_start(&r->job, r->partition->open);
         return;
     }
     repair_drop(r->pass);
@@ -170,7 +170,7 @@ static int64_t pause_pass(struct store_task *t)
 }
 
 /* What is skipped without the operator's word is set aside: after a power cut, it may have the last copy of a record. */
-static enum err prepare_log(struct log_job *job, struct log *log)
+static enum err prepare_log(struct exclusive_job *job, struct log *log)
 {
     const struct repair_round *r = container_of(job, struct repair_round, job);
     enum err err = repair_prepare(log, &r->order);
@@ -181,7 +181,7 @@ static enum err prepare_log(struct log_job *job, struct log *log)
 }
 
 /* The job's reservation has ended any other task. If another has begun already, the next round tries again. */
-static void on_log_prepared(struct log_job *job, enum err err)
+static void on_log_prepared(struct exclusive_job *job, enum err err)
 {
     struct repair_round *r = container_of(job, struct repair_round, job);
     struct partition *p = round_partition(r);
@@ -205,8 +205,8 @@ static void try_next_pass(struct repair_round *r)
     if (p && repair_choose(&r->repair, &r->attempts, &r->order, r->sources)) {
         r->order.loaded_end = p->from_disk.end;
         r->set_aside_room = store_set_aside_room(r->ps->store, p->open);
-        r->job = (struct log_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
-        store_run(r->ps->store, p->open, &r->job);
+        r->job = (struct exclusive_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
+        exclusive_job_start(&r->job, p->open);
         return;
     }
     r->result.may_succeed_later |= repair_may_succeed_later(&r->repair, &r->attempts);

@@ -74,7 +74,7 @@ struct repair_round {
     struct round_options options;
     uint32_t truncations;
     int64_t set_aside_room; /* for the job */
-    struct log_job job;
+    struct exclusive_job job;
     bool is_task_running;
     struct comparison comparison;
     /* ---- repair_round.c's own ---- */

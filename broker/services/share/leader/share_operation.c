@@ -104,7 +104,7 @@ void share_ticket_round_ended(struct share_ticket *t)
 }
 
 struct piece_job {
-    struct warm_job warm;
+    struct read_job warm;
     struct share_ticket *ticket;
 };
 
@@ -127,7 +127,7 @@ static void warm_pieces(struct share_operation *v, struct share_ticket *t)
         job = arena_alloc(v->terms.arena, sizeof(*job));
         *job = (struct piece_job){.warm.canceled = v->is_abandoned, .ticket = t};
         v->n_awaited++;
-        store_warm(v->all->owner->loop, t->dir, &t->records.pieces.v[i], &job->warm, on_piece_warmed);
+        read_job_start(&job->warm, v->all->owner->loop, &t->records.pieces.v[i], on_piece_warmed);
     }
 }
 

@@ -30,8 +30,7 @@ struct share_ticket {
     struct share_operation *operation;
     struct share_partition *partition;
     struct list in_operation, in_queue, in_round;
-    uint64_t round;        /* the first one that began after the ticket was taken */
-    struct store_dir *dir; /* of the pieces */
+    uint64_t round; /* the first one that began after the ticket was taken */
 };
 
 struct share_operation {

@@ -27,9 +27,9 @@ static enum err find_led_partition(const struct share_partition *sp, struct part
 
 /* ---- jobs ---- */
 
+/* The reader is pending, and holds the partition until end_job(). */
 static void begin_job(struct share_partition *sp)
 {
-    sp->has_job = true;
     sp->refs++;
 }
 
@@ -39,7 +39,6 @@ static void end_job(struct record_reader *reader)
     enum err err = reader->err;
     struct partition *p;
 
-    sp->has_job = false;
     if (sp->phase != SHARE_UNLOADED && (err || (err = find_led_partition(sp, &p))))
         share_partition_unload(sp, err);
     share_partition_advance(sp);
@@ -49,9 +48,9 @@ static void end_job(struct record_reader *reader)
 /* Returns true if the log can be read now. Otherwise a job is under way. */
 static bool prepare_log(struct share_partition *sp)
 {
-    if (!sp->has_job && records_await_partition(&sp->reader, &sp->key.id) == E_PENDING)
+    if (!records_are_pending(&sp->reader) && records_await_partition(&sp->reader, &sp->key.id) == E_PENDING)
         begin_job(sp);
-    return !sp->has_job;
+    return !records_are_pending(&sp->reader);
 }
 
 /* ---- rounds with the coordinator ---- */
@@ -269,7 +268,6 @@ void share_partition_advance(struct share_partition *sp)
 
 void share_partition_acquire(struct share_partition *sp, struct share_ticket *t, struct share_budget *budget)
 {
-    const struct serving_loop *owner = sp->all->owner;
     struct share_read read = {.in_flight = &sp->in_flight,
                               .reader = &sp->reader,
                               .reads_committed = sp->key.group->settings.reads_committed,
@@ -280,7 +278,6 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
 
     if (find_led_partition(sp, &p) || !has_records(sp, p) || !prepare_log(sp))
         return;
-    t->dir = partition_dir(owner->partitions, p);
     read.partition = p;
     read.up_to = readable_end(sp, p);
     err = share_read(&read);

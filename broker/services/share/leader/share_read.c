@@ -60,8 +60,12 @@ static void add_batch_to_pieces(struct walk *w, int64_t at, size_t len)
         last->len += len;
     } else {
         held_files_add(w->read->budget->files, !last || last->file != w->range->file);
-        *vector_add(out->acquisition.arena, &out->pieces) = (struct log_range){
-            .file = file_ref(w->range->file), .at = at, .len = len, .warm = w->range->warm};
+        *vector_add(out->acquisition.arena, &out->pieces) =
+            (struct log_range){.file = file_ref(w->range->file),
+                               .origin = w->range->origin,
+                               .at = at,
+                               .len = len,
+                               .warm = w->range->warm};
     }
     w->marker_bytes = 0;
     w->read->budget->bytes -= (int64_t)len;

@@ -84,7 +84,6 @@ struct share_partition {
     struct share_state_call call;
     struct in_flight_write write;
 
-    bool has_job; /* the reader is pending */
     struct record_reader reader;
 };
 

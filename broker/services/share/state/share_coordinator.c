@@ -1,5 +1,6 @@
 /* The share coordinator's entry in the table of coordinator kinds. It wraps the pure core in broker/services/share/state/, gives it its settings
  * and the image, and prunes its log. */
+#include "broker/data/replica/records.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/share/state/share_states.h"
 
@@ -12,7 +13,8 @@ static void run_log_task(struct coordinator *c, const void *task)
 
     if (ends_checkpoint)
         share_states_end_checkpoint(c->core, c->end);
-    if (partition_find(ps, &(struct partition_id){c->topic_id, c->partition}, &p) || partition_is_lent(p))
+    if (partition_find(ps, &(struct partition_id){c->topic_id, c->partition}, &p) ||
+        !records_are_ready(p, partition_start(p)))
         return;
     synced = partition_synced(p);
     offset = ends_checkpoint

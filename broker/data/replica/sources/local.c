@@ -1,0 +1,53 @@
+/* The log on this broker's disk, as a source of records. */
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/sources/source.h"
+
+static enum err find_in_log(const struct partition *p, int64_t offset, const struct log_limits *limits,
+                            struct log_range *out)
+{
+    const enum err err = log_read(p->log, offset, limits, out);
+
+    out->origin = open_log_origin(p->open);
+    return err;
+}
+
+static enum err walk_log(const struct partition *p, const struct log_range *range, log_header_fn each,
+                         void *arg, struct log_range *cold)
+{
+    const enum err err = log_read_headers(p->log, range, each, arg, cold);
+
+    cold->origin = open_log_origin(p->open);
+    return err;
+}
+
+/* True if the record that was looked for may be among the damaged ones: they come just before the one that was found, or end the range. */
+static bool may_have_missed(const struct log *log, const struct log_search *s)
+{
+    return ranges_contain(log_damage(log),
+                          (s->found.offset < 0 || s->largest ? s->up_to : s->found.offset) - 1);
+}
+
+static enum err search_log(const struct partition *p, struct log_search *s)
+{
+    const enum err err = log_search(p->log, s);
+
+    s->batch.origin = s->cold.origin = open_log_origin(p->open);
+    return !err && may_have_missed(p->log, s) ? E_KAFKA_STORAGE_ERROR : err;
+}
+
+static void note_in_log(const struct partition *p, const struct log_range *range)
+{
+    log_note_bad_batch(p->log, range);
+}
+
+static enum err delete_from_log(struct partition *p, int64_t offset)
+{
+    return store_delete_records(p->all->store, p->open, offset);
+}
+
+const struct record_source local_source = {.start = partition_local_start,
+                                           .find = find_in_log,
+                                           .walk = walk_log,
+                                           .search = search_log,
+                                           .note_bad_batch = note_in_log,
+                                           .delete_before = delete_from_log};

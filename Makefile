@@ -60,8 +60,8 @@ SQL_LIBS := $(call pkg_config,--libs sqlite3)
 # of the Dockerfile has only those that it needs.
 sources = $(sort $(shell find $(1) -name '*.c' 2>/dev/null))
 LIB_SRC := $(call sources,base proto log metadata quorum config net cluster broker tools \
-	! -path 'base/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*')
-UV_SRC := $(sort $(wildcard base/io_uv*.c))
+	! -path 'base/linux/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*')
+UV_SRC := $(sort $(wildcard base/linux/io_uv*.c))
 SIM_SRC := $(call sources,tests/sim tests/wire ! -path tests/sim/main.c)
 UNIT_SRC := $(call sources,tests/unit) $(GEN)/newer.pb-c.c
 UNIT_UV_SRC := $(call sources,tests/unit_uv)

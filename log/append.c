@@ -2,10 +2,10 @@
  * go into the same segment are written with one call. Only their headers are copied, to set the offset and the
  * leader epoch. */
 #include "base/check.h"
-#include "log/aborted.h"
 #include "log/log_internal.h"
-#include "log/marker.h"
-#include "log/snapshot_files.h"
+#include "log/producers/marker.h"
+#include "log/producers/snapshot_files.h"
+#include "log/segment/aborted.h"
 #include "proto/bigend.h"
 #include <stdlib.h>
 

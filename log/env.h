@@ -2,7 +2,7 @@
  * Loop: one. Nothing here keeps a timer: the owner calls log_env_run_due(). */
 #pragma once
 #include "base/codec.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include <stdatomic.h>
 
 struct log;

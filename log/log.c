@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "base/whole_file.h"
 #include "log/log_internal.h"
-#include "log/snapshot_files.h"
+#include "log/producers/snapshot_files.h"
 
 void log_config_init(struct log_config *c)
 {

@@ -1,4 +1,4 @@
-/* One partition's append-only log, in Kafka's format on disk (log/segment.h has the files). read.h finds its records, and sync.h
+/* One partition's append-only log, in Kafka's format on disk (log/segment/segment.h has the files). read.h finds its records, and sync.h
  * makes them durable.
  * Loop:   a log belongs to the loop of its log_env, and every call is done when it returns. A serving loop leaves the calls that wait
  *         for the disk to the pool (lend.h, task.h).
@@ -15,7 +15,7 @@
 #include "log/env.h"
 #include "log/epochs.h"
 #include "log/manifest.h"
-#include "log/producers.h"
+#include "log/producers/producers.h"
 #include "proto/batch.h"
 
 /* ---- topic settings, with Kafka's names and defaults; many logs may borrow the same struct ---- */

@@ -3,11 +3,11 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "base/trace.h"
-#include "log/cold.h"
 #include "log/digests.h"
-#include "log/recent.h"
-#include "log/removals.h"
-#include "log/segment.h"
+#include "log/dir/removals.h"
+#include "log/segment/cold.h"
+#include "log/segment/recent.h"
+#include "log/segment/segment.h"
 #include "log/sync.h"
 
 /* No leader may move a log beyond this offset, so that later appends can't overflow. */

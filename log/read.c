@@ -2,10 +2,10 @@
  * of the file. A search by timestamp also decodes the records of a batch. */
 #include "log/read.h"
 #include "base/check.h"
-#include "log/aborted.h"
 #include "log/damage/damage.h"
 #include "log/damage/scan.h"
 #include "log/log_internal.h"
+#include "log/segment/aborted.h"
 
 enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30, SEARCH_STEP_BYTES = 2 << 20, CHECK_BYTES_MAX = 256 << 10 };
 

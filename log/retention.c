@@ -14,7 +14,7 @@
  * A segment's age and size are those of its row. Only an unscanned one is dated by its batches. */
 #include "log/retention.h"
 #include "log/log_internal.h"
-#include "log/snapshot_files.h"
+#include "log/producers/snapshot_files.h"
 
 /* True if nothing tells the age of the segment's newest records. In an unverified log, a gap may be records that were lost. */
 static bool is_undated(const struct log *log, uint32_t i)

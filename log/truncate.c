@@ -5,10 +5,10 @@
 #include "base/check.h"
 #include "base/cover.h"
 #include "base/whole_file.h"
-#include "log/aborted.h"
 #include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "log/recovery/reader.h"
+#include "log/segment/aborted.h"
 #include <stdio.h>
 
 enum err segment_mark_deleted(struct segment *s)

@@ -9,7 +9,7 @@
  * Memory: a piece refers to no log and has no descriptor. The log may be truncated, moved or deleted meanwhile.
  * Always: a piece ends before the page that the next append writes to. */
 #pragma once
-#include "log/segment.h"
+#include "log/segment/segment.h"
 
 enum {
     PIECE_UNIT = 16 << 10,      /* a piece of the active segment ends at a multiple of this */

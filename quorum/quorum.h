@@ -96,7 +96,7 @@ struct quorum_ops {
     void (*released)(void *arg, struct image *image);
     void (*failed)(void *arg, enum err err,
                    const char *what); /* what: the file, and the operation that failed */
-    /* true: the disk is full and entries use the reserve (log/reserve.h), so only changes that free space should be submitted.
+    /* true: the disk is full and entries use the reserve (log/dir/reserve.h), so only changes that free space should be submitted.
      * false: there is space again. May be NULL. */
     void (*on_reserve)(void *arg, bool on_reserve);
     /* Sends a message to that node's quorum_deliver(). `bytes` is valid only during the call. Messages to one node arrive in order or

@@ -55,7 +55,7 @@ struct quorum_files {
     uint64_t snapshot_readers; /* how many have begun to read it */
     struct metadata_snapshot_writer writer;
     bool writing;
-    bool on_reserve; /* the disk is full and the reserve in use (log/reserve.h) */
+    bool on_reserve; /* the disk is full and the reserve in use (log/dir/reserve.h) */
     enum err err;    /* the first error */
     char what[600];  /* the file and the operation that failed, for the log */
 };

@@ -12,7 +12,7 @@
 
 /* The disk's space as the control loop knows it. It is updated by each completed write, and regularly while the disk is full. */
 struct disk_space {
-    bool on_reserve; /* writes use the reserve (log/reserve.h) */
+    bool on_reserve; /* writes use the reserve (log/dir/reserve.h) */
     bool is_full;    /* the reserve is used up too, so writes wait */
 };
 

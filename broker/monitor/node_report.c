@@ -7,7 +7,7 @@
 #include "broker/monitor/status.h"
 #include "broker/request/net.h"
 #include "broker/services/coordinator/coordinator.h"
-#include "log/epoch_journal.h"
+#include "log/dir/epoch_journal.h"
 
 void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in)
 {

@@ -5,7 +5,7 @@
 #include "base/whole_file.h"
 #include "broker/peer/dial.h"
 #include "config/rows.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

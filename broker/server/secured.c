@@ -2,7 +2,7 @@
 #include "base/crypto.h"
 #include "base/whole_file.h"
 #include "config/rows.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include <stdio.h>
 
 enum { FILE_MAX = 64 * 1024, PASSWORD_BYTES = 16 };

@@ -21,7 +21,7 @@
 #pragma once
 #include "log/clean/map.h"
 #include "log/epochs.h"
-#include "log/producers.h"
+#include "log/producers/producers.h"
 #include "proto/batch.h"
 
 enum { CLEAN_RECORD_MAX = 256 << 20 }; /* one record, uncompressed */

@@ -13,7 +13,6 @@
  * 4. Both passes scan each segment to its end, so it has matched its row before anything is replaced because of it. */
 #include "log/clean/clean.h"
 #include "base/check.h"
-#include "log/aborted.h"
 #include "log/clean/batch.h"
 #include "log/clean/map.h"
 #include "log/clean/purges.h"
@@ -23,6 +22,7 @@
 #include "log/damage/scrub.h"
 #include "log/damage/suspect.h"
 #include "log/log_internal.h"
+#include "log/segment/aborted.h"
 
 enum phase { MAP, COPY, SWAP, DONE };
 enum { STEP_BYTES_MIN = 4096 };

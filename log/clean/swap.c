@@ -4,8 +4,8 @@
 #include "base/whole_file.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
+#include "log/producers/snapshot_files.h"
 #include "log/recovery/reader.h"
-#include "log/snapshot_files.h"
 #include <stdio.h>
 
 enum { NAME_MAX_ = 64 };

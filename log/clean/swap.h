@@ -15,7 +15,7 @@
  *
  * Loop: any that may block. `log` is a task's view (task.h). */
 #pragma once
-#include "log/segment.h"
+#include "log/segment/segment.h"
 #include "log/task.h"
 
 struct manifest;

@@ -1,8 +1,8 @@
 #include "log/damage/abort_check.h"
 #include "base/map.h"
-#include "log/aborted.h"
 #include "log/log_internal.h"
-#include "log/snapshot_files.h"
+#include "log/producers/snapshot_files.h"
+#include "log/segment/aborted.h"
 
 /* An abort marker, and what the check has seen of its transaction. */
 struct abort {

@@ -5,7 +5,7 @@
  * Loop:   any, but one at a time.
  * Memory: a row for each transactional producer, and the markers and producers of a stretch. */
 #pragma once
-#include "log/segment.h"
+#include "log/segment/segment.h"
 
 struct abort_check;
 

@@ -4,7 +4,7 @@
  * Loop:   the log's.
  * Memory: 40 bytes for each part, while the log is open; the next start finds them again. */
 #pragma once
-#include "log/segment.h"
+#include "log/segment/segment.h"
 
 struct damage {
     struct damage *next; /* list, most recently found first */

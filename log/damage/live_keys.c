@@ -2,7 +2,7 @@
 #include "base/codec.h"
 #include "base/siphash.h"
 #include "log/clean/batch.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include <stdlib.h>
 
 enum {

@@ -14,7 +14,7 @@
  *         The past rows of a segment of 1 GB take less than 2 KB. */
 #pragma once
 #include "log/read.h"
-#include "log/segment.h"
+#include "log/segment/segment.h"
 
 /* `seen` is manifest_row_empty(s->base) at first. End with segment_walk_close(). */
 enum err segment_scan_open(struct segment_walk *w, struct segment *s, const struct manifest_row *seen,

@@ -1,12 +1,12 @@
 #include "log/damage/scrub.h"
 #include "base/whole_file.h"
-#include "log/aborted.h"
 #include "log/damage/abort_check.h"
 #include "log/damage/damage.h"
 #include "log/damage/scan.h"
 #include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "log/recovery/recovery.h"
+#include "log/segment/aborted.h"
 
 enum { SCRUB_AHEAD = 256 << 10 };
 

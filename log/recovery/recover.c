@@ -7,10 +7,10 @@
  *
  * After a clean stop nothing follows the manifest, so nothing is scanned. Recovery may be repeated, so a crash during it does no harm. */
 #include "base/cover.h"
-#include "log/aborted.h"
 #include "log/clean/swap.h"
 #include "log/damage/damage.h"
 #include "log/recovery/recovery.h"
+#include "log/segment/aborted.h"
 
 /* ---- 1. the claim ---- */
 

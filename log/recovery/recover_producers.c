@@ -1,7 +1,7 @@
 /* Rebuilds the producers' state and the rows of .txnindex, from the newest snapshot and the headers of the batches after it. */
-#include "log/aborted.h"
 #include "log/log_internal.h"
-#include "log/snapshot_files.h"
+#include "log/producers/snapshot_files.h"
+#include "log/segment/aborted.h"
 
 enum { HEADS_AHEAD = 65536, ONE_HEAD_AHEAD = 8192 };
 

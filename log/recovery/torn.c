@@ -1,7 +1,7 @@
 #include "log/recovery/torn.h"
 #include "base/check.h"
+#include "log/dir/old_format.h"
 #include "log/log_internal.h"
-#include "log/old_format.h"
 #include "proto/batch.h"
 
 enum { SECTOR = 512 };

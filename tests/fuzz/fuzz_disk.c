@@ -7,8 +7,8 @@
  * FUZZ_CANARY: a reader of producer snapshots that trusts their count. */
 #include "files.h"
 #include "fuzz.h"
-#include "log/checkpoint.h"
 #include "log/damage/scrub.h"
+#include "log/dir/checkpoint.h"
 #include "log/manifest_file.h"
 #include "log/read.h"
 #include "log/set_aside.h"

@@ -14,8 +14,8 @@ ORDER = {
     "broker": "node security request peer control data services monitor api server",
     "broker/control": "voters liveness controller registration",
     "broker/data": "storage replica",
-    "broker/services": "step coordinator share|transaction|telemetry group",
-    "broker/services/share": "state leader",
+    "broker/services": "step coordinator transaction|telemetry group share",
+    "broker/services/share": "state leader|group",
     "tools": "cli client node admin groups reassign health roll dump metadata migrate lab sql ui console .",
     "tools/sql": "common syntax tables continuous writing .",
 }
@@ -30,7 +30,7 @@ PRODUCT = (*PURE, "tools")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 
 # Headers that one place alone includes.
-SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
+SEAMS = [(r"uv\.h|uv/.*", r"base/linux/io_uv\w*\.[ch]"),
          (r"raft\.h|raft/.*", r"quorum/.*"),
          (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|xxhash\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/codec\w*\.c"),
          (r"pcre2\.h", r"base/regex\.c"),
@@ -40,12 +40,12 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
          (r"otlp\.pb-c\.h", r"broker/services/telemetry/payload\.c"),
          (r"openssl/.*", r"net/tls\w*\.[ch]|base/crypto\w*\.c|deploy/dist/relocate\.c"),
-         (r"gssapi/.*|krb5.*", r"base/io_uv_kerberos\.c"),
-         (r"curl/.*", r"base/io_uv_curl\.c"),
+         (r"gssapi/.*|krb5.*", r"base/linux/io_uv_kerberos\.c"),
+         (r"curl/.*", r"base/linux/io_uv_curl\.c"),
          (r"librdkafka/.*|histedit\.h", r"tools/console/program/.*"),
          (r"sqlite3\.h", r"tools/sql/.*"),
          (r"pthread\.h|threads\.h|sys/socket\.h|netinet/.*|fcntl\.h|sys/mman\.h|sys/stat\.h|sys/epoll\.h|dirent\.h",
-          r"base/io_uv\w*\.[ch]|tools/.*|tests/.*")]
+          r"base/linux/io_uv\w*\.[ch]|tools/.*|tests/.*")]
 
 # What an object of a pure folder may take from outside: functions of memory and text alone. All else is the world.
 ALLOWED = re.compile(
@@ -68,7 +68,7 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
               (r"net/sasl/jwt", r"json_(loadb|delete|(object|array|string|number)_\w+)"),
               (r"net/http/reader", r"llhttp_\w+|http_(parser_\w+|method_str|should_keep_alive)"),
               (r"quorum/\w+", r"raft_\w+")]
-# base/io_uv* may do everything, but for what libuv would do behind our back.
+# base/linux/io_uv* may do everything, but for what libuv would do behind our back.
 BANNED_UV = re.compile(r"uv_(fs_\w+|queue_work|read_start|write2?|try_write2?|tcp_\w+|pipe_\w+|udp_\w+|getaddrinfo|"
                        r"random|spawn)")
 
@@ -314,7 +314,7 @@ def check_outside(objects):
     table = list(symbols(objects))
     ours = {name for _, name, section, _ in table if section != "*UND*"}
     for p, name in ((p, name) for p, name, section, _ in table if section == "*UND*"):
-        if p.startswith("base/io_uv"):
+        if p.startswith("base/linux/io_uv"):
             if BANNED_UV.fullmatch(name):
                 yield f"{p}.o calls {name}: libuv only polls and wakes here"
         elif name not in ours and not ALLOWED.fullmatch(name) and not any(
@@ -325,7 +325,7 @@ def check_outside(objects):
 def check_globals(objects):
     """Writable data; what is constant once the loader has moved it (.data.rel.ro) isn't."""
     for p, name, section, size in symbols(objects):
-        if size > 0 and re.match(r"\.(data(?!\.rel\.ro)|bss|tdata|tbss)\b|\*COM\*", section) and not p.startswith("base/io_uv"):
+        if size > 0 and re.match(r"\.(data(?!\.rel\.ro)|bss|tdata|tbss)\b|\*COM\*", section) and not p.startswith("base/linux/io_uv"):
             yield f"{p}.o has a writable global, {name}"
 
 

@@ -1,5 +1,5 @@
 /* `weir metadata-quorum`: shows the controllers and their lag, and adds or removes one. */
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include "tools/admin/cmd_cluster.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"

@@ -1,9 +1,9 @@
 /* Dumps the files beside a segment: offset, time and transaction indexes, and producer snapshots. Offset and time
  * indexes are also compared with the log. */
 #include "base/whole_file.h"
-#include "log/producers.h"
-#include "log/segment.h"
-#include "log/snapshot_files.h"
+#include "log/producers/producers.h"
+#include "log/producers/snapshot_files.h"
+#include "log/segment/segment.h"
 #include "proto/bigend.h"
 #include "tools/dump/dump.h"
 #include <inttypes.h>

@@ -1,5 +1,5 @@
 /* Prints the batches and records of segments (.log) and of metadata snapshots (.checkpoint). */
-#include "log/producers.h"
+#include "log/producers/producers.h"
 #include "log/set_aside.h"
 #include "tools/dump/dump.h"
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 #include "tools/lab/lab.h"
 #include "base/whole_file.h"
 #include "broker/server/secured.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include "tools/node/storage.h"
 #include <errno.h>
 #include <signal.h>

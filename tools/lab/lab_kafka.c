@@ -1,7 +1,7 @@
 /* Apache Kafka as the program of a lab's node. It needs only Java and Kafka's jars, not Kafka's scripts. */
 #include "base/vector.h"
 #include "base/whole_file.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include "tools/lab/lab.h"
 #include <stdio.h>
 #include <stdlib.h>

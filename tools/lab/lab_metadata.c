@@ -6,7 +6,7 @@
  *  2. The copy is never changed. The first controller starts from a snapshot of the copy as the only voter, as after `weir
  *     quorum recover`. The other controllers join it.
  *  3. Each broker keeps the ids of its log directories, because the metadata assigns partitions to these ids. */
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include "metadata/topic_name.h"
 #include "quorum/metadata_snapshot.h"
 #include "tools/lab/lab.h"

@@ -6,7 +6,7 @@
  *
  * Without a flag the command only reports what would be lost. Each case has its own flag, which names the
  * loss. */
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include "metadata/topic_name.h"
 #include "quorum/recover.h"
 #include "tools/metadata/cmd_metadata.h"

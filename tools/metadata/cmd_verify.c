@@ -12,7 +12,7 @@
  *     snapshot a wrong one is only a note, because a recovery may have changed the id.
  *
  * Memory: one image and one batch. While a snapshot is compared, its image too. */
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include "quorum/stamp.h"
 #include "tools/metadata/cmd_metadata.h"
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 #include "base/text.h"
 #include "broker/server/server.h"
-#include "log/old_format.h"
+#include "log/dir/old_format.h"
 #include "tools/migrate/inspect.h"
 #include "tools/node/local_nodes.h"
 #include "tools/node/storage.h"

@@ -1,6 +1,6 @@
 /* `weir storage format`, also `weir format`: prepares the directories of a node, and names the first voters of the
  * quorum. */
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include "metadata/features.h"
 #include "quorum/initial_features.h"
 #include "tools/cli/commands.h"

@@ -2,7 +2,7 @@
  * single node on 127.0.0.1. Empty log directories are formatted first, but with a file only if --format is given. */
 #include "broker/server/forming.h"
 #include "broker/server/server.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include "quorum/initial_features.h"
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"

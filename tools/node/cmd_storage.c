@@ -1,7 +1,7 @@
 /* `weir storage`: info about the directories of a node, version-mapping, feature-dependencies and random-uuid.
  * `format` is in cmd_format.c. This file also loads the settings file for other commands. */
 #include "base/whole_file.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include "metadata/features.h"
 #include "quorum/quorum.h"
 #include "tools/cli/commands.h"

@@ -4,7 +4,7 @@
 #include "broker/server/node_presets.h"
 #include "config/config.h"
 #include "config/rows.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include <dirent.h>
 #include <limits.h>
 #include <stdlib.h>

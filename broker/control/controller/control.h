@@ -9,7 +9,7 @@
  * Timeouts: a request that can't be decided in time, for example because the metadata disk is full, ends with
  *           E_REQUEST_TIMED_OUT. When a broker stops, its clients get no response: the connection closes and
  *           they ask another broker.
- * DiskFull: while the metadata log uses its reserve (log/reserve.h), only these requests are decided:
+ * DiskFull: while the metadata log uses its reserve (log/dir/reserve.h), only these requests are decided:
  *           deletions of topics, changes of settings, registrations and heartbeats of brokers, changes of ISRs, and
  *           the controller's own tasks. The rest waits in order.
  * Order:    a user's requests are decided in order of arrival, on the newest state, committed or not. A request is

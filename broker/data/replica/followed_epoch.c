@@ -14,7 +14,7 @@
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "log/damage/suspect.h"
-#include "log/epoch_journal.h"
+#include "log/dir/epoch_journal.h"
 #include "metadata/election/reported_logs.h"
 
 struct entry_write {

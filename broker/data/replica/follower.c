@@ -6,7 +6,7 @@
 #include "log/clean/purges.h"
 #include "log/damage/suspect.h"
 #include "log/digests.h"
-#include "log/old_format.h"
+#include "log/dir/old_format.h"
 #include "proto_gen.h"
 
 void follower_begin_epoch(struct partition *p)

@@ -5,7 +5,7 @@
  *  1. It goes to the serving loops in turn. On a loop where something has changed, it has the pool sync the logs, some at a time. That
  *     moves their recovery points.
  *  2. If anything has changed, it goes to the loops again, which add a row for each partition, in short steps.
- *  3. The pool updates the directory's reserve (log/reserve.h) and writes the files. A directory that has lost its meta.properties fails.
+ *  3. The pool updates the directory's reserve (log/dir/reserve.h) and writes the files. A directory that has lost its meta.properties fails.
  *  4. If they had changed, it tells the loops (stale_rows.h).
  *
  * Loop:   the first serving loop begins and ends a checkpoint.

@@ -5,7 +5,7 @@
  * Memory: during its turn, one map: log.cleaner.dedupe.buffer.size, divided by the number of turns. */
 #pragma once
 #include "broker/data/storage/store.h"
-#include "log/checkpoint.h"
+#include "log/dir/checkpoint.h"
 
 struct cleaner;
 struct stored_partition;

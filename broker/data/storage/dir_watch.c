@@ -3,7 +3,7 @@
 #include "broker/data/storage/store.h"
 #include "broker/node/health_problem.h"
 #include "broker/node/reports.h"
-#include "log/reserve.h"
+#include "log/dir/reserve.h"
 
 enum {
     CHECK_MS = 500,

@@ -1,5 +1,5 @@
 #include "broker/data/storage/store_internal.h"
-#include "log/epoch_journal.h"
+#include "log/dir/epoch_journal.h"
 #include "metadata/election/witnesses.h"
 #include "net/backoff.h"
 #include <stdio.h>

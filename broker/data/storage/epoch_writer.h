@@ -1,4 +1,4 @@
-/* Has the pool write the node's epoch journal (log/epoch_journal.h), for store_write_epochs() in store.h.
+/* Has the pool write the node's epoch journal (log/dir/epoch_journal.h), for store_write_epochs() in store.h.
  *
  * 1. This is a group commit for all loops and log directories: the entries that arrive during a write share the next one.
  * 2. It has its own queue, so it waits for no other work. The journal lies beside the metadata log, where each new leader epoch was written

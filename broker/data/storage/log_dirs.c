@@ -2,9 +2,9 @@
 #include "base/vector.h"
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
-#include "log/old_format.h"
-#include "log/removals.h"
-#include "log/reserve.h"
+#include "log/dir/old_format.h"
+#include "log/dir/removals.h"
+#include "log/dir/reserve.h"
 #include "metadata/topic_name.h"
 #include <stdio.h>
 

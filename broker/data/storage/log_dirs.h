@@ -4,7 +4,7 @@
  * Memory: from the node's heap, until log_dirs_drop(). */
 #pragma once
 #include "broker/node/node.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 
 struct locked_dir {
     const char *path;
@@ -33,7 +33,7 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
 /* Finds what would stop log_dirs_open() or take a directory offline, but locks and writes nothing. formats: a directory may be new,
  * if it can be created. It sets only `why`, and `metadata` if that directory is formatted. There is nothing to drop. */
 enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config *config, bool formats);
-/* Reserves space for metadata in each directory, or releases it if the disk is full (log/reserve.h). */
+/* Reserves space for metadata in each directory, or releases it if the disk is full (log/dir/reserve.h). */
 void log_dirs_update_reserves(struct node *node, const struct log_dirs *all);
 void log_dirs_update_reserve(struct node *node, const char *path); /* each checkpoint, in the pool */
 /* Notes a topic that was certainly deleted, perhaps while this node was down. Before log_dirs_find_partitions(). */

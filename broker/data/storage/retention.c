@@ -1,6 +1,6 @@
 #include "log/retention.h"
 #include "broker/data/storage/store_internal.h"
-#include "log/removals.h"
+#include "log/dir/removals.h"
 
 enum { WAIT_MAX_MS = 60000 }; /* removals are due by the wall clock, which may jump */
 

@@ -7,7 +7,7 @@
  * Memory: the name of each such partition, until a checkpoint has replaced them all. */
 #pragma once
 #include "base/vector.h"
-#include "log/checkpoint.h"
+#include "log/dir/checkpoint.h"
 
 struct store;
 struct stored_partition;

@@ -1,6 +1,6 @@
 #include "broker/data/storage/store_internal.h"
 #include "broker/node/reports.h"
-#include "log/reserve.h"
+#include "log/dir/reserve.h"
 #include "log/set_aside.h"
 
 enum { PRODUCERS_SHARE = 8 }; /* producers' state may take an eighth of the node's memory */

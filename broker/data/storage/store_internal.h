@@ -19,7 +19,7 @@
 #include "broker/data/storage/store.h"
 #include "broker/data/storage/tasks.h"
 #include "broker/data/storage/write_back.h"
-#include "log/checkpoint.h"
+#include "log/dir/checkpoint.h"
 #include "log/manifest_file.h"
 
 /* One of log.dirs, as one loop sees it. */

@@ -19,7 +19,7 @@
 #pragma once
 #include "broker/data/replica/partitions.h"
 #include "broker/services/step/step.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 
 struct coordinator;
 struct coordinator_call;

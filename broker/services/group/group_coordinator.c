@@ -4,8 +4,9 @@
 #include "base/turns.h"
 #include "broker/request/net.h"
 #include "broker/services/coordinator/calls.h"
+#include "broker/services/coordinator/coordinator.h"
 #include "broker/services/group/group.h"
-#include "broker/services/group/share/share_tasks.h"
+#include "broker/services/group/share_hooks.h"
 #include "broker/services/group/topic_search.h"
 #include "config/topic_config.h"
 #include <strings.h>

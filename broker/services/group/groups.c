@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "base/text.h"
-#include "broker/services/group/share/share_internal.h"
+#include "broker/services/group/membership.h"
+#include "broker/services/group/share_hooks.h"
 #include "proto/bigend.h"
 
 /* All groups of one partition of __consumer_offsets. This file passes each request to its group, loads the

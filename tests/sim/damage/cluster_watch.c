@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "broker/control/controller/control_internal.h"
 #include "log/manifest_file.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "stored_files.h"
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 #include "replica_files.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "proto/bigend.h"
 #include "stored_files.h"
 #include <stdio.h>

@@ -1,5 +1,5 @@
 #include "stored_files.h"
-#include "log/reserve.h"
+#include "log/dir/reserve.h"
 #include "tests/sim/io/disk.h"
 #include <sys/param.h>
 

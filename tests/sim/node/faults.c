@@ -1,5 +1,5 @@
 #include "faults.h"
-#include "log/reserve.h"
+#include "log/dir/reserve.h"
 #include "weir_node.h"
 
 enum { WALL_MS_MAX = 3600000 };

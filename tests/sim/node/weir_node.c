@@ -1,7 +1,7 @@
 #include "tests/sim/node/weir_node.h"
 #include "base/check.h"
 #include "broker/control/controller/control_internal.h"
-#include "log/dir.h"
+#include "log/dir/dir.h"
 #include <stdio.h>
 #include <string.h>
 

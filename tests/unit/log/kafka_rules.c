@@ -1,6 +1,6 @@
 #include "tests/unit/log/kafka_rules.h"
 #include "base/whole_file.h"
-#include "log/segment.h"
+#include "log/segment/segment.h"
 #include "proto/bigend.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "tests/unit/log/log_world.h"
 #include "log/manifest_file.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "log/read.h"
 #include "log/sync.h"
 

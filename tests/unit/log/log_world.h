@@ -1,7 +1,7 @@
 /* Test fixture: a log directory with one log, managed as a broker would, and a model of its content. Batch i always has the same records,
  * so the model mainly stores the offset at which each batch begins. All calls run inside sim_call() on a DISK loop. */
 #pragma once
-#include "log/checkpoint.h"
+#include "log/dir/checkpoint.h"
 #include "log/log.h"
 #include "log/read.h"
 #include "log/sync.h"

@@ -2,7 +2,7 @@
 #include "broker/data/replica/repair/repair_rules.h"
 #include "log/clean/clean.h"
 #include "log/log_internal.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "log/read.h"
 #include "log/sync.h"
 

@@ -1,8 +1,8 @@
 /* Tests of the aborted-transaction index (.txnindex), and of the last stable offset across restarts. */
-#include "log/aborted.h"
 #include "log/log_internal.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "log/read.h"
+#include "log/segment/aborted.h"
 #include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Compaction of a log that is written in transactions, as __consumer_offsets is. */
 #include "log/clean/clean.h"
 #include "log/log_internal.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "log/read.h"
 #include "tests/unit/log/clean_world.h"
 #include <stdlib.h>

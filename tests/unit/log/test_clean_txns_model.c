@@ -1,6 +1,6 @@
 /* Random histories of a compacted log that is written in transactions, while the process and the machine crash. */
 #include "log/clean/clean.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "log/read.h"
 #include "tests/unit/log/clean_world.h"
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Tests the comparison of two logs. */
 #include "log/damage/compare.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "log/read.h"
 #include "proto/bigend.h"
 #include "tests/unit/log/repair_world.h"

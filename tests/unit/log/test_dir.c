@@ -1,6 +1,6 @@
 /* Checkpoints and the small files at the top of a log directory. */
-#include "log/checkpoint.h"
-#include "log/dir.h"
+#include "log/dir/checkpoint.h"
+#include "log/dir/dir.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 #include "tests/unit/log/log_world.h"

@@ -1,6 +1,6 @@
 /* The epoch journal's files, through crashes, damage and a full disk. */
-#include "log/dir.h"
-#include "log/epoch_journal.h"
+#include "log/dir/dir.h"
+#include "log/dir/epoch_journal.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 

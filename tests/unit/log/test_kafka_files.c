@@ -1,8 +1,8 @@
 /* A partition's files as Kafka leaves them, and as Kafka needs them. tests/migration/test_data.py has the real Kafka. */
 #include "base/whole_file.h"
 #include "log/damage/scrub.h"
+#include "log/dir/old_format.h"
 #include "log/log_internal.h"
-#include "log/old_format.h"
 #include "log/sync.h"
 #include "proto/bigend.h"
 #include "tests/unit/log/log_world.h"

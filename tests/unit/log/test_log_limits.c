@@ -1,6 +1,6 @@
 /* Limits on the memory and time that a client's batches cost a log after they are appended. */
 #include "log/log_internal.h"
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "log/read.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* Tests of encoding and decoding transaction markers. */
-#include "log/marker.h"
+#include "log/producers/marker.h"
 #include "proto/bigend.h"
 #include "tests/check.h"
 

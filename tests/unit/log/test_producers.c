@@ -1,5 +1,5 @@
 #include "base/err.h"
-#include "log/producers.h"
+#include "log/producers/producers.h"
 #include "tests/check.h"
 
 struct fixture {

@@ -1,7 +1,7 @@
 /* Tests of what reading a log costs: file calls, the density of its index, and waits for the disk. */
-#include "log/cold.h"
 #include "log/read.h"
-#include "log/recent.h"
+#include "log/segment/cold.h"
+#include "log/segment/recent.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 

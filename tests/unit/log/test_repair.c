@@ -4,9 +4,9 @@
 #include "log/damage/compare.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
+#include "log/producers/snapshot_files.h"
 #include "log/read.h"
 #include "log/retention.h"
-#include "log/snapshot_files.h"
 #include "tests/unit/log/repair_world.h"
 
 static struct repair_world world;

@@ -1,9 +1,9 @@
 /* A scrub finds every damaged batch and every wrong index row, and nothing in a sound log. */
-#include "log/aborted.h"
 #include "log/damage/scrub.h"
 #include "log/log_internal.h"
 #include "log/manifest_file.h"
-#include "log/snapshot_files.h"
+#include "log/producers/snapshot_files.h"
+#include "log/segment/aborted.h"
 #include "log/sync.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "log/snapshot_files.h"
+#include "log/producers/snapshot_files.h"
 #include "tests/unit/log/fault_sweep.h"
 
 static struct producer_batch batch_at(int64_t id, int64_t base, int32_t sequence, int32_t n)

@@ -340,7 +340,7 @@ int64_t node_offset(struct node_world *w, const char *topic, int partition, int6
     PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].partition_index = partition;
     in->topics.v[0].partitions.v[0].timestamp = timestamp;
-    out = node_request(w, 0, 7, in);
+    out = node_request(w, 0, 8, in);
     CHECK_EQ(out->topics.n, 1);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     return out->topics.v[0].partitions.v[0].offset;

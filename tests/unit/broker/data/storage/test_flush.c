@@ -1,6 +1,6 @@
 /* Tests flushes and checkpoints on a whole node whose disk is slow. */
 #include "broker/data/replica/partitions_internal.h"
-#include "log/checkpoint.h"
+#include "log/dir/checkpoint.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Tests how the pool loads, creates and deletes partitions while disks are slow, on a whole node with one serving loop. */
 #include "base/trace.h"
 #include "broker/data/storage/store_internal.h"
-#include "log/reserve.h"
+#include "log/dir/reserve.h"
 #include "tests/unit/broker/support/node_world.h"
 
 #define ID_FILE "/data/0/t-0/partition.metadata"

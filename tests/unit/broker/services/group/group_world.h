@@ -2,7 +2,7 @@
  * sent at once. */
 #pragma once
 #include "broker/services/group/group.h"
-#include "broker/services/group/share/share_task.h"
+#include "broker/services/share/group/share_task.h"
 #include "broker/services/step/owner.h"
 #include "metadata/image.h"
 #include "proto_gen.h"

@@ -1,0 +1,485 @@
+#include "base/linux/io_uv_internal.h"
+#include <errno.h>
+#include <limits.h>
+#include <malloc.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <sys/random.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <time.h>
+#include <unistd.h>
+
+enum {
+    CPU_PERIOD_US = 100000, /* the kernel's default */
+    LOG_DROPPABLE_MAX = 64 * 1024,
+    PRIORITY_ERROR = 3,
+    LOG_RETRY_MS = 100,
+    /* The writer pauses after each write, so that a burst of lines wakes it only once. */
+    LOG_PAUSE_MS = 1
+};
+
+/* The signals that request a shutdown. */
+static sigset_t stop_signals(void)
+{
+    sigset_t set;
+
+    sigemptyset(&set);
+    sigaddset(&set, SIGTERM);
+    sigaddset(&set, SIGINT);
+    return set;
+}
+
+/* Raises the soft limit of open files to the hard limit, and returns it. */
+static int raise_open_files_limit(void)
+{
+    struct rlimit r;
+
+    ASSERT(getrlimit(RLIMIT_NOFILE, &r) == 0);
+    r.rlim_cur = r.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &r);
+    ASSERT(getrlimit(RLIMIT_NOFILE, &r) == 0);
+    return r.rlim_cur < INT32_MAX ? (int)r.rlim_cur : INT32_MAX;
+}
+
+int io_files_max(struct io *io)
+{
+    return io->files_max;
+}
+
+/* Lowers *max to the limit of a cgroup or of one of its ancestors. A processor quota is scaled to CPU_PERIOD_US. Shortens `group`. */
+static void cgroup_limit_read(const char *mount, char *group, const char *file, int64_t *max)
+{
+    for (char *end = group + strlen(group); end; end = strrchr(group, '/')) {
+        char path[PATH_MAX + 64];
+        long long limit, period;
+
+        *end = '\0';
+        snprintf(path, sizeof(path), "%s%s/%s", mount, group, file);
+        FILE *f = fopen(path, "re");
+        if (!f)
+            continue;
+        int n = fscanf(f, "%lld %lld", &limit, &period); /* without a limit the file contains "max" or -1 */
+        if (n == 2 && period > 0)
+            limit = limit * CPU_PERIOD_US / period;
+        if (n >= 1 && limit > 0 && limit < *max)
+            *max = limit;
+        fclose(f);
+    }
+}
+
+/* Returns `max`, or a lower limit of this process's cgroups. libuv misses cgroups of version 2 before 1.45, and the limits of
+ * ancestors. */
+static int64_t cgroup_limit(const char *file, const char *v1_controller, const char *v1_file, int64_t max)
+{
+    FILE *f = fopen("/proc/self/cgroup", "re");
+    char line[PATH_MAX], mount[64], *names, *group;
+
+    snprintf(mount, sizeof(mount), "/sys/fs/cgroup/%s", v1_controller);
+    while (f && fgets(line, sizeof(line), f)) { /* NUMBER:CONTROLLER,…:GROUP */
+        line[strcspn(line, "\n")] = '\0';
+        if (!(names = strchr(line, ':')) || !(group = strchr(++names, ':')))
+            continue;
+        *group++ = '\0';
+        if (!*names)
+            cgroup_limit_read("/sys/fs/cgroup", group, file, &max);
+        for (const char *name; (name = strsep(&names, ","));)
+            if (strcmp(name, v1_controller) == 0)
+                cgroup_limit_read(mount, group, v1_file, &max);
+    }
+    if (f)
+        fclose(f);
+    return max;
+}
+
+static int64_t memory_max_read(void)
+{
+    return cgroup_limit("memory.max", "memory", "memory.limit_in_bytes",
+                        (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
+}
+
+static int cores_read(void)
+{
+    int64_t quota_us = cgroup_limit("cpu.max", "cpu", "cpu.cfs_quota_us",
+                                    (int64_t)uv_available_parallelism() * CPU_PERIOD_US);
+
+    return (int)((quota_us + CPU_PERIOD_US - 1) / CPU_PERIOD_US);
+}
+
+int io_cores(struct io *io)
+{
+    return io->cores;
+}
+
+void io_lock(struct io *io)
+{
+    pthread_mutex_lock(&io->pool_lock);
+}
+
+void io_unlock(struct io *io)
+{
+    pthread_mutex_unlock(&io->pool_lock);
+}
+
+int64_t io_memory_max(struct io *io)
+{
+    return io->memory_max;
+}
+
+/* NOTIFY_SOCKET is a path, or the name of an abstract socket. The name begins with @, which stands for a zero
+ * byte. */
+static int connect_notify_socket(void)
+{
+    const char *path = getenv("NOTIFY_SOCKET");
+    struct sockaddr_un to = {.sun_family = AF_UNIX};
+    size_t len = path ? strlen(path) : 0;
+
+    if (len == 0 || len >= sizeof(to.sun_path))
+        return -1;
+    memcpy(to.sun_path, path, len);
+    if (path[0] == '@')
+        to.sun_path[0] = 0;
+    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 &&
+        connect(fd, (struct sockaddr *)&to, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len)) == 0)
+        return fd;
+    if (fd >= 0)
+        close(fd);
+    return -1;
+}
+
+/* Writes directly to stderr, because the log's thread may have failed to start too. */
+_Noreturn void start_failed(const char *what, int error)
+{
+    const char *limit = error == EMFILE   ? "; raise the limit of open files (ulimit -n, LimitNOFILE=)"
+                        : error == EAGAIN ? "; raise the limit of threads (ulimit -u, TasksMax=) or of memory"
+                                          : "";
+
+    fprintf(stderr, "weir can't start: could not create %s: %s%s\n", what, strerror(error), limit);
+    _exit(EXIT_FAILURE);
+}
+
+struct io *io_uv_new(void)
+{
+    sigset_t stop = stop_signals();
+
+    configure_malloc();
+    ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR); /* sendfile() has no MSG_NOSIGNAL */
+    ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);
+
+    struct heap *heap = heap_new(false);
+    struct io *io = heap_alloc(heap, sizeof(*io));
+    io->heap = heap;
+    io->files_max = raise_open_files_limit();
+    io->memory_max = memory_max_read();
+    io->cores = cores_read();
+    io->trace = trace_new(heap);
+    ASSERT(pthread_mutex_init(&io->lock, NULL) == 0 && pthread_mutex_init(&io->pool_lock, NULL) == 0);
+    list_init(&io->loops);
+    write_backs_init(io);
+    io->notify_fd = connect_notify_socket();
+    io->all_stopped_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    io->signal_fd = io->all_stopped_fd < 0 ? -1 : signalfd(-1, &stop, SFD_CLOEXEC);
+    if (io->signal_fd < 0)
+        start_failed("a descriptor for signals", errno);
+    log_writer_init(io);
+    return io;
+}
+
+/* From now on, signals end the process as usual. */
+static void unblock_signals(const sigset_t *set)
+{
+    ASSERT(pthread_sigmask(SIG_UNBLOCK, set, NULL) == 0);
+}
+
+static void on_signal(struct io *io, const struct signalfd_siginfo *info, const sigset_t *set)
+{
+    pthread_mutex_lock(&io->lock);
+    struct loop *loop = io->stop_loop;
+    struct msg *stop = io->stop;
+    io->stop = NULL;
+    unblock_signals(set);
+    if (stop)
+        loop_post(loop, stop, stop->run); /* under the lock, so that io_on_stop() can't return first */
+    pthread_mutex_unlock(&io->lock);
+    if (!stop)
+        ASSERT(raise((int)info->ssi_signo) == 0);
+}
+
+static bool is_any_loop_running(struct io *io)
+{
+    pthread_mutex_lock(&io->lock);
+    bool any = io->running > 0;
+    pthread_mutex_unlock(&io->lock);
+    return any;
+}
+
+void io_uv_run(struct io *io)
+{
+    sigset_t set = stop_signals();
+    struct signalfd_siginfo info;
+    struct pollfd v[2] = {{.fd = io->all_stopped_fd, .events = POLLIN},
+                          {.fd = io->signal_fd, .events = POLLIN}};
+    uint64_t count;
+
+    while (is_any_loop_running(io)) {
+        int n = poll(v, 2, TRIM_MS);
+        ASSERT(n >= 0 || errno == EINTR);
+        if (n == 0)
+            malloc_trim(0); /* see io_uv_malloc.c */
+        if (n > 0 && v[1].revents && read(io->signal_fd, &info, sizeof(info)) == sizeof(info))
+            on_signal(io, &info, &set);
+        if (n > 0 && v[0].revents)
+            ASSERT(read(io->all_stopped_fd, &count, sizeof(count)) == sizeof(count) || errno == EAGAIN);
+    }
+}
+
+void io_uv_drop(struct io *io)
+{
+    struct heap *heap = io->heap;
+
+    list_each_safe (it, &io->loops) {
+        struct loop *loop = container_of(it, struct loop, link);
+        ASSERT(loop->stopping);
+        ASSERT(pthread_join(loop->thread, NULL) == 0);
+        heap_free(heap, loop);
+    }
+    for (int i = 0; i < io->tickets.n; i++)
+        close(io->tickets.v[i].fd);
+    vector_drop(heap, &io->tickets);
+    write_backs_drop(io);
+    log_writer_end(io);
+    trace_drop(io->trace, heap);
+    if (io->notify_fd >= 0)
+        close(io->notify_fd);
+    close(io->all_stopped_fd);
+    close(io->signal_fd);
+    pthread_mutex_destroy(&io->lock);
+    pthread_mutex_destroy(&io->pool_lock);
+    heap_free(heap, io);
+    heap_drop(heap);
+}
+
+void io_on_stop(struct io *io, struct loop *loop, struct msg *stop, msg_fn run)
+{
+    if (stop)
+        stop->run = run;
+    pthread_mutex_lock(&io->lock);
+    io->stop_loop = loop;
+    io->stop = stop;
+    pthread_mutex_unlock(&io->lock);
+}
+
+int64_t io_wall_ms(struct io *io)
+{
+    struct timespec ts;
+
+    clock_gettime(CLOCK_REALTIME, &ts);
+    return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / NS_PER_MS;
+}
+
+void io_random(struct io *io, void *to, size_t len)
+{
+    for (uint8_t *p = to; len > 0;) {
+        ssize_t n = getrandom(p, len, 0);
+        ASSERT(n > 0 || errno == EINTR);
+        if (n > 0)
+            p += n, len -= (size_t)n;
+    }
+}
+
+static int hex_digit(int c)
+{
+    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+/* If the kernel provides no boot id, each start counts as a new boot. */
+void io_boot_id(struct io *io, uint8_t id[16])
+{
+    FILE *f = fopen("/proc/sys/kernel/random/boot_id", "re");
+    int n = 0, c, digit;
+
+    memset(id, 0, 16);
+    while (f && n < 32 && (c = getc(f)) != EOF)
+        if ((digit = hex_digit(c)) >= 0)
+            id[n / 2] = (uint8_t)(id[n / 2] << 4 | digit), n++;
+    if (f)
+        (void)fclose(f);
+    if (n < 32)
+        io_random(io, id, 16);
+}
+
+struct heap *io_heap(struct io *io)
+{
+    return io->heap;
+}
+
+struct trace *io_trace(struct io *io)
+{
+    return io->trace;
+}
+
+bool io_notify(struct io *io, const char *text)
+{
+    if (io->notify_fd >= 0)
+        (void)!send(io->notify_fd, text, strlen(text), MSG_DONTWAIT | MSG_NOSIGNAL);
+    return io->notify_fd >= 0;
+}
+
+/* JOURNAL_STREAM has the device and inode of the journal's stream. Compare them, because stderr may have been redirected. */
+static bool stderr_is_journal(void)
+{
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat st;
+    char text[64];
+
+    if (!stream || fstat(STDERR_FILENO, &st))
+        return false;
+    snprintf(text, sizeof(text), "%llu:%llu", (unsigned long long)st.st_dev, (unsigned long long)st.st_ino);
+    return strcmp(stream, text) == 0;
+}
+
+static bool log_writer_is_ending(struct log_writer *log)
+{
+    pthread_mutex_lock(&log->lock);
+    bool ending = log->ending;
+    pthread_mutex_unlock(&log->lock);
+    return ending;
+}
+
+/* If the pipe is full, waits for its reader. If the disk is full, retries until the process ends. */
+static void write_all_to_stderr(struct log_writer *log, struct slice text)
+{
+    while (text.len > 0) {
+        ssize_t n = write(STDERR_FILENO, text.p, text.len);
+        int error = n < 0 ? errno : 0;
+
+        if (n > 0)
+            text = slice_of(text.p + n, text.len - (size_t)n);
+        else if (error == EAGAIN)
+            (void)poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, -1);
+        else if (err_of_errno(error) == E_FULL && !log_writer_is_ending(log))
+            (void)poll(NULL, 0, LOG_RETRY_MS);
+        else if (error != EINTR)
+            return; /* stderr is closed */
+    }
+}
+
+static void *log_writer_thread_main(void *arg)
+{
+    struct io *io = arg;
+    struct log_writer *log = &io->log;
+    struct bytes text;
+
+    bytes_init(&text, io->heap);
+    pthread_mutex_lock(&log->lock);
+    for (;;) {
+        while (log->waiting.len == 0 && !log->ending)
+            pthread_cond_wait(&log->has_lines, &log->lock);
+        if (log->waiting.len == 0)
+            break;
+        struct bytes taken = log->waiting;
+        const uint64_t added = log->progress.added;
+        log->waiting = text;
+        if (log->dropped)
+            bytes_printf(&taken, "(%llu lines were dropped here)\n", (unsigned long long)log->dropped);
+        log->dropped = log->droppable = 0;
+        pthread_mutex_unlock(&log->lock);
+        write_all_to_stderr(log, bytes_slice(&taken));
+        if (taken.capacity > 2 * LOG_DROPPABLE_MAX)
+            bytes_drop(&taken);
+        text = taken;
+        text.len = 0;
+        (void)poll(NULL, 0, LOG_PAUSE_MS);
+        pthread_mutex_lock(&log->lock);
+        log->progress.written = added;
+    }
+    pthread_mutex_unlock(&log->lock);
+    bytes_drop(&text);
+    return NULL;
+}
+
+void log_writer_init(struct io *io)
+{
+    ASSERT(pthread_mutex_init(&io->log.lock, NULL) == 0 && pthread_cond_init(&io->log.has_lines, NULL) == 0);
+    bytes_init(&io->log.waiting, io->heap);
+    bytes_init(&io->log.newest, io->heap);
+    (void)bytes_more(&io->log.newest,
+                     RECENT_LOG_BYTES + RECENT_LOG_BYTES / 4); /* so that it never has to grow */
+    io->log.newest.len = 0;
+    io->log.journal = stderr_is_journal();
+}
+
+void log_writer_end(struct io *io)
+{
+    struct log_writer *log = &io->log;
+
+    pthread_mutex_lock(&log->lock);
+    log->ending = true;
+    pthread_cond_signal(&log->has_lines);
+    pthread_mutex_unlock(&log->lock);
+    if (log->started)
+        ASSERT(pthread_join(log->thread, NULL) == 0);
+    else
+        log_writer_thread_main(io);
+    bytes_drop(&log->waiting);
+    bytes_drop(&log->newest);
+    pthread_cond_destroy(&log->has_lines);
+    pthread_mutex_destroy(&log->lock);
+}
+
+static void log_writer_add(struct io *io, int priority, struct slice line, bool droppable)
+{
+    struct log_writer *log = &io->log;
+    /* Errors have more room, so that the lines which clients cause can't push them out. */
+    const size_t room = priority <= PRIORITY_ERROR ? 2 * LOG_DROPPABLE_MAX : LOG_DROPPABLE_MAX;
+
+    pthread_mutex_lock(&log->lock); /* never held during a write */
+    if (!log->started)              /* if pthread_create() fails, the next line tries again */
+        log->started = pthread_create(&log->thread, NULL, log_writer_thread_main, io) == 0;
+    bytes_add_line(&log->newest, line, RECENT_LOG_BYTES);
+    if (droppable && log->droppable + line.len + 1 > room) {
+        log->dropped++;
+    } else {
+        if (log->journal)
+            bytes_printf(&log->waiting, "<%d>", priority);
+        bytes_add(&log->waiting, line.p, line.len);
+        bytes_add(&log->waiting, "\n", 1);
+        log->progress.added += !droppable;
+        log->droppable += droppable ? line.len + 1 : 0;
+        pthread_cond_signal(&log->has_lines);
+    }
+    pthread_mutex_unlock(&log->lock);
+}
+
+void io_log(struct io *io, int priority, struct slice line)
+{
+    log_writer_add(io, priority, line, true);
+}
+
+void io_log_always(struct io *io, int priority, struct slice line)
+{
+    log_writer_add(io, priority, line, false);
+}
+
+struct log_progress io_log_progress(struct io *io)
+{
+    pthread_mutex_lock(&io->log.lock);
+    struct log_progress progress = io->log.progress;
+    pthread_mutex_unlock(&io->log.lock);
+    return progress;
+}
+
+struct slice io_recent_log(struct io *io, struct arena *a)
+{
+    pthread_mutex_lock(&io->log.lock);
+    struct slice lines = arena_copy(a, bytes_slice(&io->log.newest));
+    pthread_mutex_unlock(&io->log.lock);
+    return lines;
+}

@@ -1,0 +1,381 @@
+/* Event loops on Linux: a thread each, messages between them, timers. A DISK loop sleeps on a futex, any other in
+ * libuv. */
+#include "base/call.h"
+#include "base/linux/io_uv_internal.h"
+#include <linux/futex.h>
+#include <stdio.h>
+#include <sys/eventfd.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { STEP_NS_MAX = 2 * NS_PER_MS, MESSAGES_NS = 200000 };
+
+extern const char __executable_start[]; /* defined by the linker */
+
+static _Thread_local struct loop *current;
+
+struct loop *loop_current(void)
+{
+    return current;
+}
+
+static int64_t clock_ns(void)
+{
+    struct timespec ts;
+
+    clock_gettime(CLOCK_MONOTONIC, &ts);
+    return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
+}
+
+int64_t loop_spent(const struct loop *loop)
+{
+    return clock_ns() - loop->step_from;
+}
+
+int64_t loop_now(const struct loop *loop)
+{
+    ASSERT(loop == current);
+    return loop->now;
+}
+
+int64_t loop_clock(const struct loop *loop)
+{
+    return clock_ns();
+}
+
+static void futex_wake(_Atomic uint32_t *word)
+{
+    syscall(SYS_futex, word, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+}
+
+/* Waits until `until` on the monotonic clock; INT64_MAX: until it is woken. */
+static void futex_wait(_Atomic uint32_t *word, uint32_t value, int64_t until)
+{
+    struct timespec ts = {.tv_sec = until / NS_PER_S, .tv_nsec = until % NS_PER_S};
+
+    syscall(SYS_futex, word, FUTEX_WAIT_BITSET_PRIVATE, value, until == INT64_MAX ? NULL : &ts, NULL,
+            FUTEX_BITSET_MATCH_ANY);
+}
+
+static void wake_thread(struct loop *loop)
+{
+    uint64_t one = 1;
+
+    if (loop->kind != LOOP_DISK) {
+        ASSERT(write(loop->wake_fd, &one, sizeof(one)) == sizeof(one));
+        return;
+    }
+    atomic_store_explicit(&loop->woken, 1, memory_order_release);
+    futex_wake(&loop->woken);
+}
+
+/* Returns true if the loop sleeps. If `wakes` is set, the caller must then wake it. */
+static bool mail_push(struct loop *to, struct msg *msg, bool wakes)
+{
+    uintptr_t old = atomic_load_explicit(&to->mail, memory_order_relaxed), new;
+
+    do {
+        msg->next = (struct msg *)(old & ~(uintptr_t)ASLEEP);
+        new = (uintptr_t)msg | (wakes ? 0 : old & ASLEEP);
+    } while (!atomic_compare_exchange_weak_explicit(&to->mail, &old, new, memory_order_acq_rel,
+                                                    memory_order_relaxed));
+    return old & ASLEEP;
+}
+
+void loop_post(struct loop *to, struct msg *msg, msg_fn run)
+{
+    msg->run = run;
+    if (mail_push(to, msg, true) && to != current)
+        wake_thread(to);
+}
+
+void loop_post_quietly(struct loop *to, struct msg *msg, msg_fn run)
+{
+    msg->run = run;
+    (void)mail_push(to, msg, false);
+}
+
+void loop_wake(struct loop *loop)
+{
+    if (atomic_fetch_and_explicit(&loop->mail, ~(uintptr_t)ASLEEP, memory_order_acq_rel) & ASLEEP)
+        wake_thread(loop);
+}
+
+/* Takes all messages out of the mailbox, in the order posted. */
+static struct msg *mail_take(struct loop *loop)
+{
+    uintptr_t mail = atomic_exchange_explicit(&loop->mail, 0, memory_order_acq_rel);
+    struct msg *m = (struct msg *)(mail & ~(uintptr_t)ASLEEP), *first = NULL;
+
+    while (m) {
+        struct msg *next = m->next;
+        m->next = first;
+        first = m;
+        m = next;
+    }
+    return first;
+}
+
+/* Marks the loop as asleep. False: there is mail, so it mustn't sleep. */
+static bool try_mark_asleep(struct loop *loop)
+{
+    uintptr_t none = 0;
+
+    atomic_store_explicit(&loop->woken, 0, memory_order_relaxed);
+    return atomic_compare_exchange_strong_explicit(&loop->mail, &none, ASLEEP, memory_order_acq_rel,
+                                                   memory_order_relaxed);
+}
+
+void loop_mark_awake(struct loop *loop)
+{
+    if (atomic_load_explicit(&loop->mail, memory_order_relaxed) & ASLEEP)
+        atomic_fetch_and_explicit(&loop->mail, ~(uintptr_t)ASLEEP, memory_order_relaxed);
+}
+
+static bool is_mailbox_empty(struct loop *loop)
+{
+    return (atomic_load_explicit(&loop->mail, memory_order_relaxed) & ~(uintptr_t)ASLEEP) == 0;
+}
+
+/* The processor time of this thread. It costs a system call, so it is 0 unless slow callbacks are logged. */
+static int64_t cpu_time_ns(const struct loop *loop)
+{
+    struct timespec ts = {0};
+
+    if (trace_is_enabled(loop->io, TR_loop_stalled))
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
+    return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
+}
+
+/* Measure each callback, and log one that takes longer than STEP_NS_MAX. `what` is its address in the program, which
+ * nm and addr2line turn into a name (tests/bench/stalls.py). */
+void step_begin(struct loop *loop)
+{
+    loop->now = loop->step_from = clock_ns();
+    loop->cpu_time_from = cpu_time_ns(loop);
+}
+
+void step_end(struct loop *loop, const void *what)
+{
+    int64_t now = clock_ns(), took = now - loop->step_from;
+    int64_t before = loop->cpu_time_from, computed = before ? cpu_time_ns(loop) : 0;
+
+    loop->step_from = now;
+    loop->cpu_time_from = computed;
+    if (took > STEP_NS_MAX)
+        TRACE(loop->io, loop_stalled, loop->name, took / 1000,
+              (size_t)((const char *)what - __executable_start), computed ? (computed - before) / 1000 : 0);
+}
+
+static void timer_unlink(struct timer *timer)
+{
+    if (timer->link.next) /* NULL if the timer was never set */
+        list_remove(&timer->link);
+}
+
+void timer_set(struct loop *loop, struct timer *timer, int64_t due)
+{
+    uint64_t ahead_ms = due > loop->now ? (uint64_t)(due - loop->now) / NS_PER_MS : 0;
+    int bits = ahead_ms ? 64 - __builtin_clzll(ahead_ms) : 0,
+        list = bits < TIMER_LISTS ? bits : TIMER_LISTS - 1;
+    struct list *head = &loop->timers[list], *at = head;
+
+    ASSERT(loop == current);
+    /* Finding its place again could take a walk past thousands of timers that were set since. */
+    if (due > loop->now && timer->link.next && !list_empty(&timer->link) && timer->due == due)
+        return;
+    timer_unlink(timer);
+    timer->due = due;
+    if (!list_empty(head) && container_of(head->next, struct timer, link)->due > due)
+        at = head->next;
+    while (at->prev != head && container_of(at->prev, struct timer, link)->due > due)
+        at = at->prev;
+    list_add(at, &timer->link);
+    loop->timers_used |= 1u << list;
+}
+
+void timer_stop(struct timer *timer)
+{
+    timer_unlink(timer);
+}
+
+static struct timer *earliest_timer(struct loop *loop)
+{
+    struct timer *first = NULL;
+
+    for (uint32_t left = loop->timers_used; left; left &= left - 1) {
+        int i = __builtin_ctz(left);
+        struct timer *t = list_first(&loop->timers[i], struct timer, link);
+
+        if (!t)
+            loop->timers_used &= ~(1u << i);
+        else if (!first || t->due < first->due)
+            first = t;
+    }
+    return first;
+}
+
+/* Runs the timers that are due. A timer that they set runs in a later turn, even if it is due already. */
+static void fire_due_timers(struct loop *loop)
+{
+    struct list due;
+    struct timer *t;
+
+    list_init(&due);
+    while ((t = earliest_timer(loop)) && t->due <= loop->now) {
+        list_remove(&t->link);
+        list_add(&due, &t->link);
+    }
+    while ((t = list_first(&due, struct timer, link))) {
+        void (*fire)(struct timer *) = t->fire;
+
+        list_remove(&t->link);
+        fire(t);
+        step_end(loop, (const void *)fire);
+    }
+}
+
+/* Goes on with the messages that these post, so that a request on its own loop takes one turn, however many calls it makes. After
+ * MESSAGES_NS, sockets and timers have their turn. */
+static void run_posted_messages(struct loop *loop)
+{
+    const int64_t until = loop->step_from + MESSAGES_NS;
+
+    do {
+        for (struct msg *m = mail_take(loop), *next; m; m = next) {
+            msg_fn run = m->run;
+
+            next = m->next;
+            loop->now = loop->step_from;
+            run(m);
+            step_end(loop, (const void *)run);
+        }
+    } while (!is_mailbox_empty(loop) && loop->step_from < until);
+}
+
+static void wait_for_work(struct loop *loop)
+{
+    const struct timer *first = earliest_timer(loop);
+    int64_t until = first ? first->due : INT64_MAX;
+    bool busy =
+        loop->stopping || (loop->kind != LOOP_DISK && net_has_pending_work(loop)) || !try_mark_asleep(loop);
+
+    if (loop->kind != LOOP_DISK)
+        net_wait(loop, busy ? 0 : until);
+    else if (!busy)
+        futex_wait(&loop->woken, 0, until);
+    step_begin(loop);
+}
+
+static void *loop_thread_main(void *arg)
+{
+    struct loop *loop = current = arg;
+    struct io *io = loop->io;
+
+    loop->now = clock_ns();
+    trim_arena_later(loop);
+    while (!loop->stopping || !is_mailbox_empty(loop) ||
+           (loop->kind != LOOP_DISK && !net_has_no_sockets(loop))) {
+        wait_for_work(loop);
+        run_posted_messages(loop);
+        fire_due_timers(loop);
+        if (loop->kind != LOOP_DISK)
+            net_flush(loop);
+    }
+    if (loop->kind != LOOP_DISK)
+        net_end(loop);
+    if (loop->stopped)
+        loop_return(loop->stopped);
+    pthread_mutex_lock(&io->lock);
+    if (--io->running == 0) {
+        uint64_t one = 1;
+        ASSERT(write(io->all_stopped_fd, &one, sizeof(one)) == sizeof(one));
+    }
+    pthread_mutex_unlock(&io->lock);
+    return NULL;
+}
+
+static struct loop *loop_new(struct io *io, enum loop_kind kind, const char *name)
+{
+    struct loop *loop = heap_alloc(io->heap, sizeof(*loop));
+
+    loop->io = io;
+    loop->kind = kind;
+    snprintf(loop->name, sizeof(loop->name), "%s", name);
+    for (int i = 0; i < TIMER_LISTS; i++)
+        list_init(&loop->timers[i]);
+    if (kind != LOOP_DISK)
+        net_start(loop);
+    return loop;
+}
+
+/* Returns 0 or an errno value. */
+static int thread_start(struct loop *loop)
+{
+    struct io *io = loop->io;
+    pthread_attr_t attr;
+#ifdef __SANITIZE_THREAD__
+    size_t stack = 16 * LOOP_STACK_BYTES; /* ThreadSanitizer keeps its own state there */
+#else
+    size_t stack = LOOP_STACK_BYTES;
+#endif
+    ASSERT(pthread_attr_init(&attr) == 0 && pthread_attr_setstacksize(&attr, stack) == 0);
+    ASSERT(pthread_attr_setguardsize(&attr, LOOP_GUARD_BYTES) == 0);
+    int error = pthread_create(&loop->thread, &attr, loop_thread_main, loop);
+    pthread_attr_destroy(&attr);
+    if (error)
+        return error;
+    (void)pthread_setname_np(loop->thread, loop->name); /* shown by top */
+    pthread_mutex_lock(&io->lock); /* no other thread knows the loop yet, so it can't have stopped */
+    list_add(&io->loops, &loop->link);
+    io->running++;
+    pthread_mutex_unlock(&io->lock);
+    return 0;
+}
+
+struct loop *loop_start(struct io *io, enum loop_kind kind, const char *name)
+{
+    struct loop *loop = loop_new(io, kind, name);
+    int error = thread_start(loop);
+
+    if (error)
+        start_failed("a thread", error);
+    return loop;
+}
+
+struct loop *loop_try_start(struct io *io, const char *name)
+{
+    struct loop *loop = loop_new(io, LOOP_DISK, name);
+
+    if (thread_start(loop) == 0)
+        return loop;
+    heap_free(io->heap, loop);
+    return NULL;
+}
+
+bool run_in_background(void *(*fn)(void *), void *arg)
+{
+    pthread_t thread;
+
+    if (pthread_create(&thread, NULL, fn, arg) != 0)
+        return false;
+    pthread_detach(thread);
+    return true;
+}
+
+static void on_stop_requested(struct msg *msg)
+{
+    struct loop *loop = container_of(msg, struct loop, stop);
+
+    loop->stopping = true;
+    if (loop->kind != LOOP_DISK)
+        net_close_all(loop);
+}
+
+void loop_stop(struct loop *loop, struct msg *call)
+{
+    ASSERT(!call || call->caller != loop);
+    loop->stopped = call;
+    loop_post(loop, &loop->stop, on_stop_requested);
+}

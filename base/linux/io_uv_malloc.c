@@ -1,0 +1,56 @@
+/* How much freed memory malloc keeps. A thread keeps a few MiB, so that a large request doesn't fault in new pages each time. But if it
+ * kept them for ever, resident memory would creep up to the sum of all threads' peaks. So every TRIM_MS it is returned to the kernel:
+ * 1. The main thread calls malloc_trim(), which returns the free pages between the blocks of all arenas.
+ * 2. That leaves out the end of a thread's arena, which only free() returns. So each loop does that for its own. */
+#include "base/linux/io_uv_internal.h"
+#include <malloc.h>
+#include <sys/mman.h>
+
+#ifndef MADV_POPULATE_WRITE /* before glibc 2.35 */
+#define MADV_POPULATE_WRITE 23
+#endif
+
+enum {
+    MMAP_FROM_BYTES = 4 << 20,
+    TOP_PAD_BYTES = 128 << 10, /* glibc's default */
+    TRIMMING_BYTES = 64 << 10  /* free() looks at the end of the arena only after a block of this size */
+};
+
+static void keep_free_memory(bool keep)
+{
+    mallopt(M_TRIM_THRESHOLD, keep ? 2 * MMAP_FROM_BYTES : 0);
+    mallopt(M_TOP_PAD, keep ? TOP_PAD_BYTES : 0);
+}
+
+void configure_malloc(void)
+{
+    mallopt(M_MMAP_THRESHOLD, MMAP_FROM_BYTES);
+    keep_free_memory(true);
+}
+
+/* The settings apply to all threads. If two threads meet here, one of them may have to wait for its next turn. */
+static void trim_arena(struct timer *t)
+{
+    void *volatile block = malloc(TRIMMING_BYTES); /* volatile: the compiler would remove both calls */
+
+    keep_free_memory(false);
+    free(block);
+    keep_free_memory(true);
+    trim_arena_later(container_of(t, struct loop, trim));
+}
+
+void trim_arena_later(struct loop *loop)
+{
+    loop->trim.fire = trim_arena;
+    timer_set(loop, &loop->trim, loop_now(loop) + TRIM_MS * (int64_t)NS_PER_MS);
+}
+
+/* A large new block has no pages yet. Asking for all at once takes a third less time than a page fault for each. */
+void io_populate_pages(void *p, size_t len)
+{
+    enum { LARGE_BYTES = 2 << 20, PAGE_BYTES_MAX = 64 << 10 };
+    const size_t before_page = -(uintptr_t)p % PAGE_BYTES_MAX;
+
+    if (len >= LARGE_BYTES) /* before Linux 5.14 this fails, which does no harm */
+        (void)madvise((uint8_t *)p + before_page, len - before_page, MADV_POPULATE_WRITE);
+}

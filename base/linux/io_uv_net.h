@@ -1,0 +1,13 @@
+/* What io_uv_net.c and io_uv_sock.c share. */
+#pragma once
+#include "base/linux/io_uv_internal.h"
+#include <netinet/in.h>
+#include <sys/socket.h>
+
+socklen_t addr_to_native(const struct addr *a, struct sockaddr_storage *to);
+/* from: the listener that accepted the socket; NULL: the socket moves from one loop to another. */
+int ticket_add(struct io *io, const struct listener *from, int fd);
+int ticket_take(struct io *io, int number); /* returns the descriptor; -1: its listener has closed it */
+void connection_refused_log(struct loop *loop,
+                            int error); /* logs at most once a second, because clients may retry at once */
+void conns_close_all(struct loop *loop);

@@ -1,0 +1,282 @@
+#include "base/check.h"
+#include "broker/services/share/group/share_internal.h"
+
+/* Keeps track of the partitions for which the share coordinator has a group's state. Each arrow is a record.
+ *
+ *             subscribed, or given an offset                  the task has succeeded
+ *     (none) ────────────────────────────────► initializing ────────────────────────► initialized
+ *        ▲                                          │                                      │
+ *        └──────────────────────── deleting ◄───────┴──────────────────────────────────────┘
+ *          the task has succeeded               DeleteShareGroupOffsets, DeleteGroups
+ *
+ * Always: 1. A task begins only when its record has committed. So the next coordinator knows of all state that may exist.
+ *         2. Only AlterShareGroupOffsets gives an initialized partition a new state epoch, because that forgets its acknowledgements.
+ * A deletion is repeated until it succeeds; an initialization, as long as a member subscribes to the topic.
+ * The share coordinator itself drops the state of a deleted topic. Here, such a topic is left out of the next record. */
+
+enum { RETRY_MS = 1000, RETRY_MS_MAX = 30000, RESTORE_INTERVAL_MS = 300000 };
+
+/* ---- Sets of partitions ---- */
+
+/* whole_topics: `gone` has the form of share_progress.deleting. */
+static struct assignment without(struct arena *a, struct assignment all, struct assignment gone,
+                                 bool whole_topics)
+{
+    struct assignment rest = assignment_alloc(a, all.n);
+
+    for (int32_t i = 0; i < all.n; i++)
+        if (!assignment_find(gone, all.v[i].topic_id, whole_topics ? 0 : all.v[i].partition))
+            rest.v[rest.n++] = all.v[i];
+    return rest;
+}
+
+static struct assignment topics_of(struct arena *a, struct assignment partitions)
+{
+    struct assignment topics = assignment_alloc(a, assignment_count_topics(partitions));
+
+    while (partitions.n > 0)
+        topics.v[topics.n++].topic_id = assignment_next_topic(&partitions).v[0].topic_id;
+    return topics;
+}
+
+static struct assignment partitions_of(const struct step *s, struct assignment topics)
+{
+    VECTOR(struct assigned) all = {0};
+
+    for (int32_t i = 0; i < topics.n; i++) {
+        const struct image_topic *t = group_topic_by_id(s->gs, topics.v[i].topic_id);
+
+        for (int32_t j = 0; t && j < (int32_t)t->partitions.count; j++)
+            *vector_add(&s->fx->arena, &all) = (struct assigned){.topic_id = t->id, .partition = j};
+    }
+    return (struct assignment){all.v, all.n};
+}
+
+static struct assignment subscribed_topics(const struct step *s, const struct modern_group *mg)
+{
+    struct assignment topics = assignment_alloc(&s->fx->arena, (int32_t)mg->topics.count);
+
+    map_each (struct subscribed_topic, sub, &mg->topics) {
+        const struct image_topic *t = group_topic_by_name(s->gs, sub->name);
+
+        if (t)
+            topics.v[topics.n++].topic_id = t->id;
+    }
+    return assignment_normalize(topics);
+}
+
+struct assignment share_topics_with_state(const struct step *s, const struct share_progress *progress)
+{
+    struct arena *a = &s->fx->arena;
+    struct assignment topics =
+        topics_of(a, assignment_union(a, progress->initializing, progress->initialized));
+
+    return assignment_existing(s, assignment_union(a, topics, progress->deleting));
+}
+
+/* ---- Beginning a task ---- */
+
+static struct share_task *task_new(struct step *s, struct slice group, struct assignment partitions,
+                                   struct step_request *r)
+{
+    struct share_task *task = heap_alloc(s->gs->heap, sizeof(*task));
+    struct arena *a = &task->arena;
+
+    arena_init(a, s->gs->heap, SIZE_MAX);
+    task->group_id = arena_copy(a, group);
+    task->owner = arena_copy(a, group_next_owner(s, group));
+    task->request = r;
+    task->partitions = assignment_alloc(a, partitions.n);
+    task->start_offsets = arena_alloc(a, (size_t)partitions.n * sizeof(task->start_offsets[0]));
+    task->results = arena_alloc(a, (size_t)partitions.n * sizeof(task->results[0]));
+    for (int32_t i = 0; i < partitions.n; i++) {
+        task->partitions.v[task->partitions.n++] = partitions.v[i];
+        task->start_offsets[i] = -1;
+    }
+    s->gs->unfinished.share_task = task;
+    return task;
+}
+
+void share_task_free(struct groups *gs, struct share_task *task)
+{
+    if (task)
+        arena_drop(&task->arena);
+    heap_free(gs->heap, task);
+}
+
+struct share_task *share_begin_initializing(struct step *s, struct slice group, const struct modern_group *mg,
+                                            struct assignment partitions, int32_t state_epoch,
+                                            struct step_request *r)
+{
+    struct arena *a = &s->fx->arena;
+    struct share_progress progress = mg ? mg->share->progress : (struct share_progress){0};
+    struct share_task *task = task_new(s, group, partitions, r);
+
+    task->state_epoch = state_epoch;
+    progress.initializing =
+        assignment_union(a, progress.initializing, without(a, partitions, progress.initialized, false));
+    share_record_progress(s, group, progress);
+    return task;
+}
+
+void share_begin_deleting(struct step *s, const struct group *g, struct assignment topics,
+                          struct step_request *r)
+{
+    struct arena *a = &s->fx->arena;
+    struct share_progress progress = g->modern->share->progress;
+
+    task_new(s, g->id, partitions_of(s, topics), r)->deletes = true;
+    progress.initializing = without(a, progress.initializing, topics, true);
+    progress.initialized = without(a, progress.initialized, topics, true);
+    progress.deleting = assignment_union(a, progress.deleting, topics);
+    share_record_progress(s, g->id, progress);
+}
+
+void share_task_appended(struct step *s, enum err err)
+{
+    struct share_task *task = s->gs->unfinished.share_task;
+
+    if (!task)
+        return;
+    if (!err) {
+        group_find(s->gs, task->group_id)->modern->share->task = task;
+        *vector_add(s->fx->arena.heap, &s->fx->tasks) = task;
+        return;
+    }
+    if (task->request) {
+        group_refuse(task->request, err);
+        group_respond(s, task->request);
+    }
+    share_task_free(s->gs, task);
+}
+
+/* ---- Finding work ---- */
+
+void share_check_at(struct groups *gs, struct group *g, int64_t ms)
+{
+    g->modern->share->check_due = ms;
+    group_wake_no_later_than(gs, g, ms);
+}
+
+bool share_may_initialize(struct step *s, struct slice group, struct assignment partitions)
+{
+    const struct group *g = group_find(s->gs, group);
+
+    if (g)
+        partitions = without(&s->fx->arena, partitions, g->modern->share->progress.initialized, false);
+    /* The share coordinator keeps the group's id with each partition. */
+    if (group_may_grow(s, g, (size_t)partitions.n * (ENTRY_BYTES + group.len)))
+        return true;
+    s->fx->no_memory_for = group;
+    return false;
+}
+
+/* A partition that was added to a topic of the group starts at offset 0. With share.auto.offset.reset=latest, its first records
+ * would be skipped otherwise. */
+static void initialize_missing(struct step *s, const struct group *g, struct assignment missing)
+{
+    const struct modern_group *mg = g->modern;
+    struct assignment known = topics_of(&s->fx->arena, mg->share->progress.initialized);
+    struct share_task *task = share_begin_initializing(s, g->id, mg, missing, mg->epoch, NULL);
+
+    if (known.n == 0) /* all states are new */
+        mg->share->restore_due = s->now.ms + RESTORE_INTERVAL_MS;
+    for (int32_t i = 0; i < missing.n; i++)
+        if (assignment_find(known, missing.v[i].topic_id, 0))
+            task->start_offsets[i] = 0;
+}
+
+/* A power cut or a late DeleteShareGroupState can take a state from the share coordinator, and nobody could fetch from its partition any
+ * more. An initialization with state epoch 0 creates such a state again, and changes none that exists. */
+static void restore_states_if_due(struct step *s, const struct group *g, struct assignment subscribed)
+{
+    struct share_group *sg = g->modern->share;
+
+    if (subscribed.n == 0)
+        return;
+    if (sg->restore_due <= s->now.ms) {
+        sg->restore_due = s->now.ms + RESTORE_INTERVAL_MS;
+        share_begin_initializing(s, g->id, g->modern, subscribed, 0, NULL)->restores = true;
+    }
+    sg->check_due = sg->restore_due;
+}
+
+void share_check(struct step *s, struct group *g)
+{
+    const struct modern_group *mg = g->modern;
+    struct share_group *sg = mg->share;
+    struct arena *a = &s->fx->arena;
+    struct assignment subscribed, missing;
+
+    sg->check_due = NEVER;
+    if (sg->task) /* its end schedules the next check */
+        return;
+    subscribed = partitions_of(s, subscribed_topics(s, mg));
+    missing = without(a, subscribed, sg->progress.initialized, false);
+    if (missing.n == 0 && sg->progress.deleting.n == 0) {
+        sg->retry_ms = 0;
+        restore_states_if_due(s, g, subscribed);
+        return;
+    }
+    if (sg->retry_ms < RETRY_MS_MAX)
+        sg->retry_ms += RETRY_MS;
+    sg->check_due = s->now.ms + sg->retry_ms; /* in case the task can't begin */
+    if (sg->progress.deleting.n > 0)
+        share_begin_deleting(s, g, sg->progress.deleting, NULL);
+    else if (share_may_initialize(s, g->id, missing))
+        initialize_missing(s, g, missing);
+}
+
+/* ---- The end of a task ---- */
+
+/* Returns the partitions that the task has finished. If one has failed, its whole topic is tried again, or a later
+ * initialize_missing() would take it for an added partition. Only the offsets of an admin count one by one. */
+static struct assignment finished_partitions(struct arena *a, const struct share_task *task)
+{
+    struct assignment failed = assignment_alloc(a, task->partitions.n);
+    bool whole_topics = task->deletes || !task->request;
+
+    /* A state with a later epoch comes from a late call for a deleted group of the same name. It serves as well as a new one. */
+    for (int32_t i = 0; i < task->partitions.n; i++)
+        if (task->results[i] && task->results[i] != E_FENCED_STATE_EPOCH)
+            failed.v[failed.n++] = task->partitions.v[i];
+    return without(a, task->partitions, whole_topics ? topics_of(a, failed) : failed, whole_topics);
+}
+
+static void record_results(struct step *s, const struct group *g, const struct share_task *task)
+{
+    const struct modern_group *mg = g->modern;
+    struct share_progress progress = mg->share->progress;
+    struct arena *a = &s->fx->arena;
+    struct assignment done = finished_partitions(a, task);
+
+    if (!task->deletes)
+        done = without(a, done, progress.initialized, false);
+    if (done.n == 0)
+        return;
+    if (task->deletes) {
+        progress.deleting = without(a, progress.deleting, done, false);
+    } else {
+        progress.initializing = without(a, progress.initializing, done, false);
+        progress.initialized = assignment_union(a, progress.initialized, done);
+        if (mg->members.count > 0) /* the new partitions need a new assignment */
+            share_record_group(s, g->id, group_next_epoch(mg->epoch), mg->topics_hash);
+    }
+    share_record_progress(s, g->id, progress);
+}
+
+void groups_share_task_done(struct groups *gs, const struct share_task *task, struct step_time now,
+                            struct step_effects *fx)
+{
+    struct step s = group_step_begin(gs, now, fx);
+    struct group *g = group_find(gs, task->group_id);
+    struct share_group *sg = g->modern->share;
+
+    ASSERT(sg->task == task);
+    record_results(&s, g, task);
+    if (task->request)
+        share_finish_request(&s, g, task);
+    share_task_free(gs, sg->task);
+    sg->task = NULL;
+    share_check_at(gs, g, now.ms + sg->retry_ms);
+}

@@ -1,0 +1,137 @@
+#include "log/dir/removals.h"
+#include "base/whole_file.h"
+#include "log/log_internal.h"
+
+struct removal {
+    struct list link;
+    int64_t due_ms;
+    char *path;
+    bool has_files; /* a directory, whose files are deleted first */
+};
+
+static struct removal *removal_of(struct list *link)
+{
+    return container_of(link, struct removal, link);
+}
+
+static struct removal *removal_new(struct heap *heap, char *path, bool has_files, int64_t due_ms)
+{
+    struct removal *r = heap_alloc(heap, sizeof *r);
+
+    *r = (struct removal){.due_ms = due_ms, .path = path, .has_files = has_files};
+    return r;
+}
+
+static void removal_free(struct heap *heap, struct removal *r)
+{
+    list_remove(&r->link);
+    heap_free(heap, r->path);
+    heap_free(heap, r);
+}
+
+/* ---- scheduling ---- */
+
+static int64_t removal_time_ms(const struct log *log, int64_t now_ms)
+{
+    int64_t keep_free = log->env->config.keep_free, bytes_free, all;
+
+    if (log->dir->full || (keep_free > 0 && !path_space(log->env->io, log->dir->path, &bytes_free, &all) &&
+                           bytes_free < 2 * keep_free))
+        return now_ms;
+    return now_ms + log->config->file_delete_delay_ms;
+}
+
+static void schedule_removal(struct log_env *env, struct log_dir *dir, struct removal *r)
+{
+    struct list *at = &dir->removals;
+
+    if (env->removals_n++ >= REMOVALS_MAX) {
+        r->due_ms = 0;
+        at = at->next;
+    }
+    while (at->prev != &dir->removals && removal_of(at->prev)->due_ms > r->due_ms)
+        at = at->prev;
+    list_add(at, &r->link);
+}
+
+void log_remove_segment_later(struct log *log, const struct segment *s, int64_t now_ms)
+{
+    int64_t due_ms = removal_time_ms(log, now_ms);
+
+    for (int kind = 0; kind < SEGMENT_FILES; kind++) {
+        char *path = segment_path(s, (enum segment_file)kind, s->suffix);
+
+        schedule_removal(log->env, log->dir, removal_new(log->env->heap, path, false, due_ms));
+    }
+}
+
+void log_remove_directory_later(struct log *log, char *path, int64_t now_ms)
+{
+    schedule_removal(log->env, log->dir,
+                     removal_new(log->env->heap, path, true, removal_time_ms(log, now_ms)));
+}
+
+void log_removals_add_found(struct log_env *env, struct log_dir *dir, const char *name)
+{
+    schedule_removal(env, dir, removal_new(env->heap, path_join(env->heap, dir->path, name), true, 0));
+}
+
+void log_removals_pass_home(struct log_env *fork, struct log_dir *dir)
+{
+    struct log_dir *home_dir = log_env_dir(fork->home, dir->path);
+
+    list_each_safe (it, &dir->removals) {
+        list_remove(it);
+        fork->removals_n--;
+        schedule_removal(fork->home, home_dir, removal_of(it));
+    }
+}
+
+int64_t log_removals_take_due(struct log_env *env, struct log_dir *dir, int64_t now_ms, struct list *due)
+{
+    list_init(due);
+    list_each_safe (it, &dir->removals) {
+        if (removal_of(it)->due_ms > now_ms)
+            return removal_of(it)->due_ms;
+        list_remove(it);
+        list_add(due, it);
+        env->removals_n--;
+    }
+    return INT64_MAX;
+}
+
+/* ---- deleting ---- */
+
+struct emptying {
+    struct heap *heap;
+    struct removal *dir;
+};
+
+static void queue_file_removal(void *arg, const char *name, bool is_dir)
+{
+    const struct emptying *e = arg;
+
+    list_add(&e->dir->link, &removal_new(e->heap, path_join(e->heap, e->dir->path, name), false, 0)->link);
+}
+
+void log_removals_step(struct io *io, struct list *due)
+{
+    struct removal *r = removal_of(due->next);
+    enum err err;
+
+    if (r->has_files) {
+        r->has_files = false;
+        (void)!dir_list(io, r->path, queue_file_removal, &(struct emptying){io_heap(io), r});
+        return;
+    }
+    err = path_remove(io, r->path);
+    if (err && err != E_NOENT)
+        TRACE(io, log_dir_failed, r->path, err_text(err), "removing");
+    removal_free(io_heap(io), r);
+}
+
+void log_removals_drop(struct heap *heap, struct list *removals)
+{
+    list_each_safe (it, removals)
+        removal_free(heap, removal_of(it));
+}

@@ -1,0 +1,421 @@
+#include "log/producers/producers.h"
+#include "base/check.h"
+#include "base/map.h"
+#include <stdlib.h>
+
+int32_t producer_sequence_add(int32_t sequence, int32_t n)
+{
+    if (sequence < 0)
+        return -1;
+    return (int32_t)(((int64_t)sequence + n) & INT32_MAX);
+}
+
+int32_t producer_sequence_sub(int32_t sequence, int32_t n)
+{
+    if (sequence < 0)
+        return -1;
+    return (int32_t)(((int64_t)sequence - n) & INT32_MAX);
+}
+
+void producers_init(struct producers *p, struct heap *h, uint64_t seed)
+{
+    *p = (struct producers){.heap = h, .seed = seed};
+}
+
+static void adjust_open_transaction_count(struct producers *p, int64_t more)
+{
+    p->open_n = (uint32_t)(p->open_n + more);
+    usage_add(p->open_sum, more);
+}
+
+void producers_clear(struct producers *p, int64_t end)
+{
+    adjust_open_transaction_count(p, -(int64_t)p->open_n);
+    heap_free(p->heap, p->rows);
+    heap_free(p->heap, p->index);
+    heap_free(p->heap, p->unstable);
+    *p = (struct producers){.heap = p->heap, .seed = p->seed, .open_sum = p->open_sum, .end = end};
+}
+
+void producers_drop(struct producers *p)
+{
+    producers_clear(p, 0);
+}
+
+/* Returns the index slot of `id`, or the free slot where it belongs. The index is never full. */
+static uint32_t find_index_slot(const struct producers *p, int64_t id)
+{
+    uint32_t at = (uint32_t)map_hash(p->seed, slice_of(&id, sizeof(id))) & p->index_mask;
+
+    while (p->index[at] && p->rows[p->index[at] - 1].id != id)
+        at = (at + 1) & p->index_mask;
+    return at;
+}
+
+static void index_rebuild(struct producers *p)
+{
+    memset(p->index, 0, ((size_t)p->index_mask + 1) * sizeof(*p->index));
+    for (uint32_t i = 0; i < p->n; i++)
+        p->index[find_index_slot(p, p->rows[i].id)] = i + 1;
+}
+
+/* Most partitions have one producer or none, so the table begins small. A large one grows by half. */
+static void grow_table(struct producers *p)
+{
+    uint32_t slots = 2;
+
+    p->capacity = p->capacity < 2 ? p->capacity + 1 : p->capacity + (p->capacity + 1) / 2;
+    p->rows = heap_resize(p->heap, p->rows, p->capacity * sizeof(*p->rows));
+    while (slots < p->capacity + p->capacity / 3 + 1)
+        slots *= 2;
+    if (slots != p->index_mask + 1 || !p->index) {
+        heap_free(p->heap, p->index);
+        p->index = heap_alloc(p->heap, slots * sizeof(*p->index));
+        p->index_mask = slots - 1;
+        index_rebuild(p);
+    }
+}
+
+static struct producer *find_producer(const struct producers *p, int64_t id)
+{
+    if (p->n == 0)
+        return NULL;
+    uint32_t row = p->index[find_index_slot(p, id)];
+    return row ? &p->rows[row - 1] : NULL;
+}
+
+static int compare_offsets(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+/* Shrinks the table to its first `left` rows, and rebuilds the index. */
+static void shrink_table(struct producers *p, uint32_t left)
+{
+    p->n = p->capacity = left;
+    heap_free(p->heap, p->index);
+    p->index = NULL;
+    grow_table(p);
+}
+
+/* Age is measured by offset, because clients choose the timestamps. The median is estimated from a sample. */
+void producers_evict_older_half(struct producers *p)
+{
+    enum { SAMPLE = 63 };
+    int64_t sample[SAMPLE];
+    uint32_t left = 0;
+
+    if (p->n == 0)
+        return;
+    for (uint32_t i = 0; i < SAMPLE; i++)
+        sample[i] = producer_last_offset(
+            &p->rows[map_hash(p->seed + (uint64_t)p->end, slice_of(&i, sizeof(i))) % p->n]);
+    qsort(sample, SAMPLE, sizeof(*sample), compare_offsets);
+    for (uint32_t i = 0; i < p->n; i++)
+        if (p->rows[i].txn_first >= 0 || producer_last_offset(&p->rows[i]) > sample[SAMPLE / 2])
+            p->rows[left++] = p->rows[i];
+    shrink_table(p, left);
+}
+
+static struct producer *find_or_add(struct producers *p, int64_t id)
+{
+    struct producer *r = find_producer(p, id);
+
+    ASSERT(id >= 0);
+    if (r)
+        return r;
+    if (p->n == p->capacity && p->n >= PRODUCERS_MAX)
+        producers_evict_older_half(p);
+    if (p->n == p->capacity)
+        grow_table(p);
+    r = &p->rows[p->n];
+    *r = (struct producer){
+        .id = id, .epoch = -1, .coordinator_epoch = -1, .last_timestamp = -1, .txn_first = -1};
+    p->index[find_index_slot(p, id)] = p->n + 1;
+    p->n++;
+    return r;
+}
+
+const struct producer *producers_get(const struct producers *p, int64_t id)
+{
+    return find_producer(p, id);
+}
+
+static const struct producer_past *find_duplicate_batch(const struct producer *r,
+                                                        const struct producer_batch *b)
+{
+    int32_t delta = (int32_t)(b->last_offset - b->base_offset);
+    int32_t last = producer_sequence_add(b->base_sequence, delta);
+
+    for (int i = 0; r->epoch == b->epoch && i < r->n; i++)
+        if (r->past[i].last_sequence == last && r->past[i].offset_delta == delta)
+            return &r->past[i];
+    return NULL;
+}
+
+bool producer_ends_with(const struct producer *r, const struct producer_batch *b)
+{
+    return r->id == b->producer_id && producer_last_offset(r) == b->last_offset && !b->control &&
+           find_duplicate_batch(r, b);
+}
+
+static enum err check_sequence(const struct producer *r, const struct producer_batch *b)
+{
+    if (r->epoch == -1)
+        return E_OK;
+    if (r->epoch != b->epoch)
+        return b->base_sequence == 0 ? E_OK : E_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    int32_t last = producer_last_sequence(r);
+    int32_t next = last == -1 ? 0 : producer_sequence_add(last, 1);
+    return b->base_sequence == next ? E_OK : E_OUT_OF_ORDER_SEQUENCE_NUMBER;
+}
+
+/* True for a delayed marker of transaction version 2 that would end the producer's next transaction. Epoch INT16_MAX is exempt, because it
+ * can't be bumped. */
+static bool is_stale_marker(const struct producer *r, const struct producer_batch *b)
+{
+    return b->control && b->transaction_version >= 2 && b->epoch == r->epoch && r->txn_first >= 0 &&
+           b->epoch != INT16_MAX;
+}
+
+enum err producers_check(const struct producers *p, const struct producer_batch *b,
+                         enum producer_origin origin, struct producer_past *past)
+{
+    const struct producer *r = find_producer(p, b->producer_id);
+    const struct producer_past *duplicate;
+    enum err err = E_OK;
+
+    if (origin == FROM_CLIENT && b->epoch < -1)
+        return E_INVALID_PRODUCER_EPOCH;
+    if (origin == FROM_LEADER)
+        return E_OK;
+    if (!r) {
+        bool nonzero_start =
+            origin == FROM_CLIENT && b->transactional && b->transaction_version >= 2 && b->base_sequence != 0;
+        return nonzero_start ? E_OUT_OF_ORDER_SEQUENCE_NUMBER : E_OK;
+    }
+    if (origin == FROM_CLIENT && !b->control && (duplicate = find_duplicate_batch(r, b))) {
+        *past = *duplicate;
+        return E_DUPLICATE_SEQUENCE_NUMBER;
+    }
+    if (b->epoch < r->epoch || is_stale_marker(r, b))
+        return E_INVALID_PRODUCER_EPOCH;
+    if (b->control)
+        return b->coordinator_epoch < r->coordinator_epoch ? E_TRANSACTION_COORDINATOR_FENCED : E_OK;
+    if (origin == FROM_CLIENT)
+        err = check_sequence(r, b);
+    if (!err && r->txn_first >= 0 && !b->transactional)
+        err = E_INVALID_TXN_STATE;
+    return err;
+}
+
+static void assert_producer_valid(const struct producer *r)
+{
+    ASSERT(r->id >= 0 && r->n <= PRODUCER_BATCHES_MAX && r->txn_first >= -1);
+    if (r->n > 1)
+        ASSERT(r->past[r->n - 2].last_offset < r->past[r->n - 1].last_offset);
+}
+
+/* ---- the last stable offset ---- */
+
+/* Returns the index of the first unstable transaction that begins at or after offset `first`. */
+static uint32_t first_unstable_from(const struct producers *p, int64_t first)
+{
+    uint32_t low = p->unstable_from, high = p->unstable_n;
+
+    while (low < high) {
+        uint32_t mid = low + (high - low) / 2;
+
+        if (p->unstable[mid].first < first)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+static struct unstable *find_unstable_transaction(const struct producers *p, int64_t first)
+{
+    uint32_t at = first_unstable_from(p, first);
+
+    return at < p->unstable_n && p->unstable[at].first == first ? &p->unstable[at] : NULL;
+}
+
+/* Makes space for one more unstable transaction. First removes those whose markers are replicated, because many can accumulate after a
+ * transaction that stays open. */
+static void unstable_grow(struct producers *p)
+{
+    uint32_t left = 0;
+
+    for (uint32_t i = p->unstable_from; i < p->unstable_n; i++)
+        if (p->unstable[i].marker < 0 || p->unstable[i].marker >= p->replicated)
+            p->unstable[left++] = p->unstable[i];
+    p->unstable_from = 0;
+    p->unstable_n = left;
+    if (left < p->unstable_capacity / 2)
+        return;
+    p->unstable_capacity = p->unstable_capacity ? 2 * p->unstable_capacity : 2;
+    p->unstable = heap_resize(p->heap, p->unstable, p->unstable_capacity * sizeof(*p->unstable));
+}
+
+void producers_unstable_put(struct producers *p, struct unstable u)
+{
+    uint32_t at;
+
+    if (find_unstable_transaction(p, u.first))
+        return;
+    if (p->unstable_n == p->unstable_capacity)
+        unstable_grow(p);
+    at = first_unstable_from(p, u.first);
+    memmove(p->unstable + at + 1, p->unstable + at, (p->unstable_n - at) * sizeof(*p->unstable));
+    p->unstable[at] = u;
+    p->unstable_n++;
+}
+
+int64_t producers_last_stable_offset(struct producers *p, int64_t hw)
+{
+    const struct unstable *u = p->unstable + p->unstable_from;
+
+    p->replicated = hw;
+    for (; p->unstable_from < p->unstable_n; p->unstable_from++, u++)
+        if (u->marker < 0 || u->marker >= hw)
+            return u->first < hw ? u->first : hw;
+    p->unstable_from = p->unstable_n = 0;
+    return hw;
+}
+
+int64_t producers_oldest_open_ms(struct producers *p, int64_t now_ms)
+{
+    for (uint32_t i = p->unstable_from; i < p->unstable_n; i++) {
+        struct unstable *u = &p->unstable[i];
+
+        if (u->marker >= 0)
+            continue;
+        if (u->began_ms <= 0 || u->began_ms > now_ms)
+            u->began_ms = now_ms;
+        return now_ms - u->began_ms;
+    }
+    return -1;
+}
+
+bool producers_describe_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out)
+{
+    const struct producer *r = b->control && b->aborts ? find_producer(p, b->producer_id) : NULL;
+
+    if (!r || r->txn_first < 0)
+        return false;
+    *out = (struct aborted){.producer_id = b->producer_id,
+                            .first = r->txn_first,
+                            .last = b->last_offset,
+                            .stable = b->last_offset + 1};
+    for (uint32_t i = p->unstable_from; i < p->unstable_n; i++)
+        if (p->unstable[i].marker < 0 && p->unstable[i].first != r->txn_first) {
+            out->stable = p->unstable[i].first;
+            break;
+        }
+    return true;
+}
+
+/* ---- apply ---- */
+
+static void apply_marker(struct producers *p, struct producer *r, const struct producer_batch *b)
+{
+    struct unstable *u = r->txn_first >= 0 ? find_unstable_transaction(p, r->txn_first) : NULL;
+
+    if (u)
+        u->marker = b->last_offset;
+    if (b->coordinator_epoch >= 0) /* else compaction has emptied the marker */
+        r->coordinator_epoch = b->coordinator_epoch;
+    adjust_open_transaction_count(p, -(r->txn_first >= 0));
+    r->txn_first = -1;
+    r->last_timestamp = b->max_timestamp;
+}
+
+static void apply_data(struct producers *p, struct producer *r, const struct producer_batch *b)
+{
+    int32_t delta = (int32_t)(b->last_offset - b->base_offset);
+
+    if (r->n == PRODUCER_BATCHES_MAX) {
+        memmove(r->past, r->past + 1, (PRODUCER_BATCHES_MAX - 1) * sizeof(r->past[0]));
+        r->n--;
+    }
+    r->past[r->n++] = (struct producer_past){.last_offset = b->last_offset,
+                                             .timestamp = b->max_timestamp,
+                                             .last_sequence = producer_sequence_add(b->base_sequence, delta),
+                                             .offset_delta = delta};
+    r->last_timestamp = b->max_timestamp;
+    if (b->transactional && r->txn_first == -1) {
+        r->txn_first = b->base_offset;
+        adjust_open_transaction_count(p, 1);
+        producers_unstable_put(
+            p, (struct unstable){r->txn_first, -1, b->appended_ms ? b->appended_ms : b->max_timestamp});
+    }
+}
+
+void producers_apply(struct producers *p, const struct producer_batch *b)
+{
+    struct producer *r = find_or_add(p, b->producer_id);
+
+    ASSERT(b->last_offset >= p->end && b->last_offset >= b->base_offset);
+    if (r->epoch != b->epoch) {
+        r->n = 0;
+        r->epoch = b->epoch;
+    }
+    if (b->control)
+        apply_marker(p, r, b);
+    else
+        apply_data(p, r, b);
+    p->end = b->last_offset + 1;
+    assert_producer_valid(r);
+}
+
+void producers_advance(struct producers *p, int64_t end)
+{
+    ASSERT(end >= p->end);
+    p->end = end;
+}
+
+void producers_put(struct producers *p, const struct producer *row)
+{
+    struct producer *r = find_or_add(p, row->id);
+
+    adjust_open_transaction_count(p, (row->txn_first >= 0) - (r->txn_first >= 0));
+    *r = *row;
+    if (r->txn_first >= 0)
+        producers_unstable_put(p, (struct unstable){r->txn_first, -1, r->last_timestamp});
+    assert_producer_valid(r);
+}
+
+uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiration_ms)
+{
+    uint32_t left = 0, had = p->n;
+
+    for (uint32_t i = 0; i < had; i++) {
+        const struct producer *r = &p->rows[i];
+        if (r->txn_first >= 0 || r->last_timestamp > now_ms - expiration_ms)
+            p->rows[left++] = *r;
+    }
+    if (left == 0) {
+        const int64_t snapshot = p->snapshot;
+        const uint32_t snapshot_crc = p->snapshot_crc;
+
+        producers_clear(p, p->end);
+        p->snapshot = snapshot;
+        p->snapshot_crc = snapshot_crc;
+    } else if (left < had) {
+        shrink_table(p, left);
+    }
+    return had - left;
+}
+
+bool producers_need_batch(const struct producers *p, int64_t producer_id, int16_t epoch, int64_t last_offset,
+                          bool control)
+{
+    const struct producer *r = find_producer(p, producer_id);
+
+    if (!r)
+        return false;
+    return r->n ? producer_last_offset(r) == last_offset : control && r->epoch == epoch;
+}

@@ -1,0 +1,50 @@
+/* Reads and writes producer snapshots. The file `<offset, 20 digits>.snapshot` has the state of all producers
+ * (producers.h) from the log below that offset, in Kafka's format (big endian):
+ *
+ *     OFFSET  SIZE  DESCRIPTION
+ *          0     2  version: 1
+ *          2     4  CRC-32C of all that follows
+ *          6     4  n, how many producers
+ *         10  46*n  id 8, epoch 2, last sequence 4, last offset 8, its offset delta 4, last timestamp 8,
+ *                   coordinator epoch 4, first offset of the open transaction 8 (-1: none)
+ *
+ * A snapshot is written when a segment is rolled and at a clean shutdown. At a start the newest snapshot is
+ * read, and the log is scanned from its offset on. A snapshot has only the last batch of each producer. So
+ * after a restart, duplicates are recognized only of that batch and of the batches in the scanned part. A
+ * damaged snapshot is deleted. Then an older one is read, or none, and a longer part of the log is scanned.
+ *
+ * Loop:   the log's own.
+ * Memory: the file's bytes while it is read or written. */
+#pragma once
+#include "base/io.h"
+#include "base/vector.h"
+#include "log/producers/producers.h"
+
+/* The offsets of a partition's snapshot files, in ascending order. */
+struct snapshot_list {
+    struct heap *heap;
+    VECTOR(int64_t);
+};
+
+enum err snapshot_list_read(struct snapshot_list *out, struct io *io, const char *dir);
+void snapshot_list_drop(struct snapshot_list *l);
+
+void snapshot_encode(const struct producers *p, struct bytes *out);
+/* Adds the rows to `p`. E_MALFORMED, E_CORRUPT_MESSAGE: nothing is added. */
+enum err snapshot_decode(struct producers *p, struct slice s);
+
+/* Writes the snapshot for offset p->end, unless it exists already. Until it is synced, a power cut may tear the file. */
+enum err snapshot_write(struct producers *p, struct io *io, const char *dir);
+/* Opens the newest snapshot, so that the caller can sync it together with other files. */
+enum err snapshot_open(const struct producers *p, struct io *io, const char *dir, struct file **out);
+
+/* Fills an empty `p` from the file for that offset. */
+enum err snapshot_read(struct producers *p, struct io *io, const char *dir, int64_t offset);
+/* Sets `p` from the newest valid snapshot in (log_start, log_end], without expired producers. Deletes files outside
+ * that range, and damaged ones. The log must then be applied from p->end on: the snapshot's offset, or log_start.
+ * Also used after a truncation. */
+enum err snapshot_reload(struct producers *p, struct io *io, const char *dir, int64_t log_start,
+                         int64_t log_end, int64_t now_ms, int64_t expiration_ms);
+
+enum err snapshot_remove(struct io *io, const char *dir, int64_t offset); /* a missing file is no error */
+enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset); /* exclusive */

@@ -1,0 +1,198 @@
+#include "log/segment/cold.h"
+#include "base/check.h"
+#include "base/whole_file.h"
+#include "log/log_internal.h"
+
+enum { LOG_AHEAD = 256 << 10, INDEX_WINDOW = 4 << 20 };
+enum {
+    SECTOR = 4096,
+    BAD_SECTORS_MAX = 8, /* in one read; each may take the disk seconds */
+    UNREADABLE = 0xa5    /* not 0, which records often have, so that the CRC fails */
+};
+
+void cold_begin(struct log *log)
+{
+    log->env->cold = (struct cold){.active = log->env->config.never_wait};
+}
+
+enum err cold_end(struct log *log, enum err err, struct log_range *needed)
+{
+    struct log_env *env = log->env;
+
+    env->cold.active = false;
+    if (env->cold.needed.file) {
+        ASSERT(err == E_COLD);
+        *needed = env->cold.needed;
+    } else if (err == E_COLD || (err == E_NOENT && env->config.never_wait)) {
+        return env->config.needs_reindex(env->config.arg, log) ? E_PENDING : E_KAFKA_STORAGE_ERROR;
+    }
+    return err;
+}
+
+void cold_inspect(struct log *view, enum inspect how)
+{
+    ASSERT(view->state == LOG_VIEW);
+    view->env->cold.inspect = how;
+}
+
+bool cold_is_active(const struct segment *s)
+{
+    return s->log->env->cold.active;
+}
+
+/* Asks for more than is missing, so that the next try gets far. A search in an index jumps about, so it gets the whole neighbourhood, which
+ * is usually the whole file. A walk over batches begins anew at each try, so it gets at least as much again as it has read. */
+static enum err ask_for_range(struct cold *cold, enum segment_file kind, struct file *file, int64_t at,
+                              size_t len)
+{
+    int64_t from = kind == SEGMENT_LOG ? at : at - at % INDEX_WINDOW, size;
+    int64_t end = kind == SEGMENT_LOG ? at + LOG_AHEAD + (int64_t)cold->peeked : from + INDEX_WINDOW;
+    enum err err = file_size(file, &size);
+
+    if (err)
+        return err;
+    if (end > size)
+        end = size;
+    if (end < at + (int64_t)len)
+        end = at + (int64_t)len;
+    cold->needed = (struct log_range){.file = file_ref(file), .at = from, .len = (size_t)(end - from)};
+    return E_COLD;
+}
+
+/* ---- bad sectors ---- */
+
+/* True if the disk itself, and not the page cache, can supply another file of the log. */
+static bool does_disk_work(const struct log *log)
+{
+    char *dir = log_path(log), *path = path_join(log->env->heap, dir, METADATA_FILE);
+    struct file *file;
+    uint8_t byte;
+    size_t got;
+    enum err err = file_open(log->env->io, path, 0, &file);
+
+    if (!err) {
+        err = file_inspect(file, INSPECT_DISK, 0, &byte, 1, &got);
+        file_unref(file);
+    }
+    heap_free(log->env->heap, path);
+    heap_free(log->env->heap, dir);
+    return !err;
+}
+
+/* It bypasses the page cache, where a bad sector makes a whole large folio fail. */
+static enum err read_around_bad_sectors(struct file *file, int64_t at, uint8_t *to, size_t len, size_t *got)
+{
+    int64_t size;
+    int n_bad = 0;
+    enum err err = file_size(file, &size);
+
+    for (*got = 0; !err && *got < len && at < size;) {
+        size_t piece = SECTOR - (size_t)(at % SECTOR), piece_got;
+
+        piece = piece < len - *got ? piece : len - *got;
+        piece = (int64_t)piece < size - at ? piece : (size_t)(size - at);
+        err = file_inspect(file, INSPECT_DISK, at, to + *got, piece, &piece_got);
+        if (err == E_IO && ++n_bad <= BAD_SECTORS_MAX) {
+            memset(to + *got, UNREADABLE, piece);
+            err = E_OK;
+        } else if (piece_got < piece) { /* the file has been trimmed meanwhile */
+            size = at;
+            piece = piece_got;
+        }
+        at += (int64_t)piece;
+        *got += piece;
+    }
+    return err;
+}
+
+static enum err read_for_view(struct segment *s, struct file *file, int64_t at, void *to, size_t len,
+                              size_t *got)
+{
+    enum inspect how = s->log->env->cold.inspect;
+    enum err err = how ? file_inspect(file, how, at, to, len, got) : file_read(file, at, to, len, got);
+
+    return err == E_IO && does_disk_work(s->log) ? read_around_bad_sectors(file, at, to, len, got) : err;
+}
+
+/* ---- reads ---- */
+
+enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
+                   size_t len, size_t *got)
+{
+    struct cold *cold = &s->log->env->cold;
+    enum err err;
+
+    cold->peeked += len;
+    if (s->log->state == LOG_VIEW)
+        return read_for_view(s, file, at, to, len, got);
+    if (!cold->active)
+        return file_read(file, at, to, len, got);
+    err = file_peek(file, at, to, len, got);
+    return err == E_COLD ? ask_for_range(cold, kind, file, at, len) : err;
+}
+
+void cold_expect(struct segment *s, size_t bytes)
+{
+    s->log->env->cold.peeked += bytes;
+}
+
+enum err cold_pause(struct segment *s, int64_t at)
+{
+    struct file *file;
+    enum err err = segment_file(s, SEGMENT_LOG, &file);
+
+    return err ? err : ask_for_range(&s->log->env->cold, SEGMENT_LOG, file, at, 1);
+}
+
+enum err cold_defer_reindex(struct segment *s, enum reindex what)
+{
+    ASSERT(cold_is_active(s));
+    s->to_reindex |= (uint8_t)what;
+    return E_COLD;
+}
+
+enum err cold_check_scan(struct segment *s, int64_t bytes)
+{
+    return cold_is_active(s) && bytes > COLD_SCAN_MAX ? segment_rebuild_indexes(s) : E_OK;
+}
+
+/* Without space for new indexes it reads all batches. Otherwise the search would ask for this again and again. */
+static enum err reindex_timestamps(struct segment *s)
+{
+    enum err err = segment_load_timestamps(s);
+
+    return err == E_FULL ? segment_scan_timestamps(s) : err;
+}
+
+static enum err reindex_segment(struct segment *s)
+{
+    uint8_t what = s->to_reindex;
+    enum err err = E_OK;
+
+    s->to_reindex = 0;
+    if (what & REINDEX_INDEXES)
+        err = segment_rebuild_indexes(s);
+    if (!err && what & REINDEX_TIMESTAMPS)
+        err = reindex_timestamps(s);
+    if (what & REINDEX_ABORTED && s->files[SEGMENT_ABORTED]) /* its name may lead to another file by now */
+        files_close(s->files[SEGMENT_ABORTED]);
+    if (!err && what & REINDEX_ABORTED)
+        err = log_rebuild_aborted(s);
+    return err;
+}
+
+enum err log_reindex(struct log *log)
+{
+    enum err err = log_unavailable(log) ? log_unavailable(log) : log_restore_dir(log);
+
+    for (uint32_t i = 0; i < log->segments_n && !err; i++)
+        err = reindex_segment(log->segments[i]);
+    if (!err && log_awaits_reindex(log))
+        err = log_reindex_repaired(log);
+    if (!err && log_active(log))
+        err = segment_load_for_appends(log_active(log));
+    if (err)
+        err = log_handle_error(log, err, "rebuilding indexes");
+    log_assert_valid(log);
+    return err;
+}

@@ -38,6 +38,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
 {
     enum err err = partition_check_prepared(ps, p);
 
+    ASSERT(p->rep.role == ROLE_LEADER && p->n_truncations == 0 && a->origin != LOG_FROM_LEADER);
     if (!err && may_lack_sequence(ps, p, a))
         err = E_KAFKA_STORAGE_ERROR;
     /* Requests wait for descriptors in scatter.c, but a transaction's first batch is appended later. Its producer retries. */

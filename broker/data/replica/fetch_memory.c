@@ -48,6 +48,7 @@ static void empty_buffer(struct fetch_buffer *b)
         b->pool->n_waiting--;
     else
         b->pool->used -= b->size;
+    ASSERT(b->pool->used <= b->pool->max && b->pool->n_waiting >= 0);
     list_remove(&b->link);
     timer_stop(&b->retry);
     bytes_drop(&b->response.bytes);
@@ -96,6 +97,7 @@ static void on_retry_due(struct timer *t)
 {
     struct fetch_buffer *b = container_of(t, struct fetch_buffer, retry);
 
+    ASSERT(b->state == BUFFER_WAITING && is_oversized(b));
     if (!take_from_reserve(b)) {
         retry_later(b);
         return;

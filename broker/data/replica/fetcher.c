@@ -318,6 +318,7 @@ static void on_job_ended(struct msg *call)
     if (p) {
         struct fetch_stream *s = p->following.stream;
 
+        ASSERT(p->following.job == job); /* invariant 1 */
         p->following.job = NULL;
         p->following.slow = loop_now(ps->owner->loop) - job->began >= JOB_WAIT_MS * NS_PER_MS;
         if (s)
@@ -396,6 +397,7 @@ static void on_response(struct node_call *call)
     struct fetch_stream *s = container_of(call, struct fetch_stream, call);
     const struct FetchResponse *out = call->out;
 
+    ASSERT(s->busy);
     track_leader_connection(s, call->err);
     if (s->ps->fetchers->stopping) {
         fetch_buffer_drop(&s->buffer);

@@ -82,6 +82,7 @@ static void propose_if_due(struct partitions *ps, struct partition *p)
     p->rep.cannot_store_epoch = store_is_journal_blocked(ps->store);
     if (ps->stopping || log_is_offline(p->log) || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
+    ASSERT(p->rep.role == ROLE_LEADER && p->rep.proposing);
     log_proposal(ps, p);
     send_isr(ps, p, true);
 }

@@ -95,6 +95,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     const struct image_topic *topic = image_topic_by_id(owner->image, id->topic_id);
     struct partition *p = heap_alloc(ps->heap, sizeof(*p));
 
+    ASSERT(!partition_find_loaded(ps, id));
     open_log_set_user(o, p);
     p->all = ps;
     p->id = *id;
@@ -125,6 +126,7 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
     table_remove(ps, p);
     fetchers_forget(p);
     repair_forget(ps, p);
+    ASSERT(!p->damaged && !p->following.stream && !p->following.job);
     followed_epoch_drop(p);
     replication_drop(&p->rep, ps->heap);
     heap_free(ps->heap, p);
@@ -249,6 +251,7 @@ static void on_truncated(struct exclusive_job *job, enum err err)
 
     *t->result = err;
     if (p) {
+        ASSERT(p->n_truncations > 0 && p->rep.role != ROLE_LEADER);
         p->n_truncations--;
         if (p->from_disk.end > log_end(p->log))
             p->from_disk.end = log_end(p->log);

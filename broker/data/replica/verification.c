@@ -42,6 +42,7 @@ static void verification_end(struct verification *v, enum err err)
 {
     struct list waits;
 
+    ASSERT(v->ps->verification.count > 0 && (v->verify_id || list_empty(&v->waits)));
     list_init(&waits);
     list_take(&waits, &v->waits);
     list_remove(&v->link);
@@ -155,6 +156,7 @@ static void verification_settle(struct verification *v, const struct partition *
     const int32_t first_sequence = v->first_sequence;
     struct list waits;
 
+    ASSERT(v->verify_id && list_empty(&v->settled));
     list_init(&waits);
     list_take(&waits, &v->waits);
     v->verify_id = 0;

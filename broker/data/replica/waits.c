@@ -4,6 +4,8 @@
 
 static void wait_end(struct hw_wait *w, enum err err)
 {
+    /* A wait ends once. */
+    ASSERT(!list_empty(&w->link) && !list_empty(&w->all));
     list_remove(&w->link);
     list_remove(&w->all);
     w->done(w, err); /* may free w */

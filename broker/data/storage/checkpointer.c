@@ -178,6 +178,8 @@ static void begin_writing(struct msg *call)
     struct dir_checkpoint *d = checkpoint_of(call);
     struct checkpointer *c = d->all;
 
+    /* All loops have synced their logs before the files say so. */
+    ASSERT(d->running && d->owner == c->first && d->sync.to_sync.n == 0);
     if (d->stopped || (d->dir != METADATA_DIR && store_dir_is_offline(c->first->store, d->dir))) {
         rows_drop(&d->rows);
         d->err = E_CANCELED;
@@ -260,6 +262,7 @@ static void begin_checkpoint(struct timer *t)
     struct dir_checkpoint *d = container_of(t, struct dir_checkpoint, timer);
     const bool is_regular = d->due && d->due <= loop_now(d->all->first->loop);
 
+    ASSERT(!d->running && !d->stopped);
     if (is_regular)
         d->due = 0;
     d->running = true;
@@ -353,6 +356,7 @@ enum err checkpointer_write_last(struct checkpointer *c, int dir)
     struct dir_checkpoint *d = &c->v[dir];
     enum err err;
 
+    ASSERT(!d->running);
     rows_init(&d->rows, c->node->heap);
     for (int i = 0; i < c->node->serving->n; i++)
         (void)store_add_rows(c->node->serving->v[i]->store, dir, false, &d->rows, &(uint32_t){0}, INT32_MAX);

@@ -171,6 +171,7 @@ static void take_turn_back(struct msg *call)
 {
     struct serving_loop *first = first_loop(container_of(call, struct cleaner, turn_call));
 
+    ASSERT(first->store->cleaner->turns.taken > 0);
     first->store->cleaner->turns.taken--;
     grant_turns(first);
     loop_return(call);
@@ -271,6 +272,7 @@ static int64_t throttle_compaction(struct store_task *t)
 
 static void end_round(struct cleaner *c)
 {
+    ASSERT(c->state == WORKING && !c->busy);
     c->state = IDLE;
     if (c->stopped)
         loop_return(c->stopped);
@@ -392,6 +394,7 @@ static void on_backoff_ended(struct timer *t)
 {
     struct cleaner *c = container_of(t, struct cleaner, timer);
 
+    ASSERT(c->state == BACKING_OFF);
     c->state = WORKING;
     c->at = 0;
     load_missing_timestamps(c);

@@ -136,6 +136,8 @@ static void begin_job(struct timer *timer)
     struct epoch_writer *w = container_of(timer, struct epoch_writer, timer);
     const int64_t interval_ms = config_int(w->first->config, C_log_flush_offset_checkpoint_interval_ms);
 
+    /* One job at a time keeps the entries in order. */
+    ASSERT(!w->held);
     w->held = slot_hold(&w->first->net->slot);
     w->is_image_current = is_image_current(w, w->held->image);
     list_take(&w->writing, &w->waiting);

@@ -35,6 +35,7 @@ static void count_files(struct open_log *o)
     struct log_flush *l = &o->flush;
 
     l->flusher->dirs[l->files_dir].n_files -= l->n_files;
+    ASSERT(l->flusher->dirs[l->files_dir].n_files >= 0);
     l->n_files = 0;
     if (!l->running && list_empty(&l->due))
         return;
@@ -141,6 +142,7 @@ static void begin_sync(struct msg *msg)
     struct flusher *f = d->flusher;
     struct open_log *o;
 
+    ASSERT(d->busy && f->n_busy > 0 && d->sync.to_sync.n == 0);
     for (int i = 0; i < SYNC_MAX && (o = list_first(&d->due, struct open_log, flush.due)); i++) {
         list_remove(&o->flush.due);
         if (d != &f->dirs[o->stored->dir]) /* it has moved */

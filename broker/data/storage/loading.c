@@ -58,6 +58,8 @@ struct open_log *open_log_new(struct store *st, struct stored_partition *s, cons
 {
     struct open_log *o = heap_alloc(st->heap, sizeof(*o));
 
+    /* Two logs never use one directory. */
+    ASSERT(!s->open && !s->opening);
     *o = (struct open_log){.store = st, .stored = s, .topic_id = topic->id};
     o->log = log_new(st->env, st->dirs[s->dir].log_dir, stored_name(s), &topic->id, settings_read(st, o));
     log_set_owner(o->log, topic->owner);
@@ -73,6 +75,7 @@ static void hand_to_replica(struct store *st, struct open_log *o)
 {
     struct stored_partition *s = o->stored;
 
+    ASSERT(s->opening == o && !s->open && !o->user && !log_is_lent(o->log));
     s->open = o;
     s->opening = NULL;
     s->fresh = false;
@@ -188,6 +191,7 @@ static enum err run_load(struct exclusive_job *job, struct log *log)
 
 static void count_loads(struct store *st, int more)
 {
+    ASSERT(st->n_loading + more >= 0);
     if (atomic_fetch_add(&st->n_loading, more) + more > 0)
         return;
     for (int i = 0; i < st->await_loads.n; i++)

@@ -27,6 +27,7 @@ struct retention {
 
 static void end_job(struct retention *r)
 {
+    ASSERT(r->n_jobs > 0);
     if (--r->n_jobs == 0 && r->stopped)
         loop_return(r->stopped);
 }
@@ -35,6 +36,8 @@ static void end_job(struct retention *r)
 
 static bool is_due(const struct store *st, const struct open_log *o)
 {
+    /* Only its high watermark says what may be deleted. */
+    ASSERT(o->user);
     return log_retention_is_due(o->log, io_wall_ms(st->io), st->ops->high_watermark(o->user));
 }
 
@@ -188,5 +191,6 @@ void retention_stop(struct retention *r, struct msg *call)
 
 void retention_drop(struct retention *r)
 {
+    ASSERT(r->n_jobs == 0);
     heap_free(r->store->heap, r);
 }

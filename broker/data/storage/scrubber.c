@@ -416,6 +416,7 @@ static void start_stretch(struct scrubber *sc, enum scrub_queue kind, struct ope
     struct queue *q = &sc->queues[kind];
     int64_t rate = max_rate(sc).bytes;
 
+    ASSERT(sc->state == WAITING && !sc->stopped);
     if (kind == SCRUB_URGENT && q->end == INT64_MAX)
         q->offset = log_scrub_urgent_offset(o->log);
     q->end = q->end < log_end(o->log) ? q->end : log_end(o->log);

@@ -275,6 +275,7 @@ static void begin_check(struct timer *t)
 {
     struct checked_dir *d = container_of(t, struct checked_dir, timer);
 
+    ASSERT(!d->is_checking);
     d->is_requested = false;
     d->is_checking = true;
     d->all->n_checking++;

@@ -56,6 +56,7 @@ static void return_calls(struct stale_rows *r, int n)
 
 void stale_rows_end_checkpoint(struct stale_rows *r, bool saved)
 {
+    ASSERT(r->saved <= r->begun && r->n_served <= r->calls.n);
     return_calls(r, r->n_served);
     if (saved)
         r->saved = r->begun;

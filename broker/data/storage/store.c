@@ -208,6 +208,7 @@ void store_forget(struct store *st, struct stored_partition *s)
 {
     const struct open_log *o = log_of(s);
 
+    ASSERT(map_get(&st->partitions, s->name) == s && st->dirs[s->dir].n_partitions > 0);
     if (o && log_has_failed(o->log) && !st->stopping)
         report_offline_replica(st->owner->node, (struct partition_id){o->topic_id, s->index}, SLICE_NULL);
     st->dirty |= !s->fresh;
@@ -397,6 +398,7 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
 {
     struct stored_partition *s = o->stored;
 
+    ASSERT(s->open == o && s->dir != dir && log_directory(copy) == st->dirs[dir].log_dir);
     cleaner_forget(st->cleaner, s);
     retention_forget(o);
     o->log = copy;

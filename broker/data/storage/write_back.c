@@ -86,6 +86,8 @@ static void set_log_bytes(struct log_write_back *l, struct dir_writer *d, int64_
 {
     const bool stays = l->bytes > 0 && bytes > 0 && !due_part(l->bytes) == !due_part(bytes);
 
+    /* A log counts in one directory's backlog at a time. */
+    ASSERT(bytes >= 0 && (l->bytes == 0 || l->writer == d));
     d->backlog->bytes += bytes - l->bytes;
     d->backlog->due_bytes += due_part(bytes) - due_part(l->bytes);
     d->backlog->n_logs += (bytes > 0) - (l->bytes > 0);
@@ -187,6 +189,7 @@ static void begin_step(struct timer *timer)
     const int64_t step_bytes = backlog_step_bytes(&b);
     struct open_log *o;
 
+    ASSERT(d->n_pieces == 0);
     d->taken = 0;
     while (d->taken < step_bytes && d->n_pieces < PIECES_MAX && (o = next_log(d, &b)))
         take_piece(d, o, step_bytes - d->taken);

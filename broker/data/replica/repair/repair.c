@@ -168,6 +168,7 @@ static void begin_round(struct msg *step)
         loop_return(q->stopped);
     if (!q->is_busy)
         return;
+    ASSERT(!q->replica && !d->running); /* each has one round at a time */
     list_remove(&d->due);
     d->running = q;
     d->is_due_again = false;
@@ -265,6 +266,7 @@ static void on_round_ended(struct repair_round *round)
     struct round_queue *q = container_of(round, struct round_queue, round);
     struct damaged_replica *d = q->replica;
 
+    ASSERT(q->is_busy && (!d || d->running == q));
     q->replica = NULL;
     if (d) {
         note_result(q->repairer, d, &round->result);
@@ -343,6 +345,7 @@ static void update_replica(struct damaged_replica *d)
 {
     struct partition *p = d->partition;
 
+    ASSERT(p->damaged == d && (!d->running || list_empty(&d->due)));
     note_scanned_end(d);
     if (!ranges_overlap(log_damage(p->log), d->next.skip)) /* the permission doesn't hold for later damage */
         d->next.skip = (struct offset_range){0};

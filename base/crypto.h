@@ -23,10 +23,10 @@ struct slice base64_read(struct arena *a, struct slice text);
 
 /* Public keys that check signatures (crypto_sign.c). */
 struct public_key;
-struct public_key *public_key_rsa(struct heap *h, struct slice n,
-                                  struct slice e); /* big-endian; NULL: invalid key */
-struct public_key *public_key_ec(struct heap *h, const char *curve, struct slice x,
-                                 struct slice y); /* curve: "P-256", "P-384" or "P-521" */
+/* The numbers are big-endian. Returns NULL if the key is invalid. */
+struct public_key *public_key_rsa(struct heap *h, struct slice n, struct slice e);
+/* The curve is "P-256", "P-384" or "P-521". */
+struct public_key *public_key_ec(struct heap *h, const char *curve, struct slice x, struct slice y);
 void public_key_drop(struct public_key *k);
 /* algorithm: RS256 to RS512 or ES256 to ES512, as in a JSON Web
  * Token. Returns false, too, if the key is for another algorithm. */

@@ -24,8 +24,8 @@ struct http_get {
     int timeout_ms; /* for connecting, and for a silence after that */
     int total_ms;   /* 0: no limit */
     size_t body_max;
-    atomic_bool
-        canceled; /* any thread may set it. The call ends within HTTP_CANCEL_MS, or after its lookup of a name */
+    /* Any thread may set it. The call ends within HTTP_CANCEL_MS, or after its lookup of a name. */
+    atomic_bool canceled;
     /* The result. */
     int status;
     char why[HTTP_WHY_MAX];

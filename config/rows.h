@@ -127,8 +127,8 @@ struct config_verdict config_judge_override(struct slice name, struct slice valu
 bool config_uses_listener(const struct config *c, struct slice who);
 /* A listener for clients or brokers that uses the protocol `who`. NULL: there is none. */
 const struct config_listener *config_listener_with_protocol(const struct config *c, struct slice who);
-bool config_maps_listener(const struct config *c,
-                          struct slice who); /* listener.security.protocol.map has it */
+/* True if listener.security.protocol.map has the listener. */
+bool config_maps_listener(const struct config *c, struct slice who);
 
 /* config_new() makes an empty config. When config_put() has added all texts, config_resolve() computes the
  * values. */

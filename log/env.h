@@ -47,8 +47,8 @@ struct log_counters {
 struct log_env *log_env_new(const struct log_env_config *config);
 void log_env_drop(struct log_env *env); /* close all its logs first */
 void log_env_set_producer_expiration(struct log_env *env, int64_t ms);
-struct log_dir *log_env_dir(struct log_env *env,
-                            const char *path); /* returns the same object for the same path */
+/* Returns the same object for the same path. */
+struct log_dir *log_env_dir(struct log_env *env, const char *path);
 /* Takes the directory offline, and logs the error `why` and the failed operation `what`. If `why` is E_KAFKA_STORAGE_ERROR, another loop
  * has already logged it. */
 void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const char *what);

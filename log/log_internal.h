@@ -183,8 +183,8 @@ static inline bool log_unsynced(const struct log *log)
 struct log_env *log_env_with_seed(const struct log_env_config *config, uint64_t seed);
 char *log_path(const struct log *log);    /* dir/name; the caller frees it */
 enum err log_names_sync(struct log *log); /* syncs the partition directory */
-struct segment *log_segment_at(const struct log *log,
-                               int64_t offset); /* the last with base <= offset; or NULL */
+/* Returns the last segment whose base is at most `offset`, or NULL. */
+struct segment *log_segment_at(const struct log *log, int64_t offset);
 uint32_t log_count_segments_up_to(const struct log *log, int64_t offset); /* those with base <= offset */
 uint32_t log_segment_number(const struct log *log, const struct segment *s);
 int64_t log_segment_end(const struct log *log, uint32_t i); /* base of the next, or the log's end */
@@ -285,8 +285,8 @@ struct log_damage *log_damage_edit(struct log *log); /* the next LOG_SYNC_ALL sa
 void log_damage_trim(struct log *log);          /* after the log's start has risen, or its end has fallen */
 void log_damage_clear(struct log *log);         /* in memory */
 bool log_end_is_damaged(const struct log *log); /* its active segment, so new records need another */
-void log_note_missing(struct log *log,
-                      struct offset_range r); /* log_note_damage(), and logs it if it is new */
+/* Like log_note_damage(), but also logs the damage if it is new. */
+void log_note_missing(struct log *log, struct offset_range r);
 
 /* ---- files.c ---- */
 void files_close(struct log_file *f);

@@ -60,7 +60,7 @@ void manifest_checkpoint_add(struct bytes *rows, struct uuid topic_id, int32_t p
 enum err manifest_checkpoint_save(struct io *io, const char *dir, struct slice rows);
 typedef void (*manifest_tip_fn)(void *arg, struct uuid topic_id, int32_t partition,
                                 const struct manifest_tip *tip);
-bool manifest_checkpoint_decode(struct slice file, manifest_tip_fn each,
-                                void *arg); /* false: it is invalid */
+/* Returns false if the content is invalid. */
+bool manifest_checkpoint_decode(struct slice file, manifest_tip_fn each, void *arg);
 /* A missing file has no rows. E_MALFORMED: it is invalid. */
 enum err manifest_checkpoint_load(struct io *io, const char *dir, manifest_tip_fn each, void *arg);

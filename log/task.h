@@ -49,8 +49,8 @@ enum err log_task_run(struct log_task *task, int64_t now_ms); /* all steps, for 
 void log_task_init(struct log_task *task, struct log *log, const char *doing, log_advance_fn first);
 /* Sets the next work, and what follows it on the log's loop. Returns E_PENDING. */
 enum err log_task_continue(struct log_task *task, log_work_fn work, log_advance_fn then);
-enum err log_task_sync(struct log_task *task, enum log_sync_how how,
-                       log_advance_fn then); /* the work is a sync */
+/* Like log_task_continue(), with a sync as the work. */
+enum err log_task_sync(struct log_task *task, enum log_sync_how how, log_advance_fn then);
 /* After E_OK, no manifest on disk is older than this call (manifest.h, 6). The task must have a view. */
 enum err log_task_save_manifest(struct log_task *task, log_advance_fn then);
 /* Replaces the view by one of n segments from `first` on. */

@@ -64,16 +64,16 @@ struct ctl_rules {
      * or E_INVALID_REQUEST, `why` has Kafka's message. */
     enum err (*check)(const void *arg, enum config_resource type, struct slice resource, struct slice name,
                       struct slice value, char *why, size_t capacity);
-    bool (*is_list)(const void *arg, enum config_resource type,
-                    struct slice name); /* APPEND and SUBTRACT are allowed */
+    /* True if the setting is a list, for which APPEND and SUBTRACT are allowed. */
+    bool (*is_list)(const void *arg, enum config_resource type, struct slice name);
     /* The value if none is set on the resource itself: static or default; may be null. */
     struct slice (*fallback)(const void *arg, enum config_resource type, struct slice name);
     /* Checks all settings of a resource together. May be NULL. */
     enum err (*check_all)(const void *arg, enum config_resource type, struct slice resource,
                           const struct slice *names, const struct slice *values, int n, char *why,
                           size_t capacity);
-    bool (*topic_config)(const void *arg, int row,
-                         struct ctl_topic_config *out); /* in name order; false: no such row */
+    /* The rows are in the order of their names. Returns false if there is no such row. */
+    bool (*topic_config)(const void *arg, int row, struct ctl_topic_config *out);
 };
 
 struct ctl_record {
@@ -179,8 +179,8 @@ void ctl_become_leader(struct controller *c, int32_t epoch, int64_t next_offset)
 void ctl_skip_control_batch(struct controller *c, int64_t next_offset);
 void ctl_on_leadership_lost(struct controller *c);
 
-void ctl_submit(struct controller *c,
-                struct ctl_request *r); /* done may run inside if this node doesn't lead */
+/* If this node doesn't lead, `done` may run inside this call. */
+void ctl_submit(struct controller *c, struct ctl_request *r);
 /* Returns the request to its owner without running `done`; records that it has written stay. false: its
  * decision is still in progress, and `done` will run. */
 bool ctl_cancel(struct controller *c, struct ctl_request *r);

@@ -186,8 +186,8 @@ int16_t image_feature(const struct image *i, const char *name); /* 0: not finali
 int16_t image_feature_slice(const struct image *i, struct slice name);
 /* Returns a feature whose level this build doesn't support, or NULL. Replay accepts any level, because a later record may lower it. */
 const struct image_feature *image_unsupported_feature(const struct image *i);
-const struct image_scram *image_scram(const struct image *i, struct slice user,
-                                      int8_t mechanism);                       /* NULL: none */
+/* Returns NULL if the user has no such credential. */
+const struct image_scram *image_scram(const struct image *i, struct slice user, int8_t mechanism);
 const struct image_token *image_token(const struct image *i, struct slice id); /* NULL: none */
 const struct image_acl *image_acl(const struct image *i, struct uuid id);      /* NULL: none */
 /* Returns the quota that was set for exactly these entities, without falling back to defaults. NULL: none. */
@@ -240,8 +240,7 @@ IMAGE_WALK(token, tokens)
 IMAGE_WALK(acl, acls)
 IMAGE_WALK(owner, owners)
 IMAGE_WALK(quota, quotas) /* those of the same entities follow each other */
-bool image_quota_same_entity(const struct image_quota *a,
-                             const struct image_quota *b); /* of the same entities? */
+bool image_quota_same_entity(const struct image_quota *a, const struct image_quota *b);
 /* Configs of one resource; type 0 walks all resources, one after the other. */
 struct image_configs {
     struct pmap_iter it;
@@ -298,13 +297,13 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
 
 struct image *image_new(struct free_list *fl); /* an empty draft */
 struct image *image_ref(struct image *i);
-void image_unref(struct image *i,
-                 struct free_list *fl); /* the last one frees it in steps (free_list_free_some) */
+/* After the last reference, free_list_free_some() frees the image in steps. */
+void image_unref(struct image *i, struct free_list *fl);
 
 /* ---- Changing ---- */
 
-struct image *image_draft(const struct image *base,
-                          struct free_list *fl); /* equal to base; base stays as it is */
+/* Returns a draft that equals `base`, which stays as it is. */
+struct image *image_draft(const struct image *base, struct free_list *fl);
 void image_seal(struct image *draft);
 /* Sets the draft back to the contents of `base`; its offset, epoch and time stay. */
 void image_roll_back(struct image *draft, const struct image *base, struct free_list *fl);
@@ -327,8 +326,8 @@ struct image_diff {
                       const struct image_partition *after);
     void *arg;
 };
-void image_diff(const struct image *before, const struct image *after,
-                const struct image_diff *ops); /* before may be NULL */
+/* `before` may be NULL. */
+void image_diff(const struct image *before, const struct image *after, const struct image_diff *ops);
 /* Ignores owners, and the offset, epoch and time of the last record. */
 bool image_equal(const struct image *a, const struct image *b, struct heap *h);
 uint64_t image_hash(const struct image *i, struct heap *h); /* equal images, equal hashes, in every process */
@@ -345,5 +344,5 @@ struct image_records {
     struct image_partitions partitions;
 };
 struct image_records image_records(const struct image *i);
-bool image_records_next(struct image_records *w,
-                        struct meta_record *out); /* lent by the image; false: the end */
+/* The record is lent by the image. Returns false at the end. */
+bool image_records_next(struct image_records *w, struct meta_record *out);

@@ -45,5 +45,5 @@ void decide_create_token(const struct image *tip, const void *in, void *out, str
 void decide_renew_token(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_expire_token(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
-void decide_remove_expired_tokens(const struct image *tip, const void *in, void *out,
-                                  struct ctl_out *o); /* in, out: unused */
+/* It has neither a request nor a response. */
+void decide_remove_expired_tokens(const struct image *tip, const void *in, void *out, struct ctl_out *o);

@@ -50,8 +50,8 @@ struct voter {
 struct voters {
     int n;
     int16_t kraft_version;
-    bool
-        written_by_kafka; /* Kafka's controllers have named them, so they are no configuration for our Raft */
+    /* Kafka's controllers have named them, so they are no configuration for our Raft. */
+    bool written_by_kafka;
     /* Kafka has more than VOTERS_MAX. The first ones are enough for a broker to find the leader. */
     bool is_partial;
     bool from_kafka; /* this configuration or an earlier one ended a takeover */

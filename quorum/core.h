@@ -48,8 +48,8 @@ enum core_event_type {
 struct core_event {
     enum core_event_type type;
     struct raft_message *message;
-    struct entry *
-        entries; /* the entries of an append; the core takes ownership of the batches that it adds to its log */
+    /* The entries of an append; the core takes ownership of the batches that it adds to its log. */
+    struct entry *entries;
     const struct core_snapshot *snapshot;
     struct slice batch;
     const struct voters *voters;
@@ -128,8 +128,8 @@ bool core_may_configure(const struct core *c); /* this leader may begin a new co
 /* Index of the barrier, the first entry of this leader's epoch. When it
  * has committed, so has everything before it. 0: this server doesn't lead. */
 uint64_t core_barrier(const struct core *c);
-uint64_t core_match(const struct core *c,
-                    int32_t server); /* the last entry that the server has stored; 0: unknown */
+/* The last entry that the server has stored; 0: unknown. */
+uint64_t core_match(const struct core *c, int32_t server);
 /* True if this server has voted for another one, or leads other voters. Other servers may then have entries of this epoch. */
 bool core_vote_affects_others(const struct core *c);
 /* True from this server's vote until it has an entry of that epoch; on the winner, until that entry has committed. */

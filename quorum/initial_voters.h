@@ -21,8 +21,8 @@ struct initial_voters {
     struct messages *messages;
 
     /* ---- initial_voters.c's own ---- */
-    bool empty
-        [QUORUM_VOTERS_MAX]; /* indexed like settings.voters; true: that voter has reported an empty disk */
+    /* It is indexed like settings.voters, and true for a voter that has reported an empty disk. */
+    bool empty[QUORUM_VOTERS_MAX];
     bool votes[QUORUM_VOTERS_MAX]; /* the same for rule 4 */
     int64_t warned_ns;             /* when the missing voters were last logged */
 };

@@ -16,8 +16,8 @@
 
 enum { SNAPSHOT_NAME_LEN = 20 + 1 + 10 + 11 }; /* offset, dash, epoch, ".checkpoint" */
 void metadata_snapshot_name(struct snapshot_id id, char name[SNAPSHOT_NAME_LEN + 1]);
-bool metadata_snapshot_parse(const char *name,
-                             struct snapshot_id *out); /* false: it isn't a snapshot's name */
+/* Returns false if the name isn't that of a snapshot. */
+bool metadata_snapshot_parse(const char *name, struct snapshot_id *out);
 
 /* Lists the newest snapshots, newest first. The file at offset 0 isn't a snapshot: it has the voters of `weir format` (formatted.h). */
 enum { METADATA_SNAPSHOT_LIST_MAX = 16 };

@@ -45,17 +45,17 @@ struct peers {
 /* Updates the peers from the current configuration. Returns true if this node has just become leader. */
 bool peers_update(struct peers *p);
 void peers_tick(struct peers *p);
-bool peers_set_directory(struct peers *p, int32_t node, const struct uuid *id,
-                         enum directory_source source); /* true: it has changed */
+/* Returns true if the directory id has changed. */
+bool peers_set_directory(struct peers *p, int32_t node, const struct uuid *id, enum directory_source source);
 void peers_set_dead(struct peers *p, int32_t node, bool dead);
 
 int64_t peers_timeout_ns(const struct peers *p); /* a node that is silent this long counts as absent */
 int32_t peers_node(const struct peers *p, int32_t server);        /* -1: not known */
 struct uuid peers_directory(const struct peers *p, int32_t node); /* zero: the node hasn't reported one */
-bool peers_directory_differs(const struct peers *p,
-                             int voter); /* the reported directory id isn't the configured one */
-bool peers_is_responsive(const struct peers *p,
-                         int voter); /* it has responded recently, or it is this node */
+/* True if the reported directory id isn't the configured one. */
+bool peers_directory_differs(const struct peers *p, int voter);
+/* True if the peer has responded recently, or is this node. */
+bool peers_is_responsive(const struct peers *p, int voter);
 /* True if this node was elected less than an election timeout ago, and a voter that may be alive hasn't responded yet. */
 bool peers_is_first_response_pending(const struct peers *p);
 void peers_describe_voters(const struct peers *p, const struct voters *v, struct quorum_view *out);

@@ -94,8 +94,8 @@ struct quorum_ops {
      * snapshot at a time. May return NULL while a transaction is open; it is then called again after a later commit. */
     struct image *(*hold)(void *arg);
     void (*released)(void *arg, struct image *image);
-    void (*failed)(void *arg, enum err err,
-                   const char *what); /* what: the file, and the operation that failed */
+    /* `what` names the file, and the operation that failed. */
+    void (*failed)(void *arg, enum err err, const char *what);
     /* true: the disk is full and entries use the reserve (log/dir/reserve.h), so only changes that free space should be submitted.
      * false: there is space again. May be NULL. */
     void (*on_reserve)(void *arg, bool on_reserve);

@@ -77,8 +77,8 @@ enum err quorum_files_append_voters(struct quorum_files *d, const struct voters 
 enum err quorum_files_read_entries(struct quorum_files *d, int32_t epoch, struct entries *out);
 /* Keeps the first error and the operation that failed; returns the kept error. */
 enum err quorum_files_record_error(struct quorum_files *d, enum err err, const char *what);
-enum err quorum_files_write_state(struct quorum_files *d,
-                                  const struct quorum_state *state); /* writes weir-quorum-state */
+/* Writes weir-quorum-state. */
+enum err quorum_files_write_state(struct quorum_files *d, const struct quorum_state *state);
 /* Appends complete batches that already have offsets and an epoch. After E_FULL, which isn't stored in `err`, the caller may retry. */
 enum err quorum_files_append(struct quorum_files *d, struct slice bytes);
 /* Updates d->on_reserve. */

@@ -45,8 +45,8 @@ struct storage_piece {
 struct storage_changes {
     bool begin_log;             /* begins the log, as the fixed voters have agreed */
     struct snapshot_id install; /* replaces the log with this fetched snapshot; offset 0: none */
-    int64_t
-        removed_by; /* records that the configuration with this index has removed this server; 0: none has */
+    /* Records that the configuration with this index has removed this server; 0: none has. */
+    int64_t removed_by;
     int64_t delivered; /* the log must still reach this offset; a removal truncates it there */
     struct takeover_permission takeover; /* if it names any voters: takes part in a takeover */
 };
@@ -55,9 +55,9 @@ struct storage {
     const struct quorum_env *env;
     void (*opened)(struct storage *s);
     void (*failed)(struct storage *s, enum err err, const char *what);
-    void (*written)(struct storage *s,
-                    bool good); /* writing a snapshot has ended; !good: it was postponed or failed */
-    bool waits_ended;           /* storage_end_waits() was called */
+    /* The writing of a snapshot has ended. `good` is false if it was postponed, or has failed. */
+    void (*written)(struct storage *s, bool good);
+    bool waits_ended; /* storage_end_waits() was called */
     struct disk_space space;
     int writes;          /* the number of writes in flight */
     struct opened found; /* the result of opening the files, for opened() */

@@ -106,8 +106,8 @@ struct loop {
 
 void loop_mark_awake(struct loop *loop); /* from now on, messages don't wake its thread */
 void step_begin(struct loop *loop);
-void step_end(struct loop *loop,
-              const void *what); /* ends the timing of one callback and starts that of the next */
+/* Ends the timing of one callback and starts that of the next. */
+void step_end(struct loop *loop, const void *what);
 
 struct loop *loop_current(void); /* of this thread; NULL outside loops */
 

@@ -8,6 +8,6 @@ socklen_t addr_to_native(const struct addr *a, struct sockaddr_storage *to);
 /* from: the listener that accepted the socket; NULL: the socket moves from one loop to another. */
 int ticket_add(struct io *io, const struct listener *from, int fd);
 int ticket_take(struct io *io, int number); /* returns the descriptor; -1: its listener has closed it */
-void connection_refused_log(struct loop *loop,
-                            int error); /* logs at most once a second, because clients may retry at once */
+/* Logs at most once a second, because clients may retry at once. */
+void connection_refused_log(struct loop *loop, int error);
 void conns_close_all(struct loop *loop);

@@ -33,8 +33,8 @@ struct collection {
 
 struct collect_wait {
     struct list link;
-    void (*done)(struct collect_wait *w,
-                 struct collection *c); /* never inside collect(); the callback gets a reference to c */
+    /* It is never called inside collect(), and gets a reference to `c`. */
+    void (*done)(struct collect_wait *w, struct collection *c);
 };
 
 /* net: the monitor's loop. slot: has the newest image; if it is NULL,

@@ -21,6 +21,6 @@ struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot);
 void lag_watch_start(struct lag_watch *w); /* when the node's serving loops run, and `slot` has an image */
 /* Sets out->lagging_groups and out->share_groups, allocated from `a`. */
 void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeStatusResponse *out);
-void lag_watch_stop(struct lag_watch *w,
-                    struct msg *call); /* returns `call` when no measurement is in progress */
+/* Returns `call` when no measurement is in progress. */
+void lag_watch_stop(struct lag_watch *w, struct msg *call);
 void lag_watch_drop(struct lag_watch *w);

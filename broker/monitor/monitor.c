@@ -37,8 +37,8 @@ struct monitor {
     struct lag_watch *lag_watch;
     int group_reads; /* in progress */
     int reports;     /* in progress for other nodes */
-    struct msg
-        *reports_done; /* returned when there are none any more; NULL: the monitor isn't waiting for that */
+    /* It is returned when no report is under way. NULL: the monitor isn't waiting for that. */
+    struct msg *reports_done;
     enum err listen_err;
     void (*failed)(void *arg, enum err err);
     void *failed_arg;

@@ -23,8 +23,8 @@ enum err port_read_security(struct io *io, const struct config *c, char *why, si
                             struct listener_security **out);
 void port_init(struct port *p, struct net_loop *net, const char *host, const struct addr *at,
                struct listener_security *security, const struct http_route *routes);
-void port_set_security(struct port *p,
-                       struct listener_security *renewed); /* takes a reference, like port_init() */
+/* Takes a reference, like port_init(). */
+void port_set_security(struct port *p, struct listener_security *renewed);
 enum err port_open(struct port *p);
 void port_drop(struct port *p); /* after http_stop() has returned its call */
 /* Responds with 503 if many requests wait already, so that connections are left for health checks. */

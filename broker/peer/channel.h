@@ -106,8 +106,8 @@ void channel_stop(struct channel *ch, struct msg *call);
  * that vanishes closes no connections, so calls to it would wait for their timeouts, even after it is back. */
 void channels_disconnect_broker(struct serving_loop *loop, int32_t broker);
 
-/* These two are for inspect(), or for done() if `home` is the loop of `net`. Their results are lent for that callback. */
-const struct ApiVersionsResponse *node_call_versions(
-    const struct node_call *call); /* if a response came from another node */
+/* These two are for inspect(), or for done() if `home` is the loop of `net`. Their results are lent for that callback.
+ * The first needs a response that came from another node. */
+const struct ApiVersionsResponse *node_call_versions(const struct node_call *call);
 /* Returns the reason for E_TLS or for an error of SASL. */
 const char *node_call_error_text(const struct node_call *call);

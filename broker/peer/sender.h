@@ -82,8 +82,8 @@ void sender_add(struct sender *s, struct send_item *item, uint64_t user, int64_t
 int sender_count_items(const struct sender *s, uint64_t user); /* not with has_one_channel */
 /* These four accept an item in any state, and first remove it from its list. */
 void sender_queue(struct send_item *item);
-void sender_retry(struct send_item *item, int64_t first_ms,
-                  int64_t max_ms);            /* with the delays of backoff_ms() */
+/* Sends the item again, after a delay from backoff_ms(). */
+void sender_retry(struct send_item *item, int64_t first_ms, int64_t max_ms);
 void sender_withdraw(struct send_item *item); /* makes it idle */
 void sender_remove(struct send_item *item);
 /* Sends now instead of at the end of the turn. The kind's callbacks must not call it. */

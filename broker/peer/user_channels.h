@@ -23,6 +23,6 @@ void user_channels_init(struct user_channels *all, struct heap *heap);
 int user_channels_hold(struct user_channels *all, uint64_t user); /* returns an index of `v` */
 void user_channels_release(struct user_channels *all, uint64_t user);
 int user_channels_count_holds(const struct user_channels *all, uint64_t user);
-void user_channels_stop(struct user_channels *all, struct loop *home,
-                        struct msg *call);          /* as channel_stop() */
+/* Like channel_stop(). */
+void user_channels_stop(struct user_channels *all, struct loop *home, struct msg *call);
 void user_channels_drop(struct user_channels *all); /* all holds must be released */

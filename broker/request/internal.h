@@ -81,8 +81,8 @@ void response_queue_init(struct response_queue *l, struct net *net);
 void long_start_if_first(struct conn *c); /* call when nothing is being sent: queues the next long response */
 void long_drop_cached(struct net *net);   /* frees the cached response */
 void long_response_unref(struct long_response *a);
-bool request_respond_if_long_array(
-    struct request *r); /* true: r->out has many elements, so it is encoded in steps */
+/* Returns true if r->out has many elements, and is therefore encoded in steps. */
+bool request_respond_if_long_array(struct request *r);
 int16_t long_first_error(const struct long_response *a);
 int long_page_count(const struct long_response *a);
 size_t long_get_page(const struct long_response *a, int i, struct part *out);
@@ -252,9 +252,9 @@ void logins_init(struct net *net);
 void logins_drop(struct net *net);
 void login_wait_begin(struct conn *c);
 void login_wait_end(struct conn *c); /* it has authenticated, or closes */
-bool login_frame_is_allowed(struct conn *c,
-                            size_t size); /* checks a frame's size. False: close the connection */
-void login_frame_grow(struct conn *c);    /* the memory of c->reading is full; may close the connection */
+/* Checks a frame's size. False: close the connection. */
+bool login_frame_is_allowed(struct conn *c, size_t size);
+void login_frame_grow(struct conn *c); /* the memory of c->reading is full; may close the connection */
 bool request_is_allowed(const struct conn *c, int16_t key);
 void token_dispatch(struct net_request *q);
 /* The TLS handshake is complete. False: close the connection. */

@@ -72,8 +72,8 @@ void net_limits_from_config(struct io *io, struct heap *h, const struct config *
 
 /* Any thread, before the loops start. Copies `limits`, but not what it points to. */
 struct net_shared *net_shared_new(struct node *n, const struct net_limits *limits, handler_lookup find);
-const struct handler *net_handler(const struct net_shared *s,
-                                  int16_t api_key); /* of any listener; NULL: none */
+/* Finds the API's handler, whatever listener it is for. Returns NULL if there is none. */
+const struct handler *net_handler(const struct net_shared *s, int16_t api_key);
 void net_shared_drop(struct net_shared *s); /* after every net has stopped and the listeners are closed */
 struct net *net_new(struct net_shared *s, struct net_loop *loop);
 void net_free(struct net *net); /* after it has stopped */

@@ -52,9 +52,9 @@ struct request {
     /* The response's ThrottleTimeMs. After the response, the connection isn't read for that long (KIP-219). */
     int32_t throttle_ms;
     void (*on_close)(struct request *r); /* called if the connection closes while the handler waits */
-    void (*on_shutdown)(
-        struct request *r); /* the node stops: end the wait, and respond from a later callback */
-    void *state;            /* for the handler */
+    /* The node stops: end the wait, and respond from a later callback. */
+    void (*on_shutdown)(struct request *r);
+    void *state; /* for the handler */
 
     VECTOR(struct part) ranges; /* file ranges of `records` fields: request_attach_range() */
 

@@ -49,9 +49,9 @@ size_t authentication_bytes(const struct authentication *a); /* the memory of th
 
 /* A slow mechanism (sasl_server_is_slow()) gets each token twice. First the exchange is lent to a job of the pool, which calls
  * auth_exchange_step(). When it is back, authentication_process_token() acts on the result. Nothing may be read from the client in between.
- * If the connection closes meanwhile, the borrower drops the exchange. */
-struct auth_exchange *authentication_lend_exchange(
-    struct authentication *a); /* NULL: the next step isn't slow */
+ * If the connection closes meanwhile, the borrower drops the exchange.
+ * Returns NULL if the next step isn't slow. */
+struct auth_exchange *authentication_lend_exchange(struct authentication *a);
 bool authentication_is_lent(const struct authentication *a);
 void authentication_return_exchange(struct authentication *a, struct auth_exchange *x);
 void auth_exchange_step(struct auth_exchange *x, struct slice token, const struct sasl_world *w);

@@ -5,11 +5,11 @@
 
 struct server_options {
     const struct config *config; /* checked; lent until the node has stopped */
-    void (*ready)(void *arg, const struct addr *bound,
-                  int n_bound); /* on the control loop, when clients are served */
-    void (*stopped)(void *arg, enum err why,
-                    const char *text); /* the last call; E_OK after an orderly stop */
-    void (*restart)(void *arg);        /* instead of `stopped`: start the node again now */
+    /* Runs on the control loop, when clients are served. */
+    void (*ready)(void *arg, const struct addr *bound, int n_bound);
+    /* The last call; E_OK after an orderly stop. */
+    void (*stopped)(void *arg, enum err why, const char *text);
+    void (*restart)(void *arg); /* instead of `stopped`: start the node again now */
     void *arg;
 };
 

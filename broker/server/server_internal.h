@@ -130,13 +130,13 @@ void service_notify_stopping(struct server *s);
 void server_registration_new(struct server *s);
 /* Reports the cordoned log directories to the controller if they differ from those in the image. */
 void server_report_cordoned(struct server *s, const struct image *image);
-void server_register(struct server *s,
-                     struct msg *call); /* a stage: returns `call` once the node may serve */
+/* A stage: returns `call` once the node may serve. */
+void server_register(struct server *s, struct msg *call);
 /* Controlled shutdown: other brokers take over this one's partitions, then it stops. */
 void server_leave(struct server *s);
 /* parts.c */
-void parts_run(enum part_owner of, void *owner,
-               struct part_event e); /* passes the event to all parts of that owner */
+/* Passes the event to all parts of that owner. */
+void parts_run(enum part_owner of, void *owner, struct part_event e);
 /* threads.c */
 int serving_loop_count(const struct node *n);
 struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net);
@@ -145,8 +145,8 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
 void loops_free(struct server *s);
 /* reload.c */
 struct reloader *reloader_start(struct server *s);
-void reloader_await(struct reloader *r,
-                    struct msg *call); /* returns `call` when the newest settings are applied */
+/* Returns `call` when the newest settings are applied. */
+void reloader_await(struct reloader *r, struct msg *call);
 void reloader_stop(struct reloader *r, struct msg *call); /* heap_free() frees it, after control_stop() */
 /* After a clean stop the controller believes that a broker's logs are complete, and may elect one without comparing it with a second
  * (metadata/election/election.h). True if that would be wrong: this process began after a crash or from an older disk, and some of its replicas

@@ -41,8 +41,8 @@ struct clean_rules {
     bool no_purges;        /* no delete horizon counts as passed */
 };
 
-bool clean_may_purge(const struct clean_rules *rules,
-                     const struct batch_view *v); /* its tombstones or marker */
+/* True if the batch's tombstones or its marker may be removed. */
+bool clean_may_purge(const struct clean_rules *rules, const struct batch_view *v);
 /* Appends the compacted batch to `out`, and sets *records to the number kept. `obsolete` is from clean_txns_visit(): the batch is aborted
  * data, or a marker that is no longer needed. */
 enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,

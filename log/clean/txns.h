@@ -24,7 +24,7 @@ void clean_txns_sort(struct clean_txns *t); /* call after filling t->aborted for
 /* The producer's aborted transaction that has this offset before its marker; or NULL. */
 const struct aborted *clean_txns_find_aborted(const struct clean_txns *t, int64_t producer_id,
                                               int64_t offset);
-bool clean_txns_is_aborted(const struct clean_txns *t,
-                           const struct batch_view *v); /* true: an aborted data batch */
+/* True for a batch of data whose transaction was aborted. */
+bool clean_txns_is_aborted(const struct clean_txns *t, const struct batch_view *v);
 /* Call for each batch in order. Returns true for a batch of an aborted transaction, and for an obsolete marker. */
 bool clean_txns_visit(struct clean_txns *t, const struct batch_view *v);

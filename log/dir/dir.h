@@ -97,11 +97,11 @@ bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topi
 /* Turns "t-0" into "t-0.<hex>-delete", -stray or -future. The topic is shortened if the name would exceed 255 bytes. The caller frees the
  * result. */
 char *log_dir_unique_name(struct io *io, const char *name, const char *ending);
-enum err log_dir_mark_stray(struct io *io, const char *dir,
-                            const char *name); /* renames to <name>.<uuid>-stray */
+/* Renames the directory to <name>.<uuid>-stray. */
+enum err log_dir_mark_stray(struct io *io, const char *dir, const char *name);
 enum err log_dir_mark_stray_unsynced(struct io *io, const char *dir, const char *name);
 /* Renames `name`, the directory of `partition` ("t-0") or its copy …-future, to <partition>.<uuid>-delete. */
 enum err log_dir_mark_deleted_unsynced(struct io *io, const char *dir, const char *name,
                                        const char *partition);
-enum err log_dir_topic_id(struct io *io, const char *dir, const char *name,
-                          struct uuid *out); /* reads partition.metadata */
+/* Reads partition.metadata. */
+enum err log_dir_topic_id(struct io *io, const char *dir, const char *name, struct uuid *out);

@@ -118,8 +118,8 @@ void producers_init(struct producers *p, struct heap *h, uint64_t seed); /* seed
 void producers_drop(struct producers *p);
 void producers_clear(struct producers *p, int64_t end); /* removes all producers; sets p->end */
 
-const struct producer *producers_get(const struct producers *p,
-                                     int64_t id); /* NULL: unknown. Valid until the next change. */
+/* Returns NULL for an unknown producer. The result is valid until the next change. */
+const struct producer *producers_get(const struct producers *p, int64_t id);
 /* May this batch be appended? b->last_offset - b->base_offset must be right, the offsets themselves needn't be.
  * E_DUPLICATE_SEQUENCE_NUMBER        a client resent it; respond with success and the offsets in *past
  * E_OUT_OF_ORDER_SEQUENCE_NUMBER     a gap, a repetition older than five batches, or a new epoch not at 0

@@ -28,10 +28,10 @@ bool cold_is_active(const struct segment *s);
  * no error. They are read as filler bytes, so the caller finds a wrong CRC and treats them as damage. */
 enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
                    size_t len, size_t *got);
-void cold_expect(struct segment *s,
-                 size_t bytes); /* the call is about to read so much of the .log: E_COLD asks for all of it */
-enum err cold_pause(struct segment *s,
-                    int64_t at); /* ends a long call with E_COLD; the next one reads the .log from `at` on */
+/* The call is about to read so much of the .log: E_COLD asks for all of it. */
+void cold_expect(struct segment *s, size_t bytes);
+/* Ends a long call with E_COLD; the next one reads the .log from `at` on. */
+enum err cold_pause(struct segment *s, int64_t at);
 /* Marks the segment, and returns E_COLD. */
 enum err cold_defer_reindex(struct segment *s, enum reindex what);
 /* Call it before `bytes` of a segment are scanned for damage. E_COLD: they are too many, and log_reindex() will find the damage. */

@@ -103,8 +103,8 @@ void segment_release_files(struct segment *s);
 void segment_indexes_forget(struct segment *s);
 void segment_indexes_close(struct segment *s);       /* the same, and closes their files */
 enum err segment_indexes_install(struct segment *s); /* renames rebuilt indexes into place, durably */
-enum err segment_rename(struct segment *s,
-                        const char *suffix); /* renames all its files; skips missing ones */
+/* Renames all its files; skips missing ones. */
+enum err segment_rename(struct segment *s, const char *suffix);
 /* Renames its files to .deleted. If the disk is too full for that, it deletes them. */
 enum err segment_mark_deleted(struct segment *s);
 enum err segment_sync(struct segment *s); /* its unsynced files */
@@ -137,9 +137,8 @@ struct segment_walk {
 enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahead);
 /* Begins at the last index row at or before `offset`. If its batch doesn't match, the indexes are rebuilt first. */
 enum err segment_walk_to(struct segment_walk *w, struct segment *s, int64_t offset, size_t ahead);
-enum err segment_walk_row(
-    struct segment_walk *w, struct segment *s, int64_t offset,
-    size_t ahead); /* Like segment_walk_to(), but E_MALFORMED if the batch doesn't match. */
+/* Like segment_walk_to(), but E_MALFORMED if the batch doesn't match. */
+enum err segment_walk_row(struct segment_walk *w, struct segment *s, int64_t offset, size_t ahead);
 /* Opens a walk at `offset`, or later if all batches in between are older than `timestamp`. */
 enum err segment_walk_time(struct segment_walk *w, struct segment *s, int64_t timestamp, int64_t offset,
                            size_t ahead);
@@ -148,8 +147,8 @@ enum err segment_walk_head(struct segment_walk *w, struct batch_view *v);
 /* Reads and validates the next batch, which stays in memory until the next call. E_CORRUPT_MESSAGE: it is damaged, and the walk doesn't
  * advance. */
 enum err segment_walk_batch(struct segment_walk *w, struct batch_view *v);
-void segment_walk_back(struct segment_walk *w,
-                       const struct batch_view *v);        /* rewinds to v, the batch just read */
+/* Rewinds to v, the batch just read. */
+void segment_walk_back(struct segment_walk *w, const struct batch_view *v);
 enum err segment_walk_skip_damage(struct segment_walk *w); /* skips the damaged part at w->at */
 void segment_walk_close(struct segment_walk *w);
 /* Sets max_timestamp for the batches that begin before `at`: from the last time row and the headers after it, because

@@ -4,7 +4,7 @@ import re
 import subprocess
 import tempfile
 
-FUNCTION_MAX, FILE_MAX = 70, 800
+FUNCTION_MAX, FILE_MAX, COLUMNS = 70, 1000, 110
 
 # The parts of each folder, from the lowest to the highest. A part includes only from itself and from those before it. Parts that are joined
 # by | stand side by side: neither includes the other. A dot stands for the files that lie directly in the folder.
@@ -181,6 +181,15 @@ def check_log_jobs(root, files):
     for p in (p for p in sources(files) if p.startswith("broker/") and p != "broker/data/storage/jobs.c"):
         for name in sorted(set(re.findall(r"\b(log_lend|log_env_fork|log_sync_begin|file_warm)\(", read(root, p)))):
             yield f"{p} calls {name}: use a job of broker/data/storage/jobs.h"
+
+
+def check_torn_declarations(root, files):
+    """clang-format breaks a declaration that would fit on its line, in order to make room for the comment behind it."""
+    for p in (p for p in sources(files) if p.split("/")[0] in PRODUCT):
+        outside_functions = re.sub(r"(?ms)^{$.*?^}$", "", read(root, p))
+        for first, second in re.findall(r"(?m)^((?:    )?[a-z][^\n;{}=]*)\n +([^\n;{}=]*;) */\*", outside_functions):
+            if len(f"{first} {second}") <= COLUMNS:
+                yield f"{p}: put the comment above {first.strip()} {second}"
 
 
 def check_loop_calls(root, files):

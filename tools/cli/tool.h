@@ -24,8 +24,8 @@ struct tool_world {
     int (*terminal_columns)(void *arg); /* its width; 0: stdout isn't a terminal */
     /* Reads a line from the user. false: stdin isn't a terminal. */
     bool (*read_line)(void *arg, char *to, size_t size);
-    void (*exec)(void *arg, const char *program,
-                 char **argv); /* from this program's directory; returns only if that fails */
+    /* Runs a program from this program's directory. It returns only if that fails. */
+    void (*exec)(void *arg, const char *program, char **argv);
     /* Long work on the main thread follows: Ctrl-C ends the process at once. */
     void (*interruptible)(void *arg);
     int (*socket_ticket)(struct io *io, int fd); /* see io_uv_socket_ticket() */

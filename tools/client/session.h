@@ -58,9 +58,9 @@ bool session_retry_if_leader_moved(struct tool *t, int16_t code);
 /* Prints t->out, waits, and starts afresh: with new connections, no requests or responses, and no error. */
 void session_restart(struct tool *t, int ms);
 
-void session_set_node_address(struct tool *t, int32_t node, struct slice host,
-                              uint16_t port); /* see client_set_address() */
-void session_forget_leaders(struct tool *t);  /* forgets the cached partition leaders */
+/* See client_set_address(). */
+void session_set_node_address(struct tool *t, int32_t node, struct slice host, uint16_t port);
+void session_forget_leaders(struct tool *t); /* forgets the cached partition leaders */
 /* session_has_reconnected() is true once a connection to the node has been opened since session_watch_node(). */
 void session_watch_node(struct tool *t, int32_t node);
 bool session_has_reconnected(struct tool *t);

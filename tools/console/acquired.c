@@ -5,8 +5,8 @@ enum { RECORD_MAX = 256 << 20 }; /* after decompression */
 struct walk {
     const struct acquired_reader *reader;
     int32_t partition;
-    const struct ShareFetchResponse_AcquiredRecords *range,
-        *end;     /* the ranges that aren't fully acknowledged */
+    /* The ranges that aren't fully acknowledged. */
+    const struct ShareFetchResponse_AcquiredRecords *range, *end;
     int64_t next; /* the first such offset in *range */
     struct arena *arena;
     struct acknowledgements *out;

@@ -24,8 +24,8 @@ struct acquired_reader {
     struct codec_cache *codecs;
     enum acknowledge_type type;
     bool rejects_damaged; /* a batch that can't be read is rejected, and isn't an error */
-    bool (*deliver)(void *arg,
-                    const struct acquired_record *r); /* false: it refuses this record and the rest */
+    /* Returns false to refuse this record and the rest. */
+    bool (*deliver)(void *arg, const struct acquired_record *r);
     void *arg;
 };
 

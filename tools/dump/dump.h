@@ -49,7 +49,7 @@ void dump_snapshot(struct dump *d, const char *path);
 void dump_report_fault(struct dump *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Appends " key: " and the key, " payload: " and the value, as the decoder reads them. */
 void dump_payload(struct dump *d, const struct record *r, struct bytes *out);
-void dump_control(struct slice key, struct slice value, struct arena *a,
-                  struct bytes *out); /* appends a blank and the control record */
+/* Appends a blank and the control record. */
+void dump_control(struct slice key, struct slice value, struct arena *a, struct bytes *out);
 /* Appends a metadata record as JSON. */
 void dump_metadata(struct arena *a, struct slice value, struct bytes *out);

@@ -101,5 +101,5 @@ const char *lab_node_roles(const struct lab_node *n); /* as in process.roles */
 const char *lab_bootstrap(const struct lab *lab);     /* HOST:PORT,… of all brokers */
 /* The URL of the node's status page, by its settings. NULL: it has none. */
 const char *lab_status_page(const struct lab *lab, const struct lab_node *n);
-const char *lab_resolve_program(struct tool *t,
-                                const char *path); /* its absolute path; path NULL: this program */
+/* Returns the program's absolute path. If `path` is NULL, it is this program. */
+const char *lab_resolve_program(struct tool *t, const char *path);

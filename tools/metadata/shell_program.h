@@ -19,6 +19,6 @@ struct metadata_shell {
     struct meta_shell shell; /* writes to t->out */
     int words;               /* the index of the shell command in t->flags.rest */
 };
-bool metadata_shell_open(struct tool *t,
-                         struct metadata_shell *m); /* Returns false if it has reported an error */
+/* Returns false if it has reported an error. */
+bool metadata_shell_open(struct tool *t, struct metadata_shell *m);
 void metadata_shell_close(struct metadata_shell *m);

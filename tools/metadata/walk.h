@@ -23,9 +23,8 @@ bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_locat
  * inside a batch, that is only a warning, because the batch may be being written. */
 const struct meta_item *meta_walk_peek(struct meta_walk *w, struct meta_point point);
 bool meta_walk_apply(struct meta_walk *w); /* applies that record; false if it has reported an error */
-struct image *meta_walk_to(
-    struct meta_walk *w,
-    struct meta_point point); /* applies all records up to `point`; NULL if it has reported an error */
+/* Applies all records up to `point`; NULL if it has reported an error. */
+struct image *meta_walk_to(struct meta_walk *w, struct meta_point point);
 void meta_walk_close(struct meta_walk *w);
 
 /* Loads a checkpoint into an empty state. Returns NULL, or why it isn't complete. */

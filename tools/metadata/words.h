@@ -23,11 +23,11 @@ void meta_report_changes(const struct image *before, const struct image *after, 
                          meta_change_fn each, void *arg);
 
 const char *meta_ids_text(struct ids ids, struct arena *a); /* 1,2,3; "none" */
-const char *meta_resource_text(int8_t type, struct slice name,
-                               struct arena *a); /* "topic orders", "all brokers" */
+/* For example "topic orders" or "all brokers". */
+const char *meta_resource_text(int8_t type, struct slice name, struct arena *a);
 const char *meta_acl_text(const struct AccessControlEntryRecord *acl, struct arena *a);
-const char *meta_quota_entity_text(const struct record_quota *q,
-                                   struct arena *a); /* "user alice, client-id default" */
+/* For example "user alice, client-id default". */
+const char *meta_quota_entity_text(const struct record_quota *q, struct arena *a);
 const char *meta_endpoints_text(const struct endpoint *v, int32_t n, struct arena *a);
 /* The value of a setting; "(hidden)" for a secret. */
 struct slice meta_config_value(const struct image_config *c);

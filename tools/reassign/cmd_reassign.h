@@ -4,8 +4,8 @@
 #include "tools/reassign/moves.h"
 
 const char *partitions_text(struct tool *t, const struct assignments *s); /* "t-0,t-1" */
-const char *assignments_text(struct tool *t,
-                             const struct assignments *s); /* the JSON of a reassignment file */
+/* The JSON of a reassignment file. */
+const char *assignments_text(struct tool *t, const struct assignments *s);
 
 /* ---- cmd_reassign_dirs.c: moves to the "log_dirs" in a file. Functions return false if they have reported an error. ---- */
 

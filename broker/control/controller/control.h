@@ -101,8 +101,8 @@ struct control_ops {
     void (*published)(void *arg, const struct image *image);
     /* an error of the metadata log; `what` names the file */
     void (*failed)(void *arg, enum err err, const char *what);
-    void (*restart)(void *arg,
-                    const char *why); /* the quorum can continue only after the node has restarted */
+    /* The quorum can continue only after the node has restarted. */
+    void (*restart)(void *arg, const char *why);
     void *arg;
 };
 /* Called on the control loop; the callbacks run there. */

@@ -210,8 +210,8 @@ void followed_epoch_check_leader(struct partitions *ps, struct partition *p);
 /* commit.c */
 /* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */
 void partition_advance_hw(struct partitions *ps, struct partition *p);
-void partition_hw_rose(struct partitions *ps,
-                       struct partition *p); /* notifies waiting requests and fetches */
+/* Notifies waiting requests and fetches. */
+void partition_hw_rose(struct partitions *ps, struct partition *p);
 
 /* records.c */
 void records_init(struct partitions *ps);
@@ -255,6 +255,6 @@ void leaderless_drop(struct partitions *ps);
 void verifications_init(struct partitions *ps, uint64_t seed);
 void verifications_init_partition(struct partition *p);
 void verifications_appended(struct partitions *ps, struct partition *p, const struct log_append *a);
-void verifications_end(struct partition *p,
-                       enum err err); /* on a new leader epoch, or when the partition is unloaded */
+/* Call it in a new leader epoch, and when the partition is unloaded. */
+void verifications_end(struct partition *p, enum err err);
 int verifications_count(const struct partitions *ps);

@@ -27,16 +27,16 @@ struct record_reader {
     struct serving_loop *owner;
     void (*resume)(struct record_reader *r);
     uint64_t user; /* whose turns it takes at the unpacker */
-    bool
-        has_others_waiting; /* so records_find() returns E_BUSY while the pool has the log, which may take long */
-    bool decompresses;      /* in records_process() */
-    int64_t deadline;       /* loop time after which a search gives up; 0: never */
+    /* If set, records_find() returns E_BUSY while the pool has the log, because that may take long. */
+    bool has_others_waiting;
+    bool decompresses;       /* in records_process() */
+    int64_t deadline;        /* loop time after which a search gives up; 0: never */
     atomic_bool is_canceled; /* any loop may set it */
 
     /* Results. */
     struct log_range range;
-    enum err
-        err; /* for resume(): E_OK, E_KAFKA_STORAGE_ERROR, or E_REQUEST_TIMED_OUT if it is canceled or too late */
+    /* For resume(): E_OK, E_KAFKA_STORAGE_ERROR, or E_REQUEST_TIMED_OUT if it is canceled or too late. */
+    enum err err;
 
     /* ---- records.c's own ---- */
     bool is_pending;

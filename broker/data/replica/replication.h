@@ -128,8 +128,8 @@ bool replication_confirm_end(struct replication *r, int64_t offset, int64_t now_
 
 /* ---- queries ---- */
 
-struct replica *replication_follower(const struct replication *r,
-                                     int32_t id);      /* NULL: not a replica, or this broker */
+/* Returns NULL for this broker, and for one that has no replica. */
+struct replica *replication_follower(const struct replication *r, int32_t id);
 int replication_isr_size(const struct replication *r); /* with the leader */
 /* Records below it are deleted on all live replicas. log_start: the leader's. */
 int64_t replication_low_watermark(const struct replication *r, int64_t log_start);

@@ -38,8 +38,8 @@ void directory_move_start(struct move_request *r, struct open_log *o);
 
 struct directory_moves;
 struct directory_moves *directory_moves_new(struct store *st);
-void directory_moves_stop(struct directory_moves *all,
-                          struct msg *call); /* closes the copies, and keeps them for the next start */
+/* Closes the copies, and keeps them for the next start. */
+void directory_moves_stop(struct directory_moves *all, struct msg *call);
 void directory_moves_drop(struct directory_moves *all);
 
 /* Does nothing if the log isn't being moved. */

@@ -89,8 +89,8 @@ struct log_reservation {
     struct list link;
     struct msg *call;
 };
-void store_reserve(struct open_log *o, struct log_reservation *r,
-                   struct msg *call); /* returns `call` when it is granted */
+/* Returns `call` when it is granted. */
+void store_reserve(struct open_log *o, struct log_reservation *r, struct msg *call);
 bool reservation_is_granted(const struct log_reservation *r, const struct open_log *o);
 void store_release(struct open_log *o);
 

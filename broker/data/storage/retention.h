@@ -8,8 +8,8 @@
 
 struct retention;
 struct retention *retention_new(struct store *st);
-void retention_stop(struct retention *r,
-                    struct msg *call); /* the next startup removes the files that are left */
+/* The next startup removes the files that are left. */
+void retention_stop(struct retention *r, struct msg *call);
 void retention_drop(struct retention *r);
 
 /* Deletes the log's segments soon, if some are due. That cancels a compaction of the log. */

@@ -21,8 +21,8 @@ struct partition; /* the user of an open log; the store only passes it back */
 
 /* Callbacks from the store to the replicas. */
 struct store_ops {
-    void (*loaded)(struct serving_loop *owner, struct open_log *o,
-                   const struct partition_id *id);                    /* sets its user */
+    /* A log is ready for use. The callback sets its user. */
+    void (*loaded)(struct serving_loop *owner, struct open_log *o, const struct partition_id *id);
     void (*closing)(struct serving_loop *owner, struct partition *p); /* store_close() takes its log away */
     int64_t (*high_watermark)(const struct partition *p);
     void (*log_replaced)(struct partition *p); /* by its copy in another directory */
@@ -45,8 +45,8 @@ void store_prepare(struct store *st, const struct image_topic *topic, int32_t in
                    struct msg *call);
 /* Loads it in the background, num.recovery.threads.per.data.dir at a time. Returns false if there is nothing to wait for. */
 bool store_load_later(struct store *st, const struct image_topic *topic, int32_t index);
-void store_await_loads(struct store *st,
-                       struct msg *call); /* returns `call` when no partition is being loaded */
+/* Returns `call` when no partition is being loaded. */
+void store_await_loads(struct store *st, struct msg *call);
 /* True if the partition's directory has failed or is missing, or its log or its last load has failed. */
 bool store_has_failed(struct store *st, const struct image_topic *topic, int32_t index);
 
@@ -79,8 +79,8 @@ int64_t store_set_aside_room(const struct store *st, const struct open_log *o); 
 void store_offsets_changed(struct store *st);
 /* Moves the log's start up to `offset`, and has the segments before it deleted soon. */
 enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
-int64_t store_compacted_below(const struct store *st,
-                              const struct open_log *o);                      /* -1: it never was compacted */
+/* Returns -1 if the log was never compacted. */
+int64_t store_compacted_below(const struct store *st, const struct open_log *o);
 void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms); /* none begins for so long */
 /* Syncs and closes all logs, and waits for the deletions. After log_storage_stop(). */
 void store_close(struct store *st, struct msg *call);
@@ -105,8 +105,8 @@ void store_find_epochs(const struct store *st, const struct partition_id *id, st
 
 /* ---- reading (reading.c) ---- */
 
-struct range_origin *open_log_origin(
-    const struct open_log *o); /* of its ranges; it lives as long as the store */
+/* The origin of the log's ranges. It lives as long as the store. */
+struct range_origin *open_log_origin(const struct open_log *o);
 /* A read that finds a wrong index returns E_PENDING, and the pool rebuilds the index. This is true until the pool has finished.
  * store_prepare() waits for that. */
 bool open_log_is_reindexing(const struct open_log *o);

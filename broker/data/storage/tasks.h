@@ -20,9 +20,9 @@ struct store_task {
 };
 
 bool store_task_may_start(const struct open_log *o);
-void store_task_start(struct store *st, struct open_log *o,
-                      struct store_task *t); /* set the first fields before */
-void store_task_cancel(struct open_log *o);  /* does nothing if the log has no task */
+/* Set the task's first three fields before this call. */
+void store_task_start(struct store *st, struct open_log *o, struct store_task *t);
+void store_task_cancel(struct open_log *o); /* does nothing if the log has no task */
 bool store_task_is_canceled(const struct store_task *t);
 /* Cuts a pause short: calls pause_ns() again at once, instead of when the timer fires. Does nothing if the task isn't pausing. */
 void store_task_resume(struct store_task *t);

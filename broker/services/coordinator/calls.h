@@ -20,9 +20,9 @@
 struct coordinator_calls {
     struct request *from;
     const struct coordinator_kind *kind;
-    /* The handler may change these three before it adds a call. */
-    struct step_request
-        common;         /* the template of each call's request; has the client's API, version and id */
+    /* The handler may change these three before it adds a call.
+     * `common` is the template of each call's request, with the client's API, version and id. */
+    struct step_request common;
     bool release_frame; /* the core copies what it needs, so a waiting call frees the request's bytes */
     /* The first step on the serving loop: coordinator_call_decide(). */
     void (*run)(struct coordinator_call *call);

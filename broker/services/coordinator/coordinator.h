@@ -34,8 +34,8 @@ struct coordinator_kind {
     enum state_kind memory; /* the limit to which a refusal for lack of memory is attributed */
 
     /* The pure core of one partition. */
-    void *(*open)(struct coordinator *c,
-                  uint64_t seed); /* returns an empty core; the seed is for its hash maps */
+    /* Returns an empty core; the seed is for its hash maps. */
+    void *(*open)(struct coordinator *c, uint64_t seed);
     /* Applies the next record of the log. value.p == NULL: a tombstone. owner: see step/owner.h. A record that gives an error is skipped. */
     enum err (*replay)(void *core, struct slice key, struct slice value, struct slice owner);
     void (*loaded)(void *core, struct step_time now, struct step_effects *fx); /* requests may follow */
@@ -45,8 +45,8 @@ struct coordinator_kind {
     /* Follows each step that has records. E_OK: they are in the log, and the core applies them. */
     void (*appended)(void *core, struct step_effects *fx, enum err err, struct step_time now);
     void (*refuse)(struct step_request *r, enum err err); /* puts an error into the response; any loop */
-    void (*close)(void *core, enum err err,
-                  struct step_effects *fx); /* refuses waiting requests, and frees the core */
+    /* Refuses waiting requests, and frees the core. */
+    void (*close)(void *core, enum err err, struct step_effects *fx);
 
     /* All remaining members are optional. The next two are for topics that transactions write to: they apply a record that takes effect
      * when its transaction commits, and the transaction's marker. */
@@ -59,8 +59,8 @@ struct coordinator_kind {
     void (*adopted)(void *shared, const struct published *old, const struct published *now); /* a new image */
     /* Runs before a request is decided. Returns true if it has taken over the call, which it must run or refuse later (calls.h). */
     bool (*defer)(struct coordinator *c, struct coordinator_call *call);
-    void (*start_task)(struct coordinator *c,
-                       const void *task);         /* one of step_effects.tasks; lent during the call */
+    /* Starts one of step_effects.tasks, which is lent during the call. */
+    void (*start_task)(struct coordinator *c, const void *task);
     void (*cancel_tasks)(struct coordinator *c);  /* before close() */
     void (*stop)(void *shared, struct msg *call); /* after all cores are closed; returns the call */
     void (*shared_drop)(void *shared);

@@ -240,8 +240,8 @@ void classic_refuse_waiting(struct step *s, struct group *g, enum err err);
 /* E_FENCED_INSTANCE_ID, E_UNKNOWN_MEMBER_ID */
 enum err classic_member_find(const struct group *g, struct slice id, struct slice instance_id,
                              struct member **out);
-void classic_renew_session(struct step *s, struct group *g,
-                           struct member *m); /* restarts its session timeout */
+/* Restarts the member's session timeout. */
+void classic_renew_session(struct step *s, struct group *g, struct member *m);
 
 /* ---- classic_records.c ---- */
 
@@ -257,8 +257,8 @@ enum err classic_replay(struct groups *gs, const struct proto_record *row, struc
 
 /* ---- classic_type.c ---- */
 
-void classic_init(const struct groups *gs,
-                  struct group *g); /* initializes a group without state as an empty classic group */
+/* Initializes a group without state as an empty classic group. */
+void classic_init(const struct groups *gs, struct group *g);
 void classic_describe(struct step *s, struct step_request *r);
 
 /* ---- consumer_records.c ---- */
@@ -398,8 +398,8 @@ void consumer_record_current(struct step *s, struct slice group, const struct mo
 void consumer_record_end(struct step *s, const struct group *g); /* its members have been removed */
 void consumer_apply(struct groups *gs, struct modern_group *mg, int16_t record, struct slice name,
                     const void *value);
-bool consumer_partition_is_held(const struct modern_group *mg,
-                                const struct assigned *p); /* mg == NULL: a new group */
+/* `mg` is NULL for a new group. */
+bool consumer_partition_is_held(const struct modern_group *mg, const struct assigned *p);
 bool topic_names_has(const struct names *names, struct slice name);
 bool topic_names_same(const struct names *a, const struct names *b);
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n);

@@ -49,8 +49,8 @@ struct group_type {
 
     /* Time */
     void (*loaded)(struct step *s, struct group *g); /* starts the members' sessions */
-    void (*tick)(struct step *s,
-                 struct group *g); /* runs at the time set by group_wake_no_later_than(), and sets the next */
+    /* Runs at the time set by group_wake_no_later_than(), and sets the next. */
+    void (*tick)(struct step *s, struct group *g);
 
     /* Records */
     uint64_t records; /* RECORD_BIT() of each type of record that it owns */
@@ -71,8 +71,8 @@ struct group_type {
                       size_t *bytes);
 
     /* Unloading */
-    void (*refuse_waiting)(struct step *s, struct group *g,
-                           enum err err);             /* optional: refuses the members' waiting requests */
+    /* Optional: refuses the members' waiting requests. */
+    void (*refuse_waiting)(struct step *s, struct group *g, enum err err);
     void (*drop)(struct groups *gs, struct group *g); /* frees the type's state; no request waits */
 };
 

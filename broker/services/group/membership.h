@@ -128,8 +128,8 @@ int64_t topics_hash(const struct step *s, struct modern_group *mg, struct modern
 /* True if the group needs a new epoch when `m` replaces `old`, because m's subscription has `changed` or a topic has. Sets *hash then. */
 bool membership_needs_epoch(const struct step *s, struct modern_group *mg, struct modern_member *old,
                             const struct modern_member *m, bool changed, int64_t *hash);
-struct assignment assignment_existing(const struct step *s,
-                                      struct assignment all); /* the partitions that exist */
+/* Returns those of the partitions that exist. */
+struct assignment assignment_existing(const struct step *s, struct assignment all);
 struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, int32_t *n);
 /* Returns the input of an assignor: these members in their order, and those of their topics that exist. */
 struct assignor_task membership_assignor_task(const struct step *s, struct modern_member *const *members,

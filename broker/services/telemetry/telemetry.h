@@ -45,8 +45,8 @@ struct telemetry_numbers telemetry_numbers(struct telemetry *t, int64_t now);
 
 /* The clients that have the same client id and software, and haven't terminated. */
 struct client_summary {
-    struct slice client_id, software_name,
-        software_version; /* valid until the next call of a function here */
+    /* Valid until the next call of a function here. */
+    struct slice client_id, software_name, software_version;
     int instances;
     int pushing;     /* instances that have series */
     int64_t seen_at; /* the last request */

@@ -76,8 +76,8 @@ bool console_read_file(struct console *c, const char *path, struct slice *out);
  * the config file and the properties. false after console_fail(). */
 bool console_conf_begin(struct console *c);
 bool console_conf_set(struct console *c, const char *name, const char *value); /* name: Kafka's */
-bool console_conf_set_from_flag(struct console *c, const char *name,
-                                const char *flag); /* sets it to the flag's value, if the flag was given */
+/* Sets it to the flag's value, if the flag was given. */
+bool console_conf_set_from_flag(struct console *c, const char *name, const char *flag);
 bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
                       const char *list_flag, const char *older_list_flag);
 /* Turns on idempotence, as Java's producer does, unless a flag or setting excludes it. After console_conf_end(). */

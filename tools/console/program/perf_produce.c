@@ -11,8 +11,8 @@ struct payloads {
     struct slice *v;
     int n;
     int64_t size; /* the size of random values, without --payload-file; -1: values are increasing numbers */
-    uint8_t *
-        letters; /* random letters; each record is a part of them, because new ones for each would take too long */
+    /* Random letters; each record is a part of them, because new ones for each would take too long. */
+    uint8_t *letters;
 };
 
 struct keys {

@@ -100,8 +100,8 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
                                 const struct log_compare *done, struct compare_order *next);
 /* Returns the first offset from `offset` on at which no replica was found equal. */
 int64_t comparison_skip_equal(const struct comparison_case *c, int64_t offset);
-bool comparison_is_confirmed_by(const struct comparison_case *c,
-                                const struct opinion *o); /* whatever the others say */
+/* True if this opinion confirms the log, whatever the others say. */
+bool comparison_is_confirmed_by(const struct comparison_case *c, const struct opinion *o);
 struct verdict comparison_judge_records(const struct comparison_case *c);
 struct refutation comparison_explain(const struct comparison_case *c, struct offset_range wrong);
 /* For a log that wasn't found right: true if the replicas that run can't decide, so that its readers would wait in vain. */

@@ -84,8 +84,8 @@ void partition_hold_compaction(struct partitions *ps, struct partition *p); /* f
 
 /* ---- for the other files of replica/ ---- */
 
-int64_t partition_damage_age_ms(const struct partitions *ps,
-                                const struct partition *p); /* since it was found */
+/* The time since the damage was found. */
+int64_t partition_damage_age_ms(const struct partitions *ps, const struct partition *p);
 /* True if the replica is in the ISR or the ELR. What it lacks is uncommitted, so it can replace a leader that blocks it. */
 bool partition_may_hand_over_to(const struct partitions *ps, const struct partition *p, int32_t replica);
 /* Below it, the rows of an unverified log were made from what its disk showed. */

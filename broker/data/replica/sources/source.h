@@ -10,8 +10,8 @@
 struct partition;
 
 struct record_source {
-    int64_t (*start)(
-        const struct partition *p); /* its first offset; INT64_MAX: it has nothing of this partition */
+    /* Its first offset; INT64_MAX: it has nothing of this partition. */
+    int64_t (*start)(const struct partition *p);
     /* These four are as log_read(), log_read_headers(), log_search() and log_note_bad_batch(). */
     enum err (*find)(const struct partition *p, int64_t offset, const struct log_limits *limits,
                      struct log_range *out);

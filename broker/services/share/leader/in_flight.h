@@ -136,5 +136,5 @@ const struct record_range *in_flight_next_dead_letters(const struct in_flight *f
                                                        const struct record_range *after);
 /* Archives the ARCHIVING records among these offsets. */
 void in_flight_end_archiving(struct in_flight *f, int64_t first, int64_t end, bool letters_written);
-int64_t in_flight_count(const struct in_flight *f,
-                        enum delivery_state state); /* records from `start` to `end` */
+/* Counts among the records from `start` to `end`. */
+int64_t in_flight_count(const struct in_flight *f, enum delivery_state state);

@@ -12,6 +12,7 @@
  *         the current batch. */
 #pragma once
 #include "log/log.h"
+#include "log/read.h"
 
 struct clean_txns {
     struct aborted_list aborted; /* those with records in the segment being read */

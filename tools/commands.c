@@ -126,12 +126,12 @@ static void print_command_help(struct tool *t, const struct command *c)
     if (!t->as_script && short_form_exists(c->name)) {
         bytes_printf(&t->out, "Short forms, and what they stand for\n");
         short_form_build_help_table(c->name, &table, &t->arena);
-        table_print_list(&table, screen_width(t), &t->out);
+        table_print(&table, screen_width(t), &t->out);
         table_drop(&table);
         bytes_printf(&t->out, "\nFlags\n");
     }
-    flags_build_help_table(c->flags, &table, t->heap);
-    table_print_list(&table, screen_width(t), &t->out);
+    flags_build_help_table(c->flags, &table, &t->arena);
+    table_print(&table, screen_width(t), &t->out);
     table_drop(&table);
 }
 

@@ -239,9 +239,9 @@ void flag_apply_alias(struct flags *f, const char *older, const char *name)
         *find_flag_value(f, name) = *find_flag_value(f, older);
 }
 
-void flags_build_help_table(const struct flag *rows, struct table *out, struct heap *heap)
+void flags_build_help_table(const struct flag *rows, struct table *out, struct arena *a)
 {
-    table_init(out, heap, 2);
+    table_init(out, a->heap, 2, PAD_LIST);
     for (; rows->name; rows++) {
         char left[128], letter[8] = "";
 
@@ -251,10 +251,10 @@ void flags_build_help_table(const struct flag *rows, struct table *out, struct h
             snprintf(letter, sizeof(letter), "-%c, ", rows->letter);
         snprintf(left, sizeof(left), "  %s%s%s%s%s", letter, rows->kind == FLAG_ACTION ? "" : "--",
                  rows->name, rows->value ? " " : "", rows->value ? rows->value : "");
-        table_cell(out, "%s", left);
+        table_cell(out, left);
         if (rows->preset && *rows->preset)
-            table_cell(out, "%s (default: %s)", rows->help, rows->preset);
+            table_cell(out, arena_printf(a, "%s (default: %s)", rows->help, rows->preset));
         else
-            table_cell(out, "%s", rows->help);
+            table_cell(out, rows->help);
     }
 }

@@ -72,4 +72,4 @@ const char *closest_spelling(const char *word, const char *const *candidates, in
 
 /* Lists the actions and flags of a command with their help, one row each, without headings. The caller drops the table. */
 struct table;
-void flags_build_help_table(const struct flag *rows, struct table *out, struct heap *heap);
+void flags_build_help_table(const struct flag *rows, struct table *out, struct arena *a);

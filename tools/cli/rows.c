@@ -5,8 +5,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
-enum { COLUMNS_MAX = 16 };
-
 struct rows_field {
     const char *key;
     size_t at; /* in `values`; the text ends where the next field begins */
@@ -98,11 +96,14 @@ static void table_begin(struct rows *r, const struct layout *layout, struct tabl
 
     for (const struct column *c = layout->columns; c->cell; c++)
         n += !c->hidden;
-    ASSERT(n > 0 && n <= COLUMNS_MAX);
-    table_init(table, r->out->heap, n);
+    table_init(table, r->out->heap, n, layout->padding);
+    if (layout->padding == PAD_LIST)
+        return;
     for (const struct column *c = layout->columns; c->cell; c++)
-        if (!c->hidden && layout->padding != PAD_LIST)
-            table_cell(table, "%s", c->heading);
+        if (!c->hidden) {
+            table->least[table->cells.n] = c->width;
+            table_cell(table, c->heading);
+        }
 }
 
 static void table_add_row(struct rows *r, const struct layout *layout, struct table *table)
@@ -113,29 +114,13 @@ static void table_add_row(struct rows *r, const struct layout *layout, struct ta
         r->scratch.len = 0;
         template_expand(r, c->cell, &r->scratch);
         bytes_add(&r->scratch, "", 1);
-        table_cell(table, "%s", (const char *)r->scratch.p);
+        table_cell(table, (const char *)r->scratch.p);
     }
 }
 
-static void table_write(struct rows *r, const struct layout *layout, const struct table *table)
+static void table_write(struct rows *r, const struct table *table)
 {
-    int widths[COLUMNS_MAX] = {0}, n = 0;
-
-    for (const struct column *c = layout->columns; c->cell; c++)
-        if (!c->hidden)
-            widths[n++] = c->width;
-    if (layout->padding == PAD_LIST)
-        table_print_list(table, r->format == ROWS_TERMINAL ? r->width : INT_MAX, r->out);
-    else if (r->format == ROWS_TERMINAL)
-        table_print_fitted(table, r->width, r->out);
-    else if (layout->padding == PAD_WIDTHS)
-        table_print_wide(table, widths, r->out);
-    else if (layout->padding == PAD_TABS)
-        table_print_tabs(table, r->out);
-    else if (layout->padding == PAD_EVEN)
-        table_print_even(table, widths[0], r->out);
-    else
-        table_print(table, r->out);
+    table_print(table, r->format == ROWS_TERMINAL ? r->width : INT_MAX, r->out);
 }
 
 /* ---- Lists and rows ---- */
@@ -205,7 +190,7 @@ void rows_end(struct rows *r)
     if (list->layout && list->layout->empty && list->n_rows == 0)
         template_expand(r, list->layout->empty, r->out);
     else if (list->table.columns)
-        table_write(r, list->layout, &list->table);
+        table_write(r, &list->table);
     if (list->table.columns)
         table_drop(&list->table);
     level_end(r, true);
@@ -359,7 +344,7 @@ void row_print_table(struct rows *r, const struct layout *layout)
         return;
     table_begin(r, layout, &table);
     table_add_row(r, layout, &table);
-    table_write(r, layout, &table);
+    table_write(r, &table);
     table_drop(&table);
 }
 

@@ -27,19 +27,10 @@
 
 enum rows_format { ROWS_PLAIN, ROWS_TERMINAL, ROWS_JSON };
 
-/* How a table is padded in plain output (table.h has the details). At a terminal every table is fitted to the screen. */
-enum padding {
-    PAD_BLANKS, /* two blanks between columns */
-    PAD_WIDTHS, /* one blank; each column has at least its `width`, and 0 means no padding */
-    PAD_TABS,   /* a tab after each cell */
-    PAD_EVEN,   /* all columns are equally wide, at least the `width` of the first */
-    PAD_LIST,   /* as PAD_BLANKS, without headings */
-};
-
 struct column {
     const char *heading;
     const char *cell; /* a template */
-    int width;
+    int width;        /* the minimum; see enum padding */
     bool hidden;
 };
 /* COLUMN("TOPIC", "{topic}"), or COLUMN("EPOCH", "{epoch|-}", 15, .hidden = !verbose) */

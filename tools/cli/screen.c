@@ -30,14 +30,6 @@ void screen_choose_format(struct tool *t, bool json)
     t->rows.format = json ? ROWS_JSON : !t->as_script && t->rows.width > 0 ? ROWS_TERMINAL : ROWS_PLAIN;
 }
 
-void screen_print_table(struct tool *t, const struct table *table)
-{
-    if (screen_is_terminal(t))
-        table_print_fitted(table, terminal_width(t), rows_text_buffer(&t->rows));
-    else
-        table_print(table, rows_text_buffer(&t->rows));
-}
-
 void screen_print_labeled(struct tool *t, const char *label, int width, const char *text)
 {
     struct bytes *out = rows_text_buffer(&t->rows), safe;

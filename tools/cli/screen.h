@@ -10,8 +10,6 @@ void screen_choose_format(struct tool *t, bool json); /* sets the format of t->r
 bool screen_is_redirected(const struct tool *t); /* true if text, not JSON, goes to a file or a program */
 int screen_width(const struct tool *t);          /* the terminal's width; INT_MAX if the output is plain */
 bool screen_is_terminal(const struct tool *t);   /* true if a person reads the output at a terminal */
-/* Prints a table that has no JSON form: fitted to the terminal, or by table_print() if the output is plain. */
-void screen_print_table(struct tool *t, const struct table *table);
 void screen_print_wrapped(struct tool *t, const char *text); /* wraps the text on a narrow terminal */
 /* Prints the label, and the text beside it. Names in the text may have line ends, which must not look like further findings. */
 void screen_print_labeled(struct tool *t, const char *label, int width, const char *text);

@@ -178,19 +178,20 @@ static void add_help_row(const char *command, const struct form *form, struct ta
     const char *name = prefixed_or_empty(a, " ", form->name);
 
     if (form == find_form_by_action(command, DEFAULT_ACTION))
-        table_cell(out, "  weir %s [%s]", command, form->action);
+        table_cell(out, arena_printf(a, "  weir %s [%s]", command, form->action));
     else
-        table_cell(out, "  weir %s%s%s", command, prefixed_or_empty(a, " ", form->action), name);
-    table_cell(out, "weir %s%s%s%s", form->command,
-               prefixed_or_empty(a, " --", has_action_flag(form) ? form->action : NULL),
-               prefixed_or_empty(a, " --", form->name_flag), name);
+        table_cell(out,
+                   arena_printf(a, "  weir %s%s%s", command, prefixed_or_empty(a, " ", form->action), name));
+    table_cell(out, arena_printf(a, "weir %s%s%s%s", form->command,
+                                 prefixed_or_empty(a, " --", has_action_flag(form) ? form->action : NULL),
+                                 prefixed_or_empty(a, " --", form->name_flag), name));
 }
 
 void short_form_build_help_table(const char *command, struct table *out, struct arena *a)
 {
     const char *delegate = short_form_delegate(command);
 
-    table_init(out, a->heap, 2);
+    table_init(out, a->heap, 2, PAD_LIST);
     for (const struct form *form = NULL; (form = next_form(command, form));)
         add_help_row(command, form, out, a);
     for (const struct form *form = NULL; delegate && (form = next_form(delegate, form));)

@@ -2,32 +2,13 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/utf8.h"
-#include <stdarg.h>
+#include <limits.h>
+#include <sys/param.h>
 
-void table_init(struct table *t, struct heap *h, int columns)
+void table_init(struct table *t, struct heap *h, int columns, enum padding padding)
 {
-    *t = (struct table){.heap = h, .columns = columns};
-}
-
-void table_cell(struct table *t, const char *fmt, ...)
-{
-    va_list args, again;
-    struct bytes safe;
-
-    va_start(args, fmt);
-    va_copy(again, args);
-    int len = vsnprintf(NULL, 0, fmt, args);
-    va_end(args);
-    ASSERT(len >= 0);
-    char *text = heap_alloc(t->heap, (size_t)len + 1);
-    vsnprintf(text, (size_t)len + 1, fmt, again);
-    va_end(again);
-    /* Escape the text before measuring it, so that the widths are right and a newline in a name can't add a row. */
-    bytes_init(&safe, t->heap);
-    utf8_escape(&safe, slice_of(text, (size_t)len), "");
-    *vector_add(t->heap, &t->cells) = heap_str(t->heap, safe.len ? bytes_slice(&safe) : SLICE(""));
-    bytes_drop(&safe);
-    heap_free(t->heap, text);
+    ASSERT(columns > 0 && columns <= TABLE_COLUMNS_MAX);
+    *t = (struct table){.heap = h, .columns = columns, .padding = padding};
 }
 
 /* Returns the width in characters, not counting UTF-8 continuation bytes. */
@@ -40,14 +21,18 @@ static int cell_width(const char *text)
     return width;
 }
 
-static int column_width(const struct table *t, int column)
+void table_cell(struct table *t, const char *text)
 {
-    int width = 0;
+    const int column = t->cells.n % t->columns;
+    struct bytes safe;
 
-    for (int i = column; i < t->cells.n; i += t->columns)
-        if (cell_width(t->cells.v[i]) > width)
-            width = cell_width(t->cells.v[i]);
-    return width;
+    /* Escape the text before measuring it, so that the widths are right and a newline in a name can't add a row. */
+    bytes_init(&safe, t->heap);
+    utf8_escape(&safe, SLICE(text), "");
+    char *cell = heap_str(t->heap, safe.len ? bytes_slice(&safe) : SLICE(""));
+    bytes_drop(&safe);
+    *vector_add(t->heap, &t->cells) = cell;
+    t->widest[column] = MAX(t->widest[column], cell_width(cell));
 }
 
 static void cell_print(const char *text, int width, const char *after, struct bytes *out)
@@ -57,57 +42,28 @@ static void cell_print(const char *text, int width, const char *after, struct by
     bytes_printf(out, "%s%*s%s", text, blanks > 0 ? blanks : 0, "", after);
 }
 
-/* least[column]: the minimum width; 0: the column isn't padded. */
-static void columns_print(const struct table *t, const int *least, const char *between, const char *end,
-                          struct bytes *out)
+static void print_padded(const struct table *t, enum padding padding, struct bytes *out)
 {
-    int *widths = heap_alloc(t->heap, (size_t)t->columns * sizeof(*widths));
-
-    ASSERT(t->cells.n % t->columns == 0);
-    for (int c = 0; c < t->columns; c++) {
-        int longest = least[c] ? column_width(t, c) : 0;
-
-        widths[c] = longest > least[c] ? longest : least[c];
-    }
-    for (int i = 0; i < t->cells.n; i++)
-        cell_print(t->cells.v[i], widths[i % t->columns], (i + 1) % t->columns ? between : end, out);
-    heap_free(t->heap, widths);
-}
-
-/* Pads the first `padded` columns. */
-static void print_with_separators(const struct table *t, int padded, const char *between, const char *end,
-                                  struct bytes *out)
-{
-    int *least = heap_alloc(t->heap, (size_t)t->columns * sizeof(*least));
+    int even = t->least[0];
 
     for (int c = 0; c < t->columns; c++)
-        least[c] = c < padded;
-    columns_print(t, least, between, end, out);
-    heap_free(t->heap, least);
-}
+        even = MAX(even, t->widest[c]);
+    for (int i = 0; i < t->cells.n; i++) {
+        const char *cell = t->cells.v[i];
+        const int c = i % t->columns, width = MAX(t->widest[c], 1);
+        const bool last = c == t->columns - 1, is_heading = i < t->columns;
 
-void table_print(const struct table *t, struct bytes *out)
-{
-    print_with_separators(t, t->columns - 1, "  ", "\n", out);
-}
-
-void table_print_tabs(const struct table *t, struct bytes *out)
-{
-    print_with_separators(t, t->columns, "\t", "\t\n", out);
-}
-
-void table_print_wide(const struct table *t, const int *widths, struct bytes *out)
-{
-    columns_print(t, widths, " ", "\n", out);
-}
-
-void table_print_even(const struct table *t, int width, struct bytes *out)
-{
-    for (int i = 0; i < t->cells.n; i++)
-        if (cell_width(t->cells.v[i]) > width)
-            width = cell_width(t->cells.v[i]);
-    for (int i = 0; i < t->cells.n; i++)
-        cell_print(t->cells.v[i], width, (i + 1) % t->columns ? " " : i < t->columns ? "\n" : " \n", out);
+        if (padding == PAD_WIDTHS)
+            cell_print(cell, t->least[c] ? MAX(width, t->least[c]) : 0, last ? "" : " ", out);
+        else if (padding == PAD_TABS)
+            cell_print(cell, width, "\t", out);
+        else if (padding == PAD_EVEN)
+            cell_print(cell, even, last && is_heading ? "" : " ", out);
+        else
+            cell_print(cell, last ? 0 : width, last ? "" : "  ", out);
+        if (last)
+            bytes_printf(out, "\n");
+    }
 }
 
 /* ---- tables that are wider than the screen ---- */
@@ -167,56 +123,45 @@ static void print_rows_as_blocks(const struct table *t, int columns, struct byte
     }
 }
 
-static int width_before_last_column(const struct table *t)
+static void print_last_column_wrapped(const struct table *t, int indent, int columns, struct bytes *out)
 {
-    int before = 0;
-
-    for (int c = 0; c < t->columns - 1; c++)
-        before += column_width(t, c) + 2;
-    return before;
-}
-
-/* Wraps the last column. */
-static void wrapped_column_print(const struct table *t, int columns, struct bytes *out)
-{
-    int before = width_before_last_column(t);
-
     for (int i = 0; i < t->cells.n; i++) {
         if ((i + 1) % t->columns == 0)
-            text_print_wrapped(t->cells.v[i], before, columns, out);
+            text_print_wrapped(t->cells.v[i], indent, columns, out);
         else
-            cell_print(t->cells.v[i], column_width(t, i % t->columns), "  ", out);
+            cell_print(t->cells.v[i], t->widest[i % t->columns], "  ", out);
     }
 }
 
-void table_print_list(const struct table *t, int columns, struct bytes *out)
+static void print_last_column_below(const struct table *t, int columns, struct bytes *out)
 {
-    if (width_before_last_column(t) + column_width(t, t->columns - 1) <= columns) {
-        table_print(t, out);
-    } else if (columns - width_before_last_column(t) >= LAST_COLUMN_MIN) {
-        wrapped_column_print(t, columns, out);
-    } else {
-        for (int i = 0; i < t->cells.n; i++) {
-            bool last = (i + 1) % t->columns == 0;
-
-            if (last)
-                bytes_printf(out, "\n%*s", LIST_INDENT, "");
-            if (last)
-                text_print_wrapped(t->cells.v[i], LIST_INDENT, columns, out);
-            else
-                bytes_printf(out, "%s%s", i % t->columns && *t->cells.v[i] ? "  " : "", t->cells.v[i]);
+    for (int i = 0; i < t->cells.n; i++) {
+        if ((i + 1) % t->columns == 0) {
+            bytes_printf(out, "\n%*s", LIST_INDENT, "");
+            text_print_wrapped(t->cells.v[i], LIST_INDENT, columns, out);
+        } else {
+            bytes_printf(out, "%s%s", i % t->columns && *t->cells.v[i] ? "  " : "", t->cells.v[i]);
         }
     }
 }
 
-void table_print_fitted(const struct table *t, int columns, struct bytes *out)
+void table_print(const struct table *t, int screen_width, struct bytes *out)
 {
-    if (width_before_last_column(t) + column_width(t, t->columns - 1) <= columns)
-        table_print(t, out);
-    else if (columns - width_before_last_column(t) < LAST_COLUMN_MIN)
-        print_rows_as_blocks(t, columns, out);
+    int indent = 0; /* of the last column */
+
+    ASSERT(t->cells.n % t->columns == 0);
+    for (int c = 0; c < t->columns - 1; c++)
+        indent += t->widest[c] + 2;
+    if (screen_width == INT_MAX)
+        print_padded(t, t->padding, out);
+    else if (indent + t->widest[t->columns - 1] <= screen_width)
+        print_padded(t, PAD_BLANKS, out);
+    else if (indent + LAST_COLUMN_MIN <= screen_width)
+        print_last_column_wrapped(t, indent, screen_width, out);
+    else if (t->padding == PAD_LIST)
+        print_last_column_below(t, screen_width, out);
     else
-        wrapped_column_print(t, columns, out);
+        print_rows_as_blocks(t, screen_width, out);
 }
 
 void table_drop(struct table *t)

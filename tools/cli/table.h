@@ -5,27 +5,30 @@
 #include "base/vector.h"
 #include <stdio.h>
 
+enum { TABLE_COLUMNS_MAX = 16 };
+
+/* How a table is padded in plain output. The last three are formats of Kafka's tools. */
+enum padding {
+    PAD_BLANKS, /* two blanks between columns */
+    PAD_LIST,   /* the same, for a table without headings */
+    PAD_WIDTHS, /* one blank; each column has a minimum width, and 0 means no padding */
+    PAD_TABS,   /* a tab after each cell */
+    PAD_EVEN,   /* all columns are equally wide, with the minimum width of the first */
+};
+
 struct table {
     struct heap *heap;
     int columns;
-    VECTOR(char *) cells; /* row by row */
+    enum padding padding;
+    int least[TABLE_COLUMNS_MAX];  /* the minimum widths; the caller may set them */
+    int widest[TABLE_COLUMNS_MAX]; /* the width of each column's widest cell */
+    VECTOR(char *) cells;          /* row by row */
 };
-void table_init(struct table *t, struct heap *h, int columns);
-void table_cell(struct table *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-void table_print(const struct table *t,
-                 struct bytes *out); /* two blanks between columns; no blanks at a line's end */
-/* The format of Kafka's newer tools: one blank between columns, each at least as wide as widths[column]. 0: no padding. */
-void table_print_wide(const struct table *t, const int *widths, struct bytes *out);
-/* The format of other tools of Kafka: each cell is padded and followed by a tab, also the last one. */
-void table_print_tabs(const struct table *t, struct bytes *out);
-/* The format of kafka-groups.sh: each column is as wide as the widest cell of the table, and at least `width`.
- * Rows end with a blank; the headings don't. */
-void table_print_even(const struct table *t, int width, struct bytes *out);
-/* Fits a table with headings to a screen of that many columns. The last column is wrapped. If too little space is left for it,
- * each row is printed as a block, with one line for each heading and value. */
-void table_print_fitted(const struct table *t, int columns, struct bytes *out);
-/* The same for a table without headings. If the last column has too little space, it is printed below the others. */
-void table_print_list(const struct table *t, int columns, struct bytes *out);
+void table_init(struct table *t, struct heap *h, int columns, enum padding padding);
+void table_cell(struct table *t, const char *text);
+/* screen_width INT_MAX: plain output. A screen gets two blanks between columns, and the last column is wrapped. If too little space is
+ * left for it, a list has it below the others, and a table with headings has one line for each heading and value. */
+void table_print(const struct table *t, int screen_width, struct bytes *out);
 /* Wraps text into lines of at most `columns`. The first line begins at the column `indent`; the others are indented to it. */
 void text_print_wrapped(const char *text, int indent, int columns, struct bytes *out);
 void table_drop(struct table *t);

@@ -5,6 +5,7 @@
 #include "tools/cli/table.h"
 #include "tools/console/latency.h"
 #include "tools/console/lines.h"
+#include <limits.h>
 
 /* A table's columns are aligned, and no line has trailing spaces. */
 TEST(table, columns_line_up)
@@ -14,12 +15,12 @@ TEST(table, columns_line_up)
     struct bytes out;
 
     bytes_init(&out, h);
-    table_init(&t, h, 2);
+    table_init(&t, h, 2, PAD_BLANKS);
     table_cell(&t, "a");
-    table_cell(&t, "%d", 1);
+    table_cell(&t, "1");
     table_cell(&t, "longer");
     table_cell(&t, "x");
-    table_print(&t, &out);
+    table_print(&t, INT_MAX, &out);
     bytes_add(&out, "", 1);
     CHECK_STR((char *)out.p, "a       1\nlonger  x\n");
     table_drop(&t);
@@ -35,11 +36,13 @@ TEST(table, columns_have_a_minimum_width)
     struct bytes out;
 
     bytes_init(&out, h);
-    table_init(&t, h, 3);
+    table_init(&t, h, 3, PAD_WIDTHS);
+    t.least[0] = 3;
+    t.least[1] = 2;
     for (const char *const *cell = (const char *const[]){"é", "long", "x", "a", "b", "y", NULL}; *cell;
          cell++)
-        table_cell(&t, "%s", *cell);
-    table_print_wide(&t, (const int[]){3, 2, 0}, &out);
+        table_cell(&t, *cell);
+    table_print(&t, INT_MAX, &out);
     bytes_add(&out, "", 1);
     CHECK_STR((char *)out.p, "é   long x\na   b    y\n");
     table_drop(&t);
@@ -246,12 +249,12 @@ TEST_EACH(table, fits_the_screen, FITTED)
     struct bytes out;
 
     bytes_init(&out, h);
-    table_init(&t, h, 2);
+    table_init(&t, h, 2, PAD_BLANKS);
     table_cell(&t, "NAME");
     table_cell(&t, "WHAT");
     table_cell(&t, "a");
     table_cell(&t, "one two three four five six seven");
-    table_print_fitted(&t, row->columns, &out);
+    table_print(&t, row->columns, &out);
     bytes_add(&out, "", 1);
     CHECK_STR((char *)out.p, row->text);
     heap_drop(h);

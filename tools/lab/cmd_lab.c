@@ -54,7 +54,7 @@ static void status_print(const struct lab *lab)
         row_begin(r, NULL);
         row_int(r, "node", n->id);
         row_str(r, "state", states[n->state]);
-        row_str(r, "runs", n->runs_kafka ? "Kafka" : "weir");
+        row_str(r, "runs", node_program_name(n->runs));
         row_str(r, "roles", lab_node_roles(n));
         row_str(r, "address", arena_printf(&lab->t->arena, "127.0.0.1:%d", n->port + n->controller_only));
         row_str(r, "statusPage", lab_status_page(lab, n));
@@ -62,7 +62,7 @@ static void status_print(const struct lab *lab)
             row_label(r, "pid", "-");
         else
             row_int(r, "pid", n->pid);
-        row_str(r, "program", n->runs_kafka ? n->kafka : n->program);
+        row_str(r, "program", n->runs == PROGRAM_KAFKA ? n->kafka : n->program);
         row_end(r);
     }
     rows_end(r);
@@ -126,7 +126,7 @@ static void print_getting_started(const struct lab *lab)
         "  weir lab kill %d%s     kills node %d, as in a crash; `weir lab start %d%s` starts it again\n"
         "  weir lab stop%s       stops the cluster; its data stays in %s\n",
         last, where, last, last, where, where, dir);
-    if (lab->v[0].runs_kafka)
+    if (lab->v[0].runs == PROGRAM_KAFKA)
         rows_printf(&lab->t->rows,
                     "\nTo rehearse the move to weir:\n"
                     "  weir migrate status --bootstrap-server 127.0.0.1:%u   shows the next step\n"
@@ -162,10 +162,10 @@ static bool select_nodes(struct lab *lab, struct selection *s)
     return !lab->t->ended;
 }
 
-/* What the flags ask the nodes to run. NULL or false: as before. */
+/* What the flags ask the nodes to run. NULL or PROGRAM_UNKNOWN: as before. */
 struct programs {
     const char *weir, *kafka;
-    bool as_weir, as_kafka;
+    enum node_program as;
     pid_t exit_with;
 };
 
@@ -174,9 +174,12 @@ static bool read_programs(struct tool *t, struct programs *p)
     const char *binary = flag_text(&t->flags, "binary"), *kafka = flag_text(&t->flags, "kafka");
     const char *as = flag_text(&t->flags, "as");
 
-    *p = (struct programs){.as_weir = as && strcasecmp(as, "weir") == 0,
-                           .as_kafka = as ? strcasecmp(as, "kafka") == 0 : kafka != NULL};
-    if (as && !p->as_weir && !p->as_kafka)
+    *p = (struct programs){.as = PROGRAM_UNKNOWN};
+    if (as ? strcasecmp(as, "kafka") == 0 : kafka != NULL)
+        p->as = PROGRAM_KAFKA;
+    else if (as && strcasecmp(as, "weir") == 0)
+        p->as = PROGRAM_WEIR;
+    else if (as)
         tool_usage(t, "--as must be weir or kafka");
     if (binary && !t->ended)
         p->weir = lab_resolve_program(t, binary);
@@ -187,7 +190,7 @@ static bool read_programs(struct tool *t, struct programs *p)
 
 static bool has_other_program(const struct lab_node *n, const struct programs *p)
 {
-    return n->runs_kafka ? p->as_weir : p->as_kafka;
+    return p->as != PROGRAM_UNKNOWN && p->as != n->runs;
 }
 
 /* True if a selected voter would start beside a running voter that keeps the other program. */
@@ -211,9 +214,9 @@ static bool assign_programs(struct lab *lab, const struct selection *s, const st
 
         if (!has_other_program(n, p))
             continue;
-        if (p->as_kafka && lab->client)
+        if (p->as == PROGRAM_KAFKA && lab->client)
             tool_usage(lab->t, "Kafka can't run in a lab that was created with --secure");
-        else if (p->as_kafka && !p->kafka && !n->kafka)
+        else if (p->as == PROGRAM_KAFKA && !p->kafka && !n->kafka)
             tool_usage(lab->t, "node %d has never run Kafka: --kafka DIR names the folder of its jars",
                        n->id);
         else if (would_split_quorum(lab, s, p))
@@ -224,7 +227,7 @@ static bool assign_programs(struct lab *lab, const struct selection *s, const st
     if (lab->t->ended || !lab_stop(lab, changing.v, changing.n))
         return false;
     for (int i = 0; i < changing.n; i++)
-        changing.v[i]->runs_kafka = p->as_kafka;
+        changing.v[i]->runs = p->as;
     for (int i = 0; i < s->n; i++)
         if (s->v[i]->state == PROCESS_GONE) {
             s->v[i]->program = p->weir ? p->weir : s->v[i]->program;
@@ -338,7 +341,7 @@ static const char *restart_lab_node(void *arg, int32_t id)
         if (r->program)
             n->program = r->program;
         rows_printf(&r->lab.t->rows, "It has the port %d, and will run %s.\n", n->port + n->controller_only,
-                    n->runs_kafka ? "Kafka" : n->program);
+                    n->runs == PROGRAM_KAFKA ? "Kafka" : n->program);
         tool_flush(r->lab.t);
         return lab_stop(&r->lab, &n, 1) && lab_node_start(&r->lab, n) ? NULL : "see above";
     }

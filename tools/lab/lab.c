@@ -28,16 +28,14 @@ static bool read_node_state_file(struct lab *lab, int32_t id)
 {
     struct tool *t = lab->t;
     struct lab_node *n = &lab->v[lab->n];
-    const char *dir = arena_printf(&t->arena, "%s/%d", lab->dir, id);
     struct properties p;
 
     if (lab->n == LAB_NODES_MAX) {
         tool_fail(t, "%s has more than %d nodes", lab->dir, LAB_NODES_MAX);
         return false;
     }
-    *n = (struct lab_node){
-        .id = id, .dir = dir, .settings = arena_printf(&t->arena, "%s/server.properties", dir)};
-    if (!tool_read_properties(t, arena_printf(&t->arena, "%s/" STATE, dir), &p))
+    lab_node_init(lab, n, id, 0, false);
+    if (!tool_read_properties(t, arena_printf(&t->arena, "%s/" STATE, n->dir), &p))
         return false;
     for (int i = 0; i < p.n; i++) {
         const char *name = p.v[i].name, *value = p.v[i].value;
@@ -57,7 +55,7 @@ static bool read_node_state_file(struct lab *lab, int32_t id)
         else if (strcmp(name, "kafka") == 0)
             n->kafka = *value ? value : NULL;
         else if (strcmp(name, "runs") == 0)
-            n->runs_kafka = strcmp(value, "kafka") == 0;
+            n->runs = strcmp(value, "kafka") == 0 ? PROGRAM_KAFKA : PROGRAM_WEIR;
     }
     n->state = process_get_state(n->pid, n->settings);
     lab->n++;
@@ -71,8 +69,8 @@ static bool write_node_state_file(struct lab *lab, const struct lab_node *n)
         &t->arena,
         "port=%u\nvotes=%s\ncontroller.only=%s\nruns=%s\nkafka=%s\nprogram=%s\npid=%d\nexit.with=%d\n",
         n->port, n->votes ? "true" : "false", n->controller_only ? "true" : "false",
-        n->runs_kafka ? "kafka" : "weir", n->kafka ? n->kafka : "", n->program ? n->program : "", (int)n->pid,
-        (int)n->exit_with);
+        n->runs == PROGRAM_KAFKA ? "kafka" : "weir", n->kafka ? n->kafka : "", n->program ? n->program : "",
+        (int)n->pid, (int)n->exit_with);
     enum err err = whole_file_swap(t->io, n->dir, STATE, SLICE(text));
 
     if (err)
@@ -166,7 +164,7 @@ const char *lab_status_page(const struct lab *lab, const struct lab_node *n)
     const char *at =
         tool_read_properties(lab->t, n->settings, &p) ? properties_get(&p, "metrics.listener") : NULL;
 
-    if (!at || !*at || n->runs_kafka)
+    if (!at || !*at || n->runs == PROGRAM_KAFKA)
         return NULL;
     const char *protocol = properties_get(&p, "metrics.security.protocol");
     return arena_printf(&lab->t->arena, "%s://%s%s", protocol && strstr(protocol, "SSL") ? "https" : "http",
@@ -201,12 +199,12 @@ static const char *last_error(struct lab *lab, const struct lab_node *n)
         for (char *line = strtok((char *)text.p + n->log_start, "\n"); line; line = strtok(NULL, "\n"))
             if (strstr(line, " ERROR "))
                 why = strstr(line, " ERROR ") + 7;
-            else if (n->runs_kafka && (strstr(line, "Exception: ") || strstr(line, "Error: ")))
+            else if (n->runs == PROGRAM_KAFKA && (strstr(line, "Exception: ") || strstr(line, "Error: ")))
                 why = line;
         why = why ? arena_str(&lab->t->arena, SLICE(why)) : NULL;
     }
     bytes_drop(&text);
-    if (why && n->runs_kafka)
+    if (why && n->runs == PROGRAM_KAFKA)
         return arena_printf(&lab->t->arena, "%s; %s has more", why, path);
     return why ? why : arena_printf(&lab->t->arena, "%s says why", path);
 }
@@ -248,7 +246,7 @@ bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan 
 
 void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t port, bool votes)
 {
-    *n = (struct lab_node){.id = id, .port = port, .votes = votes};
+    *n = (struct lab_node){.id = id, .runs = PROGRAM_WEIR, .port = port, .votes = votes};
     n->dir = arena_printf(&lab->t->arena, "%s/%d", lab->dir, id);
     n->settings = arena_printf(&lab->t->arena, "%s/server.properties", n->dir);
 }
@@ -292,7 +290,7 @@ static bool create_kafka_node(struct lab *lab, struct lab_node *n, const struct 
     char *const *argv;
 
     n->kafka = lab->kafka;
-    n->runs_kafka = true;
+    n->runs = PROGRAM_KAFKA;
     if (err)
         tool_fail(lab->t, "%s: %s", n->dir, err_text(err));
     if (err || !write_node_files(lab, n, plan->settings) || !(argv = lab_kafka_command(lab, n, format)))
@@ -430,9 +428,9 @@ bool lab_node_start(struct lab *lab, struct lab_node *n)
     struct tool *t = lab->t;
     struct stat log;
 
-    if (!n->runs_kafka && !n->program && !(n->program = lab_resolve_program(t, NULL)))
+    if (n->runs == PROGRAM_WEIR && !n->program && !(n->program = lab_resolve_program(t, NULL)))
         return false;
-    if (n->runs_kafka && n->exit_with) {
+    if (n->runs == PROGRAM_KAFKA && n->exit_with) {
         tool_usage(t, "node %d would run Kafka, which can't end with another process: pass --exit-with 0",
                    n->id);
         return false;
@@ -441,7 +439,7 @@ bool lab_node_start(struct lab *lab, struct lab_node *n)
         n->exit_with ? arena_printf(&t->arena, "--exit-with=%d", (int)n->exit_with) : NULL;
     char *weir[] = {(char *)n->program, "server", "--config", (char *)n->settings, (char *)exit_with, NULL};
     const char *kafka[] = {"kafka.Kafka", n->settings, NULL};
-    char *const *argv = n->runs_kafka ? lab_kafka_command(lab, n, kafka) : weir;
+    char *const *argv = n->runs == PROGRAM_KAFKA ? lab_kafka_command(lab, n, kafka) : weir;
     if (!argv)
         return false;
     n->log_start = stat(log_path(lab, n), &log) == 0 ? (size_t)log.st_size : 0;
@@ -473,7 +471,8 @@ static struct voter_counts count_voters(const struct lab *lab)
 static void kill_waiting_kafka_brokers(struct lab *lab, struct lab_node *const *nodes, int n)
 {
     for (int i = 0; i < n; i++)
-        if (nodes[i]->runs_kafka && !nodes[i]->controller_only && nodes[i]->state != PROCESS_GONE) {
+        if (nodes[i]->runs == PROGRAM_KAFKA && !nodes[i]->controller_only &&
+            nodes[i]->state != PROCESS_GONE) {
             tool_warn(lab->t, "killed node %d: Kafka doesn't shut down without an active controller",
                       nodes[i]->id);
             process_signal(nodes[i]->pid, SIGKILL);
@@ -585,7 +584,7 @@ bool lab_wait_until_ready(struct lab *lab)
 
     for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
         brokers += n->state == PROCESS_RUNS && !n->controller_only;
-        if (n->runs_kafka)
+        if (n->runs == PROGRAM_KAFKA)
             ready_ms = KAFKA_READY_MS;
     }
     if (voters.running <= voters.all / 2) {

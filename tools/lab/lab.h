@@ -13,6 +13,7 @@
  * Memory: from t->arena.
  * Errors: false if it has reported an error. */
 #pragma once
+#include "metadata/program.h"
 #include "tools/client/session.h"
 #include "tools/roll/processes.h"
 
@@ -23,10 +24,10 @@ struct lab_node {
     const char *dir; /* DIR/N */
     /* The path of its server.properties, which identifies its process by the command line. */
     const char *settings;
-    const char *program; /* weir's; NULL: it has never run weir */
-    const char *kafka;   /* the folder of Kafka's jars; NULL: it has never run Kafka */
-    bool runs_kafka;     /* now, or else at its next start */
-    uint16_t port;       /* for clients; the controller listens on port + 1 */
+    const char *program;    /* weir's; NULL: it has never run weir */
+    const char *kafka;      /* the folder of Kafka's jars; NULL: it has never run Kafka */
+    enum node_program runs; /* now, or else at its next start */
+    uint16_t port;          /* for clients; the controller listens on port + 1 */
     bool votes, controller_only;
     pid_t pid;
     pid_t exit_with; /* the process whose end kills it; 0: none */

@@ -238,6 +238,25 @@ def test_variables_become_settings(engine):
     assert "Nobody is asked for a password" in node.output()
 
 
+def test_a_mounted_file_is_read_as_the_node_reads_it(engine, tmp_path):
+    """What the file sets gets no default, in each of Java's notations."""
+    (tmp_path / "config").mkdir()
+    (tmp_path / "config/server.properties").write_text(
+        "node.id=1\n  node.id : 7 \r\n! a comment \\\nlog.dirs /tmp/records\nlisteners=PLAINTEXT\\://\\\n    :9093\n")
+    [node] = engine.up({"kafka": {}}, volumes={"/mnt/shared/config": tmp_path / "config"})
+    assert "[KafkaServer id=7]" in node.output()
+    assert "listeners=PLAINTEXT://:9093,CONTROLLER://127.0.0.1:9094" in node.settings()
+    assert (node.root / "tmp/records/meta.properties").exists()
+
+
+def test_an_invalid_mounted_file_stops_the_start(engine, tmp_path):
+    """The error is reported once."""
+    (tmp_path / "config").mkdir()
+    (tmp_path / "config/server.properties").write_text("node.id=\\u12\n")
+    [node] = engine.create({"kafka": {}}, volumes={"/mnt/shared/config": tmp_path / "config"})
+    assert node.start().wait() == 78 and node.output().count("four hexadecimal digits") == 1
+
+
 def test_what_cannot_be_applied_stops_the_start(engine):
     """Ignoring any of these variables would give less security than it asks for, or three clusters instead of one."""
     refused = {

@@ -1,11 +1,16 @@
 /* `weir settings`: explains the settings of nodes, topics, groups and metrics subscriptions. docs/settings.md and
  * the manual page weir.properties(5) are generated from its output. */
+#include "base/text.h"
 #include "config/rows.h"
 #include "tools/cli/commands.h"
 #include <math.h>
 
 /* clang-format off */
-const struct flag flags_settings[] = {FLAGS_TOOL, {0}};
+const struct flag flags_settings[] = {
+    {"value-in", 0, FLAG_TEXT, "FILE", NULL, NULL, NULL}, /* for deploy/image/run; not in the help */
+    FLAGS_TOOL,
+    {0},
+};
 /* clang-format on */
 
 static const char *const RESOURCES[] = {[CONFIG_BROKER] = "server.properties",
@@ -37,7 +42,7 @@ static enum config_update update_mode(enum config_id id)
     return config_is_throttle_rate(id) ? CONFIG_CLUSTER_WIDE : config_row(id)->update;
 }
 
-void cmd_settings(struct tool *t)
+static void explain_settings(struct tool *t, const char *word)
 {
     static const struct column columns[] = {
         COLUMN(NULL, "{name}"),
@@ -45,7 +50,6 @@ void cmd_settings(struct tool *t)
         {0},
     };
     static const struct layout layout = {.columns = columns, .padding = PAD_LIST};
-    const char *word = tool_first_argument(t);
     struct rows *r = &t->rows;
     int found = 0;
 
@@ -72,4 +76,26 @@ void cmd_settings(struct tool *t)
     rows_end(r);
     if (!found)
         tool_fail(t, "no setting has \"%s\" in its name; `weir settings` lists all", word);
+}
+
+/* The file needn't have all that a node needs, and no default applies. */
+static void print_value_in_file(struct tool *t, const char *name, const char *path)
+{
+    struct properties file;
+
+    if (!tool_read_properties(t, path, &file))
+        return;
+    const char *value = properties_get(&file, name);
+    row_begin(&t->rows, NULL);
+    row_text(&t->rows, "value", value ? slice_trim(SLICE(value)) : SLICE_NULL);
+    row_print(&t->rows, "{value}\n");
+    row_end(&t->rows);
+}
+
+void cmd_settings(struct tool *t)
+{
+    if (flag_given(&t->flags, "value-in"))
+        print_value_in_file(t, tool_first_argument(t), flag_text(&t->flags, "value-in"));
+    else
+        explain_settings(t, tool_first_argument(t));
 }

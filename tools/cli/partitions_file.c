@@ -1,5 +1,4 @@
 #include "tools/cli/partitions_file.h"
-#include "base/whole_file.h"
 #include <jansson.h>
 
 static void parse_partition_entry(struct tool *t, const char *path, json_t *row, bool with_offset,
@@ -47,15 +46,10 @@ static void parse_partitions_json(struct tool *t, const char *path, struct slice
 
 bool partitions_file_read(struct tool *t, const char *path, bool with_offset, struct named_partitions *out)
 {
-    struct bytes text;
+    struct slice text;
 
     *out = (struct named_partitions){0};
-    bytes_init(&text, t->heap);
-    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
-    if (err)
-        tool_fail(t, "%s can't be read: %s", path, err_text(err));
-    else
-        parse_partitions_json(t, path, bytes_slice(&text), with_offset, out);
-    bytes_drop(&text);
+    if (tool_read_file(t, path, &text))
+        parse_partitions_json(t, path, text, with_offset, out);
     return !t->ended;
 }

@@ -126,19 +126,29 @@ static bool apply_client_property(struct tool *t, const char *servers, const cha
     return !t->ended;
 }
 
-bool tool_read_properties(struct tool *t, const char *path, struct properties *out)
+bool tool_read_file(struct tool *t, const char *path, struct slice *out)
 {
-    const char *fault = NULL;
     struct bytes text;
 
     bytes_init(&text, t->heap);
     enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
+    *out = arena_copy(&t->arena, bytes_slice(&text));
+    bytes_drop(&text);
     if (err)
         tool_fail(t, "%s can't be read: %s", path, err_text(err));
-    else if ((fault = properties_parse(&t->arena, bytes_slice(&text), out)))
+    return !err;
+}
+
+bool tool_read_properties(struct tool *t, const char *path, struct properties *out)
+{
+    struct slice text;
+
+    if (!tool_read_file(t, path, &text))
+        return false;
+    const char *fault = properties_parse(&t->arena, text, out);
+    if (fault)
         tool_fail(t, "%s: %s", path, fault);
-    bytes_drop(&text);
-    return !err && !fault;
+    return !fault;
 }
 
 bool tool_read_flag_properties(struct tool *t, const char *file_flag, const char *list_flag,

@@ -122,7 +122,8 @@ bool tool_response_check(struct tool *t, const struct client_call *call, bool ma
 const char *tool_first_argument(const struct tool *t);
 /* Formats a broker's error for use in a message: the broker's own text or else a default text, and the error's name. */
 const char *tool_error_text(struct tool *t, int16_t code, struct slice message);
-/* Reads a properties file. Only on the main thread. Returns false if it has reported an error. */
+/* These read a file into t->arena. Only on the main thread. They return false if they have reported an error. */
+bool tool_read_file(struct tool *t, const char *path, struct slice *out);
 bool tool_read_properties(struct tool *t, const char *path, struct properties *out);
 /* Reads the file of `file_flag`, if it has one, and then the NAME=VALUE pairs of `list_flag`, if the command has that flag. */
 bool tool_read_flag_properties(struct tool *t, const char *file_flag, const char *list_flag,

@@ -1,5 +1,4 @@
 /* --reset-offsets: first works out all new offsets, then, with --execute, commits them. */
-#include "base/whole_file.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/moment.h"
 #include "tools/cli/screen.h"
@@ -421,14 +420,11 @@ static bool line_parse(struct tool *t, const struct reset *r, const char *line, 
 static void read_offsets_file(struct tool *t, struct reset *r)
 {
     const char *path = flag_text(&t->flags, "from-file");
-    struct bytes text;
+    struct slice text;
 
-    bytes_init(&text, t->heap);
-    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
-    char *rest = arena_str(&t->arena, bytes_slice(&text)), *line;
-    bytes_drop(&text);
-    if (err)
-        tool_fail(t, "%s can't be read: %s", path, err_text(err));
+    if (!tool_read_file(t, path, &text))
+        return;
+    char *rest = arena_str(&t->arena, text), *line;
     for (int i = 1; !t->ended && (line = strsep(&rest, "\n")); i++) {
         line[strcspn(line, "\r")] = 0;
         if (*line && !line_parse(t, r, line, vector_add(&t->arena, &r->file)))

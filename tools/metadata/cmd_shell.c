@@ -1,6 +1,5 @@
 /* `weir metadata shell`: browses the cluster's metadata like a file system. This file runs one command from the
  * command line, or a script. Without either it starts weir-console, which reads commands from standard input. */
-#include "base/whole_file.h"
 #include "tools/metadata/cmd_metadata.h"
 #include "tools/metadata/shell_program.h"
 
@@ -49,17 +48,14 @@ void metadata_shell_close(struct metadata_shell *m)
 
 static void run_script(struct tool *t, struct meta_shell *s, const char *path)
 {
-    struct bytes text;
+    struct slice text;
     char *rest, *line;
 
-    bytes_init(&text, t->heap);
-    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
-    if (err)
-        tool_fail(t, "%s can't be read: %s", path, err_text(err));
-    rest = arena_str(&t->arena, bytes_slice(&text));
-    while (!err && !s->ended && (line = strsep(&rest, "\n")))
+    if (!tool_read_file(t, path, &text))
+        return;
+    rest = arena_str(&t->arena, text);
+    while (!s->ended && (line = strsep(&rest, "\n")))
         meta_shell_run(s, line);
-    bytes_drop(&text);
 }
 
 static const char *join_arguments(struct tool *t, int from)

@@ -1,6 +1,5 @@
 /* `weir apply`: changes the topics of a cluster so that they match a file. It shows all changes and lets the cluster validate
  * them before it makes the first one. With --export it prints the file that matches the cluster. */
-#include "base/whole_file.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/declared.h"
@@ -357,16 +356,11 @@ static void apply_file(struct tool *t, const char *path)
 {
     bool prune = flag_given(&t->flags, "prune");
     struct apply s = {0};
-    struct bytes text;
+    struct slice text;
     const char *why;
 
-    bytes_init(&text, t->heap);
-    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
-    if (err)
-        tool_fail(t, "%s can't be read: %s", path, err_text(err));
-    else if (!declared_parse(&t->arena, bytes_slice(&text), &s.want, &why))
+    if (tool_read_file(t, path, &text) && !declared_parse(&t->arena, text, &s.want, &why))
         tool_fail(t, "%s: %s", path, why);
-    bytes_drop(&text);
     if (t->ended || !cluster_read(t, &s, prune))
         return;
     const struct differences d = differences_find(&t->arena, &s.want, s.have.v, s.have.n, prune);

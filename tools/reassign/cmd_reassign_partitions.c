@@ -1,7 +1,6 @@
 /* `weir reassign-partitions`: moves replicas to other brokers and directories. A file has the new assignment, or
  * --balance or --replication-factor plans it. The brokers copy the replicas, so the moves continue if this command ends or is killed. */
 #include "base/units.h"
-#include "base/whole_file.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/cmd_reassign.h"
@@ -38,25 +37,12 @@ const struct flag flags_reassign_partitions[] = {
 
 /* ---- files ---- */
 
-static bool read_whole_file(struct tool *t, const char *path, struct slice *out)
-{
-    struct bytes text;
-
-    bytes_init(&text, t->heap);
-    enum err err = whole_file_read(t->io, path, SIZE_MAX, &text);
-    *out = arena_copy(&t->arena, bytes_slice(&text));
-    bytes_drop(&text);
-    if (err)
-        tool_fail(t, "%s can't be read: %s", path, err_text(err));
-    return !err;
-}
-
 static bool read_target_assignment(struct tool *t, struct assignments *out)
 {
     const char *path = flag_text(&t->flags, "reassignment-json-file"), *why;
     struct slice text;
 
-    if (!read_whole_file(t, path, &text))
+    if (!tool_read_file(t, path, &text))
         return false;
     if (!assignments_parse(&t->arena, text, out, &why))
         tool_fail(t, "%s: %s", path, why);
@@ -216,7 +202,7 @@ static void generate_reassignment(struct tool *t)
             tool_usage(t, "--broker-list names broker %d twice", ids[i]);
             return;
         }
-    if (!read_whole_file(t, path, &text))
+    if (!tool_read_file(t, path, &text))
         return;
     if (!topics_parse(&t->arena, text, &topics, &n, &why)) {
         tool_fail(t, "%s: %s", path, why);

@@ -60,10 +60,9 @@ static void add_entry(struct tool *t, struct user_rows *rows, const struct ListA
 static void add_broker(struct tool *t, struct user_rows *rows, int32_t broker)
 {
     const struct client_call *call =
-        session_queue_call(t, client_node(broker), API_ListAccounts, session_request(t, API_ListAccounts));
+        session_try(t, client_node(broker), API_ListAccounts, session_request(t, API_ListAccounts));
     const struct ListAccountsResponse *out;
 
-    session_wait(t);
     out = call->out;
     if (call->err || out->error_code) {
         tool_warn(t, "the accounts of broker %d are missing: %s", broker,
@@ -99,8 +98,7 @@ static void list_users(struct tool *t)
                                             COLUMN("METADATA", "{metadataBytes}"),
                                             {0}};
     static const struct layout layout = {.columns = columns};
-    const struct MetadataResponse *m =
-        session_send(t, client_any(), API_Metadata, session_request(t, API_Metadata));
+    const struct MetadataResponse *m = session_list_brokers(t);
     struct user_rows rows = {0};
 
     if (!m)
@@ -153,10 +151,9 @@ static const struct ListOwnedResponse *read_page(struct walk *w, struct slice cu
     const int64_t deadline = session_now(t) + t->options.timeout_ns;
 
     for (int tries = 0;; tries++) {
-        const struct client_call *call = session_queue_call(t, w->route, API_ListOwned, &in);
+        const struct client_call *call = session_try(t, w->route, API_ListOwned, &in);
         const struct ListOwnedResponse *out;
 
-        session_wait(t);
         if (!(out = tool_response_or_fail(t, call)))
             return NULL;
         if (!out->error_code)
@@ -246,10 +243,9 @@ static void count_page(struct walk *w, const struct ListOwnedResponse *page)
 /* Sends the request, and leaves in it the groups that are only partly removed. */
 static void send_removal(struct walk *w, struct RemoveOwnedRequest *in, bool may_repeat)
 {
-    const struct client_call *call = session_queue_call(w->t, w->route, API_RemoveOwned, in);
+    const struct client_call *call = session_try(w->t, w->route, API_RemoveOwned, in);
     const struct RemoveOwnedResponse *out;
 
-    session_wait(w->t);
     out = tool_response_or_fail(w->t, call);
     if (out && out->error_code)
         tool_fail(w->t, "can't remove what the account owns: %s",

@@ -31,10 +31,7 @@ static bool brokers_find(struct tool *t, const int32_t *ids, int n_ids, broker_l
 {
     if (!session_begin(t))
         return false;
-    struct MetadataRequest *in = session_request(t, API_Metadata);
-    in->topics.n = 0;
-    in->allow_auto_topic_creation = false;
-    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
+    const struct MetadataResponse *m = session_list_brokers(t);
     for (int i = 0; m && i < m->brokers.n; i++) {
         bool wanted = n_ids == 0;
 

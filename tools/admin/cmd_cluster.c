@@ -24,12 +24,12 @@ const struct flag flags_cluster[] = {
 
 enum { BROKERS = 1, CONTROLLERS = 2 };
 
-static const struct DescribeClusterResponse *cluster_describe(struct tool *t)
+const struct DescribeClusterResponse *cluster_describe(struct tool *t)
 {
     struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
 
     in->endpoint_type = session_is_controller(t) ? CONTROLLERS : BROKERS;
-    in->include_fenced_brokers = flag_given(&t->flags, "include-fenced-brokers");
+    in->include_fenced_brokers = flag_is_present(&t->flags, "include-fenced-brokers");
     const struct DescribeClusterResponse *out = session_send(t, client_any(), API_DescribeCluster, in);
     if (out && out->error_code) {
         tool_fail(t, "the cluster can't be described: %s",

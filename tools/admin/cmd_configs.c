@@ -125,12 +125,9 @@ static void add_entities_from_config_resources(struct tool *t, struct configs *s
 
 static void add_entities_from_metadata(struct tool *t, struct configs *s)
 {
-    struct MetadataRequest *in = session_request(t, API_Metadata);
     bool topics = s->type->resource == CONFIG_TOPIC;
+    const struct MetadataResponse *m = topics ? session_list_topics(t, NULL) : session_list_brokers(t);
 
-    in->topics.n = topics ? -1 : 0;
-    in->allow_auto_topic_creation = false;
-    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
     for (int i = 0; m && topics && i < m->topics.n; i++)
         entity_add(t, s, m->topics.v[i].name);
     for (int i = 0; m && !topics && i < m->brokers.n; i++)

@@ -149,24 +149,9 @@ static void print_quorum_row(struct tool *t, const quorum *q, bool with_table)
     row_end(r);
 }
 
-/* Requests the cluster id, which isn't part of the response to DescribeQuorum. */
-static bool cluster_id_read(struct tool *t, struct slice *id)
-{
-    struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
-
-    in->endpoint_type = session_is_controller(t) ? 2 : 1;
-    const struct DescribeClusterResponse *out = session_send(t, client_any(), API_DescribeCluster, in);
-    if (out && out->error_code)
-        tool_fail(t, "the cluster can't be described: %s",
-                  tool_error_text(t, out->error_code, out->error_message));
-    *id = out ? out->cluster_id : SLICE_NULL;
-    return out && !out->error_code;
-}
-
 static void print_quorum_description(struct tool *t)
 {
     bool status = flag_given(&t->flags, "status"), replication = flag_given(&t->flags, "replication");
-    struct slice id;
     const char *why;
 
     if (status == replication && rows_are_text(&t->rows)) {
@@ -179,7 +164,8 @@ static void print_quorum_description(struct tool *t)
     }
     if (!session_begin(t))
         return;
-    if (!cluster_id_read(t, &id)) /* it has reported the error */
+    const struct DescribeClusterResponse *cluster = cluster_describe(t); /* for its id */
+    if (!cluster)
         return;
     const struct DescribeQuorumResponse *out = view_describe_quorum(t, &why);
     if (!out) {
@@ -193,7 +179,7 @@ static void print_quorum_description(struct tool *t)
     }
     print_quorum_row(t, q, replication);
     if (status)
-        status_print(&t->rows, out, id);
+        status_print(&t->rows, out, cluster->cluster_id);
 }
 
 /* ---- add-controller ---- */

@@ -76,11 +76,8 @@ static void offsets_print(struct rows *r, const struct positions *at)
 
 static void list_and_print_offsets(struct tool *t, const struct offsets *s)
 {
-    struct MetadataRequest *in = session_request(t, API_Metadata);
+    const struct MetadataResponse *m = session_list_topics(t, NULL);
 
-    in->topics.n = -1;
-    in->allow_auto_topic_creation = false;
-    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
     if (!m)
         return;
     struct positions wanted = partitions_choose(t, s, m);

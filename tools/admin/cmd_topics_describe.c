@@ -87,8 +87,7 @@ static bool partitions_read(struct tool *t, struct describe *d)
             in->topics.v[i].name = topics->names[first + i];
         in->response_partition_limit = (int32_t)flag_number(&t->flags, "partition-size-limit-per-response");
         in->cursor = cursor;
-        struct client_call *call = session_queue_call(t, client_any(), API_DescribeTopicPartitions, in);
-        session_wait(t);
+        struct client_call *call = session_try(t, client_any(), API_DescribeTopicPartitions, in);
         const struct DescribeTopicPartitionsResponse *out = tool_response_or_fail(t, call);
         if (!out ||
             !tool_response_check(t, call, !out->next_cursor || cursor_advances(cursor, out->next_cursor)))

@@ -270,8 +270,7 @@ const struct client_call *session_list_controllers(struct tool *t)
     struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
 
     in->endpoint_type = CONTROLLER_ENDPOINTS;
-    struct client_call *call = session_queue_call(t, client_any(), API_DescribeCluster, in);
-    session_wait(t);
+    struct client_call *call = session_try(t, client_any(), API_DescribeCluster, in);
     const struct DescribeClusterResponse *out = call->out;
     for (int i = 0; out && i < out->brokers.n; i++) {
         const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
@@ -315,12 +314,39 @@ void session_wait(struct tool *t)
     s->end = &s->first;
 }
 
-const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in)
+struct client_call *session_try(struct tool *t, struct client_route route, int16_t api_key, const void *in)
 {
     struct client_call *call = session_queue_call(t, route, api_key, in);
 
     session_wait(t);
-    return tool_response_or_fail(t, call);
+    return call;
+}
+
+const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in)
+{
+    return tool_response_or_fail(t, session_try(t, route, api_key, in));
+}
+
+const struct MetadataResponse *session_list_brokers(struct tool *t)
+{
+    struct MetadataRequest *in = session_request(t, API_Metadata);
+
+    in->topics.n = 0;
+    in->allow_auto_topic_creation = false;
+    return session_send(t, client_any(), API_Metadata, in);
+}
+
+const struct MetadataResponse *session_list_topics(struct tool *t, const char *name)
+{
+    struct MetadataRequest *in = session_request(t, API_Metadata);
+
+    in->topics.n = -1;
+    in->allow_auto_topic_creation = false;
+    if (name) {
+        PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, in->topics, 1);
+        in->topics.v[0].name = SLICE(name);
+    }
+    return session_send(t, client_any(), API_Metadata, in);
 }
 
 void session_call(struct tool *t, struct client_call *call)

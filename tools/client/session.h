@@ -35,6 +35,11 @@ void session_reset_arena(struct tool *t);
 
 /* Sends a request and returns the response. Returns NULL if it has reported an error. */
 const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in);
+/* The same for a Metadata request, which creates no topic. name NULL: all topics. */
+const struct MetadataResponse *session_list_brokers(struct tool *t);
+const struct MetadataResponse *session_list_topics(struct tool *t, const char *name);
+/* Sends a request and returns the finished call. It reports no error. */
+struct client_call *session_try(struct tool *t, struct client_route route, int16_t api_key, const void *in);
 /* Sends several requests at once: call session_queue_call() for each, then session_wait(). After that, tool_response_or_fail() returns the
  * responses. Read call->err instead if an error shouldn't end the command. */
 struct client_call *session_queue_call(struct tool *t, struct client_route route, int16_t api_key,

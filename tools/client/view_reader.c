@@ -6,15 +6,6 @@
 
 /* ---- brokers and partitions ---- */
 
-static struct client_call *send_and_wait(struct tool *t, struct client_route to, int16_t api_key,
-                                         const void *in)
-{
-    struct client_call *call = session_queue_call(t, to, api_key, in);
-
-    session_wait(t);
-    return call;
-}
-
 static void brokers_fill(struct tool *t, struct view *v, const struct DescribeClusterResponse *out)
 {
     v->cluster_id = out->cluster_id;
@@ -100,17 +91,17 @@ static const struct client_call *cluster_read(struct tool *t, struct client_rout
     const struct client_call *call;
 
     brokers->include_fenced_brokers = true;
-    call = send_and_wait(t, from, API_DescribeCluster, brokers);
+    call = session_try(t, from, API_DescribeCluster, brokers);
     if (call->err == E_UNSUPPORTED_VERSION) { /* Kafka reports fenced brokers only since 4.0 */
         brokers->include_fenced_brokers = false;
-        call = send_and_wait(t, from, API_DescribeCluster, brokers);
+        call = session_try(t, from, API_DescribeCluster, brokers);
     }
     if (call->err)
         return call;
     brokers_fill(t, v, call->out);
     topics->topics.n = -1;
     topics->allow_auto_topic_creation = false;
-    call = send_and_wait(t, from, API_Metadata, topics);
+    call = session_try(t, from, API_Metadata, topics);
     if (call->err)
         return call;
     partitions_fill(t, v, call->out);
@@ -140,7 +131,7 @@ static const char *min_isr_read(struct tool *t, struct client_route from, struct
         r->configuration_keys.v = &key;
         r->configuration_keys.n = 1;
     }
-    const struct client_call *call = send_and_wait(t, from, API_DescribeConfigs, in);
+    const struct client_call *call = session_try(t, from, API_DescribeConfigs, in);
     if (call->err)
         return tool_call_error_text(t, call);
     const struct DescribeConfigsResponse *out = call->out;
@@ -190,7 +181,7 @@ static void eligible_read(struct tool *t, struct view *v)
     in->topics.v = topics.v;
     in->topics.n = topics.n;
     for (int page = 0; topics.n > 0 && page < ELIGIBLE_PAGES_MAX; page++) {
-        const struct client_call *call = send_and_wait(t, client_any(), API_DescribeTopicPartitions, in);
+        const struct client_call *call = session_try(t, client_any(), API_DescribeTopicPartitions, in);
         const struct DescribeTopicPartitionsResponse *out = call->err ? NULL : call->out;
 
         for (int i = 0; out && i < out->topics.n; i++)
@@ -210,7 +201,7 @@ static struct client_call *list_reassignments(struct tool *t, struct client_rout
     struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
 
     in->topics.n = -1;
-    return send_and_wait(t, to, API_ListPartitionReassignments, in);
+    return session_try(t, to, API_ListPartitionReassignments, in);
 }
 
 static void moves_fill(struct view *v, const struct ListPartitionReassignmentsResponse *out)
@@ -337,7 +328,7 @@ static const struct DescribeQuorumResponse *quorum_read(struct tool *t, struct c
     PROTO_ARRAY_NEW(a, DescribeQuorumRequest_TopicData, in->topics, 1);
     in->topics.v[0].topic_name = SLICE(METADATA_TOPIC);
     PROTO_ARRAY_NEW(a, DescribeQuorumRequest_PartitionData, in->topics.v[0].partitions, 1);
-    struct client_call *call = send_and_wait(t, from, API_DescribeQuorum, in);
+    struct client_call *call = session_try(t, from, API_DescribeQuorum, in);
     const struct DescribeQuorumResponse *out = call->err ? NULL : call->out;
     bool complete = out && !out->error_code && out->topics.n == 1 && out->topics.v[0].partitions.n == 1;
     int16_t code = complete ? out->topics.v[0].partitions.v[0].error_code : out ? out->error_code : 0;
@@ -404,7 +395,7 @@ static const struct NodeStatusResponse *status_read(struct tool *t, const struct
     struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
 
     in->brief = true;
-    const struct client_call *call = send_and_wait(t, route_for_status(v), API_NodeStatus, in);
+    const struct client_call *call = session_try(t, route_for_status(v), API_NodeStatus, in);
     return call->err ? NULL : call->out;
 }
 

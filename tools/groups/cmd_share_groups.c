@@ -188,8 +188,7 @@ void share_group_delete_offsets(struct tool *t, const char *group, const struct 
     if (t->ended || !groups_find_coordinators(t, &g))
         return;
     const struct client_call *call =
-        session_queue_call(t, client_node(g.v[0].coordinator->node_id), API_DeleteShareGroupOffsets, in);
-    session_wait(t);
+        session_try(t, client_node(g.v[0].coordinator->node_id), API_DeleteShareGroupOffsets, in);
     const struct DeleteShareGroupOffsetsResponse *out = share_response(t, call);
     if (!out || coordinator_retry_if_unavailable(t, out->error_code))
         return;

@@ -53,7 +53,7 @@ typedef VECTOR(struct open_transaction) open_transactions;
  * succeeded. */
 static bool transactions_list(struct tool *t, int64_t *producer_ids, int n, calls *out)
 {
-    const struct MetadataResponse *m = coordinator_list_brokers(t);
+    const struct MetadataResponse *m = session_list_brokers(t);
     struct ListTransactionsRequest *in = session_request(t, API_ListTransactions);
     const char *pattern = flag_text(&t->flags, "transactional-id-pattern");
 
@@ -115,8 +115,7 @@ static bool coordinator_find(struct tool *t, struct slice id, struct client_rout
     in->key_type = COORDINATOR_OF_TRANSACTIONS;
     in->coordinator_keys.v = &id;
     in->coordinator_keys.n = 1;
-    struct client_call *call = session_queue_call(t, client_any(), API_FindCoordinator, in);
-    session_wait(t);
+    struct client_call *call = session_try(t, client_any(), API_FindCoordinator, in);
     const struct FindCoordinatorResponse *out = tool_response_or_fail(t, call);
     if (!out || !tool_response_check(t, call, out->coordinators.n == 1) ||
         coordinator_retry_if_unavailable(t, out->coordinators.v[0].error_code))
@@ -372,16 +371,8 @@ static void abort_transaction(struct tool *t)
 /* The metadata of --topic, or of all topics. Returns NULL if it has reported an error. */
 static const struct MetadataResponse *topics_read(struct tool *t)
 {
-    struct MetadataRequest *in = session_request(t, API_Metadata);
-    const char *topic = flag_text(&t->flags, "topic");
+    const struct MetadataResponse *m = session_list_topics(t, flag_text(&t->flags, "topic"));
 
-    in->allow_auto_topic_creation = false;
-    in->topics.n = -1;
-    if (topic) {
-        PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, in->topics, 1);
-        in->topics.v[0].name = SLICE(topic);
-    }
-    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
     for (int i = 0; m && i < m->topics.n; i++)
         if (m->topics.v[i].error_code)
             tool_fail(t, "topic %.*s: %s", (int)m->topics.v[i].name.len, m->topics.v[i].name.p,

@@ -31,15 +31,6 @@ const void *coordinator_response(struct tool *t, const struct client_call *call)
 
 /* ---- Listing groups ---- */
 
-const struct MetadataResponse *coordinator_list_brokers(struct tool *t)
-{
-    struct MetadataRequest *in = session_request(t, API_Metadata);
-
-    in->topics.n = 0;
-    in->allow_auto_topic_creation = false;
-    return session_send(t, client_any(), API_Metadata, in);
-}
-
 static int listed_order(const void *a, const void *b)
 {
     return slice_cmp(((const listed_group *)a)->group_id, ((const listed_group *)b)->group_id);
@@ -47,7 +38,7 @@ static int listed_order(const void *a, const void *b)
 
 bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_groups *out)
 {
-    const struct MetadataResponse *m = coordinator_list_brokers(t);
+    const struct MetadataResponse *m = session_list_brokers(t);
     struct ListGroupsRequest *in = session_request(t, API_ListGroups);
     VECTOR(struct client_call *) calls = {0};
 
@@ -176,8 +167,7 @@ bool groups_find_coordinators(struct tool *t, struct groups *g)
     in->coordinator_keys.v = arena_alloc(session_arena(t), (size_t)g->n * sizeof(struct slice));
     for (int i = 0; i < g->n; i++)
         in->coordinator_keys.v[in->coordinator_keys.n++] = g->v[i].id;
-    struct client_call *call = session_queue_call(t, client_any(), API_FindCoordinator, in);
-    session_wait(t);
+    struct client_call *call = session_try(t, client_any(), API_FindCoordinator, in);
     const struct FindCoordinatorResponse *out = tool_response_or_fail(t, call);
     for (int i = 0; out && i < out->coordinators.n; i++) {
         const struct FindCoordinatorResponse_Coordinator *from = &out->coordinators.v[i];

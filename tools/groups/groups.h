@@ -80,8 +80,6 @@ struct group *group_in_response(struct tool *t, const struct groups *g, const st
 /* Like tool_error_text(), with advice if an ACL for the group is missing. */
 const char *group_error_text(struct tool *t, int16_t code, struct slice message);
 
-/* Requests the metadata of all brokers, without topics. */
-const struct MetadataResponse *coordinator_list_brokers(struct tool *t);
 /* Calls session_schedule_retry() if the error says that the coordinator is moving or loading, and returns its result. */
 bool coordinator_retry_if_unavailable(struct tool *t, int16_t code);
 /* Like tool_response_or_fail(), but schedules a retry if the coordinator has just stopped: another broker will soon take over. */

@@ -176,8 +176,7 @@ bool share_group_alter_offsets(struct tool *t, const struct group *group, const 
         partitions[i].start_offset = offsets->v[i].offset;
     }
     const struct client_call *call =
-        session_queue_call(t, client_node(group->coordinator->node_id), API_AlterShareGroupOffsets, in);
-    session_wait(t);
+        session_try(t, client_node(group->coordinator->node_id), API_AlterShareGroupOffsets, in);
     const struct AlterShareGroupOffsetsResponse *out = share_response(t, call);
     if (!out || !group_error_check(t, group->id, out->error_code, out->error_message))
         return false;

@@ -87,8 +87,7 @@ static void topic_delete(struct check *k)
     in->timeout_ms = TOPIC_TIMEOUT_MS;
     PROTO_ARRAY_NEW(session_arena(t), DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
     in->topics.v[0].name = k->topic;
-    struct client_call *call = session_queue_call(t, client_any(), API_DeleteTopics, in);
-    session_wait(t);
+    struct client_call *call = session_try(t, client_any(), API_DeleteTopics, in);
     const struct DeleteTopicsResponse *out = call->err ? NULL : call->out;
     if (!out || out->responses.n != 1 || out->responses.v[0].error_code)
         tool_warn(t, "weir: the test topic %.*s couldn't be deleted; `weir topics --delete` deletes it",

@@ -97,12 +97,8 @@ static bool topic_create(struct tool *t, const struct latency_test *s)
 
 static bool find_or_create_topic(struct tool *t, struct latency_test *s)
 {
-    struct MetadataRequest *in = session_request(t, API_Metadata);
+    const struct MetadataResponse *m = session_list_topics(t, arena_str(&t->arena, s->topic));
 
-    PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, in->topics, 1);
-    in->topics.v[0].name = s->topic;
-    in->allow_auto_topic_creation = false;
-    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
     if (!m)
         return false;
     int16_t code = m->topics.n ? m->topics.v[0].error_code : err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);

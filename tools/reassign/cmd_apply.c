@@ -102,8 +102,7 @@ static void discount_leaving_replicas(struct tool *t, struct apply *s)
     struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
 
     in->topics.n = -1;
-    struct client_call *call = session_queue_call(t, client_any(), API_ListPartitionReassignments, in);
-    session_wait(t);
+    struct client_call *call = session_try(t, client_any(), API_ListPartitionReassignments, in);
     const struct ListPartitionReassignmentsResponse *out = call->err ? NULL : call->out;
     for (int i = 0; out && i < out->topics.n; i++) {
         struct present_topic *topic = find_topic(t, s, out->topics.v[i].name);

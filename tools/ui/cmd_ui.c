@@ -19,10 +19,7 @@ static bool check_cluster(struct tool *t)
 {
     if (!session_begin(t))
         return false;
-    struct MetadataRequest *in = session_request(t, API_Metadata);
-
-    in->topics.n = 0;
-    return session_send(t, client_any(), API_Metadata, in) != NULL;
+    return session_list_brokers(t) != NULL;
 }
 
 static const char *make_secret(struct tool *t)

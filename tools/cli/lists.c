@@ -1,5 +1,6 @@
 #include "tools/cli/lists.h"
 #include "base/text.h"
+#include <stdio.h>
 #include <stdlib.h>
 
 bool property_parse(struct arena *a, const char *text, struct property *out)
@@ -80,4 +81,13 @@ bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out,
             return false;
         text = end + 1;
     }
+}
+
+const char *ids_text(struct arena *a, const int32_t *v, int n)
+{
+    char *text = arena_alloc(a, (size_t)n * 12 + 1), *end = text;
+
+    for (int i = 0; i < n; i++)
+        end += sprintf(end, "%s%d", i ? "," : "", v[i]);
+    return text;
 }

@@ -11,3 +11,4 @@ void properties_parse_names(struct arena *a, const char *text, struct properties
 bool property_parse(struct arena *a, const char *text, struct property *out);
 /* Parses a list of non-negative numbers, such as broker ids, with `separator` between them. Returns false if the text is invalid. */
 bool ids_parse(struct arena *a, const char *text, char separator, int32_t **out, int32_t *n);
+const char *ids_text(struct arena *a, const int32_t *v, int n); /* the reverse: 1,2,3 */

@@ -83,7 +83,7 @@ bool screen_confirm(struct tool *t, enum confirm confirm, const char *fmt, ...)
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
-    if (flag_is_defined(&t->flags, "dry-run") && flag_given(&t->flags, "dry-run")) {
+    if (flag_is_present(&t->flags, "dry-run")) {
         row_begin(&t->rows, NULL);
         row_bool(&t->rows, "dryRun", true);
         row_end(&t->rows);

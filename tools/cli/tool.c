@@ -90,6 +90,14 @@ void tool_flush(struct tool *t)
     t->out.len = 0;
 }
 
+void tool_flush_if_full(struct tool *t)
+{
+    enum { FLUSH_BYTES = 1 << 18 };
+
+    if (t->out.len > FLUSH_BYTES)
+        tool_flush(t);
+}
+
 void tool_write_terminal_codes(struct tool *t, struct slice sequences)
 {
     tool_flush(t);
@@ -311,16 +319,19 @@ FILE *tool_file_create(const char *path)
 /* The flags that say how to reach the cluster. The environment may give their defaults. */
 static const char *const CONNECTION_FLAGS[] = {"bootstrap-server", "command-config", NULL};
 
-/* Returns the text as one word for a shell. */
-static const char *shell_word(struct arena *a, const char *text)
+const char *shell_quote(struct arena *a, const char *text)
 {
-    if (slice_is_shell_word(SLICE(text)))
-        return text;
     char *rest = arena_str(a, SLICE(text));
     const char *inside = strsep(&rest, "'");
+
     while (rest)
         inside = arena_printf(a, "%s'\\''%s", inside, strsep(&rest, "'"));
     return arena_printf(a, "'%s'", inside);
+}
+
+static const char *shell_word(struct arena *a, const char *text)
+{
+    return slice_is_shell_word(SLICE(text)) ? text : shell_quote(a, text);
 }
 
 const char *tool_connection_flags(struct tool *t, struct arena *a)

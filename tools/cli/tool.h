@@ -79,6 +79,7 @@ void tool_usage(struct tool *t, const char *fmt, ...) __attribute__((format(prin
 void tool_warn(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Prints t->out. As in tool_warn(), control characters other than line feeds and tabs are escaped. */
 void tool_flush(struct tool *t);
+void tool_flush_if_full(struct tool *t); /* only if t->out is long */
 /* Prints t->out and then the tool's own escape sequences. The caller escapes any text between them. */
 void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 
@@ -102,6 +103,7 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 #define FLAG_DRY_RUN {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "show what would change, but change nothing"}
 /* clang-format on */
 
+const char *shell_quote(struct arena *a, const char *text); /* as one word, in single quotes */
 /* For a command that is printed for the user to run: --bootstrap-server and --command-config as they were given, each after a blank. */
 const char *tool_connection_flags(struct tool *t, struct arena *a);
 /* Sets t->options from --command-config and the flag `servers`, which has the addresses. Returns false if it has reported an error. */

@@ -227,8 +227,7 @@ bool session_open(struct tool *t)
 
 bool session_begin(struct tool *t)
 {
-    bool controllers =
-        flag_is_defined(&t->flags, "bootstrap-controller") && flag_given(&t->flags, "bootstrap-controller");
+    bool controllers = flag_is_present(&t->flags, "bootstrap-controller");
     const char *flag = controllers ? "bootstrap-controller" : "bootstrap-server";
 
     if (controllers && flag_given(&t->flags, "bootstrap-server"))

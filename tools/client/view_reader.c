@@ -23,14 +23,6 @@ static void brokers_fill(struct tool *t, struct view *v, const struct DescribeCl
     view_sort(v);
 }
 
-static bool contains(const int32_t *v, int n, int32_t id)
-{
-    for (int i = 0; i < n; i++)
-        if (v[i] == id)
-            return true;
-    return false;
-}
-
 static void partitions_fill(struct tool *t, struct view *v, const struct MetadataResponse *m)
 {
     size_t n = 0;
@@ -51,7 +43,8 @@ static void partitions_fill(struct tool *t, struct view *v, const struct Metadat
             for (int r = 0; r < p->n; r++)
                 p->v[r] = (struct view_replica){
                     .broker = from->replica_nodes.v[r],
-                    .in_sync = contains(from->isr_nodes.v, from->isr_nodes.n, from->replica_nodes.v[r]),
+                    .in_sync =
+                        ids_has((struct ids){from->isr_nodes.v, from->isr_nodes.n}, from->replica_nodes.v[r]),
                     .size = -1};
         }
     view_sort(v);
@@ -214,8 +207,10 @@ static void moves_fill(struct view *v, const struct ListPartitionReassignmentsRe
 
             v->moving++;
             for (int r = 0; p && r < p->n; r++) {
-                p->v[r].adding = contains(m->adding_replicas.v, m->adding_replicas.n, p->v[r].broker);
-                p->v[r].removing = contains(m->removing_replicas.v, m->removing_replicas.n, p->v[r].broker);
+                p->v[r].adding =
+                    ids_has((struct ids){m->adding_replicas.v, m->adding_replicas.n}, p->v[r].broker);
+                p->v[r].removing =
+                    ids_has((struct ids){m->removing_replicas.v, m->removing_replicas.n}, p->v[r].broker);
             }
         }
 }

@@ -5,8 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { FLUSH_BYTES = 1 << 18 };
-
 struct walk {
     struct dump *d;
     const char *path;
@@ -124,8 +122,7 @@ static void print_record(struct dump *d, const struct batch_view *v, const struc
 static void reset_arena_and_flush_if_full(struct dump *d)
 {
     arena_reset(&d->arena);
-    if (d->t->out.len > FLUSH_BYTES)
-        tool_flush(d->t);
+    tool_flush_if_full(d->t);
 }
 
 static void check_and_print_records(struct walk *w, const struct batch_view *v)

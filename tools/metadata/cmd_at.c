@@ -27,7 +27,7 @@ static void print_topic_json(struct tool *t, struct json *j, const struct image 
     json_str(j, "id", id);
     meta_json_owner(j, topic->owner);
     json_open(j, "partitions", '[');
-    for (; (p = image_partitions_next(&w)); meta_flush_if_full(t))
+    for (; (p = image_partitions_next(&w)); tool_flush_if_full(t))
         meta_json_partition(j, NULL, i, p);
     json_close(j, ']');
     json_close(j, '}');
@@ -70,7 +70,7 @@ static void print_image_json(struct tool *t, const struct image *i, const char *
             print_topic_json(t, &j, i, each);
     json_close(&j, ']');
     json_open(&j, "configs", '[');
-    for (; (c = image_configs_next(&configs)); meta_flush_if_full(t))
+    for (; (c = image_configs_next(&configs)); tool_flush_if_full(t))
         if (!topic || (c->type == CONFIG_TOPIC && slice_eq(c->resource, SLICE(topic))))
             meta_json_config(&j, NULL, c);
     json_close(&j, ']');
@@ -127,7 +127,7 @@ static void print_topic_text(struct tool *t, const struct image *i, const struct
         bytes_printf(&t->out, "  %.*s=%.*s", TEXT(c->name), TEXT(meta_config_value(c)));
         print_owner(t, c->owner, topic->owner);
     }
-    for (; (p = image_partitions_next(&w)); meta_flush_if_full(t)) {
+    for (; (p = image_partitions_next(&w)); tool_flush_if_full(t)) {
         bytes_printf(&t->out, "  %d: ", partition_index(p));
         meta_text_partition(i, p, &t->out);
         print_owner(t, partition_owner(p), topic->owner);
@@ -141,9 +141,9 @@ static void print_acls_and_quotas(struct tool *t, const struct image *i)
     const struct image_acl *a;
     const struct image_quota *q;
 
-    for (; (a = image_acls_next(&acls)); meta_flush_if_full(t))
+    for (; (a = image_acls_next(&acls)); tool_flush_if_full(t))
         bytes_printf(&t->out, "acl: %s\n", meta_acl_text(&a->acl, &t->arena));
-    for (; (q = image_quotas_next(&quotas)); meta_flush_if_full(t))
+    for (; (q = image_quotas_next(&quotas)); tool_flush_if_full(t))
         bytes_printf(&t->out, "quota of %s: %.*s=%g\n", meta_quota_entity_text(&q->quota, &t->arena),
                      TEXT(q->quota.name), q->quota.value);
 }
@@ -160,7 +160,7 @@ static void print_image_text(struct tool *t, const struct image *i, const char *
     while ((each = image_topics_next(&topics)))
         if (!topic || slice_eq(each->name, SLICE(topic)))
             print_topic_text(t, i, each);
-    for (; !topic && (c = image_configs_next(&configs)); meta_flush_if_full(t))
+    for (; !topic && (c = image_configs_next(&configs)); tool_flush_if_full(t))
         if (c->type != CONFIG_TOPIC) {
             bytes_printf(&t->out, "config of %s: %.*s=%.*s",
                          meta_resource_text(c->type, c->resource, &t->arena), TEXT(c->name),

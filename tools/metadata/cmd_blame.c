@@ -35,7 +35,7 @@ static void print_change(void *arg, const struct meta_change *c)
     row_label(r, "snapshot", "%s", b->item ? "" : "by ");
     row_print(r, "{snapshot}{offset}  epoch {epoch}  {timestamp}  {words}\n");
     row_end(r);
-    meta_flush_if_full(b->t);
+    tool_flush_if_full(b->t);
 }
 
 static bool affects_target(struct blame *b, struct meta_walk *w, const struct meta_item *i)

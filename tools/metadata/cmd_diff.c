@@ -13,7 +13,7 @@ static void print_change(void *arg, const struct meta_change *c)
     meta_add_change_fields(&t->rows, c);
     row_print(&t->rows, "{words}\n");
     row_end(&t->rows);
-    meta_flush_if_full(t);
+    tool_flush_if_full(t);
 }
 
 static void print_differences(struct tool *t, const struct image *before, const struct image *after)

@@ -74,7 +74,7 @@ static void dump_records(struct tool *t, const struct meta_file *v, int n)
         if (i.offset < from || !is_type_selected(type ? type : "", name))
             continue;
         print_record(&t->rows, &i, name, &r.arena, &data);
-        meta_flush_if_full(t);
+        tool_flush_if_full(t);
     }
     if (r.why)
         tool_fail(t, "%s", r.why);

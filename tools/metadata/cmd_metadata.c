@@ -49,12 +49,6 @@ void meta_add_change_fields(struct rows *r, const struct meta_change *c)
     row_label(r, "words", "%s", c->words);
 }
 
-void meta_flush_if_full(struct tool *t)
-{
-    if (t->out.len > META_FLUSH_BYTES)
-        tool_flush(t);
-}
-
 const char *meta_image_position(const struct image *i, struct arena *a)
 {
     char time[META_TIME_LEN + 1];

@@ -4,8 +4,6 @@
 #include "tools/metadata/walk.h"
 #include "tools/metadata/words.h"
 
-enum { META_FLUSH_BYTES = 1 << 18 };
-
 /* Flags that all of these subcommands have. */
 /* clang-format off */
 #define FLAGS_METADATA                                                                                         \
@@ -24,6 +22,5 @@ int meta_index_after_path(const struct tool *t);
 bool meta_point(struct tool *t, const char *text, struct meta_point *out);
 /* Adds the fields of a change to the open row. Templates can print its description as {words}. */
 void meta_add_change_fields(struct rows *r, const struct meta_change *c);
-void meta_flush_if_full(struct tool *t); /* writes the output so far, if it is long */
 /* Describes the position of the image's last record: "offset 45, epoch 2, 2026-11-21T10:15:02.123Z", or "before the first record". */
 const char *meta_image_position(const struct image *i, struct arena *a);

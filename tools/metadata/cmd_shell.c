@@ -7,7 +7,7 @@ const struct flag flags_metadata_shell[] = {METADATA_SHELL_FLAGS, FLAGS_METADATA
 
 static void on_output_written(void *arg)
 {
-    meta_flush_if_full(arg);
+    tool_flush_if_full(arg);
 }
 
 static const char *path_from_flags(struct tool *t)

@@ -233,7 +233,7 @@ static void check_log(struct verify *v)
         if (i.first)
             check_batch(v, &i, &r.arena);
         check_record(v, &i, &r.arena);
-        meta_flush_if_full(v->t);
+        tool_flush_if_full(v->t);
     }
     if (r.why && r.torn && r.batch.file == v->place.n_logs - 1)
         report_fault(v, r.why, "the log ends inside a batch: it is being written, or was truncated", true);

@@ -16,13 +16,6 @@ static bool ends_with(const char *name, const char *suffix)
     return len > n && strcmp(name + len - n, suffix) == 0;
 }
 
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-
-    return slash ? slash + 1 : path;
-}
-
 struct listing {
     struct tool *t;
     const char *dir;
@@ -94,7 +87,7 @@ static bool list_metadata_files(struct tool *t, const char *dir, struct meta_loc
 static void locate_segment_and_checkpoints(struct tool *t, const char *path, struct meta_location *out)
 {
     struct meta_file f = {.path = path};
-    const char *name = base_name(path);
+    const char *name = basename(path);
     struct listing l = {.t = t, .place = out, .dir = "."};
 
     if (strspn(name, "0123456789") == strlen(name) - 4)
@@ -118,7 +111,7 @@ bool meta_location_find(struct tool *t, const char *path, struct meta_location *
 
     *out = (struct meta_location){.path = path};
     if (ends_with(path, ".checkpoint")) {
-        if (metadata_snapshot_parse(base_name(path), &id)) {
+        if (metadata_snapshot_parse(basename(path), &id)) {
             f.offset = id.offset;
             f.epoch = id.epoch;
         }

@@ -2,6 +2,7 @@
 #include "config/config.h"
 #include "metadata/states.h"
 #include "proto/wire.h"
+#include "tools/cli/lists.h"
 #include "tools/metadata/point.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,13 +20,7 @@ struct words {
 
 const char *meta_ids_text(struct ids ids, struct arena *a)
 {
-    char *text = arena_alloc(a, (size_t)ids.n * 12 + 8), *at = text;
-
-    if (ids.n <= 0)
-        return "none";
-    for (int i = 0; i < ids.n; i++)
-        at += sprintf(at, "%s%d", i ? "," : "", ids.v[i]);
-    return text;
+    return ids.n > 0 ? ids_text(a, ids.v, ids.n) : "none";
 }
 
 const char *meta_resource_text(int8_t type, struct slice name, struct arena *a)

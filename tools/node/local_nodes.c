@@ -38,13 +38,6 @@ static int read_command_line(struct tool *t, int pid, char ***out)
     return n;
 }
 
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-
-    return slash ? slash + 1 : path;
-}
-
 /* Reads the node's settings file below the root directory of its process, because the node may run in a container. A file that
  * can't be read is ignored. */
 static void file_settings_read(struct tool *t, struct local_node *p, const char *file)
@@ -128,9 +121,9 @@ static struct local_node *node_from_process(struct tool *t, int pid)
     char **words;
     int n = read_command_line(t, pid, &words), from;
 
-    if (n >= 2 && strcmp(base_name(words[0]), "weir") == 0 && strcmp(words[1], "server") == 0)
+    if (n >= 2 && strcmp(basename(words[0]), "weir") == 0 && strcmp(words[1], "server") == 0)
         from = 2;
-    else if (n >= 1 && strncmp(base_name(words[0]), "kafka-server-start", 18) == 0)
+    else if (n >= 1 && strncmp(basename(words[0]), "kafka-server-start", 18) == 0)
         from = 1;
     else
         return NULL;

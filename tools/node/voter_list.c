@@ -1,4 +1,5 @@
 #include "tools/node/voter_list.h"
+#include "base/text.h"
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -17,15 +18,7 @@ static bool reject(char *why, const char *fmt, ...)
 /* Parses a number from 0 to max, which may have only digits. */
 static bool number_parse(struct slice s, int64_t max, int64_t *out)
 {
-    *out = 0;
-    for (size_t i = 0; i < s.len; i++) {
-        if (s.p[i] < '0' || s.p[i] > '9')
-            return false;
-        *out = *out * 10 + s.p[i] - '0';
-        if (*out > max)
-            return false;
-    }
-    return s.len > 0;
+    return s.len > 0 && s.p[0] != '+' && slice_int(s, 0, max, out);
 }
 
 static struct slice trim(struct slice s)
@@ -37,16 +30,10 @@ static struct slice trim(struct slice s)
     return s;
 }
 
-/* Moves the text before `c` from `rest` to `out`, and drops `c`. */
-static bool split_at(struct slice *rest, char c, struct slice *out)
+/* Like slice_cut(), but false if `c` is missing. */
+static bool split_at(struct slice *rest, uint8_t c, struct slice *out)
 {
-    const uint8_t *at = rest->len ? memchr(rest->p, c, rest->len) : NULL;
-
-    if (!at)
-        return false;
-    *out = slice_of(rest->p, (size_t)(at - rest->p));
-    *rest = slice_of(at + 1, rest->len - out->len - 1);
-    return true;
+    return slice_cut(rest, c, out) && rest->p;
 }
 
 static bool host_parse(struct slice *rest, struct formatted_voter *v, char *why)
@@ -107,15 +94,12 @@ static bool check_voter_can_be_added(const struct formatted *f, const struct for
 
 bool voter_list_parse(const char *text, struct formatted *out, char why[VOTER_LIST_WHY_MAX])
 {
-    struct slice rest = SLICE(text);
+    struct slice rest = SLICE(text), one;
 
     *out = (struct formatted){.n = 0};
-    while (rest.len) {
+    while (slice_cut(&rest, ',', &one)) {
         struct formatted_voter v;
-        struct slice one = rest;
 
-        if (!split_at(&rest, ',', &one))
-            rest.len = 0;
         if (trim(one).len == 0)
             continue;
         if (!voter_parse(one, &v, why) || !check_voter_can_be_added(out, &v, why))

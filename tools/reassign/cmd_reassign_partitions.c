@@ -64,15 +64,6 @@ const char *partitions_text(struct tool *t, const struct assignments *s)
     return out;
 }
 
-static const char *ids_text(struct arena *a, const int32_t *v, int n)
-{
-    char *text = arena_alloc(a, (size_t)n * 12 + 1), *end = text;
-
-    for (int i = 0; i < n; i++)
-        end += sprintf(end, "%s%d", i ? "," : "", v[i]);
-    return text;
-}
-
 /* The present assignment of the partitions in `of`. If one of them doesn't exist, reports an error and returns NULL. */
 static struct assignments *current_assignments(struct tool *t, const struct view *v,
                                                const struct assignments *of)

@@ -195,16 +195,6 @@ static bool check_commands_differ(struct run *r)
     return true;
 }
 
-/* Quotes a text for the shell. */
-static const char *shell_quote(struct tool *t, const char *text)
-{
-    const char *out = "'";
-
-    for (; *text; text++)
-        out = arena_printf(&t->arena, *text == '\'' ? "%s'\\''" : "%s%c", out, *text);
-    return arena_printf(&t->arena, "%s'", out);
-}
-
 void roll_use_exec(struct tool *t, const char *command, struct roll_options *o)
 {
     const char *exec = flag_text(&t->flags, "exec"), *config = flag_text(&t->flags, "command-config");
@@ -214,7 +204,7 @@ void roll_use_exec(struct tool *t, const char *command, struct roll_options *o)
         o->again = arena_printf(&t->arena, "weir %s --bootstrap-server %s%s%s%s --timeout %d --exec %s",
                                 command, t->options.bootstrap, config ? " --command-config " : "",
                                 config ? config : "", o->allow_unavailable ? " --allow-unavailable" : "",
-                                (int)(o->timeout_ms / 1000), shell_quote(t, exec));
+                                (int)(o->timeout_ms / 1000), shell_quote(&t->arena, exec));
 }
 
 /* ---- what would be unavailable ---- */

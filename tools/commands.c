@@ -274,5 +274,5 @@ void command_run(struct tool *t, int argc, char **argv)
     else
         c->run(t);
     if (t->cleanup)
-        t->cleanup(t, t->cleanup_arg);
+        t->cleanup(t);
 }

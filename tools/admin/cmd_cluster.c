@@ -28,7 +28,7 @@ const struct DescribeClusterResponse *cluster_describe(struct tool *t)
 {
     struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
 
-    in->endpoint_type = session_is_controller(t) ? CONTROLLERS : BROKERS;
+    in->endpoint_type = t->to_controllers ? CONTROLLERS : BROKERS;
     in->include_fenced_brokers = flag_is_present(&t->flags, "include-fenced-brokers");
     const struct DescribeClusterResponse *out = session_send(t, client_any(), API_DescribeCluster, in);
     if (out && out->error_code) {
@@ -54,7 +54,7 @@ static void print_cluster_id(struct tool *t)
 static void list_endpoints(struct tool *t)
 {
     const struct DescribeClusterResponse *out = cluster_describe(t);
-    bool controllers = session_is_controller(t), racks = false;
+    bool controllers = t->to_controllers, racks = false;
     struct rows *r = &t->rows;
 
     if (!out)

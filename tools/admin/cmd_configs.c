@@ -171,7 +171,7 @@ struct client_call *configs_queue_describe(struct tool *t, struct client_route r
 /* Finds the entities and requests their settings. Returns false if it has reported an error. */
 static bool entities_describe(struct tool *t, struct configs *s)
 {
-    if (session_is_controller(t) &&
+    if (t->to_controllers &&
         (s->name ? is_node_entity(s, SLICE(s->name)) : s->type->resource == CONFIG_BROKER))
         add_controller_entities(t, s);
     else if (s->name)
@@ -411,7 +411,7 @@ bool configs_send_changes(struct tool *t, struct client_route route, int8_t type
 static void configs_alter(struct tool *t, struct configs *s)
 {
     /* The active controller changes the settings of any broker, but can't describe them first. */
-    const bool by_controller = session_is_controller(t) && s->type->resource == CONFIG_BROKER && *s->name;
+    const bool by_controller = t->to_controllers && s->type->resource == CONFIG_BROKER && *s->name;
 
     if (s->remove.n && !by_controller && !removals_check(t, s))
         return;

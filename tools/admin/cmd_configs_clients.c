@@ -214,7 +214,7 @@ static void quotas_alter(struct tool *t, const struct client_configs *s)
     const struct DescribeClientQuotasResponse *now = NULL; /* controllers don't describe quotas */
     struct AlterClientQuotasRequest_EntryData *e;
 
-    if (!session_begin(t) || (!session_is_controller(t) && !(now = quotas_read(t, s))))
+    if (!session_begin(t) || (!t->to_controllers && !(now = quotas_read(t, s))))
         return;
     struct AlterClientQuotasRequest *in = session_request(t, API_AlterClientQuotas);
     in->validate_only = flag_given(&t->flags, "dry-run");

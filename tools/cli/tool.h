@@ -64,8 +64,7 @@ struct tool {
     struct client *client;
     int timeout_ms; /* of a request, and of all retries together; 0: a minute */
     /* Called after the command, to close its session; may be NULL. */
-    void (*cleanup)(struct tool *t, void *arg);
-    void *cleanup_arg;
+    void (*cleanup)(struct tool *t);
     struct pattern *patterns;
     struct session *session; /* session.h */
 };

@@ -197,9 +197,9 @@ static void run_on_loop(struct session *s, void (*run)(struct msg *msg))
             world->yield(world->arg);
 }
 
-static void close_session(struct tool *t, void *arg)
+static void close_session(struct tool *t)
 {
-    struct session *s = arg;
+    struct session *s = t->session;
 
     run_on_loop(s, check_lookups_on_loop);
     arena_take(&t->arena, &s->arena);
@@ -220,7 +220,6 @@ bool session_open(struct tool *t)
     t->options.ready_arg = s;
     t->session = s;
     t->cleanup = close_session;
-    t->cleanup_arg = s;
     run_on_loop(s, create_client_on_loop);
     return s->err == E_OK;
 }
@@ -238,11 +237,6 @@ bool session_begin(struct tool *t)
         tool_usage(t, "--%s takes host:port, or several of them separated by commas, not \"%s\"", flag,
                    t->options.bootstrap);
     return !t->ended;
-}
-
-bool session_is_controller(const struct tool *t)
-{
-    return t->to_controllers;
 }
 
 struct arena *session_arena(struct tool *t)

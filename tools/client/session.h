@@ -20,7 +20,6 @@
 bool session_begin(struct tool *t);
 /* Starts a session with t->options. false: options.bootstrap isn't a list of host:port. */
 bool session_open(struct tool *t);
-bool session_is_controller(const struct tool *t); /* true if connected to controllers, not brokers */
 
 /* Returns the route for a request that changes metadata. Any broker forwards such a request, but of the controllers only the
  * active one accepts it. */

@@ -468,7 +468,7 @@ bool view_read_replicas(struct tool *t, struct view *v)
 bool view_read(struct tool *t, struct view *v)
 {
     *v = (struct view){.controller = -1};
-    if (session_is_controller(t))
+    if (t->to_controllers)
         return read_view_from_controllers(t, v);
     /* The moves come first. Otherwise one that ends between the two requests would leave its partition with too many replicas. */
     const struct ListPartitionReassignmentsResponse *moves =

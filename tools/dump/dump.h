@@ -51,5 +51,3 @@ void dump_report_fault(struct dump *d, const char *fmt, ...) __attribute__((form
 void dump_payload(struct dump *d, const struct record *r, struct bytes *out);
 /* Appends a blank and the control record. */
 void dump_control(struct slice key, struct slice value, struct arena *a, struct bytes *out);
-/* Appends a metadata record as JSON. */
-void dump_metadata(struct arena *a, struct slice value, struct bytes *out);

@@ -56,7 +56,7 @@ void dump_control(struct slice key, struct slice value, struct arena *a, struct 
 
 /* ---- Metadata records ---- */
 
-void dump_metadata(struct arena *a, struct slice value, struct bytes *out)
+static void dump_metadata(struct arena *a, struct slice value, struct bytes *out)
 {
     struct record_message m;
     enum err err = record_message_decode(value, a, &m);

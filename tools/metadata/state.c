@@ -38,10 +38,8 @@ static const char *apply_data(struct meta_state *s, const struct meta_item *i, s
     struct meta_record r;
     const char *why;
 
-    if (!meta_item_record(i, a, &r)) {
-        s->ignored++;
+    if (!meta_item_record(i, a, &r))
         return NULL;
-    }
     why = image_check_record(s->draft, &r, a);
     if (!why)
         image_replay(s->draft, &s->free_list, &r);

@@ -11,7 +11,6 @@
 struct meta_state {
     struct free_list free_list;
     struct image *draft;
-    int64_t ignored;     /* the number of records that don't affect the image */
     bool header, footer; /* a checkpoint's header or footer was read */
     int64_t header_ms;   /* the time of the checkpoint's last record */
 };

@@ -192,7 +192,7 @@ void cmd_migrate_status(struct tool *t)
     }
     if (!t->ended)
         status_print(t, &m);
-    else if (!session_is_controller(t) && !m.view.forbidden && !m.uses_zookeeper)
+    else if (!t->to_controllers && !m.view.forbidden && !m.uses_zookeeper)
         tool_warn(t, "If that broker is being replaced, ask another one. Brokers that are controllers too "
                      "don't respond during the takeover: ask them with --bootstrap-controller.");
 }

@@ -224,7 +224,7 @@ bool inspect_nodes(struct tool *t, struct migration *m)
     struct arena *a = session_arena(t);
 
     *m = (struct migration){.flags = tool_connection_flags(t, a)};
-    if (session_is_controller(t))
+    if (t->to_controllers)
         return inspect_controllers(t, m);
     const struct client_call *versions = view_queue_versions(t, client_any());
     session_wait(t);

@@ -218,7 +218,7 @@ bool local_node_listens_at(struct tool *t, const struct local_node *node, const 
 
 /* ---- its log ---- */
 
-void local_node_read_log(struct tool *t, const struct local_node *node, size_t max, struct bytes *out)
+void local_node_read_log(const struct local_node *node, size_t max, struct bytes *out)
 {
     char path[64], command[96];
     struct stat st;

@@ -14,7 +14,7 @@ static struct client_call *queue_setting_changes(struct tool *t, const struct se
 {
     struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
     /* Only the broker itself can validate its settings. With --bootstrap-controller, all changes go to the active controller. */
-    struct client_route to = v->type == SETTING_BROKER && !session_is_controller(t)
+    struct client_route to = v->type == SETTING_BROKER && !t->to_controllers
                                  ? client_node(atoi(arena_str(&t->arena, v->of)))
                                  : session_controller_route(t);
 
@@ -160,7 +160,7 @@ bool moves_unthrottle(struct tool *t, const struct view *v, const struct assignm
                                              SLICE(throttle_rates[k]), SLICE_NULL};
     for (int i = 0; i < target->n; i++)
         for (int k = 0; k < 2 && (i == 0 || !slice_eq(target->v[i].topic, target->v[i - 1].topic)); k++)
-            if (session_is_controller(t) || view_partition(v, target->v[i].topic, 0))
+            if (t->to_controllers || view_partition(v, target->v[i].topic, 0))
                 c[n++] = (struct setting_change){SETTING_TOPIC, target->v[i].topic, SLICE(of_topic[k]),
                                                  SLICE_NULL};
     return settings_change(t, c, n, false);

@@ -220,7 +220,7 @@ static void cluster_end(struct cluster *c)
 {
     bytes_drop(&c->log);
     bytes_drop(&c->snapshot);
-    c->t.cleanup(&c->t, c->t.cleanup_arg);
+    c->t.cleanup(&c->t);
     sim_run(c->sim, NULL, NULL, NS_PER_S);
     tool_end(&c->t);
     sim_exit(c->sim, TOOL_NODE); /* checks that the heap is empty */

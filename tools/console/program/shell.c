@@ -99,7 +99,7 @@ int console_metadata_shell(int argc, char **argv)
         metadata_shell_close(&s.m);
     }
     if (s.tool.cleanup)
-        s.tool.cleanup(&s.tool, s.tool.cleanup_arg);
+        s.tool.cleanup(&s.tool);
     if (s.tool.running)
         io_uv_run(io);
     bytes_drop(&why);

@@ -143,7 +143,7 @@ enum err records_find(struct record_reader *r, const struct partition *p, int64_
     ASSERT(!r->is_pending && !r->range.file);
     r->source = source_of(p, offset);
     err = r->source->find(p, offset, limits, &r->range);
-    return err == E_PENDING && r->has_others_waiting ? E_BUSY : await_if_needed(r, p, err, &r->range);
+    return err == E_PENDING && r->has_others_waiting ? E_LENT : await_if_needed(r, p, err, &r->range);
 }
 
 /* ---- reading them on the loop ---- */

@@ -27,7 +27,7 @@ struct record_reader {
     struct serving_loop *owner;
     void (*resume)(struct record_reader *r);
     uint64_t user; /* whose turns it takes at the unpacker */
-    /* If set, records_find() returns E_BUSY while the pool has the log, because that may take long. */
+    /* If set, records_find() returns E_LENT while the pool has the log, because that may take long. */
     bool has_others_waiting;
     bool decompresses;       /* in records_process() */
     int64_t deadline;        /* loop time after which a search gives up; 0: never */

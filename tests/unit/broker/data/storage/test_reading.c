@@ -1,4 +1,5 @@
 /* Tests of reads from a cold disk, on a whole node with one serving loop. */
+#include "broker/data/replica/records.h"
 #include "broker/data/storage/store_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 
@@ -86,6 +87,29 @@ TEST(reading, a_fetch_waits_for_the_rebuild_of_an_index)
     CHECK_EQ(node_records(w, node_fetched(node_wait(w, 1, 5000)), WANTED, WANTED), BATCHES - WANTED);
     CHECK_OK(sim_file_read(w->sim, 1, INDEX, WANTED * 8 - 1, &now, 1, &got));
     CHECK_EQ(now, good);
+    node_world_drop(w);
+}
+
+/* A reader that serves many partitions doesn't wait for a log that the pool has. */
+TEST(reading, a_lent_log_holds_up_no_queue_of_readers)
+{
+    struct node_world *w = begin_cold(1);
+    struct record_reader reader = {.has_others_waiting = true};
+    const struct partition *p;
+
+    node_world_stop(w);
+    CHECK_OK(sim_file_flip(w->sim, 1, INDEX, WANTED * 8 - 1, 1));
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "t", 0, -1), BATCHES);
+    reader.owner = w->whole->node->serving->v[0];
+    p = store_find(reader.owner->store, SLICE("t"), 0)->open->user;
+    sim_disk_slow(w->sim, 1, "/data/0/t-0", 10 * NS_PER_MS, SIM_FOREVER);
+    node_send(w, 1, 12, node_fetch_in(w, 1, "t", 0, WANTED, 10000, 1));
+    while (records_are_ready(p, 0) && !node_has_response(w, 1))
+        node_run(w, 1);
+    CHECK_EQ(records_find(&reader, p, 0, &(struct log_limits){.up_to = BATCHES}), E_LENT);
+    CHECK(!records_are_pending(&reader));
+    CHECK_EQ(node_fetched(node_wait(w, 1, 5000))->error_code, 0);
     node_world_drop(w);
 }
 

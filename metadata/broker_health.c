@@ -1,5 +1,6 @@
 #include "metadata/broker_health.h"
 #include "metadata/decide/decide.h"
+#include "proto/order.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 
@@ -43,26 +44,14 @@ struct set_kind {
     int (*compare)(const void *a, const void *b);
 };
 
-/* Also for a struct that begins with the id. */
-static int compare_ids(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-
-    return (x > y) - (x < y);
-}
-
-static int compare_dirs(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(struct uuid));
-}
-
 static int compare_replicas(const void *a, const void *b)
 {
     return memcmp(a, b, offsetof(struct listed_replica, health));
 }
 
-static const struct set_kind BROKERS = {sizeof(struct broker_report), compare_ids},
-                             IDS = {sizeof(int32_t), compare_ids}, DIRS = {sizeof(struct uuid), compare_dirs},
+static const struct set_kind BROKERS = {sizeof(struct broker_report), compare_int32s},
+                             IDS = {sizeof(int32_t), compare_int32s},
+                             DIRS = {sizeof(struct uuid), compare_uuids},
                              REPLICAS = {sizeof(struct listed_replica), compare_replicas};
 
 static void *set_find(struct set s, const struct set_kind *kind, const void *key)

@@ -2,6 +2,7 @@
  * share cost nothing. Also lists an image as metadata records, and computes its hash from them. */
 #include "base/map.h"
 #include "metadata/kinds/kinds.h"
+#include "proto/order.h"
 #include <stdlib.h>
 
 /* ---- what changed ---- */
@@ -116,18 +117,8 @@ bool image_records_next(struct image_records *w, struct meta_record *out)
 
 /* ---- comparing ---- */
 
-/* Endpoints and feature ranges both begin with their name. */
-static int compare_names(const void *a, const void *b)
-{
-    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
-}
 _Static_assert(offsetof(struct endpoint, name) == 0 && offsetof(struct feature_range, name) == 0,
-               "compare_names()");
-
-static int compare_uuids(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(struct uuid));
-}
+               "compare_slices() sorts them by name");
 
 static const void *sorted_copy(struct arena *a, const void *v, int n, size_t size,
                                int (*compare)(const void *, const void *))
@@ -151,13 +142,13 @@ static void encode_for_comparison(struct meta_record *r, struct bytes *out)
 
     arena_init(&a, out->heap, SIZE_MAX);
     if (r->type == RECORD_REGISTER_BROKER) {
-        SORT(&a, b->endpoints, b->n_endpoints, compare_names);
-        SORT(&a, b->features, b->n_features, compare_names);
+        SORT(&a, b->endpoints, b->n_endpoints, compare_slices);
+        SORT(&a, b->features, b->n_features, compare_slices);
         SORT(&a, b->dirs.v, b->dirs.n, compare_uuids);
         SORT(&a, b->cordoned.v, b->cordoned.n, compare_uuids);
     } else if (r->type == RECORD_REGISTER_CONTROLLER) {
-        SORT(&a, c->endpoints, c->n_endpoints, compare_names);
-        SORT(&a, c->features, c->n_features, compare_names);
+        SORT(&a, c->endpoints, c->n_endpoints, compare_slices);
+        SORT(&a, c->features, c->n_features, compare_slices);
     } else if (r->type == RECORD_TOPIC) {
         r->topic.owner = SLICE_NULL;
     } else if (r->type == RECORD_PARTITION) {

@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
+#include "proto/order.h"
 #include <stdlib.h>
 
 struct broker_load {
@@ -291,15 +292,6 @@ bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topi
     return true;
 }
 
-static int compare_int32(const void *a, const void *b)
-{
-    int32_t x, y;
-
-    memcpy(&x, a, sizeof(x));
-    memcpy(&y, b, sizeof(y));
-    return (x > y) - (x < y);
-}
-
 struct api_error check_manual_assignment(const struct image *tip, struct ctl_out *o, struct ids replicas,
                                          struct ids current, int factor)
 {
@@ -310,7 +302,7 @@ struct api_error check_manual_assignment(const struct image *tip, struct ctl_out
                          "The manual partition assignment includes an empty replica list.");
     v = arena_alloc(o->work, (size_t)replicas.n * sizeof(*v));
     memcpy(v, replicas.v, (size_t)replicas.n * sizeof(*v));
-    qsort(v, (size_t)replicas.n, sizeof(*v), compare_int32);
+    qsort(v, (size_t)replicas.n, sizeof(*v), compare_int32s);
     for (int i = 0; i < replicas.n; i++) {
         if (!image_broker(tip, v[i]))
             return api_error(

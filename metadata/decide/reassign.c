@@ -3,7 +3,9 @@
 #include "base/check.h"
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
+#include "proto/order.h"
 #include "proto_gen.h"
+#include <stdlib.h>
 
 typedef struct AlterPartitionReassignmentsRequest_ReassignablePartition move;
 
@@ -16,15 +18,8 @@ static bool is_reassigning(const struct record_partition *p)
 static struct ids sorted_difference(struct ctl_out *o, struct ids from, struct ids gone)
 {
     struct ids d = ids_without(o, from, gone);
-    int32_t *v = (int32_t *)d.v;
 
-    for (int i = 1; i < d.n; i++)
-        for (int j = i; j > 0 && v[j - 1] > v[j]; j--) {
-            int32_t swap = v[j];
-
-            v[j] = v[j - 1];
-            v[j - 1] = swap;
-        }
+    qsort((int32_t *)d.v, (size_t)d.n, sizeof(*d.v), compare_int32s);
     return d;
 }
 

@@ -12,6 +12,7 @@
 #include "broker/control/controller/control.h"
 #include "broker/peer/security_trial.h"
 #include "metadata/list_value.h"
+#include "proto/order.h"
 #include <proto_gen.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -121,14 +122,9 @@ static bool authorize_resource(struct request *r, struct alter *a)
     return false;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
-}
-
 static bool has_duplicates(struct slice *v, int n)
 {
-    qsort(v, (size_t)n, sizeof(*v), compare_names);
+    qsort(v, (size_t)n, sizeof(*v), compare_slices);
     for (int i = 1; i < n; i++)
         if (slice_eq(v[i - 1], v[i]))
             return true;

@@ -6,6 +6,7 @@
 #include "broker/node/node.h"
 #include "broker/request/long_response.h"
 #include "metadata/topic_name.h"
+#include "proto/order.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 
@@ -31,11 +32,6 @@ struct page {
 
 /* ---- the request ---- */
 
-static int compare_names(const void *a, const void *b)
-{
-    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
-}
-
 static void collect_requested_names(struct request *r, struct page *p)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;
@@ -45,7 +41,7 @@ static void collect_requested_names(struct request *r, struct page *p)
     for (int32_t i = 0; i < in->topics.n; i++)
         if (!p->cursor || slice_cmp(in->topics.v[i].name, p->cursor->topic_name) >= 0)
             p->names[n++] = in->topics.v[i].name;
-    qsort(p->names, (size_t)n, sizeof(*p->names), compare_names);
+    qsort(p->names, (size_t)n, sizeof(*p->names), compare_slices);
     for (int32_t i = 0; i < n; i++)
         if (i == 0 || !slice_eq(p->names[i], p->names[p->n_names - 1]))
             p->names[p->n_names++] = p->names[i];

@@ -1,4 +1,5 @@
 #include "broker/services/group/membership.h"
+#include "proto/order.h"
 #include <stdlib.h>
 
 /* The topics that the members of a group subscribe to: notices when they change, and prepares them for an assignor. */
@@ -69,11 +70,6 @@ struct assignment assignment_existing(const struct step *s, struct assignment al
     return some;
 }
 
-static int uuid_order(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(struct uuid));
-}
-
 struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, int32_t *n)
 {
     struct uuid *ids = arena_alloc(&s->fx->arena, (size_t)names->n * sizeof(ids[0]));
@@ -84,7 +80,7 @@ struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, i
         if (t)
             ids[(*n)++] = t->id;
     }
-    qsort(ids, (size_t)*n, sizeof(ids[0]), uuid_order);
+    qsort(ids, (size_t)*n, sizeof(ids[0]), compare_uuids);
     return ids;
 }
 
@@ -92,12 +88,7 @@ struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, i
 
 static int topic_order(const void *a, const void *b)
 {
-    return uuid_order(&((const struct assignor_topic *)a)->id, &((const struct assignor_topic *)b)->id);
-}
-
-static int index_order(const void *a, const void *b)
-{
-    return *(const int32_t *)a - *(const int32_t *)b;
+    return compare_uuids(&((const struct assignor_topic *)a)->id, &((const struct assignor_topic *)b)->id);
 }
 
 /* For each member, finds the index of the first member with the same list of topics, which may be the member itself. */
@@ -150,7 +141,7 @@ static void fill_task_topics(const struct step *s, struct modern_member *const *
                 if (topic)
                     mine[to->topics_n++] = (int32_t)(topic - t->topics);
             }
-            qsort(mine, (size_t)to->topics_n, sizeof(mine[0]), index_order);
+            qsort(mine, (size_t)to->topics_n, sizeof(mine[0]), compare_int32s);
             to->topics = mine;
         }
         to->topics = t->members[first[i]].topics;

@@ -12,6 +12,7 @@
 #include "broker/services/group/membership.h"
 #include "broker/services/step/java_hash.h"
 #include "proto/bigend.h"
+#include "proto/order.h"
 #include <stdlib.h>
 
 static void add_number(struct bytes *b, uint64_t number, size_t size)
@@ -26,11 +27,6 @@ static void add_string(struct bytes *b, struct slice utf8)
 {
     java_add_utf16(b, utf8);
     add_number(b, java_length(utf8), 4);
-}
-
-static int rack_order(const void *a, const void *b)
-{
-    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
 }
 
 static uint64_t hash_topic(const struct groups *gs, const struct image_topic *t)
@@ -54,7 +50,7 @@ static uint64_t hash_topic(const struct groups *gs, const struct image_topic *t)
                 *vector_add(gs->heap, &racks) = broker->reg.rack;
         }
         if (racks.n > 1)
-            qsort(racks.v, (size_t)racks.n, sizeof(racks.v[0]), rack_order);
+            qsort(racks.v, (size_t)racks.n, sizeof(racks.v[0]), compare_slices);
         add_number(&b, (uint64_t)partition_index(p), 4);
         for (int i = 0; i < racks.n; i++) {
             add_number(&b, java_length(racks.v[i]), 4);

@@ -1,6 +1,7 @@
 #include "base/growth.h"
 #include "broker/services/group/group_internal.h"
 #include "proto/bigend.h"
+#include "proto/order.h"
 #include <stdlib.h>
 
 /* Sets of topic names, and subscriptions by regular expression. A member's heartbeat finds the topics that match
@@ -11,14 +12,9 @@ enum { RESOLVE_AGAIN_MS = 10000 /* new topics are matched no more often than thi
 
 /* ---- Names ---- */
 
-static int name_cmp(const void *a, const void *b)
-{
-    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
-}
-
 bool topic_names_has(const struct names *names, struct slice name)
 {
-    return names->n > 0 && bsearch(&name, names->v, (size_t)names->n, sizeof(name), name_cmp) != NULL;
+    return names->n > 0 && bsearch(&name, names->v, (size_t)names->n, sizeof(name), compare_slices) != NULL;
 }
 
 size_t topic_names_size(const struct names *names)
@@ -40,7 +36,7 @@ static void names_normalize(struct names *names)
         ordered++;
     if (ordered >= n)
         return;
-    qsort(v, (size_t)n, sizeof(v[0]), name_cmp);
+    qsort(v, (size_t)n, sizeof(v[0]), compare_slices);
     names->n = 1;
     for (int32_t i = 1; i < n; i++)
         if (!slice_eq(v[names->n - 1], v[i]))

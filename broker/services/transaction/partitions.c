@@ -1,4 +1,5 @@
 #include "broker/services/transaction/transaction_internal.h"
+#include "proto/order.h"
 #include <stdlib.h>
 
 /* The partitions of a transaction: topics by name, and the partition numbers of each, both sorted. */
@@ -8,13 +9,6 @@ typedef struct TransactionLogValue_PartitionsSchema topic_partitions;
 static int topic_cmp(const void *a, const void *b)
 {
     return slice_cmp(((const topic_partitions *)a)->topic, ((const topic_partitions *)b)->topic);
-}
-
-static int partition_cmp(const void *a, const void *b)
-{
-    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
-
-    return x < y ? -1 : x > y;
 }
 
 static topic_partitions *find_topic(const struct TransactionLogValue *v, struct slice topic)
@@ -29,7 +23,7 @@ static bool topic_has_partition(const topic_partitions *t, int32_t partition)
 {
     return t && t->partition_ids.n > 0 &&
            bsearch(&partition, t->partition_ids.v, (size_t)t->partition_ids.n, sizeof(partition),
-                   partition_cmp) != NULL;
+                   compare_int32s) != NULL;
 }
 
 bool transaction_has_partition(const struct TransactionLogValue *v, struct slice topic, int32_t partition)
@@ -63,7 +57,7 @@ static topic_partitions merge_topic_entries(struct arena *a, const topic_partiti
     for (int32_t i = 0; i < n; i++)
         for (int32_t j = 0; j < same[i].partition_ids.n; j++)
             ids[count++] = same[i].partition_ids.v[j];
-    qsort(ids, count, sizeof(ids[0]), partition_cmp);
+    qsort(ids, count, sizeof(ids[0]), compare_int32s);
     for (size_t i = 0; i < count; i++)
         if (to.partition_ids.n == 0 || ids[i] != ids[to.partition_ids.n - 1])
             ids[to.partition_ids.n++] = ids[i];
@@ -131,7 +125,7 @@ void *transaction_copy_partitions(struct heap *heap, struct TransactionLogValue 
         if (count == 0)
             continue;
         memcpy(ids, from[i].partition_ids.v, (size_t)count * sizeof(ids[0]));
-        qsort(ids, (size_t)count, sizeof(ids[0]), partition_cmp); /* Kafka doesn't sort them */
+        qsort(ids, (size_t)count, sizeof(ids[0]), compare_int32s); /* Kafka doesn't sort them */
         ids += count;
     }
     text = (uint8_t *)ids;

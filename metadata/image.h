@@ -285,8 +285,6 @@ bool directory_is_reserved(const struct uuid *u);
 void partition_record(const struct image_topic *t, const struct image_partition *p, struct meta_record *out);
 enum { PARTITION_KEY_BYTES = 20 };
 struct slice partition_key_write(uint8_t to[PARTITION_KEY_BYTES], struct uuid topic, int32_t index);
-bool ids_has(struct ids ids, int32_t id);
-struct ids ids_except(struct arena *a, struct ids from, struct ids gone);
 /* A change record that changes nothing yet. */
 struct record_partition_change partition_unchanged(struct uuid topic, int32_t index);
 /* Applies a change record. It doesn't contain the epochs: as in Kafka, each change raises the partition epoch, and one with a

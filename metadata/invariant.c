@@ -12,14 +12,6 @@ static bool are_distinct(struct ids v)
     return true;
 }
 
-static bool is_subset(struct ids small, struct ids large)
-{
-    for (int i = 0; i < small.n; i++)
-        if (!ids_has(large, small.v[i]))
-            return false;
-    return true;
-}
-
 static bool none_negative(struct ids v)
 {
     for (int i = 0; i < v.n; i++)
@@ -46,11 +38,11 @@ const char *partition_basic_fault(const struct record_partition *p)
 
 const char *partition_list_fault(const struct record_partition *p)
 {
-    if (!is_subset(p->isr, p->replicas) || !are_distinct(p->isr))
+    if (!ids_is_subset(p->isr, p->replicas) || !are_distinct(p->isr))
         return "2: the ISR names only replicas, and none twice";
     if (p->leader != LEADER_NONE && !ids_has(p->isr, p->leader))
         return "4: the leader is in the ISR";
-    if (!is_subset(p->adding, p->replicas) || !is_subset(p->removing, p->replicas))
+    if (!ids_is_subset(p->adding, p->replicas) || !ids_is_subset(p->removing, p->replicas))
         return "5: brokers that are being added or removed are replicas";
     if (p->recovering && p->isr.n > 1)
         return "6: the ISR has one replica at most while the leader recovers";
@@ -63,7 +55,7 @@ static const char *partition_fault(const struct record_partition *p)
 
     if (fault)
         return fault;
-    if (!is_subset(p->elr, p->replicas) || !are_distinct(p->elr) || !are_disjoint(p->elr, p->isr))
+    if (!ids_is_subset(p->elr, p->replicas) || !are_distinct(p->elr) || !are_disjoint(p->elr, p->isr))
         return "3: the ELR lies within the replicas and outside the ISR";
     return partition_list_fault(p);
 }

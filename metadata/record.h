@@ -14,6 +14,7 @@
 #pragma once
 #include "base/err.h"
 #include "base/mem.h"
+#include "metadata/ids.h"
 #include "proto/uuid.h"
 #include "proto/wire.h"
 #include "proto_gen.h"
@@ -24,11 +25,6 @@ enum record_type {
 #define RECORD(NAME, name, message, number) RECORD_##NAME = (number),
 #include "metadata/record.def"
 #undef RECORD
-};
-
-struct ids {
-    const int32_t *v;
-    int32_t n;
 };
 
 struct uuids {

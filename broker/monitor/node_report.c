@@ -41,15 +41,6 @@ static int32_t limits_reached(const struct node *node, int64_t now)
     return reached;
 }
 
-static int32_t *ids_copy(struct arena *a, const int32_t *v, int n)
-{
-    int32_t *copy = arena_alloc(a, (size_t)n * sizeof(*copy));
-
-    for (int i = 0; i < n; i++)
-        copy[i] = v[i];
-    return copy;
-}
-
 static void add_set_aside(struct node_report *r, struct slice partitions)
 {
     VECTOR(struct slice) names = {0};
@@ -92,7 +83,8 @@ static void add_problems(struct node_report *r, const struct node *node, int64_t
 
         out->hanging_log_dirs.v[out->hanging_log_dirs.n++] = SLICE(files);
     }
-    out->unreachable_leaders.v = ids_copy(&r->arena, s->unreachable_leaders.v, s->unreachable_leaders.n);
+    out->unreachable_leaders.v =
+        (int32_t *)ids_copy(&r->arena, (struct ids){s->unreachable_leaders.v, s->unreachable_leaders.n}).v;
     out->unreachable_leaders.n = s->unreachable_leaders.n;
 }
 
@@ -111,7 +103,7 @@ static void add_quorum(struct node_report *r, const struct quorum_view *q, bool 
 {
     r->out.lacks_quorum = lacks_quorum;
     r->out.follows_kafka = q->leader_program == PROGRAM_KAFKA;
-    r->out.voters.v = ids_copy(&r->arena, q->voters, q->n_voters);
+    r->out.voters.v = (int32_t *)ids_copy(&r->arena, (struct ids){q->voters, q->n_voters}).v;
     r->out.voters.n = q->n_voters;
 }
 

@@ -8,20 +8,6 @@
 
 /* ---- lists of brokers ---- */
 
-bool ids_equal(struct ids a, struct ids b)
-{
-    return a.n == b.n && (a.n == 0 || memcmp(a.v, b.v, (size_t)a.n * sizeof(a.v[0])) == 0);
-}
-
-struct ids ids_copy(struct arena *a, struct ids v)
-{
-    int32_t *to = arena_alloc(a, ((size_t)v.n + 1) * sizeof(*to));
-
-    if (v.n)
-        memcpy(to, v.v, (size_t)v.n * sizeof(*to));
-    return (struct ids){to, v.n};
-}
-
 struct ids ids_without(struct ctl_out *o, struct ids from, struct ids gone)
 {
     return ids_except(o->work, from, gone);
@@ -30,14 +16,6 @@ struct ids ids_without(struct ctl_out *o, struct ids from, struct ids gone)
 static struct ids single_id(struct ctl_out *o, int32_t id)
 {
     return ids_copy(o->work, (struct ids){&id, 1});
-}
-
-static bool is_subset(struct ids small, struct ids large)
-{
-    for (int i = 0; i < small.n; i++)
-        if (!ids_has(large, small.v[i]))
-            return false;
-    return true;
 }
 
 /* ---- directories ---- */
@@ -303,7 +281,7 @@ static void complete_reassignment(struct changer *c, struct change *ch)
     replicas = ids_without(c->out, ch->replicas, ch->removing);
     /* If Kafka has changed the target of a reassignment, a replica may be in both lists. */
     awaited = ch->adding.n < ch->removing.n ? replicas : ids_without(c->out, ch->adding, ch->removing);
-    if (!is_subset(awaited, isr) || !changer_may_remove(c, ch, ch->removing))
+    if (!ids_is_subset(awaited, isr) || !changer_may_remove(c, ch, ch->removing))
         return;
     ch->isr = isr;
     ch->replicas = replicas;
@@ -544,7 +522,7 @@ bool changer_filter_proposal(struct changer *c, struct change *ch)
     int proposed = ch->isr.n;
 
     remove_unhealthy_followers(c, ch);
-    return ch->isr.n == proposed || ch->isr.n != ch->old.isr.n || !is_subset(ch->isr, ch->old.isr);
+    return ch->isr.n == proposed || ch->isr.n != ch->old.isr.n || !ids_is_subset(ch->isr, ch->old.isr);
 }
 
 /* Rule 3. What a witness lacks was never acknowledged with acks=all. */
@@ -587,7 +565,7 @@ static void put_leader(struct changer *c, struct change *ch, struct record_parti
         }
     }
     /* If a replica was removed, a new leader epoch notifies its broker. */
-    if (r->leader == LEADER_SAME && !is_subset(ch->old.replicas, ch->replicas))
+    if (r->leader == LEADER_SAME && !ids_is_subset(ch->old.replicas, ch->replicas))
         r->leader = ch->old.leader;
 }
 

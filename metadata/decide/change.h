@@ -115,9 +115,7 @@ bool changer_walk(struct changer *c, struct walk *w, enum change_walk what);
 /* The same for partitions whose replica on c->removed is in one of these directories. */
 bool changer_walk_dirs(struct changer *c, struct walk *w, struct uuids dirs);
 
-bool ids_equal(struct ids a, struct ids b);
 struct ids ids_without(struct ctl_out *o, struct ids from, struct ids gone);
-struct ids ids_copy(struct arena *a, struct ids v);
 
 /* False while metadata.version is too old: brokers then have no directories, and those of replicas are all zeros. */
 bool directories_recorded(const struct image *i);

@@ -296,25 +296,6 @@ void partition_record(const struct image_topic *t, const struct image_partition 
     r->owner = partition_owner(p);
 }
 
-struct ids ids_except(struct arena *a, struct ids from, struct ids gone)
-{
-    int32_t *to = arena_alloc(a, ((size_t)from.n + 1) * sizeof(*to));
-    int n = 0;
-
-    for (int i = 0; i < from.n; i++)
-        if (!ids_has(gone, from.v[i]))
-            to[n++] = from.v[i];
-    return (struct ids){to, n};
-}
-
-bool ids_has(struct ids ids, int32_t id)
-{
-    for (int i = 0; i < ids.n; i++)
-        if (ids.v[i] == id)
-            return true;
-    return false;
-}
-
 struct record_partition_change partition_unchanged(struct uuid topic, int32_t index)
 {
     return (struct record_partition_change){.topic = topic,

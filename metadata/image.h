@@ -173,6 +173,8 @@ const struct image_topic *image_topic_by_name(const struct image *i, struct slic
 const struct image_topic *image_topic_by_id(const struct image *i, struct uuid id);
 const struct image_partition *image_partition(const struct image_topic *t, int32_t n); /* NULL: none */
 const struct image_broker *image_broker(const struct image *i, int32_t id);
+bool broker_is_unfenced(const struct image *i, int32_t id);              /* false if it isn't registered */
+bool broker_has_epoch(const struct image *i, int32_t id, int64_t epoch); /* false if it isn't registered */
 const struct image_controller *image_controller(const struct image *i, int32_t id);
 /* The value that was set on that resource itself; null: none was. */
 struct slice image_config(const struct image *i, enum config_resource type, struct slice resource,
@@ -281,6 +283,8 @@ struct slice partition_owner(const struct image_partition *p);
 struct uuid partition_dir_of(const struct image_partition *p, int32_t broker); /* zero: it has no replica */
 /* Returns true for the first hundred ids, which Kafka reserves. They name no directory. */
 bool directory_is_reserved(const struct uuid *u);
+extern const struct uuid DIR_UNASSIGNED; /* the broker hasn't reported the replica's directory yet */
+extern const struct uuid DIR_LOST;       /* the replica's directory has failed */
 /* The partition as a record; its lists are lent by the image. */
 void partition_record(const struct image_topic *t, const struct image_partition *p, struct meta_record *out);
 enum { PARTITION_KEY_BYTES = 20 };

@@ -149,18 +149,11 @@ static void check_eligible(struct faults *f, const char *name, struct ids ids, s
     }
 }
 
-static bool is_active(const struct image *i, int32_t id)
-{
-    const struct image_broker *b = image_broker(i, id);
-
-    return b && !b->reg.fenced && !b->reg.in_controlled_shutdown;
-}
-
 static bool could_lead(const struct image *i, const struct record_partition *p, int32_t id)
 {
     const struct image_broker *b = image_broker(i, id);
 
-    if (!is_active(i, id))
+    if (!broker_is_active(i, id))
         return false;
     for (int n = 0; n < p->replicas.n && n < p->dirs.n; n++)
         if (p->replicas.v[n] == id)

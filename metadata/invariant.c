@@ -67,19 +67,12 @@ bool partition_is_valid(const struct record_partition *p)
 
 /* ---- invariants of the cluster ---- */
 
-static bool is_unfenced(const struct image *i, int32_t id)
-{
-    const struct image_broker *b = image_broker(i, id);
-
-    return b && !b->reg.fenced;
-}
-
 static const char *check_liveness(const struct image *i, const struct record_partition *p)
 {
-    if (p->replicas.n > 1 && p->leader != LEADER_NONE && !is_unfenced(i, p->leader))
+    if (p->replicas.n > 1 && p->leader != LEADER_NONE && !broker_is_unfenced(i, p->leader))
         return "10: no leader is fenced";
     for (int n = 0; n < p->isr.n; n++)
-        if (p->isr.n > 1 && !is_unfenced(i, p->isr.v[n]))
+        if (p->isr.n > 1 && !broker_is_unfenced(i, p->isr.v[n]))
             return "10: no broker in the ISR is fenced";
     return NULL;
 }

@@ -1,22 +1,13 @@
 #include "metadata/states.h"
 #include "base/check.h"
 
-static const struct uuid LOST = {{[15] = 2}}; /* Kafka's DirectoryId.LOST: that log directory has failed */
-
-static bool is_broker_unfenced(const struct image *i, int32_t id)
-{
-    const struct image_broker *b = image_broker(i, id);
-
-    return b && !b->reg.fenced;
-}
-
 enum partition_state partition_state(const struct image *i, const struct image_partition *p)
 {
     if (!p)
         return PARTITION_NONEXISTENT;
     if (p->leader < 0)
         return p->leader_epoch == 0 ? PARTITION_NEW : PARTITION_OFFLINE;
-    return is_broker_unfenced(i, p->leader) ? PARTITION_ONLINE : PARTITION_OFFLINE;
+    return broker_is_unfenced(i, p->leader) ? PARTITION_ONLINE : PARTITION_OFFLINE;
 }
 
 static bool is_being_added(const struct image_partition *p, int32_t broker)
@@ -36,7 +27,7 @@ enum replica_state replica_state(const struct image *i, const struct image_parti
         if (replicas.v[n] != broker)
             continue;
         memcpy(&dir, partition_dirs(p).v + n, sizeof(dir));
-        if (!is_broker_unfenced(i, broker) || uuid_eq(dir, LOST))
+        if (!broker_is_unfenced(i, broker) || uuid_eq(dir, DIR_LOST))
             return REPLICA_OFFLINE;
         if (is_being_added(p, broker) || partition_state(i, p) == PARTITION_NEW)
             return REPLICA_NEW;

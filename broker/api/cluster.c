@@ -8,11 +8,6 @@
 #include "metadata/features.h"
 #include "proto_gen.h"
 
-/* Kafka's special values of DirectoryId, besides a directory's id. */
-static const struct uuid dir_migrating = {{0}};
-static const struct uuid dir_unassigned = {{[15] = 1}};
-static const struct uuid dir_lost = {{[15] = 2}};
-
 static const struct endpoint *endpoint_named(const struct endpoint *v, int32_t n, struct slice listener)
 {
     for (int32_t i = 0; i < n; i++)
@@ -82,14 +77,11 @@ int32_t cluster_controller(const struct cluster_view *c, struct request *r)
 
 static bool is_dir_online(const struct image_broker *b, const struct uuid *dir)
 {
-    if (uuid_eq(*dir, dir_unassigned) || uuid_eq(*dir, dir_migrating))
+    if (uuid_eq(*dir, DIR_UNASSIGNED) || uuid_is_zero(*dir))
         return true;
-    if (uuid_eq(*dir, dir_lost))
+    if (uuid_eq(*dir, DIR_LOST))
         return false;
-    for (int32_t i = 0; i < b->reg.dirs.n; i++)
-        if (uuid_eq(b->reg.dirs.v[i], *dir))
-            return true;
-    return b->reg.dirs.n == 0;
+    return b->reg.dirs.n == 0 || uuids_have(b->reg.dirs, *dir);
 }
 
 static bool is_replica_offline(const struct cluster_view *c, struct ids replicas, struct uuids dirs,

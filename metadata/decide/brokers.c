@@ -344,10 +344,9 @@ void decide_allocate_producer_ids(const struct image *tip, const void *in, void 
 {
     const struct AllocateProducerIdsRequest *req = in;
     struct AllocateProducerIdsResponse *resp = out;
-    const struct image_broker *b = image_broker(tip, req->broker_id);
     struct meta_record *r;
 
-    if (!b || b->reg.epoch != req->broker_epoch) {
+    if (!broker_has_epoch(tip, req->broker_id, req->broker_epoch)) {
         resp->error_code = err_wire(E_STALE_BROKER_EPOCH);
         return;
     }

@@ -20,10 +20,6 @@ static struct ids single_id(struct ctl_out *o, int32_t id)
 
 /* ---- directories ---- */
 
-/* Kafka's DirectoryId: MIGRATING 0, UNASSIGNED 1, LOST 2. */
-const struct uuid DIR_UNASSIGNED = {{[15] = 1}};
-const struct uuid DIR_LOST = {{[15] = 2}};
-
 bool directories_recorded(const struct image *i)
 {
     return image_feature(i, FEATURE_METADATA) >= METADATA_VERSION_DIRECTORIES;
@@ -42,10 +38,7 @@ bool directory_is_online(const struct image_broker *b, struct uuid dir)
 {
     if (directory_is_reserved(&dir))
         return !uuid_eq(dir, DIR_LOST);
-    for (int i = 0; i < b->reg.dirs.n; i++)
-        if (uuid_eq(b->reg.dirs.v[i], dir))
-            return true;
-    return b->reg.dirs.n == 0;
+    return b->reg.dirs.n == 0 || uuids_have(b->reg.dirs, dir);
 }
 
 /* ---- settings of a topic ---- */
@@ -97,7 +90,7 @@ static int count_throttled_reassignments(const struct changer *c)
     return n;
 }
 
-static bool is_reassigning(const struct record_partition *p)
+bool partition_is_reassigning(const struct record_partition *p)
 {
     return p->adding.n + p->removing.n > 0;
 }
@@ -105,9 +98,9 @@ static bool is_reassigning(const struct record_partition *p)
 /* When the topic's last reassignment ends, the controller removes the throttles, because the tool that set them may have exited. */
 static void remove_finished_throttles(struct changer *c, const struct change *ch)
 {
-    if (is_reassigning(&ch->old) == is_reassigning(&ch->now))
+    if (partition_is_reassigning(&ch->old) == partition_is_reassigning(&ch->now))
         return;
-    c->moving += is_reassigning(&ch->now) ? 1 : -1;
+    c->moving += partition_is_reassigning(&ch->now) ? 1 : -1;
     for (int i = 0; i < 2 && c->moving == 0; i++)
         if (is_replica_list(c, throttles[i]))
             ctl_emit(c->out, RECORD_CONFIG, false)->config =
@@ -688,9 +681,8 @@ static bool matches_walk(const struct changer *c, const struct record_partition 
 static bool replica_in_dirs(const struct changer *c, const struct change *ch, struct uuids dirs)
 {
     for (int i = 0; i < ch->old.replicas.n; i++)
-        for (int j = 0; ch->old.replicas.v[i] == c->removed && j < dirs.n; j++)
-            if (uuid_eq(ch->old.dirs.v[i], dirs.v[j]))
-                return true;
+        if (ch->old.replicas.v[i] == c->removed && uuids_have(dirs, ch->old.dirs.v[i]))
+            return true;
     return false;
 }
 

@@ -115,12 +115,12 @@ bool changer_walk(struct changer *c, struct walk *w, enum change_walk what);
 /* The same for partitions whose replica on c->removed is in one of these directories. */
 bool changer_walk_dirs(struct changer *c, struct walk *w, struct uuids dirs);
 
+bool partition_is_reassigning(const struct record_partition *p);
 struct ids ids_without(struct ctl_out *o, struct ids from, struct ids gone);
 
 /* False while metadata.version is too old: brokers then have no directories, and those of replicas are all zeros. */
 bool directories_recorded(const struct image *i);
 /* The directory of a new replica: known if the broker has only one; else DIR_UNASSIGNED until the broker reports it. */
-extern const struct uuid DIR_UNASSIGNED, DIR_LOST;
 struct uuid directory_for_new_replica(const struct image *tip, int32_t broker);
 bool directory_is_online(const struct image_broker *b, struct uuid dir);
 

@@ -4,13 +4,6 @@
 #include "metadata/decide/change.h"
 #include "proto_gen.h"
 
-static bool is_current_epoch(const struct image *tip, int32_t broker, int64_t epoch)
-{
-    const struct image_broker *b = image_broker(tip, broker);
-
-    return b && b->reg.epoch == epoch;
-}
-
 /* ---- AlterPartition ---- */
 
 enum { RECOVERED, RECOVERING };
@@ -50,7 +43,7 @@ static bool is_isr_eligible(const struct image *tip, const struct new_isr *isr)
         int64_t epoch = isr->states ? isr->states[i].broker_epoch : -1;
 
         if (!broker_is_active(tip, isr->ids.v[i]) ||
-            (epoch != -1 && !is_current_epoch(tip, isr->ids.v[i], epoch)))
+            (epoch != -1 && !broker_has_epoch(tip, isr->ids.v[i], epoch)))
             return false;
     }
     return true;
@@ -126,7 +119,7 @@ void decide_alter_partition(const struct image *tip, const void *in, void *out, 
     struct AlterPartitionResponse *resp = out;
     struct changer c;
 
-    if (!is_current_epoch(tip, req->broker_id, req->broker_epoch)) {
+    if (!broker_has_epoch(tip, req->broker_id, req->broker_epoch)) {
         resp->error_code = err_wire(E_STALE_BROKER_EPOCH);
         return;
     }
@@ -214,7 +207,7 @@ void decide_assign_replicas(const struct image *tip, const void *in, void *out, 
         resp->error_code = err_wire(E_UNSUPPORTED_VERSION);
         return;
     }
-    if (!is_current_epoch(tip, req->broker_id, req->broker_epoch)) {
+    if (!broker_has_epoch(tip, req->broker_id, req->broker_epoch)) {
         resp->error_code = err_wire(E_STALE_BROKER_EPOCH);
         return;
     }

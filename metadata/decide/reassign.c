@@ -9,11 +9,6 @@
 
 typedef struct AlterPartitionReassignmentsRequest_ReassignablePartition move;
 
-static bool is_reassigning(const struct record_partition *p)
-{
-    return p->removing.n > 0 || p->adding.n > 0;
-}
-
 /* `from` without `gone`, sorted. */
 static struct ids sorted_difference(struct ctl_out *o, struct ids from, struct ids gone)
 {
@@ -37,7 +32,7 @@ static struct ids concat_ids(struct ctl_out *o, struct ids a, struct ids b)
 /* How many replicas the partition has without a reassignment. */
 static int replication_factor(const struct record_partition *p, struct ctl_out *o)
 {
-    if (!is_reassigning(p))
+    if (!partition_is_reassigning(p))
         return p->replicas.n;
     return ids_without(o, p->replicas, p->removing).n;
 }
@@ -90,7 +85,7 @@ static struct api_error cancel_reassignment(struct changer *c, struct change *ch
 {
     struct slice name = c->topic->name;
 
-    if (!is_reassigning(&ch->old))
+    if (!partition_is_reassigning(&ch->old))
         return api_error(c->out, E_NO_REASSIGNMENT_IN_PROGRESS, "No partition reassignment is in progress.");
     ch->replicas = ids_without(c->out, ch->old.replicas, ch->old.adding);
     ch->isr = ids_without(c->out, ch->old.isr, ch->old.adding);
@@ -183,7 +178,7 @@ static void list_partition(const struct image_topic *t, int32_t index, ongoing *
     if (!p)
         return;
     partition_record(t, p, &r);
-    if (!is_reassigning(&r.partition))
+    if (!partition_is_reassigning(&r.partition))
         return;
     to = &entry->partitions.v[entry->partitions.n++];
     to->partition_index = index;

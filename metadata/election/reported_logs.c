@@ -148,13 +148,6 @@ static struct slice key_bytes(const struct replica_key *key)
     return slice_of(key, sizeof(*key));
 }
 
-static bool is_registered(const struct image *image, int32_t broker, int64_t epoch)
-{
-    const struct image_broker *b = image_broker(image, broker);
-
-    return b && b->reg.epoch == epoch;
-}
-
 static bool note_log(struct reported_logs *all, const struct BrokerHeartbeatRequest *beat,
                      const struct log_summary *log, int64_t now_ms)
 {
@@ -177,7 +170,7 @@ bool reported_logs_note(struct reported_logs *all, const struct image *image,
 {
     bool has_news = false;
 
-    if (!is_registered(image, beat->broker_id, beat->broker_epoch))
+    if (!broker_has_epoch(image, beat->broker_id, beat->broker_epoch))
         return false;
     for (int i = 0; i < beat->logs.n; i++) {
         const struct log_summary log = summary_read(&beat->logs.v[i]);
@@ -197,7 +190,7 @@ bool reported_logs_age(struct reported_logs *all, const struct image *image, int
             e->since_ms = now_ms;
         e->report.timed_out = now_ms - e->since_ms >= all->timeout_ms;
         e->report.is_overdue = now_ms - e->since_ms >= LOADING_TIMEOUTS * all->timeout_ms;
-        if (!is_registered(image, e->key.broker, e->broker_epoch) ||
+        if (!broker_has_epoch(image, e->key.broker, e->broker_epoch) ||
             !log_summary_is_current(&e->report.log, image, e->key.broker))
             heap_free(all->heap, map_remove(&all->entries, key_bytes(&e->key)));
     }

@@ -78,6 +78,20 @@ const struct image_broker *image_broker(const struct image *i, int32_t id)
     return (const struct image_broker *)pmap_get(&i->brokers, image_int_key(key, id));
 }
 
+bool broker_is_unfenced(const struct image *i, int32_t id)
+{
+    const struct image_broker *b = image_broker(i, id);
+
+    return b && !b->reg.fenced;
+}
+
+bool broker_has_epoch(const struct image *i, int32_t id, int64_t epoch)
+{
+    const struct image_broker *b = image_broker(i, id);
+
+    return b && b->reg.epoch == epoch;
+}
+
 const char *refuse_register_broker(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     return r->register_broker.id < 0 ? arena_printf(a, "broker id %d is negative", r->register_broker.id)

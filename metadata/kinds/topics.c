@@ -254,6 +254,10 @@ struct uuid partition_dir_of(const struct image_partition *p, int32_t broker)
     return (struct uuid){{0}};
 }
 
+/* Kafka's DirectoryId: MIGRATING 0, UNASSIGNED 1, LOST 2. */
+const struct uuid DIR_UNASSIGNED = {{[15] = 1}};
+const struct uuid DIR_LOST = {{[15] = 2}};
+
 bool directory_is_reserved(const struct uuid *u)
 {
     enum { RESERVED = 100 };

@@ -1,6 +1,5 @@
 /* The directories that the settings name. Requests and other settings refer to a directory by its path, so each gets one spelling. */
 #include "config/rows.h"
-#include "metadata/list_value.h"
 #include <limits.h>
 #include <stdio.h>
 
@@ -77,9 +76,8 @@ bool config_check_cordoned_dirs(const struct config *c, struct slice value, char
 {
     if (value.len == 0 || slice_is(value, "*"))
         return true;
-    for (struct slice rest = value; rest.p;) {
-        const struct slice one = slice_trim(list_value_next(&rest));
-
+    for (struct slice rest = value, one; slice_cut(&rest, ',', &one);) {
+        one = slice_trim(one);
         if (config_find_log_dir(c, one) < 0) {
             snprintf(why, why_size, "cordoned.log.dirs: %.*s isn't in log.dirs; use * alone for all of them",
                      (int)one.len, (const char *)one.p);

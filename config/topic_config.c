@@ -1,7 +1,6 @@
 #include "config/topic_config.h"
 #include "base/check.h"
 #include "config/rows.h"
-#include "metadata/list_value.h"
 #include <limits.h>
 #include <stdio.h>
 
@@ -157,9 +156,9 @@ static bool list_has(struct slice list, struct slice item)
     while ((at = memmem(at, (size_t)(end - at), item.p, item.len))) {
         const uint8_t *comma = memrchr(list.p, ',', (size_t)(at - list.p)),
                       *from = comma ? comma + 1 : list.p;
-        struct slice rest = slice_of(from, (size_t)(end - from));
+        struct slice rest = slice_of(from, (size_t)(end - from)), one;
 
-        if (slice_eq(slice_trim(list_value_next(&rest)), item))
+        if (slice_cut(&rest, ',', &one) && slice_eq(slice_trim(one), item))
             return true;
         if (!rest.p)
             break;

@@ -2,15 +2,6 @@
 #include "base/map.h"
 #include "base/text.h"
 
-struct slice list_value_next(struct slice *rest)
-{
-    uint8_t *end = rest->len ? memchr(rest->p, ',', rest->len) : NULL;
-    struct slice one = slice_of(rest->p, end ? (size_t)(end - rest->p) : rest->len);
-
-    *rest = end ? slice_of(end + 1, rest->len - one.len - 1) : SLICE_NULL;
-    return one;
-}
-
 /* Removes empty elements from the end of a list. An empty text counts as one empty element. */
 static struct slice trim_trailing_commas(struct slice s)
 {
@@ -38,20 +29,16 @@ struct slice list_value_change(struct arena *a, uint64_t seed, struct slice list
 
     items = trim_trailing_commas(items);
     map_init(&known, a->heap, seed);
-    for (struct slice rest = add ? SLICE_NULL : items; rest.p;)
-        (void)map_put(&known, list_value_next(&rest), a);
-    for (struct slice rest = list; rest.p;) {
-        struct slice one = list_value_next(&rest);
-
+    for (struct slice rest = add ? SLICE_NULL : items, one; slice_cut(&rest, ',', &one);)
+        (void)map_put(&known, one, a);
+    for (struct slice rest = list, one; slice_cut(&rest, ',', &one);) {
         if (one.len == 0 || (!add && map_get(&known, one)))
             continue;
         append_element(&out, one);
         if (add)
             (void)map_put(&known, one, a);
     }
-    for (struct slice rest = add ? items : SLICE_NULL; rest.p;) {
-        struct slice one = list_value_next(&rest);
-
+    for (struct slice rest = add ? items : SLICE_NULL, one; slice_cut(&rest, ',', &one);) {
         if (!map_put(&known, one, a))
             append_element(&out, one);
     }
@@ -65,10 +52,10 @@ bool list_value_includes(struct arena *a, uint64_t seed, struct slice list, stru
     bool has_all = true;
 
     map_init(&elements, a->heap, seed);
-    while (list.p)
-        (void)map_put(&elements, slice_trim(list_value_next(&list)), &elements);
-    while (items.p && has_all) {
-        const struct slice item = slice_trim(list_value_next(&items));
+    for (struct slice one; slice_cut(&list, ',', &one);)
+        (void)map_put(&elements, slice_trim(one), &elements);
+    for (struct slice one; slice_cut(&items, ',', &one) && has_all;) {
+        const struct slice item = slice_trim(one);
 
         has_all = item.len == 0 || map_get(&elements, item);
     }

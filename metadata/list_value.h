@@ -1,11 +1,8 @@
-/* The values of LIST settings: walks their elements, adds some, or removes them (APPEND and SUBTRACT of
+/* The values of LIST settings: adds elements, or removes them (APPEND and SUBTRACT of
  * IncrementalAlterConfigs). Each takes one pass over the list.
  * Loop: any. Memory: the result is in the arena. */
 #pragma once
 #include "base/mem.h"
-
-/* Takes the next element off `rest`, which is null after the last one. */
-struct slice list_value_next(struct slice *rest);
 
 /* add: appends those of `items` that `list` lacks; `list` may be null. Otherwise removes `items` from `list`.
  * Empty elements of `list` are dropped, and of `items` those at the end, as Java splits texts. seed: random,

@@ -1,4 +1,5 @@
 #include "net/sasl/jwt.h"
+#include "base/text.h"
 #include <jansson.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -192,16 +193,6 @@ void jwt_rules_drop(struct jwt_rules *r)
 
 /* ---- A token: header.claims.signature, each in base64 ---- */
 
-/* Moves the text before the next dot, or all of it, from `rest` to `part`. True: there was a dot. */
-static bool take_dotted_part(struct slice *rest, struct slice *part)
-{
-    uint8_t *dot = rest->len ? memchr(rest->p, '.', rest->len) : NULL;
-
-    *part = slice_of(rest->p, dot ? (size_t)(dot - rest->p) : rest->len);
-    *rest = dot ? slice_of(dot + 1, rest->len - part->len - 1) : slice_of(rest->p + rest->len, 0);
-    return dot != NULL;
-}
-
 static bool has_valid_signature(struct jwt_keys *k, struct slice header_text, struct slice text,
                                 struct slice signature)
 {
@@ -283,8 +274,8 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
 
     *out = (struct jwt){0};
     *why = "the token isn't a signed JSON Web Token";
-    if (!take_dotted_part(&rest, &header) || !take_dotted_part(&rest, &claims) ||
-        take_dotted_part(&rest, &signature))
+    if (!slice_cut(&rest, '.', &header) || !slice_cut(&rest, '.', &claims) ||
+        !slice_cut(&rest, '.', &signature) || rest.p)
         return false;
     token = slice_of(token.p, header.len + 1 + claims.len);
     header = base64_read(a, header);

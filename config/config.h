@@ -124,8 +124,10 @@ struct config_peers {
 };
 const struct config_peers *config_brokers(const struct config *c);
 const struct config_peers *config_controllers(const struct config *c);
-bool config_is_broker(const struct config *c);                            /* process.roles has broker */
-bool config_is_controller(const struct config *c);                        /* process.roles has controller */
+bool config_is_broker(const struct config *c);     /* process.roles has broker */
+bool config_is_controller(const struct config *c); /* process.roles has controller */
+/* The first of controller.listener.names, through which controllers reach each other. "": there is none. */
+const char *config_controller_listener(const struct config *c);
 const struct config_voter *config_voters(const struct config *c, int *n); /* in the order given */
 const char *config_voters_text(const struct config *c, struct arena *a); /* the same list as text; "": none */
 /* log.dirs, else log.dir. These paths and config_metadata_dir() are absolute, and have no "." and no needless slashes. */

@@ -28,6 +28,13 @@ static const char *to_upper_case(struct arena *a, struct slice s)
     return text;
 }
 
+const char *config_controller_listener(const struct config *c)
+{
+    struct config_list names = config_list(c, C_controller_listener_names);
+
+    return names.n > 0 ? names.v[0] : "";
+}
+
 static bool is_controller_listener(const struct config *c, const char *name)
 {
     struct config_list names = config_list(c, C_controller_listener_names);

@@ -125,10 +125,8 @@ static bool add_registered_endpoints(const struct image *tip, int32_t id, struct
 static void add_endpoint(const struct node *node, const struct config_voter *at, struct arena *a,
                          struct DescribeQuorumResponse_Node *to)
 {
-    struct config_list names = config_list(node->config, C_controller_listener_names);
-
     PROTO_ARRAY_NEW(a, DescribeQuorumResponse_Listener, to->listeners, 1);
-    to->listeners.v[0].name = SLICE(names.n ? names.v[0] : "");
+    to->listeners.v[0].name = SLICE(config_controller_listener(node->config));
     to->listeners.v[0].host = arena_copy(a, SLICE(at->host));
     to->listeners.v[0].port = at->port;
 }

@@ -161,17 +161,9 @@ static bool is_valid_voter_key(int32_t node, const struct uuid *directory_id)
     return node >= 0 && !uuid_is_zero(*directory_id);
 }
 
-/* The listener through which controllers reach each other. */
-static const char *default_listener(const struct node *node)
-{
-    struct config_list names = config_list(node->config, C_controller_listener_names);
-
-    return names.n ? names.v[0] : "";
-}
-
 static bool is_controller_listener(const struct node *node, struct slice name)
 {
-    return slice_is_caseless(name, default_listener(node));
+    return slice_is_caseless(name, config_controller_listener(node->config));
 }
 
 static void on_voter_checked(struct voter_check *probe, enum err err)
@@ -231,7 +223,8 @@ static void add_voter_on_leader(struct control_call *call)
         return;
     }
     if (!at) {
-        snprintf(v->why, sizeof(v->why), "the listener %s is missing", default_listener(call->node));
+        snprintf(v->why, sizeof(v->why), "the listener %s is missing",
+                 config_controller_listener(call->node->config));
         end_voter_call(v, E_INVALID_REQUEST);
         return;
     }

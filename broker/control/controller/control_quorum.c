@@ -366,19 +366,11 @@ static void on_voters_changed(void *arg)
     send_visible_responses(c);
 }
 
-/* Controllers reach each other through the first of controller.listener.names. */
-static const char *controller_listener(const struct control *c)
-{
-    struct config_list names = config_list(c->settings.config, C_controller_listener_names);
-
-    return names.n > 0 ? names.v[0] : "";
-}
-
 static struct voter_endpoint find_voter_endpoint(void *arg, int32_t node)
 {
     const struct control *c = arg;
 
-    return registered_voter_endpoint(ctl_image(c->ctl), node, controller_listener(c));
+    return registered_voter_endpoint(ctl_image(c->ctl), node, config_controller_listener(c->settings.config));
 }
 
 static void on_voter_address(void *arg, int32_t node, const struct voter_endpoint *endpoint)
@@ -404,8 +396,8 @@ static void fill_initial_voters(const struct control *c, const struct config_vot
         out->voters[out->n_voters++] = voters[i].id;
     for (int i = 0; i < f->n && !out->fixed; i++) {
         out->voters[out->n_voters] = f->v[i].node;
-        out->voter_endpoints[out->n_voters] =
-            voter_endpoint_of(SLICE(controller_listener(c)), SLICE(f->v[i].host), f->v[i].port);
+        out->voter_endpoints[out->n_voters] = voter_endpoint_of(
+            SLICE(config_controller_listener(c->settings.config)), SLICE(f->v[i].host), f->v[i].port);
         out->voter_directories[out->n_voters++] = f->v[i].directory_id;
     }
 }
@@ -454,7 +446,7 @@ void control_quorum_start(struct control *c)
         .heartbeat_ms = (int32_t)config_int(cfg, C_quorum_election_ms) / HEARTBEATS,
         .dir = config_metadata_dir(cfg),
         .reserve_releases = &c->node->reserve_releases,
-        .listener = controller_listener(c),
+        .listener = config_controller_listener(c->settings.config),
         .cluster_id = c->node->cluster_id,
         .node_id = c->node->id,
         .directory_id = c->settings.metadata_dir_id,

@@ -334,22 +334,17 @@ static void net_listener_close(struct net_listener *d)
     listener_close(&d->listener);
 }
 
-enum err listeners_open(struct net_shared *s, struct net_loop *acceptor, struct listener_open *v, int n)
+enum err listeners_add(struct net_shared *s, struct net_loop *acceptor, struct listener_open *v)
 {
-    int before = s->n_net_listeners;
-    enum err err = E_OK;
+    enum err err;
 
-    ASSERT(n > 0 && before + n <= NET_LISTENERS_MAX);
+    ASSERT(s->n_net_listeners < NET_LISTENERS_MAX);
     s->loop = acceptor->loop;
     s->acceptor = acceptor->net;
     if (!s->net_listeners)
         s->net_listeners = heap_alloc(s->heap, NET_LISTENERS_MAX * sizeof(*s->net_listeners));
-    for (int i = 0; i < n && !err; i++) {
-        err = net_listener_open(s, &s->net_listeners[s->n_net_listeners], &v[i]);
-        s->n_net_listeners += !err;
-    }
-    while (err && s->n_net_listeners > before)
-        net_listener_close(&s->net_listeners[--s->n_net_listeners]);
+    err = net_listener_open(s, &s->net_listeners[s->n_net_listeners], v);
+    s->n_net_listeners += !err;
     return err;
 }
 

@@ -56,7 +56,7 @@ typedef const struct handler *(*handler_lookup)(int16_t api_key); /* finds a row
 struct listener_open {
     const struct config_listener *config; /* lent; requests from this listener point to it */
     struct addr at;                       /* port 0 is replaced by the port in use */
-    struct listener_security *security;   /* NULL: plain text without SASL. listeners_open() takes it over */
+    struct listener_security *security;   /* NULL: plain text without SASL. listeners_add() takes it over */
     /* The APIs of this listener, from api/handlers.h. NULL: it doesn't serve that API. */
     handler_lookup serve;
     bool between_brokers;     /* other brokers connect to it */
@@ -86,9 +86,9 @@ struct net_counts *net_counts(struct net *net); /* request/net_counts.h */
 void net_on_new_image(struct net *net);         /* call it when the loop has a new image or new settings */
 
 /* On the acceptor's loop. */
-/* Opens all of these listeners or none. The controller listener accepts connections at once; the others wait
+/* Opens one more listener. The controller listener accepts connections at once; the others wait
  * for listeners_set_net_loops(). */
-enum err listeners_open(struct net_shared *s, struct net_loop *acceptor, struct listener_open *v, int n);
+enum err listeners_add(struct net_shared *s, struct net_loop *acceptor, struct listener_open *v);
 void listeners_close(struct net_shared *s); /* refuses new connections and keeps the open ones */
 /* New connections go to these loops from now on, evenly. */
 void listeners_set_net_loops(struct net_shared *s, struct net_loop *const *v, int n);

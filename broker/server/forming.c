@@ -297,7 +297,7 @@ static void begin_network(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, begin);
     const struct config_listener *l = f->listener.config;
-    enum err err = l ? listeners_open(f->node.net_shared, &f->net, &f->listener, 1) : E_OK;
+    enum err err = l ? listeners_add(f->node.net_shared, &f->net, &f->listener) : E_OK;
     const struct channel_options o = {
         .home = f->net.loop, .net = &f->net, .to = DIAL_CONTROLLERS, .timeout_ms = RESPONSE_TIMEOUT_MS};
     char why[400];

@@ -377,7 +377,7 @@ static void open_listeners(struct server *s, bool of_controllers)
 
         if (l->controller != of_controllers)
             continue;
-        s->start_err = listeners_open(s->node.net_shared, s->node.net[ACCEPTOR_LOOP], &s->listeners[i], 1);
+        s->start_err = listeners_add(s->node.net_shared, s->node.net[ACCEPTOR_LOOP], &s->listeners[i]);
         if (s->start_err)
             snprintf(s->start_why, sizeof(s->start_why), "listener %s://%s:%u could not be opened", l->name,
                      l->host, l->port);

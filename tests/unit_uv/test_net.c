@@ -76,7 +76,7 @@ static void start(void *arg)
     at.at.ip[12] = 127;
     at.at.ip[15] = 1;
     listeners_set_net_loops(shared, net_loops, 1);
-    CHECK_OK(listeners_open(shared, &net_loop, &at, 1));
+    CHECK_OK(listeners_add(shared, &net_loop, &at));
     CHECK(pthread_create(&client, NULL, run_client, NULL) == 0);
 }
 

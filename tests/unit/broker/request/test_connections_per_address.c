@@ -36,7 +36,7 @@ static void controllers_open(struct loop *loop, void *arg)
         .config = &controllers, .at = sim_addr(NET_WORLD_NODE, 9093), .serve = handler_find_broker};
 
     (void)loop;
-    CHECK_OK(listeners_open(w->shared, &w->loops[0], &at, 1));
+    CHECK_OK(listeners_add(w->shared, &w->loops[0], &at));
 }
 
 /* Clients that use up max.connections.per.ip don't keep a controller with the same address out. */

@@ -174,7 +174,7 @@ static void start_run(struct loop *loop, void *arg)
         w->loop_ptrs[i] = l;
     }
     listeners_set_net_loops(w->shared, w->loop_ptrs, 1);
-    CHECK_OK(listeners_open(w->shared, &w->loops[0], &at, 1));
+    CHECK_OK(listeners_add(w->shared, &w->loops[0], &at));
 }
 
 void net_world_start(struct net_world *w)

@@ -2,7 +2,7 @@
  * client_send(). Then it goes to the connection of its target node. If the target is unknown, the client
  * requests Metadata and the call waits for the response. A response to an earlier Metadata request doesn't count.
  *
- * The client remembers the addresses of brokers until it closes. It remembers the controller and the partition
+ * The client remembers the addresses of brokers until it closes. It remembers the partition
  * leaders until client_forget_leaders(). */
 #include "net/client/client_connection.h"
 
@@ -169,7 +169,6 @@ static void brokers_learn(struct client *c, const struct MetadataResponse *m)
         if (b->port >= 0 && b->port <= UINT16_MAX)
             client_set_address(c, b->node_id, b->host, (uint16_t)b->port);
     }
-    c->controller = m->controller_id;
 }
 
 static void topic_learn(struct client *c, const struct MetadataResponse_MetadataResponseTopic *t)
@@ -202,7 +201,6 @@ void client_forget_leaders(struct client *c)
         (void)map_remove(&c->topics, l->name);
         heap_free(c->heap, l);
     }
-    c->controller = -1;
 }
 
 /* ---- Routing ---- */
@@ -217,8 +215,6 @@ static enum err find_target_peer(struct client *c, const struct client_call *cal
         *out = get_peer_for_address(c, r->host, r->port);
         return E_OK;
     }
-    if (r->target == CLIENT_CONTROLLER)
-        node = c->controller;
     if (r->target == CLIENT_LEADER) {
         const struct topic_leaders *l = map_get(&c->topics, r->topic);
 
@@ -553,7 +549,6 @@ enum err client_new(const struct client_options *options, struct client **out)
     list_init(&c->local_calls);
     c->timer.fire = on_timer;
     c->timer_due = c->retry_at = INT64_MAX;
-    c->controller = -1;
     c->closed = ignore_closed;
     arena_init(&c->metadata_arena, h, SIZE_MAX);
     map_init(&c->topics, h, seed);

@@ -52,7 +52,7 @@ struct client_options {
     struct local_server local; /* in a broker: calls to its own node id take no socket */
 };
 
-enum client_target { CLIENT_ANY, CLIENT_NODE, CLIENT_ADDRESS, CLIENT_CONTROLLER, CLIENT_LEADER };
+enum client_target { CLIENT_ANY, CLIENT_NODE, CLIENT_ADDRESS, CLIENT_LEADER };
 
 struct client_route {
     enum client_target target;
@@ -73,10 +73,6 @@ static inline struct client_route client_node(int32_t id)
 static inline struct client_route client_address(struct slice host, uint16_t port)
 {
     return (struct client_route){.target = CLIENT_ADDRESS, .host = host, .port = port};
-}
-static inline struct client_route client_controller(void)
-{
-    return (struct client_route){.target = CLIENT_CONTROLLER};
 }
 static inline struct client_route client_leader(struct slice topic, int32_t partition)
 {
@@ -175,8 +171,7 @@ bool client_parse_address(struct slice text, struct slice *host, uint16_t *port)
 /* Returns the API versions that the node supports. Call it only in `done`, after a response on a connection; the result is lent for that
  * callback. */
 const struct ApiVersionsResponse *client_call_versions(const struct client_call *call);
-/* Forgets leaders and the controller, after NOT_LEADER_OR_FOLLOWER and the like. The next calls request
- * Metadata again. */
+/* Forgets the leaders, after NOT_LEADER_OR_FOLLOWER and the like. The next calls request Metadata again. */
 void client_forget_leaders(struct client *c);
 
 const char *client_bootstrap(const struct client *c); /* for messages */

@@ -100,8 +100,7 @@ struct client {
     bool metadata_wanted;  /* request metadata at the end of this turn, once for all calls */
     int metadata_requests; /* how many were sent */
     struct arena metadata_arena;
-    struct map topics;  /* name -> topic_leaders */
-    int32_t controller; /* -1: unknown */
+    struct map topics; /* name -> topic_leaders */
     bool closing;
     void (*closed)(void *arg);
     void *closed_arg;

@@ -309,7 +309,6 @@ static void respond_metadata(struct request *r)
     out->brokers.v[0].node_id = 7;
     out->brokers.v[0].host = SLICE("10.0.0.1");
     out->brokers.v[0].port = NET_WORLD_PORT;
-    out->controller_id = 7;
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseTopic, out->topics,
                     in->topics.n > 0 ? in->topics.n : 0);
     for (int i = 0; i < out->topics.n; i++) {
@@ -341,12 +340,12 @@ static void send_to_leaders(struct tool *t)
     t->calls[0] = send_call(t, client_leader(SLICE("here"), 0), API_ApiVersions, in);
     t->calls[1] = send_call(t, client_leader(SLICE("gone"), 0), API_ApiVersions, in);
     t->calls[2] = send_call(t, client_leader(SLICE("here"), 1), API_ApiVersions, in);
-    t->calls[3] = send_call(t, client_controller(), API_ApiVersions, in);
+    t->calls[3] = send_call(t, client_node(7), API_ApiVersions, in);
 }
 
-/* The client routes calls to a partition's leader or to the controller. A call waits while its partition has no leader, and fails if the
+/* The client routes calls to a partition's leader or to a broker by its id. A call waits while its partition has no leader, and fails if the
  * topic doesn't exist. */
-TEST(client, finds_leaders_and_the_controller)
+TEST(client, finds_leaders_and_brokers)
 {
     struct net_world *w = net_world_new(6);
     struct tool t;

@@ -268,12 +268,12 @@ static bool move_one_replica_for_balance(struct draft *d, bool bytes, int64_t to
     return part != NULL;
 }
 
-static int64_t average_load(const struct draft *d, bool bytes)
+static int64_t average_bytes(const struct draft *d)
 {
     int64_t sum = 0, n = 0;
 
     for (int i = 0; i < d->n_candidates; i++) {
-        sum += broker_load(&d->candidates[i], bytes);
+        sum += broker_load(&d->candidates[i], true);
         n += d->candidates[i].usable;
     }
     return n ? sum / n : 0;
@@ -346,7 +346,6 @@ static struct plan plan_from_draft(struct draft *d)
             continue; /* its replicas have moved away and back */
         plan.copies += copies;
         plan.bytes += copies * p->size;
-        plan.leaders += n && now[0] != p->replicas[0];
         assignment_add(d->a, &plan.moves, p, p->replicas, p->n);
         assignment_add(d->a, &plan.before, p, now, n);
     }
@@ -356,7 +355,7 @@ static struct plan plan_from_draft(struct draft *d)
 struct plan plan_balance(struct arena *a, const struct view *v)
 {
     struct draft d = draft_begin(a, v);
-    int64_t tolerance = average_load(&d, true) * TOLERANCE_PERCENT / 100;
+    int64_t tolerance = average_bytes(&d) * TOLERANCE_PERCENT / 100;
     /* Each step improves the balance, so the loops end. The limit only guards against a bug. */
     int steps = 4 * d.n_parts + 16;
 

@@ -13,7 +13,6 @@ struct plan {
     struct assignments before; /* their present assignment, to revert the plan */
     int64_t bytes;             /* the number of bytes to copy */
     int copies;                /* replicas that get a new broker */
-    int leaders;               /* partitions whose preferred leader changes */
     const char *why;           /* NULL, or why there is no plan */
 };
 

@@ -48,15 +48,15 @@ void batches_write_data(const struct batch_place *at, struct slice values, const
     batches_write_data_packed(at, values, ends, n, NULL, a, out);
 }
 
-struct control_record control_record_of(enum control_type type, const struct proto_type *t, int version,
-                                        const void *msg, struct arena *a)
+struct control_record control_record_of(enum control_type type, const struct proto_type *t, const void *msg,
+                                        struct arena *a)
 {
     struct control_record r = {.type = type};
     struct bytes value;
     enum err err;
 
     bytes_init(&value, a->heap);
-    err = proto_encode(t, version, msg, &value, NULL);
+    err = proto_encode(t, 0, msg, &value, NULL);
     ASSERT(!err);
     r.value = arena_copy(a, bytes_slice(&value));
     bytes_drop(&value);

@@ -30,9 +30,9 @@ struct control_record {
     enum control_type type;
     struct slice value; /* the message, whose first field is its version */
 };
-/* Encodes a message as a control record. The value has no frame, because the message's first field is its version. */
-struct control_record control_record_of(enum control_type type, const struct proto_type *t, int version,
-                                        const void *msg, struct arena *a);
+/* Encodes version 0 of a message as a control record. The value has no frame, because the message's first field is its version. */
+struct control_record control_record_of(enum control_type type, const struct proto_type *t, const void *msg,
+                                        struct arena *a);
 void batches_write_control(const struct batch_place *at, const struct control_record *v, int n,
                            struct arena *a, struct bytes *out);
 

@@ -34,7 +34,7 @@ static void write_control_batch(struct snapshot_writer *w, enum control_type typ
                                 const void *msg, struct bytes *out)
 {
     struct batch_place at = next_batch_place(w);
-    struct control_record r = control_record_of(type, t, 0, msg, &w->arena);
+    struct control_record r = control_record_of(type, t, msg, &w->arena);
 
     batches_write_control(&at, &r, 1, &w->arena, out);
     w->offset++;

@@ -121,7 +121,7 @@ static struct control_record version_record(const struct voters *voters, struct 
         to->host = SLICE(from->endpoint.host);
         to->port = from->endpoint.port;
     }
-    return control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, 0, &r, a);
+    return control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, &r, a);
 }
 
 static struct control_record voters_record(const struct voters *voters, struct arena *a)
@@ -146,7 +146,7 @@ static struct control_record voters_record(const struct voters *voters, struct a
         }
         to++;
     }
-    return control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0, &r, a);
+    return control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, &r, a);
 }
 
 void voters_write_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
@@ -179,7 +179,7 @@ void barrier_write_batch(const struct batch_place *at, int32_t leader, const str
     }
     m.granting_voters.v = m.voters.v; /* the raft library doesn't report who voted */
     m.granting_voters.n = m.voters.n;
-    v = control_record_of(CONTROL_LEADER_CHANGE, &LeaderChangeMessage_type, 0, &m, a);
+    v = control_record_of(CONTROL_LEADER_CHANGE, &LeaderChangeMessage_type, &m, a);
     batches_write_control(at, &v, 1, a, out);
 }
 

@@ -135,9 +135,8 @@ struct batch_checked {
     struct batch_view batch;
     const char *why; /* the response's error message; NULL if the error code is enough */
     int64_t max_timestamp;
-    int64_t max_timestamp_index; /* of the record that has it */
-    bool recompress;             /* the topic requires another codec (recompress.h) */
-    int32_t faults_n;            /* total count; the first BATCH_FAULTS_MAX are in `faults` */
+    bool recompress;  /* the topic requires another codec (recompress.h) */
+    int32_t faults_n; /* total count; the first BATCH_FAULTS_MAX are in `faults` */
     struct batch_fault faults[BATCH_FAULTS_MAX];
 };
 /* Validates the single batch in `bytes` and all its records, and prepares it for log_append(): corrects a wrong max

@@ -340,10 +340,8 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
         timestamp =
             append_time ? v->max_timestamp : (int64_t)((uint64_t)v->base_timestamp + (uint64_t)w.time_delta);
         record_check(r, out, &w, i, timestamp, &wrong_time);
-        if (timestamp > out->max_timestamp) {
+        if (timestamp > out->max_timestamp)
             out->max_timestamp = timestamp;
-            out->max_timestamp_index = i;
-        }
     }
     err = k->p == k->end ? decompress_next_piece(k) : E_OK;
     if (err && err != E_EOF)
@@ -436,7 +434,6 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
     out->why = NULL;
     out->faults_n = 0;
     out->max_timestamp = -1;
-    out->max_timestamp_index = 0;
     err = check_single_batch(rules, bytes, out);
     if (!err)
         err = codec_spend(cache, v->len);
@@ -463,7 +460,6 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
     if (rules->append_time) {
         batch_append_time_set(v, rules->now_ms);
         out->max_timestamp = rules->now_ms;
-        out->max_timestamp_index = v->last_offset_delta;
     } else if (v->max_timestamp != out->max_timestamp || v->attributes & BATCH_APPEND_TIME) {
         batch_max_timestamp_set(v, out->max_timestamp);
     }

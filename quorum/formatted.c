@@ -28,7 +28,7 @@ static void encode_voters_snapshot(int64_t now_ms, const char *listener, const s
 
     proto_defaults(&SnapshotHeaderRecord_type, &head);
     head.last_contained_log_timestamp = now_ms;
-    v[0] = control_record_of(CONTROL_SNAPSHOT_HEADER, &SnapshotHeaderRecord_type, 0, &head, a);
+    v[0] = control_record_of(CONTROL_SNAPSHOT_HEADER, &SnapshotHeaderRecord_type, &head, a);
     batches_write_control(&at, v, 1, a, out);
 
     proto_defaults(&KRaftVersionRecord_type, &version);
@@ -46,13 +46,13 @@ static void encode_voters_snapshot(int64_t now_ms, const char *listener, const s
         to->endpoints.v[0].host = SLICE(f->v[i].host);
         to->endpoints.v[0].port = f->v[i].port;
     }
-    v[0] = control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, 0, &version, a);
-    v[1] = control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0, &record, a);
+    v[0] = control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, &version, a);
+    v[1] = control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, &record, a);
     at.base_offset = 1;
     batches_write_control(&at, v, 2, a, out);
 
     proto_defaults(&SnapshotFooterRecord_type, &foot);
-    v[0] = control_record_of(CONTROL_SNAPSHOT_FOOTER, &SnapshotFooterRecord_type, 0, &foot, a);
+    v[0] = control_record_of(CONTROL_SNAPSHOT_FOOTER, &SnapshotFooterRecord_type, &foot, a);
     at.base_offset = 3;
     batches_write_control(&at, v, 1, a, out);
 }

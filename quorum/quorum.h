@@ -31,7 +31,6 @@ struct quorum_entry {
     struct slice bytes; /* one record batch; it has its base offset and epoch, and gets its stamp */
     int64_t base_offset;
     int64_t last_offset;
-    enum err err;
     void (*done)(struct quorum_entry *e, enum err err); /* E_OK: committed */
 };
 

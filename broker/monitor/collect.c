@@ -723,8 +723,7 @@ static struct collection *collection_new(struct collector *of)
                                   .cluster_id = node->cluster_id,
                                   .image = c->held ? c->held->image : NULL,
                                   .config = c->held ? c->held->config : NULL,
-                                  .serves = config_is_broker(node->config),
-                                  .controls = config_is_controller(node->config)};
+                                  .serves = config_is_broker(node->config)};
     s = share_new(c, control_loop(node->control), "control");
     s->returned = request_loop_shares;
     share_request(s, collect_on_control_loop);

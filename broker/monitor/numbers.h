@@ -59,7 +59,6 @@ struct dir_numbers {
     const char *path;
     bool offline, full, hanging;
     int64_t backlog_bytes, back_pressure_ns;
-    bool known; /* its space could be read */
     int64_t bytes;
     int64_t free;
 };
@@ -117,7 +116,6 @@ struct numbers {
     const char *cluster_id;
     const struct image *image;   /* NULL: the metadata isn't loaded yet */
     bool serves;                 /* it is a broker */
-    bool controls;               /* it is a controller */
     const struct config *config; /* the settings under that image */
     struct quorum_view quorum;
     bool lacks_quorum;    /* see control_lacks_quorum() */

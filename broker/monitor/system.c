@@ -28,7 +28,7 @@ static void run_probe(struct pool_job *job)
     struct io *io = p->of->node->io;
 
     if (p->dir.path)
-        p->dir.known = path_space(io, p->dir.path, &p->dir.free, &p->dir.bytes) == E_OK;
+        (void)!path_space(io, p->dir.path, &p->dir.free, &p->dir.bytes);
     else
         process_read(io, &p->of->process);
 }

@@ -67,7 +67,6 @@ struct published {
 };
 
 struct image_slot {
-    struct node *node;
     struct loop *loop;
     bool serves_requests; /* responses to changes wait until it has adopted them */
     _Atomic(struct published *) newest;

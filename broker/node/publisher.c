@@ -250,7 +250,6 @@ void publisher_add_slot(struct publisher *p, struct image_slot *slot, struct loo
                                         const struct published *))
 {
     *vector_add(p->node->heap, &p->slots) = slot;
-    slot->node = p->node;
     slot->loop = loop;
     slot->serves_requests = serves_requests;
     slot->adopted_offset = -1;

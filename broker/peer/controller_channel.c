@@ -62,7 +62,6 @@ static void read_attempt_response(struct node_call *attempt)
 
     c->out = attempt->out;
     c->program = program_of_peer(has);
-    c->version = attempt->version;
     if (!attempt->err && c->read)
         attempt->err = c->read(c);
 }

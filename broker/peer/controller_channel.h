@@ -45,7 +45,6 @@ struct controller_call {
     enum node_program program; /* of the other node whose controller has responded */
     int failures;              /* attempts that got no response, or NOT_CONTROLLER */
     void *out;
-    int16_t version;
     /* private */
     struct controller_channel *channel;
     struct list link; /* in `waiting` or `sent` */

@@ -14,7 +14,6 @@ struct port_probe {
     uint16_t port;
     int64_t timeout_ms;
     void (*done)(struct port_probe *k);
-    void *arg;
     bool refused; /* the result: the machine responds, and nothing listens on the port */
     /* private */
     struct port_prober *prober;

@@ -468,8 +468,7 @@ int64_t net_budget_used(const struct net_shared *s)
 
 struct net_memory net_memory(const struct net_shared *s)
 {
-    return (struct net_memory){.max = s->budgets.clients.max,
-                               .request_max = budget_request_max(&s->budgets.clients),
+    return (struct net_memory){.request_max = budget_request_max(&s->budgets.clients),
                                .waited_at = atomic_load(&s->waited_at),
                                .exceeded_at = atomic_load(&s->exceeded_at)};
 }

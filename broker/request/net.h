@@ -103,7 +103,6 @@ void net_limits_set(struct net_shared *s, const struct net_limits *limits);
 /* Any thread. */
 int64_t net_budget_used(const struct net_shared *s);
 struct net_memory {
-    int64_t max;         /* the budget for clients' requests */
     int64_t request_max; /* the limit for a single request */
     /* Times of loop_now(); 0: never. */
     int64_t waited_at;   /* a request last had to wait for memory */

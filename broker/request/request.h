@@ -61,7 +61,6 @@ struct request {
     struct list link; /* in the connection's list */
     struct out sent;  /* the response that is being sent */
     bool ended;
-    bool silent;          /* ended by request_end_without_response() */
     int32_t time_left_ms; /* remaining time according to the broker that sent it; 0: unknown */
     int64_t visible_from; /* the metadata offset from which images show this change; 0: all do */
     bool not_controller;  /* the response is NOT_CONTROLLER */

@@ -334,7 +334,7 @@ void request_end_without_response(struct request *r)
     struct net_request *q = container_of(r, struct net_request, r);
 
     ASSERT(!r->ended);
-    r->ended = r->silent = true;
+    r->ended = true;
     if (r->conn && r->throttle_ms > 0)
         q->paused_ms = conn_throttle(r->conn, r->throttle_ms);
     if (r->conn)
@@ -345,7 +345,7 @@ void request_end_without_response(struct request *r)
 void request_abort(struct request *r)
 {
     ASSERT(!r->ended);
-    r->ended = r->silent = true;
+    r->ended = true;
     if (r->conn)
         conn_close(r->conn);
     request_leave(container_of(r, struct net_request, r));

@@ -268,8 +268,8 @@ static enum err initial_state_load(struct server *s)
 {
     struct log_dirs *dirs = &s->log_dirs;
 
-    return initial_state_read(s->node.io, s->node.config, dirs->metadata.path, &s->arena, &s->initial,
-                              dirs->why, sizeof(dirs->why));
+    return initial_state_read(s->node.io, dirs->metadata.path, &s->arena, &s->initial, dirs->why,
+                              sizeof(dirs->why));
 }
 
 /* Reads the certificates, passwords and keytabs of the listeners and of this node's connections to others. They are needed to

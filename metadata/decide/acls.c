@@ -145,7 +145,6 @@ struct deletion {
     struct acl_filter *filters;
     VECTOR(matching) * matches; /* of each filter; the response points to them */
     struct uuid at;             /* the next ACL */
-    bool done;
 };
 
 static struct api_error check_filter(struct ctl_out *o, const struct acl_filter *f)

@@ -9,8 +9,8 @@ static bool is_damage(enum err err)
            err == E_UNSUPPORTED_VERSION || err == E_NOMEM;
 }
 
-enum err initial_state_read(struct io *io, const struct config *c, const char *dir, struct arena *a,
-                            struct initial_state *out, char *why, size_t why_size)
+enum err initial_state_read(struct io *io, const char *dir, struct arena *a, struct initial_state *out,
+                            char *why, size_t why_size)
 {
     const char *file =
         METADATA_TOPIC "-0/00000000000000000000-0000000000.checkpoint, which `weir format` wrote to name the "

@@ -1,7 +1,6 @@
 /* What `weir format` has written for a new cluster. All of it is ignored as soon as the metadata log has records.
  * Loop: a DISK loop. */
 #pragma once
-#include "config/config.h"
 #include "metadata/controller.h"
 #include "quorum/formatted.h"
 
@@ -12,5 +11,5 @@ struct initial_state {
 };
 
 /* dir: metadata.log.dir. The users are allocated from the arena. After an error, `why` has the message for the operator. */
-enum err initial_state_read(struct io *io, const struct config *c, const char *dir, struct arena *a,
-                            struct initial_state *out, char *why, size_t why_size);
+enum err initial_state_read(struct io *io, const char *dir, struct arena *a, struct initial_state *out,
+                            char *why, size_t why_size);

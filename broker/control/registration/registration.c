@@ -35,7 +35,7 @@ struct registration {
     struct control_call call; /* the session's request; one at a time */
     struct arena arena;
     struct controller_registration controller_registration;
-    bool begun, is_broker;
+    bool begun;
     bool only_broker;
     bool awaits_old_session; /* the last registration was refused as a duplicate */
     bool stopped;

@@ -32,7 +32,6 @@ struct observer_fetch {
     int32_t wait_ms;
     size_t max_bytes;
     void (*done)(struct observer_fetch *f);
-    void *arg;
     /* The response. err: E_FENCED_LEADER_EPOCH, E_UNKNOWN_LEADER_EPOCH, E_NOT_LEADER_OR_FOLLOWER (this node
      * isn't a voter, or its log has failed), E_OFFSET_OUT_OF_RANGE (this node leads and its log ends
      * earlier), E_KAFKA_STORAGE_ERROR. */

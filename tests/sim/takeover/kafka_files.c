@@ -36,7 +36,7 @@ static struct control_record version_record(const struct kafka_controller *c)
     struct KRaftVersionRecord *r = proto_new(&KRaftVersionRecord_type, arena_of(c), 1);
 
     r->kraft_version = 1;
-    return control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, 0, r, arena_of(c));
+    return control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, r, arena_of(c));
 }
 
 /* The order of the voters is that of a hash table, so it depends on the writer. */
@@ -62,7 +62,7 @@ static struct control_record voters_record(const struct kafka_controller *c, uin
         v->endpoints.v[0].port = WEIR_NODE_CONTROL_PORT;
         v++;
     }
-    return control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0, r, a);
+    return control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, r, a);
 }
 
 static void append_batch(struct kafka_controller *c, struct bytes *batch)
@@ -97,7 +97,7 @@ void kafka_append_leader_change(struct kafka_controller *c, uint32_t votes)
         if (votes >> id & 1)
             m->granting_voters.v[m->granting_voters.n++].voter_id = id;
     }
-    v[0] = control_record_of(CONTROL_LEADER_CHANGE, &LeaderChangeMessage_type, 0, m, a);
+    v[0] = control_record_of(CONTROL_LEADER_CHANGE, &LeaderChangeMessage_type, m, a);
     append_control(c, v, c->kafka->tree->is_dynamic && c->log.last->end == 0 ? 3 : 1);
 }
 
@@ -180,14 +180,14 @@ void kafka_write_snapshot(struct kafka_controller *c, struct tree_batch *last)
     struct arena a;
 
     arena_init(&a, out.heap, SIZE_MAX);
-    v[0] = control_record_of(CONTROL_SNAPSHOT_HEADER, &SnapshotHeaderRecord_type, 0, &header, &a);
+    v[0] = control_record_of(CONTROL_SNAPSHOT_HEADER, &SnapshotHeaderRecord_type, &header, &a);
     batches_write_control(&at, v, n, &a, &out);
     at.base_offset += n;
     collect_records(last, &a, &records);
     if (records.n > 0)
         write_records(c, &at, records.v, records.n, &out);
     at.base_offset += records.n;
-    v[0] = control_record_of(CONTROL_SNAPSHOT_FOOTER, &SnapshotFooterRecord_type, 0, &footer, &a);
+    v[0] = control_record_of(CONTROL_SNAPSHOT_FOOTER, &SnapshotFooterRecord_type, &footer, &a);
     batches_write_control(&at, v, 1, &a, &out);
     put_file(c, log_tree_snapshot_path(&a, METADATA_LOG, last->end, last->epoch), &out);
     arena_drop(&a);

@@ -228,7 +228,7 @@ TEST(kafka_metadata, a_quorum_may_have_nine_voters)
     ctl_world_start(&w);
     for (int i = 0; i < 9; i++)
         nine[i].voter_id = i;
-    record = control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0, &r, &w.arena);
+    record = control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, &r, &w.arena);
     CHECK_OK(voters_read_kafka(&batch, &w.arena, &voters));
     CHECK(voters.n == VOTERS_MAX && voters.is_partial);
     ctl_world_stop(&w);

@@ -124,7 +124,7 @@ TEST_EACH(batch, timestamps_are_set, codecs)
     patch(&t, 35, 5, 8);
     CHECK_OK(check(&t));
     CHECK_OK(batch_view(bytes_slice(&t.b), &v));
-    CHECK(v.max_timestamp == NOW + 6 && batch_crc_ok(&v) && t.out.max_timestamp_index == 6);
+    CHECK(v.max_timestamp == NOW + 6 && batch_crc_ok(&v));
     t.rules.append_time = true;
     t.rules.now_ms = NOW + 99;
     CHECK_OK(check(&t));

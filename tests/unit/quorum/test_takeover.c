@@ -132,7 +132,7 @@ static void append_kafka_voters(struct vworld *w, int64_t offset, int n)
     bytes_init(&log, heap);
     for (int i = 0; i < n; i++)
         voters[i].voter_id = i + 1;
-    record = control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0,
+    record = control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type,
                                &(struct VotersRecord){.voters = {.v = voters, .n = n}}, &a);
     batches_write_control(&(struct batch_place){.base_offset = offset, .epoch = 70}, &record, 1, &a, &log);
     CHECK_OK(

@@ -7,7 +7,8 @@ bool partition_is_moving(const struct image_partition *p)
     return p->n_adding > 0 || p->n_removing > 0;
 }
 
-bool partition_is_under_replicated(const struct image_partition *p)
+/* True if a replica is out of sync. Replicas that a move is adding don't count. */
+static bool partition_is_under_replicated(const struct image_partition *p)
 {
     return is_under_replicated(p->n_isr, p->n_replicas, p->n_adding);
 }
@@ -70,7 +71,7 @@ struct cluster_counts cluster_count(const struct image *image)
     return c;
 }
 
-int64_t health_fenced_since(const struct health *h, int32_t broker)
+static int64_t health_fenced_since(const struct health *h, int32_t broker)
 {
     for (int i = 0; i < h->n_fenced; i++)
         if (h->fenced[i].broker == broker)

@@ -10,8 +10,6 @@ struct cluster_counts {
 };
 struct cluster_counts cluster_count(const struct image *image); /* NULL: all zero */
 bool partition_is_moving(const struct image_partition *p);
-/* True if a replica is out of sync. Replicas that a move is adding don't count. */
-bool partition_is_under_replicated(const struct image_partition *p);
 /* True if this process of the broker is unfenced, and its replicas are in their ISRs. Partitions without a leader don't count, because
  * they may wait for a broker that is started only after this one. Nor do replicas that a move is adding: no write needs them yet. */
 bool broker_is_caught_up(const struct image *image, int32_t broker, struct uuid incarnation);
@@ -29,4 +27,3 @@ struct health {
     int n_fenced;
 };
 void health_update(struct health *h, const struct image *image, int64_t now_ms);
-int64_t health_fenced_since(const struct health *h, int32_t broker);

@@ -123,8 +123,3 @@ bool directories_recorded(const struct image *i);
 /* The directory of a new replica: known if the broker has only one; else DIR_UNASSIGNED until the broker reports it. */
 struct uuid directory_for_new_replica(const struct image *tip, int32_t broker);
 bool directory_is_online(const struct image_broker *b, struct uuid dir);
-
-/* Returns a topic's setting from the first source that has it: the topic, this node's dynamic settings, the default of all brokers,
- * this node's static settings, Kafka's default. */
-struct slice topic_setting(const struct image *tip, const struct ctl_rules *rules, struct slice topic,
-                           const char *name);

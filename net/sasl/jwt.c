@@ -133,7 +133,8 @@ bool jwt_keys_need_refresh(const struct jwt_keys *k)
     return atomic_load(&k->missed);
 }
 
-bool jwt_keys_are_fetched(const char *url)
+/* True: the keys come from an http: or https: URL, and jwt_check() is given the newest ones. */
+static bool jwt_keys_are_fetched(const char *url)
 {
     return url && strncasecmp(url, "http", 4) == 0;
 }

@@ -23,9 +23,6 @@ void jwt_keys_drop(struct jwt_keys *k); /* NULL is fine */
 /* True if none of them verified some token, so there may be newer keys. */
 bool jwt_keys_need_refresh(const struct jwt_keys *k);
 
-/* True: the keys come from an http: or https: URL, and jwt_check() is given the newest ones. */
-bool jwt_keys_are_fetched(const char *url);
-
 /* keys: a JSON Web Key Set, unless they are fetched. Settings: sasl.oauthbearer.*. E_INVALID_CONFIG: no key in it can be
  * used. */
 enum err jwt_rules_new(struct heap *h, struct slice keys, const struct security_settings *settings, char *why,

@@ -3,7 +3,6 @@
  * Only the leader knows the progress. So brokers forward the request to it, and it responds after a majority has
  * confirmed that it still leads. On the controller listener, a node that isn't the leader returns
  * NOT_LEADER_OR_FOLLOWER, as in Kafka. The observers in the response are those that fetch from the leader. */
-#include "broker/api/nodes/describe_quorum.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
@@ -156,7 +155,8 @@ static void add_nodes(const struct image *tip, const struct node *node, const st
     }
 }
 
-void decide_describe_quorum(const struct image *tip, const void *in, void *response, struct ctl_out *o)
+/* in: a DescribeQuorumRequest that describe_quorum() made. */
+static void decide_describe_quorum(const struct image *tip, const void *in, void *response, struct ctl_out *o)
 {
     const struct describe *d = container_of(in, const struct describe, in);
     const struct quorum_view v = control_quorum_view(d->call.node->control);

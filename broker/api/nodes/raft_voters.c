@@ -12,7 +12,6 @@
  *
  * UpdateRaftVoter only sends the leader a voter's new address. Addresses go to voters/raft_transport.h, because
  * the quorum doesn't know them. */
-#include "broker/api/nodes/raft_voters.h"
 #include "base/check.h"
 #include "base/text.h"
 #include "broker/api/cluster.h"
@@ -247,12 +246,12 @@ static void remove_voter_on_leader(struct control_call *call)
 }
 
 /* Writes no records: add_voter_on_leader() makes the change through the quorum. */
-void decide_add_voter(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+static void decide_add_voter(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
 }
 
 /* Writes no records: remove_voter_on_leader() makes the change through the quorum. */
-void decide_remove_voter(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+static void decide_remove_voter(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
 }
 

@@ -19,7 +19,9 @@ struct transport_peer *transport_peer_find(const struct raft_transport *l, int32
     return NULL;
 }
 
-void raft_backoff_init(const struct raft_transport *l, struct backoff *b, void (*retry)(struct timer *timer))
+/* Initializes a back-off from controller.quorum.retry.backoff.ms. */
+static void raft_backoff_init(const struct raft_transport *l, struct backoff *b,
+                              void (*retry)(struct timer *timer))
 {
     int64_t ms = config_int(l->node->config, C_controller_quorum_retry_backoff_ms);
 

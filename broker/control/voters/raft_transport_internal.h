@@ -104,8 +104,6 @@ void known_controllers_learn(struct raft_transport *l, const struct RaftHelloRes
                              struct slice host);
 void known_controllers_fill(const struct raft_transport *l, struct arena *a, struct RaftHelloResponse *out);
 void raft_hello_fill(const struct raft_transport *l, int32_t node, struct RaftHelloRequest *out);
-/* Initializes a back-off from controller.quorum.retry.backoff.ms. */
-void raft_backoff_init(const struct raft_transport *l, struct backoff *b, void (*retry)(struct timer *timer));
 /* Searches for the addresses of voters that aren't connected. Call it after each change of the connections. */
 void controller_search_schedule(struct raft_transport *l);
 void controller_search_init(struct raft_transport *l);

@@ -403,7 +403,6 @@ bool consumer_partition_is_held(const struct modern_group *mg, const struct assi
 bool topic_names_has(const struct names *names, struct slice name);
 bool topic_names_same(const struct names *a, const struct names *b);
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n);
-size_t topic_names_size(const struct names *names);                                 /* of a copy */
 struct names topic_names_copy(struct heap *heap, const struct slice *v, int32_t n); /* one block; sorted */
 /* The result may be x or y itself. */
 struct names topic_names_union(struct arena *a, const struct names *x, const struct names *y);

@@ -17,7 +17,7 @@ bool topic_names_has(const struct names *names, struct slice name)
     return names->n > 0 && bsearch(&name, names->v, (size_t)names->n, sizeof(name), compare_slices) != NULL;
 }
 
-size_t topic_names_size(const struct names *names)
+static size_t topic_names_size(const struct names *names)
 {
     size_t size = (size_t)names->n * sizeof(names->v[0]);
 

@@ -116,6 +116,8 @@ static int on_head_complete(http_parser *p)
     if (p->http_major != 1 || !slice_is(slice_head(request->path, 1), "/") ||
         (coding.p && !slice_is_caseless(coding, "chunked")))
         return FAIL;
+    if (http_count_headers(request, "Host") > 1) /* a proxy may have read the other one (RFC 9112, 3.2) */
+        return FAIL;
     p->upgrade = false; /* a client that offers HTTP/2 goes on with HTTP/1.1 */
     r->framing.is_http_1_1 = p->http_minor > 0;
     r->framing.keep_alive = r->framing.is_http_1_1 && http_should_keep_alive(p);

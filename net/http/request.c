@@ -1,14 +1,31 @@
 #include "net/http/request.h"
 #include "base/text.h"
 
-struct slice http_header(const struct http_request *r, const char *name)
+/* Takes lines off `rest`, up to the next header of that name, and returns its value. */
+static struct slice take_header(struct slice *rest, const char *name)
 {
-    struct slice rest = r->headers, value, key;
+    struct slice value, key;
 
-    while (slice_cut(&rest, '\n', &value))
+    while (slice_cut(rest, '\n', &value))
         if (slice_cut(&value, ':', &key) && value.p && slice_is_caseless(key, name))
             return slice_trim(value);
     return SLICE_NULL;
+}
+
+struct slice http_header(const struct http_request *r, const char *name)
+{
+    struct slice rest = r->headers;
+
+    return take_header(&rest, name);
+}
+
+int http_count_headers(const struct http_request *r, const char *name)
+{
+    int n = 0;
+
+    for (struct slice rest = r->headers; take_header(&rest, name).p;)
+        n++;
+    return n;
 }
 
 struct slice http_host(const struct http_request *r)

@@ -16,6 +16,7 @@ struct http_request {
 };
 
 struct slice http_header(const struct http_request *r, const char *name); /* null: there is none */
+int http_count_headers(const struct http_request *r, const char *name);
 /* The header Host, without the port and without brackets. Null: there is none. */
 struct slice http_host(const struct http_request *r);
 /* The decoded value of a parameter in the query. Null: there is no such parameter. */

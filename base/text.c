@@ -92,3 +92,15 @@ int slice_edit_distance(struct slice a, struct slice b)
     }
     return row[b.len];
 }
+
+int hex_digit(uint8_t c)
+{
+    return c >= '0' && c <= '9'                     ? c - '0'
+           : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
+                                                    : -1;
+}
+
+bool slice_starts_with(struct slice s, const char *prefix)
+{
+    return slice_is(slice_head(s, strlen(prefix)), prefix);
+}

@@ -8,10 +8,12 @@ bool slice_cut(struct slice *rest, uint8_t at, struct slice *head);
 struct slice slice_head(struct slice s, size_t max); /* its first bytes, at most `max` */
 bool slice_is(struct slice s, const char *text);
 bool slice_is_caseless(struct slice s, const char *text);
+bool slice_starts_with(struct slice s, const char *prefix);
 bool slice_is_true(struct slice s); /* "true" in any case, with or without blanks around it */
 /* True if a shell takes the text as one word without quotes, and a command doesn't take it as a flag. */
 bool slice_is_shell_word(struct slice s);
 /* Decimal digits, with or without a sign. */
 bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out);
+int hex_digit(uint8_t c); /* its value; -1: it is no such digit */
 /* How many letters have to be inserted, deleted or replaced. INT32_MAX if a text is longer than a topic's name can be. */
 int slice_edit_distance(struct slice a, struct slice b);

@@ -74,11 +74,6 @@ static void link_fail(struct tls_link *l, enum err why)
     l->why = why;
 }
 
-static size_t part_len(const struct part *p)
-{
-    return p->file ? p->len : p->mem.len;
-}
-
 static void on_file_prefetched(struct msg *msg)
 {
     struct tls_link *l = container_of(msg, struct tls_link, job.call);

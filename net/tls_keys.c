@@ -7,6 +7,7 @@
  *
  * The bytes may be hostile. The limits below bound the memory and the time that a store takes. */
 #include "base/check.h"
+#include "base/text.h"
 #include "net/tls_internal.h"
 #include "proto/bigend.h"
 #include <openssl/err.h>
@@ -591,18 +592,13 @@ static void pkcs12_read(struct store *s, struct slice der)
 
 /* ---- Any format ---- */
 
-static bool starts_with(struct slice s, const char *magic)
-{
-    return s.len >= strlen(magic) && memcmp(s.p, magic, strlen(magic)) == 0;
-}
-
 static void store_read(struct store *s, struct slice file)
 {
     if (file.len > STORE_BYTES_MAX)
         reject(s, "it is too large for a store of keys or certificates");
-    else if (starts_with(file, JKS_MAGIC))
+    else if (slice_starts_with(file, JKS_MAGIC))
         jks_read(s, file);
-    else if (starts_with(file, JCEKS_MAGIC))
+    else if (slice_starts_with(file, JCEKS_MAGIC))
         reject(s,
                "it is a JCEKS file; convert it: keytool -importkeystore -srckeystore OLD -srcstoretype JCEKS "
                "-destkeystore NEW.p12 -deststoretype PKCS12");

@@ -1,4 +1,5 @@
 #include "base/linux/io_uv_internal.h"
+#include "base/text.h"
 #include <errno.h>
 #include <limits.h>
 #include <malloc.h>
@@ -294,11 +295,6 @@ void io_random(struct io *io, void *to, size_t len)
     }
 }
 
-static int hex_digit(int c)
-{
-    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* If the kernel provides no boot id, each start counts as a new boot. */
 void io_boot_id(struct io *io, uint8_t id[16])
 {
@@ -307,7 +303,7 @@ void io_boot_id(struct io *io, uint8_t id[16])
 
     memset(id, 0, 16);
     while (f && n < 32 && (c = getc(f)) != EOF)
-        if ((digit = hex_digit(c)) >= 0)
+        if ((digit = hex_digit((uint8_t)c)) >= 0)
             id[n / 2] = (uint8_t)(id[n / 2] << 4 | digit), n++;
     if (f)
         (void)fclose(f);

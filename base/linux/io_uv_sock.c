@@ -250,11 +250,6 @@ static void on_event(uv_poll_t *poll, int status, int events)
     step_end(c->loop, (const void *)handle_poll_events);
 }
 
-static size_t part_len(const struct part *p)
-{
-    return p->file ? p->len : p->mem.len;
-}
-
 /* Removes completely sent outputs from the queue and calls their done(), which may send more or close the socket. */
 static void complete_sent_outputs(struct conn *c)
 {

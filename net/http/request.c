@@ -37,13 +37,6 @@ struct slice http_host(const struct http_request *r)
     return stop ? slice_of(host.p + brackets, (size_t)(stop - host.p) - brackets) : host;
 }
 
-static int hex_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9'                     ? c - '0'
-           : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
-                                                    : -1;
-}
-
 /* As in browsers, a '%' without two hexadecimal digits stands for itself. */
 static struct slice query_decode(struct slice text, struct arena *a)
 {

@@ -38,11 +38,6 @@ static const char *text_after(const char *text, const char *words)
     return found ? found + strlen(words) : NULL;
 }
 
-static bool starts_with(const char *text, const char *start)
-{
-    return strncmp(text, start, strlen(start)) == 0;
-}
-
 /* Reads "PROTOCOL://HOST:PORT/ID: ", which lacks the protocol if that is PLAINTEXT. Returns the rest of the line, or NULL. */
 static const char *parse_broker_name(const char *line, struct connect_error *out)
 {
@@ -82,8 +77,9 @@ static struct connect_facts read_facts(const char *line, const char *text, bool 
         .err = err,
         .tls_fault = TLS_FAULT_OTHER,
         .resolving = err == E_NOENT,
-        .uses_tls = starts_with(line, "ssl://") || starts_with(line, "sasl_ssl://"),
-        .logs_in = starts_with(line, "sasl_ssl://") || starts_with(line, "sasl_plaintext://"),
+        .uses_tls = slice_starts_with(SLICE(line), "ssl://") || slice_starts_with(SLICE(line), "sasl_ssl://"),
+        .logs_in = slice_starts_with(SLICE(line), "sasl_ssl://") ||
+                   slice_starts_with(SLICE(line), "sasl_plaintext://"),
         .first_contact = first_contact,
         .has_versions = !strstr(text, "in state APIVERSION_QUERY"),
         .got_tls_alert = strstr(text, "Invalid response size 3525") != NULL, /* an alert begins with 0x1503 */

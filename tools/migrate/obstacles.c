@@ -1,4 +1,5 @@
 #include "tools/migrate/obstacles.h"
+#include "base/text.h"
 #include "cluster/roll.h"
 #include "config/rows.h"
 #include "metadata/features.h"
@@ -77,11 +78,6 @@ static struct subject of_topic(struct obstacles *o, struct slice name)
     return (struct subject){"topic", arena_str(o->arena, name)};
 }
 
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* ---- one setting ---- */
 
 struct setting {
@@ -116,7 +112,7 @@ static void check_unused_setting(struct obstacles *o, const struct setting *s)
     const struct config_row *row = row_of(s);
     const struct subject setting = {"setting", s->name};
 
-    if (!row && !starts_with(s->name, PROVIDERS_PREFIX))
+    if (!row && !slice_starts_with(SLICE(s->name), PROVIDERS_PREFIX))
         obstacle_add(
             o, OBSTACLE_WARNING, setting,
             "They may belong to a plug-in, or to an older Kafka. Make sure that you can do without them.",
@@ -156,8 +152,9 @@ static void check_refused_setting(struct obstacles *o, const struct setting *s)
                      "%s is set dynamically, but weir reads it only from server.properties", s->name);
     else if (v.outcome == SETTING_REFUSED)
         obstacle_add(o, OBSTACLE_BLOCKER, s->owner,
-                     starts_with(s->name, "remote.") ? TIERED_ADVICE : removal_advice(o->arena, s), "%s: %s",
-                     s->name, row->refused);
+                     slice_starts_with(SLICE(s->name), "remote.") ? TIERED_ADVICE
+                                                                  : removal_advice(o->arena, s),
+                     "%s: %s", s->name, row->refused);
     else if (v.outcome == SETTING_INVALID && !config_has_reference(s->value))
         obstacle_add(o, OBSTACLE_BLOCKER, s->owner, removal_advice(o->arena, s),
                      "weir doesn't accept the value of %s: %s", s->name, v.why);
@@ -300,7 +297,7 @@ static void check_node_settings(struct obstacles *o, const struct migration_node
             continue;
         *vector_add(o->arena, &given) =
             (struct property){.name = s.name, .value = arena_str(o->arena, s.value)};
-        has_providers |= starts_with(s.name, PROVIDERS_PREFIX);
+        has_providers |= slice_starts_with(SLICE(s.name), PROVIDERS_PREFIX);
         has_hidden |= c->is_sensitive && s.source != CONFIG_FROM_FILE;
         check_unused_setting(o, &s);
         check_refused_setting(o, &s);
@@ -345,7 +342,7 @@ void obstacles_of_jvm(struct obstacles *o, const char *const *words, int n, cons
         if (jaas_file_path(words[i], o->arena))
             theirs = jaas_file_path(words[i], o->arena);
         for (size_t k = 0; k < sizeof(flags) / sizeof(flags[0]); k++)
-            if (starts_with(words[i], flags[k].prefix))
+            if (slice_starts_with(SLICE(words[i]), flags[k].prefix))
                 obstacle_add(o, OBSTACLE_WARNING, NO_SUBJECT, flags[k].next,
                              "Kafka runs with %s, which weir won't get", flags[k].prefix);
     }

@@ -80,13 +80,13 @@ struct received partition_received(const struct partition *p)
     return p->commit.received;
 }
 
-enum err partition_delete_records(struct partitions *ps, struct partition *p, int64_t offset)
+enum err partition_delete_local_records(struct partition *p, int64_t offset)
 {
-    enum err err = records_delete_before(p, offset);
+    enum err err = store_delete_records(p->all->store, p->open, offset);
 
     if (!err)
         partition_note_deleted(p, offset);
-    isr_release_witnesses(ps, p); /* one that is down would keep the records */
+    isr_release_witnesses(p->all, p); /* one that is down would keep the records */
     return err;
 }
 

@@ -104,8 +104,8 @@ bool partition_floods_disk(const struct partition *p); /* see write_back_is_floo
 void partition_flush(struct partitions *ps, struct partition *p, struct msg *call);
 /* True if log.durable was just set, and records below the high watermark aren't on disk yet. */
 bool partition_awaits_first_flush(const struct partition *p);
-/* Deletes the records before `offset`. E_OFFSET_OUT_OF_RANGE: it is above the high watermark. */
-enum err partition_delete_records(struct partitions *ps, struct partition *p, int64_t offset);
+/* Deletes the records before `offset`, in all sources. E_OFFSET_OUT_OF_RANGE: it is above the high watermark. */
+enum err partition_delete_records(struct partition *p, int64_t offset);
 
 /* The totals that producers and coordinators have appended while this process led the partition. */
 struct received {

@@ -208,6 +208,8 @@ void followed_epoch_store(struct partitions *ps, struct partition *p, struct msg
 void followed_epoch_check_leader(struct partitions *ps, struct partition *p);
 
 /* commit.c */
+/* Other sources keep their records. Only a client's request may delete those, and no replica's start. */
+enum err partition_delete_local_records(struct partition *p, int64_t offset);
 /* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */
 void partition_advance_hw(struct partitions *ps, struct partition *p);
 /* Notifies waiting requests and fetches. */
@@ -215,7 +217,6 @@ void partition_hw_rose(struct partitions *ps, struct partition *p);
 
 /* records.c */
 void records_init(struct partitions *ps);
-enum err records_delete_before(struct partition *p, int64_t offset); /* in all sources */
 
 /* waits.c */
 void waits_init(struct partitions *ps);

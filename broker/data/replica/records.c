@@ -43,7 +43,7 @@ int64_t partition_start(const struct partition *p)
 }
 
 /* The oldest records go first, so an error leaves no gap. */
-enum err records_delete_before(struct partition *p, int64_t offset)
+enum err partition_delete_records(struct partition *p, int64_t offset)
 {
     enum err err = offset > p->rep.hw ? E_OFFSET_OUT_OF_RANGE : E_OK;
 

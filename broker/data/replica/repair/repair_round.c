@@ -266,7 +266,7 @@ static bool delete_as_others_have(struct repair_round *r, struct partition *p)
 {
     const int64_t end = repair_find_deleted_end(&r->repair);
 
-    if (end <= r->wanted || partition_delete_records(r->ps, p, end))
+    if (end <= r->wanted || partition_delete_local_records(p, end))
         return false;
     TRACE(r->ps->io, damage_deleted, log_name(p->log), (long long)end);
     r->result.has_progressed = true;

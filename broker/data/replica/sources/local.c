@@ -40,14 +40,9 @@ static void note_in_log(const struct partition *p, const struct log_range *range
     log_note_bad_batch(p->log, range);
 }
 
-static enum err delete_from_log(struct partition *p, int64_t offset)
-{
-    return store_delete_records(p->all->store, p->open, offset);
-}
-
 const struct record_source local_source = {.start = partition_local_start,
                                            .find = find_in_log,
                                            .walk = walk_log,
                                            .search = search_log,
                                            .note_bad_batch = note_in_log,
-                                           .delete_before = delete_from_log};
+                                           .delete_before = partition_delete_local_records};

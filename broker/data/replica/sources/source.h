@@ -19,7 +19,8 @@ struct record_source {
                      struct log_range *cold);
     enum err (*search)(const struct partition *p, struct log_search *s);
     void (*note_bad_batch)(const struct partition *p, const struct log_range *range);
-    /* DeleteRecords, on the leader. The offset may be below its start, and isn't above the high watermark. */
+    /* DeleteRecords, on the leader. The offset may be below its start, and isn't above the high watermark.
+     * The request waits until start() has risen on the followers too, so the source has to tell them. */
     enum err (*delete_before)(struct partition *p, int64_t offset);
 };
 

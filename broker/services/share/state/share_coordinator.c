@@ -21,7 +21,7 @@ static void run_log_task(struct coordinator *c, const void *task)
                  ? 0
                  : share_states_prune(c->core, c->end, synced < partition_hw(p) ? synced : partition_hw(p));
     if (offset > partition_start(p))
-        (void)partition_delete_records(ps, p, offset); /* after an error, the next pruning deletes them */
+        (void)partition_delete_records(p, offset); /* after an error, the next pruning deletes them */
     else if (synced < c->end)
         partition_flush(ps, p, NULL);
 }

@@ -78,18 +78,16 @@ static void explain_settings(struct tool *t, const char *word)
         tool_fail(t, "no setting has \"%s\" in its name; `weir settings` lists all", word);
 }
 
-/* The file needn't have all that a node needs, and no default applies. */
+/* The file needn't have all that a node needs, and no default applies. A script reads the value, so no byte is escaped. */
 static void print_value_in_file(struct tool *t, const char *name, const char *path)
 {
     struct properties file;
 
     if (!tool_read_properties(t, path, &file))
         return;
-    const char *value = properties_get(&file, name);
-    row_begin(&t->rows, NULL);
-    row_text(&t->rows, "value", value ? slice_trim(SLICE(value)) : SLICE_NULL);
-    row_print(&t->rows, "{value}\n");
-    row_end(&t->rows);
+    const char *text = properties_get(&file, name);
+    const struct slice value = slice_trim(SLICE(text ? text : ""));
+    bytes_printf(rows_text_buffer(&t->rows), "%.*s\n", (int)value.len, (const char *)value.p);
 }
 
 void cmd_settings(struct tool *t)

@@ -6,7 +6,7 @@ enum { IPV4_AT = 12 };
 
 static const uint8_t mapped[IPV4_AT] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
-static bool is_v4(const uint8_t ip[IP_BYTES])
+bool ip_is_v4(const uint8_t ip[IP_BYTES])
 {
     return memcmp(ip, mapped, sizeof(mapped)) == 0;
 }
@@ -15,7 +15,7 @@ void ip_text(const uint8_t ip[IP_BYTES], char to[IP_TEXT_MAX])
 {
     int n = 0;
 
-    if (is_v4(ip)) {
+    if (ip_is_v4(ip)) {
         (void)snprintf(to, IP_TEXT_MAX, "%d.%d.%d.%d", ip[12], ip[13], ip[14], ip[15]);
         return;
     }
@@ -80,7 +80,7 @@ bool ip_is_loopback(const uint8_t ip[IP_BYTES])
 {
     static const uint8_t v6[IP_BYTES] = {[15] = 1};
 
-    return memcmp(ip, v6, sizeof(v6)) == 0 || (is_v4(ip) && ip[12] == 127);
+    return memcmp(ip, v6, sizeof(v6)) == 0 || (ip_is_v4(ip) && ip[12] == 127);
 }
 
 bool ip_range_parse(struct slice text, struct ip_range *out)
@@ -94,7 +94,7 @@ bool ip_range_parse(struct slice text, struct ip_range *out)
         return false;
     if (slash && (!read_number(text, &at, &bits) || at != text.len))
         return false;
-    if (slash && is_v4(out->ip)) {
+    if (slash && ip_is_v4(out->ip)) {
         if (memchr(address.p, ':', address.len))
             return false;
         bits += 8 * IPV4_AT;
@@ -107,6 +107,6 @@ bool ip_range_has(const struct ip_range *range, const uint8_t ip[IP_BYTES])
 {
     size_t bytes = range->bits / 8, bits = range->bits % 8;
 
-    return is_v4(range->ip) == is_v4(ip) && memcmp(range->ip, ip, bytes) == 0 &&
+    return ip_is_v4(range->ip) == ip_is_v4(ip) && memcmp(range->ip, ip, bytes) == 0 &&
            (bits == 0 || (range->ip[bytes] ^ ip[bytes]) >> (8 - bits) == 0);
 }

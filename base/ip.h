@@ -8,6 +8,7 @@ enum { IP_BYTES = 16, IP_TEXT_MAX = 40 };
 void ip_text(const uint8_t ip[IP_BYTES], char to[IP_TEXT_MAX]);
 /* Accepts every usual notation. Returns false if `text` isn't an IP address. */
 bool ip_parse(struct slice text, uint8_t ip[IP_BYTES]);
+bool ip_is_v4(const uint8_t ip[IP_BYTES]);
 bool ip_is_loopback(const uint8_t ip[IP_BYTES]); /* 127.0.0.0/8 or ::1 */
 
 /* The addresses that begin with the first `bits` bits of `ip`. */

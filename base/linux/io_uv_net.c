@@ -1,6 +1,7 @@
 /* Listening sockets on Linux: they accept connections, which io_uv_sock.c then reads and writes. Also here:
  * converting addresses, and how a NET loop waits in libuv. */
 #include "base/linux/io_uv_net.h"
+#include "base/ip.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
@@ -89,17 +90,10 @@ void net_close_all(struct loop *loop)
     conns_close_all(loop);
 }
 
-static bool is_v4(const struct addr *a)
-{
-    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
-
-    return memcmp(a->ip, mapped, sizeof(mapped)) == 0;
-}
-
 socklen_t addr_to_native(const struct addr *a, struct sockaddr_storage *to)
 {
     memset(to, 0, sizeof(*to));
-    if (is_v4(a)) {
+    if (ip_is_v4(a->ip)) {
         struct sockaddr_in *in = (void *)to;
         in->sin_family = AF_INET;
         in->sin_port = htons(a->port);

@@ -1,4 +1,5 @@
 #include "broker/control/controller/forward.h"
+#include "base/ip.h"
 #include "broker/peer/leader_apis.h"
 #include "broker/request/net.h"
 #include "proto/bigend.h"
@@ -24,13 +25,6 @@ bool forward_version_known(const struct control_call *call)
 }
 
 /* ---- Envelope ---- */
-
-static bool is_ipv4(const struct addr *a)
-{
-    static const uint8_t mapped[IPV4_AT] = {[10] = 0xff, [11] = 0xff};
-
-    return memcmp(a->ip, mapped, sizeof(mapped)) == 0;
-}
 
 /* Encodes the principal as Kafka's brokers do: the version, then the message. */
 static enum err principal_write(const struct principal *p, struct bytes *out)
@@ -70,7 +64,7 @@ static enum err envelope_make(struct controller_call *forwarded)
     }
     if (!err)
         in->request_principal = arena_copy(call->arena, bytes_slice(&b));
-    in->client_host_address = is_ipv4(&call->peer)
+    in->client_host_address = ip_is_v4(call->peer.ip)
                                   ? slice_of(call->peer.ip + IPV4_AT, sizeof(call->peer.ip) - IPV4_AT)
                                   : slice_of(call->peer.ip, sizeof(call->peer.ip));
     forwarded->in = in;

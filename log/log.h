@@ -5,7 +5,7 @@
  * Memory: an idle log uses a few hundred bytes and no descriptor. log_append() borrows its bytes for the
  *         call; log_read() returns a reference to a file and copies nothing.
  * Order:  offsets rise; an append is all or nothing to readers in this process.
- * Always: start <= end; recovered <= synced <= end; after an I/O error, every log of that directory
+ * Always: start <= end; recovered <= synced <= end; a log that is offline (log_has_failed())
  *         returns E_KAFKA_STORAGE_ERROR. On a full disk appends return E_FULL until there is space, and no data is lost.
  *         Reading damaged data returns E_CORRUPT_MESSAGE. All other data stays readable, but see log_limits.aborted.
  */

@@ -264,8 +264,8 @@ bool is_kafka_voters_batch(const struct batch_content *c, struct arena *a)
 
 enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struct voters *out)
 {
-    struct voters found = {.kraft_version = 1,
-                           .written_by_kafka = true}; /* only that version has the record */
+    /* Only kraft.version 1 has this record. */
+    struct voters found = {.kraft_version = 1, .written_by_kafka = true};
     struct VotersRecord r;
     int at = c->n - 1;
 

@@ -9,7 +9,7 @@
  *   quorum    DISK loop: writes and reads the metadata log                 (quorum/storage.h)
  *   monitor   NET loop: the status page and /metrics                       (monitor/)
  *   pool      DISK loops, started on demand: everything that may block or takes long (base/pool.h). Its queues:
- *               of each log directory   syncs, reads, opening logs, background work     (storage/store.h)
+ *               of each log directory   syncs, reads, opening logs, background work     (storage/jobs.h)
  *               of each loop            lookups, TLS handshakes, logins                 (net/host_lookup.h, request/internal.h)
  *               of the node             long work on records                            (base/unpacker.h)
  *                                       writing the epoch journal                       (storage/epoch_writer.h)

@@ -86,7 +86,7 @@ struct server {
     int64_t broker_epoch;
     enum phase phase;
     bool leaving; /* a controlled shutdown is in progress */
-    /* The logs may lack records despite a clean stop: server_may_lack_records() at its beginning. */
+    /* What server_may_lack_records() said when the stop began. It goes into the clean-shutdown marker. */
     bool may_lack_records;
     bool restarts; /* the node stops to start again */
     bool serves;   /* it has the broker role */

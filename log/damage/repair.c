@@ -287,7 +287,7 @@ static bool refutes_epochs(const struct repair *r, const struct batch_view *v)
            v->leader_epoch != epochs_at(log_epochs(r->task.view), v->base_offset);
 }
 
-/* If a trusted batch of that source reaches into the range, or has a lower epoch, the batch before the range is wrong. */
+/* True if a batch that its source trusts shows that ours before the range is wrong: it crosses the range's start, or has a lower epoch. */
 static bool refutes_border(const struct repair *r, const struct batch_view *v)
 {
     const bool overlaps = !last_fresh(r) && v->base_offset < r->range.first;

@@ -74,13 +74,14 @@ struct log_dir_last_run {
     struct uuid incarnation;   /* zero: not written */
     bool is_complete;          /* that process knew that its logs were complete */
     uint8_t kafka_checkpoints; /* a bit for each of checkpoint_names that Kafka has written last */
-    bool written_by_kafka;     /* since weir's last checkpoint */
-    bool from_kafka;           /* on this directory */
+    bool written_by_kafka;     /* Kafka has run here since weir's last checkpoint */
+    bool from_kafka;           /* Kafka has run here at some time */
 };
 enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out);
 /* Durably removes the clean-shutdown marker, and writes the boot id if it has changed. */
 enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_dir_last_run *past);
-/* Call it before Kafka's checkpoints are replaced. It removes weir-topic-checkpoint, which says nothing about their rows. */
+/* Call it before Kafka's checkpoints are replaced. It writes weir-from-kafka, and removes weir-topic-checkpoint, which
+ * says nothing about their rows. */
 enum err log_dir_take_from_kafka(struct io *io, const char *dir);
 /* Writes the clean-shutdown marker. Call it after all logs are closed. */
 enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation,

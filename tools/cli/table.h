@@ -27,7 +27,7 @@ struct table {
 void table_init(struct table *t, struct heap *h, int columns, enum padding padding);
 void table_cell(struct table *t, const char *text);
 /* screen_width INT_MAX: plain output. A screen gets two blanks between columns, and the last column is wrapped. If too little space is
- * left for it, a list has it below the others, and a table with headings has one line for each heading and value. */
+ * left for it, PAD_LIST prints it on the next line. Other tables then print one line for each heading and its value. */
 void table_print(const struct table *t, int screen_width, struct bytes *out);
 /* Wraps text into lines of at most `columns`. The first line begins at the column `indent`; the others are indented to it. */
 void text_print_wrapped(const char *text, int indent, int columns, struct bytes *out);

@@ -19,7 +19,7 @@ void records_init(struct partitions *ps)
     ASSERT(all[ps->sources.n - 1] == &local_source);
 }
 
-/* If no source has the offset, the local log says so. */
+/* Returns the last source that starts at or before the offset. Without one, the local log reports it as out of range. */
 static const struct record_source *source_of(const struct partition *p, int64_t offset)
 {
     const struct loop_sources *sources = &p->all->sources;

@@ -1,4 +1,4 @@
-/* The door to a partition's records. Nothing outside broker/data sees the log or the other source that has them (sources/source.h).
+/* The door to a partition's records. Code outside broker/data reads them only here, whichever source has them (sources/source.h).
  *
  * A function with a reader responds at once, or returns E_PENDING and calls resume() later. By then the log is back from the pool, its
  * index is rebuilt, or its bytes are in the page cache. Anything else may have changed too, so the caller looks for its partition again,
@@ -29,7 +29,7 @@ struct record_reader {
     uint64_t user; /* whose turns it takes at the unpacker */
     /* If set, records_find() returns E_LENT while the pool has the log, because that may take long. */
     bool has_others_waiting;
-    bool decompresses;       /* in records_process() */
+    bool decompresses;       /* records_process() runs at the unpacker, and has codecs */
     int64_t deadline;        /* loop time after which a search gives up; 0: never */
     atomic_bool is_canceled; /* any loop may set it */
 

@@ -26,7 +26,8 @@ struct store_ops {
     void (*closing)(struct serving_loop *owner, struct partition *p); /* store_close() takes its log away */
     int64_t (*high_watermark)(const struct partition *p);
     void (*log_replaced)(struct partition *p); /* by its copy in another directory */
-    void (*log_synced)(struct serving_loop *owner, struct partition *p);  /* or changed by a job */
+    /* The log was synced, scanned, or changed by a job. */
+    void (*log_synced)(struct serving_loop *owner, struct partition *p);
     void (*log_damaged)(struct serving_loop *owner, struct partition *p); /* as log_env_config.damaged */
     void (*log_failed)(struct partition *p);                              /* as log_env_config.log_failed */
     void (*dir_failed)(struct serving_loop *owner, const struct log_dir *dir);

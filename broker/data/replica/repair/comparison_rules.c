@@ -115,7 +115,8 @@ static struct offset_range find_unexplained(const struct comparison_case *c)
 }
 
 /* Keys are compared up to an offset that no compaction has passed. Otherwise a later record may be why one of them lacks an earlier one.
- * But a replica that ends within a suspect batch never gets that far. So in the end those and a leader's are compared without keys. */
+ * But a replica that ends within a suspect batch never gets that far. So a verified log and a leader's log finally accept a
+ * comparison that ends early. */
 static bool choose_keys(const struct comparison_case *c, const struct replica_facts *other,
                         struct compare_order *order)
 {

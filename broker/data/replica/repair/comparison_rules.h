@@ -3,7 +3,7 @@
  * At most one disk is bad. So:
  *  1. A log is right if it equals one other replica. It is also right if another one is damaged, and none differs or is down.
  *     More disks may be bad after all, so that one first gets some time to be repaired and to vote.
- *     An unverified one may differ in batches that only it suspects: it has copied them from the damaged one.
+ *     An unverified replica doesn't count as differing in batches that only it suspects: it has copied them from the damaged replica.
  *     A replica says nothing about the offsets before its own start. They pass unless they have a gap, or another replica differs there.
  *  2. Records are replaced only if two replicas are against them, or one that vouches for its own: it has received them itself, or has
  *     equaled another. One against one decides nothing: if only one of two compacted logs has a key, the other may have lost its value, or
@@ -22,7 +22,7 @@
  *
  * Two replicas on intact disks may have missed the same tombstone (log/clean/purges.h):
  *  7. If either of two equal logs may have missed one, rule 1 holds only if the other one is verified, or if no verified replica could vote.
- *     If they differ and the third is damaged, a suspect gap yields to a trusted batch that is younger than delete.retention.ms.
+ *     If two logs differ and the third is damaged, a trusted batch that is younger than delete.retention.ms wins over a suspect gap.
  *
  * A log with the right keys may still be suspected of lacking an abort marker (log/damage/live_keys.h):
  *  8. That is enough to copy a verified replica. An unverified one neither confirms nor contradicts the log. It is awaited, because this

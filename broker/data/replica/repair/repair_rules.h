@@ -12,7 +12,7 @@
  *  2. The other methods need both logs to be a part of the leader's. They then have the same batches, committed or not. Only an
  *     unverified leader that has no other source relies on equal leader epochs instead.
  *  3. Only a verified replica is copied. The exception is a compacted topic whose other replicas all run Kafka or weir 0.1.0, which are
- *     never verified. A verified log then copies one of them, because its manifest shows that its own disk is bad. It suspects that copy.
+ *     never verified. A verified log then copies one of them, because its manifest shows that its own disk is bad. The copy is suspect.
  *  4. If either log may have been compacted, the whole log is copied, from a replica without damage. A mixture could bring a deleted key
  *     back: one replica may have its value, and the other may have removed its tombstone. Only the operator may accept that.
  *  5. Nothing else is tried after an interrupted pass, which may succeed in the next round. */

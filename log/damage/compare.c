@@ -69,7 +69,7 @@ static bool do_batches_fit(const struct log_compare *c, const struct batch_view 
     if (c->order.depth != COMPARE_KEYS)
         return false;
     if (!own || !other)
-        return own || may_be_cleaned(c, other);
+        return own || c->order.ends_early || may_be_cleaned(c, other);
     return own->base_offset == other->base_offset && own->last_offset == other->last_offset &&
            own->leader_epoch == other->leader_epoch && own->producer_id == other->producer_id &&
            !(is_as_produced(own) && is_as_produced(other));

@@ -30,7 +30,7 @@ struct compare_order {
     int64_t compacted_below;         /* as this log has noted it */
     struct offset_range unexplained; /* a gap there may have had an abort marker (live_keys.h) */
     int64_t key_bytes;
-    /* Compaction may have used later records, so only batches that don't fit mean anything. */
+    /* Compaction may have used later records, so gaps and keys mean nothing. Only two batches that don't fit do. */
     bool ends_early;
 };
 

@@ -117,6 +117,30 @@ TEST(log_compare, later_records_explain_what_the_other_log_lacks)
     run_in_world(1, compact_beyond_the_order);
 }
 
+static void compare_past_a_gap(struct loop *loop, void *arg)
+{
+    struct repair_world *w = arg;
+    struct compare_order order = {.depth = COMPARE_KEYS};
+
+    CHECK_OK(repair_world_open(w, w->io, false));
+    for (int i = 0; i < 3; i++)
+        repair_world_put(w, (const int[]){2}, 1);
+    order.offsets.end = w->base[w->n];
+    repair_world_roll(w);
+    repair_world_compact(w, 0);
+    w->config.min_compaction_lag_ms = INT64_MAX;
+    CHECK(compare_in_order(w, 0, order, 0).lacks_batch);
+    order.ends_early = true;
+    CHECK_EQ(compare_in_order(w, 0, order, 0).offset, order.offsets.end);
+    repair_world_close(w);
+}
+
+/* A gap proves nothing in a comparison that ends early. So that goes on to the later batches, which may prove the log wrong. */
+TEST(log_compare, a_gap_does_not_stop_a_comparison_that_ends_early)
+{
+    run_in_world(1, compare_past_a_gap);
+}
+
 static void remove_a_tombstone(struct loop *loop, void *arg)
 {
     struct repair_world *w = arg;

@@ -140,8 +140,7 @@ bool comparison_vote_on_records(const struct comparison_case *c, struct opinion 
     const struct replica_facts *other = &o->facts;
 
     ASSERT(done->result != COMPARE_RUNNING);
-    if (done->order.ends_early &&
-        (done->result == COMPARE_EQUAL || done->differs_in_keys || done->lacks_batch))
+    if (done->order.ends_early && (done->result == COMPARE_EQUAL || done->differs_in_keys))
         return cast_vote(o, VOTE_UNSURE);
     o->suspects = done->is_only_suspected && !other->is_damaged; /* its repair may need this log */
     if (done->result == COMPARE_EQUAL || (done->is_only_suspected && !other->is_verified)) {

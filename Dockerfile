@@ -18,6 +18,7 @@ COPY quorum quorum
 COPY config config
 COPY net net
 COPY cluster cluster
+COPY schema schema
 COPY broker broker
 COPY tools tools
 RUN make -j"$(nproc)" install DESTDIR=/installed PREFIX=/usr LDFLAGS=-s

@@ -75,9 +75,9 @@ programs = $(BUILD) V=$(1) $(addprefix build/$(1)/,weir weir-console $(2))
 test-build:
 	@$(call programs,$(V),unit unit_uv sim)
 integration-build:
-	@$(call programs,$(V),wire_gen unit_uv)
+	@$(call programs,$(V),wire_gen schema_probe unit_uv)
 asan-build:
-	@$(call programs,asan,wire_gen unit unit_uv sim)
+	@$(call programs,asan,wire_gen schema_probe unit unit_uv sim)
 deploy-build: packages deb
 	cd tests && /usr/bin/python3 -m deploy.debian
 tsan-build:
@@ -87,6 +87,8 @@ FUZZ := $(patsubst tests/fuzz/fuzz_%.c,%,$(wildcard tests/fuzz/fuzz_*.c))
 fuzz-build:
 	@$(BUILD) V=fuzz CC=clang WERROR= $(foreach name,$(FUZZ),build/fuzz/fuzz_$(name) build/fuzz/canary_$(name))
 
+$(B)/schema_probe: $(B)/tests/schemas/probe.o $(LIB)
+	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 $(B)/wire_gen: $(call obj,tests/interop/wire/wire_gen.c tests/wire/random.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 

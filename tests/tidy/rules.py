@@ -9,7 +9,8 @@ FUNCTION_MAX, FILE_MAX, COLUMNS = 70, 1000, 110
 # The parts of each folder, from the lowest to the highest. A part includes only from itself and from those before it. Parts that are joined
 # by | stand side by side: neither includes the other. A dot stands for the files that lie directly in the folder.
 ORDER = {
-    "": "base proto log|metadata quorum|config|net|cluster broker tools tests|deploy",
+    "": "base proto schema|log|metadata quorum|config|net|cluster broker tools tests|deploy",
+    "schema": ". avro|protobuf|json",
     "net": ". sasl client|http",
     "broker": "node security request peer control data services monitor api server",
     "broker/control": "voters liveness controller registration",
@@ -24,8 +25,8 @@ WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane in
          (r"tools/(?!node/|lab/|migrate/).*", r"broker/.*", "only the commands that set up a node include the broker"),
          (r"tools/(node|lab|migrate)/.*", r"broker/(?!server/).*", "a command includes only broker/server"),
          (r"(net|cluster)/.*", r"log/.*", "the network and the view of a cluster know no log"),
-         (r"cluster/.*", r"base/(io|call|pool|trace)\.h", "cluster/ is pure")]
-PURE = ("base", "proto", "log", "metadata", "quorum", "config", "net", "cluster", "broker")
+         (r"(cluster|schema)/.*", r"base/(io|call|pool|trace)\.h", "this folder is pure")]
+PURE = ("base", "proto", "schema", "log", "metadata", "quorum", "config", "net", "cluster", "broker")
 PRODUCT = (*PURE, "tools")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 
@@ -34,7 +35,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/linux/io_uv\w*\.[ch]"),
          (r"raft\.h|raft/.*", r"quorum/.*"),
          (r"zstd\w*\.h|lz4\w*\.h|snappy\S*\.h|zlib\.h|xxhash\.h|isa-l\.h|isa-l/.*|igzip\w*\.h|crc\.h", r"base/codec\w*\.c"),
          (r"pcre2\.h", r"base/regex\.c"),
-         (r"jansson\.h", r"net/sasl/jwt\.c|tools/.*"),
+         (r"jansson\.h", r"net/sasl/jwt\.c|schema/document\.c|tools/.*"),
          (r"llhttp\.h|http_parser\.h", r"net/http/reader\.c"),
          (r"protobuf-c/.*", r"proto/protobuf\.h"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
@@ -65,7 +66,7 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
               (r"base/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1)_\w+|HMAC|i2d_\w+"),
               (r"net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS\d+|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"(a2i|OSSL|X509at|PBE2?PARAM|PBKDF2PARAM)_\w+"),
-              (r"net/sasl/jwt", r"json_(loadb|delete|(object|array|string|number)_\w+)"),
+              (r"net/sasl/jwt|schema/document", r"json_(loadb|delete|(integer|object|array|string|number)_\w+)"),
               (r"net/http/reader", r"llhttp_\w+|http_(parser_\w+|method_str|should_keep_alive)"),
               (r"quorum/\w+", r"raft_\w+")]
 # base/linux/io_uv* may do everything, but for what libuv would do behind our back.

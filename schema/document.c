@@ -1,0 +1,210 @@
+#include "schema/document.h"
+#include "base/text.h"
+#include <jansson.h>
+#include <stdlib.h>
+
+enum {
+    VALUE_BYTES = 320 /* for one value, in jansson's tree and in ours */,
+    VALUE_STEPS = 8,
+    BYTES_PER_STEP = 4
+};
+
+struct parser {
+    struct schema_work *work;
+    struct bytes text; /* for jansson: each number is replaced by its index in `numbers` */
+    VECTOR(struct slice) numbers;
+};
+
+/* ---- before jansson allocates anything ---- */
+
+static size_t skip_digits(struct slice s, size_t at)
+{
+    while (at < s.len && s.p[at] >= '0' && s.p[at] <= '9')
+        at++;
+    return at;
+}
+
+/* Returns `at` if no valid number begins there. */
+static size_t skip_number(struct slice s, size_t at)
+{
+    size_t from = at + (s.p[at] == '-'), end = skip_digits(s, from);
+
+    if (end == from || (s.p[from] == '0' && end > from + 1))
+        return at;
+    if (end < s.len && s.p[end] == '.')
+        end = skip_digits(s, from = end + 1);
+    if (end > from && end + 1 < s.len && (s.p[end] | 0x20) == 'e')
+        end = skip_digits(s, from = end + 1 + (s.p[end + 1] == '+' || s.p[end + 1] == '-'));
+    return end > from ? end : at;
+}
+
+static size_t skip_string(struct slice s, size_t at)
+{
+    for (at++; at < s.len && s.p[at] != '"'; at++)
+        at += s.p[at] == '\\';
+    return at < s.len ? at + 1 : s.len;
+}
+
+static bool prepare_text(struct parser *p, struct slice s)
+{
+    struct schema_work *w = p->work;
+    size_t n_values = 1;
+    int depth = 0, line = 1;
+
+    for (size_t at = 0, end; at < s.len; at = end) {
+        const uint8_t c = s.p[at];
+        const bool is_number = c == '-' || (c >= '0' && c <= '9');
+
+        end = is_number ? skip_number(s, at) : c == '"' ? skip_string(s, at) : at + 1;
+        line += c == '\n';
+        depth += (c == '{' || c == '[') - (c == '}' || c == ']');
+        n_values += c == ',' || c == '{' || c == '[';
+        if (end == at)
+            return schema_fail(w, "line %d isn't valid JSON: invalid number", line);
+        if (depth > SCHEMA_DEPTH_MAX)
+            return schema_fail(w, "the JSON is nested more than %d levels deep", SCHEMA_DEPTH_MAX);
+        if (w->arena->used + n_values * VALUE_BYTES > w->bytes_max)
+            return schema_fail(w, "the JSON has too many values");
+        if (is_number) {
+            bytes_printf(&p->text, "%d ", p->numbers.n);
+            *vector_add(w->arena, &p->numbers) = slice_of(s.p + at, end - at);
+        } else {
+            bytes_add(&p->text, s.p + at, end - at);
+        }
+    }
+    return schema_step(w, (int64_t)(n_values * VALUE_STEPS + s.len / BYTES_PER_STEP));
+}
+
+/* ---- from jansson's tree to ours ---- */
+
+static struct slice copy_text(const struct parser *p, struct slice s)
+{
+    return slice_of(arena_str(p->work->arena, s), s.len);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return slice_cmp((*(struct doc *const *)a)->name, (*(struct doc *const *)b)->name);
+}
+
+static void copy_value(const struct parser *p, json_t *from, struct doc *to);
+
+static void copy_members(const struct parser *p, json_t *from, struct doc *to)
+{
+    const size_t n = json_object_size(from);
+
+    to->v = arena_alloc(p->work->arena, n * sizeof(*to->v));
+    to->by_name = arena_alloc(p->work->arena, n * sizeof(*to->by_name));
+    for (void *it = json_object_iter(from); it; it = json_object_iter_next(from, it), to->n++) {
+        to->by_name[to->n] = &to->v[to->n];
+        to->v[to->n].name = copy_text(p, SLICE(json_object_iter_key(it)));
+        copy_value(p, json_object_iter_value(it), &to->v[to->n]);
+    }
+    if (n > 1)
+        qsort(to->by_name, n, sizeof(*to->by_name), compare_names);
+}
+
+static void copy_value(const struct parser *p, json_t *from, struct doc *to)
+{
+    if (json_is_object(from)) {
+        to->kind = DOC_OBJECT;
+        copy_members(p, from, to);
+    } else if (json_is_array(from)) {
+        to->kind = DOC_ARRAY;
+        to->n = (int)json_array_size(from);
+        to->v = arena_alloc(p->work->arena, (size_t)to->n * sizeof(*to->v));
+        for (int i = 0; i < to->n; i++)
+            copy_value(p, json_array_get(from, (size_t)i), &to->v[i]);
+    } else if (json_is_string(from)) {
+        to->kind = DOC_STRING;
+        to->text = copy_text(p, slice_of(json_string_value(from), json_string_length(from)));
+    } else if (json_is_integer(from)) {
+        to->kind = DOC_NUMBER;
+        to->text = copy_text(p, p->numbers.v[json_integer_value(from)]);
+    } else {
+        to->kind = json_is_true(from) ? DOC_TRUE : json_is_false(from) ? DOC_FALSE : DOC_NULL;
+    }
+}
+
+static const struct doc *parse_prepared(const struct parser *p)
+{
+    json_error_t error;
+    json_t *tree = json_loadb(p->text.p ? (const char *)p->text.p : "", p->text.len,
+                              JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
+    struct doc *root;
+
+    if (!tree) {
+        char *quote = strstr(error.text, " near '");
+
+        if (quote && skip_digits(SLICE(quote), strlen(" near '")) > strlen(" near '"))
+            *quote = 0; /* it would show an index, and not the number */
+        schema_fail(p->work, "line %d isn't valid JSON: %s", error.line, error.text);
+        return NULL;
+    }
+    root = arena_alloc(p->work->arena, sizeof(*root));
+    copy_value(p, tree, root);
+    json_decref(tree);
+    return root;
+}
+
+const struct doc *doc_parse(struct schema_work *w, struct slice text)
+{
+    struct parser p = {.work = w, .text.heap = w->arena->heap};
+    const struct doc *root = prepare_text(&p, text) ? parse_prepared(&p) : NULL;
+
+    bytes_drop(&p.text);
+    return root;
+}
+
+/* ---- reading and writing a tree ---- */
+
+bool doc_is(const struct doc *d, enum doc_kind kind)
+{
+    return d && d->kind == kind;
+}
+
+const struct doc *doc_find(const struct doc *object, struct slice name)
+{
+    const struct doc *key = &(struct doc){.name = name};
+    struct doc **found = NULL;
+
+    if (doc_is(object, DOC_OBJECT) && object->n > 0)
+        found = bsearch(&key, object->by_name, (size_t)object->n, sizeof(*found), compare_names);
+    return found ? *found : NULL;
+}
+
+const struct doc *doc_get(const struct doc *object, const char *name)
+{
+    return doc_find(object, SLICE(name));
+}
+
+struct slice doc_string(const struct doc *d)
+{
+    return doc_is(d, DOC_STRING) ? d->text : SLICE_NULL;
+}
+
+bool doc_int(const struct doc *d, int64_t min, int64_t max, int64_t *out)
+{
+    return doc_is(d, DOC_NUMBER) && slice_int(d->text, min, max, out);
+}
+
+void doc_write(struct json *j, const char *name, const struct doc *d, enum doc_order order)
+{
+    const bool is_object = d->kind == DOC_OBJECT;
+
+    if (is_object || d->kind == DOC_ARRAY) {
+        json_open(j, name, is_object ? '{' : '[');
+        for (int i = 0; i < d->n; i++) {
+            const struct doc *item = is_object && order == DOC_SORTED ? d->by_name[i] : &d->v[i];
+
+            doc_write(j, is_object ? (const char *)item->name.p : NULL, item, order);
+        }
+        json_close(j, is_object ? '}' : ']');
+    } else if (d->kind == DOC_NUMBER) {
+        json_raw(j, name, d->text);
+    } else if (d->kind == DOC_STRING || d->kind == DOC_NULL) {
+        json_text(j, name, d->text);
+    } else {
+        json_bool(j, name, d->kind == DOC_TRUE);
+    }
+}

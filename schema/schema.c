@@ -1,0 +1,63 @@
+#include "schema/schema.h"
+#include "base/text.h"
+
+static const char *const NAMES[SCHEMA_TYPES] = {"AVRO", "PROTOBUF", "JSON"};
+static const struct schema_format *const FORMATS[SCHEMA_TYPES] = {&avro_format, &protobuf_format,
+                                                                  &json_schema_format};
+
+const char *schema_type_name(enum schema_type type)
+{
+    return NAMES[type];
+}
+
+bool schema_type_by_name(struct slice name, enum schema_type *out)
+{
+    for (*out = 0; *out < SCHEMA_TYPES; (*out)++)
+        if (slice_is_caseless(name, NAMES[*out]))
+            return true;
+    return false;
+}
+
+static bool check_source(struct schema_work *w, enum schema_type type, const struct schema_source *source)
+{
+    if (source->text.len > SCHEMA_TEXT_MAX)
+        return schema_fail(w, "it has more than %d bytes", SCHEMA_TEXT_MAX);
+    for (int i = 0; i < source->n_imports; i++) {
+        const struct schema_import *import = &source->imports[i];
+
+        if (import->schema->format != FORMATS[type])
+            return schema_fail(w, "the reference %.*s isn't of the type %s", (int)import->name.len,
+                               (const char *)import->name.p, NAMES[type]);
+    }
+    return true;
+}
+
+const struct schema *schema_parse(struct schema_work *w, enum schema_type type,
+                                  const struct schema_source *source)
+{
+    const struct schema *s = check_source(w, type, source) ? FORMATS[type]->parse(w, source) : NULL;
+
+    return w->exceeded ? NULL : s;
+}
+
+bool schema_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer)
+{
+    if (reader->format != writer->format)
+        return schema_fail(w, "the reader and the writer have different schema types");
+    return reader->format->can_read(w, reader, writer) && !w->exceeded;
+}
+
+int32_t schema_frame_id(struct slice data)
+{
+    if (data.len < SCHEMA_FRAME_BYTES || data.p[0] != 0 || data.p[1] > INT8_MAX)
+        return -1;
+    return data.p[1] << 24 | data.p[2] << 16 | data.p[3] << 8 | data.p[4];
+}
+
+void schema_frame_add(struct bytes *out, int32_t id)
+{
+    const uint8_t frame[SCHEMA_FRAME_BYTES] = {0, (uint8_t)(id >> 24), (uint8_t)(id >> 16),
+                                               (uint8_t)(id >> 8), (uint8_t)id};
+
+    bytes_add(out, frame, sizeof(frame));
+}

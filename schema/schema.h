@@ -1,0 +1,63 @@
+/* Avro, protobuf and JSON Schema: parses, prints and compares schemas, and turns their records into JSON and back.
+ *
+ * Loop:   any. It is pure: no reference is ever fetched, and the caller passes in what a schema imports.
+ * Memory: a schema lies in the arena of the work that has parsed it, with copies of its texts. It never changes, so other work may use it,
+ *         also on another thread. Its imports must outlive it. Output is charged as steps, so it is bounded too.
+ * Errors: NULL or false, and schema_why() says why. `out` may then have a part of the result. */
+#pragma once
+#include "schema/work.h"
+
+enum schema_type { SCHEMA_AVRO, SCHEMA_PROTOBUF, SCHEMA_JSON, SCHEMA_TYPES };
+
+/* Each format's own struct begins with this. */
+struct schema {
+    const struct schema_format *format;
+};
+
+/* A direct reference. The imported schema has the same format, and brings its own imports. */
+struct schema_import {
+    struct slice
+        name; /* Avro: a type's full name. Protobuf: the imported file. JSON Schema: the URL in a $ref */
+    const struct schema *schema;
+};
+
+struct schema_source {
+    struct slice text; /* protobuf: a .proto file, or a FileDescriptorProto in base64 */
+    const struct schema_import *imports;
+    int n_imports;
+    bool is_stored; /* a registry has accepted it before, so flaws that don't hinder its use are tolerated */
+};
+
+enum schema_style {
+    /* What a registry stores. Two schemas are the same if this text is, so it must never change between releases. It keeps all but
+     * layout and comments, leaves imported types out, and prints as itself again. */
+    SCHEMA_CANONICAL,
+    SCHEMA_NORMALIZED, /* the same, but what has no meaningful order is sorted; its canonical text is itself */
+    SCHEMA_SERIALIZED, /* protobuf: a FileDescriptorProto in base64. Otherwise canonical */
+};
+
+struct schema_format {
+    const struct schema *(*parse)(struct schema_work *w, const struct schema_source *source);
+    bool (*print)(struct schema_work *w, const struct schema *s, enum schema_style style, struct bytes *out);
+    /* True if `reader` can read what was written with `writer`. Each problem names the field, and speaks of "the reader" and "the writer". */
+    bool (*can_read)(struct schema_work *w, const struct schema *reader, const struct schema *writer);
+    /* Appends the payload as one line of JSON. The payload is what follows the id; for protobuf it begins with the message's indexes. */
+    bool (*decode)(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out);
+    /* The reverse. `message` names one of a .proto file; null: the first. */
+    bool (*encode)(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
+                   struct bytes *out);
+};
+extern const struct schema_format avro_format, protobuf_format, json_schema_format;
+
+const char *schema_type_name(enum schema_type type); /* as in the REST API: AVRO, PROTOBUF, JSON */
+bool schema_type_by_name(struct slice name, enum schema_type *out);
+/* These two also check the text's size, that the formats agree, and that no limit was exceeded. */
+const struct schema *schema_parse(struct schema_work *w, enum schema_type type,
+                                  const struct schema_source *source);
+bool schema_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer);
+
+/* ---- Confluent's framing of a key or value: a zero, the id in four bytes, and the payload ---- */
+
+enum { SCHEMA_FRAME_BYTES = 5 };
+int32_t schema_frame_id(struct slice data); /* negative: it has no such frame */
+void schema_frame_add(struct bytes *out, int32_t id);

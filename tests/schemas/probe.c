@@ -1,0 +1,98 @@
+/* Gives the tests of this folder the library of schema/. Each line of the input is a request in JSON, and gets one line of output.
+ *
+ *     {"op": "print", "type": "AVRO", "schema": S, "style": 0}      S is {"text": …, "imports": {name: S, …}, "stored": false}
+ *     {"op": "can_read", "type": …, "schema": S, "writer": S}
+ *     {"op": "decode", "type": …, "schema": S, "hex": …}
+ *     {"op": "encode", "type": …, "schema": S, "json": "…", "message": …}      its result is in hex
+ *
+ * The output is {"parsed": true, "ok": true, "result": "…", "why": "", "steps": 12}. */
+#include "base/text.h"
+#include "schema/document.h"
+#include "schema/schema.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+static const struct schema *parse(struct schema_work *w, enum schema_type type, const struct doc *d)
+{
+    const struct doc *list = doc_get(d, "imports");
+    const int n = list ? list->n : 0;
+    struct schema_import *imports = arena_alloc(w->arena, (size_t)n * sizeof(*imports));
+
+    for (int i = 0; i < n; i++) {
+        imports[i] = (struct schema_import){list->v[i].name, parse(w, type, &list->v[i])};
+        if (!imports[i].schema)
+            return NULL;
+    }
+    return schema_parse(w, type,
+                        &(struct schema_source){doc_string(doc_get(d, "text")), imports, n,
+                                                doc_is(doc_get(d, "stored"), DOC_TRUE)});
+}
+
+static bool convert(struct schema_work *w, const struct schema *s, const struct doc *in, struct bytes *out)
+{
+    const struct slice op = doc_string(doc_get(in, "op")), hex = doc_string(doc_get(in, "hex"));
+    struct bytes payload = {.heap = out->heap};
+    int64_t style = SCHEMA_CANONICAL;
+    bool ok;
+
+    (void)doc_int(doc_get(in, "style"), 0, SCHEMA_SERIALIZED, &style);
+    if (slice_is(op, "print"))
+        return s->format->print(w, s, (enum schema_style)style, out);
+    if (slice_is(op, "decode")) {
+        for (size_t i = 0; i + 1 < hex.len; i += 2)
+            *bytes_more(&payload, 1) = (uint8_t)(hex_digit(hex.p[i]) * 16 + hex_digit(hex.p[i + 1]));
+        ok = s->format->decode(w, s, bytes_slice(&payload), out);
+    } else {
+        ok = s->format->encode(w, s, doc_string(doc_get(in, "message")), doc_string(doc_get(in, "json")),
+                               &payload);
+        for (size_t i = 0; i < payload.len; i++)
+            bytes_printf(out, "%02x", payload.p[i]);
+    }
+    bytes_drop(&payload);
+    return ok;
+}
+
+static void serve(struct arena *a, struct slice line, struct json *j)
+{
+    struct schema_work w = schema_work_begin(a, 1);
+    const struct doc *in = doc_parse(&w, line), *other = doc_get(in, "writer");
+    struct bytes result = {.heap = a->heap};
+    const struct schema *s, *writer;
+    enum schema_type type;
+
+    if (!schema_type_by_name(doc_string(doc_get(in, "type")), &type))
+        abort();
+    w = schema_work_begin(a, 1);
+    s = parse(&w, type, doc_get(in, "schema"));
+    writer = s && other ? parse(&w, type, other) : s;
+    json_open(j, NULL, '{');
+    json_bool(j, "parsed", writer);
+    json_bool(j, "ok", writer && (other ? schema_can_read(&w, s, writer) : convert(&w, s, in, &result)));
+    json_text(j, "result", result.p ? bytes_slice(&result) : SLICE(""));
+    json_str(j, "why", schema_why(&w));
+    json_int(j, "steps", SCHEMA_STEPS_MAX - w.steps_left);
+    json_close(j, '}');
+    bytes_drop(&result);
+}
+
+int main(void)
+{
+    struct heap *heap = heap_new(false);
+    char *line = NULL;
+    size_t capacity = 0;
+
+    while (getline(&line, &capacity, stdin) > 0) {
+        struct bytes out = {.heap = heap};
+        struct arena arena;
+
+        arena_init(&arena, heap, SIZE_MAX);
+        serve(&arena, SLICE(line), &(struct json){.out = &out});
+        printf("%.*s\n", (int)out.len, (const char *)out.p);
+        fflush(stdout);
+        arena_drop(&arena);
+        bytes_drop(&out);
+    }
+    free(line);
+    heap_drop(heap);
+    return 0;
+}

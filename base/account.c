@@ -187,6 +187,7 @@ const char *stored_kind_name(int kind)
     static const char *const names[STORED_KINDS] = {[ACCOUNT_GROUPS] = "groups",
                                                     [ACCOUNT_TRANSACTIONS] = "transactions",
                                                     [ACCOUNT_SHARE_FETCHES] = "share sessions",
+                                                    [ACCOUNT_SCHEMAS] = "schemas",
                                                     [ACCOUNT_METADATA] = "metadata"};
 
     return kind >= 0 && kind < STORED_KINDS ? names[kind] : "other state";

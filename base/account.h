@@ -16,10 +16,11 @@
 #define ANONYMOUS_USER "ANONYMOUS"
 
 enum account_kind {
-    ACCOUNT_GROUPS, /* bytes, as are the next three */
+    ACCOUNT_GROUPS, /* bytes, as are the next four */
     ACCOUNT_TRANSACTIONS,
     ACCOUNT_SHARE_FETCHES,
     ACCOUNT_METADATA,
+    ACCOUNT_SCHEMAS,
     ACCOUNT_GROUP_LIST, /* bytes that its groups take in a request that lists them */
     ACCOUNT_TRANSACTION_LIST,
     ACCOUNT_CONNECTIONS,
@@ -28,8 +29,8 @@ enum account_kind {
     ACCOUNT_KINDS
 };
 
-enum { STORED_KINDS = ACCOUNT_METADATA + 1 }; /* the first of enum account_kind */
-const char *stored_kind_name(int kind);       /* such as "groups"; any number is fine */
+enum { STORED_KINDS = ACCOUNT_SCHEMAS + 1 }; /* the first of enum account_kind */
+const char *stored_kind_name(int kind);      /* such as "groups"; any number is fine */
 
 struct account;
 struct accounts;

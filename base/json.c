@@ -15,18 +15,24 @@ void json_quote(struct bytes *out, struct slice text)
     }
     bytes_add(out, "\"", 1);
     for (size_t i = 0; i < text.len; i++) {
-        uint8_t c = text.p[i];
+        const size_t from = i;
+
+        while (i < text.len && text.p[i] >= ' ' && text.p[i] != '"' && text.p[i] != '\\')
+            i++;
+        bytes_add(out, text.p + from, i - from);
+        if (i == text.len)
+            break;
+
+        const uint8_t c = text.p[i];
 
         if (c == '"' || c == '\\')
-            bytes_printf(out, "\\%c", c);
+            bytes_add(out, (uint8_t[]){'\\', c}, 2);
         else if (c == '\n')
             bytes_add(out, "\\n", 2);
         else if (c == '\t')
             bytes_add(out, "\\t", 2);
-        else if (c < 0x20)
-            bytes_printf(out, "\\u%04x", c);
         else
-            bytes_add(out, &c, 1);
+            bytes_printf(out, "\\u%04x", c);
     }
     bytes_add(out, "\"", 1);
 }

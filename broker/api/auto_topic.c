@@ -5,6 +5,7 @@
 #include "broker/control/controller/control.h"
 #include "broker/peer/leader_apis.h"
 #include "broker/request/client_log.h"
+#include "broker/services/registry/state/registry_coordinator.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
 
@@ -23,7 +24,7 @@ struct auto_topics {
 /* An internal topic of a coordinator, with Kafka's settings for it. */
 struct coordinator_topic {
     const char *name;
-    enum config_id partitions;
+    enum config_id partitions; /* CONFIG_COUNT: one */
     enum config_id replicas;
     struct {
         const char *name;
@@ -55,11 +56,20 @@ static const struct coordinator_topic coordinator_topics[] = {
                   {"segment.bytes", NULL, C_share_coordinator_state_topic_segment_bytes},
                   {"min.insync.replicas", NULL, C_share_coordinator_state_topic_min_isr},
                   {"retention.ms", "-1", 0}}},
+    {.name = REGISTRY_TOPIC,
+     .partitions = CONFIG_COUNT,
+     .replicas = C_offsets_topic_replication_factor,
+     .settings = {{"cleanup.policy", "compact", 0},
+                  {"unclean.leader.election.enable", "false", 0},
+                  {"flush.messages", "1", 0},
+                  {"segment.bytes", NULL, C_offsets_topic_segment_bytes}}},
 };
 enum { COORDINATOR_TOPICS = sizeof(coordinator_topics) / sizeof(coordinator_topics[0]) };
 
-static const struct coordinator_topic *find_coordinator_topic(struct slice name)
+static const struct coordinator_topic *find_coordinator_topic(const struct request *r, struct slice name)
 {
+    if (slice_eq(name, SLICE(REGISTRY_TOPIC)) && !registry_is_enabled(r->net->node->config))
+        return NULL;
     for (int i = 0; i < COORDINATOR_TOPICS; i++)
         if (slice_eq(name, SLICE(coordinator_topics[i].name)))
             return &coordinator_topics[i];
@@ -85,7 +95,7 @@ static void fill_coordinator_topic_settings(struct auto_topics *a, const struct 
     const struct config *config = a->r->net->config;
     int32_t n = 0;
 
-    t->num_partitions = (int32_t)config_int(config, from->partitions);
+    t->num_partitions = from->partitions == CONFIG_COUNT ? 1 : (int32_t)config_int(config, from->partitions);
     t->replication_factor = (int16_t)config_int(config, from->replicas);
     PROTO_ARRAY_NEW(&a->r->arena, CreateTopicsRequest_CreatableTopicConfig, t->configs, SETTINGS_MAX);
     for (; n < SETTINGS_MAX && from->settings[n].name; n++) {
@@ -101,7 +111,7 @@ static void fill_coordinator_topic_settings(struct auto_topics *a, const struct 
 static void add_topic(struct auto_topics *a, struct slice name)
 {
     struct CreateTopicsRequest_CreatableTopic *t = &a->create.topics.v[a->create.topics.n++];
-    const struct coordinator_topic *internal = find_coordinator_topic(name);
+    const struct coordinator_topic *internal = find_coordinator_topic(a->r, name);
 
     t->name = name;
     t->num_partitions = (int32_t)config_int(a->r->net->config, C_num_partitions);
@@ -143,7 +153,7 @@ void auto_topics_add_internal(struct auto_topics *a, struct slice name)
 /* Clients only learn that there is no coordinator yet, so the operator needs the reason. */
 static void log_if_internal(const struct request *r, struct slice name, enum err err, struct slice why)
 {
-    if (!err || err == E_TOPIC_ALREADY_EXISTS || !find_coordinator_topic(name))
+    if (!err || err == E_TOPIC_ALREADY_EXISTS || !find_coordinator_topic(r, name))
         return;
     if (why.len == 0)
         why = SLICE(err_text(err));

@@ -11,7 +11,8 @@ static const struct {
 } kinds[STATE_KINDS] = {[STATE_GROUPS] = {"groups and their offsets", 16},
                         [STATE_TRANSACTIONS] = {"transactional ids", 32},
                         [STATE_SHARE_FETCHES] = {"share sessions and their records in flight", 16},
-                        [STATE_METADATA] = {"partitions, settings, ACLs, quotas and users", 4}};
+                        [STATE_METADATA] = {"partitions, settings, ACLs, quotas and users", 4},
+                        [STATE_SCHEMAS] = {"schemas", 16}};
 
 size_t state_memory_max(struct io *io, enum state_kind kind)
 {

@@ -4,7 +4,14 @@
 #pragma once
 #include "base/io.h"
 
-enum state_kind { STATE_GROUPS, STATE_TRANSACTIONS, STATE_SHARE_FETCHES, STATE_METADATA, STATE_KINDS };
+enum state_kind {
+    STATE_GROUPS,
+    STATE_TRANSACTIONS,
+    STATE_SHARE_FETCHES,
+    STATE_METADATA,
+    STATE_SCHEMAS,
+    STATE_KINDS
+};
 
 struct state_memory {
     /* The coordinators of all serving loops allocate their state from these; constant while there are such loops. */

@@ -3,7 +3,8 @@
 static const enum state_kind LIMITS[STORED_KINDS] = {[ACCOUNT_GROUPS] = STATE_GROUPS,
                                                      [ACCOUNT_TRANSACTIONS] = STATE_TRANSACTIONS,
                                                      [ACCOUNT_SHARE_FETCHES] = STATE_SHARE_FETCHES,
-                                                     [ACCOUNT_METADATA] = STATE_METADATA};
+                                                     [ACCOUNT_METADATA] = STATE_METADATA,
+                                                     [ACCOUNT_SCHEMAS] = STATE_SCHEMAS};
 
 struct collection {
     struct arena *arena;
@@ -18,8 +19,9 @@ static void add_entry(struct collection *c, struct slice user, enum account_kind
 
 static void add_account(const struct account *a, void *arg)
 {
-    for (enum account_kind kind = 0; kind < ACCOUNT_METADATA; kind++)
-        add_entry(arg, account_user(a), kind, account_used(a, kind));
+    for (enum account_kind kind = 0; kind < (enum account_kind)STORED_KINDS; kind++)
+        if (kind != ACCOUNT_METADATA) /* the image has that */
+            add_entry(arg, account_user(a), kind, account_used(a, kind));
 }
 
 struct state_entries state_entries(const struct node *node, const struct image *image, struct arena *a)

@@ -37,8 +37,8 @@ struct slice http_host(const struct http_request *r)
     return stop ? slice_of(host.p + brackets, (size_t)(stop - host.p) - brackets) : host;
 }
 
-/* As in browsers, a '%' without two hexadecimal digits stands for itself. */
-static struct slice query_decode(struct slice text, struct arena *a)
+/* As in browsers, a '%' without two hexadecimal digits stands for itself. `plus` is what a '+' stands for. */
+static struct slice percent_decode(struct slice text, uint8_t plus, struct arena *a)
 {
     uint8_t *out = arena_alloc(a, text.len + 1);
     size_t n = 0;
@@ -49,7 +49,7 @@ static struct slice query_decode(struct slice text, struct arena *a)
             out[n++] = (uint8_t)(hex_digit(text.p[i + 1]) * 16 + hex_digit(text.p[i + 2]));
             i += 2;
         } else {
-            out[n++] = text.p[i] == '+' ? ' ' : text.p[i];
+            out[n++] = text.p[i] == '+' ? plus : text.p[i];
         }
     }
     return slice_of(out, n);
@@ -61,6 +61,32 @@ struct slice http_parameter(struct http_request *r, const char *name)
 
     while (slice_cut(&rest, '&', &value))
         if (slice_cut(&value, '=', &key) && slice_is(key, name))
-            return query_decode(value, &r->arena);
+            return percent_decode(value, ' ', &r->arena);
+    return SLICE_NULL;
+}
+
+bool http_path_matches(const char *pattern, struct slice path)
+{
+    size_t at = 0;
+
+    for (; *pattern && *pattern != '*'; pattern++) {
+        if (at == path.len || (*pattern == '{' ? path.p[at] == '/' : path.p[at++] != *pattern))
+            return false;
+        if (*pattern != '{')
+            continue;
+        pattern = strchr(pattern, '}');
+        while (at < path.len && path.p[at] != '/')
+            at++;
+    }
+    return *pattern == '*' || at == path.len || (at + 1 == path.len && path.p[at] == '/');
+}
+
+struct slice http_path_part(struct http_request *r, const char *pattern, const char *name)
+{
+    struct slice names = SLICE(pattern), parts = r->path, key, part;
+
+    while (slice_cut(&names, '/', &key) && slice_cut(&parts, '/', &part))
+        if (slice_is(key, name))
+            return percent_decode(part, '+', &r->arena);
     return SLICE_NULL;
 }

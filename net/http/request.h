@@ -9,6 +9,7 @@ struct http_request {
     struct slice headers; /* lines of name:value, for http_header() */
     struct slice body;    /* null until the request is complete */
     struct arena arena;   /* for whoever serves the request */
+    void *state;          /* the same */
     /* The server sets these. */
     struct addr peer;
     const struct http_route *route; /* NULL: none matches */
@@ -21,3 +22,6 @@ int http_count_headers(const struct http_request *r, const char *name);
 struct slice http_host(const struct http_request *r);
 /* The decoded value of a parameter in the query. Null: there is no such parameter. */
 struct slice http_parameter(struct http_request *r, const char *name);
+bool http_path_matches(const char *pattern, struct slice path); /* see struct http_route */
+/* The decoded part of the path that stands where `pattern` has `name`, such as "{subject}". Null: the pattern has no such part. */
+struct slice http_path_part(struct http_request *r, const char *pattern, const char *name);

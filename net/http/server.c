@@ -134,18 +134,11 @@ static bool enter_state(struct conn *c, enum state state)
 
 /* ---- Routes ---- */
 
-static bool matches_path(struct slice pattern, struct slice path)
-{
-    if (pattern.p[pattern.len - 1] == '*')
-        path = slice_head(path, --pattern.len);
-    return slice_eq(pattern, path);
-}
-
 /* A null path matches every route. */
 static const struct http_route *find_route(const struct http *h, const char *method, struct slice path)
 {
     for (const struct http_route *route = h->options.routes; route->method; route++)
-        if (strcmp(route->method, method) == 0 && (!path.p || matches_path(SLICE(route->path), path)))
+        if (strcmp(route->method, method) == 0 && (!path.p || http_path_matches(route->path, path)))
             return route;
     return NULL;
 }
@@ -240,7 +233,11 @@ static const char *reason_phrase(int status)
                    {403, "Forbidden"},
                    {404, "Not Found"},
                    {405, "Method Not Allowed"},
+                   {409, "Conflict"},
                    {413, "Content Too Large"},
+                   {415, "Unsupported Media Type"},
+                   {422, "Unprocessable Content"},
+                   {500, "Internal Server Error"},
                    {503, "Service Unavailable"}};
 
     for (size_t i = 0; i < sizeof(phrases) / sizeof(phrases[0]); i++)

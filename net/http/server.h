@@ -21,7 +21,8 @@ enum { HTTP_PIECE = 64 * 1024, HTTP_REQUEST_MS = 5000, HTTP_PIECE_MS = 20000, HT
 
 struct http_route {
     const char *method;
-    const char *path; /* a star at its end matches any rest */
+    /* A part such as {subject} matches any one part, and a star at its end any rest. A request may add a slash at the end. */
+    const char *path;
     void (*serve)(struct http_request *r);
     size_t body_max;
     const void *data; /* for admit() and serve() */

@@ -15,8 +15,9 @@ ORDER = {
     "broker": "node security request peer control data services monitor api server",
     "broker/control": "voters liveness controller registration",
     "broker/data": "storage replica",
-    "broker/services": "step coordinator transaction|telemetry group share",
+    "broker/services": "step coordinator transaction|telemetry|registry group share",
     "broker/services/share": "state leader|group",
+    "broker/services/registry": "state calls rest|validation .",
     "tools": "cli client node admin groups reassign health roll dump metadata migrate lab sql ui console .",
     "tools/sql": "common syntax tables continuous writing .",
 }

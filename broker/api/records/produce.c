@@ -23,6 +23,7 @@
 #include "broker/api/records/produce_batches.h"
 #include "broker/api/topic_rules.h"
 #include "broker/data/replica/partitions.h"
+#include "broker/services/registry/state/registry_coordinator.h"
 #include "broker/services/transaction/transaction_check.h"
 #include "metadata/quota.h"
 #include "proto_gen.h"
@@ -311,6 +312,8 @@ static void part_append(struct shard *shard, struct produce_part *part)
 
     if (!err && s->acks == ACKS_ALL && !replication_enough(partition_replication(p)))
         err = E_NOT_ENOUGH_REPLICAS;
+    if (!err)
+        err = registry_admit_produce(shard->owner, &part->item.id);
     if (!err)
         err = partition_append(ps, p, &a);
     part->item.err = err;

@@ -16,10 +16,10 @@ enum {
     LOAD_RETRY_MS = 1000
 };
 
-/* In the order of FindCoordinator's key types. */
+/* The first ones are in the order of FindCoordinator's key types. */
 static const struct coordinator_kind *const kinds[] = {&group_coordinator, &transaction_coordinator,
-                                                       &share_coordinator};
-enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
+                                                       &share_coordinator, &registry_coordinator};
+enum { KEY_TYPES = 3, KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 
 /* The coordinators of one kind on one serving loop. Their partitions are loaded one at a time, in short steps, so that the loop's other
  * work runs in between. */
@@ -51,12 +51,12 @@ struct coordinators {
 
 const struct coordinator_kind *coordinator_kind_by_key_type(int8_t key_type)
 {
-    return key_type >= 0 && key_type < KINDS ? kinds[key_type] : NULL;
+    return key_type >= 0 && key_type < KEY_TYPES ? kinds[key_type] : NULL;
 }
 
 const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic)
 {
-    for (int i = 0; i < KINDS; i++)
+    for (int i = 0; i < KEY_TYPES; i++)
         if (slice_eq(topic, SLICE(kinds[i]->topic)))
             return kinds[i];
     return NULL;
@@ -316,7 +316,8 @@ static void apply_effects(struct coordinator *c, struct step_time now, struct li
 
 static void set_timer(struct coordinator *c)
 {
-    int64_t due = c->kind->due(c->core), now_ms = loop_now(c->owner->loop) / NS_PER_MS;
+    int64_t due = c->kind->due ? c->kind->due(c->core) : INT64_MAX,
+            now_ms = loop_now(c->owner->loop) / NS_PER_MS;
 
     if (due == INT64_MAX)
         timer_stop(&c->timer);
@@ -471,12 +472,13 @@ static void load_end(struct coordinator *c, enum err err)
         close_core(c);
         return;
     }
-    if (c->end > 0)
+    if (c->end > 0 && !c->is_resumed)
         TRACE(io, coordinator_loaded, set->kind->topic, c->partition, (long long)c->end,
               (long long)((loop_now(set->owner->loop) - c->began_ns) / NS_PER_MS));
     if (c->skipped > 0)
         TRACE(io, coordinator_records_skipped, set->kind->topic, c->partition, c->skipped);
-    c->kind->loaded(c->core, now, c->fx);
+    if (c->kind->loaded)
+        c->kind->loaded(c->core, now, c->fx);
     coordinator_finish_step(c, now);
 }
 
@@ -617,6 +619,15 @@ static void load_next_chunk(struct msg *msg)
     schedule_loading(set);
 }
 
+void coordinator_resume_loading(struct coordinator *c)
+{
+    ASSERT(c->phase == COORDINATOR_ACTIVE && !c->kind->due && !c->kind->loaded);
+    c->phase = COORDINATOR_LOADING;
+    c->not_before_ns = c->skipped = 0;
+    c->is_resumed = true;
+    schedule_loading(c->set);
+}
+
 /* ---- changes of leadership ---- */
 
 static void coordinator_begin(struct coordinator_set *set, const struct image_topic *topic,
@@ -657,6 +668,8 @@ static const struct image_partition *partition_if_led_here(const struct coordina
 {
     const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
 
+    if (set->kind->runs_for && !set->kind->runs_for(set->owner->node->config, index))
+        return NULL;
     return set->registered && ip && ip->leader == set->owner->node->id &&
                    partition_loop(set->owner->node, topic->name, index) == set->owner
                ? ip

@@ -33,7 +33,10 @@ struct coordinator_kind {
     enum codec (*codec)(const struct config *c); /* compression of its batches; NULL: none */
     enum state_kind memory; /* the limit to which a refusal for lack of memory is attributed */
 
-    /* The pure core of one partition. */
+    /* Whether the partition gets a coordinator. NULL: each does. */
+    bool (*runs_for)(const struct config *c, int32_t partition);
+
+    /* The pure core of one partition. One that only responds to requests needs no loaded(), due() and tick(). */
     /* Returns an empty core; the seed is for its hash maps. */
     void *(*open)(struct coordinator *c, uint64_t seed);
     /* Applies the next record of the log. value.p == NULL: a tombstone. owner: see step/owner.h. A record that gives an error is skipped. */
@@ -66,11 +69,12 @@ struct coordinator_kind {
     void (*shared_drop)(void *shared);
 };
 
-extern const struct coordinator_kind group_coordinator, transaction_coordinator, share_coordinator;
+extern const struct coordinator_kind group_coordinator, transaction_coordinator, share_coordinator,
+    registry_coordinator;
 
-/* Returns the kind for a key type of FindCoordinator, or NULL. */
+/* These two find only the kinds that FindCoordinator knows, or else return NULL. */
 const struct coordinator_kind *coordinator_kind_by_key_type(int8_t key_type);
-const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic); /* NULL: none */
+const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic);
 /* The partition whose leader coordinates a key of FindCoordinator. NULL: the kind's topic doesn't exist. Any loop. */
 const struct image_partition *coordinator_partition(const struct image *image,
                                                     const struct coordinator_kind *kind, struct slice key);
@@ -109,6 +113,7 @@ struct coordinator {
     int64_t not_before_ns; /* after an error, loading waits until then */
     bool may_be_refuted;   /* its log, which is then looked at every second */
     uint32_t refutations;  /* partition_refutations() at the last look */
+    bool is_resumed;       /* by coordinator_resume_loading() */
     bool preparing;        /* the pool loads its log */
 };
 
@@ -132,6 +137,9 @@ struct coordinator *coordinators_next(struct serving_loop *owner, const struct c
  * E_INVALID_PRODUCER_EPOCH     the partition has a newer epoch of the records' producer */
 struct step_time coordinator_now(const struct coordinator *c);
 void coordinator_finish_step(struct coordinator *c, struct step_time now);
+
+/* A client is about to append to the partition. The core gets those records before its next request. */
+void coordinator_resume_loading(struct coordinator *c);
 
 bool coordinator_commits_alone(struct coordinator *c); /* see replication_commits_alone() */
 

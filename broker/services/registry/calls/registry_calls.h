@@ -1,0 +1,28 @@
+/* Takes requests to the registry's coordinator, on whichever broker that is. The first one creates the registry's topic.
+ *
+ * Loop:   a serving loop. `done` runs once, and never inside registry_call().
+ * Memory: a call is lent until `done`, with all that it points to. The response lies in its arena.
+ * Always: 1. a deletion that may have taken effect isn't sent again
+ *         2. `out` has a result or a status. The types of its entries are valid */
+#pragma once
+#include "broker/peer/sender.h"
+#include "broker/services/registry/state/registry.h"
+
+struct registry_call {
+    struct RegistryRequest in;
+    struct arena *arena;
+    uint64_t user;    /* whose turns it takes */
+    int64_t retry_ms; /* how long it tries again while there is no coordinator; 0: it tries once */
+    void (*done)(struct registry_call *call);
+    struct RegistryResponse out;
+    /* ---- registry_calls.c's own ---- */
+    struct send_item item;
+    int64_t give_up_at;
+};
+
+void registry_call(struct net_loop *net, struct registry_call *call);
+bool registry_is_unavailable(
+    const struct RegistryResponse *out); /* no coordinator has decided it, as far as is known */
+
+struct sender *registry_calls_new(struct net_loop *net);
+void registry_calls_drop(struct sender *calls);

@@ -1,0 +1,366 @@
+/* Takes a request of the REST API from its admission to its response: its rights, its calls to the coordinator, and its work in the pool. */
+#include "base/account.h"
+#include "broker/services/registry/rest/rest_internal.h"
+#include "metadata/acl.h"
+#include <stdarg.h>
+#include <stdio.h>
+
+#define MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
+
+enum { RETRY_MS = 8000, CACHE_BYTES = 16 << 20, MESSAGE_MAX = 8192 };
+
+/* ---- the response ---- */
+
+void registry_rest_refuse(struct http_request *r, int code, struct slice message)
+{
+    const int status = code >= 1000 ? code / 100 : code;
+    struct bytes body = {.heap = r->arena.heap};
+    struct json j = {.out = &body};
+
+    json_open(&j, NULL, '{');
+    json_int(&j, "error_code", code);
+    json_text(&j, "message", message);
+    json_close(&j, '}');
+    http_respond(r, status >= 400 && status < 600 ? status : 500, MEDIA_TYPE, bytes_slice(&body));
+    bytes_drop(&body);
+}
+
+bool exchange_fail(struct exchange *x, enum registry_status status, const char *fmt, ...)
+{
+    char text[MESSAGE_MAX];
+    va_list args;
+
+    if (x->status)
+        return false;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    x->status = status;
+    x->message = arena_str(&x->http->arena, SLICE(text));
+    return false;
+}
+
+void exchange_respond(struct exchange *x)
+{
+    struct bytes body = x->body; /* the response may free `x` */
+
+    arena_drop(&x->call_arena);
+    if (x->status)
+        registry_rest_refuse(x->http, x->status, SLICE(x->message));
+    else
+        http_respond(x->http, 200, MEDIA_TYPE, bytes_slice(&body));
+    bytes_drop(&body);
+}
+
+static void continue_or_refuse(struct exchange *x)
+{
+    (x->status ? exchange_respond : x->then)(x);
+}
+
+/* ---- the cache ---- */
+
+struct cached_response {
+    struct slice key, response;
+    int64_t stored_at;
+};
+
+static size_t cached_bytes(const struct cached_response *c)
+{
+    return sizeof(*c) + 2 * sizeof(struct map_row) + c->key.len + c->response.len;
+}
+
+static void remove_cached(struct response_cache *cache, struct slice key)
+{
+    struct cached_response *c = map_remove(&cache->entries, key);
+
+    cache->bytes -= c ? cached_bytes(c) : 0;
+    heap_free(cache->entries.heap, c);
+}
+
+static void shrink_cache(struct response_cache *cache, size_t bytes)
+{
+    while (cache->bytes > bytes)
+        remove_cached(cache, ((struct cached_response *)map_next(&cache->entries, &(uint32_t){0}))->key);
+}
+
+static struct slice encode_message(const struct proto_type *type, const void *message, struct arena *a)
+{
+    struct bytes bytes = {.heap = a->heap};
+    const struct slice copy =
+        proto_encode(type, 0, message, &bytes, NULL) ? SLICE_NULL : arena_copy(a, bytes_slice(&bytes));
+
+    bytes_drop(&bytes);
+    return copy;
+}
+
+/* A new topic of the same name has other ids. */
+static const struct cached_response *find_cached(const struct exchange *x)
+{
+    const struct image_topic *topic = image_topic_by_name(x->rest->net->image, SLICE(REGISTRY_TOPIC));
+    struct response_cache *cache = &x->rest->cache;
+
+    if (!topic || !uuid_eq(topic->id, cache->topic_id))
+        shrink_cache(cache, 0);
+    if (topic)
+        cache->topic_id = topic->id;
+    return map_get(&cache->entries, x->cache_key);
+}
+
+static void store_response(struct exchange *x)
+{
+    const struct slice response = encode_message(&RegistryResponse_type, &x->call.out, &x->call_arena);
+    struct response_cache *cache = &x->rest->cache;
+    struct cached_response *c = heap_alloc(cache->entries.heap, sizeof(*c) + x->cache_key.len + response.len);
+
+    c->key = slice_copy_to(c + 1, x->cache_key);
+    c->response = slice_copy_to(c->key.p + c->key.len, response);
+    c->stored_at = loop_now(x->rest->net->loop);
+    map_put(&cache->entries, c->key, c);
+    cache->bytes += cached_bytes(c);
+    shrink_cache(cache, CACHE_BYTES);
+}
+
+static void take_cached(struct exchange *x, const struct cached_response *c)
+{
+    arena_reset(&x->call_arena);
+    if (proto_decode(&RegistryResponse_type, 0, arena_copy(&x->call_arena, c->response), &x->call_arena,
+                     &x->call.out))
+        x->call.out = (struct RegistryResponse){.status = SR_STORE_FAILED,
+                                                .message = SLICE("The cached response is invalid")};
+}
+
+static void update_or_use_cache(struct exchange *x)
+{
+    const struct cached_response *c = find_cached(x);
+
+    if (c && registry_is_unavailable(&x->call.out)) {
+        take_cached(x, c);
+        return;
+    }
+    remove_cached(&x->rest->cache, x->cache_key);
+    if (!x->call.out.status)
+        store_response(x);
+}
+
+/* ---- calls and work ---- */
+
+static void continue_with_response(struct exchange *x)
+{
+    const struct RegistryResponse *out = &x->call.out;
+
+    if (out->status)
+        exchange_fail(x, out->status, "%s", arena_str(&x->call_arena, out->message));
+    continue_or_refuse(x);
+}
+
+static void on_call_done(struct registry_call *call)
+{
+    struct exchange *x = container_of(call, struct exchange, call);
+
+    if (x->cache_key.p)
+        update_or_use_cache(x);
+    continue_with_response(x);
+}
+
+void exchange_call(struct exchange *x, exchange_fn then)
+{
+    if (x->status) {
+        exchange_respond(x);
+        return;
+    }
+    x->then = then;
+    arena_reset(&x->call_arena);
+    registry_call(x->rest->net, &x->call);
+}
+
+void exchange_call_cached(struct exchange *x, int64_t fresh_ms, exchange_fn then)
+{
+    const struct cached_response *c;
+
+    x->call.in.user = SLICE_NULL; /* all users get the same response */
+    x->cache_key = encode_message(&RegistryRequest_type, &x->call.in, &x->http->arena);
+    c = find_cached(x);
+    x->is_from_cache = c && c->stored_at > x->rest->cache.deleted_at &&
+                       loop_now(x->rest->net->loop) - c->stored_at < fresh_ms * NS_PER_MS;
+    x->call.retry_ms = c ? 0 : RETRY_MS;
+    if (!x->is_from_cache) {
+        exchange_call(x, then);
+        return;
+    }
+    x->then = then;
+    take_cached(x, c);
+    continue_with_response(x);
+}
+
+const registry_entry *exchange_first_result(const struct exchange *x)
+{
+    for (int i = 0; i < x->call.out.entries.n; i++)
+        if (x->call.out.entries.v[i].roles & ENTRY_RESULT)
+            return &x->call.out.entries.v[i];
+    return NULL;
+}
+
+static void run_work(struct unpack_job *job, struct codec_cache *codecs)
+{
+    struct exchange *x = container_of(job, struct exchange, job);
+
+    if (!x->status)
+        x->work(x);
+}
+
+static void on_work_done(struct msg *call)
+{
+    continue_or_refuse(container_of(call, struct exchange, job.pooled.call));
+}
+
+void exchange_work(struct exchange *x, exchange_fn work, exchange_fn then)
+{
+    x->work = work;
+    x->then = then;
+    x->job.user = x->call.user;
+    unpacker_call(x->rest->net->loop, x->rest->workers, &x->job, run_work, on_work_done);
+}
+
+/* ---- rights ---- */
+
+static struct slice topic_of_subject(struct slice subject)
+{
+    const uint8_t *dash = subject.len > 0 ? memrchr(subject.p, '-', subject.len) : NULL;
+    const size_t len = dash ? (size_t)(dash - subject.p) : 0;
+    const struct slice suffix = slice_of(subject.p + len, subject.len - len);
+
+    return len > 0 && (slice_is(suffix, "-key") || slice_is(suffix, "-value")) ? slice_head(subject, len)
+                                                                               : subject;
+}
+
+bool exchange_may_see(const struct exchange *x, struct slice subject)
+{
+    return caller_may(&x->caller, OP_DESCRIBE, RES_TOPIC, topic_of_subject(subject));
+}
+
+bool exchange_authorize(struct exchange *x, enum acl_operation right, struct slice subject)
+{
+    const struct slice name = subject.p ? topic_of_subject(subject) : CLUSTER_NAME;
+
+    return caller_authorize(&x->caller, right, subject.p ? RES_TOPIC : RES_CLUSTER, name) ||
+           exchange_fail(x, SR_FORBIDDEN, "This needs the right %s on the %s %.*s", acl_operation_name(right),
+                         subject.p ? "topic" : "cluster", (int)name.len, (const char *)name.p);
+}
+
+/* ---- admission ---- */
+
+bool exchange_flag(struct exchange *x, const char *name)
+{
+    return slice_is_true(http_parameter(x->http, name));
+}
+
+static bool read_path(struct exchange *x)
+{
+    struct http_request *r = x->http;
+    struct RegistryRequest *in = &x->call.in;
+    const struct slice version = http_path_part(r, r->route->path, "{version}"),
+                       id = http_path_part(r, r->route->path, "{id}");
+    int64_t number = VERSION_LATEST;
+
+    in->subject = http_path_part(r, r->route->path, "{subject}");
+    if (in->subject.p && subject_name_problem(in->subject))
+        return exchange_fail(x, SR_INVALID_SUBJECT, "%s", subject_name_problem(in->subject));
+    if (version.p && !slice_is_caseless(version, "latest") &&
+        (!slice_int(version, VERSION_LATEST, INT32_MAX, &number) || number == 0))
+        return exchange_fail(x, SR_INVALID_VERSION, "A version is a number from 1 on, or 'latest'");
+    in->version = version.p ? (int32_t)number : 0;
+    if (id.p && !slice_int(id, 1, INT32_MAX, &number))
+        return exchange_fail(x, SR_NO_SCHEMA, "Schema not found: an id is a number from 1 on");
+    in->id = id.p ? (int32_t)number : 0;
+    return true;
+}
+
+/* Any web page can have a browser post a form here. For JSON the browser would ask first, and get no permission. */
+static bool is_no_form(struct exchange *x)
+{
+    const struct slice type = http_header(x->http, "Content-Type");
+
+    return strcmp(x->http->method, "POST") != 0 || !http_header(x->http, "Origin").p ||
+           slice_starts_with(type, "application/json") ||
+           slice_starts_with(type, "application/vnd.schemaregistry") ||
+           exchange_fail(x, SR_WRONG_MEDIA_TYPE, "A browser must send the Content-Type " MEDIA_TYPE);
+}
+
+/* The same id means another schema in each context. */
+static bool has_no_context(struct exchange *x)
+{
+    return !subject_has_context(http_parameter(x->http, "subject")) ||
+           exchange_fail(x, SR_INVALID_SUBJECT, "weir has no contexts");
+}
+
+static bool has_right(struct exchange *x)
+{
+    return (!x->call.in.subject.p && x->route->right == OP_DESCRIBE) ||
+           exchange_authorize(x, x->route->right, x->call.in.subject);
+}
+
+void registry_rest_admit(struct registry_rest *rest, struct http_request *r, const struct principal *user)
+{
+    struct heap *heap = rest->net->node->heap;
+    struct exchange *x;
+
+    if (!r->route) {
+        registry_rest_refuse(r, SR_NOT_FOUND,
+                             SLICE("The schema registry has no such path, or not for this method. weir has "
+                                   "no contexts, exporters and rules"));
+        return;
+    }
+    r->state = x = arena_alloc(&r->arena, sizeof(*x));
+    *x = (struct exchange){.rest = rest,
+                           .http = r,
+                           .route = r->route->data,
+                           .caller = {.net = rest->net,
+                                      .log = &rest->log,
+                                      .principal = user,
+                                      .peer = &r->peer,
+                                      .request_name = r->route->path},
+                           .call = {.arena = &x->call_arena,
+                                    .user = map_hash(0, user_or_address(user->name, r->peer.ip)),
+                                    .retry_ms = RETRY_MS,
+                                    .done = on_call_done},
+                           .wants_serialized = slice_is_caseless(http_parameter(r, "format"), "serialized"),
+                           .body.heap = heap,
+                           .json.out = &x->body};
+    arena_init(&x->call_arena, heap, SIZE_MAX);
+    proto_defaults(&RegistryRequest_type, &x->call.in);
+    x->call.in.operation = (int8_t)x->route->operation;
+    x->call.in.user = user->name;
+    if (read_path(x) && has_no_context(x) && is_no_form(x) && has_right(x))
+        http_admit(r);
+    else
+        exchange_respond(x);
+}
+
+void exchange_serve(struct http_request *r)
+{
+    struct exchange *x = r->state;
+
+    x->route->begin(x);
+}
+
+struct registry_rest *registry_rest_new(struct net_loop *net)
+{
+    const struct node *node = net->node;
+    struct registry_rest *rest = heap_alloc(node->heap, sizeof(*rest));
+
+    *rest = (struct registry_rest){.net = net,
+                                   .workers = unpacker_new(node->io, node->pool),
+                                   .log = {.io = node->io, .loop = net->loop}};
+    io_random(node->io, &rest->seed, sizeof(rest->seed));
+    map_init(&rest->cache.entries, node->heap, rest->seed);
+    return rest;
+}
+
+void registry_rest_drop(struct registry_rest *rest)
+{
+    client_log_flush(&rest->log);
+    shrink_cache(&rest->cache, 0);
+    map_drop(&rest->cache.entries);
+    unpacker_drop(rest->workers);
+    heap_free(rest->net->node->heap, rest);
+}

@@ -1,0 +1,89 @@
+/* What the files of the REST API share. */
+#pragma once
+#include "base/text.h"
+#include "base/unpacker.h"
+#include "broker/request/caller.h"
+#include "broker/services/registry/calls/registry_calls.h"
+#include "broker/services/registry/rest/rest.h"
+#include "schema/schema.h"
+
+typedef struct RegistryResponse_Entry registry_entry;
+
+/* The coordinator's responses for ids and numbered versions, which change only by deletions. */
+struct response_cache {
+    struct map entries; /* the encoded request → its response; the least recently stored first */
+    size_t bytes;
+    struct uuid topic_id;
+    int64_t deleted_at; /* of the last deletion through this broker. No older response is fresh */
+};
+
+struct registry_rest {
+    struct net_loop *net;
+    struct unpacker *workers; /* not the node's, so that no schema delays a produce */
+    struct client_log log;
+    struct response_cache cache;
+    uint64_t seed;
+};
+
+struct exchange;
+typedef void (*exchange_fn)(struct exchange *x);
+
+/* http_route.data */
+struct rest_route {
+    enum acl_operation
+        right; /* on the subject's topic. Without a subject: on the cluster, but OP_DESCRIBE needs nothing */
+    enum registry_op operation;
+    exchange_fn begin;
+    void (*write)(struct exchange *x, const registry_entry *e); /* adds a result to the response */
+};
+
+/* One request and its response. It lies in the request's arena. */
+struct exchange {
+    struct registry_rest *rest;
+    struct http_request *http;
+    const struct rest_route *route;
+    struct caller_identity caller;
+    struct registry_call call;
+    struct arena call_arena; /* has only the last response */
+    struct unpack_job job;
+    exchange_fn work, then;
+    struct slice cache_key; /* null: the response isn't cached */
+    bool is_from_cache;
+    bool wants_serialized; /* format=serialized */
+
+    /* The response. With a status it is an error. */
+    int status;
+    const char *message;
+    struct bytes body;
+    struct json json;
+
+    int64_t to_skip, to_list; /* of a list's items */
+    registry_entry result;    /* its id is 0 while there is none */
+
+    /* The schema in the request's body. */
+    struct references references;
+    VECTOR(const char *) objections; /* why it isn't compatible */
+    int n_comparisons;
+};
+
+/* ---- exchange.c. The first three end the request with its error, if it has one before or after their work ---- */
+
+void exchange_call(struct exchange *x, exchange_fn then); /* sends x->call.in to the coordinator */
+void exchange_work(struct exchange *x, exchange_fn work, exchange_fn then); /* `work` runs in the pool */
+void exchange_respond(struct exchange *x);
+/* Like exchange_call(), but takes a response from the cache if it is younger than `fresh_ms`, or if there is no coordinator. */
+void exchange_call_cached(struct exchange *x, int64_t fresh_ms, exchange_fn then);
+void exchange_serve(struct http_request *r); /* for each route */
+/* Sets the error, unless there is one. Returns false. */
+bool exchange_fail(struct exchange *x, enum registry_status status, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+bool exchange_flag(struct exchange *x, const char *name); /* of the query */
+bool exchange_may_see(const struct exchange *x, struct slice subject);
+bool exchange_authorize(struct exchange *x, enum acl_operation right,
+                        struct slice subject);                         /* null: the cluster */
+const registry_entry *exchange_first_result(const struct exchange *x); /* NULL: the response has none */
+
+/* ---- schemas.c ---- */
+
+void serve_posted_schema(struct exchange *x); /* REGISTRY_REGISTER, REGISTRY_LOOK_UP and REGISTRY_CHECK */
+void respond_with_result(struct exchange *x); /* x->result, in the format that the client wants */

@@ -1,0 +1,378 @@
+/* The requests that have to parse schemas. The pool does that, between the calls to the coordinator:
+ *
+ *     read the body ─► GET_IMPORTS ─► print the canonical texts ─► REGISTER, LOOK_UP or CHECK ─► compare ─► respond
+ *                                                                     ▲                            │
+ *                                                                     └─── with the fingerprint ───┘ */
+#include "broker/services/registry/rest/rest_internal.h"
+
+enum { COMPARISONS_MAX = 50 /* while other clients register in the same subject */, OBJECTIONS_MAX = 5 };
+
+/* ---- in the pool: parsing with the imports of the last response ---- */
+
+struct parsed_import {
+    const registry_entry *entry;
+    const struct schema *schema; /* NULL: it is invalid */
+};
+
+struct parser {
+    struct exchange *x;
+    struct arena arena;
+    struct schema_work work;
+    VECTOR(struct parsed_import) imports;
+};
+
+static const struct schema *find_import(struct parser *p, const struct reference *r)
+{
+    for (int i = 0; i < p->imports.n && schema_step(&p->work, 1); i++) {
+        const struct parsed_import *import = &p->imports.v[i];
+
+        if (import->schema && import->entry->version == r->version &&
+            slice_eq(import->entry->subject, r->subject))
+            return import->schema;
+    }
+    schema_fail(&p->work, "its reference %s is missing or invalid", (const char *)r->name.p);
+    return NULL;
+}
+
+static const struct schema *parse_entry(struct parser *p, const registry_entry *e)
+{
+    struct references references;
+    struct schema_import *imports;
+
+    p->work.problems = (typeof(p->work.problems)){0};
+    if (!references_parse(&p->work, e->references, &references))
+        return NULL;
+    imports = arena_alloc(p->work.arena, (size_t)references.n * sizeof(*imports));
+    for (int i = 0; i < references.n; i++) {
+        imports[i] = (struct schema_import){references.v[i].name, find_import(p, &references.v[i])};
+        if (!imports[i].schema)
+            return NULL;
+    }
+    return schema_parse(
+        &p->work, e->type,
+        &(struct schema_source){
+            .text = e->text, .imports = imports, .n_imports = references.n, .is_stored = e->id > 0});
+}
+
+static void parser_begin(struct parser *p, struct exchange *x)
+{
+    *p = (struct parser){.x = x};
+    arena_init(&p->arena, x->body.heap, SIZE_MAX);
+    p->work = schema_work_begin(&p->arena, x->rest->seed);
+    for (int i = 0; i < x->call.out.entries.n; i++) {
+        const registry_entry *e = &x->call.out.entries.v[i];
+
+        if (e->roles & ENTRY_IMPORT) {
+            const struct schema *schema = parse_entry(p, e);
+
+            *vector_add(&p->arena, &p->imports) = (struct parsed_import){e, schema};
+        }
+    }
+}
+
+static void parser_end(struct parser *p, bool is_valid)
+{
+    if (!is_valid || p->work.exceeded)
+        exchange_fail(p->x, p->work.exceeded ? SR_TOO_LARGE : SR_INVALID_SCHEMA, "Invalid schema: %s",
+                      schema_why(&p->work));
+    arena_drop(&p->arena);
+}
+
+/* `is_known`: it is only looked for among stored ones, which may have flaws that a new one must not. */
+static const struct schema *parse_request(struct parser *p, bool is_known)
+{
+    const struct RegistryRequest *in = &p->x->call.in;
+
+    return parse_entry(
+        p, &(registry_entry){
+               .id = is_known || in->id, .type = in->type, .text = in->text, .references = in->references});
+}
+
+/* Returns a null slice if that fails, or if `s` is NULL. */
+static struct slice print_schema(struct parser *p, const struct schema *s, enum schema_style style,
+                                 struct arena *to)
+{
+    struct bytes text = {.heap = to->heap};
+    struct slice copy = SLICE_NULL;
+
+    if (s && s->format->print(&p->work, s, style, &text))
+        copy = text.p ? arena_copy(to, bytes_slice(&text)) : SLICE("");
+    bytes_drop(&text);
+    return copy;
+}
+
+/* ---- a stored schema in the response ---- */
+
+static void serialize_result(struct exchange *x)
+{
+    struct parser p;
+
+    parser_begin(&p, x);
+    x->result.text = print_schema(&p, parse_entry(&p, &x->result), SCHEMA_SERIALIZED, &x->call_arena);
+    parser_end(&p, x->result.text.p);
+}
+
+static void write_result(struct exchange *x)
+{
+    x->route->write(x, &x->result);
+    exchange_respond(x);
+}
+
+void respond_with_result(struct exchange *x)
+{
+    if (x->wants_serialized && x->result.type == SCHEMA_PROTOBUF && x->route->operation != REGISTRY_REGISTER)
+        exchange_work(x, serialize_result, write_result);
+    else
+        write_result(x);
+}
+
+/* ---- in the pool: the request's schema ---- */
+
+static bool has_content(const struct doc *d)
+{
+    for (int i = 0; d && i < d->n; i++)
+        if (has_content(&d->v[i]))
+            return true;
+    return d && d->kind != DOC_NULL && d->kind != DOC_OBJECT && d->kind != DOC_ARRAY;
+}
+
+static bool read_members(struct parser *p, const struct doc *body)
+{
+    static const char *const unsupported[] = {"ruleSet", "metadata", "schemaTagsToAdd", "schemaTagsToRemove"};
+    const struct slice type_name = doc_string(doc_get(body, "schemaType"));
+    struct RegistryRequest *in = &p->x->call.in;
+    struct arena *a = &p->x->http->arena;
+    enum schema_type type = SCHEMA_AVRO;
+    struct references references;
+    int64_t number;
+
+    for (size_t i = 0; i < sizeof(unsupported) / sizeof(*unsupported); i++)
+        if (has_content(doc_get(body, unsupported[i])))
+            return schema_fail(&p->work, "it has '%s', but weir has no rules, metadata and tags",
+                               unsupported[i]);
+    if (type_name.len > 0 && !schema_type_by_name(type_name, &type))
+        return schema_fail(&p->work, "the schemaType must be AVRO, PROTOBUF or JSON");
+    if (!references_read(&p->work, doc_get(body, "references"), &references))
+        return false;
+    for (const struct reference *r = references.v; r < references.v + references.n; r++)
+        *vector_add(a, &p->x->references) =
+            (struct reference){arena_copy(a, r->name), arena_copy(a, r->subject), r->version};
+    if (in->operation == REGISTRY_REGISTER) {
+        in->id = doc_int(doc_get(body, "id"), 1, INT32_MAX, &number) ? (int32_t)number : 0;
+        in->version = doc_int(doc_get(body, "version"), 1, INT32_MAX, &number) ? (int32_t)number : 0;
+    }
+    in->type = (int8_t)type;
+    in->text = arena_copy(a, doc_string(doc_get(body, "schema")));
+    in->references = references_text(&references, a);
+    if (in->text.len + in->references.len > SCHEMA_TEXT_MAX)
+        return exchange_fail(p->x, SR_TOO_LARGE, "The schema has more than %d bytes", SCHEMA_TEXT_MAX);
+    return in->text.len > 0 ||
+           schema_fail(&p->work, "the body needs the member 'schema', with the schema as a string");
+}
+
+static void read_body(struct exchange *x)
+{
+    const struct doc *body;
+    struct parser p;
+
+    parser_begin(&p, x);
+    if (!(body = doc_parse(&p.work, x->http->body)))
+        exchange_fail(x, SR_BAD_REQUEST, "The body is invalid: %s", schema_why(&p.work));
+    parser_end(&p, body && read_members(&p, body));
+}
+
+static void print_texts(struct exchange *x)
+{
+    struct RegistryRequest *in = &x->call.in;
+    const struct schema *s;
+    struct parser p;
+
+    parser_begin(&p, x);
+    s = parse_request(&p, true);
+    in->text = print_schema(&p, s, SCHEMA_CANONICAL, &x->http->arena);
+    in->normalized_text = print_schema(&p, s, SCHEMA_NORMALIZED, &x->http->arena);
+    if (in->text.len > SCHEMA_TEXT_MAX || in->normalized_text.len > SCHEMA_TEXT_MAX)
+        exchange_fail(x, SR_TOO_LARGE, "The schema's canonical text has more than %d bytes", SCHEMA_TEXT_MAX);
+    parser_end(&p, in->text.p && in->normalized_text.p);
+}
+
+/* ---- in the pool: comparing it with the subject's versions ---- */
+
+static void add_objection(struct parser *p, const char *before, int32_t version, const char *after)
+{
+    struct arena *a = &p->x->http->arena;
+    const char *text = arena_printf(a, "%s %d %s: %s", before, version, after, schema_why(&p->work));
+
+    *vector_add(a, &p->x->objections) = text;
+    p->work.problems.n = 0;
+}
+
+static void check_compatibility(struct parser *p, const struct schema *own, const registry_entry *e)
+{
+    const enum compatibility level = p->x->call.out.level;
+    const struct schema *other = parse_entry(p, e);
+
+    if (!other) {
+        add_objection(p, "Version", e->version, "can't be parsed");
+        return;
+    }
+    if (level != COMPAT_FORWARD && level != COMPAT_FORWARD_TRANSITIVE &&
+        !schema_can_read(&p->work, own, other))
+        add_objection(p, "The new schema (the reader) can't read the records of version", e->version,
+                      "(the writer)");
+    if (level != COMPAT_BACKWARD && level != COMPAT_BACKWARD_TRANSITIVE &&
+        !schema_can_read(&p->work, other, own))
+        add_objection(p, "Version", e->version,
+                      "(the reader) can't read the records of the new schema (the writer)");
+}
+
+static void check_equality(struct parser *p, const struct schema *own, const registry_entry *e)
+{
+    const struct RegistryRequest *in = &p->x->call.in;
+    const bool normalizes = p->x->call.out.normalize == NORMALIZE_YES;
+    const struct slice text =
+        print_schema(p, parse_entry(p, e), normalizes ? SCHEMA_NORMALIZED : SCHEMA_CANONICAL, p->work.arena);
+
+    if (text.p && slice_eq(text, normalizes ? in->normalized_text : in->text))
+        p->x->result = *e;
+}
+
+/* Each version is parsed in an arena of its own, and all share the steps. */
+static void check_each(struct parser *p, enum entry_role role, const struct schema *own,
+                       void (*check)(struct parser *p, const struct schema *own, const registry_entry *e))
+{
+    struct exchange *x = p->x;
+    struct arena arena;
+
+    arena_init(&arena, x->body.heap, SIZE_MAX);
+    p->work.arena = &arena;
+    for (int i = 0;
+         i < x->call.out.entries.n && !x->result.id && x->objections.n < OBJECTIONS_MAX && !p->work.exceeded;
+         i++) {
+        if (x->call.out.entries.v[i].roles & role)
+            check(p, own, &x->call.out.entries.v[i]);
+        arena_reset(&arena);
+    }
+    p->work.arena = &p->arena;
+    p->work.problems = (typeof(p->work.problems)){0};
+    arena_drop(&arena);
+}
+
+static void compare_with_versions(struct exchange *x)
+{
+    const struct schema *own = NULL;
+    struct parser p;
+
+    parser_begin(&p, x);
+    check_each(&p, ENTRY_INHERITED, NULL, check_equality);
+
+    const bool is_new = !x->result.id && x->route->operation != REGISTRY_LOOK_UP;
+
+    if (is_new && (own = parse_request(&p, false)))
+        check_each(&p, ENTRY_TO_CHECK, own, check_compatibility);
+    parser_end(&p, own || !is_new);
+}
+
+/* ---- on the loop ---- */
+
+static void ask_coordinator(struct exchange *x);
+
+static void write_verdict(struct exchange *x)
+{
+    json_open(&x->json, NULL, '{');
+    json_bool(&x->json, "is_compatible", x->objections.n == 0);
+    if (exchange_flag(x, "verbose")) {
+        json_open(&x->json, "messages", '[');
+        for (int i = 0; i < x->objections.n; i++)
+            json_str(&x->json, NULL, x->objections.v[i]);
+        json_close(&x->json, ']');
+    }
+    json_close(&x->json, '}');
+}
+
+static void on_compared(struct exchange *x)
+{
+    const char *level = compatibility_name(x->call.out.level);
+
+    if (x->route->operation == REGISTRY_CHECK) {
+        write_verdict(x);
+        exchange_respond(x);
+        return;
+    }
+    if (x->result.id) {
+        respond_with_result(x);
+        return;
+    }
+    if (x->route->operation == REGISTRY_LOOK_UP)
+        exchange_fail(x, SR_NO_SCHEMA, "Schema not found");
+    else if (x->objections.n > 0)
+        exchange_fail(
+            x, SR_INCOMPATIBLE,
+            "The schema is incompatible with an earlier schema of the subject '%s', whose level is %s. %s",
+            (const char *)x->call.in.subject.p, level ? level : "unknown", x->objections.v[0]);
+    else if (++x->n_comparisons > COMPARISONS_MAX)
+        exchange_fail(x, SR_TIMED_OUT, "Other clients keep changing the subject. Try again");
+    x->call.in.fingerprint = x->call.out.fingerprint;
+    ask_coordinator(x);
+}
+
+static void on_coordinator_response(struct exchange *x)
+{
+    const registry_entry *result = x->route->operation == REGISTRY_CHECK ? NULL : exchange_first_result(x);
+
+    if (!result) {
+        exchange_work(x, compare_with_versions, on_compared);
+        return;
+    }
+    x->result = *result;
+    respond_with_result(x);
+}
+
+static void ask_coordinator(struct exchange *x)
+{
+    x->call.in.operation = (int8_t)x->route->operation;
+    exchange_call(x, on_coordinator_response);
+}
+
+/* A refusal may quote any import, so the client must be allowed to see them all. The results say which version was the latest. */
+static void on_imports_found(struct exchange *x)
+{
+    for (int i = 0, n = 0; i < x->call.out.entries.n && !x->status; i++) {
+        const registry_entry *e = &x->call.out.entries.v[i];
+
+        if (exchange_authorize(x, OP_DESCRIBE, e->subject) && e->roles & ENTRY_RESULT && n < x->references.n)
+            x->references.v[n++].version = e->version;
+    }
+    x->call.in.references = references_text(&x->references, &x->http->arena);
+    exchange_work(x, print_texts, ask_coordinator);
+}
+
+/* Ids belong to all subjects, so choosing one takes a right on the cluster. */
+static void on_body_read(struct exchange *x)
+{
+    if (x->call.in.id)
+        exchange_authorize(x, OP_ALTER_CONFIGS, SLICE_NULL);
+    for (int i = 0; i < x->references.n && !x->status; i++) {
+        const char *problem = subject_name_problem(x->references.v[i].subject);
+
+        if (problem)
+            exchange_fail(x, SR_INVALID_SCHEMA, "Reference %d is invalid. %s", i + 1, problem);
+        else
+            exchange_authorize(x, OP_DESCRIBE, x->references.v[i].subject);
+    }
+    x->call.in.operation = REGISTRY_GET_IMPORTS;
+    if (x->references.n > 0)
+        exchange_call(x, on_imports_found);
+    else
+        on_imports_found(x);
+}
+
+void serve_posted_schema(struct exchange *x)
+{
+    struct RegistryRequest *in = &x->call.in;
+
+    in->normalize = exchange_flag(x, "normalize") ? NORMALIZE_YES : NORMALIZE_UNSET;
+    in->with_deleted = in->operation == REGISTRY_LOOK_UP && exchange_flag(x, "deleted");
+    in->with_imports = x->wants_serialized;
+    exchange_work(x, read_body, on_body_read);
+}

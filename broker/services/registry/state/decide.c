@@ -1,0 +1,448 @@
+/* Decides the registry's requests: registrations, deletions and changes of settings here, and the others in reads.c. */
+#include "base/utf8.h"
+#include "broker/services/registry/state/registry_internal.h"
+
+/* ---- what every change has to pass ---- */
+
+static bool may_write_topic(struct registry_step *s)
+{
+    if (s->reg->records_expire)
+        return step_refuse(s, SR_STORE_FAILED,
+                           "The topic " REGISTRY_TOPIC
+                           " would delete old schemas. Set its cleanup.policy to compact");
+    if (s->reg->owner == OWNED_BY_OTHER && s->in->operation != REGISTRY_TAKE_OVER)
+        return step_refuse(
+            s, SR_NOT_PERMITTED,
+            "Another registry has written the topic " REGISTRY_TOPIC
+            " last, so weir only reads it. Stop that registry, and run `weir schemas take-over`");
+    return true;
+}
+
+static bool may_change_subject(struct registry_step *s)
+{
+    const enum registry_mode mode = step_mode(s);
+
+    if (!may_write_topic(s))
+        return false;
+    return mode == MODE_READWRITE || mode == MODE_IMPORT ||
+           step_refuse(s, SR_NOT_PERMITTED, "The mode is %s, so nothing can be changed",
+                       registry_mode_name(mode));
+}
+
+static bool may_grow(struct registry_step *s, size_t bytes)
+{
+    const size_t max = s->reg->memory_max, used = accounts_used(s->reg->accounts, ACCOUNT_SCHEMAS);
+    const struct growth g = {
+        .bytes = bytes, .is_new = !s->subject, .user = account_growth_user(s->user, ACCOUNT_SCHEMAS)};
+
+    if (growth_fits(g, account_effective_use(s->user, ACCOUNT_SCHEMAS, used, max), max))
+        return true;
+    s->fx->no_memory_for = s->in->subject;
+    return step_refuse(s, SR_NOT_PERMITTED,
+                       "The broker has no memory for more schemas of this user. Delete some permanently");
+}
+
+static bool may_add_setting(struct registry_step *s, bool exists)
+{
+    return exists || !s->in->subject.p || may_grow(s, ITEM_BYTES + s->in->subject.len);
+}
+
+/* ---- comparing a schema with a subject's versions ---- */
+
+static bool normalizes(const struct registry_step *s)
+{
+    return s->in->normalize == NORMALIZE_YES || step_config(s).normalize == NORMALIZE_YES;
+}
+
+static registry_entry requested_entry(const struct registry_step *s, bool is_normalized)
+{
+    const struct RegistryRequest *in = s->in;
+
+    return (registry_entry){.roles = ENTRY_RESULT,
+                            .subject = in->subject,
+                            .version = in->version,
+                            .id = in->id,
+                            .type = in->type,
+                            .text = is_normalized ? in->normalized_text : in->text,
+                            .references = in->references,
+                            .extras = SLICE("")};
+}
+
+/* Returns the newest version with that text, and prefers a live one. An import names the version or the id that it means. */
+static const struct subject_version *find_text(const struct registry_step *s, bool is_normalized)
+{
+    const registry_entry e = requested_entry(s, is_normalized);
+    const struct content_hash hash = entry_hash(s->reg, &e);
+    const struct subject_version *deleted = NULL;
+
+    for (int i = s->subject ? s->subject->versions.n - 1 : -1; i >= 0; i--) {
+        const struct subject_version *v = s->subject->versions.v[i];
+
+        if (!stored_schema_is(v->schema, hash) || (e.version && e.version != v->number) ||
+            (e.id && e.id != v->schema->id))
+            continue;
+        if (!v->is_deleted)
+            return v;
+        deleted = deleted ? deleted : v;
+    }
+    return s->in->with_deleted ? deleted : NULL;
+}
+
+static const struct subject_version *find_same_schema(const struct registry_step *s)
+{
+    const struct subject_version *v = find_text(s, false);
+
+    return v || !normalizes(s) ? v : find_text(s, true);
+}
+
+static bool may_equal_inherited(const struct registry_step *s, const struct subject_version *v)
+{
+    return (s->reg->owner == OWNED_BY_OTHER || v->schema->id <= s->reg->last_ids.inherited) &&
+           (int)v->schema->type == s->in->type && slice_eq(v->schema->references_text, s->in->references) &&
+           (!v->is_deleted || s->in->with_deleted) && !s->in->id && !s->in->version;
+}
+
+/* Adds all that a broker needs to compare the request's schema, the newest version first. */
+static bool add_versions_to_compare(struct registry_step *s, enum compatibility level)
+{
+    int n_to_check = level == COMPAT_NONE ? 0 : level >= COMPAT_BACKWARD_TRANSITIVE ? INT32_MAX : 1;
+    struct references references;
+
+    s->out->level = (int8_t)level;
+    s->out->normalize = normalizes(s) ? NORMALIZE_YES : NORMALIZE_NO;
+    if (!step_add_request_imports(s, &references))
+        return false;
+    for (int i = s->subject ? s->subject->versions.n - 1 : -1; i >= 0; i--) {
+        const struct subject_version *v = s->subject->versions.v[i];
+        const int roles =
+            (!v->is_deleted && n_to_check-- > 0 ? ENTRY_TO_CHECK : 0) |
+            (s->in->operation != REGISTRY_CHECK && may_equal_inherited(s, v) ? ENTRY_INHERITED : 0);
+
+        if (roles && !step_add_entry(s, v, roles, WITH_IMPORTS))
+            return false;
+    }
+    return true;
+}
+
+static void look_up_schema(struct registry_step *s)
+{
+    const struct subject_version *v = find_same_schema(s);
+
+    if (v)
+        step_add_entry(s, v, ENTRY_RESULT, s->in->with_imports ? WITH_IMPORTS : WITH_TEXT);
+    else if (step_need_subject(s, s->in->with_deleted))
+        add_versions_to_compare(s, COMPAT_NONE);
+}
+
+/* A first version is compatible with anything, so "the latest" needn't exist. */
+static void check_schema(struct registry_step *s)
+{
+    const enum compatibility level = step_config(s).level;
+    const struct subject_version *v =
+        s->in->version > 0 ? step_need_version(s, false) : version_find(s->subject, s->in->version, false);
+
+    if (s->out->status || !add_versions_to_compare(s, s->in->version ? COMPAT_NONE : level))
+        return;
+    s->out->level = (int8_t)level;
+    if (v && level != COMPAT_NONE)
+        step_add_entry(s, v, ENTRY_TO_CHECK, WITH_IMPORTS);
+}
+
+/* ---- registering ---- */
+
+/* An id stands for its text, so the ids say what was compared. It is never 0. */
+static int64_t fingerprint(const struct registry_step *s)
+{
+    uint64_t hash = s->reg->seed + (uint64_t)s->out->level;
+
+    for (const registry_entry *e = s->entries.v; e < s->entries.v + s->entries.n; e++)
+        hash = map_hash(hash, slice_of((int32_t[]){e->id, e->version, e->roles}, sizeof(int32_t[3])));
+    return (int64_t)(hash | 1);
+}
+
+static bool choose_id(struct registry_step *s, registry_entry *e)
+{
+    const struct content_hash hash = entry_hash(s->reg, e);
+    const struct stored_schema *known =
+        e->id ? stored_schema_find(s->reg, e->id) : map_get(&s->reg->by_hash, slice_of(&hash, sizeof(hash)));
+
+    if ((step_mode(s) == MODE_IMPORT) != (e->id > 0))
+        return step_refuse(s, SR_NOT_PERMITTED,
+                           e->id ? "Subject '%s' isn't in the mode IMPORT, so the registry chooses the id"
+                                 : "Subject '%s' is in the mode IMPORT, so a schema needs an id",
+                           s->name);
+    if (known && !stored_schema_is(known, hash))
+        return step_refuse(s, SR_NOT_PERMITTED, "The id %d already means another schema", e->id);
+    if (!known && e->id && e->id <= s->last_ids.deleted)
+        return step_refuse(s, SR_NOT_PERMITTED,
+                           "The id %d may have meant another schema: ids up to %d were deleted permanently",
+                           e->id, s->last_ids.deleted);
+    if (!known && !e->id && s->last_ids.used == INT32_MAX)
+        return step_refuse(s, SR_STORE_FAILED, "All ids are used up");
+    if (!e->id)
+        e->id = known ? known->id : s->last_ids.used + 1;
+    return true;
+}
+
+static bool choose_version(struct registry_step *s, registry_entry *e)
+{
+    const struct subject_version *last = version_find(s->subject, VERSION_LATEST, true),
+                                 *taken = version_find(s->subject, e->version, true);
+
+    if (last && (s->subject->versions.n >= SUBJECT_VERSIONS_MAX || last->number == INT32_MAX))
+        return step_refuse(s, SR_NOT_PERMITTED, "Subject '%s' has too many versions. Delete some permanently",
+                           s->name);
+
+    const int32_t next = last ? last->number + 1 : 1;
+
+    if (e->version && e->version != next && step_mode(s) != MODE_IMPORT)
+        return step_refuse(s, SR_INVALID_SCHEMA, "The next version of the subject '%s' is %d", s->name, next);
+    if (taken && taken->schema->id != e->id)
+        return step_refuse(s, SR_OTHER_ID, "Version %d of the subject '%s' has the id %d", e->version,
+                           s->name, taken->schema->id);
+    e->version = e->version ? e->version : next;
+    return true;
+}
+
+/* Confluent passes rules on to each new version. Without them, clients might stop encrypting a field. */
+static bool needs_no_rules(struct registry_step *s)
+{
+    const struct subject_version *latest = version_find(s->subject, VERSION_LATEST, false);
+
+    if (!step_config(s).has_rules && (!latest || latest->schema->extras.len == 0))
+        return true;
+    return step_refuse(
+        s, SR_NOT_PERMITTED,
+        "Subject '%s' has rules or metadata from another registry, which weir can't pass on to a new version",
+        s->name);
+}
+
+static void register_schema(struct registry_step *s)
+{
+    const struct subject_version *same = find_same_schema(s);
+    registry_entry e = requested_entry(s, normalizes(s));
+
+    if (same) {
+        step_add_entry(s, same, ENTRY_RESULT, WITHOUT_TEXT);
+        return;
+    }
+    if (!add_versions_to_compare(s, step_mode(s) == MODE_IMPORT ? COMPAT_NONE : step_config(s).level))
+        return;
+    s->out->fingerprint = fingerprint(s);
+    if (s->in->fingerprint != s->out->fingerprint || !may_change_subject(s) || !needs_no_rules(s) ||
+        !choose_id(s, &e) || !choose_version(s, &e) || !may_grow(s, entry_bytes(&e)))
+        return;
+    record_version(s, &e, SCHEMA_KEY_MAGIC, s->user);
+    e.text = e.references = SLICE("");
+    s->entries.n = 0;
+    *vector_add(s->arena, &s->entries) = e;
+}
+
+/* ---- deleting ---- */
+
+/* Rule 2. A soft-deleted schema can still be read by its id, so it needs its references until it is deleted permanently.
+ * number 0: all versions of the subject go, so they may refer to each other. */
+static bool is_unreferenced(struct registry_step *s, int32_t number)
+{
+    list_each (it, &s->reg->referring) {
+        const struct stored_schema *schema = container_of(it, struct stored_schema, referring);
+
+        if (!stored_schema_refers_to(schema, s->in->subject, number))
+            continue;
+        list_each (at, &schema->versions) {
+            const struct subject_version *v = container_of(at, struct subject_version, of_schema);
+
+            if ((s->in->permanent || !v->is_deleted) && (number || v->subject != s->subject))
+                return step_refuse(s, SR_IS_REFERENCED,
+                                   "The schema with the id %d refers to it. Delete that one%s first",
+                                   schema->id, s->in->permanent ? " permanently" : "");
+        }
+    }
+    return true;
+}
+
+static void delete_version(struct registry_step *s)
+{
+    const struct subject_version *v =
+        step_need_version(s, s->in->permanent || s->in->version != VERSION_LATEST);
+
+    if (v && s->in->permanent && !v->is_deleted)
+        step_refuse(s, SR_VERSION_NOT_SOFT_DELETED,
+                    "Version %d of the subject '%s' must be soft-deleted first", v->number, s->name);
+    if (v && !s->in->permanent && v->is_deleted)
+        step_refuse(s, SR_VERSION_SOFT_DELETED,
+                    "Version %d of the subject '%s' is soft-deleted already. permanent=true removes it",
+                    v->number, s->name);
+    if (s->out->status || !is_unreferenced(s, v->number) || !step_add_entry(s, v, ENTRY_RESULT, WITHOUT_TEXT))
+        return;
+    if (s->in->permanent) {
+        record_version_removal(s, v);
+        if (s->subject->versions.n == 1)
+            record_subject_deletion(s, 0);
+    } else {
+        registry_entry e = entry_of_version(v);
+
+        e.is_deleted = true;
+        record_version(s, &e, v->key_magic, v->charge.owner);
+    }
+}
+
+static void delete_subject(struct registry_step *s)
+{
+    const bool is_live = version_find(s->subject, VERSION_LATEST, false), is_permanent = s->in->permanent;
+    const struct subject *subject = s->subject;
+
+    if (!step_need_subject(s, true))
+        return;
+    if (is_permanent && is_live)
+        step_refuse(s, SR_SUBJECT_NOT_SOFT_DELETED, "Subject '%s' must be soft-deleted first", s->name);
+    if (!is_permanent && !is_live)
+        step_refuse(s, SR_SUBJECT_SOFT_DELETED,
+                    "Subject '%s' is soft-deleted already. permanent=true removes it", s->name);
+    for (int i = 0; i < subject->versions.n && !s->out->status; i++)
+        if (subject->versions.v[i]->is_deleted == is_permanent)
+            step_add_entry(s, subject->versions.v[i], ENTRY_RESULT, WITHOUT_TEXT);
+    if (s->out->status || !is_unreferenced(s, 0))
+        return;
+    for (int i = subject->versions.n - 1; i >= 0 && is_permanent; i--)
+        record_version_removal(s, subject->versions.v[i]);
+    record_subject_deletion(s, is_permanent ? 0 : version_find(subject, VERSION_LATEST, true)->number);
+    if (is_permanent && subject->config_charge.owner)
+        record_config(s, (struct subject_config){0});
+    if (is_permanent && subject->mode_charge.owner)
+        record_mode(s, MODE_UNSET);
+}
+
+static void delete_subject_or_version(struct registry_step *s)
+{
+    if (may_change_subject(s))
+        (s->in->version ? delete_version : delete_subject)(s);
+}
+
+/* ---- settings ---- */
+
+static void set_config(struct registry_step *s)
+{
+    const struct RegistryRequest *in = s->in;
+    struct subject_config config = {0};
+
+    if (!in->level && !in->normalize)
+        get_subject_config(s);
+    else if (s->subject)
+        config = s->subject->config;
+    if (config.has_rules)
+        step_refuse(
+            s, SR_NOT_PERMITTED,
+            "These settings have rules from another registry, which a change would drop. Delete them first");
+    config.level = in->level ? (enum compatibility)in->level : config.level;
+    config.normalize = in->normalize ? (enum normalization)in->normalize : config.normalize;
+    if (!s->out->status && may_change_subject(s) &&
+        may_add_setting(s, s->subject && s->subject->config_charge.owner))
+        record_config(s, config);
+}
+
+static bool has_live_versions(const struct registry_step *s)
+{
+    struct pmap_iter it = pmap_first(&s->reg->subjects);
+
+    for (const struct subject *subject = s->subject; subject;
+         subject = s->in->subject.p ? NULL : (const struct subject *)pmap_next(&it))
+        if (version_find(subject, VERSION_LATEST, false))
+            return true;
+    return false;
+}
+
+static void set_mode(struct registry_step *s)
+{
+    if (!may_write_topic(s))
+        return;
+    if (!s->in->mode)
+        get_subject_mode(s);
+    else if (s->in->mode == MODE_IMPORT && step_mode(s) != MODE_IMPORT && !s->in->force &&
+             has_live_versions(s))
+        step_refuse(s, SR_NOT_PERMITTED,
+                    "There are schemas already. force=true sets the mode IMPORT all the same");
+    if (!s->out->status && may_add_setting(s, s->subject && s->subject->mode_charge.owner))
+        record_mode(s, s->in->mode);
+}
+
+static void take_over(struct registry_step *s)
+{
+    if (may_write_topic(s) && s->reg->owner == OWNED_BY_OTHER)
+        s->last_ids.inherited = s->last_ids.used;
+}
+
+/* ---- a request ---- */
+
+static void (*const OPERATIONS[REGISTRY_OPS])(struct registry_step *s) = {
+    [REGISTRY_LIST] = list_all_subjects,
+    [REGISTRY_LIST_VERSIONS] = list_subject_versions,
+    [REGISTRY_LIST_REFERRERS] = list_version_referrers,
+    [REGISTRY_GET_VERSION] = get_subject_version,
+    [REGISTRY_GET_ID] = get_schema_by_id,
+    [REGISTRY_GET_IMPORTS] = get_request_imports,
+    [REGISTRY_LOOK_UP] = look_up_schema,
+    [REGISTRY_CHECK] = check_schema,
+    [REGISTRY_REGISTER] = register_schema,
+    [REGISTRY_DELETE] = delete_subject_or_version,
+    [REGISTRY_GET_CONFIG] = get_subject_config,
+    [REGISTRY_SET_CONFIG] = set_config,
+    [REGISTRY_GET_MODE] = get_subject_mode,
+    [REGISTRY_SET_MODE] = set_mode,
+    [REGISTRY_TAKE_OVER] = take_over,
+};
+
+static bool is_valid_request(const struct RegistryRequest *in)
+{
+    const bool is_subject_valid = in->subject.p
+                                      ? in->operation == REGISTRY_LIST || !subject_name_problem(in->subject)
+                                      : in->operation != REGISTRY_REGISTER;
+
+    return is_subject_valid && (uint8_t)in->operation < REGISTRY_OPS && (uint8_t)in->type < SCHEMA_TYPES &&
+           (uint8_t)in->level < COMPAT_LEVELS && (uint8_t)in->mode < REGISTRY_MODES &&
+           (uint8_t)in->normalize <= NORMALIZE_YES && in->id >= 0 &&
+           in->version >= (in->operation == REGISTRY_REGISTER ? 0 : VERSION_LATEST) &&
+           in->text.len <= SCHEMA_TEXT_MAX && in->normalized_text.len <= SCHEMA_TEXT_MAX &&
+           in->references.len <= SCHEMA_TEXT_MAX && utf8_ok(in->text) && utf8_ok(in->normalized_text);
+}
+
+void registry_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx)
+{
+    struct registry *reg = core;
+    struct registry_step s = {.reg = reg,
+                              .in = r->in,
+                              .out = r->out,
+                              .arena = r->arena,
+                              .last_ids = reg->last_ids,
+                              .fx = fx,
+                              .wall_ms = now.wall_ms};
+
+    list_add(&fx->responses_committed, &r->link);
+    if (!is_valid_request(s.in)) {
+        registry_refuse(r, E_INVALID_REQUEST);
+        return;
+    }
+    reg->n_requests++;
+    s.subject = subject_find(reg, s.in->subject);
+    s.name = s.in->subject.p ? arena_str(&fx->arena, s.in->subject) : "";
+    s.user = account_open(reg->accounts, s.in->user);
+    OPERATIONS[s.in->operation](&s);
+    account_unref(s.user);
+    ASSERT(!s.out->status || fx->records.n == 0);
+    if (s.out->status)
+        return;
+    if (fx->records.n > 0 || s.in->operation == REGISTRY_TAKE_OVER)
+        record_ownership(&s);
+    s.out->may_have_written = fx->records.n > 0;
+    s.out->entries.v = s.entries.v;
+    s.out->entries.n = s.entries.n;
+}
+
+void registry_refuse(struct step_request *r, enum err err)
+{
+    struct RegistryResponse *out = r->out;
+
+    out->error_code = err_wire(err);
+    out->message = SLICE("");
+    out->entries.n = 0;
+}

@@ -1,0 +1,283 @@
+/* Builds the registry's responses, and decides the operations that only read. */
+#include "base/text.h"
+#include "broker/services/registry/state/registry_internal.h"
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { PAGE_BYTES = 512 << 10, PAGE_VISITS = 20000, ID_PAGE_ENTRIES = 100, IMPORT_DEPTH_MAX = 100 };
+
+bool step_refuse(struct registry_step *s, enum registry_status status, const char *fmt, ...)
+{
+    char text[4 * SUBJECT_LEN_MAX];
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    s->out->status = status;
+    s->out->message = arena_copy(s->arena, SLICE(text));
+    return false;
+}
+
+/* ---- entries ---- */
+
+static bool add_imports(struct registry_step *s, const struct reference *all, int n, int depth)
+{
+    for (const struct reference *r = all; r < all + n; r++) {
+        struct subject_version *v = version_find(subject_find(s->reg, r->subject), r->version, true);
+
+        if (!v || v->imported_by == s->reg->n_requests) /* whoever parses the schema reports a missing one */
+            continue;
+        v->imported_by = s->reg->n_requests;
+        if (depth >= IMPORT_DEPTH_MAX || ++s->n_imports > REFERENCES_MAX)
+            return step_refuse(s, SR_TOO_LARGE,
+                               "The references are more than %d, or more than %d levels deep", REFERENCES_MAX,
+                               IMPORT_DEPTH_MAX);
+        if (!add_imports(s, v->schema->references, v->schema->n_references, depth + 1) ||
+            !step_add_entry(s, v, ENTRY_IMPORT, WITH_TEXT))
+            return false;
+    }
+    return true;
+}
+
+bool step_add_entry(struct registry_step *s, const struct subject_version *v, int roles,
+                    enum entry_detail detail)
+{
+    registry_entry e = entry_of_version(v);
+
+    if (detail == WITHOUT_TEXT)
+        e.text = e.references = e.extras = SLICE("");
+    s->bytes += sizeof(e) + e.subject.len + e.text.len + e.references.len + e.extras.len;
+    if (s->bytes > REGISTRY_RESPONSE_MAX)
+        return step_refuse(s, SR_TOO_LARGE,
+                           "The versions and references that this needs have more than %d MiB",
+                           REGISTRY_RESPONSE_MAX >> 20);
+    e.roles = (int8_t)roles;
+    e.subject = arena_copy(s->arena, e.subject);
+    e.text = arena_copy(s->arena, e.text);
+    e.references = arena_copy(s->arena, e.references);
+    e.extras = arena_copy(s->arena, e.extras);
+    *vector_add(s->arena, &s->entries) = e;
+    return detail != WITH_IMPORTS || add_imports(s, v->schema->references, v->schema->n_references, 0);
+}
+
+bool step_add_request_imports(struct registry_step *s, struct references *references)
+{
+    struct schema_work w = schema_work_begin(&s->fx->arena, s->reg->seed);
+
+    if (!references_parse(&w, s->in->references, references))
+        return step_refuse(s, SR_INVALID_SCHEMA, "Invalid schema: %s", schema_why(&w));
+    for (struct reference *r = references->v; r < references->v + references->n; r++) {
+        const bool with_deleted =
+            r->version != VERSION_LATEST && (s->in->with_deleted || step_mode(s) == MODE_IMPORT);
+        const struct subject_version *v =
+            version_find(subject_find(s->reg, r->subject), r->version, with_deleted);
+
+        if (!v)
+            return step_refuse(
+                s, SR_INVALID_SCHEMA,
+                "Invalid schema: it refers to version %d of the subject '%s', which doesn't exist",
+                r->version, (const char *)r->subject.p);
+        r->version = v->number;
+    }
+    return add_imports(s, references->v, references->n, 0);
+}
+
+static enum entry_detail requested_detail(const struct registry_step *s)
+{
+    return s->in->with_imports ? WITH_IMPORTS : s->in->with_text ? WITH_TEXT : WITHOUT_TEXT;
+}
+
+/* ---- one version ---- */
+
+bool step_need_subject(struct registry_step *s, bool with_deleted)
+{
+    return version_find(s->subject, VERSION_LATEST, with_deleted) ||
+           step_refuse(s, SR_NO_SUBJECT, "Subject '%s' not found.", s->name);
+}
+
+struct subject_version *step_need_version(struct registry_step *s, bool with_deleted)
+{
+    struct subject_version *v = version_find(s->subject, s->in->version, with_deleted);
+
+    if (!v && step_need_subject(s, with_deleted))
+        step_refuse(s, SR_NO_VERSION, "Version %d not found.", s->in->version);
+    return v;
+}
+
+/* Clients ask for deleted versions in order to resolve references. As the latest version they want a live one, if there is any. */
+void get_subject_version(struct registry_step *s)
+{
+    const struct subject_version *v = version_find(s->subject, s->in->version, false);
+
+    if (v || (v = step_need_version(s, s->in->with_deleted)))
+        step_add_entry(s, v, ENTRY_RESULT, s->in->with_imports ? WITH_IMPORTS : WITH_TEXT);
+}
+
+/* The request's own references come last, in their order. */
+void get_request_imports(struct registry_step *s)
+{
+    struct references all;
+    bool ok = step_add_request_imports(s, &all);
+
+    for (int i = 0; ok && i < all.n; i++)
+        ok = step_add_entry(s, version_find(subject_find(s->reg, all.v[i].subject), all.v[i].version, true),
+                            ENTRY_RESULT, WITHOUT_TEXT);
+}
+
+/* ---- lists ---- */
+
+static void end_page(struct registry_step *s, struct slice next_subject, int32_t next_skip)
+{
+    s->out->has_more = true;
+    s->out->next_subject = arena_copy(s->arena, next_subject);
+    s->out->next_skip = next_skip;
+}
+
+/* Adds the versions whose number is above `skip`. Returns false if the page is full. */
+static bool add_versions(struct registry_step *s, const struct subject *subject, int32_t skip)
+{
+    const struct subject_version *latest = version_find(subject, VERSION_LATEST, s->in->with_deleted);
+
+    for (int i = 0; i < subject->versions.n; i++) {
+        const struct subject_version *v = subject->versions.v[i];
+
+        if (v->number <= skip || (v->is_deleted && !s->in->with_deleted) ||
+            (s->in->latest_only && v != latest))
+            continue;
+        if (s->bytes >= PAGE_BYTES) {
+            end_page(s, subject->name, v->number - 1);
+            return false;
+        }
+        if (!step_add_entry(s, v, ENTRY_RESULT, requested_detail(s)))
+            return false;
+    }
+    return true;
+}
+
+void list_all_subjects(struct registry_step *s)
+{
+    const struct slice prefix = s->in->prefix;
+    struct pmap_iter it = pmap_from(&s->reg->subjects, s->in->subject.p ? s->in->subject : prefix);
+    const struct subject *subject;
+    int visits = 0;
+
+    while ((subject = (const struct subject *)pmap_next(&it)) &&
+           slice_eq(slice_head(subject->name, prefix.len), prefix)) {
+        if (visits >= PAGE_VISITS)
+            end_page(s, subject->name, 0);
+        if (s->out->has_more || !add_versions(s, subject, subject == s->subject ? s->in->skip : 0))
+            return;
+        visits += 1 + subject->versions.n;
+    }
+}
+
+void list_subject_versions(struct registry_step *s)
+{
+    if (step_need_subject(s, s->in->with_deleted))
+        add_versions(s, s->subject, s->in->skip);
+}
+
+bool stored_schema_refers_to(const struct stored_schema *schema, struct slice subject, int32_t number)
+{
+    for (const struct reference *r = schema->references; r < schema->references + schema->n_references; r++)
+        if ((!number || r->version == number) && slice_eq(r->subject, subject))
+            return true;
+    return false;
+}
+
+void list_version_referrers(struct registry_step *s)
+{
+    const struct subject_version *target = step_need_version(s, true);
+
+    list_each (it, &s->reg->referring) {
+        const struct stored_schema *schema = container_of(it, struct stored_schema, referring);
+
+        if (s->out->status)
+            return;
+        if (!stored_schema_refers_to(schema, s->in->subject, target->number))
+            continue;
+        list_each (at, &schema->versions) {
+            const struct subject_version *v = container_of(at, struct subject_version, of_schema);
+
+            if (!v->is_deleted) {
+                step_add_entry(s, v, ENTRY_RESULT, WITHOUT_TEXT);
+                break;
+            }
+        }
+    }
+}
+
+static bool is_repeated_later(const struct subject_version *v, bool with_deleted)
+{
+    for (int i = v->subject->versions.n - 1; v->subject->versions.v[i] != v; i--) {
+        const struct subject_version *later = v->subject->versions.v[i];
+
+        if (later->schema == v->schema && (with_deleted || !later->is_deleted))
+            return true;
+    }
+    return false;
+}
+
+void get_schema_by_id(struct registry_step *s)
+{
+    const struct stored_schema *schema = stored_schema_find(s->reg, s->in->id);
+    int n_passed = 0, n_added = 0;
+
+    if (!schema) {
+        step_refuse(s, SR_NO_SCHEMA, "Schema %d not found", s->in->id);
+        return;
+    }
+    list_each (it, &schema->versions) {
+        const struct subject_version *v = container_of(it, struct subject_version, of_schema);
+
+        if (n_added == ID_PAGE_ENTRIES) {
+            end_page(s, SLICE_NULL, n_passed);
+            return;
+        }
+        if (n_passed++ < s->in->skip || (v->is_deleted && !s->in->with_deleted) ||
+            (s->in->latest_only && is_repeated_later(v, s->in->with_deleted)))
+            continue;
+        step_add_entry(s, v, ENTRY_RESULT, n_added++ == 0 ? requested_detail(s) : WITHOUT_TEXT);
+    }
+}
+
+/* ---- settings ---- */
+
+struct subject_config step_config(const struct registry_step *s)
+{
+    const struct subject_config global = s->reg->global.config,
+                                own = s->subject ? s->subject->config : global;
+
+    return (struct subject_config){.level = own.level      ? own.level
+                                            : global.level ? global.level
+                                                           : COMPAT_BACKWARD,
+                                   .normalize = own.normalize ? own.normalize : global.normalize,
+                                   .has_rules = own.has_rules || global.has_rules};
+}
+
+enum registry_mode step_mode(const struct registry_step *s)
+{
+    const enum registry_mode global = s->reg->global.mode;
+
+    if (s->reg->owner == OWNED_BY_OTHER)
+        return MODE_READONLY;
+    if (global != MODE_READONLY_OVERRIDE && s->subject && s->subject->mode)
+        return s->subject->mode;
+    return global ? global : MODE_READWRITE;
+}
+
+void get_subject_config(struct registry_step *s)
+{
+    s->out->level = (int8_t)step_config(s).level;
+    s->out->normalize = (int8_t)step_config(s).normalize;
+    if (s->in->subject.p && !s->in->with_defaults && !(s->subject && s->subject->config_charge.owner))
+        step_refuse(s, SR_NO_CONFIG, "Subject '%s' has no compatibility level of its own", s->name);
+}
+
+void get_subject_mode(struct registry_step *s)
+{
+    s->out->mode = (int8_t)step_mode(s);
+    if (s->in->subject.p && !s->in->with_defaults && !(s->subject && s->subject->mode_charge.owner))
+        step_refuse(s, SR_NO_MODE, "Subject '%s' has no mode of its own", s->name);
+}

@@ -1,0 +1,320 @@
+/* The records of _schemas, in Confluent's format. Keys and values are JSON. Compaction compares keys as bytes, so their order is fixed:
+ *
+ *     {"keytype":"SCHEMA","subject":S,"version":N,"magic":1}   {"subject","version","id","schemaType","references","schema","deleted"}
+ *     {"keytype":"DELETE_SUBJECT","subject":S,"magic":0}       {"subject","version"}: the versions up to that one are soft-deleted
+ *     {"keytype":"CLEAR_SUBJECT","subject":S,"magic":0}        its soft-deleted versions are removed. weir only reads it
+ *     {"keytype":"CONFIG","subject":S,"magic":0}               {"subject","compatibilityLevel","normalize"}
+ *     {"keytype":"MODE","subject":S,"magic":0}                 {"subject","mode"}
+ *     {"keytype":"NOOP","subject":"weir","magic":0}            {"format":1,"lastId","lastDeletedId","lastInheritedId"}
+ *
+ * A null subject is the whole registry, and a null value deletes the key. The last kind is weir's own, and ends each of its batches. So
+ * the topic is weir's exactly if that is its last record, and no compaction makes the registry forget that an id was used. Subjects of
+ * other contexts have ids of their own, and are skipped. */
+#include "base/text.h"
+#include "broker/services/registry/state/registry_internal.h"
+
+#define OWN_SUBJECT "weir"
+enum { OWN_FORMAT = 1 };
+
+/* ---- writing ---- */
+
+static struct json begin_object(struct registry_step *s)
+{
+    struct json j = {.out = &s->fx->scratch};
+
+    j.out->len = 0;
+    json_open(&j, NULL, '{');
+    return j;
+}
+
+static struct slice end_object(struct registry_step *s, struct json *j)
+{
+    json_close(j, '}');
+    return arena_copy(&s->fx->arena, bytes_slice(j->out));
+}
+
+struct record_key {
+    const char *type;
+    struct slice subject;
+    int32_t version; /* 0: none */
+    int magic;
+};
+
+/* value NULL: a tombstone. */
+static void add_record(struct registry_step *s, struct record_key key, struct json *value,
+                       const struct account *owner)
+{
+    const struct slice text = value ? end_object(s, value) : SLICE_NULL;
+    struct json j = begin_object(s);
+
+    json_str(&j, "keytype", key.type);
+    json_text(&j, "subject", key.subject);
+    if (key.version > 0)
+        json_int(&j, "version", key.version);
+    json_int(&j, "magic", key.magic);
+    const struct batch_record record = {.timestamp = s->wall_ms, .key = end_object(s, &j), .value = text};
+    *vector_add(s->fx->arena.heap, &s->fx->records) = record;
+    step_name_owner(s->fx, owner_name(owner));
+}
+
+static void raise_to(int32_t *last, int32_t id)
+{
+    if (*last < id)
+        *last = id;
+}
+
+void record_version(struct registry_step *s, const registry_entry *e, int key_magic,
+                    const struct account *owner)
+{
+    struct json j = begin_object(s);
+
+    entry_write_place(&j, e);
+    entry_write_schema(&j, e);
+    json_bool(&j, "deleted", e->is_deleted);
+    add_record(s, (struct record_key){"SCHEMA", e->subject, e->version, key_magic}, &j, owner);
+    raise_to(&s->last_ids.used, e->id);
+}
+
+void record_version_removal(struct registry_step *s, const struct subject_version *v)
+{
+    add_record(s, (struct record_key){"SCHEMA", v->subject->name, v->number, v->key_magic}, NULL, NULL);
+    raise_to(&s->last_ids.deleted, v->schema->id);
+}
+
+static struct json begin_subject_value(struct registry_step *s)
+{
+    struct json j = begin_object(s);
+
+    if (s->in->subject.p)
+        json_text(&j, "subject", s->in->subject);
+    return j;
+}
+
+static void add_subject_record(struct registry_step *s, const char *type, struct json *value)
+{
+    add_record(s, (struct record_key){.type = type, .subject = s->in->subject}, value, s->user);
+}
+
+void record_subject_deletion(struct registry_step *s, int32_t last_version)
+{
+    struct json j = begin_subject_value(s);
+
+    json_int(&j, "version", last_version);
+    add_subject_record(s, "DELETE_SUBJECT", last_version > 0 ? &j : NULL);
+}
+
+void record_config(struct registry_step *s, struct subject_config config)
+{
+    struct json j = begin_subject_value(s);
+
+    if (config.level)
+        json_str(&j, "compatibilityLevel", compatibility_name(config.level));
+    if (config.normalize)
+        json_bool(&j, "normalize", config.normalize == NORMALIZE_YES);
+    add_subject_record(s, "CONFIG", config.level || config.normalize ? &j : NULL);
+}
+
+void record_mode(struct registry_step *s, enum registry_mode mode)
+{
+    struct json j = begin_subject_value(s);
+
+    json_str(&j, "mode", registry_mode_name(mode));
+    add_subject_record(s, "MODE", mode ? &j : NULL);
+}
+
+void record_ownership(struct registry_step *s)
+{
+    struct json j = begin_object(s);
+
+    json_int(&j, "format", OWN_FORMAT);
+    json_int(&j, "lastId", s->last_ids.used);
+    json_int(&j, "lastDeletedId", s->last_ids.deleted);
+    json_int(&j, "lastInheritedId", s->last_ids.inherited);
+    add_record(s, (struct record_key){.type = "NOOP", .subject = SLICE(OWN_SUBJECT)}, &j, NULL);
+}
+
+/* ---- reading. Each function returns false if the record is invalid ---- */
+
+struct replay {
+    struct registry *reg;
+    struct schema_work work;
+    const struct doc *key, *value; /* value NULL: a tombstone */
+    struct subject *subject;
+    struct slice owner;
+};
+
+static int32_t number_or_zero(const struct doc *object, const char *name)
+{
+    int64_t n;
+
+    return doc_int(doc_get(object, name), 0, INT32_MAX, &n) ? (int32_t)n : 0;
+}
+
+/* A rule may ask clients to encrypt a field, so it must reach them. */
+static struct slice read_extras(struct replay *r)
+{
+    static const char *const names[] = {"metadata", "ruleSet"};
+    struct bytes text = {.heap = r->reg->heap};
+    struct json j = {.out = &text};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+        if (doc_is(doc_get(r->value, names[i]), DOC_OBJECT))
+            doc_write(&j, names[i], doc_get(r->value, names[i]), DOC_AS_GIVEN);
+    const struct slice copy = text.p ? arena_copy(r->work.arena, bytes_slice(&text)) : SLICE("");
+    bytes_drop(&text);
+    return copy;
+}
+
+static bool replay_schema_value(struct replay *r, int32_t number)
+{
+    const struct slice type_name = doc_string(doc_get(r->value, "schemaType"));
+    registry_entry e = {.subject = r->subject->name,
+                        .version = number,
+                        .id = number_or_zero(r->value, "id"),
+                        .is_deleted = doc_is(doc_get(r->value, "deleted"), DOC_TRUE),
+                        .text = doc_string(doc_get(r->value, "schema")),
+                        .extras = read_extras(r)};
+    enum schema_type type = SCHEMA_AVRO;
+    struct references references;
+    struct subject_version *v;
+
+    raise_to(&r->reg->last_ids.used, e.id);
+    if (!e.subject.p || !e.version || !e.id || !e.text.p ||
+        (type_name.p && !schema_type_by_name(type_name, &type)) ||
+        !references_read(&r->work, doc_get(r->value, "references"), &references))
+        return false;
+    e.type = (int8_t)type;
+    e.references = references_text(&references, r->work.arena);
+    if (!(v = version_put(r->reg, &e, &references)))
+        return false;
+    v->key_magic = (int8_t)number_or_zero(r->key, "magic");
+    charge_set(r->reg, &v->charge, r->owner, entry_bytes(&e));
+    return true;
+}
+
+static bool replay_schema(struct replay *r)
+{
+    const int32_t number = number_or_zero(r->key, "version");
+    struct subject_version *v;
+
+    if (r->value)
+        return replay_schema_value(r, number);
+    if ((v = version_find(r->subject, number, true))) {
+        raise_to(&r->reg->last_ids.deleted, v->schema->id);
+        version_remove(r->reg, v);
+    }
+    return true;
+}
+
+static bool replay_subject_deletion(struct replay *r)
+{
+    const int32_t last = number_or_zero(r->value, "version");
+
+    for (int i = 0; i < r->subject->versions.n; i++)
+        r->subject->versions.v[i]->is_deleted |= r->subject->versions.v[i]->number <= last;
+    return true;
+}
+
+static void remove_deleted_versions(struct registry *reg, struct subject *s)
+{
+    for (int i = s->versions.n - 1; i >= 0; i--)
+        if (s->versions.v[i]->is_deleted)
+            version_remove(reg, s->versions.v[i]);
+}
+
+static bool replay_clearing(struct replay *r)
+{
+    struct pmap_iter it = pmap_first(&r->reg->subjects);
+
+    for (struct subject *s = r->subject; s && r->value;
+         s = r->subject->name.p ? NULL : (struct subject *)pmap_next(&it))
+        remove_deleted_versions(r->reg, s);
+    return true;
+}
+
+static bool replay_config(struct replay *r)
+{
+    struct subject *s = r->subject;
+
+    s->config = (struct subject_config){
+        .level = compatibility_by_name(doc_string(doc_get(r->value, "compatibilityLevel"))),
+        .normalize = normalization_of(doc_get(r->value, "normalize")),
+        .has_rules = doc_is(doc_get(r->value, "defaultRuleSet"), DOC_OBJECT) ||
+                     doc_is(doc_get(r->value, "overrideRuleSet"), DOC_OBJECT)};
+    charge_set(r->reg, &s->config_charge, r->owner, r->value ? ITEM_BYTES + s->name.len : 0);
+    return true;
+}
+
+static bool replay_mode(struct replay *r)
+{
+    struct subject *s = r->subject;
+
+    s->mode = registry_mode_by_name(doc_string(doc_get(r->value, "mode")));
+    charge_set(r->reg, &s->mode_charge, r->owner, r->value ? ITEM_BYTES + s->name.len : 0);
+    return true;
+}
+
+static bool replay_ownership(struct replay *r)
+{
+    struct last_ids *last = &r->reg->last_ids;
+
+    raise_to(&last->used, number_or_zero(r->value, "lastId"));
+    raise_to(&last->deleted, number_or_zero(r->value, "lastDeletedId"));
+    raise_to(&last->inherited, number_or_zero(r->value, "lastInheritedId"));
+    if (number_or_zero(r->value, "format") == OWN_FORMAT)
+        r->reg->owner = OWNED_BY_WEIR;
+    return true;
+}
+
+static bool replay_by_type(struct replay *r)
+{
+    static const struct {
+        const char *name;
+        bool (*replay)(struct replay *r);
+    } types[] = {{"SCHEMA", replay_schema},
+                 {"DELETE_SUBJECT", replay_subject_deletion},
+                 {"CLEAR_SUBJECT", replay_clearing},
+                 {"CONFIG", replay_config},
+                 {"MODE", replay_mode}};
+    const struct slice type = doc_string(doc_get(r->key, "keytype")),
+                       subject = doc_string(doc_get(r->key, "subject"));
+    bool is_valid = false;
+
+    if (slice_is(type, "NOOP"))
+        return !slice_is(subject, OWN_SUBJECT) || replay_ownership(r);
+    if (subject_has_context(subject))
+        return false;
+    r->subject = subject_open(r->reg, subject);
+    for (size_t i = 0; i < sizeof(types) / sizeof(*types); i++)
+        if (slice_is(type, types[i].name))
+            is_valid = types[i].replay(r);
+    subject_drop_if_empty(r->reg, r->subject);
+    return is_valid;
+}
+
+enum err registry_replay(void *core, struct slice key, struct slice value, struct slice owner)
+{
+    struct registry *reg = core;
+    struct replay r = {.reg = reg, .work = schema_work_begin(&reg->scratch, reg->seed), .owner = owner};
+    bool is_valid;
+
+    reg->owner = OWNED_BY_OTHER;
+    r.key = doc_parse(&r.work, key);
+    r.value = value.p ? doc_parse(&r.work, value) : NULL;
+    is_valid = r.key && (r.value || !value.p) && replay_by_type(&r);
+    arena_reset(&reg->scratch);
+    return is_valid ? E_OK : E_MALFORMED;
+}
+
+void registry_appended(void *core, struct step_effects *fx, enum err err, struct step_time now)
+{
+    for (int i = 0; i < fx->records.n && !err; i++) {
+        const struct batch_record *r = &fx->records.v[i];
+
+        if (registry_replay(core, r->key, r->value, owner_of_step_record(r)))
+            list_each (it, &fx->responses_committed) /* what can't be read back isn't acknowledged */
+                registry_refuse(container_of(it, struct step_request, link), E_CORRUPT_MESSAGE);
+    }
+    if (err)
+        step_fail(fx, registry_refuse, err);
+}

@@ -1,0 +1,143 @@
+/* The schema registry's state, as a pure core of a coordinator (step/step.h). It stores texts, and never parses a schema: the broker that
+ * serves the client does that in its pool. So a registration takes two requests:
+ *
+ *     REGISTER ──► the versions to compare with, and their fingerprint ──► the pool compares ──► REGISTER with that fingerprint
+ *
+ * If those versions have changed meanwhile, the second request gets the response of a first one.
+ *
+ * Memory: each version and setting is charged to the user who wrote it.
+ * Always: 1. an id never means two schemas, also after a permanent deletion and compaction
+ *         2. a version that another one refers to stays until that one has gone
+ *         3. nothing is written after another registry's record, until an operator takes the topic over (records.c)
+ *         4. every response waits until what it shows has committed */
+#pragma once
+#include "broker/services/step/step.h"
+#include "proto_gen.h"
+#include "schema/document.h"
+
+#define REGISTRY_TOPIC "_schemas"
+
+enum {
+    SUBJECT_LEN_MAX = 500,
+    SUBJECT_VERSIONS_MAX = 10000,
+    REFERENCES_MAX = 1000, /* of one schema; also of one response, with the indirect ones */
+    REGISTRY_RESPONSE_MAX = 8 << 20,
+    VERSION_LATEST = -1
+};
+
+/* All these numbers are on the wire. The comments name the fields of the request. A version or id of 0 is none, and a null subject stands
+ * for the whole registry. A response with HasMore is a page: ask again with NextSubject and NextSkip. */
+enum registry_op {
+    REGISTRY_LIST, /* Prefix, WithDeleted, LatestOnly, WithText: the versions of all subjects, in order */
+    REGISTRY_LIST_VERSIONS,  /* Subject, WithDeleted */
+    REGISTRY_LIST_REFERRERS, /* Subject, Version: one live version of each schema that refers to it */
+    REGISTRY_GET_VERSION,    /* Subject, Version, WithDeleted, WithImports */
+    REGISTRY_GET_ID, /* Id, WithDeleted, LatestOnly, WithText, WithImports: its versions. Only the first entry has the text */
+    REGISTRY_GET_IMPORTS, /* References */
+    REGISTRY_LOOK_UP, /* Subject, WithDeleted, and a schema: Type, Text, NormalizedText, Normalize, References */
+    REGISTRY_CHECK,      /* Subject, Version, References: what a new schema has to be compatible with */
+    REGISTRY_REGISTER,   /* Subject, a schema, Fingerprint; for an import also Id and Version */
+    REGISTRY_DELETE,     /* Subject, Version, Permanent */
+    REGISTRY_GET_CONFIG, /* Subject, WithDefaults */
+    REGISTRY_SET_CONFIG, /* Subject, Level, Normalize; neither: it is deleted, and the response has the old values */
+    REGISTRY_GET_MODE, /* Subject, WithDefaults */
+    REGISTRY_SET_MODE, /* Subject, Mode, Force; no mode: it is deleted, likewise */
+    REGISTRY_TAKE_OVER,
+    REGISTRY_OPS
+};
+
+enum entry_role {
+    ENTRY_RESULT = 1,
+    ENTRY_IMPORT = 2,   /* another entry or the request refers to it. It follows its own imports */
+    ENTRY_TO_CHECK = 4, /* the request's schema must be compatible with it, at the response's Level */
+    ENTRY_INHERITED =
+        8, /* another registry has printed its text, so it may be the request's schema although the texts differ */
+};
+
+enum compatibility {
+    COMPAT_UNSET,
+    COMPAT_NONE,
+    COMPAT_BACKWARD,
+    COMPAT_FORWARD,
+    COMPAT_FULL,
+    COMPAT_BACKWARD_TRANSITIVE,
+    COMPAT_FORWARD_TRANSITIVE,
+    COMPAT_FULL_TRANSITIVE,
+    COMPAT_LEVELS
+};
+enum registry_mode {
+    MODE_UNSET,
+    MODE_READWRITE,
+    MODE_READONLY,
+    MODE_READONLY_OVERRIDE,
+    MODE_IMPORT,
+    REGISTRY_MODES
+};
+enum normalization { NORMALIZE_UNSET, NORMALIZE_NO, NORMALIZE_YES };
+
+/* Confluent's error_code. Its first three digits are the HTTP status. */
+enum registry_status {
+    SR_BAD_REQUEST = 400,
+    SR_NOT_FOUND = 404,
+    SR_INCOMPATIBLE = 409,
+    SR_WRONG_MEDIA_TYPE = 415,
+    SR_FORBIDDEN = 40301,
+    SR_NO_SUBJECT = 40401,
+    SR_NO_VERSION = 40402,
+    SR_NO_SCHEMA = 40403,
+    SR_SUBJECT_SOFT_DELETED = 40404,
+    SR_SUBJECT_NOT_SOFT_DELETED = 40405,
+    SR_VERSION_SOFT_DELETED = 40406,
+    SR_VERSION_NOT_SOFT_DELETED = 40407,
+    SR_NO_CONFIG = 40408,
+    SR_NO_MODE = 40409,
+    SR_INVALID_SCHEMA = 42201,
+    SR_INVALID_VERSION = 42202,
+    SR_INVALID_LEVEL = 42203,
+    SR_INVALID_MODE = 42204,
+    SR_NOT_PERMITTED = 42205,
+    SR_IS_REFERENCED = 42206,
+    SR_OTHER_ID = 42207,
+    SR_INVALID_SUBJECT = 42208,
+    SR_TOO_LARGE = 42209,
+    SR_STORE_FAILED = 50001,
+    SR_TIMED_OUT = 50002,
+    SR_NO_LEADER = 50004,
+};
+
+/* ---- the core; `core` is a struct registry ---- */
+
+struct registry *registry_new(struct heap *heap, uint64_t seed, struct accounts *accounts, size_t memory_max);
+enum err registry_replay(void *core, struct slice key, struct slice value, struct slice owner);
+void registry_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
+void registry_appended(void *core, struct step_effects *fx, enum err err, struct step_time now);
+void registry_refuse(struct step_request *r, enum err err);
+void registry_close(void *core, enum err err, struct step_effects *fx);
+bool registry_owns_topic(const struct registry *reg);                /* its last record is weir's */
+void registry_set_records_expire(struct registry *reg, bool expire); /* if they do, it writes none */
+
+/* ---- the words and the JSON that records and the REST API share (words.c) ---- */
+
+const char *compatibility_name(int level);                   /* NULL: it is unset, or invalid */
+const char *registry_mode_name(int mode);                    /* the same */
+enum compatibility compatibility_by_name(struct slice name); /* unset: there is no such name */
+enum registry_mode registry_mode_by_name(struct slice name); /* the same */
+enum normalization normalization_of(const struct doc *d);
+bool subject_has_context(struct slice name);
+const char *subject_name_problem(struct slice name); /* NULL: it is valid */
+
+struct reference {
+    struct slice name, subject;
+    int32_t version;
+};
+struct references {
+    VECTOR(struct reference);
+};
+/* The results lie in the arena of `w`. False: see schema_why(). Without references, the document is NULL and the text is empty. */
+bool references_read(struct schema_work *w, const struct doc *list, struct references *out);
+bool references_parse(struct schema_work *w, struct slice text, struct references *out);
+struct slice references_text(const struct references *all, struct arena *a);
+
+/* These write members of an object: subject, version and id; schemaType, references and schema. */
+void entry_write_place(struct json *j, const struct RegistryResponse_Entry *e);
+void entry_write_schema(struct json *j, const struct RegistryResponse_Entry *e);

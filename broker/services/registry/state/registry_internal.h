@@ -1,0 +1,157 @@
+/* What the files of the registry's core share. Only records.c changes the state, through subjects.c. */
+#pragma once
+#include "base/check.h"
+#include "broker/services/registry/state/registry.h"
+#include "broker/services/step/owner.h"
+#include "metadata/pmap.h"
+#include "schema/schema.h"
+
+typedef struct RegistryResponse_Entry registry_entry;
+
+enum { ITEM_BYTES = 512 }; /* what a version or a setting takes besides its texts */
+
+struct charge {
+    struct account *owner; /* NULL: nothing is charged */
+    size_t bytes;
+};
+
+struct content_hash {
+    uint64_t v[2];
+};
+
+/* What an id means. It is one block of the heap, and lasts as long as it has a version. */
+struct stored_schema {
+    int32_t id;
+    enum schema_type type;
+    struct slice text, references_text;
+    struct slice extras; /* the metadata and rules that another registry has stored */
+    struct content_hash hash;
+    struct list versions;  /* subject_version.of_schema */
+    struct list referring; /* in registry.referring, if it has references */
+    int n_references;
+    struct reference references[]; /* without their names */
+};
+
+struct subject_version {
+    struct subject *subject;
+    int32_t number;
+    int8_t key_magic; /* compaction replaces a record only by one with the same key */
+    bool is_deleted;
+    struct stored_schema *schema;
+    struct list of_schema;
+    struct charge charge;
+    uint64_t imported_by; /* the number of the last request that has got it as an import */
+};
+
+struct subject_config {
+    enum compatibility level;
+    enum normalization normalize;
+    bool has_rules; /* of another registry */
+};
+
+/* It lasts as long as it has a version or a setting. */
+struct subject {
+    struct pval pval;
+    struct slice name;
+    VECTOR(struct subject_version *) versions; /* by number */
+    struct subject_config config;
+    enum registry_mode mode;
+    struct charge config_charge, mode_charge;
+};
+
+/* The highest ids so far. */
+struct last_ids {
+    int32_t used;
+    int32_t deleted;   /* permanently */
+    int32_t inherited; /* from another registry */
+};
+
+enum topic_owner { OWNED_BY_NOBODY, OWNED_BY_WEIR, OWNED_BY_OTHER };
+
+struct registry {
+    struct heap *heap;
+    uint64_t seed;
+    struct accounts *accounts;
+    size_t memory_max;
+    struct pmap subjects;
+    struct free_list free_list;
+    struct subject global;     /* has the settings of the whole registry */
+    struct map by_id, by_hash; /* → struct stored_schema */
+    struct list referring;
+    struct last_ids last_ids;
+    enum topic_owner owner;
+    bool records_expire;
+    uint64_t n_requests;
+    struct arena scratch; /* for one record */
+};
+
+/* One request. */
+struct registry_step {
+    struct registry *reg;
+    const struct RegistryRequest *in;
+    struct RegistryResponse *out;
+    struct subject *subject; /* of the request; NULL: it doesn't exist */
+    const char *name;        /* its name, for messages */
+    struct arena *arena;     /* of the response */
+    VECTOR(registry_entry) entries;
+    size_t bytes; /* of those */
+    int n_imports;
+    struct account *user;
+    struct last_ids last_ids; /* after this step */
+    struct step_effects *fx;
+    int64_t wall_ms;
+};
+
+/* ---- subjects.c. A null name is that of registry.global ---- */
+
+struct subject *subject_find(struct registry *reg, struct slice name);
+struct subject *subject_open(struct registry *reg, struct slice name);
+void subject_drop_if_empty(struct registry *reg, struct subject *s);
+/* Accepts VERSION_LATEST, and NULL for the subject. Returns NULL if there is no such version. */
+struct subject_version *version_find(const struct subject *s, int32_t number, bool with_deleted);
+struct stored_schema *stored_schema_find(const struct registry *reg, int32_t id);
+struct content_hash entry_hash(const struct registry *reg, const registry_entry *e);
+bool stored_schema_is(const struct stored_schema *schema, struct content_hash hash);
+size_t entry_bytes(const registry_entry *e);
+registry_entry entry_of_version(const struct subject_version *v); /* its texts are lent */
+/* Adds or replaces a version. NULL: its id means another schema. */
+struct subject_version *version_put(struct registry *reg, const registry_entry *e,
+                                    const struct references *references);
+void version_remove(struct registry *reg, struct subject_version *v);
+void charge_set(struct registry *reg, struct charge *c, struct slice owner, size_t bytes);
+
+/* ---- records.c: each adds a record to the step ---- */
+
+enum { SCHEMA_KEY_MAGIC = 1 };
+void record_version(struct registry_step *s, const registry_entry *e, int key_magic,
+                    const struct account *owner);
+void record_version_removal(struct registry_step *s, const struct subject_version *v);
+void record_subject_deletion(struct registry_step *s, int32_t last_version); /* 0: a tombstone */
+void record_config(struct registry_step *s, struct subject_config config);   /* all unset: a tombstone */
+void record_mode(struct registry_step *s, enum registry_mode mode);          /* the same */
+void record_ownership(struct registry_step *s);
+
+/* ---- reads.c. Each function that returns false or NULL has refused the request ---- */
+
+bool step_refuse(struct registry_step *s, enum registry_status status, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+enum entry_detail { WITHOUT_TEXT, WITH_TEXT, WITH_IMPORTS };
+bool step_add_entry(struct registry_step *s, const struct subject_version *v, int roles,
+                    enum entry_detail detail);
+/* Adds what the request refers to, and replaces VERSION_LATEST in *references. */
+bool step_add_request_imports(struct registry_step *s, struct references *references);
+bool step_need_subject(struct registry_step *s, bool with_deleted);
+struct subject_version *step_need_version(struct registry_step *s, bool with_deleted);
+struct subject_config step_config(const struct registry_step *s); /* with the defaults */
+enum registry_mode step_mode(const struct registry_step *s);      /* the same */
+bool stored_schema_refers_to(const struct stored_schema *schema, struct slice subject,
+                             int32_t number); /* 0: any */
+
+void list_all_subjects(struct registry_step *s);
+void list_subject_versions(struct registry_step *s);
+void list_version_referrers(struct registry_step *s);
+void get_subject_version(struct registry_step *s);
+void get_schema_by_id(struct registry_step *s);
+void get_request_imports(struct registry_step *s);
+void get_subject_config(struct registry_step *s);
+void get_subject_mode(struct registry_step *s);

@@ -113,6 +113,13 @@ void record_iter_close(struct record_iter *it);
 bool record_header_next(struct slice *rest, struct slice *key, struct slice *value, bool *bad);
 
 /* ---- validating a client's batch before the append ---- */
+enum record_field { RECORD_KEY, RECORD_VALUE, RECORD_FIELDS };
+/* The schemas that a key or a value may have. Unless it is null, it must begin with a zero byte and one of these ids. */
+struct schema_ids {
+    const char *subject;
+    const int32_t *v; /* ascending */
+    int32_t n;
+};
 struct batch_rules {
     int16_t produce_version;
     bool compacted;   /* records need keys */
@@ -125,11 +132,19 @@ struct batch_rules {
     int64_t before_max_ms;
     int64_t after_max_ms;
     int64_t now_ms;
+    const struct schema_ids *schemas[RECORD_FIELDS]; /* NULL: any bytes will do */
 };
 struct batch_fault {
     int32_t index; /* of the record in its batch */
-    enum { FAULT_KEY, FAULT_TIMESTAMP, FAULT_TIMESTAMP_TYPE, FAULT_OFFSET } what;
-    int64_t value; /* the timestamp or offset delta */
+    enum {
+        FAULT_KEY,
+        FAULT_TIMESTAMP,
+        FAULT_TIMESTAMP_TYPE,
+        FAULT_OFFSET,
+        FAULT_KEY_SCHEMA,
+        FAULT_VALUE_SCHEMA
+    } what;
+    int64_t value; /* the timestamp, the offset delta, or the schema id (-1: it has none) */
 };
 struct batch_checked {
     struct batch_view batch;
@@ -143,7 +158,7 @@ struct batch_checked {
  * timestamp, sets LogAppendTime, and updates the CRC.
  * E_OK                            *out describes it
  * E_INVALID_RECORD                not exactly one batch, an old magic, a control batch, counts that disagree, a
- *                                 record without a key where one is needed, a wrong offset delta
+ *                                 record without a key where one is needed, a wrong offset delta or schema id
  *                                 (out->faults), a record larger than max_record_bytes
  * E_CORRUPT_MESSAGE               length, magic or CRC are wrong, or gzip's data can't be decompressed
  * E_UNKNOWN_SERVER_ERROR          the codec doesn't exist, or data of another codec can't be decompressed

@@ -12,11 +12,14 @@
 #include "proto/varint.h"
 #include <inttypes.h>
 
+enum { SCHEMA_PREFIX = 5 /* a zero byte, and the id */, NO_SCHEMA_ID = -1 };
+
 struct walk {
     const uint8_t *p;
     const uint8_t *end;
-    struct codec_stream *stream; /* NULL: there is no next piece */
-    int64_t bytes_left;          /* decompressed bytes still allowed */
+    struct codec_stream *stream;                    /* NULL: there is no next piece */
+    int64_t bytes_left;                             /* decompressed bytes still allowed */
+    uint8_t prefixes[RECORD_FIELDS][SCHEMA_PREFIX]; /* of a record on the streaming path */
 };
 
 /* Limits on the uncompressed size. A small batch may expand to gigabytes, and later readers keep a whole record or batch in memory. */
@@ -27,11 +30,16 @@ enum {
     UNPACKED_INTERNAL = 1 << 20
 };
 
+struct field {
+    const uint8_t *p; /* only its first SCHEMA_PREFIX bytes may be read */
+    int32_t len;      /* -1: null */
+};
+
 struct record_info {
     int64_t time_delta;
     int32_t offset_delta;
     int32_t len; /* without the length field */
-    bool has_key;
+    struct field key, value;
 };
 
 /* ---- the general path ---- */
@@ -55,13 +63,13 @@ static inline bool read_zigzag64(const uint8_t **p, const uint8_t *end, int64_t 
 }
 
 /* Skips a length-prefixed field. `min_len` is -1 if the field may be null, otherwise 0. */
-static inline bool skip_field(const uint8_t **p, const uint8_t *end, int32_t min_len, bool *present)
+static inline bool skip_field(const uint8_t **p, const uint8_t *end, int32_t min_len, struct field *out)
 {
     int32_t len;
 
     if (!read_zigzag32(p, end, &len) || len < min_len || len > end - *p)
         return false;
-    *present = len >= 0;
+    *out = (struct field){*p, len};
     *p += len < 0 ? 0 : len;
     return true;
 }
@@ -70,17 +78,17 @@ static inline bool skip_field(const uint8_t **p, const uint8_t *end, int32_t min
 static inline bool parse_any_record(const uint8_t *p, const uint8_t *end, struct record_info *w)
 {
     int32_t headers_n;
-    bool present;
+    struct field header;
 
     if (p == end)
         return false;
     p++;
     if (!read_zigzag64(&p, end, &w->time_delta) || !read_zigzag32(&p, end, &w->offset_delta) ||
-        !skip_field(&p, end, -1, &w->has_key) || !skip_field(&p, end, -1, &present) ||
+        !skip_field(&p, end, -1, &w->key) || !skip_field(&p, end, -1, &w->value) ||
         !read_zigzag32(&p, end, &headers_n) || headers_n < 0)
         return false;
     for (int32_t i = 0; i < headers_n; i++)
-        if (!skip_field(&p, end, 0, &present) || !skip_field(&p, end, -1, &present))
+        if (!skip_field(&p, end, 0, &header) || !skip_field(&p, end, -1, &header))
             return false;
     return p == end;
 }
@@ -116,12 +124,13 @@ static inline bool parse_simple_record(const uint8_t *p, const uint8_t *end, str
     if (!(p = read_short_zigzag(p, &time_delta)) || !(p = read_short_zigzag(p, &w->offset_delta)) ||
         !(p = read_short_zigzag(p, &key)) || key < -1 || key > end - p)
         return false;
+    w->key = (struct field){p, key};
     p += key < 0 ? 0 : key;
     if (!(p = read_short_zigzag(p, &value)) || value < -1 || value > end - p)
         return false;
+    w->value = (struct field){p, value};
     p += value < 0 ? 0 : value;
     w->time_delta = time_delta;
-    w->has_key = key >= 0;
     return p < end && read_short_zigzag(p, &headers_n) == end && headers_n == 0;
 }
 
@@ -179,7 +188,9 @@ static enum err stream_read_zigzag(struct walk *k, int64_t *left, size_t max, in
     return E_OK;
 }
 
-static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len, bool *present)
+/* Copies the first bytes to `prefix`, because their piece may be gone before the record ends. */
+static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len,
+                                  uint8_t prefix[SCHEMA_PREFIX], struct field *out)
 {
     int64_t len;
     enum err err = stream_read_zigzag(k, left, VARINT32_MAX, &len);
@@ -188,7 +199,10 @@ static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len
         return err;
     if (len < min_len || len > *left)
         return E_INVALID_RECORD;
-    *present = len >= 0;
+    *out = (struct field){prefix, (int32_t)len};
+    for (int i = 0; i < SCHEMA_PREFIX && len > 0; i++, len--)
+        if ((err = stream_read_byte(k, left, &prefix[i])))
+            return err;
     *left -= len < 0 ? 0 : len;
     while (len > 0) {
         if (k->p == k->end) {
@@ -209,9 +223,9 @@ static int64_t headers_skip(struct walk *k, int64_t *left, int64_t n)
 {
     const uint8_t *p = k->p, *done = p, *end = k->end - p < *left ? k->end : p + *left;
     int64_t i = 0;
-    bool present;
+    struct field header;
 
-    for (; i < n && skip_field(&p, end, 0, &present) && skip_field(&p, end, -1, &present); i++)
+    for (; i < n && skip_field(&p, end, 0, &header) && skip_field(&p, end, -1, &header); i++)
         done = p;
     *left -= done - k->p;
     k->p = done;
@@ -222,8 +236,8 @@ static enum err stream_parse_record(struct walk *k, struct record_info *w)
 {
     int64_t left = VARINT32_MAX;
     int64_t headers_n, delta;
-    uint8_t attributes;
-    bool present;
+    uint8_t attributes, prefix[SCHEMA_PREFIX];
+    struct field header;
     enum err err = stream_read_zigzag(k, &left, VARINT32_MAX, &left);
 
     w->len = (int32_t)left;
@@ -236,9 +250,9 @@ static enum err stream_parse_record(struct walk *k, struct record_info *w)
     if (!err)
         err = stream_read_zigzag(k, &left, VARINT32_MAX, &delta);
     if (!err)
-        err = stream_skip_field(k, &left, -1, &w->has_key);
+        err = stream_skip_field(k, &left, -1, k->prefixes[RECORD_KEY], &w->key);
     if (!err)
-        err = stream_skip_field(k, &left, -1, &present);
+        err = stream_skip_field(k, &left, -1, k->prefixes[RECORD_VALUE], &w->value);
     if (!err)
         err = stream_read_zigzag(k, &left, VARINT32_MAX, &headers_n);
     if (!err)
@@ -249,9 +263,9 @@ static enum err stream_parse_record(struct walk *k, struct record_info *w)
         i += headers_skip(k, &left, headers_n - i);
         if (i == headers_n)
             break;
-        err = stream_skip_field(k, &left, 0, &present);
+        err = stream_skip_field(k, &left, 0, prefix, &header);
         if (!err)
-            err = stream_skip_field(k, &left, -1, &present);
+            err = stream_skip_field(k, &left, -1, prefix, &header);
     }
     return !err && left != 0 ? E_INVALID_RECORD : err;
 }
@@ -294,6 +308,26 @@ static bool is_timestamp_in_range(const struct batch_rules *r, int64_t timestamp
     return age <= r->before_max_ms && (age >= 0 || age >= -r->after_max_ms);
 }
 
+static inline int64_t schema_id_of(struct field f)
+{
+    return f.len >= SCHEMA_PREFIX && f.p[0] == 0 ? (int64_t)get_be32(f.p + 1) : NO_SCHEMA_ID;
+}
+
+static inline bool has_valid_schema(const struct schema_ids *ids, struct field f)
+{
+    if (!ids || f.len < 0)
+        return true;
+
+    const int64_t id = schema_id_of(f);
+    const int32_t *at = ids->v;
+
+    if (ids->n > 0 && at[ids->n - 1] == id) /* most records have the latest schema */
+        return true;
+    for (int32_t n = ids->n; n > 1; n -= n / 2)
+        at += at[n / 2] <= id ? n / 2 : 0;
+    return ids->n > 0 && *at == id;
+}
+
 /* Reports at most one fault for each record, in the order of Kafka's checks. */
 static inline void record_check(const struct batch_rules *r, struct batch_checked *out,
                                 const struct record_info *w, int32_t index, int64_t timestamp,
@@ -301,8 +335,12 @@ static inline void record_check(const struct batch_rules *r, struct batch_checke
 {
     if (w->offset_delta != index)
         fault_add(out, index, FAULT_OFFSET, w->offset_delta);
-    else if (r->compacted && !w->has_key)
+    else if (r->compacted && w->key.len < 0)
         fault_add(out, index, FAULT_KEY, 0);
+    else if (!has_valid_schema(r->schemas[RECORD_KEY], w->key))
+        fault_add(out, index, FAULT_KEY_SCHEMA, schema_id_of(w->key));
+    else if (!has_valid_schema(r->schemas[RECORD_VALUE], w->value))
+        fault_add(out, index, FAULT_VALUE_SCHEMA, schema_id_of(w->value));
     else if (!r->append_time && timestamp != -1) {
         if (is_timestamp_in_range(r, timestamp))
             return;
@@ -466,6 +504,18 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
     return E_OK;
 }
 
+static void schema_fault_text(const struct batch_fault *f, const char *field, const char *subject,
+                              struct bytes *out)
+{
+    bytes_printf(out, "The %s of record %d ", field, f->index);
+    if (f->value == NO_SCHEMA_ID)
+        bytes_printf(out, "doesn't begin with a schema id; the topic requires one of the subject '%s'",
+                     subject);
+    else
+        bytes_printf(out, "has the id %" PRId64 ", which isn't a schema of the subject '%s'", f->value,
+                     subject);
+}
+
 void batch_fault_text(const struct batch_rules *rules, const struct batch_fault *f, struct bytes *out)
 {
     switch (f->what) {
@@ -485,6 +535,12 @@ void batch_fault_text(const struct batch_rules *rules, const struct batch_fault 
         break;
     case FAULT_OFFSET:
         bytes_printf(out, "Offset delta %" PRId64 " where %d was expected", f->value, f->index);
+        break;
+    case FAULT_KEY_SCHEMA:
+        schema_fault_text(f, "key", rules->schemas[RECORD_KEY]->subject, out);
+        break;
+    case FAULT_VALUE_SCHEMA:
+        schema_fault_text(f, "value", rules->schemas[RECORD_VALUE]->subject, out);
         break;
     }
 }

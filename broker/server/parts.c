@@ -6,6 +6,7 @@
 #include "broker/server/server_internal.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/registry/calls/registry_calls.h"
+#include "broker/services/registry/validation/subject_cache.h"
 #include "broker/services/share/leader/shares.h"
 #include "broker/services/share/state/share_state_calls.h"
 #include "broker/services/telemetry/telemetry.h"

@@ -40,6 +40,7 @@ response
     HasMore         bool       0+
     NextSubject     bytes?     0+  default=null
     NextSkip        int32      0+
+    Ids             []int32    0+
     Entries         []Entry    0+
         Roles       int8       0+
         Subject     bytes      0+

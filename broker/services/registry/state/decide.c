@@ -390,6 +390,7 @@ static void (*const OPERATIONS[REGISTRY_OPS])(struct registry_step *s) = {
     [REGISTRY_GET_MODE] = get_subject_mode,
     [REGISTRY_SET_MODE] = set_mode,
     [REGISTRY_TAKE_OVER] = take_over,
+    [REGISTRY_LIST_IDS] = list_subject_ids,
 };
 
 static bool is_valid_request(const struct RegistryRequest *in)
@@ -444,5 +445,5 @@ void registry_refuse(struct step_request *r, enum err err)
 
     out->error_code = err_wire(err);
     out->message = SLICE("");
-    out->entries.n = 0;
+    out->entries.n = out->ids.n = 0;
 }

@@ -178,6 +178,16 @@ void list_subject_versions(struct registry_step *s)
         add_versions(s, s->subject, s->in->skip);
 }
 
+void list_subject_ids(struct registry_step *s)
+{
+    const int n = s->subject ? s->subject->versions.n : 0;
+
+    s->out->ids.v = arena_alloc(s->arena, (size_t)n * sizeof(*s->out->ids.v));
+    for (int i = 0; i < n; i++)
+        if (!s->subject->versions.v[i]->is_deleted)
+            s->out->ids.v[s->out->ids.n++] = s->subject->versions.v[i]->schema->id;
+}
+
 bool stored_schema_refers_to(const struct stored_schema *schema, struct slice subject, int32_t number)
 {
     for (const struct reference *r = schema->references; r < schema->references + schema->n_references; r++)

@@ -43,6 +43,7 @@ enum registry_op {
     REGISTRY_GET_MODE, /* Subject, WithDefaults */
     REGISTRY_SET_MODE, /* Subject, Mode, Force; no mode: it is deleted, likewise */
     REGISTRY_TAKE_OVER,
+    REGISTRY_LIST_IDS, /* Subject: the Ids of its live versions, if it has any */
     REGISTRY_OPS
 };
 

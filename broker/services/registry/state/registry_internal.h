@@ -149,6 +149,7 @@ bool stored_schema_refers_to(const struct stored_schema *schema, struct slice su
 
 void list_all_subjects(struct registry_step *s);
 void list_subject_versions(struct registry_step *s);
+void list_subject_ids(struct registry_step *s);
 void list_version_referrers(struct registry_step *s);
 void get_subject_version(struct registry_step *s);
 void get_schema_by_id(struct registry_step *s);

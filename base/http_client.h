@@ -1,4 +1,4 @@
-/* Fetches a document from a web server. Like io.h it exists twice: by libcurl in io_uv_curl.c, and in tests/sim/io/http_client.c.
+/* Sends one request to a web server. Like io.h it exists twice: by libcurl in io_uv_curl.c, and in tests/sim/io/http_client.c.
  * It follows no redirect, and uses no proxy.
  *
  * Loop:   a DISK loop or a tool's main thread, because it waits.
@@ -16,10 +16,14 @@ struct http_tls {
     bool accepts_any_host;
 };
 
-struct http_get {
+struct http_call {
+    const char *method; /* NULL: GET */
     const char *url;
+    const char *content_type; /* NULL: the request has no body */
+    struct slice content;
     const char *accept;          /* a media type; NULL: any */
     const char *user, *password; /* NULL: no login */
+    const char *token;           /* a bearer token, instead of a password */
     struct http_tls tls;
     int timeout_ms; /* for connecting, and for a silence after that */
     int total_ms;   /* 0: no limit */
@@ -34,4 +38,4 @@ struct http_get {
 /* Checks that the library is installed, and that `url` is an http: or https: URL without a password. */
 bool http_check_url(const char *url, char why[HTTP_WHY_MAX]);
 /* True: a whole response has come, with whatever status. `body` must be empty before. */
-bool http_get(struct io *io, struct http_get *get, struct bytes *body);
+bool http_call(struct io *io, struct http_call *call, struct bytes *body);

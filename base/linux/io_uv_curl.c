@@ -65,7 +65,7 @@ bool http_check_url(const char *url, char why[HTTP_WHY_MAX])
 }
 
 struct transfer {
-    struct http_get *get;
+    struct http_call *call;
     struct bytes *body;
     CURL *easy;
     CURLcode result;
@@ -113,7 +113,7 @@ static size_t on_body(char *bytes, size_t one, size_t len, void *arg)
 {
     struct transfer *t = arg;
 
-    if (t->body->len + len > t->get->body_max)
+    if (t->body->len + len > t->call->body_max)
         return 0;
     bytes_add(t->body, bytes, len);
     return len;
@@ -128,31 +128,48 @@ static size_t on_header(char *bytes, size_t one, size_t len, void *arg)
     return t->head_bytes > HEAD_MAX ? 0 : len;
 }
 
+static void add_header(struct transfer *t, const char *name, const char *value)
+{
+    char line[128];
+
+    (void)snprintf(line, sizeof(line), "%s: %s", name, value);
+    t->headers = lib.slist_append(t->headers, line);
+}
+
 static void set_options(struct transfer *t)
 {
     _Static_assert(HTTP_WHY_MAX >= CURL_ERROR_SIZE, "libcurl writes its message there");
-    struct http_get *get = t->get;
-    char accept[128];
+    struct http_call *call = t->call;
 
-    (void)snprintf(accept, sizeof(accept), "Accept: %s", get->accept ? get->accept : "*/*");
-    t->headers = lib.slist_append(NULL, accept);
-    SET(t, CURLOPT_URL, get->url);
+    add_header(t, "Accept", call->accept ? call->accept : "*/*");
+    if (call->content_type) {
+        add_header(t, "Content-Type", call->content_type);
+        SET(t, CURLOPT_POSTFIELDSIZE, (long)call->content.len);
+        SET(t, CURLOPT_POSTFIELDS, call->content.p ? (const char *)call->content.p : "");
+    }
+    if (call->token) {
+        SET(t, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+        SET(t, CURLOPT_XOAUTH2_BEARER, call->token);
+    }
+    SET(t, CURLOPT_CUSTOMREQUEST, call->method);
+    SET(t, CURLOPT_PATH_AS_IS, 1L);
+    SET(t, CURLOPT_URL, call->url);
     SET(t, CURLOPT_HTTPHEADER, t->headers);
-    SET(t, CURLOPT_USERNAME, get->user);
-    SET(t, CURLOPT_PASSWORD, get->password);
+    SET(t, CURLOPT_USERNAME, call->user);
+    SET(t, CURLOPT_PASSWORD, call->password);
     SET(t, CURLOPT_PROXY, "");
     SET(t, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     SET(t, CURLOPT_NOSIGNAL, 1L);
-    SET(t, CURLOPT_CONNECTTIMEOUT_MS, (long)get->timeout_ms);
+    SET(t, CURLOPT_CONNECTTIMEOUT_MS, (long)call->timeout_ms);
     SET(t, CURLOPT_LOW_SPEED_LIMIT, 1L);
-    SET(t, CURLOPT_LOW_SPEED_TIME, (get->timeout_ms + 999L) / 1000);
-    SET(t, CURLOPT_TIMEOUT_MS, (long)get->total_ms);
-    SET(t, CURLOPT_ERRORBUFFER, get->why);
+    SET(t, CURLOPT_LOW_SPEED_TIME, (call->timeout_ms + 999L) / 1000);
+    SET(t, CURLOPT_TIMEOUT_MS, (long)call->total_ms);
+    SET(t, CURLOPT_ERRORBUFFER, call->why);
     SET(t, CURLOPT_HEADERFUNCTION, on_header);
     SET(t, CURLOPT_HEADERDATA, t);
     SET(t, CURLOPT_WRITEFUNCTION, on_body);
     SET(t, CURLOPT_WRITEDATA, t);
-    set_tls_options(t, &get->tls);
+    set_tls_options(t, &call->tls);
 }
 
 /* curl_easy_perform() would notice a cancellation only once a second. */
@@ -162,7 +179,7 @@ static CURLcode perform(struct transfer *t)
     CURLMcode error = lib.multi_add_handle(multi, t->easy);
     int running, left;
 
-    while (!error && lib.multi_perform(multi, &running) == CURLM_OK && running && !t->get->canceled)
+    while (!error && lib.multi_perform(multi, &running) == CURLM_OK && running && !t->call->canceled)
         error = lib.multi_poll(multi, NULL, 0, HTTP_CANCEL_MS, NULL);
     const CURLMsg *done = lib.multi_info_read(multi, &left);
     const CURLcode result = done ? done->data.result : CURLE_ABORTED_BY_CALLBACK;
@@ -172,26 +189,28 @@ static CURLcode perform(struct transfer *t)
     return result;
 }
 
-bool http_get(struct io *io, struct http_get *get, struct bytes *body)
+bool http_call(struct io *io, struct http_call *call, struct bytes *body)
 {
     long status = 0;
 
     ASSERT(body->len == 0 && (!loop_current() || loop_current()->kind == LOOP_DISK));
-    get->why[0] = 0;
-    if (!http_check_url(get->url, get->why))
+    call->why[0] = 0;
+    if (!http_check_url(call->url, call->why))
         return false;
-    struct transfer t = {.get = get, .body = body, .easy = lib.easy_init()};
+    if (call->token && strpbrk(call->token, "\r\n"))
+        return fail(call->why, "the token has a line break");
+    struct transfer t = {.call = call, .body = body, .easy = lib.easy_init()};
 
     set_options(&t);
     if (t.result == CURLE_OK)
         t.result = perform(&t);
     (void)lib.easy_getinfo(t.easy, CURLINFO_RESPONSE_CODE, &status);
-    get->status = (int)status;
+    call->status = (int)status;
     lib.easy_cleanup(t.easy);
     lib.slist_free_all(t.headers);
     if (t.result == CURLE_WRITE_ERROR)
-        return fail(get->why, "the response is too large");
-    if (t.result != CURLE_OK && !get->why[0])
-        return fail(get->why, lib.easy_strerror(t.result));
+        return fail(call->why, "the response is too large");
+    if (t.result != CURLE_OK && !call->why[0])
+        return fail(call->why, lib.easy_strerror(t.result));
     return t.result == CURLE_OK;
 }

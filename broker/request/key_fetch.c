@@ -35,8 +35,8 @@ struct key_fetch {
     bool failing;            /* the last fetch failed, and that has been logged */
     struct pool_queue queue; /* its own, so that a slow server delays nothing else */
     struct pool_job job;
-    struct http_get get;
-    struct jwt_keys *fetched; /* NULL: get.why has the reason */
+    struct http_call http;
+    struct jwt_keys *fetched; /* NULL: http.why has the reason */
 };
 
 /* ---- The keys ---- */
@@ -147,20 +147,21 @@ static void fetch_free(struct key_fetch *f)
 static void fetch_keys(struct pool_job *job)
 {
     struct key_fetch *f = container_of(job, struct key_fetch, job);
-    struct http_get *get = &f->get;
+    struct http_call *call = &f->http;
     struct bytes body;
     struct arena a;
 
     bytes_init(&body, f->keys->heap);
     arena_init(&a, f->keys->heap, SIZE_MAX);
     if (f->keys->tls)
-        tls_context_export(f->keys->tls, &a, &get->tls);
+        tls_context_export(f->keys->tls, &a, &call->tls);
     f->fetched = NULL;
-    if (http_get(f->net->io, get, &body)) {
-        if (get->status != 200)
-            (void)snprintf(get->why, sizeof(get->why), "the server responded with status %d", get->status);
+    if (http_call(f->net->io, call, &body)) {
+        if (call->status != 200)
+            (void)snprintf(call->why, sizeof(call->why), "the server responded with status %d", call->status);
         else if (!(f->fetched = jwt_keys_new(f->keys->heap, bytes_slice(&body))))
-            (void)snprintf(get->why, sizeof(get->why), "the document has no key that can verify signatures");
+            (void)snprintf(call->why, sizeof(call->why),
+                           "the document has no key that can verify signatures");
     }
     arena_drop(&a);
     bytes_drop(&body);
@@ -172,7 +173,7 @@ static void on_keys_fetched(struct msg *call)
     struct jwt_keys *newest = f->fetched;
     int64_t now = loop_now(f->net->loop);
 
-    if (f->get.canceled) {
+    if (f->http.canceled) {
         jwt_keys_drop(newest);
         fetch_free(f);
         return;
@@ -183,7 +184,7 @@ static void on_keys_fetched(struct msg *call)
         keys_add(f->keys, newest);
         f->due = now + f->keys->refresh_ns;
     } else if (!f->failing) {
-        TRACE(f->net->io, net_keys_missing, f->listener, f->keys->text, f->get.why);
+        TRACE(f->net->io, net_keys_missing, f->listener, f->keys->text, f->http.why);
     }
     f->failing = !newest;
     f->busy = false;
@@ -211,11 +212,11 @@ struct key_fetch *key_fetch_start(struct net *net, struct token_keys *k, const c
     f->net = net;
     f->keys = token_keys_ref(k);
     f->listener = listener;
-    f->get = (struct http_get){.url = k->text,
-                               .accept = "application/json",
-                               .timeout_ms = RESPONSE_MS,
-                               .total_ms = 2 * RESPONSE_MS,
-                               .body_max = RESPONSE_MAX};
+    f->http = (struct http_call){.url = k->text,
+                                 .accept = "application/json",
+                                 .timeout_ms = RESPONSE_MS,
+                                 .total_ms = 2 * RESPONSE_MS,
+                                 .body_max = RESPONSE_MAX};
     pool_queue_init(&f->queue, net->shared->node->pool, 1);
     f->timer.fire = fetch_if_due;
     list_init(&f->timer.link);
@@ -228,7 +229,7 @@ void key_fetch_stop(struct key_fetch *f)
 {
     if (!f)
         return;
-    f->get.canceled = true;
+    f->http.canceled = true;
     if (!f->busy)
         fetch_free(f);
 }

@@ -174,7 +174,7 @@ typedef void (*sim_tap)(void *arg, uint64_t conn, int from, int to, uint16_t por
                         struct slice bytes);
 void sim_tap_set(struct sim *s, sim_tap tap, void *arg);
 
-/* Responds to each http_get(): sets the body and returns the status. 0: the server stays silent. */
+/* Responds to each http_call(): sets the body and returns the status. 0: the server stays silent. */
 typedef int (*sim_web)(void *arg, const char *url, struct slice *body);
 void sim_web_set(struct sim *s, sim_web web, void *arg);
 

@@ -92,18 +92,18 @@ static char *setting_value(const struct client_call *settings, const char *name,
 
 /* The password leaves only over TLS, and so only to a server that this command's own settings trust. With SCRAM a broker
  * never learns it otherwise, so the user must ask for that. */
-static void use_own_credentials(struct tool *t, const char *protocol, struct http_get *get)
+static void use_own_credentials(struct tool *t, const char *protocol, struct http_call *call)
 {
     const struct tls_context *tls = client_security_tls(t->options.security);
     const struct sasl_login *login = client_security_login(t->options.security);
 
     if (!tls)
         return;
-    tls_context_export(tls, &t->arena, &get->tls);
+    tls_context_export(tls, &t->arena, &call->tls);
     if (login && !login->by_token && flag_given(&t->flags, "metrics-login") &&
         strcmp(protocol, "SASL_SSL") == 0) {
-        get->user = login->user;
-        get->password = login->password;
+        call->user = login->user;
+        call->password = login->password;
     }
 }
 
@@ -115,7 +115,7 @@ static void metrics_add(struct report *r, const struct view_broker *b, const str
     struct arena *a = &r->t->arena;
     const char *protocol = setting_value(settings, "metrics.security.protocol", a);
     char *host = setting_value(settings, "metrics.listener", a), *colon = strrchr(host, ':');
-    struct http_get get = {
+    struct http_call call = {
         .timeout_ms = HTTP_S * 1000, .total_ms = HTTP_TOTAL_S * 1000, .body_max = METRICS_MAX};
 
     if (!colon)
@@ -124,16 +124,16 @@ static void metrics_add(struct report *r, const struct view_broker *b, const str
     if (!*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "[::]") == 0)
         host = arena_printf(a, memchr(b->host.p, ':', b->host.len) ? "[%.*s]" : "%.*s", (int)b->host.len,
                             b->host.p);
-    get.url =
+    call.url =
         arena_printf(a, "%s://%s:%s/metrics", strstr(protocol, "SSL") ? "https" : "http", host, colon + 1);
-    use_own_credentials(r->t, protocol, &get);
+    use_own_credentials(r->t, protocol, &call);
 
-    const bool has_responded = http_get(r->t->io, &get, &r->text);
+    const bool has_responded = http_call(r->t->io, &call, &r->text);
     if (!has_responded) {
         r->text.len = 0;
-        bytes_printf(&r->text, "The metrics can't be read: %s\n", get.why);
+        bytes_printf(&r->text, "The metrics can't be read: %s\n", call.why);
     }
-    r->metrics |= has_responded && get.status == 200;
+    r->metrics |= has_responded && call.status == 200;
     archive_text_as_file(r, name); /* the body of a refusal has its reason */
 }
 

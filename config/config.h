@@ -138,12 +138,13 @@ int config_find_log_dir(const struct config *c, struct slice path); /* in any sp
 bool config_check_cordoned_dirs(const struct config *c, struct slice value, char *why, size_t why_size);
 bool config_is_cordoned(const struct config *c, int dir); /* cordoned.log.dirs is * or has log.dirs[dir] */
 const char *config_metadata_dir(const struct config *c);  /* metadata.log.dir, else the first log dir */
-/* Reads metrics.listener. *host is allocated from `a`; ""
- * means all addresses. Returns false if the setting is empty. */
-bool config_metrics_listener(const struct config *c, struct arena *a, const char **host, uint16_t *port);
-/* For its security settings, metrics.listener counts as a listener of this name. The result has only a name and a protocol. */
-#define METRICS_LISTENER "METRICS"
-struct config_listener config_metrics_security(const struct config *c);
+/* Reads a host:port such as metrics.listener. *host is allocated from `a`; "" means all addresses. Returns false if the setting is empty. */
+bool config_address(const struct config *c, enum config_id id, struct arena *a, const char **host,
+                    uint16_t *port);
+/* For their security settings, the HTTP ports count as listeners. The result has only a name and a protocol. */
+enum http_listener { HTTP_METRICS, HTTP_REGISTRY, HTTP_LISTENERS };
+struct config_listener config_http_listener(const struct config *c, enum http_listener which);
+const char *config_http_protocol_name(enum http_listener which); /* such as "metrics.security.protocol" */
 
 /* A name and its value, as the image stores overrides; value.p == NULL is null. The bytes are borrowed. */
 struct config_entry {

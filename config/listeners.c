@@ -276,6 +276,31 @@ void config_each_security_setting(const struct config *c, const char *listener,
     }
 }
 
+static const struct {
+    const char *name, *prefix;
+    enum config_id address, protocol;
+} http_listeners[HTTP_LISTENERS] = {
+    [HTTP_METRICS] = {"METRICS", "listener.name.metrics", C_metrics_listener, C_metrics_security_protocol},
+    [HTTP_REGISTRY] = {"SCHEMA_REGISTRY", "listener.name.schema_registry", C_schema_registry_listener,
+                       C_schema_registry_security_protocol}};
+
+static bool serves_http(const struct config *c, enum http_listener which)
+{
+    return *config_str(c, http_listeners[which].address) && (which == HTTP_METRICS || config_is_broker(c));
+}
+
+struct config_listener config_http_listener(const struct config *c, enum http_listener which)
+{
+    return (struct config_listener){
+        .name = http_listeners[which].name,
+        .protocol = serves_http(c, which) ? config_str(c, http_listeners[which].protocol) : "PLAINTEXT"};
+}
+
+const char *config_http_protocol_name(enum http_listener which)
+{
+    return config_row(http_listeners[which].protocol)->name;
+}
+
 bool config_uses_listener(const struct config *c, struct slice who)
 {
     struct config_list names = config_list(c, C_controller_listener_names);
@@ -286,8 +311,10 @@ bool config_uses_listener(const struct config *c, struct slice who)
     for (int i = 0; i < names.n; i++)
         if (names_listener(who, names.v[i]))
             return true;
-    return names_listener(who, METRICS_LISTENER) &&
-           strcmp(config_str(c, C_metrics_security_protocol), "PLAINTEXT") != 0;
+    for (int i = 0; i < HTTP_LISTENERS; i++)
+        if (names_listener(who, http_listeners[i].name))
+            return strcmp(config_str(c, http_listeners[i].protocol), "PLAINTEXT") != 0;
+    return false;
 }
 
 const struct config_listener *config_listener_with_protocol(const struct config *c, struct slice who)
@@ -585,16 +612,48 @@ static bool check_oauth_claims(const struct config *c, const struct config_liste
     return true;
 }
 
-static bool check_metrics_login(const struct config *c, char *why, size_t why_size)
+/* Only the schema registry takes bearer tokens. */
+static bool check_http_login(const struct config *c, enum http_listener which, char *why, size_t why_size)
 {
-    const char *mechanisms = config_listener_value(c, METRICS_LISTENER, "sasl.enabled.mechanisms");
+    const struct config_listener l = config_http_listener(c, which);
+    const char *mechanisms = config_listener_value(c, l.name, "sasl.enabled.mechanisms");
 
-    if (!strstr(config_metrics_security(c).protocol, "SASL") ||
+    if (which == HTTP_REGISTRY && mechanisms && strstr(mechanisms, "OAUTHBEARER"))
+        return check_oauth_claims(c, &l, why, why_size);
+    if (!strstr(l.protocol, "SASL") ||
         (mechanisms && (strstr(mechanisms, "PLAIN") || strstr(mechanisms, "SCRAM"))))
         return true;
-    return fail_with_reason(why, why_size,
-                            "metrics.security.protocol: a login needs PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 "
-                            "in listener.name.metrics.sasl.enabled.mechanisms");
+    return fail_with_reason(
+        why, why_size,
+        "%s: a login needs %sPLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 in %s.sasl.enabled.mechanisms",
+        config_http_protocol_name(which), which == HTTP_REGISTRY ? "OAUTHBEARER, " : "",
+        http_listeners[which].prefix);
+}
+
+static bool has_login(const struct config *c, const struct config_listener *l)
+{
+    const char *client_auth = config_listener_value(c, l->name, "ssl.client.auth");
+
+    return strstr(l->protocol, "SASL") ||
+           (strcmp(l->protocol, "SSL") == 0 && client_auth && strcasecmp(client_auth, "none") != 0);
+}
+
+/* Where clients log in, only the operator may decide that the registry is open. */
+static bool check_registry_protocol(const struct config *c, char *why, size_t why_size)
+{
+    const struct config_listener registry = config_http_listener(c, HTTP_REGISTRY);
+
+    if (!serves_http(c, HTTP_REGISTRY) || has_login(c, &registry) ||
+        config_is_given(c, C_schema_registry_security_protocol))
+        return true;
+    for (const struct config_listener *l = c->listeners; l < c->listeners + c->n_listeners; l++)
+        if (!l->controller && has_login(c, l))
+            return fail_with_reason(
+                why, why_size,
+                "schema.registry.security.protocol must be set, because the listener %s has a login: "
+                "to %s for a login at the schema registry too, or to PLAINTEXT for none",
+                l->name, l->protocol);
+    return true;
 }
 
 bool config_check_consistency(const struct config *c, char *why, size_t why_size)
@@ -604,7 +663,8 @@ bool config_check_consistency(const struct config *c, char *why, size_t why_size
     bool found = !between || !config_is_broker(c);
 
     if (!check_quorum_settings(c, why, why_size) || !check_log_times(c, why, why_size) ||
-        !check_metrics_login(c, why, why_size))
+        !check_http_login(c, HTTP_METRICS, why, why_size) ||
+        !check_http_login(c, HTTP_REGISTRY, why, why_size) || !check_registry_protocol(c, why, why_size))
         return false;
     for (int i = 0; i < c->n_listeners; i++)
         if (!check_oauth_claims(c, &c->listeners[i], why, why_size))
@@ -628,22 +688,14 @@ bool config_check_consistency(const struct config *c, char *why, size_t why_size
     return true;
 }
 
-bool config_metrics_listener(const struct config *c, struct arena *a, const char **host, uint16_t *port)
+bool config_address(const struct config *c, enum config_id id, struct arena *a, const char **host,
+                    uint16_t *port)
 {
-    const char *text = config_str(c, C_metrics_listener);
+    const char *text = config_str(c, id);
     struct slice name;
 
     if (!text || !text[0] || !config_parse_host_port(SLICE(text), &name, port))
         return false;
     *host = arena_str(a, name);
     return true;
-}
-
-struct config_listener config_metrics_security(const struct config *c)
-{
-    const bool listens = *config_str(c, C_metrics_listener);
-
-    return (struct config_listener){.name = METRICS_LISTENER,
-                                    .protocol =
-                                        listens ? config_str(c, C_metrics_security_protocol) : "PLAINTEXT"};
 }

@@ -115,7 +115,7 @@ static void admit(struct http_request *r)
 enum err port_read_security(struct io *io, const struct config *c, char *why, size_t why_size,
                             struct listener_security **out)
 {
-    const struct config_listener l = config_metrics_security(c);
+    const struct config_listener l = config_http_listener(c, HTTP_METRICS);
     char reason[400];
     const enum err err = listener_security_new(io, c, &l, reason, sizeof(reason), out);
 
@@ -147,7 +147,8 @@ void port_init(struct port *p, struct net_loop *net, const char *host, const str
 
     *p = (struct port){.net = net, .at = *at, .host = host};
     p->http = http_new(net->node->io, net->loop, &options);
-    p->logins = has_login ? http_logins_new(net, METRICS_LISTENER) : NULL;
+    p->logins =
+        has_login ? http_logins_new(net, config_http_listener(net->node->config, HTTP_METRICS).name) : NULL;
     port_set_security(p, security);
     host_name(net->node->io, p->machine, sizeof(p->machine));
 }

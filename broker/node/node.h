@@ -172,6 +172,7 @@ struct node {
     struct health_reports *health; /* this broker's health problems: registration/health_reports.h */
     struct throttles *throttles; /* replication throttles, shared by the serving loops: storage/throttle.h */
     struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
+    struct registry_port *registry_port; /* registry/registry_port.h; NULL: it serves no schema registry */
 #define NODE_PART(field, type, ...) struct type *field;
 #include "broker/node/parts.def"
     _Atomic int64_t set_aside_bytes, set_aside_committed_bytes; /* storage/set_aside_files.h */

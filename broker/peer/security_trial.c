@@ -158,7 +158,7 @@ bool security_trial_passes(const struct node *node, const struct config *before,
     struct trial t = {.node = node, .before = before, .after = after};
     int n;
     const struct config_listener *all = config_listeners(after, &n);
-    const struct config_listener metrics = config_metrics_security(after);
+    const struct config_listener metrics = config_http_listener(after, HTTP_METRICS);
 
     for (int i = 0; i <= n; i++) {
         const struct config_listener *l = i < n ? &all[i] : &metrics;

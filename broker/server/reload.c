@@ -102,7 +102,7 @@ static void read_changes(struct pool_job *job)
 {
     struct reloader *r = container_of(job, struct reloader, job);
     struct server *s = r->server;
-    const struct config_listener metrics = config_metrics_security(s->node.config);
+    const struct config_listener metrics = config_http_listener(s->node.config, HTTP_METRICS);
 
     renew_peer_credentials_if_changed(r, DIAL_BROKERS);
     renew_peer_credentials_if_changed(r, DIAL_CONTROLLERS);

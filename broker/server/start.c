@@ -124,7 +124,7 @@ const char *metrics_listener_resolve(const struct node *node, struct arena *a, s
     int found = 1;
     enum err err = E_OK;
 
-    if (!config_metrics_listener(node->config, a, &host, &at->port))
+    if (!config_address(node->config, C_metrics_listener, a, &host, &at->port))
         return NULL;
     if (host[0])
         err = addr_resolve(node->io, host, at->port, at, 1, &found);

@@ -1,4 +1,5 @@
 # BrokerEpoch is ours: it changes each time a broker registers, which is how `weir roll` knows that a restart happened.
+# So is SchemaRegistry: the URL of the schema registry of the broker that responds.
 api DescribeCluster key=60 versions=0-2 flexible=0+ listeners=broker,controller
 
 request
@@ -21,3 +22,4 @@ response
         IsFenced                 bool                     2+
         BrokerEpoch              int64                    0+  tag=0x7000 default=-1
     ClusterAuthorizedOperations  int32                    0+  default=-2147483648
+    SchemaRegistry               string?                  0+  tag=0x7000 default=null

@@ -55,6 +55,12 @@ class Cluster(Brokers):
     def node(self, node_id):
         return next(node for node in self.nodes if node.id == node_id)
 
+    def with_registry(self, scheme="http"):
+        """Node.with_registry() for each broker."""
+        for node in self.brokers:
+            node.with_registry(scheme)
+        return self
+
     def start(self):
         """Starts the members that don't run, and waits until all are ready."""
         for node in self.nodes:

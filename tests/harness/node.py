@@ -47,6 +47,13 @@ class Node(Process, Brokers):
     def bootstrap(self):
         return f"{self.host}:{self.port}"
 
+    def with_registry(self, scheme="http"):
+        """From its next start on, the node serves a schema registry at the URL `registry`. scheme: "https" if the settings give it TLS."""
+        self.registry_port = free_port()
+        self.registry = f"{scheme}://{self.host}:{self.registry_port}"
+        self.settings.append(f"schema.registry.listener={self.host}:{self.registry_port}")
+        return self
+
     def prepare(self):
         """Returns the command for the next start."""
         settings = self.settings if VARIANT == "opt" else [SEVERAL_LOOPS, *self.settings]

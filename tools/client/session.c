@@ -427,3 +427,12 @@ int64_t session_now(struct tool *t)
     run_on_loop(t->session, read_clock_on_loop);
     return t->session->now;
 }
+
+const char *session_find_registry(struct tool *t)
+{
+    const struct client_call *call =
+        session_try(t, client_any(), API_DescribeCluster, session_request(t, API_DescribeCluster));
+    const struct DescribeClusterResponse *out = call->err ? NULL : call->out;
+
+    return out && out->schema_registry.len > 0 ? arena_str(&t->arena, out->schema_registry) : NULL;
+}

@@ -66,7 +66,7 @@ static void print_getting_started(struct server *s, unsigned port)
                 program, flags, program, flags, program, flags);
     if (*page)
         rows_printf(&t->rows, "The status page is at %s://%s%s\n",
-                    strstr(config_metrics_security(s->config).protocol, "SSL") ? "https" : "http",
+                    strstr(config_http_listener(s->config, HTTP_METRICS).protocol, "SSL") ? "https" : "http",
                     *page == ':' ? "127.0.0.1" : "", page);
     rows_printf(&t->rows, "Ctrl-C here stops the node; what it stores stays in %s.\n",
                 flag_text(&t->flags, "data"));

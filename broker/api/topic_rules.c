@@ -1,4 +1,5 @@
 #include "topic_rules.h"
+#include "base/text.h"
 #include "config/topic_config.h"
 
 struct topic_rules_cache *topic_rules_new(const struct net_loop *net)
@@ -38,6 +39,10 @@ const struct topic_rules *topic_rules_get(struct topic_rules_cache *c, const str
     row = heap_alloc(c->heap, sizeof(*row));
     row->id = topic->id;
     topic_log_config(net->config, net->image, topic->name, &row->log);
+    row->checks_schema[RECORD_KEY] =
+        slice_is_true(image_config(net->image, CONFIG_TOPIC, topic->name, "confluent.key.schema.validation"));
+    row->checks_schema[RECORD_VALUE] = slice_is_true(
+        image_config(net->image, CONFIG_TOPIC, topic->name, "confluent.value.schema.validation"));
     map_put(&c->rows, slice_of(row->id.b, sizeof(row->id.b)), row);
     return row;
 }

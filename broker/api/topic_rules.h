@@ -6,10 +6,12 @@
 #include "base/map.h"
 #include "broker/node/node.h"
 #include "log/log.h"
+#include "proto/batch.h"
 
 struct topic_rules {
     struct uuid id;
     struct log_config log;
+    bool checks_schema[RECORD_FIELDS];
 };
 
 struct topic_rules_cache {

@@ -162,7 +162,8 @@ static struct produce_transaction *transaction_new(struct request *r, struct pro
 static void batch_add(struct request *r, struct produce *s, struct produce_part *p,
                       const struct image_topic *topic, struct slice records)
 {
-    const struct log_config *log = &topic_rules_get(r->net->rules, r->net, topic)->log;
+    const struct topic_rules *rules = topic_rules_get(r->net->rules, r->net, topic);
+    const struct log_config *log = &rules->log;
     struct batch_view head;
 
     p->batch = (struct produce_batch){.rules = {.produce_version = r->version,
@@ -181,6 +182,8 @@ static void batch_add(struct request *r, struct produce *s, struct produce_part 
                                       .out = p->out};
     if (batch_head(records, &head) == E_OK && head.attributes & BATCH_TRANSACTIONAL && head.producer_id >= 0)
         p->transaction = transaction_new(r, p, &head, topic->name);
+    if (rules->checks_schema[RECORD_KEY] || rules->checks_schema[RECORD_VALUE])
+        produce_batch_require_schemas(&s->batches, &p->batch, topic, rules->checks_schema);
     produce_batches_add(&s->batches, &p->batch);
 }
 

@@ -1,5 +1,6 @@
 #include "broker/api/records/produce_batches.h"
 #include "broker/node/node.h"
+#include "broker/services/registry/validation/subject_cache.h"
 #include "proto/recompress.h"
 #include "proto_gen.h"
 
@@ -11,6 +12,21 @@ enum {
     LONG_NS = 1000000000,
     RESULTS_BYTES_ANY = 16 << 20
 };
+
+/* The subjects of one topic in a request. */
+struct topic_subjects {
+    struct topic_subjects *next;
+    struct uuid topic_id;
+    struct subject_use *uses[RECORD_FIELDS]; /* NULL: that field isn't checked */
+    bool is_refreshed;
+};
+
+static void finish_or_ask_registry(struct produce_batches *b);
+
+static bool is_schema_fault(const struct batch_fault *f)
+{
+    return f->what == FAULT_KEY_SCHEMA || f->what == FAULT_VALUE_SCHEMA;
+}
 
 static size_t at_most(size_t n, size_t max)
 {
@@ -32,10 +48,39 @@ static void add_record_errors(struct request *r, const struct batch_rules *rules
         out->record_errors.v[i].batch_index_error_message = arena_copy(&r->arena, bytes_slice(&text));
         bytes_drop(&text);
     }
-    if (n > 0)
+    if (n > 0 && is_schema_fault(&checked->faults[0])) /* many clients show only this message */
+        out->error_message = out->record_errors.v[0].batch_index_error_message;
+    else if (n > 0)
         out->error_message = SLICE("One or more records have been rejected");
     else if (checked->why)
         out->error_message = SLICE(checked->why);
+}
+
+/* Only the registry can say that an id isn't valid. The cache may be behind. */
+static enum err refuse_batch(struct request *r, struct produce_batch *batch,
+                             const struct batch_checked *checked, enum err err)
+{
+    for (int i = 0; i < checked->faults_n && i < BATCH_FAULTS_MAX; i++) {
+        const struct batch_fault *f = &checked->faults[i];
+        const char *problem;
+
+        if (!is_schema_fault(f) || f->value < 0)
+            continue;
+        if (!batch->subjects->is_refreshed) {
+            batch->awaits_registry = true;
+            return err;
+        }
+        problem = batch->subjects->uses[f->what == FAULT_KEY_SCHEMA ? RECORD_KEY : RECORD_VALUE]->problem;
+        if (problem) {
+            const char *text = arena_printf(&r->arena, "The schema id %lld can't be checked now. %s",
+                                            (long long)f->value, problem);
+
+            batch->out->error_message = SLICE(text);
+            return E_NOT_ENOUGH_REPLICAS; /* producers retry it, and know that nothing was written */
+        }
+    }
+    add_record_errors(r, &batch->rules, checked, batch->out);
+    return err;
 }
 
 static enum err check_batch(struct request *r, struct codec_cache *codecs, struct produce_batch *batch)
@@ -43,10 +88,8 @@ static enum err check_batch(struct request *r, struct codec_cache *codecs, struc
     struct batch_checked checked;
     enum err err = batch_check(&batch->rules, codecs, batch->bytes, &checked);
 
-    if (err && err != E_TOO_SLOW)
-        add_record_errors(r, &batch->rules, &checked, batch->out);
     if (err)
-        return err;
+        return err == E_TOO_SLOW ? err : refuse_batch(r, batch, &checked, err);
     batch->bytes = slice_of(checked.batch.p, checked.batch.len);
     batch->rules.recompress = checked.recompress;
     batch->checked = true;
@@ -117,9 +160,8 @@ static void on_unpacker_done(struct msg *call)
     struct unpack_job *job = container_of(call, struct unpack_job, pooled.call);
     struct produce_batches *b = container_of(job, struct produce_batches, job);
 
-    b->request->on_close = NULL;
-    b->done(b);
-    request_resume_connection(b->request, job->took_ns);
+    b->unpacker_ns += job->took_ns;
+    finish_or_ask_registry(b);
 }
 
 static void on_connection_closed(struct request *r)
@@ -127,6 +169,16 @@ static void on_connection_closed(struct request *r)
     struct produce_batches *b = r->state;
 
     atomic_store(&b->gone, true);
+}
+
+static void pause_connection(struct produce_batches *b)
+{
+    if (b->has_paused)
+        return;
+    b->has_paused = true;
+    b->request->state = b;
+    b->request->on_close = on_connection_closed;
+    request_pause_connection(b->request);
 }
 
 /* Prepares the batches on the request's loop. Returns false if that is too expensive. All results are freed then, because the unpacker may
@@ -140,6 +192,8 @@ static bool try_prepare_here(struct produce_batches *b)
     codec_short_begin(r->net->codecs, r->net->loop,
                       at_most(UNPACKED_PER_BYTE * r->frame.len, SHORT_BYTES_MAX));
     for (struct produce_batch *batch = b->first; batch && err != E_TOO_SLOW; batch = batch->next) {
+        if (batch->err)
+            continue;
         err = prepare_batch(r, r->net->codecs, batch,
                             !batch->rules.recompress || unpacker_has_capacity(unpacker));
         batch->err = err == E_TOO_SLOW ? E_OK : err;
@@ -157,14 +211,80 @@ void produce_batches_check(struct produce_batches *b)
     struct request *r = b->request;
 
     if (!b->first || try_prepare_here(b)) {
-        b->done(b);
+        finish_or_ask_registry(b);
         return;
     }
-    r->state = b;
-    r->on_close = on_connection_closed;
-    request_pause_connection(r);
+    pause_connection(b);
     b->job = (struct unpack_job){.user = request_user_hash(r)};
     unpacker_call(r->net->loop, r->net->node->unpacker, &b->job, prepare_on_unpacker, on_unpacker_done);
+}
+
+static void on_subjects_refreshed(struct msg *call)
+{
+    struct produce_batches *b = container_of(call, struct produce_batches, refreshed);
+
+    request_enter_phase(b->request, TIME_LOCAL);
+    produce_batches_check(b);
+}
+
+/* It refreshes both subjects of a topic, because the fault of a key hides that of its value. */
+static void ask_registry(struct produce_batches *b)
+{
+    struct request *r = b->request;
+    struct call_group *g = call_group_new(r->net->node->heap, r->net->loop,
+                                          call_begin(r->net->loop, &b->refreshed, on_subjects_refreshed));
+
+    pause_connection(b);
+    request_enter_phase(r, TIME_REMOTE);
+    for (struct produce_batch *batch = b->first; batch; batch = batch->next) {
+        produce_batch_drop(r, batch); /* the unpacker may wait for that memory */
+        if (!batch->awaits_registry)
+            continue;
+        for (int f = 0; f < RECORD_FIELDS; f++)
+            if (batch->subjects->uses[f] && !batch->subjects->is_refreshed)
+                subject_refresh(batch->subjects->uses[f], call_group_add(g, NULL));
+        batch->subjects->is_refreshed = true;
+        batch->awaits_registry = false;
+        batch->err = E_OK;
+    }
+    call_group_close(g);
+}
+
+static void finish_or_ask_registry(struct produce_batches *b)
+{
+    for (const struct produce_batch *batch = b->first; batch && b->subjects; batch = batch->next)
+        if (batch->awaits_registry) {
+            ask_registry(b);
+            return;
+        }
+    for (struct topic_subjects *t = b->subjects; t; t = t->next)
+        for (int f = 0; f < RECORD_FIELDS; f++)
+            if (t->uses[f])
+                subject_use_end(t->uses[f]);
+    b->request->on_close = NULL;
+    b->done(b);
+    if (b->has_paused)
+        request_resume_connection(b->request, b->unpacker_ns);
+}
+
+void produce_batch_require_schemas(struct produce_batches *b, struct produce_batch *batch,
+                                   const struct image_topic *topic, const bool fields[RECORD_FIELDS])
+{
+    struct request *r = b->request;
+    struct topic_subjects *t = b->subjects;
+
+    if (!t || !uuid_eq(t->topic_id, topic->id)) {
+        t = arena_alloc(&r->arena, sizeof(*t));
+        *t = (struct topic_subjects){.next = b->subjects, .topic_id = topic->id};
+        b->subjects = t;
+        for (int f = 0; f < RECORD_FIELDS; f++)
+            if (fields[f])
+                t->uses[f] =
+                    subject_use_begin(r->net->subjects, topic->name, f, request_user_hash(r), &r->arena);
+    }
+    batch->subjects = t;
+    for (int f = 0; f < RECORD_FIELDS; f++)
+        batch->rules.schemas[f] = t->uses[f] ? &t->uses[f]->ids : NULL;
 }
 
 void produce_batches_add(struct produce_batches *b, struct produce_batch *batch)

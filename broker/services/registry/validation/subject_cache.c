@@ -1,23 +1,279 @@
 #include "broker/services/registry/validation/subject_cache.h"
+#include "base/check.h"
+#include "broker/services/registry/calls/registry_calls.h"
+#include "proto/order.h"
+#include <stdlib.h>
+
+enum {
+    RENEW_MS = 1000,  /* a use renews ids of this age in the background, so a steady producer never waits */
+    RETRY_MS = 300,   /* hides a quick change of the coordinator from producers */
+    OVERDUE_MS = 1000 /* nobody waits longer for one call */
+};
+
+/* It never changes, because the pool may be reading it. */
+struct id_list {
+    int refs;
+    int32_t n, v[];
+};
+
+struct cached_subject {
+    struct subject_cache *cache;
+    int refs;             /* its uses, and its call */
+    struct list link;     /* in subject_cache.unused, without refs */
+    struct id_list *list; /* NULL: it has no ids */
+    int64_t asked_at, trusted_until;
+    enum { NOT_ASKING, ASKING, OVERDUE } state;
+    struct timer timer; /* while ASKING, for when that is overdue; otherwise for the next call */
+    struct list awaiting_this_call, awaiting_next_call; /* subject_use.link */
+    struct registry_call call;
+    struct arena arena; /* of the call */
+    char name[];
+};
 
 struct subject_cache {
     struct net_loop *net;
+    struct heap *heap;
+    struct map subjects;
+    struct list unused; /* the first one is evicted first */
+    size_t unused_bytes;
+    bool has_stopped;
 };
+
+static const char IS_OVERDUE[] =
+    "The registry isn't available: the leader of " REGISTRY_TOPIC " doesn't answer",
+                  IS_STOPPING[] = "This broker stops";
+
+/* ---- memory ---- */
+
+static void id_list_unref(struct heap *heap, struct id_list *list)
+{
+    if (list && --list->refs == 0)
+        heap_free(heap, list);
+}
+
+static void replace_ids(struct cached_subject *s, const int32_t *v, int32_t n)
+{
+    id_list_unref(s->cache->heap, s->list);
+    s->list = n > 0 ? heap_alloc(s->cache->heap, sizeof(*s->list) + (size_t)n * sizeof(*v)) : NULL;
+    if (!s->list)
+        return;
+    *s->list = (struct id_list){.refs = 1, .n = n};
+    memcpy(s->list->v, v, (size_t)n * sizeof(*v));
+    qsort(s->list->v, (size_t)n, sizeof(*v), compare_int32s);
+}
+
+static size_t subject_bytes(const struct cached_subject *s)
+{
+    return sizeof(*s) + 2 * sizeof(struct map_row) + s->call.in.subject.len +
+           (s->list ? (size_t)s->list->n * sizeof(int32_t) : 0);
+}
+
+static void subject_ref(struct cached_subject *s)
+{
+    if (!list_empty(&s->link))
+        s->cache->unused_bytes -= subject_bytes(s);
+    list_remove(&s->link);
+    s->refs++;
+}
+
+static void evict_down_to(struct subject_cache *c, size_t bytes)
+{
+    while (c->unused_bytes > bytes) {
+        struct cached_subject *s = container_of(c->unused.next, struct cached_subject, link);
+
+        subject_ref(s);
+        map_remove(&c->subjects, s->call.in.subject);
+        id_list_unref(c->heap, s->list);
+        heap_free(c->heap, s);
+    }
+}
+
+static void subject_unref(struct cached_subject *s)
+{
+    struct subject_cache *c = s->cache;
+
+    if (--s->refs > 0)
+        return;
+    evict_down_to(c, SUBJECT_CACHE_BYTES); /* not this one, or a full cache would forget when it has asked */
+    (s->list ? list_add : list_add_first)(&c->unused, &s->link);
+    c->unused_bytes += subject_bytes(s);
+}
+
+/* ---- asking the registry ---- */
+
+static void take_cached_ids(struct subject_use *use)
+{
+    id_list_unref(use->subject->cache->heap, use->list);
+    use->list = use->subject->list;
+    use->ids.n = 0;
+    if (!use->list)
+        return;
+    use->list->refs++;
+    use->ids.v = use->list->v;
+    use->ids.n = use->list->n;
+}
+
+static void end_waits(struct list *uses, const char *problem)
+{
+    for (struct subject_use *use; (use = list_first(uses, struct subject_use, link));) {
+        list_remove(&use->link);
+        take_cached_ids(use);
+        use->problem = problem ? arena_str(use->arena, SLICE(problem)) : NULL;
+        loop_return(use->refreshed);
+    }
+}
+
+static void ask_registry(struct cached_subject *s)
+{
+    struct net_loop *net = s->cache->net;
+
+    subject_ref(s);
+    s->state = ASKING;
+    s->asked_at = loop_now(net->loop);
+    list_take(&s->awaiting_this_call, &s->awaiting_next_call);
+    timer_set(net->loop, &s->timer, s->asked_at + OVERDUE_MS * NS_PER_MS);
+    arena_init(&s->arena, s->cache->heap, SIZE_MAX);
+    registry_call(net, &s->call);
+}
+
+/* A call that is under way won't do for these uses: the registry may have decided it before their schema was registered. */
+static void plan_next_call(struct cached_subject *s)
+{
+    struct loop *loop = s->cache->net->loop;
+    const int64_t due = s->asked_at + SUBJECT_ASK_GAP_MS * NS_PER_MS;
+
+    if (s->cache->has_stopped || s->state == OVERDUE)
+        end_waits(&s->awaiting_next_call, s->cache->has_stopped ? IS_STOPPING : IS_OVERDUE);
+    if (s->state != NOT_ASKING || list_empty(&s->awaiting_next_call))
+        return;
+    if (due <= loop_now(loop))
+        ask_registry(s);
+    else
+        timer_set(loop, &s->timer, due);
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct cached_subject *s = container_of(timer, struct cached_subject, timer);
+
+    if (s->state == ASKING) {
+        s->state = OVERDUE;
+        end_waits(&s->awaiting_this_call, IS_OVERDUE);
+    }
+    plan_next_call(s);
+}
+
+static void on_call_done(struct registry_call *call)
+{
+    struct cached_subject *s = container_of(call, struct cached_subject, call);
+    const char *problem = call->out.status ? arena_str(&s->arena, call->out.message) : NULL;
+
+    if (!problem)
+        replace_ids(s, call->out.ids.v, call->out.ids.n);
+    s->trusted_until = (problem ? loop_now(s->cache->net->loop) : s->asked_at) + SUBJECT_TRUST_MS * NS_PER_MS;
+    s->state = NOT_ASKING;
+    timer_stop(&s->timer);
+    end_waits(&s->awaiting_this_call, problem);
+    arena_drop(&s->arena);
+    plan_next_call(s);
+    subject_unref(s);
+}
+
+/* ---- uses ---- */
+
+static struct cached_subject *find_or_add_subject(struct subject_cache *c, struct slice name)
+{
+    struct cached_subject *s = map_get(&c->subjects, name);
+
+    if (s)
+        return s;
+    s = heap_alloc(c->heap, sizeof(*s) + name.len + 1);
+    *s = (struct cached_subject){.cache = c,
+                                 .asked_at = INT64_MIN,
+                                 .trusted_until = INT64_MIN,
+                                 .timer.fire = on_timer,
+                                 .call = {.arena = &s->arena, .retry_ms = RETRY_MS, .done = on_call_done}};
+    list_init(&s->link);
+    list_init(&s->timer.link);
+    list_init(&s->awaiting_this_call);
+    list_init(&s->awaiting_next_call);
+    proto_defaults(&RegistryRequest_type, &s->call.in);
+    s->call.in.operation = REGISTRY_LIST_IDS;
+    s->call.in.subject = slice_copy_to(s->name, name);
+    map_put(&c->subjects, s->call.in.subject, s);
+    return s;
+}
+
+static struct slice subject_of_topic(struct slice topic, enum record_field field, struct arena *a)
+{
+    const struct slice suffix = field == RECORD_KEY ? SLICE("-key") : SLICE("-value");
+    uint8_t *name = arena_alloc(a, topic.len + suffix.len);
+
+    memcpy(name, topic.p, topic.len);
+    memcpy(name + topic.len, suffix.p, suffix.len);
+    return slice_of(name, topic.len + suffix.len);
+}
+
+struct subject_use *subject_use_begin(struct subject_cache *c, struct slice topic, enum record_field field,
+                                      uint64_t user, struct arena *a)
+{
+    struct cached_subject *s = find_or_add_subject(c, subject_of_topic(topic, field, a));
+    struct subject_use *use = arena_alloc(a, sizeof(*use));
+    const int64_t now = loop_now(c->net->loop);
+
+    *use = (struct subject_use){.ids.subject = s->name, .subject = s, .arena = a};
+    subject_ref(s);
+    s->call.user = user;
+    if (now >= s->trusted_until && s->state != OVERDUE)
+        return use;
+    take_cached_ids(use);
+    if (s->state == NOT_ASKING && !c->has_stopped && now >= s->asked_at + RENEW_MS * NS_PER_MS)
+        ask_registry(s);
+    return use;
+}
+
+void subject_refresh(struct subject_use *use, struct msg *call)
+{
+    use->refreshed = call;
+    list_add(&use->subject->awaiting_next_call, &use->link);
+    plan_next_call(use->subject);
+}
+
+void subject_use_end(struct subject_use *use)
+{
+    id_list_unref(use->subject->cache->heap, use->list);
+    subject_unref(use->subject);
+}
+
+/* ---- start and stop ---- */
 
 struct subject_cache *subject_cache_new(struct net_loop *net)
 {
     struct subject_cache *c = heap_alloc(net->node->heap, sizeof(*c));
+    uint64_t seed;
 
-    c->net = net;
+    io_random(net->node->io, &seed, sizeof(seed));
+    *c = (struct subject_cache){.net = net, .heap = net->node->heap};
+    map_init(&c->subjects, c->heap, seed);
+    list_init(&c->unused);
     return c;
 }
 
+/* The calls under way end when their sender stops. */
 void subject_cache_stop(struct subject_cache *c, struct msg *call)
 {
+    c->has_stopped = true;
+    map_each (struct cached_subject, s, &c->subjects) {
+        timer_stop(&s->timer);
+        plan_next_call(s);
+    }
     loop_return(call);
 }
 
 void subject_cache_drop(struct subject_cache *c)
 {
-    heap_free(c->net->node->heap, c);
+    evict_down_to(c, 0);
+    ASSERT(c->subjects.count == 0);
+    map_drop(&c->subjects);
+    heap_free(c->heap, c);
 }

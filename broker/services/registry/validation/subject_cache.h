@@ -1,6 +1,34 @@
-/* The ids of the subjects whose topics check their records. */
+/* The schema ids of the subjects whose topics check their records. A subject's ids are fetched all at once, so what a producer sends
+ * adds nothing to the cache.
+ *
+ * Loop:   each loop with connections has its own cache. Any thread may read `ids` of a use, except during subject_refresh().
+ * Memory: about SUBJECT_CACHE_BYTES, besides the subjects that are in use. Those without ids go first, then the least recently used.
+ * Always: 1. the registry is asked for a subject at most once in SUBJECT_ASK_GAP_MS, not counting retries while it isn't available
+ *         2. ids are trusted for SUBJECT_TRUST_MS, and beyond that only while the registry doesn't answer
+ *         3. a refresh without a problem gives what the registry had at some time after subject_refresh() */
 #pragma once
 #include "broker/node/node.h"
+#include "proto/batch.h"
+
+enum { SUBJECT_CACHE_BYTES = 8 << 20, SUBJECT_ASK_GAP_MS = 50, SUBJECT_TRUST_MS = 3000 };
+
+/* One request's view of a subject. */
+struct subject_use {
+    struct schema_ids ids; /* before a refresh it is empty if the cached ids are too old */
+    const char *problem;   /* why the refresh has failed; `ids` are then the last known ones */
+    /* private */
+    struct cached_subject *subject;
+    struct id_list *list;
+    struct arena *arena;
+    struct list link;
+    struct msg *refreshed;
+};
+
+/* The use and its texts lie in `a`. Calls to the registry take the turns of `user`. */
+struct subject_use *subject_use_begin(struct subject_cache *c, struct slice topic, enum record_field field,
+                                      uint64_t user, struct arena *a);
+void subject_refresh(struct subject_use *use, struct msg *call); /* returns `call` within about two seconds */
+void subject_use_end(struct subject_use *use);                   /* not during a refresh */
 
 struct subject_cache *subject_cache_new(struct net_loop *net);
 void subject_cache_stop(struct subject_cache *c, struct msg *call);

@@ -50,5 +50,6 @@ enum node_limit {
     LIMIT_REQUEST_SIZE = 2,   /* a request was too large */
     LIMIT_GROUPS = 4,         /* this and the next two: broker/node/state_memory.h */
     LIMIT_TRANSACTIONS = 8,
-    LIMIT_METADATA = 16
+    LIMIT_METADATA = 16,
+    LIMIT_SCHEMAS = 32
 };

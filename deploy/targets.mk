@@ -8,7 +8,7 @@ PORT ?= 9092
 run: ## install what is missing, build, and run one node on 127.0.0.1:9092 (DATA=dir PORT=n)
 	@$(INSTALL) $(BUILD_PACKAGES)
 	@$(BUILD) all
-	@exec ./weir server --data $(DATA) --port $(PORT)
+	@exec ./weir server --data $(DATA) --port $(PORT) --with-registry
 
 demo: ## three nodes under load, whose leader is killed every few seconds; nothing gets lost (SECONDS=n, else until Ctrl-C)
 	@$(INSTALL) $(BUILD_PACKAGES) python3-confluent-kafka

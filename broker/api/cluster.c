@@ -5,6 +5,7 @@
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
 #include "broker/node/node.h"
+#include "broker/services/registry/registry_port.h"
 #include "metadata/features.h"
 #include "proto_gen.h"
 
@@ -296,6 +297,19 @@ static bool lacks_controller_registrations(const struct request *r)
     return level > 0 && level < METADATA_VERSION_CONTROLLERS && strcmp(client.name, "weir") != 0;
 }
 
+static void add_registry_url(struct request *r)
+{
+    const struct node *node = r->net->node;
+    struct DescribeClusterResponse *out = r->out;
+
+    if (!node->registry_port || !registry_port_is_reachable(node->registry_port, r->peer))
+        return;
+    for (int i = 0; i < out->brokers.n; i++)
+        if (out->brokers.v[i].broker_id == node->id)
+            out->schema_registry =
+                SLICE(registry_port_url(node->registry_port, out->brokers.v[i].host, &r->arena));
+}
+
 static void describe_brokers(struct request *r)
 {
     const struct DescribeClusterRequest *in = r->in;
@@ -305,6 +319,7 @@ static void describe_brokers(struct request *r)
 
     cluster_view_init(&view, r);
     add_brokers(r, &view, in->include_fenced_brokers);
+    add_registry_url(r);
     out->cluster_id = SLICE(r->net->node->cluster_id);
     controller = cluster_node(&view, cluster_controller(&view, r));
     out->controller_id = node_alive(controller) ? controller->id : -1; /* only if it is in the list above */

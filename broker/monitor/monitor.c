@@ -25,7 +25,7 @@ struct monitor {
     struct node *node;
     struct net_loop net; /* for its channels: only node, loop, image, config and names are set */
     struct loop *loop;
-    struct port port;
+    struct http_port port;
     struct image_slot slot; /* the metadata */
     struct health health;
     struct timer recount;
@@ -532,7 +532,7 @@ static void start_listening(struct msg *call)
 {
     struct monitor *m = container_of(call, struct monitor, open);
 
-    m->listen_err = port_open(&m->port);
+    m->listen_err = http_port_open(&m->port);
     loop_return(call);
 }
 
@@ -572,28 +572,9 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     return m;
 }
 
-struct renewal {
-    struct msg msg;
-    struct monitor *monitor;
-    struct listener_security *security;
-};
-
-static void apply_renewal(struct msg *msg)
+struct http_port *monitor_http_port(struct monitor *m)
 {
-    struct renewal *r = container_of(msg, struct renewal, msg);
-
-    port_set_security(&r->monitor->port, r->security);
-    listener_security_unref(r->security);
-    heap_free(r->monitor->node->heap, r);
-}
-
-void monitor_renew_security(struct monitor *m, struct listener_security *renewed)
-{
-    struct renewal *r = heap_alloc(m->node->heap, sizeof(*r));
-
-    ASSERT(!m->stopped);
-    *r = (struct renewal){.monitor = m, .security = renewed};
-    loop_post(m->loop, &r->msg, apply_renewal);
+    return m ? &m->port : NULL;
 }
 
 static void on_new_image(struct image_slot *slot, const struct published *old, const struct published *now)
@@ -620,7 +601,7 @@ static void on_collectors_stopped(struct msg *call)
     collector_drop(m->collector);
     collector_drop(m->pulse);
     lag_watch_drop(m->lag_watch);
-    port_drop(&m->port);
+    http_port_drop(&m->port);
     loop_return(m->stopped);
 }
 
@@ -643,7 +624,7 @@ static void monitor_close(struct msg *msg)
 
     m->stopping = true;
     timer_stop(&m->recount);
-    http_stop(m->port.http, call_group_add(g, NULL));
+    http_port_stop(&m->port, call_group_add(g, NULL));
     lag_watch_stop(m->lag_watch, call_group_add(g, NULL));
     if (m->reports > 0)
         m->reports_done = call_group_add(g, NULL);

@@ -26,8 +26,7 @@ struct node_report;
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
                               const struct addr *at, struct listener_security *security,
                               void (*failed)(void *arg, enum err err), void *arg);
-/* Takes over the reference. Not after monitor_stop(). */
-void monitor_renew_security(struct monitor *m, struct listener_security *renewed);
+struct http_port *monitor_http_port(struct monitor *m); /* NULL for NULL */
 void monitor_subscribe_to_images(struct monitor *m);
 struct loop *monitor_loop(const struct monitor *m);               /* any loop */
 void monitor_set_stage(struct monitor *m, enum node_stage stage); /* each at most once; m may be NULL */

@@ -32,7 +32,8 @@ static int32_t limits_reached(const struct node *node, int64_t now)
                 {LIMIT_GROUPS, state->refused_at[STATE_GROUPS]},
                 {LIMIT_GROUPS, state->refused_at[STATE_SHARE_FETCHES]},
                 {LIMIT_TRANSACTIONS, state->refused_at[STATE_TRANSACTIONS]},
-                {LIMIT_METADATA, state->refused_at[STATE_METADATA]}};
+                {LIMIT_METADATA, state->refused_at[STATE_METADATA]},
+                {LIMIT_SCHEMAS, state->refused_at[STATE_SCHEMAS]}};
     int32_t reached = 0;
 
     for (size_t i = 0; i < sizeof(last) / sizeof(last[0]); i++)

@@ -158,13 +158,13 @@ bool security_trial_passes(const struct node *node, const struct config *before,
     struct trial t = {.node = node, .before = before, .after = after};
     int n;
     const struct config_listener *all = config_listeners(after, &n);
-    const struct config_listener metrics = config_http_listener(after, HTTP_METRICS);
 
-    for (int i = 0; i <= n; i++) {
-        const struct config_listener *l = i < n ? &all[i] : &metrics;
+    for (int i = 0; i < n + HTTP_LISTENERS; i++) {
+        const struct config_listener l =
+            i < n ? all[i] : config_http_listener(after, (enum http_listener)(i - n));
 
-        if (!try_listener(&t, l)) {
-            snprintf(why, why_size, "Listener %s can't use these settings: %s", l->name, t.reason);
+        if (!try_listener(&t, &l)) {
+            snprintf(why, why_size, "Listener %s can't use these settings: %s", l.name, t.reason);
             return false;
         }
     }

@@ -232,6 +232,36 @@ static bool is_change(enum acl_operation op)
            op == OP_CREATE_TOKENS;
 }
 
+bool audit_admits_change(const struct caller_identity *c)
+{
+    if (!c->net->node->authorizer)
+        return true;
+    ASSERT(c->net->net);
+    struct account *account = open_account_of(c->net->node, c->principal);
+    const bool has_room = audit_backlog_admits(c->net->net, account, c->peer);
+
+    account_unref(account);
+    return has_room;
+}
+
+static void charge_line(const struct caller_identity *c)
+{
+    struct account *account = open_account_of(c->net->node, c->principal);
+
+    audit_backlog_add_line(c->net->net, account);
+    account_unref(account);
+}
+
+void audit_change(const struct caller_identity *c, const char *what)
+{
+    char who[WHO_MAX];
+
+    if (!c->net->node->authorizer)
+        return;
+    TRACE_ALWAYS(c->net->node->io, audit_changed, caller_text(who, c->principal, c->peer), what);
+    charge_line(c);
+}
+
 bool audit_caller(const struct caller_identity *c, bool allowed, enum acl_operation op,
                   enum acl_resource type, struct slice name)
 {
@@ -243,18 +273,13 @@ bool audit_caller(const struct caller_identity *c, bool allowed, enum acl_operat
               acl_resource_name((int)type), client_name_text(text, name), c->request_name);
     if (!allowed || !node->authorizer || !is_change(op))
         return allowed;
-
-    ASSERT(c->net->net);
-    struct account *account = open_account_of(node, c->principal);
-    allowed = audit_backlog_admits(c->net->net, account, c->peer);
-    if (allowed) {
-        TRACE_ALWAYS(node->io, audit_allowed, caller_text(who, c->principal, c->peer),
-                     acl_operation_name((int)op), acl_resource_name((int)type), client_name_text(text, name),
-                     c->request_name);
-        audit_backlog_add_line(c->net->net, account);
-    }
-    account_unref(account);
-    return allowed;
+    if (!audit_admits_change(c))
+        return false;
+    TRACE_ALWAYS(node->io, audit_allowed, caller_text(who, c->principal, c->peer),
+                 acl_operation_name((int)op), acl_resource_name((int)type), client_name_text(text, name),
+                 c->request_name);
+    charge_line(c);
+    return true;
 }
 
 /* ---- Decisions about Kafka's requests, which are admitted once and logged with their fields ---- */

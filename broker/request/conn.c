@@ -604,7 +604,7 @@ static void on_shutdown_grace_over(struct timer *timer)
 void net_finish_stop_if_idle(struct net *net)
 {
     if (!net->stopping || net->n_conns || net->n_leaving || net->n_requests || net->n_fetches ||
-        !net->stopped)
+        net->n_http_ports || !net->stopped)
         return;
     timer_stop(&net->grace);
     timer_stop(&net->slow);

@@ -1,5 +1,6 @@
 #include "broker/request/http_login.h"
 #include "base/text.h"
+#include "broker/request/http_port.h"
 #include "metadata/acl.h"
 #include "metadata/image.h"
 
@@ -10,29 +11,41 @@ static const struct {
 } scrams[] = {{SASL_SCRAM_SHA_512, SCRAM_SHA_512, DIGEST_SHA512},
               {SASL_SCRAM_SHA_256, SCRAM_SHA_256, DIGEST_SHA256}};
 enum { SCRAMS = sizeof(scrams) / sizeof(scrams[0]) };
+enum { LOGIN_TURNS = 16, CACHED_MAX = 4096, CACHE_KEY_BYTES = 32 };
 
 struct login {
-    struct http_logins *all;
+    struct http_port *port;
     struct http_request *request;
     http_login_done done;
+    struct http_turn turn; /* it lasts through the delay of a refusal */
     struct principal user;
-    struct slice password;
+    struct slice password, token; /* one of them is null */
     struct scram_credential credentials[SCRAMS];
+    uint8_t cache_key[CACHE_KEY_BYTES];
+    struct listener_security *security; /* a reference, while the pool works */
     bool is_valid;
+    const char *why;
     struct pool_job job;
     int64_t refuse_at;
     struct timer refusal;
 };
 
-static bool read_name_and_password(struct login *l)
+static bool read_authorization(struct login *l, enum http_login_ways ways)
 {
-    struct slice encoded = http_header(l->request, "Authorization"), scheme;
+    struct slice rest = http_header(l->request, "Authorization"), scheme;
 
-    if (!slice_cut(&encoded, ' ', &scheme) || !slice_is_caseless(scheme, "Basic") || encoded.len == 0)
+    if (!slice_cut(&rest, ' ', &scheme) || rest.len == 0)
         return false;
-    l->password = base64_read(&l->request->arena, slice_trim(encoded));
-    return slice_cut(&l->password, ':', &l->user.name) && l->password.len > 0;
+    if (slice_is_caseless(scheme, "Bearer")) {
+        l->token = slice_trim(rest);
+        return ways == LOGIN_BY_PASSWORD_OR_TOKEN;
+    }
+    l->password = base64_read(&l->request->arena, slice_trim(rest));
+    return slice_is_caseless(scheme, "Basic") && slice_cut(&l->password, ':', &l->user.name) &&
+           l->password.len > 0;
 }
+
+/* ---- passwords ---- */
 
 /* In place of a missing credential it returns one that takes as long to check, and that no password matches. */
 static struct scram_credential copy_credential(const struct image_scram *s, struct arena *a)
@@ -43,6 +56,52 @@ static struct scram_credential copy_credential(const struct image_scram *s, stru
     return (struct scram_credential){.salt = arena_copy(a, s->scram.salt),
                                      .stored_key = arena_copy(a, s->scram.stored_key),
                                      .iterations = s->scram.iterations};
+}
+
+/* Reads the user's current credentials. The cache's key has them, so no entry outlasts a change. It also has the client's address, so that
+ * the cache lets no other machine guess faster. */
+static bool find_in_cache(struct login *l)
+{
+    const struct http_logins *all = l->port->logins;
+    const struct sasl_rules *rules = l->port->security->sasl;
+    const struct image *image = all->net->image;
+    struct bytes text = {.heap = l->request->arena.heap};
+
+    if (l->token.p)
+        return false;
+    l->is_valid =
+        sasl_is_enabled(rules, SASL_PLAIN) && sasl_is_plain_password(rules, l->user.name, l->password);
+    bytes_printf(&text, "%d %zu %zu ", l->is_valid, l->user.name.len, l->password.len);
+    bytes_add(&text, l->request->peer.ip, IP_BYTES);
+    bytes_add(&text, l->user.name.p, l->user.name.len);
+    bytes_add(&text, l->password.p, l->password.len);
+    for (int i = 0; i < SCRAMS; i++) {
+        const bool has_users = image && sasl_is_enabled(rules, scrams[i].mechanism);
+        struct scram_credential *c = &l->credentials[i];
+
+        *c = copy_credential(has_users ? image_scram(image, l->user.name, scrams[i].stored_as) : NULL,
+                             &l->request->arena);
+        bytes_add(&text, c->stored_key.p, c->stored_key.len);
+    }
+    hmac_make(DIGEST_SHA256, slice_of(all->cache_secret, sizeof(all->cache_secret)), bytes_slice(&text),
+              l->cache_key);
+    bytes_drop(&text);
+    return map_get(&all->cache, slice_of(l->cache_key, CACHE_KEY_BYTES)) != NULL;
+}
+
+static void shrink_cache(struct map *cache, uint32_t max)
+{
+    for (uint32_t at = 0; cache->count > max;)
+        heap_free(cache->heap, map_remove(cache, slice_of(map_next(cache, &at), CACHE_KEY_BYTES)));
+}
+
+static void add_to_cache(struct map *cache, struct slice key)
+{
+    if (map_get(cache, key))
+        return;
+    key = heap_copy(cache->heap, key);
+    map_put(cache, key, key.p);
+    shrink_cache(cache, CACHED_MAX);
 }
 
 static void check_password(struct pool_job *job)
@@ -60,63 +119,103 @@ static void check_password(struct pool_job *job)
     }
 }
 
+/* ---- tokens ---- */
+
+static void check_token(struct pool_job *job)
+{
+    struct login *l = container_of(job, struct login, job);
+    const struct listener_security *s = l->security;
+    struct jwt jwt;
+
+    l->why = "OAUTHBEARER isn't enabled";
+    l->is_valid = sasl_is_enabled(s->sasl, SASL_OAUTHBEARER) &&
+                  jwt_check(sasl_token_rules(s->sasl), token_keys_newest(s->keys), l->token,
+                            io_wall_ms(l->port->net->node->io), &l->request->arena, &jwt, &l->why);
+    l->user.name = l->is_valid ? jwt.user : SLICE("");
+}
+
+/* ---- a login ---- */
+
 static void refuse_login(struct timer *timer)
 {
     struct login *l = container_of(timer, struct login, refusal);
+    struct http_logins *all = l->port->logins;
+    struct http_request *r = l->request;
     char name[CLIENT_NAME_MAX];
 
-    TRACE_LIMITED(&l->all->log, &l->request->peer, net_refused_login, l->all->listener,
-                  client_name_text(name, l->user.name), "HTTP", "the credentials are invalid");
-    if (l->all->net->image)
-        http_respond_text(l->request, 401, "The name or the password is wrong.\n");
+    http_turn_end(&l->turn);
+    TRACE_LIMITED(&all->log, &r->peer, net_refused_login, all->listener,
+                  l->token.p ? "(unknown)" : client_name_text(name, l->user.name), "HTTP", l->why);
+    if (l->token.p)
+        http_respond_text(r, 401, arena_printf(&r->arena, "The token is refused: %s\n", l->why));
+    else if (all->net->image)
+        http_respond_text(r, 401, "The name or the password is wrong.\n");
     else
-        http_respond_text(l->request, 503, "This node is starting, and doesn't know its users yet.\n");
+        http_respond_text(r, 503, "This node is starting, and doesn't know its users yet.\n");
 }
 
-static void on_password_checked(struct msg *call)
+static void accept_login(struct login *l)
+{
+    http_turn_end(&l->turn);
+    l->done(l->request, &l->user);
+}
+
+static void on_checked(struct msg *call)
 {
     struct login *l = container_of(call, struct login, job.call);
 
+    listener_security_unref(l->security);
+    if (l->is_valid && !l->token.p)
+        add_to_cache(&l->port->logins->cache, slice_of(l->cache_key, CACHE_KEY_BYTES));
     if (l->is_valid)
-        l->done(l->request, &l->user);
+        accept_login(l);
     else
-        timer_set(l->all->net->loop, &l->refusal, l->refuse_at);
+        timer_set(l->port->net->loop, &l->refusal, l->refuse_at);
 }
 
-void http_login(struct http_logins *all, const struct listener_security *security, struct http_request *r,
-                http_login_done done)
+static void begin_check(struct http_turn *turn)
 {
-    const struct net_loop *net = all->net;
-    struct login *l = arena_alloc(&r->arena, sizeof(*l));
+    struct login *l = container_of(turn, struct login, turn);
+    struct loop *loop = l->port->net->loop;
 
-    *l = (struct login){.all = all,
-                        .request = r,
-                        .done = done,
-                        .user.type = SLICE("User"),
-                        .refuse_at = loop_now(net->loop) + security->refusal_delay_ns,
-                        .refusal.fire = refuse_login};
-    if (!read_name_and_password(l)) {
-        http_respond_text(r, 401, "Log in with the name and the password of a user of this cluster.\n");
+    if (find_in_cache(l)) { /* an earlier request had the same password */
+        accept_login(l);
         return;
     }
-    l->is_valid = sasl_is_enabled(security->sasl, SASL_PLAIN) &&
-                  sasl_is_plain_password(security->sasl, l->user.name, l->password);
-    for (int i = 0; i < SCRAMS; i++) {
-        const bool has_users = net->image && sasl_is_enabled(security->sasl, scrams[i].mechanism);
-
-        l->credentials[i] = copy_credential(
-            has_users ? image_scram(net->image, l->user.name, scrams[i].stored_as) : NULL, &r->arena);
-    }
-    pool_call(net->loop, &all->queue, &l->job, check_password, on_password_checked);
+    l->security = listener_security_ref(l->port->security);
+    l->refuse_at = loop_now(loop) + l->security->refusal_delay_ns;
+    pool_call(loop, &l->port->logins->queue, &l->job, l->token.p ? check_token : check_password, on_checked);
 }
 
-struct http_logins *http_logins_new(struct net_loop *net, const char *listener)
+void http_login(struct http_request *r, enum http_login_ways ways, http_login_done done)
+{
+    struct login *l = arena_alloc(&r->arena, sizeof(*l));
+
+    *l = (struct login){.port = r->arg,
+                        .request = r,
+                        .done = done,
+                        .turn = {.request = r, .begin = begin_check},
+                        .user.type = SLICE("User"),
+                        .why = "the credentials are invalid",
+                        .refusal.fire = refuse_login};
+    if (!read_authorization(l, ways))
+        http_respond_text(r, 401, "Log in with the name and the password of a user of this cluster.\n");
+    else if (find_in_cache(l))
+        done(r, &l->user);
+    else
+        http_queue_add(&l->port->logins->turns, slice_of(r->peer.ip, IP_BYTES), &l->turn);
+}
+
+struct http_logins *http_logins_new(struct net_loop *net, const char *listener, int waiting_max)
 {
     struct http_logins *all = heap_alloc(net->node->heap, sizeof(*all));
 
     *all = (struct http_logins){
         .net = net, .listener = listener, .log = {.io = net->node->io, .loop = net->loop}};
     pool_queue_init(&all->queue, net->node->pool, 1);
+    http_queue_init(&all->turns, net->node->io, net->loop, LOGIN_TURNS, waiting_max);
+    map_init(&all->cache, net->node->heap, 0); /* no client knows its keys */
+    io_random(net->node->io, all->cache_secret, sizeof(all->cache_secret));
     return all;
 }
 
@@ -125,5 +224,8 @@ void http_logins_drop(struct http_logins *all)
     if (!all)
         return;
     client_log_flush(&all->log);
+    http_queue_drop(&all->turns);
+    shrink_cache(&all->cache, 0);
+    map_drop(&all->cache);
     heap_free(all->net->node->heap, all);
 }

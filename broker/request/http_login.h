@@ -1,14 +1,15 @@
-/* Logs an HTTP request in by the name and password in its header Authorization (Basic, RFC 7617). The users are those that a listener's
- * mechanisms PLAIN and SCRAM know. Nothing is cached, so a changed password counts at once.
+/* Logs a request of an http_port in by its header Authorization. Basic (RFC 7617) takes the users that a listener's mechanisms PLAIN and
+ * SCRAM know, and Bearer (RFC 6750) the tokens of OAUTHBEARER.
  *
- * Loop:   that of `net`. The pool stretches the passwords, one at a time.
- * Memory: from the request's arena.
- * Always: a wrong login is refused after connection.failed.authentication.delay.ms, and in the same way whether or not its user exists. */
+ * Loop:   that of `net`. The pool checks passwords and tokens, one at a time. The clients' addresses take turns.
+ * Memory: from the request's arena, and a keyed digest for each of the last 4096 passwords that were right.
+ * Always: 1. a wrong login is refused after connection.failed.authentication.delay.ms, and in the same way whether or not its user exists
+ *         2. a changed password and an expired token count at once */
 #pragma once
 #include "broker/node/node.h"
 #include "broker/request/client_log.h"
 #include "broker/request/listener_security.h"
-#include "net/http/server.h"
+#include "net/http/queue.h"
 
 /* For the server's headers. */
 #define HTTP_LOGIN_HEADER "WWW-Authenticate: Basic realm=\"weir\", charset=\"UTF-8\"\r\n"
@@ -16,15 +17,19 @@
 struct http_logins {
     struct net_loop *net; /* its image has the users */
     const char *listener; /* for log lines */
+    struct http_queue turns;
     struct pool_queue queue;
+    struct map cache; /* digests, the oldest first */
+    uint8_t cache_secret[32];
     struct client_log log;
 };
 
-struct http_logins *http_logins_new(struct net_loop *net, const char *listener); /* on any loop */
-void http_logins_drop(struct http_logins *all); /* after the last request; NULL is fine */
+struct http_logins *http_logins_new(struct net_loop *net, const char *listener,
+                                    int waiting_max); /* on any loop */
+void http_logins_drop(struct http_logins *all);       /* after the last request; NULL is fine */
 
-/* For a server's admit(): either refuses the request, or calls `done` later. `security` is lent for this call. */
+enum http_login_ways { LOGIN_BY_PASSWORD, LOGIN_BY_PASSWORD_OR_TOKEN };
+/* For admit() of a port that has logins: either refuses the request or calls `done`, perhaps inside this call. */
 struct principal;
 typedef void (*http_login_done)(struct http_request *r, const struct principal *user);
-void http_login(struct http_logins *all, const struct listener_security *security, struct http_request *r,
-                http_login_done done);
+void http_login(struct http_request *r, enum http_login_ways ways, http_login_done done);

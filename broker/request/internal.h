@@ -107,6 +107,7 @@ struct net {
     int n_leaving;          /* connections on their way to another loop */
     int n_requests;         /* including those whose connection has closed */
     int n_fetches;          /* key fetches in progress (key_fetch.c) */
+    int n_http_ports;       /* whose requests may still add to the audit log */
     struct timer idle;
     struct timer grace;
     struct timer slow; /* runs while there are transfers */

@@ -110,7 +110,7 @@ void token_keys_unref(struct token_keys *k)
     heap_free(k->heap, k);
 }
 
-bool token_keys_same(const struct token_keys *a, const struct token_keys *b)
+static bool token_keys_same(const struct token_keys *a, const struct token_keys *b)
 {
     return strcmp(a->text, b->text) == 0 && strcmp(a->login, b->login) == 0;
 }
@@ -223,6 +223,18 @@ struct key_fetch *key_fetch_start(struct net *net, struct token_keys *k, const c
     net->n_fetches++;
     timer_set(net->loop, &f->timer, loop_now(net->loop));
     return f;
+}
+
+struct key_fetch *key_fetch_renew(struct net *net, struct key_fetch *f, struct token_keys **k,
+                                  const char *listener)
+{
+    if (f && *k && token_keys_same(f->keys, *k)) {
+        token_keys_unref(*k);
+        *k = token_keys_ref(f->keys);
+        return f;
+    }
+    key_fetch_stop(f);
+    return *k ? key_fetch_start(net, *k, listener) : NULL;
 }
 
 void key_fetch_stop(struct key_fetch *f)

@@ -1,10 +1,13 @@
 /* Computes the network limits from the settings: connections, their rate, their idle time, and request sizes. */
 #include "base/text.h"
+#include "broker/request/http_port.h"
 #include "broker/request/internal.h"
 
 enum {
     IP_ADDRS_MAX = 8,
     CONTROLLER_FILES_PART = 16,
+    REGISTRY_PART = 8, /* of the files and of the memory */
+    REGISTRY_CONNS_MAX = 4096,
     BUDGET_USUAL = 384 << 20, /* a third of it holds the largest request that Kafka accepts by default */
     CONN_BYTES = 64 << 10     /* what a connection may hold outside the budgets, TLS included */
 };
@@ -79,10 +82,19 @@ static int64_t request_budget(const struct config *c, int64_t memory)
     return memory / 4 < BUDGET_USUAL ? memory / 4 : memory / 64 > BUDGET_USUAL ? memory / 64 : BUDGET_USUAL;
 }
 
+int registry_connections_max(struct io *io, const struct config *c)
+{
+    if (!config_is_broker(c) || !*config_str(c, C_schema_registry_listener))
+        return 0;
+    return lower_of(REGISTRY_CONNS_MAX,
+                    lower_of(io_files_max(io), (int32_t)(io_memory_max(io) / CONN_BYTES)) / REGISTRY_PART);
+}
+
 /* Half of the file descriptors are for connections; logs and the controller listener need the rest. */
 static int32_t connections_max(struct io *io, const struct config *c)
 {
-    int64_t max = config_int(c, C_max_connections), files = io_files_max(io) / 2,
+    int64_t max = config_int(c, C_max_connections),
+            files = io_files_max(io) / 2 - registry_connections_max(io, c),
             memory = io_memory_max(io) / CONN_BYTES;
 
     if (max == INT32_MAX && memory < max) /* it isn't set */

@@ -368,20 +368,6 @@ void listeners_set_net_loops(struct net_shared *s, struct net_loop *const *v, in
     admit_waiting(s);
 }
 
-/* Keys from the same URL stay in use. If the URL has changed, tokens are refused until its keys have arrived. */
-static void keys_renew(struct net_listener *d, struct listener_security *to)
-{
-    struct token_keys *old = d->security ? d->security->keys : NULL;
-
-    if (old && to->keys && token_keys_same(old, to->keys)) {
-        token_keys_unref(to->keys);
-        to->keys = token_keys_ref(old);
-        return;
-    }
-    key_fetch_stop(d->keys);
-    d->keys = to->keys ? key_fetch_start(d->shared->acceptor, to->keys, d->config->name) : NULL;
-}
-
 bool listener_tls(const struct net_shared *s, int i, const char **name, const struct tls_context **tls)
 {
     if (i >= s->n_net_listeners)
@@ -400,7 +386,7 @@ void listener_security_set(struct net_shared *s, const struct config_listener *l
 
         if (d->config != l)
             continue;
-        keys_renew(d, to);
+        d->keys = key_fetch_renew(s->acceptor, d->keys, &to->keys, l->name);
         d->security = to;
         to = old;
     }

@@ -31,7 +31,7 @@ struct forming {
     struct net_loop net;
     struct net_limits limits;
     struct listener_open listener; /* config is NULL on a node that has no controller listener */
-    struct port port;              /* for health checks; its number is 0 if there is no metrics.listener */
+    struct http_port port;         /* for health checks; its number is 0 if there is no metrics.listener */
     struct listener_security *port_security;
     struct identity_query *v;
     struct machine *machines; /* what is known about v[i] */
@@ -114,7 +114,7 @@ static void on_connections_closed(struct msg *call)
 {
     struct forming *f = container_of(call, struct forming, end);
 
-    port_drop(&f->port);
+    http_port_drop(&f->port);
     loop_post(f->control, &f->end, on_network_closed);
 }
 
@@ -133,7 +133,7 @@ static void finish_forming(struct forming *f, enum err err, const char *cluster_
     g = call_group_new(f->node.heap, f->net.loop, call_begin(f->net.loop, &f->end, on_connections_closed));
     for (int i = 0; i < f->n; i++)
         channel_stop(f->v[i].channel, call_group_add(g, NULL));
-    http_stop(f->port.http, call_group_add(g, NULL));
+    http_port_stop(&f->port, call_group_add(g, NULL));
     net_stop(f->net.net, 0, call_group_add(g, NULL));
     call_group_close(g);
 }
@@ -310,7 +310,7 @@ static void begin_network(struct msg *msg)
         return;
     }
     if (f->port.at.port) /* the monitor tries again, and logs a failure */
-        (void)port_open(&f->port);
+        (void)http_port_open(&f->port);
     for (int i = 0; i < f->n; i++)
         f->v[i].channel = channel_new(&o, "weir");
     f->timer.fire = query_all_machines;
@@ -395,7 +395,7 @@ static void begin_forming(struct msg *msg)
         if (l[i].controller && !f->listener.config)
             err = listener_prepare(f->node.io, c, &l[i], why, sizeof(why), &f->listener);
     if (!err)
-        err = port_read_security(f->node.io, c, why, sizeof(why), &f->port_security);
+        err = http_port_read_security(f->node.io, c, HTTP_METRICS, why, sizeof(why), &f->port_security);
     if (err)
         TRACE(f->node.io, server_failed, why);
     if (err || f->canceled) {

@@ -6,6 +6,7 @@
 #include "broker/peer/dial.h"
 #include "config/rows.h"
 #include "log/dir/dir.h"
+#include "net/own_address.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -141,15 +142,6 @@ static bool host_names_match(const char *a, const char *b)
     if (strcasecmp(a, b) == 0)
         return true;
     return len == strcspn(b, ".") && strncasecmp(a, b, len) == 0 && (!a[len] || !b[len]);
-}
-
-bool is_own_address(struct io *io, const struct addr *at)
-{
-    struct addr from;
-
-    if (addr_local_for_peer(io, at, &from) != E_OK)
-        return false;
-    return memcmp(from.ip, at->ip, sizeof(from.ip)) == 0 || ip_is_loopback(from.ip);
 }
 
 /* Returns this machine's position in the list, counted from 1, by its name. 0: no entry or several entries match. */
@@ -310,6 +302,8 @@ static void add_single_node_presets(struct presets_builder *f)
                    host_port(f, f->out->host, (unsigned)f->from->port));
     add_preset(f,
                "group.initial.rebalance.delay.ms=0"); /* as in the server.properties that comes with Kafka */
+    if (f->from->data && f->from->port == 0 && !is_given(f, C_listeners)) /* a node for a test */
+        add_preset(f, "schema.registry.listener=127.0.0.1:0");
     add_replication_presets(f, 1);
 }
 
@@ -406,6 +400,8 @@ static void host_add(struct presets_builder *f, const char **list, struct slice 
 static const char *certificate_host_names(struct presets_builder *f)
 {
     static const enum config_id named[] = {C_listeners, C_advertised_listeners};
+    static const enum config_id of_registry[] = {C_schema_registry_listener,
+                                                 C_schema_registry_advertised_listener};
     const char *list = "DNS:localhost,IP:127.0.0.1,IP:::1";
     char own[256];
 
@@ -421,6 +417,13 @@ static const char *certificate_host_names(struct presets_builder *f)
         while (slice_cut(&rest, ',', &one))
             if (config_parse_endpoint(slice_trim(one), &ep))
                 host_add(f, &list, ep.host);
+    }
+    for (int i = 0; i < 2; i++) {
+        const char *value = given_value(f, of_registry[i]);
+        struct slice host;
+
+        if (value && config_parse_host_port(SLICE(value), &host, &(uint16_t){0}))
+            host_add(f, &list, host);
     }
     return list;
 }
@@ -454,6 +457,7 @@ static bool add_security_presets(struct presets_builder *f)
         return false;
     for (int i = 0; i < s->n; i++)
         f->out->v[f->out->n++] = s->v[i];
+    add_preset(f, "schema.registry.security.protocol=SASL_SSL");
     if (!is_given(f, C_inter_broker_listener_name))
         add_preset(f, "security.inter.broker.protocol=SASL_SSL");
     return true;

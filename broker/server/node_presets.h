@@ -25,7 +25,7 @@ struct node_source {
 };
 struct node_presets {
     enum node_kind kind;
-    const char *v[36]; /* "name=value" */
+    const char *v[38]; /* "name=value" */
     int n;
     int place;              /* the position in cluster.nodes, counted from 1 */
     const char *host;       /* the advertised host, if the presets set it */
@@ -35,5 +35,3 @@ struct node_presets {
 /* `world` serves the config providers. false: out->error says why. */
 bool node_presets_find(struct io *io, const struct config_world *world, struct arena *arena,
                        const struct node_source *from, struct node_presets *out);
-
-bool is_own_address(struct io *io, const struct addr *at); /* true if it is an address of this machine */

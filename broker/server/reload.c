@@ -24,11 +24,11 @@ struct reloader {
     struct pool_job job;
     bool has_limits;
     struct net_limits limits;
-    struct listener_security *renewed[LISTENERS_MAX], *renewed_monitor; /* NULL: unchanged */
+    struct listener_security *renewed[LISTENERS_MAX], *renewed_http[HTTP_LISTENERS]; /* NULL: unchanged */
 
     /* Digests of settings and files, as the last check found them. */
     bool has_digests;
-    uint8_t listeners[LISTENERS_MAX][DIGEST_MAX], monitor[DIGEST_MAX];
+    uint8_t listeners[LISTENERS_MAX][DIGEST_MAX], http[HTTP_LISTENERS][DIGEST_MAX];
     struct peer_credentials {
         uint8_t digest[DIGEST_MAX];
         bool connected; /* to this node itself, with those in use */
@@ -102,13 +102,16 @@ static void read_changes(struct pool_job *job)
 {
     struct reloader *r = container_of(job, struct reloader, job);
     struct server *s = r->server;
-    const struct config_listener metrics = config_http_listener(s->node.config, HTTP_METRICS);
 
     renew_peer_credentials_if_changed(r, DIAL_BROKERS);
     renew_peer_credentials_if_changed(r, DIAL_CONTROLLERS);
     for (int i = 0; i < s->n_listeners; i++)
         r->renewed[i] = read_listener_if_changed(r, s->listeners[i].config, r->listeners[i]);
-    r->renewed_monitor = read_listener_if_changed(r, &metrics, r->monitor);
+    for (enum http_listener i = 0; i < HTTP_LISTENERS; i++) {
+        const struct config_listener l = config_http_listener(s->node.config, i);
+
+        r->renewed_http[i] = read_listener_if_changed(r, &l, r->http[i]);
+    }
     r->has_digests = true;
     if (r->has_limits) /* they may have host names */
         net_limits_from_config(s->node.io, s->node.heap, r->held->config, &r->limits);
@@ -147,6 +150,14 @@ static void apply_changes(struct msg *call)
 
 static void start_check(struct reloader *r);
 
+static void renew_http_port(const struct server *s, struct http_port *port, struct listener_security *renewed)
+{
+    if (renewed && port && s->phase != STOPPING)
+        http_port_renew_security(port, renewed);
+    else
+        listener_security_unref(renewed);
+}
+
 static void end_check(struct msg *call)
 {
     struct reloader *r = container_of(call, struct reloader, job.call);
@@ -154,10 +165,8 @@ static void end_check(struct msg *call)
 
     for (int i = 0; i < s->n_listeners; i++) /* they are left only if the node stops */
         listener_security_unref(r->renewed[i]);
-    if (r->renewed_monitor && s->node.monitor && s->phase != STOPPING)
-        monitor_renew_security(s->node.monitor, r->renewed_monitor);
-    else
-        listener_security_unref(r->renewed_monitor);
+    renew_http_port(s, monitor_http_port(s->node.monitor), r->renewed_http[HTTP_METRICS]);
+    renew_http_port(s, registry_http_port(s->node.registry_port), r->renewed_http[HTTP_REGISTRY]);
     if (r->has_limits)
         heap_free(s->node.heap, (void *)r->limits.per_ip);
     slot_release(&r->slot, r->held);

@@ -21,6 +21,7 @@
 #include "broker/request/listener_security.h"
 #include "broker/request/net.h"
 #include "broker/server/server.h"
+#include "broker/services/registry/registry_port.h"
 #include "proto_gen.h"
 
 enum {
@@ -53,6 +54,7 @@ struct part_event {
 struct stage {
     void (*control)(struct server *s, struct msg *call);
     void (*acceptor)(struct server *s, struct msg *call);
+    void (*registry)(struct server *s, struct msg *call); /* that of the schema registry's port */
     void (*each_net)(struct net_loop *l, struct msg *call);
     void (*each_serving)(struct serving_loop *d, struct msg *call);
     enum part_event_kind stops_parts; /* for the functions that stop the rows of node/parts.def */
@@ -74,7 +76,7 @@ struct server {
     const struct stage *stage;  /* its current row; NULL: the start is complete */
     struct msg stage_call;
     struct msg *waiting_stage; /* the call of a stage that waits for an event: see stage_resume() */
-    enum err start_err; /* set by a stage on the acceptor's loop: the node stops when that stage has ended */
+    enum err start_err;        /* set by a stage on another loop: the node stops when that stage has ended */
     char start_why[400];
     bool loaded; /* the metadata has been loaded */
     struct registration *registration;
@@ -92,12 +94,14 @@ struct server {
     bool serves;   /* it has the broker role */
     enum err why;  /* the reason for the stop */
     char why_text[800];
-    struct reloader *reloader;                  /* NULL: no image has been published yet */
-    struct timer reminder;                      /* logs what `waiting_stage` waits for */
-    struct timer service_tick;                  /* service.c */
-    struct addr monitor_at;                     /* metrics.listener; port 0: there is none */
-    struct listener_security *monitor_security; /* at the start; may be NULL */
-    bool watchdog_waits;                        /* for the loops of node.net */
+    struct reloader *reloader; /* NULL: no image has been published yet */
+    struct timer reminder;     /* logs what `waiting_stage` waits for */
+    struct timer service_tick; /* service.c */
+    struct addr monitor_at;    /* metrics.listener; port 0: there is none */
+    struct addr registry_at;
+    const char *registry_host;                               /* NULL: it serves no schema registry */
+    struct listener_security *http_security[HTTP_LISTENERS]; /* at the start; may be NULL */
+    bool watchdog_waits;                                     /* for the loops of node.net */
     struct msg watchdog, signal;
 };
 

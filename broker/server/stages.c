@@ -19,6 +19,13 @@ static void run_on_acceptor(struct msg *call)
     s->stage->acceptor(s, call);
 }
 
+static void run_on_registry(struct msg *call)
+{
+    struct server *s = call_arg(call);
+
+    s->stage->registry(s, call);
+}
+
 static void run_on_net(struct msg *call)
 {
     struct net_loop *l = call_arg(call);
@@ -47,6 +54,8 @@ static void stage_run(struct server *s, const struct stage *stage)
         loop_post(s->control_loop, call_group_add(g, s), run_on_control);
     if (stage->acceptor && n->n_net > 0)
         loop_post(n->net[ACCEPTOR_LOOP]->loop, call_group_add(g, s), run_on_acceptor);
+    if (stage->registry && n->registry_port)
+        loop_post(n->net[FIRST_SERVING_LOOP]->loop, call_group_add(g, s), run_on_registry);
     for (int i = 0; stage->each_net && i < n->n_net; i++)
         loop_post(n->net[i]->loop, call_group_add(g, n->net[i]), run_on_net);
     for (int i = 0; stage->each_serving && n->serving && i < n->serving->n; i++)
@@ -63,7 +72,7 @@ static void on_stage_ended(struct msg *call)
         server_fail(s, s->start_err, s->start_why, NULL);
     if (s->phase == STOPPING && s->stages != STOP_STAGES)
         stages_run(s, STOP_STAGES);
-    else if (next->control || next->acceptor || next->each_net || next->each_serving)
+    else if (next->control || next->acceptor || next->registry || next->each_net || next->each_serving)
         stage_run(s, next);
     else if (s->stages == STOP_STAGES)
         server_free(s);

@@ -10,7 +10,6 @@
 #include "base/version.h"
 #include "broker/api/handlers.h"
 #include "broker/api/transactions/init_producer_id.h"
-#include "broker/monitor/port.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/dial.h"
 #include "broker/security/authorize.h"
@@ -118,22 +117,40 @@ static void on_monitor_failed(void *arg, enum err err)
     TRACE(s->node.io, monitor_not_open, config_str(s->node.config, C_metrics_listener), err_text(err));
 }
 
-const char *metrics_listener_resolve(const struct node *node, struct arena *a, struct addr *at)
+/* *host is NULL if the setting is empty. */
+static enum err resolve_setting(const struct node *node, enum config_id id, struct arena *a,
+                                const char **host, struct addr *at)
 {
-    const char *host;
     int found = 1;
     enum err err = E_OK;
 
-    if (!config_address(node->config, C_metrics_listener, a, &host, &at->port))
-        return NULL;
-    if (host[0])
-        err = addr_resolve(node->io, host, at->port, at, 1, &found);
-    if (!err && found)
+    *host = NULL;
+    if (config_address(node->config, id, a, host, &at->port) && **host)
+        err = addr_resolve(node->io, *host, at->port, at, 1, &found);
+    return err || found ? err : E_NOENT;
+}
+
+const char *metrics_listener_resolve(const struct node *node, struct arena *a, struct addr *at)
+{
+    const char *host;
+    const enum err err = resolve_setting(node, C_metrics_listener, a, &host, at);
+
+    if (!err)
         return host;
-    TRACE(node->io, monitor_not_open, config_str(node->config, C_metrics_listener),
-          err_text(err ? err : E_NOENT));
+    TRACE(node->io, monitor_not_open, config_str(node->config, C_metrics_listener), err_text(err));
     at->port = 0;
     return NULL;
+}
+
+static enum err registry_listener_resolve(struct server *s)
+{
+    const enum err err =
+        resolve_setting(&s->node, C_schema_registry_listener, &s->arena, &s->registry_host, &s->registry_at);
+
+    if (err)
+        snprintf(s->log_dirs.why, sizeof(s->log_dirs.why), "schema.registry.listener: no address for %s",
+                 s->registry_host);
+    return err;
 }
 
 /* Logs a warning if a listener serves plain text on a public address without ACLs. It logs only one, because the advice is the same for
@@ -278,9 +295,11 @@ static enum err credentials_read(struct server *s)
 {
     enum err err = listeners_resolve(s);
 
-    if (!err)
-        err = port_read_security(s->node.io, s->options.config, s->log_dirs.why, sizeof(s->log_dirs.why),
-                                 &s->monitor_security);
+    if (!err && config_is_broker(s->node.config))
+        err = registry_listener_resolve(s);
+    for (enum http_listener i = 0; i < HTTP_LISTENERS && !err; i++)
+        err = http_port_read_security(s->node.io, s->options.config, i, s->log_dirs.why,
+                                      sizeof(s->log_dirs.why), &s->http_security[i]);
     return err ? err
                : dial_load_credentials(&s->node, s->options.config, s->log_dirs.why, sizeof(s->log_dirs.why));
 }
@@ -323,7 +342,8 @@ const char *server_check(struct io *io, const struct config *config, bool format
     why = err ? arena_str(a, SLICE(s->log_dirs.why)) : NULL;
     for (int i = 0; i < s->n_listeners; i++)
         listener_security_unref(s->listeners[i].security);
-    listener_security_unref(s->monitor_security);
+    for (int i = 0; i < HTTP_LISTENERS; i++)
+        listener_security_unref(s->http_security[i]);
     client_security_unref(s->node.to_brokers);
     client_security_unref(s->node.to_controllers);
     arena_drop(&s->arena);
@@ -366,7 +386,7 @@ static void start_quorum(struct server *s, struct msg *call)
     const char *monitor_host = metrics_listener_resolve(&s->node, &s->arena, &s->monitor_at);
     if (s->monitor_at.port)
         s->node.monitor = monitor_start(&s->node, s->control_loop, monitor_host, &s->monitor_at,
-                                        s->monitor_security, on_monitor_failed, s);
+                                        s->http_security[HTTP_METRICS], on_monitor_failed, s);
     loop_return(call);
 }
 
@@ -417,6 +437,9 @@ static void start_loops_and_publish(struct server *s, struct msg *call)
         loop_return(call);
         return;
     }
+    if (s->registry_host)
+        n->registry_port = registry_port_new(n->net[FIRST_SERVING_LOOP], s->registry_host, &s->registry_at,
+                                             s->http_security[HTTP_REGISTRY]);
     s->reloader = reloader_start(s);
     for (int i = 0; i < n->n_net; i++)
         control_add_image_slot(n->control, &n->net[i]->slot, n->net[i]->loop, true, net_loop_on_image);
@@ -430,6 +453,21 @@ static void start_loops_and_publish(struct server *s, struct msg *call)
 static void open_client_listeners(struct server *s, struct msg *call)
 {
     open_listeners(s, false);
+    loop_return(call);
+}
+
+static void open_registry(struct server *s, struct msg *call)
+{
+    s->start_err = http_port_open(registry_http_port(s->node.registry_port));
+    if (s->start_err)
+        snprintf(s->start_why, sizeof(s->start_why), "schema.registry.listener=%s could not be opened",
+                 config_str(s->node.config, C_schema_registry_listener));
+    loop_return(call);
+}
+
+static void serve_registry(struct server *s, struct msg *call)
+{
+    registry_port_serve(s->node.registry_port);
     loop_return(call);
 }
 
@@ -471,6 +509,13 @@ static void announce_ready(struct server *s, struct msg *call)
 
     for (int i = 0; i < s->n_listeners; i++)
         bound[i] = s->listeners[i].at;
+    if (s->node.registry_port) {
+        const char *url = registry_port_url(s->node.registry_port, SLICE("127.0.0.1"), &s->arena);
+
+        TRACE(s->node.io, registry_listens, url);
+        if (s->options.registry_ready)
+            s->options.registry_ready(s->options.arg, url);
+    }
     TRACE(s->node.io, server_started, WEIR_VERSION_TEXT, s->node.id, s->node.cluster_id,
           s->serves ? "ready for clients" : "ready as a controller");
     service_notify_ready(s);
@@ -488,9 +533,10 @@ static const struct stage START_STAGES[] = {
     {.control = start_loops_and_publish},
     /* Join the cluster. The registration names the ports, so they are opened first. */
     {.acceptor = open_client_listeners},
+    {.registry = open_registry},
     {.control = server_register},
     {.control = await_dynamic_settings},
-    {.control = prefetch_producer_ids, .acceptor = accept_clients},
+    {.control = prefetch_producer_ids, .acceptor = accept_clients, .registry = serve_registry},
     {.control = announce_ready},
     {0},
 };

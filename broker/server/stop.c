@@ -61,6 +61,8 @@ static void end_controller_calls_and_parts(struct server *s, struct msg *call)
 
     if (s->node.control)
         control_end_calls(s->node.control, call_group_add(g, NULL));
+    if (s->node.registry_port)
+        registry_port_stop(s->node.registry_port, call_group_add(g, NULL));
     stop_node_parts(s, call_group_add(g, NULL));
     call_group_close(g);
 }
@@ -249,7 +251,8 @@ void server_free(struct server *s)
     loops_free(s);
     for (int i = 0; i < s->n_listeners; i++) /* NULL if the listener was opened and took it over */
         listener_security_unref(s->listeners[i].security);
-    listener_security_unref(s->monitor_security);
+    for (int i = 0; i < HTTP_LISTENERS; i++)
+        listener_security_unref(s->http_security[i]);
     client_security_unref(s->node.to_brokers);
     client_security_unref(s->node.to_controllers);
     accounts_free(s->node.accounts);

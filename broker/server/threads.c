@@ -121,6 +121,7 @@ void loops_free(struct server *s)
     unpacker_drop(n->unpacker);
     pool_drop(n->pool);
     monitor_drop(s->node.monitor);
+    heap_free(n->heap, n->registry_port);
     parts_run(OF_NODE, n, (struct part_event){.kind = PART_DROP});
     heap_free(n->heap, n->throttles);
     if (n->net_shared)

@@ -10,6 +10,9 @@ struct http_request {
     struct slice body;    /* null until the request is complete */
     struct arena arena;   /* for whoever serves the request */
     void *state;          /* the same */
+    void (*on_end)(
+        struct http_request *r); /* if set, it runs when the response has left, or the client has gone */
+    void *on_end_state;
     /* The server sets these. */
     struct addr peer;
     const struct http_route *route; /* NULL: none matches */

@@ -10,6 +10,8 @@
  * 4. ENDING drops what the client may still send. Closing at once would reset the connection, and lose the response. */
 #include "net/http/server.h"
 #include "base/check.h"
+#include "base/ip.h"
+#include "base/map.h"
 #include "base/text.h"
 #include "net/http/reader.h"
 #include "net/stream.h"
@@ -20,13 +22,19 @@ enum { READ_BYTES = 8192 };
 enum state { READING_HEAD, ADMITTING, READING_BODY, SERVING, RESPONDING, ENDING };
 enum after_response { KEEP_ALIVE, CLOSE, DRAIN };
 
+struct client_address {
+    uint8_t ip[IP_BYTES];
+    int n_open;
+};
+
 struct conn {
     struct stream stream;
     struct http *http;
     struct list link;
     struct timer deadline;
     enum state state;
-    enum { OPEN, ABORTED, CLOSED } socket;
+    enum socket_state { OPEN, ABORTED, CLOSED } socket;
+    struct client_address *address; /* while it is open */
 
     struct http_request request;
     struct http_reader *reader; /* NULL: no byte of a request has arrived */
@@ -52,6 +60,7 @@ struct http {
     struct pool_queue handshakes;
     struct list conns; /* in the order in which they began to wait for their current request */
     int n_conns;
+    struct map addresses;
     struct msg *stopped;
 };
 
@@ -62,11 +71,31 @@ static void set_deadline(struct conn *c, int64_t ms)
     timer_set(c->http->loop, &c->deadline, loop_now(c->http->loop) + ms * NS_PER_MS);
 }
 
+static void count_for_address(struct conn *c)
+{
+    struct http *h = c->http;
+    const struct slice ip = slice_of(c->request.peer.ip, IP_BYTES);
+
+    c->address = map_get(&h->addresses, ip);
+    if (!c->address) {
+        c->address = heap_alloc(h->heap, sizeof(*c->address));
+        map_put(&h->addresses, slice_copy_to(c->address->ip, ip), c->address);
+    }
+    c->address->n_open++;
+}
+
+static void end_socket(struct conn *c, enum socket_state state)
+{
+    if (c->socket == OPEN && --c->address->n_open == 0)
+        heap_free(c->http->heap, map_remove(&c->http->addresses, slice_of(c->address->ip, IP_BYTES)));
+    c->socket = state;
+}
+
 static void abort_conn(struct conn *c)
 {
     if (c->socket != OPEN)
         return;
-    c->socket = ABORTED;
+    end_socket(c, ABORTED);
     stream_close(&c->stream);
     stream_close(&c->stream); /* the second call discards what is queued */
 }
@@ -98,6 +127,9 @@ static void end_body(struct conn *c)
 static void end_request(struct conn *c)
 {
     end_body(c);
+    if (c->request.on_end)
+        c->request.on_end(&c->request);
+    c->request.on_end = NULL;
     bytes_drop(&c->piece);
     arena_drop(&c->request.arena);
     http_reader_drop(c->reader);
@@ -287,7 +319,12 @@ void http_respond(struct http_request *r, int status, const char *type, struct s
 
 void http_respond_text(struct http_request *r, int status, const char *text)
 {
-    http_respond(r, status, HTTP_TEXT, SLICE(text));
+    const struct http_options *o = &container_of(r, struct conn, request)->http->options;
+
+    if (o->respond_text)
+        o->respond_text(r, status, text);
+    else
+        http_respond(r, status, HTTP_TEXT, SLICE(text));
 }
 
 void http_respond_in_pieces(struct http_request *r, const char *type, struct http_body *body)
@@ -394,6 +431,11 @@ static void begin_body(struct conn *c)
     read_request(c);
 }
 
+bool http_peer_name(const struct http_request *r, struct bytes *to)
+{
+    return stream_peer_name(&container_of(r, struct conn, request)->stream, to);
+}
+
 void http_admit(struct http_request *r)
 {
     struct conn *c = container_of(r, struct conn, request);
@@ -443,25 +485,13 @@ static void on_closed(struct sock *s, enum err why)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
 
-    c->socket = CLOSED;
+    end_socket(c, CLOSED);
     if (!is_with_owner(c))
         free_conn(c);
 }
 
 static const struct sock_ops conn_ops = {
     .open = on_open, .get_buffer = get_buffer, .received = on_received, .closed = on_closed};
-
-static int count_conns_of_address(const struct http *h, const struct addr *peer)
-{
-    int n = 0;
-
-    list_each (it, &h->conns) {
-        const struct conn *c = container_of(it, struct conn, link);
-
-        n += c->socket == OPEN && memcmp(c->request.peer.ip, peer->ip, sizeof(peer->ip)) == 0;
-    }
-    return n;
-}
 
 /* Neither idle clients nor slow readers can keep a new client out, and a flood displaces only its own connections. */
 static struct conn *choose_conn_to_close(struct http *h, struct conn *newest)
@@ -474,7 +504,7 @@ static struct conn *choose_conn_to_close(struct http *h, struct conn *newest)
 
         if (c->socket != OPEN || is_busy(c))
             continue;
-        const int n = count_conns_of_address(h, &c->request.peer);
+        const int n = c->address->n_open;
         const bool is_idler = chosen->state == RESPONDING && c->state != RESPONDING && c != newest;
 
         if (n > most || (n == most && is_idler)) {
@@ -492,6 +522,7 @@ static void on_conn_arrived(struct listener *l, int ticket, const struct addr *p
 
     c->http = h;
     c->request.peer = *peer;
+    count_for_address(c);
     bytes_init(&c->piece, h->heap);
     list_add(&h->conns, &c->link);
     list_init(&c->deadline.link);
@@ -507,6 +538,7 @@ static void on_conn_arrived(struct listener *l, int ticket, const struct addr *p
 struct http *http_new(struct io *io, struct loop *loop, const struct http_options *options)
 {
     struct http *h = heap_alloc(io_heap(io), sizeof(*h));
+    uint64_t seed;
 
     *h = (struct http){.options = *options,
                        .loop = loop,
@@ -517,6 +549,8 @@ struct http *http_new(struct io *io, struct loop *loop, const struct http_option
     if (options->pool)
         pool_queue_init(&h->handshakes, options->pool, 1);
     list_init(&h->conns);
+    io_random(io, &seed, sizeof(seed));
+    map_init(&h->addresses, h->heap, seed);
     return h;
 }
 
@@ -543,13 +577,18 @@ int http_count_busy(const struct http *h)
     return n;
 }
 
+void http_close_connections(struct http *h)
+{
+    list_each (it, &h->conns)
+        abort_conn(container_of(it, struct conn, link));
+}
+
 void http_stop(struct http *h, struct msg *call)
 {
     if (h->listens)
         listener_close(&h->listener);
     h->listens = false;
-    list_each (it, &h->conns)
-        abort_conn(container_of(it, struct conn, link));
+    http_close_connections(h);
     h->stopped = call;
     if (h->n_conns == 0)
         loop_return(call);
@@ -558,5 +597,6 @@ void http_stop(struct http *h, struct msg *call)
 void http_drop(struct http *h)
 {
     ASSERT(h->n_conns == 0);
+    map_drop(&h->addresses);
     heap_free(h->heap, h);
 }

@@ -33,6 +33,8 @@ struct http_options {                /* what it points to must outlive the serve
     const struct http_route *routes; /* the first match counts; a row of zeros ends them */
     /* Gets every request, also one without a route, and calls http_admit() or responds. */
     void (*admit)(struct http_request *r);
+    /* Replaces http_respond_text(), also for the server's own refusals. NULL: they are plain text. */
+    void (*respond_text)(struct http_request *r, int status, const char *text);
     void *arg;
     const char *headers;   /* lines for every response, each with its \r\n */
     const char *not_found; /* the text of a 404 */
@@ -50,10 +52,12 @@ enum err http_listen(struct http *h, struct addr *at);      /* port 0 is filled 
 /* Counts the requests between admit() and their response, and those with a live body. admit() must keep this below `conns_max`. That also
  * bounds the memory of bodies. */
 int http_count_busy(const struct http *h);
+void http_close_connections(struct http *h);
 /* Closes everything. Returns `call` when every connection has ended and every request has its response. */
 void http_stop(struct http *h, struct msg *call);
 void http_drop(struct http *h);
 
+bool http_peer_name(const struct http_request *r, struct bytes *to); /* stream_peer_name(), inside admit() */
 /* Lets a request go on to its route. The server itself refuses it if there is none, or if its body is too long. */
 void http_admit(struct http_request *r);
 /* Copies `text`. type: the media type. The request must not be used afterwards. */

@@ -250,6 +250,11 @@ bool sasl_is_plain_password(const struct sasl_rules *r, struct slice user, struc
     return matches;
 }
 
+const struct jwt_rules *sasl_token_rules(const struct sasl_rules *r)
+{
+    return r->tokens;
+}
+
 const struct kerberos_login *sasl_kerberos(const struct sasl_rules *r)
 {
     return &r->kerberos;

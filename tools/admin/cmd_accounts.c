@@ -96,6 +96,7 @@ static void list_users(struct tool *t)
                                             COLUMN("TRANSACTIONS", "{transactionBytes}"),
                                             COLUMN("SHARE-SESSIONS", "{shareSessionBytes}"),
                                             COLUMN("METADATA", "{metadataBytes}"),
+                                            COLUMN("SCHEMAS", "{schemaBytes}"),
                                             {0}};
     static const struct layout layout = {.columns = columns};
     const struct MetadataResponse *m = session_list_brokers(t);
@@ -118,6 +119,7 @@ static void list_users(struct tool *t)
         row_bytes(t, "transactionBytes", rows.v[i]->bytes[ACCOUNT_TRANSACTIONS]);
         row_bytes(t, "shareSessionBytes", rows.v[i]->bytes[ACCOUNT_SHARE_FETCHES]);
         row_bytes(t, "metadataBytes", rows.v[i]->bytes[ACCOUNT_METADATA]);
+        row_bytes(t, "schemaBytes", rows.v[i]->bytes[ACCOUNT_SCHEMAS]);
         row_end(&t->rows);
     }
     rows_end(&t->rows);

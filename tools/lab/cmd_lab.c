@@ -1,9 +1,11 @@
 /* `weir lab`: a cluster on this machine to test applications, failures, upgrades and the move from Kafka with. Each command
  * prints the list of nodes at its end. */
+#include "broker/server/node_presets.h"
 #include "broker/server/secured.h"
 #include "tools/cli/commands.h"
 #include "tools/lab/lab.h"
 #include "tools/node/exit_with.h"
+#include "tools/node/local_ports.h"
 #include "tools/roll/roll_run.h"
 #include <signal.h>
 #include <strings.h>
@@ -58,6 +60,7 @@ static void status_print(const struct lab *lab)
         row_str(r, "roles", lab_node_roles(n));
         row_str(r, "address", arena_printf(&lab->t->arena, "127.0.0.1:%d", n->port + n->controller_only));
         row_str(r, "statusPage", lab_status_page(lab, n));
+        row_str(r, "schemaRegistry", lab_registry(lab, n));
         if (n->state == PROCESS_GONE)
             row_label(r, "pid", "-");
         else
@@ -97,6 +100,13 @@ static bool create_lab_from_flags(struct lab *lab)
     if (!t->ended && port == 0) {
         port = lab_reserve_ports(t);
         page_port = page_port ? page_port : port + 2 * LAB_NODES_MAX;
+        lab->first_registry_port = (uint16_t)(port + 3 * LAB_NODES_MAX);
+    } else if (
+        !t->ended) { /* a lab with other ports leaves 8081 to the usual one, which may be stopped now */
+        const bool is_usual = port == NODE_PORT &&
+                              are_ports_free(REGISTRY_PORT, REGISTRY_PORT + (copy ? LAB_NODES_MAX : (int)n));
+
+        lab->first_registry_port = is_usual ? REGISTRY_PORT : lab_reserve_ports(t);
     }
     if (t->ended || !lab_set_never_ran(lab, true))
         return false;
@@ -112,7 +122,7 @@ static void print_getting_started(const struct lab *lab)
     const char *at = lab_bootstrap(lab), *dir = flag_text(&lab->t->flags, "dir");
     const char *where =
         flag_given(&lab->t->flags, "dir") ? arena_printf(&lab->t->arena, " --dir %s", dir) : "";
-    const char *page = lab_status_page(lab, &lab->v[0]);
+    const char *page = lab_status_page(lab, &lab->v[0]), *registry = lab_registry(lab, &lab->v[0]);
     int last = 0; /* of the brokers */
 
     for (int i = 0; i < lab->n; i++)
@@ -121,6 +131,8 @@ static void print_getting_started(const struct lab *lab)
     rows_printf(&lab->t->rows, "\nClients connect to %s\n", at);
     if (page)
         rows_printf(&lab->t->rows, "The status page is at %s\n", page);
+    if (registry)
+        rows_printf(&lab->t->rows, "The schema registry is at %s\n", registry);
     rows_printf(
         &lab->t->rows,
         "  weir lab kill %d%s     kills node %d, as in a crash; `weir lab start %d%s` starts it again\n"

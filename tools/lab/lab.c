@@ -158,17 +158,32 @@ bool lab_init_client_options(const struct lab *lab)
     return !lab->client || tool_read_client_file(lab->t, lab->client);
 }
 
-const char *lab_status_page(const struct lab *lab, const struct lab_node *n)
+/* has_tls: unless the settings name a protocol. */
+static const char *read_url(const struct lab *lab, const struct lab_node *n, const char *setting,
+                            enum http_listener which, bool has_tls)
 {
     struct properties p;
-    const char *at =
-        tool_read_properties(lab->t, n->settings, &p) ? properties_get(&p, "metrics.listener") : NULL;
+    const char *at = tool_read_properties(lab->t, n->settings, &p) ? properties_get(&p, setting) : NULL;
 
     if (!at || !*at || n->runs == PROGRAM_KAFKA)
         return NULL;
-    const char *protocol = properties_get(&p, "metrics.security.protocol");
-    return arena_printf(&lab->t->arena, "%s://%s%s", protocol && strstr(protocol, "SSL") ? "https" : "http",
+    const char *protocol = properties_get(&p, config_http_protocol_name(which));
+    if (protocol)
+        has_tls = strstr(protocol, "SSL") != NULL;
+    return arena_printf(&lab->t->arena, "%s://%s%s", has_tls ? "https" : "http",
                         *at == ':' ? "127.0.0.1" : "", at);
+}
+
+const char *lab_status_page(const struct lab *lab, const struct lab_node *n)
+{
+    return read_url(lab, n, "metrics.listener", HTTP_METRICS, false);
+}
+
+const char *lab_registry(const struct lab *lab, const struct lab_node *n)
+{
+    return n->controller_only
+               ? NULL
+               : read_url(lab, n, "schema.registry.listener", HTTP_REGISTRY, lab->client != NULL);
 }
 
 const char *lab_resolve_program(struct tool *t, const char *path)
@@ -262,7 +277,9 @@ const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nod
                                                            lab->client ? "SASL_SSL" : "PLAINTEXT", n->port);
     const char *controller =
         n->votes ? arena_printf(a, "%sCONTROLLER://127.0.0.1:%u", *broker ? "," : "", n->port + 1) : "";
-    const char *more = "";
+    const char *more = n->controller_only ? ""
+                                          : arena_printf(a, "schema.registry.listener=127.0.0.1:%d\n",
+                                                         lab->first_registry_port + (int)(n - lab->v));
 
     for (int i = 0; i < sets->n; i++)
         more = arena_printf(a, "%s%s\n", more, sets->list[i]);

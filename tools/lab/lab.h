@@ -44,7 +44,8 @@ struct lab {
     bool never_ran;     /* its first start has failed, so it has no data to lose */
     /* Only while a cluster is created: the port of the first node's status page. The other nodes take the next ones. */
     uint16_t first_page_port;
-    const char *kafka; /* likewise: the jars that format and run the nodes; NULL: weir does */
+    uint16_t first_registry_port; /* the same for the schema registry */
+    const char *kafka;            /* likewise: the jars that format and run the nodes; NULL: weir does */
 };
 
 #define FLAG_LAB_DIR                                                                                         \
@@ -56,7 +57,7 @@ bool lab_open(struct lab *lab, struct tool *t); /* reads the cluster in --dir */
 /* The node with the id `word`. Returns NULL if it has reported an error. */
 struct lab_node *lab_node_named(struct lab *lab, const char *word);
 
-/* Returns the first of 3 * LAB_NODES_MAX free ports, which other labs leave alone; 0 if it has reported an error. */
+/* Returns the first of 4 * LAB_NODES_MAX free ports, which other labs leave alone; 0 if it has reported an error. */
 uint16_t lab_reserve_ports(struct tool *t);
 
 /* Makes directories and settings for the brokers 1 to `brokers`, and for separate controllers with the next ids. With 0 controllers,
@@ -102,5 +103,6 @@ const char *lab_node_roles(const struct lab_node *n); /* as in process.roles */
 const char *lab_bootstrap(const struct lab *lab);     /* HOST:PORT,… of all brokers */
 /* The URL of the node's status page, by its settings. NULL: it has none. */
 const char *lab_status_page(const struct lab *lab, const struct lab_node *n);
+const char *lab_registry(const struct lab *lab, const struct lab_node *n); /* the same */
 /* Returns the program's absolute path. If `path` is NULL, it is this program. */
 const char *lab_resolve_program(struct tool *t, const char *path);

@@ -7,6 +7,7 @@
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"
 #include "tools/node/exit_with.h"
+#include "tools/node/local_ports.h"
 #include "tools/node/storage.h"
 #include <errno.h>
 
@@ -22,7 +23,8 @@ const struct flag flags_server[] = {
     {"format", 0, FLAG_BOOL, NULL, NULL, NULL, "with --config: first format log directories that are new; the cluster id comes from the other controllers"},
     {"check", 0, FLAG_BOOL, NULL, NULL, NULL, "check the settings, keys and log directories, but start and change nothing; run it as the node's user"},
     {"data", 0, FLAG_TEXT, "DIR", "./data", NULL, "without --config: the directory for all data"},
-    {"port", 0, FLAG_NUMBER, "N", "9092", NULL, "without --config: the port for clients; 0: any free port"},
+    {"port", 0, FLAG_NUMBER, "N", "9092", NULL, "without --config: the port for clients; 0: any free port, and another one for a schema registry"},
+    {"with-registry", 0, FLAG_BOOL, NULL, NULL, NULL, "serve a schema registry on 127.0.0.1: at port 8081, or at any free port if that is taken"},
     {"ready-line", 0, FLAG_TEXT, "TEXT", NULL, NULL, "print this line when the node serves clients, for programs that wait for it"},
     {"exit-with", 0, FLAG_NUMBER, "PID", NULL, NULL, "for tests: kill the node when this process has ended"},
     {"daemon", 0, FLAG_BOOL, NULL, NULL, "Run weir as a systemd service", NULL},
@@ -36,6 +38,7 @@ struct server {
     struct config *config;
     struct node_presets presets;
     bool embedded;
+    const char *registry; /* its URL; NULL: there is none */
 };
 
 static void print_getting_started(struct server *s, unsigned port)
@@ -68,6 +71,8 @@ static void print_getting_started(struct server *s, unsigned port)
         rows_printf(&t->rows, "The status page is at %s://%s%s\n",
                     strstr(config_http_listener(s->config, HTTP_METRICS).protocol, "SSL") ? "https" : "http",
                     *page == ':' ? "127.0.0.1" : "", page);
+    if (s->registry)
+        rows_printf(&t->rows, "The schema registry is at %s\n", s->registry);
     rows_printf(&t->rows, "Ctrl-C here stops the node; what it stores stays in %s.\n",
                 flag_text(&t->flags, "data"));
 }
@@ -82,6 +87,11 @@ static void print_admin_hint(struct server *s)
                 s->presets.secured.client);
 }
 
+static void on_registry_ready(void *arg, const char *url)
+{
+    ((struct server *)arg)->registry = url;
+}
+
 static void on_node_ready(void *arg, const struct addr *bound, int n_bound)
 {
     struct server *s = arg;
@@ -94,6 +104,8 @@ static void on_node_ready(void *arg, const struct addr *bound, int n_bound)
     for (int i = 0; i < n_bound; i++)
         row_int(&t->rows, NULL, bound[i].port);
     rows_end(&t->rows);
+    if (s->registry)
+        row_str(&t->rows, "schemaRegistry", s->registry);
     row_end(&t->rows);
     if (s->embedded && s->presets.kind == NODE_ALONE && n_bound)
         print_getting_started(s, bound[0].port);
@@ -162,6 +174,7 @@ static void start_node(struct server *s)
 {
     struct server_options options = {.config = s->config,
                                      .ready = on_node_ready,
+                                     .registry_ready = on_registry_ready,
                                      .stopped = on_node_stopped,
                                      .restart = on_restart_requested,
                                      .arg = s};
@@ -241,7 +254,7 @@ static void check_start(struct tool *t, const struct config *c, bool formats)
         "to its log directories.\n");
 }
 
-/* Translates --cluster, --join, --node-id and --secure into the settings that they stand for. */
+/* Translates --cluster, --join, --node-id, --secure and --with-registry into the settings that they stand for. */
 static const char **settings_from_flags(struct tool *t, int *n)
 {
     const struct flag_value *a = flag_list(&t->flags, "set"), *b = flag_list(&t->flags, "override");
@@ -256,6 +269,9 @@ static const char **settings_from_flags(struct tool *t, int *n)
         all[(*n)++] = arena_printf(&t->arena, "node.id=%lld", (long long)flag_number(&t->flags, "node-id"));
     if (flag_given(&t->flags, "secure"))
         all[(*n)++] = "secure=true";
+    if (flag_given(&t->flags, "with-registry"))
+        all[(*n)++] = arena_printf(&t->arena, "schema.registry.listener=127.0.0.1:%d",
+                                   are_ports_free(REGISTRY_PORT, REGISTRY_PORT + 1) ? REGISTRY_PORT : 0);
     memcpy(all + *n, a->list, (size_t)a->n * sizeof(*all));
     memcpy(all + *n + a->n, b->list, (size_t)b->n * sizeof(*all));
     *n += a->n + b->n;

@@ -5,6 +5,7 @@
 #include "config/config.h"
 #include "config/rows.h"
 #include "log/dir/dir.h"
+#include "net/own_address.h"
 #include <dirent.h>
 #include <limits.h>
 #include <stdlib.h>

@@ -60,6 +60,7 @@ static void on_response(struct send_request *r)
         out ? out->may_have_written
             : err != E_REFUSED && err != E_BROKER_NOT_AVAILABLE && err != E_UNSUPPORTED_VERSION;
 
+    call->is_in_doubt |= err && may_have_written;
     if (!err) {
         call->out = *out;
         arena_take(call->arena, &r->arena);
@@ -115,6 +116,7 @@ static int32_t find_coordinator_broker(struct send_item *item)
 
 void registry_call(struct net_loop *net, struct registry_call *call)
 {
+    call->is_in_doubt = false;
     call->give_up_at = loop_now(net->loop) + call->retry_ms * NS_PER_MS;
     sender_add(net->registry_calls, &call->item, call->user, SEND_NO_TIMEOUT);
     sender_queue(&call->item);

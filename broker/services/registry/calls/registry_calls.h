@@ -15,6 +15,7 @@ struct registry_call {
     int64_t retry_ms; /* how long it tries again while there is no coordinator; 0: it tries once */
     void (*done)(struct registry_call *call);
     struct RegistryResponse out;
+    bool is_in_doubt; /* one of its tries has failed, and may have taken effect all the same */
     /* ---- registry_calls.c's own ---- */
     struct send_item item;
     int64_t give_up_at;

@@ -157,6 +157,7 @@ static void on_call_done(struct registry_call *call)
 {
     struct exchange *x = container_of(call, struct exchange, call);
 
+    exchange_audit_call(x);
     if (x->cache_key.p)
         update_or_use_cache(x);
     continue_with_response(x);
@@ -330,7 +331,7 @@ void registry_rest_admit(struct registry_rest *rest, struct http_request *r, con
     proto_defaults(&RegistryRequest_type, &x->call.in);
     x->call.in.operation = (int8_t)x->route->operation;
     x->call.in.user = user->name;
-    if (read_path(x) && has_no_context(x) && is_no_form(x) && has_right(x))
+    if (read_path(x) && has_no_context(x) && is_no_form(x) && exchange_may_change(x) && has_right(x))
         http_admit(r);
     else
         exchange_respond(x);

@@ -83,6 +83,11 @@ bool exchange_authorize(struct exchange *x, enum acl_operation right,
                         struct slice subject);                         /* null: the cluster */
 const registry_entry *exchange_first_result(const struct exchange *x); /* NULL: the response has none */
 
+/* ---- audit.c ---- */
+
+bool exchange_may_change(struct exchange *x); /* false, with the error: the audit log is too far behind */
+void exchange_audit_call(struct exchange *x); /* after each call */
+
 /* ---- schemas.c ---- */
 
 void serve_posted_schema(struct exchange *x); /* REGISTRY_REGISTER, REGISTRY_LOOK_UP and REGISTRY_CHECK */

@@ -1,0 +1,134 @@
+#include "net/http/queue.h"
+
+struct queue_user {
+    struct slice name;
+    int n_turns, n_waiting;
+    struct list waiting;
+};
+
+static struct queue_user *find_or_add_user(struct http_queue *q, struct slice name)
+{
+    struct queue_user *u = map_get(&q->users, name);
+
+    if (u)
+        return u;
+    u = heap_alloc(q->users.heap, sizeof(*u) + name.len);
+    u->name = slice_copy_to(u + 1, name);
+    list_init(&u->waiting);
+    map_put(&q->users, u->name, u);
+    return u;
+}
+
+static void remove_user_if_idle(struct http_queue *q, struct queue_user *u)
+{
+    if (u->n_turns == 0 && u->n_waiting == 0)
+        heap_free(q->users.heap, map_remove(&q->users, u->name));
+}
+
+static bool take_turn(struct http_queue *q, struct queue_user *u)
+{
+    if (q->has_stopped || 3 * u->n_turns >= q->free_turns)
+        return false;
+    u->n_turns++;
+    q->free_turns--;
+    return true;
+}
+
+/* The request goes on in a callback of its own. */
+static void end_wait(struct http_turn *t)
+{
+    list_remove(&t->link);
+    t->user->n_waiting--;
+    t->queue->free_places++;
+    timer_set(t->queue->loop, &t->timer, loop_now(t->queue->loop));
+}
+
+static void refuse_turn(struct http_turn *t)
+{
+    end_wait(t);
+    remove_user_if_idle(t->queue, t->user);
+    t->user = NULL;
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct http_turn *t = container_of(timer, struct http_turn, timer);
+
+    if (!list_empty(&t->link))
+        refuse_turn(t);
+    else if (t->user)
+        t->begin(t);
+    else
+        http_respond_text(t->request, 503, "Too many requests are waiting. Try again.\n");
+}
+
+static void refuse_newest(struct queue_user *u)
+{
+    refuse_turn(container_of(u->waiting.prev, struct http_turn, link));
+}
+
+void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *t)
+{
+    struct queue_user *u = find_or_add_user(q, user);
+
+    t->queue = q;
+    t->user = u;
+    if (u->n_waiting == 0 && take_turn(q, u)) {
+        t->begin(t);
+        return;
+    }
+    list_add(&u->waiting, &t->link);
+    u->n_waiting++;
+    t->timer = (struct timer){.fire = on_timer};
+    timer_set(q->loop, &t->timer, loop_now(q->loop) + HTTP_QUEUE_MS * NS_PER_MS);
+    if (--q->free_places >= 0 && !q->has_stopped)
+        return;
+    map_each (struct queue_user, other, &q->users)
+        if (other->n_waiting > u->n_waiting)
+            u = other;
+    refuse_newest(u);
+}
+
+static struct queue_user *find_next_user(const struct http_queue *q)
+{
+    struct queue_user *next = NULL;
+
+    map_each (struct queue_user, u, &q->users)
+        if (u->n_waiting > 0 && (!next || u->n_turns < next->n_turns))
+            next = u;
+    return next;
+}
+
+void http_turn_end(struct http_turn *t)
+{
+    struct http_queue *q = t->queue;
+
+    q->free_turns++;
+    t->user->n_turns--;
+    remove_user_if_idle(q, t->user);
+    for (struct queue_user *u; (u = find_next_user(q)) && take_turn(q, u);) {
+        end_wait(container_of(u->waiting.next, struct http_turn, link));
+        map_put(&q->users, u->name, map_remove(&q->users, u->name));
+    }
+}
+
+void http_queue_init(struct http_queue *q, struct io *io, struct loop *loop, int turns, int waiting_max)
+{
+    uint64_t seed;
+
+    *q = (struct http_queue){.loop = loop, .free_turns = turns, .free_places = waiting_max};
+    io_random(io, &seed, sizeof(seed));
+    map_init(&q->users, io_heap(io), seed);
+}
+
+void http_queue_stop(struct http_queue *q)
+{
+    q->has_stopped = true;
+    for (struct queue_user *u; (u = find_next_user(q));)
+        refuse_newest(u);
+}
+
+void http_queue_drop(struct http_queue *q)
+{
+    map_drop(&q->users);
+}

@@ -51,7 +51,7 @@ enum { SUMMARY_COLUMN = 23 };
 
 static void print_summary(struct tool *t, const char *name, const char *second, const char *summary)
 {
-    bytes_printf(&t->out, "  %-*s", SUMMARY_COLUMN - 2, full_name(t, name, second));
+    bytes_printf(&t->out, "  %-*s ", SUMMARY_COLUMN - 3, full_name(t, name, second));
     text_print_wrapped(summary, SUMMARY_COLUMN, screen_width(t), &t->out);
 }
 
@@ -269,7 +269,7 @@ void command_run(struct tool *t, int argc, char **argv)
     set_defaults_from_env(t);
     if (flag_given(&t->flags, "help"))
         print_command_help(t, c);
-    else if (flag_given(&t->flags, "version"))
+    else if (flag_given(&t->flags, "version") && !flag_text(&t->flags, "version")) /* or it is a schema's */
         bytes_printf(&t->out, "%s\n", WEIR_VERSION_TEXT);
     else
         c->run(t);

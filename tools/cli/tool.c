@@ -238,7 +238,8 @@ bool tool_read_client_options(struct tool *t, const char *servers)
 
     tool_init_client_options(t, flag_text(&t->flags, servers));
     t->to_controllers = strcmp(servers, "bootstrap-controller") == 0;
-    return tool_read_flag_properties(t, "command-config", "command-property", &t->client_settings) &&
+    return (t->client_settings.n > 0 ||
+            tool_read_flag_properties(t, "command-config", "command-property", &t->client_settings)) &&
            (t->client_settings.n == 0 || properties_apply(t, servers, path));
 }
 

@@ -84,16 +84,19 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 
 /* FLAGS_TOOL: flags of every command. FLAGS_CLIENT: flags of every command that connects to a cluster. */
 /* clang-format off */
-#define FLAGS_TOOL                                                                                             \
+#define FLAGS_OUTPUT                                                                                           \
     {"json", 0, FLAG_BOOL, NULL, NULL, NULL, "print JSON"},                                                    \
-    {"help", 'h', FLAG_BOOL, NULL, NULL, NULL, "print this text"},                                             \
-    {"version", 0, FLAG_BOOL, NULL, NULL, NULL, "print the version of weir"}
-#define FLAGS_CLIENT                                                                                           \
+    {"help", 'h', FLAG_BOOL, NULL, NULL, NULL, "print this text"}
+#define FLAGS_TOOL FLAGS_OUTPUT, {"version", 0, FLAG_BOOL, NULL, NULL, NULL, "print the version of weir"}
+#define FLAGS_CONNECTION                                                                                       \
     {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", "localhost:9092", NULL,                              \
      "one or more brokers of the cluster; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},  \
     {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL,                                                     \
-     "a file with settings of the client, such as TLS and SASL; WEIR_COMMAND_CONFIG sets the default"},        \
-    FLAGS_TOOL
+     "a file with settings of the client, such as TLS and SASL; WEIR_COMMAND_CONFIG sets the default"}
+#define FLAGS_CLIENT FLAGS_CONNECTION, FLAGS_TOOL
+#define FLAG_REGISTRY                                                                                          \
+    {"schema-registry", 0, FLAG_TEXT, "URL", NULL, NULL,                                                       \
+     "the schema registry; by default that of the setting schema.registry.url, or else the cluster's own"}
 /* The flag of commands that can connect to controllers instead of brokers. */
 #define FLAG_CONTROLLERS                                                                                       \
     {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "connect to these controllers instead of brokers"}
@@ -105,7 +108,8 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 const char *shell_quote(struct arena *a, const char *text); /* as one word, in single quotes */
 /* For a command that is printed for the user to run: --bootstrap-server and --command-config as they were given, each after a blank. */
 const char *tool_connection_flags(struct tool *t, struct arena *a);
-/* Sets t->options from --command-config and the flag `servers`, which has the addresses. Returns false if it has reported an error. */
+/* Sets t->options from --command-config and the flag `servers`, which has the addresses. If t->client_settings has any
+ * already, they stand for that file. Returns false if it has reported an error. */
 bool tool_read_client_options(struct tool *t, const char *servers);
 /* Sets t->options for a command that knows the addresses itself. */
 void tool_init_client_options(struct tool *t, const char *bootstrap);

@@ -2,13 +2,26 @@
  * them replaces this process by weir-console. */
 #include "tools/cli/commands.h"
 
+/* Kafka's scripts know no schemas, and weir-console doesn't know by which name it was called. */
+static void add_raw_flag_for_script(struct tool *t)
+{
+    char **argv = arena_alloc(&t->arena, (size_t)(t->argc + 1) * sizeof(*argv));
+
+    if (!t->as_script)
+        return;
+    t->argv = memcpy(argv, t->argv, (size_t)t->argc * sizeof(*argv));
+    t->argv[t->argc++] = "--raw";
+}
+
 void cmd_produce(struct tool *t)
 {
+    add_raw_flag_for_script(t);
     tool_exec(t, "weir-console", "produce");
 }
 
 void cmd_consume(struct tool *t)
 {
+    add_raw_flag_for_script(t);
     tool_exec(t, "weir-console", "consume");
 }
 

@@ -28,6 +28,12 @@ const struct flag flags_produce[] = {
     {"socket-buffer-size", 0, FLAG_NUMBER, "BYTES", "102400", NULL, "the size of the socket's send buffer"},
     {"timeout", 0, FLAG_NUMBER, "MS", "1000", NULL, "how long a batch waits for more records"},
     {"sync", 0, FLAG_BOOL, NULL, NULL, NULL, "send one record at a time"},
+    {"value-subject", 0, FLAG_TEXT, "SUBJECT[:VERSION]", NULL, NULL, "values are JSON, and are written with this schema; by default the latest of TOPIC-value, if that exists"},
+    {"key-subject", 0, FLAG_TEXT, "SUBJECT[:VERSION]", NULL, NULL, "the same for keys; by default TOPIC-key"},
+    {"value-message", 0, FLAG_TEXT, "NAME", NULL, NULL, "for protobuf: the message of the values; by default the first of the schema"},
+    {"key-message", 0, FLAG_TEXT, "NAME", NULL, NULL, "the same for keys"},
+    {"raw", 0, FLAG_BOOL, NULL, NULL, NULL, "don't look for the topic's schemas: write the lines as they are, as Kafka's script does"},
+    FLAG_REGISTRY,
     FLAGS_TOOL,
     {0},
 };
@@ -57,6 +63,9 @@ const struct flag flags_consume[] = {
     {"skip-message-on-error", 0, FLAG_BOOL, NULL, NULL, NULL, "skip records that can't be printed"},
     {"enable-systest-events", 0, FLAG_BOOL, NULL, NULL, "Only Kafka's own system tests need it", NULL},
     {"group", 0, FLAG_TEXT, "NAME", NULL, NULL, "the consumer group: its members share the partitions and continue at the committed offsets; without a group, all partitions are read"},
+    {"decode", 0, FLAG_BOOL, NULL, NULL, NULL, "print records with a schema, Connect's envelopes and Java's integer keys as JSON; the default at a terminal"},
+    {"raw", 0, FLAG_BOOL, NULL, NULL, NULL, "print the bytes even at a terminal, as Kafka's script does"},
+    FLAG_REGISTRY,
     FLAGS_TOOL,
     {0},
 };
@@ -70,6 +79,8 @@ const struct flag flags_sql[] = {
     {"read-only", 0, FLAG_BOOL, NULL, NULL, NULL, "refuse statements that change the cluster"},
     {"state-dir", 0, FLAG_TEXT, "DIR", NULL, NULL, "where persistent queries cache their state; by default ~/.local/state/weir/sql"},
     {"command-property", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting of the client"},
+    {"raw", 0, FLAG_BOOL, NULL, NULL, NULL, "don't decode records with a schema, Connect's envelopes and Java's integer keys"},
+    FLAG_REGISTRY,
     FLAGS_CLIENT,
     {0},
 };

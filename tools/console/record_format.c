@@ -1,5 +1,6 @@
 #include "tools/console/record_format.h"
 #include "base/text.h"
+#include "base/utf8.h"
 
 static const char *set_format_property(struct record_format *f, const char *name, const char *value)
 {
@@ -70,6 +71,22 @@ static void print_bytes_or_null(struct bytes *out, const struct record_format *f
         bytes_printf(out, "%s", f->null_literal);
 }
 
+static void print_key_or_value(struct bytes *out, const struct record_format *f, struct slice bytes,
+                               const struct decoded *d)
+{
+    if (d->json.p) {
+        utf8_escape(out, d->json, "");
+    } else if (d->error) {
+        for (size_t i = 0; i < bytes.len; i++)
+            bytes_printf(out, "%02x", bytes.p[i]);
+        bytes_printf(out, " (not decoded: ");
+        utf8_escape(out, SLICE(d->error), "");
+        bytes_printf(out, ")");
+    } else {
+        print_bytes_or_null(out, f, bytes);
+    }
+}
+
 static void headers_print(struct bytes *out, const struct record_format *f,
                           const struct printed_record *record)
 {
@@ -118,11 +135,22 @@ static void print_text(struct bytes *out, const struct record_format *f, const s
     if (f->headers)
         headers_print(begin_part(&line), f, record);
     if (f->key)
-        print_bytes_or_null(begin_part(&line), f, record->key);
+        print_key_or_value(begin_part(&line), f, record->key, &record->decoded_key);
     if (f->value)
-        print_bytes_or_null(begin_part(&line), f, record->value);
+        print_key_or_value(begin_part(&line), f, record->value, &record->decoded_value);
     if (line.parts > 0)
         bytes_printf(out, "%s", f->line_separator);
+}
+
+static void add_key_or_value(struct rows *r, const char *name, const char *error_name, struct slice bytes,
+                             const struct decoded *d)
+{
+    if (d->json.p)
+        row_json(r, name, d->json);
+    else
+        row_binary(r, name, bytes);
+    if (d->error)
+        row_str(r, error_name, d->error);
 }
 
 static void print_json(struct rows *r, const struct printed_record *record)
@@ -137,8 +165,8 @@ static void print_json(struct rows *r, const struct printed_record *record)
         row_int(r, "deliveryCount", record->delivery_count);
     row_int(r, "timestamp", record->timestamp);
     row_str(r, "timestampType", timestamp_type_name(record));
-    row_binary(r, "key", record->key);
-    row_binary(r, "value", record->value);
+    add_key_or_value(r, "key", "keyError", record->key, &record->decoded_key);
+    add_key_or_value(r, "value", "valueError", record->value, &record->decoded_value);
     rows_begin(r, "headers", NULL);
     while (record->next_header(record->headers, &key, &value)) {
         row_begin(r, NULL);

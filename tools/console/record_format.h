@@ -4,6 +4,7 @@
 #include "base/properties.h"
 #include "tools/cli/flags.h"
 #include "tools/cli/rows.h"
+#include "tools/schemas/record_decoder.h"
 
 struct record_format {
     bool timestamp, partition, offset, delivery, epoch, headers, key, value;
@@ -17,6 +18,7 @@ struct printed_record {
     enum { TIMESTAMP_NONE, TIMESTAMP_CREATE, TIMESTAMP_APPEND } timestamp_type;
     int delivery_count;      /* 0: it wasn't read through a share group */
     struct slice key, value; /* p == NULL: null */
+    struct decoded decoded_key, decoded_value;
     /* Takes the next header from `headers`. False: there are no more. */
     bool (*next_header)(void *headers, struct slice *key, struct slice *value);
     void *headers;

@@ -132,18 +132,18 @@ bool console_read_properties(struct console *c, const char *file_flag, const cha
 bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
                       const char *list_flag, const char *older_list_flag)
 {
-    struct properties older = {0}, p;
+    struct properties *all = &c->settings, p;
     const char *path = older_file_flag ? flag_text(&c->flags, older_file_flag) : NULL;
 
-    if (path && !properties_read(c, path, &older))
+    if (path && !properties_read(c, path, all))
         return false;
-    for (int i = 0; i < older.n; i++)
-        if (!console_conf_set(c, older.v[i].name, older.v[i].value))
-            return false;
     if (!console_read_properties(c, file_flag, list_flag, older_list_flag, &p))
         return false;
     for (int i = 0; i < p.n; i++)
-        if (!console_conf_set(c, p.v[i].name, p.v[i].value))
+        *vector_add(&c->arena, all) = p.v[i];
+    for (int i = 0; i < all->n; i++)
+        if (!registry_is_client_setting(all->v[i].name) &&
+            !console_conf_set(c, all->v[i].name, all->v[i].value))
             return false;
     return console_security_apply(c);
 }

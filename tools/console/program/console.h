@@ -8,6 +8,7 @@
 #include "tools/cli/flags.h"
 #include "tools/cli/lists.h"
 #include "tools/cli/rows.h"
+#include "tools/schemas/record_decoder.h"
 #include <librdkafka/rdkafka.h>
 
 struct console_setting {
@@ -23,8 +24,11 @@ struct console {
     struct rows rows; /* prints to `out` */
     rd_kafka_conf_t *conf;
     rd_kafka_t *rk;
-    bool connected;     /* a broker has responded */
-    int64_t give_up_us; /* when the command fails unless it has connected; 0: not known yet */
+    struct properties settings;        /* the user's, as they were given */
+    struct console_registry *registry; /* NULL: it wasn't needed yet */
+    struct record_decoder *decoder;    /* NULL: records stay bytes */
+    bool connected;                    /* a broker has responded */
+    int64_t give_up_us;                /* when the command fails unless it has connected; 0: not known yet */
     VECTOR(struct connect_error) connect_errors;
     bool idempotence;                 /* enable.idempotence was given */
     const char *group;                /* group.id; NULL: it wasn't given */
@@ -96,6 +100,11 @@ bool console_read_properties(struct console *c, const char *file_flag, const cha
 /* Returns the partitions of a topic, and waits if it is just being created. topic NULL: all topics. NULL after console_fail().
  * Free the result with rd_kafka_metadata_destroy(). */
 const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const char *topic);
+
+struct registry_client *console_registry(struct console *c); /* after console_conf_end() */
+void console_start_decoding(struct console *c);              /* sets c->decoder */
+/* Frees both. If the lookup of a host name hangs, the process ends with `exit_code` instead. */
+void console_close_registry(struct console *c, int exit_code);
 
 /* Reads topics as a member of c->group. Without a group, or if a partition is named, reads the partitions directly. */
 struct feed {

@@ -4,6 +4,7 @@
 #include "tools/console/program/console.h"
 #include "tools/console/record_format.h"
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { TURN_MS = 100, BATCH = 500, FLUSH_BYTES = 1 << 16 };
 /* For --last. It holds its records in memory, and doesn't wait for new ones. */
@@ -37,7 +38,9 @@ static bool next_header(void *arg, struct slice *key, struct slice *value)
 
 static void record_print(struct console *c, const struct record_format *format, const rd_kafka_message_t *m)
 {
+    const bool prints_all = !rows_are_text(&c->rows);
     rd_kafka_timestamp_type_t type;
+    struct arena a;
     struct printed_record record = {.topic = rd_kafka_topic_name(m->rkt),
                                     .partition = m->partition,
                                     .offset = m->offset,
@@ -49,7 +52,13 @@ static void record_print(struct console *c, const struct record_format *format, 
 
     if (type != RD_KAFKA_TIMESTAMP_NOT_AVAILABLE)
         record.timestamp_type = type == RD_KAFKA_TIMESTAMP_CREATE_TIME ? TIMESTAMP_CREATE : TIMESTAMP_APPEND;
+    arena_init(&a, c->heap, SIZE_MAX);
+    if (c->decoder && (format->key || prints_all))
+        record.decoded_key = record_decoder_run(c->decoder, PART_KEY, record.key, &a);
+    if (c->decoder && (format->value || prints_all))
+        record.decoded_value = record_decoder_run(c->decoder, PART_VALUE, record.value, &a);
     record_format_print(format, &c->rows, &record);
+    arena_drop(&a);
 }
 
 static int64_t number_or(const struct console *c, const char *flag, int64_t otherwise)
@@ -316,6 +325,8 @@ int console_consume(struct console *c)
         !console_conf_set_from_flag(c, "group.id", "group") ||
         (search_flag(c) && !search_prepare(c, &since_ms)) || !console_create_client(c, RD_KAFKA_CONSUMER))
         return c->exit;
+    if (flag_given(&c->flags, "decode") || (isatty(STDOUT_FILENO) && !flag_given(&c->flags, "raw")))
+        console_start_decoding(c);
     if (!search_flag(c))
         n = feed_open(c, &f, topic, include, partition, offset) ? consume_and_print(c, &f, &format) : 0;
     else if (feed_select(c, &f, topic, include, partition) && range_find(c, &f, since_ms, &range))

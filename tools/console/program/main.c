@@ -210,6 +210,7 @@ int main(int argc, char **argv)
         console_destroy_client(&c, code);
     else if (c.conf) /* a client owns its settings */
         rd_kafka_conf_destroy(c.conf);
+    console_close_registry(&c, code);
     bytes_drop(&c.out);
     arena_drop(&c.arena);
     heap_drop(heap);

@@ -1,13 +1,23 @@
 /* `weir produce`: sends each line of standard input as a record. Kafka's reader properties (parse.key,
- * key.separator, …) say how a line is split into headers, key and value. */
+ * key.separator, …) say how a line is split into headers, key and value. If keys or values have a schema, they are read as JSON. */
 #include "tools/console/lines.h"
 #include "tools/console/program/console.h"
+#include "tools/schemas/versions.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+struct encoder {
+    const char *part; /* "key" or "value" */
+    bool is_ready;
+    struct schema_version version;
+    const struct schema *schema; /* NULL: the text is sent as it is */
+    struct slice message;
+};
+
 struct produce {
     struct console *c;
+    struct encoder keys, values;
     struct line_rules rules;
     rd_kafka_topic_t *topic;
     int64_t sent, failed;
@@ -64,6 +74,55 @@ static bool record_send(struct produce *p, const struct line_parts *parts)
     return !err;
 }
 
+/* Text among a topic's encoded records would stop its consumers. So a registry that doesn't respond is an error. */
+static bool find_schema(struct console *c, struct encoder *e)
+{
+    struct arena *a = &c->arena;
+    const char *given = flag_text(&c->flags, arena_printf(a, "%s-subject", e->part)),
+               *message = flag_text(&c->flags, arena_printf(a, "%s-message", e->part));
+    const char *subject = given ?: arena_printf(a, "%s-%s", flag_text(&c->flags, "topic"), e->part);
+    const bool is_optional = !given && !message;
+
+    e->is_ready = true;
+    e->message = message ? SLICE(message) : SLICE_NULL;
+    if (is_optional && flag_given(&c->flags, "raw"))
+        return true;
+    struct registry_client *r = console_registry(c);
+
+    if (version_fetch(r, a, version_name_parse(a, subject), &e->version)) {
+        e->schema = version_parse(r, a, &e->version);
+    } else if (is_optional &&
+               (r->status == 404 || r->status == STATUS_NO_REGISTRY || r->status == STATUS_CANNOT_ASK)) {
+        if (r->status == STATUS_CANNOT_ASK)
+            console_warn("weir", arena_printf(a, "%ss are written as they are: %s", e->part, r->why));
+        return true;
+    }
+    if (!e->schema)
+        console_fail(c, "the subject %s can't be read: %s%s", subject, r->why,
+                     is_optional ? "\nweir: --raw writes the lines as they are" : "");
+    return e->schema;
+}
+
+/* Replaces the JSON of a key or value. Null stays null. */
+static bool encode(struct produce *p, struct encoder *e, struct arena *a, struct slice *data)
+{
+    if (data->p && !e->is_ready && !find_schema(p->c, e))
+        return false;
+    if (!data->p || !e->schema)
+        return true;
+    struct schema_work w = version_work_begin(console_registry(p->c), a);
+    struct bytes out = {.heap = a->heap};
+
+    schema_frame_add(&out, (int32_t)e->version.id);
+    const bool fits = e->schema->format->encode(&w, e->schema, e->message, *data, &out);
+    *data = arena_copy(a, bytes_slice(&out));
+    bytes_drop(&out);
+    if (!fits)
+        console_fail(p->c, "line %lld: the %s doesn't fit version %lld of %s: %s", (long long)p->line,
+                     e->part, (long long)e->version.name.number, e->version.name.subject, schema_why(&w));
+    return fits;
+}
+
 static void produce_lines_from_stdin(struct produce *p)
 {
     char *line = NULL;
@@ -92,7 +151,8 @@ static void produce_lines_from_stdin(struct produce *p)
             console_fail(p->c, "line %lld: %s: \"%.*s\"", (long long)p->line, why, (int)len, line);
             break;
         }
-        if (!record_send(p, &parts))
+        if (!encode(p, &p->keys, &arena, &parts.key) || !encode(p, &p->values, &arena, &parts.value) ||
+            !record_send(p, &parts))
             break;
     }
     free(line);
@@ -154,7 +214,8 @@ static int flush_and_report(struct produce *p, const char *name)
 
 int console_produce(struct console *c)
 {
-    struct produce p = {.c = c, .sync = flag_given(&c->flags, "sync")};
+    struct produce p = {
+        .c = c, .keys.part = "key", .values.part = "value", .sync = flag_given(&c->flags, "sync")};
     const char *name = flag_text(&c->flags, "topic");
     const struct rd_kafka_metadata *m = NULL;
     int code;

@@ -1,0 +1,268 @@
+/* `weir schemas import`: copies another registry. It reads all of the source before it changes the target, and leaves out the versions
+ * that the target has already. What the target refuses is reported, and the rest is still copied. */
+#include "base/map.h"
+#include "base/text.h"
+#include "tools/cli/commands.h"
+#include "tools/schemas/versions.h"
+#include <signal.h>
+
+/* clang-format off */
+const struct flag flags_schemas_import[] = {
+    {"from", 0, FLAG_TEXT, "URL", NULL, NULL, "the registry to copy; it is only read"},
+    {"from-config", 0, FLAG_TEXT, "FILE", NULL, NULL, "its basic.auth.user.info, bearer.auth.token or schema.registry.ssl.*, as properties"},
+    {"final-mode", 0, FLAG_TEXT, "MODE", NULL, NULL, "the mode afterwards: READWRITE, READONLY or IMPORT; by default the mode before"},
+    FLAG_REGISTRY, FLAGS_CLIENT, {0},
+};
+/* clang-format on */
+
+struct item {
+    struct schema_version version;
+    bool is_deleted, is_visited, is_copied;
+};
+
+struct import {
+    struct tool *tool;
+    struct registry_client source, *target;
+    struct map items;             /* by their paths */
+    struct properties configs;    /* the path and the body of each request */
+    VECTOR(struct item *) copied; /* now or earlier; each comes after those that it refers to */
+    struct arena scratch;
+    int n_new, n_refused;
+};
+
+/* ---- reading the source ---- */
+
+/* It passes on all settings, so that the target can refuse those that it would ignore. */
+static bool read_config(struct import *im, const char *path)
+{
+    struct arena *a = &im->tool->arena;
+    const struct doc *config = registry_send(&im->source, a, "GET", path, NULL, DOC_OBJECT);
+    struct bytes body = {.heap = a->heap};
+    struct json j = {.out = &body};
+
+    if (!config || config->n == 0)
+        return config || im->source.status == 404;
+    json_open(&j, NULL, '{');
+    for (const struct doc *d = config->v; d < config->v + config->n; d++)
+        doc_write(&j, slice_is(d->name, "compatibilityLevel") ? "compatibility" : (const char *)d->name.p, d,
+                  DOC_AS_GIVEN);
+    json_close(&j, '}');
+    *vector_add(a, &im->configs) = (struct property){.name = path, .value = arena_str(a, bytes_slice(&body))};
+    bytes_drop(&body);
+    return true;
+}
+
+static bool read_subject(struct import *im, const char *subject)
+{
+    struct arena *a = &im->tool->arena;
+    struct listed_versions all;
+
+    if (!versions_fetch(&im->source, a, subject, true, &all))
+        return false;
+    for (int i = 0; i < all.n; i++) {
+        const struct version_name name = {subject, all.v[i].number};
+        const char *path = version_path(a, name);
+        struct item *item = arena_alloc(a, sizeof(*item));
+
+        item->is_deleted = all.v[i].is_deleted;
+        if (!version_fetch(&im->source, a, name, &item->version))
+            return false;
+        map_put(&im->items, SLICE(path), item);
+    }
+    return read_config(im, registry_path(a, "/config/", subject, ""));
+}
+
+static bool read_source(struct import *im)
+{
+    const struct doc *subjects = subjects_fetch(&im->source, &im->tool->arena, true);
+    bool ok = subjects && read_config(im, "/config");
+
+    for (int i = 0; ok && i < subjects->n; i++)
+        ok = read_subject(im, (const char *)subjects->v[i].text.p);
+    if (!ok)
+        tool_fail(im->tool, "nothing was changed, because the registry of --from can't be read: %s",
+                  im->source.why);
+    return ok;
+}
+
+/* ---- writing the target ---- */
+
+static volatile sig_atomic_t is_interrupted;
+
+static void on_signal(int number)
+{
+    is_interrupted = 1;
+}
+
+/* Frees the last request. False: the import has to stop. */
+static bool begin_step(struct import *im)
+{
+    arena_reset(&im->scratch);
+    if (!im->tool->ended && is_interrupted)
+        tool_fail(im->tool, "the import was interrupted; run it again to continue");
+    return !im->tool->ended;
+}
+
+static void report_refusal(struct import *im, const char *path)
+{
+    im->n_refused++;
+    if (registry_is_unavailable(im->target))
+        tool_fail(im->tool, "%s; run the import again to continue", im->target->why);
+    else
+        tool_warn(im->tool, "weir: %s isn't copied: %s", path, im->target->why);
+}
+
+static bool print_normalized(struct registry_client *r, struct arena *a, const struct schema_version *v,
+                             struct bytes *out)
+{
+    const struct schema *s = version_parse(r, a, v);
+    struct schema_work w = version_work_begin(r, a);
+
+    for (int i = 0; i < v->references.n; i++)
+        bytes_printf(out, "%s\n", version_path(a, v->references.v[i].target));
+    return s && s->format->print(&w, s, SCHEMA_NORMALIZED, out);
+}
+
+/* The same id proves nothing, because all registries count from 1. Another text doesn't either, because each has its own layout. */
+static bool target_has(struct import *im, const struct schema_version *v)
+{
+    struct arena *a = &im->scratch;
+    struct bytes wanted = {.heap = a->heap}, present = {.heap = a->heap};
+    struct schema_version found;
+    const bool is_same = version_fetch(im->target, a, v->name, &found) && found.id == v->id &&
+                         found.type == v->type && print_normalized(im->target, a, v, &wanted) &&
+                         print_normalized(im->target, a, &found, &present) &&
+                         slice_eq(bytes_slice(&wanted), bytes_slice(&present));
+
+    bytes_drop(&wanted);
+    bytes_drop(&present);
+    return is_same;
+}
+
+/* If a reference isn't copied, the target may have another schema under its name. */
+static bool copy_version(struct import *im, struct item *item, int depth)
+{
+    const struct schema_version *v = &item->version;
+    struct arena *a = &im->scratch;
+    bool ok = true;
+
+    if (item->is_visited)
+        return item->is_copied;
+    item->is_visited = true;
+    for (int i = 0; ok && i < v->references.n; i++) {
+        const char *path = version_path(a, v->references.v[i].target);
+        struct item *needed = map_get(&im->items, SLICE(path));
+
+        ok = (needed && depth < SCHEMA_DEPTH_MAX && copy_version(im, needed, depth + 1)) ||
+             registry_fail(im->target, STATUS_INVALID, "it needs its reference %s", v->references.v[i].name);
+    }
+    if (!begin_step(im))
+        return false;
+    if (ok && !target_has(im, v)) {
+        ok = version_post(im->target, a, registry_path(a, "/subjects/", v->name.subject, "/versions"), v);
+        im->n_new += ok;
+    }
+    if (ok)
+        *vector_add(&im->tool->arena, &im->copied) = item;
+    else
+        report_refusal(im, version_path(a, v->name));
+    return item->is_copied = ok;
+}
+
+static void copy_all(struct import *im)
+{
+    map_each (struct item, item, &im->items)
+        copy_version(im, item, 0);
+    for (int i = im->copied.n - 1; i >= 0 && begin_step(im); i--) {
+        const char *path = version_path(&im->scratch, im->copied.v[i]->version.name);
+
+        if (im->copied.v[i]->is_deleted &&
+            !registry_send(im->target, &im->scratch, "DELETE", path, NULL, DOC_NUMBER) &&
+            im->target->status != 404)
+            report_refusal(im, arena_printf(&im->scratch, "the deletion of %s", path));
+    }
+    for (int i = 0; i < im->configs.n && begin_step(im); i++)
+        if (!registry_send(im->target, &im->scratch, "PUT", im->configs.v[i].name, im->configs.v[i].value,
+                           DOC_OBJECT))
+            report_refusal(im, im->configs.v[i].name);
+}
+
+static void print_summary(struct import *im, const char *mode)
+{
+    struct tool *t = im->tool;
+
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "copied", im->n_new);
+    row_int(&t->rows, "present", im->copied.n - im->n_new);
+    row_int(&t->rows, "refused", im->n_refused);
+    row_str(&t->rows, "mode", mode);
+    row_print(
+        &t->rows,
+        "Versions copied: {copied}. Already there: {present}. Refused: {refused}. The mode is {mode}.\n");
+    row_end(&t->rows);
+    if (strcmp(mode, "IMPORT") == 0)
+        tool_warn(
+            t, "Clients can't register schemas in this mode. An import with --final-mode READWRITE ends it.");
+    if (im->n_refused > 0)
+        t->exit = EXIT_FAILED;
+}
+
+/* The first Ctrl-C waits, so that the mode is restored. A request that has timed out may still have set it. */
+static bool write_target(struct import *im)
+{
+    struct tool *t = im->tool;
+    struct registry_client *r = im->target;
+    const struct doc *before = registry_send(r, &t->arena, "GET", "/mode", NULL, DOC_OBJECT);
+    const char *mode =
+        flag_text(&t->flags, "final-mode") ?: (const char *)doc_string(doc_get(before, "mode")).p;
+    const struct sigaction once = {.sa_handler = on_signal, .sa_flags = SA_RESETHAND | SA_RESTART};
+
+    if (!before || !mode)
+        return before && registry_fail(r, STATUS_INVALID, "the schema registry doesn't tell its mode");
+    (void)sigaction(SIGINT, &once, NULL);
+    (void)sigaction(SIGTERM, &once, NULL);
+    if (registry_put(r, &t->arena, "/mode?force=true", "mode", "IMPORT"))
+        copy_all(im);
+    else if (registry_is_unavailable(r))
+        tool_fail(t, "%s", r->why);
+    else
+        return false;
+    if (registry_put(r, &t->arena, "/mode", "mode", mode))
+        print_summary(im, mode);
+    else
+        tool_fail(t, "the mode may still be IMPORT: %s; run the import again with --final-mode %s", r->why,
+                  mode);
+    return true;
+}
+
+static bool import_registry(struct registry_client *target)
+{
+    struct tool *t = target->tool;
+    struct import im = {.tool = t, .target = target};
+    const char *path = flag_text(&t->flags, "from-config");
+    struct properties settings = {0};
+
+    if (path && !tool_read_properties(t, path, &settings))
+        return false;
+    registry_client_init(&im.source, t, flag_text(&t->flags, "from"), &settings);
+    map_init(&im.items, t->heap, target->seed);
+    arena_init(&im.scratch, t->heap, SIZE_MAX);
+    const bool ok = read_source(&im) && write_target(&im);
+    arena_drop(&im.scratch);
+    map_drop(&im.items);
+    registry_client_drop(&im.source);
+    return ok;
+}
+
+void cmd_schemas_import(struct tool *t)
+{
+    const char *mode = flag_text(&t->flags, "final-mode");
+
+    if (!flag_given(&t->flags, "from"))
+        tool_usage(t, "--from URL is missing");
+    else if (mode && strcmp(mode, "READWRITE") != 0 && strcmp(mode, "READONLY") != 0 &&
+             strcmp(mode, "IMPORT") != 0)
+        tool_usage(t, "--final-mode takes READWRITE, READONLY or IMPORT, not \"%s\"", mode);
+    else
+        registry_run_command(t, import_registry);
+}

@@ -1,0 +1,179 @@
+#include "tools/schemas/record_decoder.h"
+#include "base/map.h"
+#include "base/text.h"
+#include "base/time.h"
+#include "base/utf8.h"
+#include "tools/schemas/versions.h"
+#include <inttypes.h>
+#include <time.h>
+
+enum {
+    CACHE_BYTES = 32 << 20,
+    TIMEOUT_MS = 5000,
+    PAUSE_MIN_MS = 1000,
+    PAUSE_FACTOR = 10,
+    REFUSAL_KEPT_MS = 30000
+};
+
+struct cached_schema {
+    int32_t id;
+    const struct schema *schema; /* NULL: the registry has refused it, or it is invalid */
+    struct decoded failure;
+    int64_t retry_ms;
+};
+
+struct record_decoder {
+    struct registry_client *(*get_registry)(void *arg);
+    void *arg;
+    struct registry_client *registry; /* NULL: no record has needed it yet */
+    int64_t paused_until_ms;          /* until then, its last error stands for all new ids */
+    struct arena cache;
+    struct map by_id;
+    struct bytes json;
+};
+
+struct record_decoder *record_decoder_new(struct heap *heap,
+                                          struct registry_client *(*get_registry)(void *arg), void *arg)
+{
+    struct record_decoder *d = heap_alloc(heap, sizeof(*d));
+
+    *d = (struct record_decoder){.get_registry = get_registry, .arg = arg, .json.heap = heap};
+    arena_init(&d->cache, heap, SIZE_MAX);
+    map_init(&d->by_id, heap, 0);
+    return d;
+}
+
+void record_decoder_drop(struct record_decoder *d)
+{
+    if (!d)
+        return;
+    struct heap *heap = d->cache.heap;
+    map_drop(&d->by_id);
+    arena_drop(&d->cache);
+    bytes_drop(&d->json);
+    heap_free(heap, d);
+}
+
+/* ---- schemas ---- */
+
+static int64_t now_ms(void)
+{
+    struct timespec now;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (now.tv_sec * NS_PER_S + now.tv_nsec) / NS_PER_MS;
+}
+
+static void empty_cache(struct record_decoder *d)
+{
+    map_drop(&d->by_id);
+    map_init(&d->by_id, d->cache.heap, d->registry->seed);
+    arena_reset(&d->cache);
+}
+
+/* NULL: the registry is unavailable. */
+static const struct cached_schema *fetch_schema(struct record_decoder *d, int32_t id)
+{
+    struct registry_client *r = d->registry;
+    const int64_t began_ms = now_ms();
+    struct schema_version v;
+
+    if (began_ms < d->paused_until_ms)
+        return NULL;
+    if (d->cache.used > CACHE_BYTES)
+        empty_cache(d);
+    struct cached_schema *c = arena_alloc(&d->cache, sizeof(*c));
+
+    c->id = id;
+    c->schema = version_fetch_by_id(r, &d->cache, id, &v) ? version_parse(r, &d->cache, &v) : NULL;
+    if (!c->schema && registry_is_unavailable(r)) {
+        d->paused_until_ms = now_ms() + PAUSE_MIN_MS + PAUSE_FACTOR * (now_ms() - began_ms);
+        return NULL;
+    }
+    if (!c->schema) {
+        c->failure =
+            (struct decoded){.error = arena_str(&d->cache, SLICE(r->why)), .is_temporary = r->status == 403};
+        c->retry_ms = now_ms() + REFUSAL_KEPT_MS;
+    }
+    map_put(&d->by_id, slice_of(&c->id, sizeof(c->id)), c);
+    return c;
+}
+
+static struct decoded decode_with_schema(struct record_decoder *d, int32_t id, struct slice payload,
+                                         struct arena *a)
+{
+    if (!d->registry) {
+        d->registry = d->get_registry(d->arg);
+        d->registry->timeout_ms = TIMEOUT_MS;
+        empty_cache(d);
+    }
+    const struct cached_schema *c = map_get(&d->by_id, slice_of(&id, sizeof(id)));
+    struct schema_work w = version_work_begin(d->registry, a);
+
+    if (!c || (!c->schema && now_ms() > c->retry_ms))
+        c = fetch_schema(d, id);
+    if (!c)
+        return (struct decoded){.error = d->registry->why,
+                                .is_temporary = d->registry->status >= STATUS_UNREACHABLE};
+    if (!c->schema)
+        return c->failure;
+    d->json.len = 0;
+    if (!c->schema->format->decode(&w, c->schema, payload, &d->json))
+        return (struct decoded){.error = schema_why(&w)};
+    return (struct decoded){.json = arena_copy(a, bytes_slice(&d->json))};
+}
+
+/* ---- what needs no registry: each returns a null slice for anything else ---- */
+
+/* Connect writes the schema first, so other JSON needn't be parsed. */
+static struct slice decode_envelope(struct record_decoder *d, struct slice data, struct arena *a)
+{
+    if (!slice_starts_with(data, "{") ||
+        !slice_starts_with(slice_trim(slice_of(data.p + 1, data.len - 1)), "\"schema\""))
+        return SLICE_NULL;
+    struct schema_work w = schema_work_begin(a, 0);
+    const struct doc *all = doc_parse(&w, data), *schema = doc_get(all, "schema"),
+                     *payload = doc_get(all, "payload");
+
+    if (!payload || all->n != 2 || !(doc_is(schema, DOC_NULL) || doc_get(schema, "type")))
+        return SLICE_NULL;
+    d->json.len = 0;
+    doc_write(&(struct json){.out = &d->json}, NULL, payload, DOC_AS_GIVEN);
+    return arena_copy(a, bytes_slice(&d->json));
+}
+
+static struct slice decode_integer(struct slice data, struct arena *a)
+{
+    bool has_control_byte = false;
+    uint64_t bits = 0;
+
+    if (data.len != sizeof(int32_t) && data.len != sizeof(int64_t))
+        return SLICE_NULL;
+    for (size_t i = 0; i < data.len; i++) {
+        bits = bits << 8 | data.p[i];
+        has_control_byte |= data.p[i] < ' ' && !memchr("\t\n\r", data.p[i], 3);
+    }
+    if (!has_control_byte && utf8_ok(data))
+        return SLICE_NULL;
+    const char *text =
+        arena_printf(a, "%" PRId64, data.len == sizeof(int32_t) ? (int32_t)bits : (int64_t)bits);
+    return SLICE(text);
+}
+
+struct decoded record_decoder_run(struct record_decoder *d, enum record_part part, struct slice data,
+                                  struct arena *a)
+{
+    const struct slice integer = part == PART_KEY ? decode_integer(data, a) : SLICE_NULL;
+    const int32_t id = schema_frame_id(data);
+
+    if (id <= 0)
+        return (struct decoded){.json = integer.p ? integer : decode_envelope(d, data, a)};
+    struct decoded result =
+        decode_with_schema(d, id, slice_of(data.p + SCHEMA_FRAME_BYTES, data.len - SCHEMA_FRAME_BYTES), a);
+
+    if (result.error && !result.is_temporary && integer.p) /* a large long begins like an id */
+        return (struct decoded){.json = integer};
+    if (result.error)
+        result.error = arena_printf(a, "schema %d: %s", id, result.error);
+    return result;
+}

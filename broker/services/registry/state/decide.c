@@ -232,7 +232,7 @@ static void register_schema(struct registry_step *s)
     if (s->in->fingerprint != s->out->fingerprint || !may_change_subject(s) || !needs_no_rules(s) ||
         !choose_id(s, &e) || !choose_version(s, &e) || !may_grow(s, entry_bytes(&e)))
         return;
-    record_version(s, &e, SCHEMA_KEY_MAGIC, s->user);
+    record_version(s, &e, s->user);
     e.text = e.references = SLICE("");
     s->entries.n = 0;
     *vector_add(s->arena, &s->entries) = e;
@@ -283,7 +283,7 @@ static void delete_version(struct registry_step *s)
         registry_entry e = entry_of_version(v);
 
         e.is_deleted = true;
-        record_version(s, &e, v->key_magic, v->charge.owner);
+        record_version(s, &e, v->charge.owner);
     }
 }
 
@@ -317,6 +317,12 @@ static void delete_subject_or_version(struct registry_step *s)
 {
     if (may_change_subject(s))
         (s->in->version ? delete_version : delete_subject)(s);
+    if (s->out->status || !s->in->permanent)
+        return;
+    map_each (struct stray_record, stray, &s->reg->strays)
+        if (slice_eq(stray->subject, s->in->subject) &&
+            (!s->in->version || stray->number == s->entries.v[0].version))
+            record_tombstone(s, stray->key);
 }
 
 /* ---- settings ---- */
@@ -366,10 +372,23 @@ static void set_mode(struct registry_step *s)
         record_mode(s, s->in->mode);
 }
 
+/* A stray record would count again once compaction has removed the record that hides it. */
 static void take_over(struct registry_step *s)
 {
-    if (may_write_topic(s) && s->reg->owner == OWNED_BY_OTHER)
-        s->last_ids.inherited = s->last_ids.used;
+    if (!may_write_topic(s) || s->reg->owner != OWNED_BY_OTHER)
+        return;
+    map_each (struct stray_record, stray, &s->reg->strays)
+        if (stray->ambiguous_id) {
+            step_refuse(s, SR_NOT_PERMITTED,
+                        "Version %d of the subject '%s' has the id %d, which also means another schema. "
+                        "Delete that version permanently with the other registry",
+                        stray->number, arena_str(s->arena, stray->subject), stray->ambiguous_id);
+            return;
+        }
+    map_each (struct stray_record, stray, &s->reg->strays)
+        if (!version_find(subject_find(s->reg, stray->subject), stray->number, true))
+            record_tombstone(s, stray->key);
+    s->last_ids.inherited = s->last_ids.used;
 }
 
 /* ---- a request ---- */

@@ -137,7 +137,8 @@ static void end_page(struct registry_step *s, struct slice next_subject, int32_t
 /* Adds the versions whose number is above `skip`. Returns false if the page is full. */
 static bool add_versions(struct registry_step *s, const struct subject *subject, int32_t skip)
 {
-    const struct subject_version *latest = version_find(subject, VERSION_LATEST, s->in->with_deleted);
+    const struct subject_version *live = version_find(subject, VERSION_LATEST, false),
+                                 *latest = live ? live : version_find(subject, VERSION_LATEST, true);
 
     for (int i = 0; i < subject->versions.n; i++) {
         const struct subject_version *v = subject->versions.v[i];

@@ -37,24 +37,45 @@ struct record_key {
     const char *type;
     struct slice subject;
     int32_t version; /* 0: none */
-    int magic;
 };
+
+static struct slice key_text(struct record_key key, struct arena *a)
+{
+    struct bytes text = {.heap = a->heap};
+    struct json j = {.out = &text};
+
+    json_open(&j, NULL, '{');
+    json_str(&j, "keytype", key.type);
+    json_text(&j, "subject", key.subject);
+    if (key.version > 0)
+        json_int(&j, "version", key.version);
+    json_int(&j, "magic", key.version > 0 ? 1 : 0);
+    json_close(&j, '}');
+    const struct slice copy = arena_copy(a, bytes_slice(&text));
+    bytes_drop(&text);
+    return copy;
+}
+
+static struct record_key version_key(const struct subject_version *v)
+{
+    return (struct record_key){"SCHEMA", v->subject->name, v->number};
+}
 
 /* value NULL: a tombstone. */
 static void add_record(struct registry_step *s, struct record_key key, struct json *value,
                        const struct account *owner)
 {
-    const struct slice text = value ? end_object(s, value) : SLICE_NULL;
-    struct json j = begin_object(s);
-
-    json_str(&j, "keytype", key.type);
-    json_text(&j, "subject", key.subject);
-    if (key.version > 0)
-        json_int(&j, "version", key.version);
-    json_int(&j, "magic", key.magic);
-    const struct batch_record record = {.timestamp = s->wall_ms, .key = end_object(s, &j), .value = text};
-    *vector_add(s->fx->arena.heap, &s->fx->records) = record;
+    *vector_add(s->fx->arena.heap, &s->fx->records) =
+        (struct batch_record){.timestamp = s->wall_ms,
+                              .key = key_text(key, &s->fx->arena),
+                              .value = value ? end_object(s, value) : SLICE_NULL};
     step_name_owner(s->fx, owner_name(owner));
+}
+
+void record_tombstone(struct registry_step *s, struct slice key)
+{
+    *vector_add(s->fx->arena.heap, &s->fx->records) =
+        (struct batch_record){.timestamp = s->wall_ms, .key = arena_copy(&s->fx->arena, key)};
 }
 
 static void raise_to(int32_t *last, int32_t id)
@@ -63,21 +84,20 @@ static void raise_to(int32_t *last, int32_t id)
         *last = id;
 }
 
-void record_version(struct registry_step *s, const registry_entry *e, int key_magic,
-                    const struct account *owner)
+void record_version(struct registry_step *s, const registry_entry *e, const struct account *owner)
 {
     struct json j = begin_object(s);
 
     entry_write_place(&j, e);
     entry_write_schema(&j, e);
     json_bool(&j, "deleted", e->is_deleted);
-    add_record(s, (struct record_key){"SCHEMA", e->subject, e->version, key_magic}, &j, owner);
+    add_record(s, (struct record_key){"SCHEMA", e->subject, e->version}, &j, owner);
     raise_to(&s->last_ids.used, e->id);
 }
 
 void record_version_removal(struct registry_step *s, const struct subject_version *v)
 {
-    add_record(s, (struct record_key){"SCHEMA", v->subject->name, v->number, v->key_magic}, NULL, NULL);
+    add_record(s, version_key(v), NULL, NULL);
     raise_to(&s->last_ids.deleted, v->schema->id);
 }
 
@@ -140,8 +160,18 @@ struct replay {
     struct schema_work work;
     const struct doc *key, *value; /* value NULL: a tombstone */
     struct subject *subject;
-    struct slice owner;
+    struct slice raw_key, owner;
 };
+
+static void note_stray(struct registry *reg, struct stray_record from)
+{
+    struct stray_record *stray = heap_alloc(reg->heap, sizeof(from) + from.key.len + from.subject.len);
+
+    *stray = from;
+    stray->key = slice_copy_to(stray + 1, from.key);
+    stray->subject = slice_copy_to(stray->key.p + stray->key.len, from.subject);
+    heap_free(reg->heap, map_put(&reg->strays, stray->key, stray));
+}
 
 static int32_t number_or_zero(const struct doc *object, const char *name)
 {
@@ -185,11 +215,12 @@ static bool replay_schema_value(struct replay *r, int32_t number)
         return false;
     e.type = (int8_t)type;
     e.references = references_text(&references, r->work.arena);
-    if (!(v = version_put(r->reg, &e, &references)))
-        return false;
-    v->key_magic = (int8_t)number_or_zero(r->key, "magic");
-    charge_set(r->reg, &v->charge, r->owner, entry_bytes(&e));
-    return true;
+    v = version_put(r->reg, &e, &references);
+    if (!v || !slice_eq(r->raw_key, key_text(version_key(v), r->work.arena)))
+        note_stray(r->reg, (struct stray_record){r->raw_key, e.subject, number, v ? 0 : e.id});
+    if (v)
+        charge_set(r->reg, &v->charge, r->owner, entry_bytes(&e));
+    return v;
 }
 
 static bool replay_schema(struct replay *r)
@@ -197,6 +228,7 @@ static bool replay_schema(struct replay *r)
     const int32_t number = number_or_zero(r->key, "version");
     struct subject_version *v;
 
+    heap_free(r->reg->heap, map_remove(&r->reg->strays, r->raw_key));
     if (r->value)
         return replay_schema_value(r, number);
     if ((v = version_find(r->subject, number, true))) {
@@ -217,9 +249,16 @@ static bool replay_subject_deletion(struct replay *r)
 
 static void remove_deleted_versions(struct registry *reg, struct subject *s)
 {
-    for (int i = s->versions.n - 1; i >= 0; i--)
-        if (s->versions.v[i]->is_deleted)
-            version_remove(reg, s->versions.v[i]);
+    for (int i = s->versions.n - 1; i >= 0; i--) {
+        struct subject_version *v = s->versions.v[i];
+
+        if (!v->is_deleted)
+            continue;
+        note_stray(reg,
+                   (struct stray_record){key_text(version_key(v), &reg->scratch), s->name, v->number, 0});
+        raise_to(&reg->last_ids.deleted, v->schema->id);
+        version_remove(reg, v);
+    }
 }
 
 static bool replay_clearing(struct replay *r)
@@ -295,7 +334,8 @@ static bool replay_by_type(struct replay *r)
 enum err registry_replay(void *core, struct slice key, struct slice value, struct slice owner)
 {
     struct registry *reg = core;
-    struct replay r = {.reg = reg, .work = schema_work_begin(&reg->scratch, reg->seed), .owner = owner};
+    struct replay r = {
+        .reg = reg, .work = schema_work_begin(&reg->scratch, reg->seed), .raw_key = key, .owner = owner};
     bool is_valid;
 
     reg->owner = OWNED_BY_OTHER;
@@ -315,6 +355,12 @@ void registry_appended(void *core, struct step_effects *fx, enum err err, struct
             list_each (it, &fx->responses_committed) /* what can't be read back isn't acknowledged */
                 registry_refuse(container_of(it, struct step_request, link), E_CORRUPT_MESSAGE);
     }
+    if (err == E_COORDINATOR_NOT_AVAILABLE) /* unlike a failing disk, that leaves nothing in the log */
+        list_each (it, &fx->responses_committed) {
+            struct RegistryResponse *out = container_of(it, struct step_request, link)->out;
+
+            out->may_have_written = false;
+        }
     if (err)
         step_fail(fx, registry_refuse, err);
 }

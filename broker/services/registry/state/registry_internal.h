@@ -35,7 +35,6 @@ struct stored_schema {
 struct subject_version {
     struct subject *subject;
     int32_t number;
-    int8_t key_magic; /* compaction replaces a record only by one with the same key */
     bool is_deleted;
     struct stored_schema *schema;
     struct list of_schema;
@@ -59,6 +58,14 @@ struct subject {
     struct charge config_charge, mode_charge;
 };
 
+/* Another registry's record of a version that compaction keeps, although it may no longer count: its key is spelled in an older way, its
+ * version was cleared without a tombstone, or its id means another schema. */
+struct stray_record {
+    struct slice key, subject;
+    int32_t number;
+    int32_t ambiguous_id; /* 0: it isn't */
+};
+
 /* The highest ids so far. */
 struct last_ids {
     int32_t used;
@@ -77,6 +84,7 @@ struct registry {
     struct free_list free_list;
     struct subject global;     /* has the settings of the whole registry */
     struct map by_id, by_hash; /* → struct stored_schema */
+    struct map strays;         /* by key */
     struct list referring;
     struct last_ids last_ids;
     enum topic_owner owner;
@@ -122,10 +130,9 @@ void charge_set(struct registry *reg, struct charge *c, struct slice owner, size
 
 /* ---- records.c: each adds a record to the step ---- */
 
-enum { SCHEMA_KEY_MAGIC = 1 };
-void record_version(struct registry_step *s, const registry_entry *e, int key_magic,
-                    const struct account *owner);
+void record_version(struct registry_step *s, const registry_entry *e, const struct account *owner);
 void record_version_removal(struct registry_step *s, const struct subject_version *v);
+void record_tombstone(struct registry_step *s, struct slice key);
 void record_subject_deletion(struct registry_step *s, int32_t last_version); /* 0: a tombstone */
 void record_config(struct registry_step *s, struct subject_config config);   /* all unset: a tombstone */
 void record_mode(struct registry_step *s, enum registry_mode mode);          /* the same */

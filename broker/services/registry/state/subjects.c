@@ -175,17 +175,19 @@ struct subject_version *version_put(struct registry *reg, const registry_entry *
                                     const struct references *references)
 {
     const struct content_hash hash = entry_hash(reg, e);
+    struct subject *s = subject_open(reg, e->subject);
+    struct subject_version *v = version_find(s, e->version, true);
+
+    if (v && (v->schema->id != e->id || !stored_schema_is(v->schema, hash))) {
+        version_remove(reg, v); /* as compaction will */
+        v = NULL;
+    }
+
     struct stored_schema *schema = stored_schema_find(reg, e->id);
-    struct subject_version *v;
-    struct subject *s;
 
     if (schema && !stored_schema_is(schema, hash))
         return NULL;
-    s = subject_open(reg, e->subject);
-    v = version_find(s, e->version, true);
-    if (!v || v->schema != schema) {
-        if (v)
-            version_remove(reg, v);
+    if (!v) {
         v = heap_alloc(reg->heap, sizeof(*v));
         *v = (struct subject_version){.subject = s,
                                       .number = e->version,
@@ -221,6 +223,7 @@ struct registry *registry_new(struct heap *heap, uint64_t seed, struct accounts 
     free_list_init(&reg->free_list, heap);
     map_init(&reg->by_id, heap, seed);
     map_init(&reg->by_hash, heap, seed);
+    map_init(&reg->strays, heap, seed);
     list_init(&reg->referring);
     arena_init(&reg->scratch, heap, SIZE_MAX);
     return reg;
@@ -251,6 +254,9 @@ void registry_close(void *core, enum err err, struct step_effects *fx)
     ASSERT(reg->by_id.count == 0 && reg->by_hash.count == 0 && list_empty(&reg->referring));
     pmap_drop(&reg->subjects, &reg->free_list);
     free_list_drain(&reg->free_list);
+    map_each (struct stray_record, stray, &reg->strays)
+        heap_free(reg->heap, stray);
+    map_drop(&reg->strays);
     map_drop(&reg->by_id);
     map_drop(&reg->by_hash);
     arena_drop(&reg->scratch);

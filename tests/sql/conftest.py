@@ -11,7 +11,7 @@ numbers = itertools.count(1)
 @pytest.fixture(scope="module")
 def broker(tmp_path_factory):
     """One node for all tests of a file. A test that stops or breaks its broker uses `node` or `cluster` instead."""
-    node = Node(tmp_path_factory.mktemp("broker")).start()
+    node = Node(tmp_path_factory.mktemp("broker")).with_registry().start()
     yield node
     node.stop()
 

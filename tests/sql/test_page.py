@@ -14,6 +14,7 @@ from harness.node import Node
 from harness.wait import LIMIT
 from sql.page_driver import ENTER, Page
 from sql.support import Record, Ui, create_topic, produce
+from tools.registries import AGE, NAME, framed, register, user
 
 pytestmark = [pytest.mark.needs("chromium", "chromedriver"), pytest.mark.xdist_group("page")]
 

@@ -7,20 +7,24 @@
 #include <inttypes.h>
 
 /* clang-format off */
+#define FLAG_SUBJECT {"subject", 0, FLAG_TEXT, "SUBJECT", NULL, NULL, "instead of the argument; for a name that begins with a dash"}
 #define FLAGS_SCHEMA_FILE                                                                                                              \
     {"type", 0, FLAG_TEXT, "TYPE", NULL, NULL, "AVRO, PROTOBUF or JSON; by default, the file's ending tells: .avsc, .proto or .json"}, \
     {"reference", 0, FLAG_LIST, "NAME=SUBJECT[:VERSION]", NULL, NULL, "where a type, file or URL that the schema uses is registered"}
 
 const struct flag flags_schemas_list[] = {
+    FLAG_SUBJECT,
     {"deleted", 0, FLAG_BOOL, NULL, NULL, NULL, "include what is soft-deleted"},
     FLAG_REGISTRY, FLAGS_CLIENT, {0},
 };
 const struct flag flags_schemas_show[] = {
+    FLAG_SUBJECT,
     {"version", 0, FLAG_NUMBER, "N", NULL, NULL, "the version of the subject; by default the latest"},
     {"id", 0, FLAG_NUMBER, "N", NULL, NULL, "the schema with this id, instead of a subject's"},
     FLAG_REGISTRY, FLAGS_CONNECTION, FLAGS_OUTPUT, {0},
 };
 const struct flag flags_schemas_diff[] = {
+    FLAG_SUBJECT,
     {"from", 0, FLAG_NUMBER, "N", NULL, NULL, "the older version; by default the one before the newer"},
     {"to", 0, FLAG_NUMBER, "N", NULL, NULL, "the newer version; by default the latest"},
     FLAG_REGISTRY, FLAGS_CLIENT, {0},
@@ -31,10 +35,12 @@ const struct flag flags_schemas_check[] = {
     FLAGS_SCHEMA_FILE, FLAG_REGISTRY, FLAGS_CLIENT, {0},
 };
 const struct flag flags_schemas_compatibility[] = {
+    FLAG_SUBJECT,
     {"set", 0, FLAG_TEXT, "LEVEL", NULL, NULL, "NONE, BACKWARD, FORWARD or FULL; the last three also with _TRANSITIVE, for all earlier versions"},
     FLAG_REGISTRY, FLAGS_CLIENT, {0},
 };
 const struct flag flags_schemas_delete[] = {
+    FLAG_SUBJECT,
     {"version", 0, FLAG_NUMBER, "N", NULL, NULL, "delete only this version"},
     {"permanent", 0, FLAG_BOOL, NULL, NULL, NULL, "also remove the schemas, so that their records can't be decoded any more"},
     FLAG_YES, FLAG_REGISTRY, FLAGS_CONNECTION, FLAGS_OUTPUT, {0},
@@ -44,11 +50,21 @@ const struct flag flags_schemas_take_over[] = {FLAG_YES, FLAG_REGISTRY, FLAGS_CL
 
 /* ---- arguments ---- */
 
-static bool has_arguments(struct tool *t, int n, const char *usage)
+/* NULL: there is none. */
+static const char *chosen_subject(const struct tool *t)
+{
+    return t->flags.n_rest > 0 ? t->flags.rest[0] : flag_text(&t->flags, "subject");
+}
+
+/* An empty subject, as from a script's unset variable, must not stand for all subjects. */
+static bool check_arguments(struct tool *t, int min, int max, const char *usage)
 {
     static const char *const numbers[] = {"version", "id", "from", "to", NULL};
+    const bool has_flag = flag_is_present(&t->flags, "subject");
+    const int n = t->flags.n_rest + has_flag;
 
-    if (t->flags.n_rest != n || (n > 0 && !*tool_first_argument(t)))
+    if (n < min || n > max || (n > 0 && !*chosen_subject(t)) ||
+        (has_flag && !*flag_text(&t->flags, "subject")))
         tool_usage(t, "write `weir schemas %s %s`", t->command->second, usage);
     for (const char *const *name = numbers; *name && !t->ended; name++)
         if (flag_is_present(&t->flags, *name) &&
@@ -59,7 +75,7 @@ static bool has_arguments(struct tool *t, int n, const char *usage)
 
 static struct version_name chosen_version(struct tool *t, const char *flag)
 {
-    return (struct version_name){tool_first_argument(t),
+    return (struct version_name){chosen_subject(t),
                                  flag_given(&t->flags, flag) ? flag_number(&t->flags, flag) : LATEST_VERSION};
 }
 
@@ -131,7 +147,7 @@ static bool list_versions(struct registry_client *r)
                                      COLUMN("DELETED", "{deleted}", .hidden = !with_deleted),
                                      {0}};
     const struct layout layout = {.columns = columns};
-    const char *subject = tool_first_argument(t);
+    const char *subject = chosen_subject(t);
     struct listed_versions all;
     struct schema_version v;
     int n = 0;
@@ -152,8 +168,8 @@ static bool list_versions(struct registry_client *r)
 
 void cmd_schemas_list(struct tool *t)
 {
-    if (has_arguments(t, t->flags.n_rest, "[SUBJECT]"))
-        registry_run_command(t, t->flags.n_rest ? list_versions : list_subjects);
+    if (check_arguments(t, 0, 1, "[SUBJECT]"))
+        registry_run_command(t, chosen_subject(t) ? list_versions : list_subjects);
 }
 
 /* A file or a pipe gets only the schema, so that it can be registered again. */
@@ -163,8 +179,8 @@ static bool show_schema(struct registry_client *r)
     struct tool *t = r->tool;
     struct schema_version v;
 
-    if (t->flags.n_rest ? !version_fetch(r, &t->arena, chosen_version(t, "version"), &v)
-                        : !version_fetch_by_id(r, &t->arena, flag_number(&t->flags, "id"), &v))
+    if (chosen_subject(t) ? !version_fetch(r, &t->arena, chosen_version(t, "version"), &v)
+                          : !version_fetch_by_id(r, &t->arena, flag_number(&t->flags, "id"), &v))
         return false;
     row_begin(&t->rows, NULL);
     add_version_fields(&t->rows, &v);
@@ -189,9 +205,11 @@ static bool show_schema(struct registry_client *r)
 
 void cmd_schemas_show(struct tool *t)
 {
+    const int n = flag_given(&t->flags, "id") ? 0 : 1;
+
     if (flag_given(&t->flags, "id") && flag_given(&t->flags, "version"))
         tool_usage(t, "give either --version or --id, not both");
-    else if (has_arguments(t, !flag_given(&t->flags, "id"), "SUBJECT` or `weir schemas show --id N"))
+    else if (check_arguments(t, n, n, "SUBJECT` or `weir schemas show --id N"))
         registry_run_command(t, show_schema);
 }
 
@@ -260,7 +278,7 @@ static bool show_differences(struct registry_client *r)
 
 void cmd_schemas_diff(struct tool *t)
 {
-    if (has_arguments(t, 1, "SUBJECT"))
+    if (check_arguments(t, 1, 1, "SUBJECT"))
         registry_run_command(t, show_differences);
 }
 
@@ -271,7 +289,7 @@ static bool register_file(struct registry_client *r)
 {
     struct tool *t = r->tool;
     struct arena *a = &t->arena;
-    const char *subject = tool_first_argument(t);
+    const char *subject = chosen_subject(t);
     const struct doc *found;
     struct schema_version v;
 
@@ -293,7 +311,7 @@ static bool register_file(struct registry_client *r)
 
 void cmd_schemas_register(struct tool *t)
 {
-    if (has_arguments(t, 2, "SUBJECT FILE"))
+    if (check_arguments(t, 2, 2, "SUBJECT FILE"))
         registry_run_command(t, register_file);
 }
 
@@ -348,9 +366,7 @@ static bool check_file(struct registry_client *r)
 
 void cmd_schemas_check(struct tool *t)
 {
-    if (flag_given(&t->flags, "subject") && !*flag_text(&t->flags, "subject"))
-        tool_usage(t, "--subject is empty");
-    else if (has_arguments(t, 1, "FILE"))
+    if (check_arguments(t, 1 + flag_given(&t->flags, "subject"), 2, "FILE [--subject SUBJECT]"))
         registry_run_command(t, check_file);
     if (t->ended && t->exit == EXIT_FAILED)
         t->exit = EXIT_UNCHECKED;
@@ -362,8 +378,7 @@ static bool show_or_set_level(struct registry_client *r)
 {
     struct tool *t = r->tool;
     struct arena *a = &t->arena;
-    const char *subject = t->flags.n_rest ? tool_first_argument(t) : NULL,
-               *level = flag_text(&t->flags, "set");
+    const char *subject = chosen_subject(t), *level = flag_text(&t->flags, "set");
     const char *path = subject ? registry_path(a, "/config/", subject, "") : "/config";
     const struct doc *config;
 
@@ -381,7 +396,7 @@ static bool show_or_set_level(struct registry_client *r)
 
 void cmd_schemas_compatibility(struct tool *t)
 {
-    if (has_arguments(t, t->flags.n_rest, "[SUBJECT]"))
+    if (check_arguments(t, 0, 1, "[SUBJECT]"))
         registry_run_command(t, show_or_set_level);
 }
 
@@ -417,7 +432,7 @@ static bool delete_versions(struct registry_client *r)
 
 void cmd_schemas_delete(struct tool *t)
 {
-    if (has_arguments(t, 1, "SUBJECT"))
+    if (check_arguments(t, 1, 1, "SUBJECT"))
         registry_run_command(t, delete_versions);
 }
 

@@ -19,7 +19,8 @@ struct sql_engine *sql_engine_new(struct heap *heap, struct sql_cluster *cluster
 {
     struct sql_engine *engine = heap_alloc(heap, sizeof(*engine));
 
-    engine->session = (struct sql_session){.heap = heap, .cluster = cluster, .catalog = &engine->catalog};
+    engine->session = (struct sql_session){
+        .heap = heap, .cluster = cluster, .catalog = &engine->catalog, .is_raw = options->is_raw};
     engine->options = *options;
     arena_init(&engine->catalog.arena, heap, SIZE_MAX);
     return engine;
@@ -189,6 +190,7 @@ static bool run_statement(struct sql_engine *engine, struct sql_database *d, con
     case SQL_DROP:
         return drop(engine, s, e);
     case SQL_INSERT:
+        d->needs_registry = true;
         return sql_insert(d, s, output, e);
     case SQL_DESCRIBE:
         return describe(d, s, output, e);

@@ -8,6 +8,7 @@
 
 struct sql_options {
     bool read_only;        /* refuse statements that change the cluster */
+    bool is_raw;           /* keys and values aren't decoded */
     const char *state_dir; /* for the SQLite files of queries that write; NULL: temporary files */
 };
 

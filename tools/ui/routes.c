@@ -30,6 +30,7 @@ struct command {
     const char *words;
     enum { READS, WRITES, TAKES_READ_ONLY_FLAG } access;
     struct parameter parameters[8]; /* until one without a name */
+    bool uses_registry;
 };
 
 /* ---- access ---- */
@@ -123,6 +124,8 @@ static void serve_command(struct http_request *r)
     *vector_add(a, &argv) = arena_printf(a, "--bootstrap-server=%s", options->bootstrap);
     if (options->command_config)
         *vector_add(a, &argv) = arena_printf(a, "--command-config=%s", options->command_config);
+    if (options->registry && command->uses_registry)
+        *vector_add(a, &argv) = arena_printf(a, "--schema-registry=%s", options->registry);
     *vector_add(a, &argv) = NULL;
     options->run_command(r, argv.v);
 }
@@ -154,7 +157,7 @@ static void serve_file(struct http_request *r)
 }
 
 /* clang-format off */
-#define COMMAND(path, ...) {"POST", path, serve_command, UI_BODY_MAX, &(const struct command){__VA_ARGS__}}
+#define COMMAND(path, ...) {"POST", path, serve_command, UI_BODY_MAX, &(const struct command){.words = __VA_ARGS__}}
 
 static const struct http_route routes[] = {
     {"GET", "/*", serve_file, 0, NULL},
@@ -180,7 +183,16 @@ static const struct http_route routes[] = {
       {"to-offset", .kind = TEXT}, {"shift-by", .kind = TEXT}, {"to-datetime", .kind = TEXT}}),
     COMMAND("/api/reset", "consumer-groups --json --reset-offsets --execute --from-file=/proc/self/fd/0", WRITES,
      {{"group", .is_required = true}}),
-    COMMAND("/api/sql", "sql --events", .access = TAKES_READ_ONLY_FLAG),
+    COMMAND("/api/sql", "sql --events", TAKES_READ_ONLY_FLAG,
+     {{"raw", .kind = NO_VALUE}}, .uses_registry = true),
+    COMMAND("/api/subjects", "schemas list --json", READS,
+     {{"subject", .kind = TEXT}}, .uses_registry = true),
+    COMMAND("/api/schema", "schemas show --json", READS,
+     {{"subject", .is_required = true}, {"version", .kind = TEXT}}, .uses_registry = true),
+    COMMAND("/api/schema-diff", "schemas diff --json", READS,
+     {{"subject", .is_required = true}, {"from", .kind = TEXT}, {"to", .kind = TEXT}}, .uses_registry = true),
+    COMMAND("/api/compatibility", "schemas compatibility --json", READS,
+     {{"subject", .kind = TEXT}}, .uses_registry = true),
     {0},
 };
 /* clang-format on */

@@ -17,6 +17,7 @@ struct ui_options {
     const char *secret;
     const char *bootstrap;
     const char *command_config; /* a path; NULL: none */
+    const char *registry;       /* a URL; NULL: the commands find it */
     bool read_only;
     int (*count_commands)(struct ui_options *options); /* including those whose requests are still arriving */
     void (*run_command)(struct http_request *r, char *const *argv); /* responds */

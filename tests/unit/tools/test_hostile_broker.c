@@ -221,6 +221,7 @@ static const struct {
     {"reassign-partitions --cancel --reassignment-json-file /moves" BROKER},
     {"reassign-partitions --balance --dry-run" BROKER},
     {"reassign-partitions --replication-factor 2 --dry-run" BROKER},
+    {"schemas list" BROKER},
     {"roll --exec true --dry-run" BROKER},
     {"migrate check" BROKER},
     {"migrate status" BROKER},

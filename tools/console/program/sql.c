@@ -57,6 +57,7 @@ int console_sql(struct console *c)
     struct sql_shell shell = {.console = c};
     struct sql_options options = {
         .read_only = flag_given(&c->flags, "read-only"),
+        .is_raw = flag_given(&c->flags, "raw"),
         .state_dir = flag_text(&c->flags, "state-dir"),
     };
 
@@ -68,6 +69,7 @@ int console_sql(struct console *c)
     struct sql_cluster *cluster = sql_cluster_open(c);
     if (!cluster)
         return c->exit;
+    console_start_decoding(c);
     shell.engine = sql_engine_new(c->heap, cluster, &options);
     int code = run_statements(&shell);
     sql_engine_drop(shell.engine);

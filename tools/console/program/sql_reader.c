@@ -6,6 +6,7 @@
  * Memory: all cursors share one queue. Fetching pauses while that is full, so a reader holds at most the queue and one decompressed
  *         response from each broker, however many partitions there are. */
 #include "tools/console/program/sql_cluster.h"
+#include "tools/sql/tables/json_fields.h"
 #include <inttypes.h>
 
 enum { QUEUE_RECORDS = 10000, QUEUE_KIB = 8192, FETCH_BYTES = 512 * 1024 };
@@ -32,6 +33,7 @@ struct sql_reader {
 
     rd_kafka_message_t *message; /* of the record that was returned last */
     VECTOR(struct sql_header) headers;
+    struct arena decoded; /* its key and value as JSON */
 };
 
 /* ---- the consumer ---- */
@@ -118,6 +120,7 @@ struct sql_reader *sql_reader_open(struct sql_cluster *c, const char *topic, con
 
     r->cluster = c;
     arena_init(&r->arena, c->console->heap, SIZE_MAX);
+    arena_init(&r->decoded, c->console->heap, SIZE_MAX);
     r->name = arena_str(&r->arena, SLICE(topic));
     for (int i = 0; i < n_ranges; i++)
         r->is_endless |= ranges[i].end == SQL_NO_END;
@@ -150,6 +153,7 @@ void sql_reader_close(struct sql_reader *r)
         rd_kafka_queue_destroy(r->queue);
         rd_kafka_destroy(r->consumer);
     }
+    arena_drop(&r->decoded);
     arena_drop(&r->arena);
     heap_free(r->cluster->console->heap, r);
 }
@@ -256,4 +260,24 @@ enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, stru
         }
     }
     return SQL_READ_END;
+}
+
+bool sql_reader_decode(struct sql_reader *r, struct sql_record *record, struct sql_error *e)
+{
+    struct record_decoder *decoder = r->cluster->console->decoder;
+
+    arena_reset(&r->decoded);
+    const struct decoded key = record_decoder_run(decoder, PART_KEY, record->key, &r->decoded),
+                         value = record_decoder_run(decoder, PART_VALUE, record->value, &r->decoded);
+
+    if (key.json.p) /* a string loses its quotes, so that it equals a field in a join */
+        record->key = key.json.p[0] == '"' ? sql_json_decode(&r->decoded, key.json).bytes : key.json;
+    if (value.json.p)
+        record->value = value.json;
+    if (!key.error && !value.error)
+        return true;
+    sql_fail(e, "the %s at offset %" PRId64 " of %s-%d can't be decoded: %s", value.error ? "value" : "key",
+             record->offset, r->name, record->partition, value.error ?: key.error);
+    e->retriable = key.is_temporary || value.is_temporary;
+    return false;
 }

@@ -73,6 +73,9 @@ struct sql_reader *sql_reader_open(struct sql_cluster *c, const char *topic, con
                                    int n_ranges, struct sql_error *e);
 /* Never waits. The record's bytes are valid until the next call. */
 enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, struct sql_error *e);
+/* Turns the key and value of that record into JSON, as tools/schemas/record_decoder.h says. It may wait for a schema registry.
+ * False: one of them stays bytes. The error is retriable if the registry is to blame. */
+bool sql_reader_decode(struct sql_reader *r, struct sql_record *record, struct sql_error *e);
 void sql_reader_close(struct sql_reader *r); /* NULL is fine */
 /* Waits until something may have arrived for a reader that has returned SQL_READ_WAIT, or for at most `wait_ms`. */
 void sql_cluster_wait(struct sql_cluster *c, int wait_ms);

@@ -49,10 +49,10 @@ struct sql_continuous {
     VECTOR(struct joined_table) tables;
 
     struct step step;
-    struct sql_record record; /* the last one that was read */
-    struct sql_value *values; /* room for a row of either statement */
-    int64_t records, rows;    /* read and emitted */
-    bool is_live;             /* the query has caught up once */
+    struct sql_record stored, record; /* the last one that was read: as the topic has it, and decoded */
+    struct sql_value *values;         /* room for a row of either statement */
+    int64_t records, rows;            /* read and emitted */
+    bool is_live;                     /* the query has caught up once */
     int64_t refresh_at_ms, report_at_ms;
 
     struct sql_groups *groups; /* NULL: the query is no aggregation */
@@ -77,7 +77,10 @@ static bool read_record(struct sql_continuous *q, struct sql_tail *tail)
     if (q->step.read != SQL_READ_RECORD || q->step.records >= STEP_RECORDS_MAX ||
         q->step.bytes >= STEP_BYTES_MAX)
         return false;
-    q->step.read = sql_tail_next(tail, &q->record, q->step.error);
+    q->step.read = sql_tail_next(tail, &q->stored, q->step.error);
+    q->record = q->stored;
+    if (q->step.read == SQL_READ_RECORD)
+        q->step.read = sql_scan_decode(q->database, tail->reader, &q->record, q->step.error);
     if (q->step.read != SQL_READ_RECORD)
         return false;
     q->records++;
@@ -207,7 +210,7 @@ static bool read_stream(struct sql_continuous *q, struct sql_error *e)
 
     q->step.read = SQL_READ_RECORD;
     while (!is_done(q) && sqlite3_step(input) == SQLITE_ROW) {
-        struct sql_change change = {.record = &q->record, .timestamp = q->record.timestamp};
+        struct sql_change change = {.record = &q->stored, .timestamp = q->record.timestamp};
 
         if (!(q->groups ? aggregate_row(q, e) : emit(q, input, change, e)))
             return false;

@@ -32,7 +32,7 @@ const struct sql_continuous_info *sql_continuous_info(const struct sql_continuou
 
 struct sql_change {
     struct sql_row row;
-    const struct sql_record *record; /* the record that the row comes from; NULL if the query has groups */
+    const struct sql_record *record; /* the row's input, not decoded; NULL if the query has groups */
     const struct sql_value *keys;    /* the values of GROUP BY; they never change for a group */
     int64_t timestamp;               /* of the record, or the highest of the group; -1: none */
 };

@@ -184,6 +184,8 @@ bool sql_source_sample(struct sql_database *d, struct sql_source *source, struct
         sql_schema_sample(&d->arena, &source->schema, sample.v[i].value);
     arena_drop(&sample.arena);
     source->needs_sample = !ok;
+    if (source->schema.n > SQL_BUILT_IN_COLUMNS) /* or else it explains why there are no fields */
+        d->undecoded.message[0] = 0;
     d->progress = (struct sql_progress){0};
     return ok;
 }

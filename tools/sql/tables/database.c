@@ -75,6 +75,7 @@ struct sql_database *sql_database_open(const struct sql_session *session, struct
     d->heap = session->heap;
     d->cluster = session->cluster;
     d->catalog = session->catalog;
+    d->is_raw = session->is_raw;
     d->now_ms = sql_cluster_wall_ms(d->cluster);
     d->progress_due_ms = sql_cluster_monotonic_ms(d->cluster) + PROGRESS_INTERVAL_MS;
     arena_init(&d->arena, d->heap, SIZE_MAX);

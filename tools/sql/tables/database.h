@@ -13,6 +13,7 @@ struct sql_session {
     struct heap *heap;
     struct sql_cluster *cluster;
     struct sql_catalog *catalog;
+    bool is_raw;
 };
 
 struct sql_database {
@@ -25,6 +26,10 @@ struct sql_database {
 
     VECTOR(struct sql_source *) sources; /* of catalog.h */
     VECTOR(struct sql_table *) tables;   /* of table.h */
+
+    bool is_raw;                /* keys and values aren't decoded */
+    bool needs_registry;        /* the results are stored, so an unavailable schema registry is an error */
+    struct sql_error undecoded; /* the first record since the last report that has stayed bytes */
 
     struct sql_output *output; /* gets the progress of a one-time query; else NULL */
     struct sql_progress progress;

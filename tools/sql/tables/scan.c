@@ -171,6 +171,22 @@ bool sql_scan_open(struct sql_database *d, const struct sql_ranges *ranges, stru
     return size == 0 || *out;
 }
 
+enum sql_read sql_scan_decode(struct sql_database *d, struct sql_reader *reader, struct sql_record *record,
+                              struct sql_error *e)
+{
+    struct sql_error why;
+
+    if (d->is_raw || sql_reader_decode(reader, record, &why))
+        return SQL_READ_RECORD;
+    if (why.retriable && d->needs_registry) {
+        *e = why;
+        return SQL_READ_FAILED;
+    }
+    if (!d->undecoded.message[0])
+        d->undecoded = why;
+    return SQL_READ_RECORD;
+}
+
 enum sql_read sql_scan_next(struct sql_database *d, struct sql_reader *reader, struct sql_record *out,
                             struct sql_error *e)
 {
@@ -185,7 +201,7 @@ enum sql_read sql_scan_next(struct sql_database *d, struct sql_reader *reader, s
             return SQL_READ_FAILED;
         }
         if (read == SQL_READ_RECORD)
-            return read;
+            return sql_scan_decode(d, reader, out, e);
         sql_cluster_wait(d->cluster, WAIT_MS);
     }
 }

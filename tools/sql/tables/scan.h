@@ -36,6 +36,9 @@ int64_t sql_ranges_size(const struct sql_ranges *ranges); /* the number of offse
 /* Opens a reader. *out is NULL if all ranges are empty. */
 bool sql_scan_open(struct sql_database *d, const struct sql_ranges *ranges, struct sql_reader **out,
                    struct sql_error *e);
-/* Waits for the next record, and reports the progress. Returns RECORD, END or FAILED. */
+/* Decodes the reader's last record, unless d->is_raw. Returns RECORD or FAILED. */
+enum sql_read sql_scan_decode(struct sql_database *d, struct sql_reader *reader, struct sql_record *record,
+                              struct sql_error *e);
+/* Waits for the next record, decodes it, and reports the progress. Returns RECORD, END or FAILED. */
 enum sql_read sql_scan_next(struct sql_database *d, struct sql_reader *reader, struct sql_record *out,
                             struct sql_error *e);

@@ -660,7 +660,9 @@ static void explain_unknown_column(struct sql_database *d, const char *name, str
             *vector_add(&d->arena, &columns) = schema->v[j].name;
     }
     const char *similar = closest_spelling(name, columns.v, columns.n);
-    if (similar && sqlite3_stricmp(similar, name) == 0)
+    if (d->undecoded.message[0])
+        sql_fail_at(e, e->place, "%s; %s", e->message, d->undecoded.message);
+    else if (similar && sqlite3_stricmp(similar, name) == 0)
         sql_fail_at(e, e->place, "%s; check the name before the dot, and the columns that a subquery selects",
                     e->message);
     else if (similar)
@@ -703,6 +705,9 @@ static void report_count(struct sql_output *output, const struct table *t, int64
 
 void sql_tables_report(struct sql_database *d, struct sql_output *output)
 {
+    if (d->undecoded.message[0])
+        output->notice(output, d->undecoded.message);
+    d->undecoded.message[0] = 0;
     for (int i = 0; i < d->tables.n; i++) {
         struct table *t = table_at(d, i);
 

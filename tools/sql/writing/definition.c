@@ -12,6 +12,7 @@ struct definition {
     const char *query;
     json_int_t grace_ms, now_ms;
     int delimiter;
+    bool is_raw; /* also a query that was defined before weir decoded records */
     VECTOR(struct sql_source) sources;
 };
 
@@ -55,6 +56,7 @@ const char *sql_definition_format(struct sql_database *d, const struct sql_state
     json_int(&j, "grace", statement->grace_ms);
     json_int(&j, "delimiter", get_delimiter(statement));
     json_int(&j, "now", d->now_ms);
+    json_bool(&j, "decodes", !d->is_raw);
     json_open(&j, "sources", '[');
     for (int i = 0; i < d->sources.n; i++)
         format_source(&j, d->sources.v[i], true);
@@ -111,6 +113,7 @@ static bool parse_definition(struct arena *a, const char *text, struct definitio
                           &sources) == 0 &&
               version == VERSION;
 
+    out->is_raw = !json_is_true(json_object_get(json, "decodes"));
     if (ok)
         out->query = arena_str(a, SLICE(out->query));
     for (size_t i = 0; ok && i < json_array_size(sources); i++)
@@ -128,6 +131,7 @@ bool sql_definition_apply(struct sql_database *d, const char *text, struct sql_e
     if (!parse_definition(&d->arena, text, &definition, e))
         return false;
     d->now_ms = definition.now_ms;
+    d->is_raw = definition.is_raw;
     d->sources.n = 0;
     for (int i = 0; i < definition.sources.n; i++)
         *vector_add(&d->arena, &d->sources) = &definition.sources.v[i];

@@ -182,11 +182,18 @@ static bool declare_results(struct persistent_query *q, struct sql_error *e)
     return q->is_declared;
 }
 
+static bool open_database(struct sql_persistent_queries *all, struct persistent_query *q, struct sql_error *e)
+{
+    if ((q->database = sql_database_open(all->session, e)))
+        q->database->needs_registry = true;
+    return q->database;
+}
+
 static bool check_query(struct sql_persistent_queries *all, struct persistent_query *q, struct sql_error *e)
 {
     const char *stored;
 
-    if (!check_statement(q, e) || !(q->database = sql_database_open(all->session, e)) ||
+    if (!check_statement(q, e) || !open_database(all, q, e) ||
         !sql_store_peek(&q->store, &q->database->arena, DEFINITION_KEY, &stored, e) ||
         (stored && !adopt_definition(q, stored, e)) || !prepare_query(q, e))
         return false;
@@ -297,7 +304,7 @@ static bool start_query(struct sql_persistent_queries *all, struct persistent_qu
     struct sql_cluster *cluster = q->store.cluster;
     int32_t input_partitions, partitions;
 
-    if (!(q->database = sql_database_open(all->session, e)) || (!q->has_topics && !create_topics(q, e)) ||
+    if (!open_database(all, q, e) || (!q->has_topics && !create_topics(q, e)) ||
         !sql_store_open(&q->store, e) || !settle_definition(q, e) || !prepare_query(q, e) ||
         !sql_positions_load(&q->store, &q->database->arena, q->stream_topic, &q->saved, e) ||
         !sql_cluster_count_partitions(cluster, q->stream_topic, &input_partitions, e) ||

@@ -113,8 +113,9 @@ function sqlError(sql, {message, start, length}) {
 
 // `output` may have the functions begin(header), row(values, {group, isDeleted}), progress({records, total}) and notice(text).
 // A value is null, a boolean, a number, a BigInt, a string or a Uint8Array. An error may have a `place`: [start, end] in `sql`.
-export async function runSql(sql, output, signal) {
-  await readOutput(await post('sql', {}, signal, sql), event => {
+// With `isRaw`, keys and values aren't decoded.
+export async function runSql(sql, output, signal, isRaw) {
+  await readOutput(await post('sql', isRaw ? {raw: ''} : {}, signal, sql), event => {
     signal?.throwIfAborted();
     if (event.row) output.row?.(event.row.map(decodeValue), event);
     else if (event.begin) output.begin?.(event.begin);

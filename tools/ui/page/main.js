@@ -1,4 +1,4 @@
-// The page of `weir ui`. The address chooses the view: #topics, #topic=NAME, #groups, #group=NAME or #sql.
+// The page of `weir ui`. The address chooses the view: #topics, #topic=NAME, #groups, #group=NAME, #subjects, #subject=NAME or #sql.
 //
 // A view is a function from the parameters of the address and an AbortSignal to its elements. The signal ends the view's requests and
 // timers when the user leaves it. Anybody can write an address, so opening one never changes the cluster, and runs no SQL that it contains.
@@ -7,6 +7,7 @@ import {button, failure, fill, loading, tabLink, tag} from './dom.js';
 import {visible} from './format.js';
 import {groupView} from './group.js';
 import {groupsView} from './groups.js';
+import {subjectView, subjectsView} from './schemas.js';
 import {sqlView} from './sql.js';
 import {topicView} from './topic.js';
 import {topicsView} from './topics.js';
@@ -17,9 +18,11 @@ const VIEWS = [
   ['topic', topicView, 'Topics'],
   ['groups', groupsView, 'Groups'],
   ['group', groupView, 'Groups'],
+  ['subjects', subjectsView, 'Schemas'],
+  ['subject', subjectView, 'Schemas'],
   ['sql', sqlView, 'SQL'],
 ];
-const TABS = ['Topics', 'Groups', 'SQL'];
+const TABS = [['topics', 'Topics'], ['groups', 'Groups'], ['subjects', 'Schemas'], ['sql', 'SQL']];
 
 const main = document.querySelector('main');
 let current = new AbortController();
@@ -30,8 +33,8 @@ async function showView() {
   const {signal} = current, parameters = new URLSearchParams(location.hash.slice(1));
   const [, view, tab] = VIEWS.find(([key]) => parameters.has(key)) ?? VIEWS[0];
 
-  document.title = `${visible(parameters.get('topic') ?? parameters.get('group') ?? tab)} · weir`;
-  fill(document.getElementById('views'), TABS.map(title => tabLink({[title.toLowerCase()]: ''}, title, title === tab)));
+  document.title = `${visible(parameters.get('topic') ?? parameters.get('group') ?? parameters.get('subject') ?? tab)} · weir`;
+  fill(document.getElementById('views'), TABS.map(([key, title]) => tabLink({[key]: ''}, title, title === tab)));
   fill(main, loading()).focus({preventScroll: true});
   let content;
   try {

@@ -2,7 +2,7 @@
 //
 // A selection is {topic, partition, offset, time, search}. Its numbers are integers or null; its texts enter SQL only in quotes.
 // A summary is {partition, offset, timestamp, key, keySize, value, valueSize}, with the bytes in hex; the size of NULL is null.
-import {describeTopics, queryRows, runSql} from './api.js';
+import {describeTopics, runSql} from './api.js';
 import {fromHex, sqlBytes, sqlName, sqlText, toBytes} from './format.js';
 import {members} from './json.js';
 
@@ -50,13 +50,17 @@ export const searchRecords = (selection, output, signal) =>
 export const followRecords = (selection, output, signal) =>
   runForSummaries(`SET 'auto.offset.reset' = 'latest'; ${selectSummaries(selection)} EMIT CHANGES`, output, signal);
 
-// Returns {key, value, headers}: bytes or null, and JSON.
-export async function readRecord(topic, {partition, offset, keySize, valueSize}, signal) {
+// Returns {key, value, headers, notices}: bytes or null, JSON, and why the record can't be decoded.
+export async function readRecord(topic, {partition, offset, keySize, valueSize}, signal, isRaw) {
   const sql = `SELECT hex(key), hex(value), hex(headers) FROM ${sqlName(topic)} WHERE partition = ${partition} AND offset = ${offset}`;
-  const [row] = await queryRows(sql, signal);
+  const notices = [];
+  let row = null;
+  await runSql(sql, {row: values => row = values, notice: text => notices.push(text)}, signal, isRaw);
   if (!row) throw new Error('The record has been deleted since the list was read.');
   const [key, value, headers] = row.map(fromHex);
-  return {key: keySize === null ? null : key, value: valueSize === null ? null : value, headers: new TextDecoder().decode(headers)};
+  return {
+    key: keySize === null ? null : key, value: valueSize === null ? null : value, headers: new TextDecoder().decode(headers), notices,
+  };
 }
 
 // SQL replaces what isn't UTF-8 in a header's name by U+FFFD. Such a record can be shown, but not copied.
@@ -66,10 +70,11 @@ export function checkHeaderNames({partition, offset}, headers) {
 }
 
 // Reads the records of `summaries`, or with null all of the selection. A row is [partition, offset, timestamp, key, value, headers].
-export function readWholeRecords(selection, summaries, output, signal) {
+export function readWholeRecords(selection, summaries, output, signal, isRaw) {
   const condition = ([partition, group]) => `partition = ${partition} AND offset IN (${group.map(s => s.offset)})`;
   const conditions = summaries ? [...Map.groupBy(summaries, s => s.partition)].map(condition) : [null];
-  return runSql(conditions.map(c => selectRecords('key, value, headers', selection, c)).join(';\n'), output, signal);
+  const wanted = summaries ? {...selection, search: ''} : selection;
+  return runSql(conditions.map(c => selectRecords('key, value, headers', wanted, c)).join(';\n'), output, signal, isRaw);
 }
 
 // Reads a selection page by page. Offsets of different partitions can't be compared, so each partition has a cursor of its own, and a page

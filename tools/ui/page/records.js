@@ -1,7 +1,8 @@
 // The records of a topic. The address has the form's fields: `from`, `offset`, `time`, `partition` and `search`.
 import {findOpenTransactions, server} from './api.js';
 import {
-  arrange, button, div, el, field, fill, form, integerInput, message, pending, pushAddress, select, span, submitButton, tag, timeInput,
+  arrange, button, div, el, field, fill, form, integerInput, message, notice, pending, pushAddress, select, span, submitButton, tag,
+  timeInput,
 } from './dom.js';
 import {fromHex, many, size, time, toHex, toText} from './format.js';
 import {jsonTree, members} from './json.js';
@@ -23,12 +24,13 @@ function preview(hex, fullSize) {
 }
 
 async function recordDetails(topic, summary, onWritten, signal) {
-  const record = await readRecord(topic.name, summary, signal), {key, value, headers} = record;
+  const [decoded, record] = await Promise.all([false, true].map(isRaw => readRecord(topic.name, summary, signal, isRaw)));
+  const {key, value, headers, notices} = decoded;
   const part = (title, content) => div('value', el('h3', {}, title), content);
-  return div('details',
-    value ? valueView('Value', value) : part('Value', span('soft', 'The value is null. In a compacted topic, that deletes the key.')),
+  return div('details', notices.map(text => notice(text)),
+    value ? valueView('Value', value, record.value) : part('Value', span('soft', 'The value is null. In a compacted topic, that deletes the key.')),
     div('',
-      key ? valueView('Key', key) : part('Key', span('soft', 'The record has no key.')),
+      key ? valueView('Key', key, record.key) : part('Key', span('soft', 'The record has no key.')),
       part('Headers', members(headers).length ? div('bytes', jsonTree(headers)) : span('soft', 'The record has no headers.')),
       !server.readOnly && div('value', button('Send again', () => openResendDialog(topic, summary, record, onWritten), 'small'))));
 }

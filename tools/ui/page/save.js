@@ -18,6 +18,7 @@ function toLine(topic, [partition, offset, timestamp, key, value, headers]) {
 
 export function openSaveDialog(selection, listed, signal) {
   const scope = select([...listed.length ? [['listed', `The list: ${many(listed.length, 'record')}`]] : [], ['', 'All that match']]);
+  const encoding = select([['', 'Decoded, as in the list'], ['raw', 'Exact bytes; a search sees only those']]);
   const progress = div('');
   let task = null;
 
@@ -31,13 +32,13 @@ export function openSaveDialog(selection, listed, signal) {
     }
     task = new Task(signal);
     fill(progress, task.status, task.messages);
-    const reading = readWholeRecords(selection, scope.value ? listed : null, {...task.output, row}, task.signal);
+    const reading = readWholeRecords(selection, scope.value ? listed : null, {...task.output, row}, task.signal, encoding.value === 'raw');
     const error = await task.run(reading, () => `${many(lines.length, 'record')}, ${size(bytes)}`);
     if (!error) download(`${selection.topic}.jsonl`, lines);
   }
 
   const dialog = openDialog(`Save records of ${selection.topic}`, actionForm('Save', save,
     el('p', {className: 'soft'}, 'Each record becomes a line of JSON, with its whole key, value and headers.'),
-    div('toolbar', field('Records', scope, 'grow')), progress));
+    div('toolbar', field('Records', scope, 'grow'), field('Keys and values', encoding)), progress));
   dialog.addEventListener('close', () => task?.stop());
 }

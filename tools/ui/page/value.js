@@ -16,12 +16,13 @@ function hexDump(bytes) {
   return inSteps(Math.ceil(bytes.length / BYTES_PER_LINE), LINES_AT_ONCE, lines);
 }
 
-export function valueView(title, bytes) {
+// If `bytes` are decoded, `stored` is what the topic has. The size and the hex are its.
+export function valueView(title, bytes, stored = bytes) {
   const text = toText(bytes), body = div('bytes');
   const views = {
     ...text !== null && isJson(text) && {JSON: () => jsonTree(text)},
     Text: () => longText(text ?? new TextDecoder().decode(bytes)),
-    Hex: () => hexDump(bytes),
+    Hex: () => hexDump(stored),
   };
   let chosen;
   function choose(name) {
@@ -29,9 +30,9 @@ export function valueView(title, bytes) {
     fill(body, views[name]());
     fill(copy, 'Copy');
   }
-  const copy = button('Copy', () => navigator.clipboard.writeText(chosen === 'Hex' || text === null ? toHex(bytes) : text)
+  const copy = button('Copy', () => navigator.clipboard.writeText(chosen === 'Hex' || text === null ? toHex(stored) : text)
     .then(() => fill(copy, 'Copied'), () => fill(copy, 'Not allowed')), 'small');
   copy.hidden = !navigator.clipboard; // browsers offer it only on localhost or with TLS
   choose(text === null ? 'Hex' : Object.keys(views)[0]);
-  return div('value', el('h3', {}, title, span('soft', size(bytes.length)), toggle(Object.keys(views), chosen, choose), copy), body);
+  return div('value', el('h3', {}, title, span('soft', size(stored.length)), toggle(Object.keys(views), chosen, choose), copy), body);
 }

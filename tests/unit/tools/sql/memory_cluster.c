@@ -314,6 +314,12 @@ enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, stru
     return result;
 }
 
+/* This cluster has no schemas. tests/sql/test_schemas.py has a real one. */
+bool sql_reader_decode(struct sql_reader *r, struct sql_record *record, struct sql_error *e)
+{
+    return true;
+}
+
 void sql_reader_close(struct sql_reader *r)
 {
     if (!r)

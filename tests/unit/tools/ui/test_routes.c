@@ -103,6 +103,8 @@ static const struct {
     {"\r\n\r\n", 400},
     {API("acls"), 404},
     {API("configs"), 400},
+    {API("subjects"), 200},
+    {API("schema-diff?from=1"), 400},
     {API("topics?topic="), 400},
     {API("topics?topic=.*"), 400},
     {API("reset-preview?group=g&topic=t:0&to-latest="), 400},

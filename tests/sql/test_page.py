@@ -13,8 +13,8 @@ from harness import clients
 from harness.node import Node
 from harness.wait import LIMIT
 from sql.page_driver import ENTER, Page
-from sql.support import Record, Ui, create_topic, produce
-from tools.registries import AGE, NAME, framed, register, user
+from sql.support import Record, Ui, create_topic, produce, query
+from tools.registries import AGE, NAME, FakeRegistry, framed, register, user
 
 pytestmark = [pytest.mark.needs("chromium", "chromedriver"), pytest.mark.xdist_group("page")]
 
@@ -589,3 +589,50 @@ def test_each_view_fits_a_desktop_and_a_phone(broker, page):
     page.set_screen(1160, "light", height=710, scale=1.5)
     page.save_picture("sql")
     page.set_screen(1200, "light")
+
+
+# ---- schemas ----
+
+def test_a_subject_shows_its_versions_and_their_differences(broker, page):
+    """Neither a name nor a schema can become a flag or HTML."""
+    subject, added = "--" + HOSTILE, {"name": "age", "type": "int", "doc": HOSTILE, "default": 0}
+    first = register(broker, subject, user(NAME, AGE))
+    register(broker, subject, user(NAME, added))
+    page.click("Schemas")
+    page.click(subject)
+    page.wait_for_texts("2 versions, compatibility BACKWARD", json.dumps(added))
+    page.choose("Compare with", f"1 (id {first})")
+    page.expect("del, ins", [json.dumps(AGE), json.dumps(added)])
+    for width in page.screens("ui-schema"):
+        assert page.evaluate("document.documentElement.scrollWidth") <= width
+
+
+def test_records_are_shown_decoded_and_sent_again_as_bytes(broker, page, topic):
+    """One that can't be decoded has the reason."""
+    data = framed(register(broker, f"{topic}-value", user(NAME)), b"\6Ann")
+    create_topic(broker, topic, [Record(framed(9999, b"\xff"), b"k"), Record(data, b"\0\0\0\7")])
+    page.go(topic=topic)
+    page.expect(".record .key", ["7", "k"])
+    page.click('{"name":"Ann"}', ".preview")
+    page.click("hex", ".preview")
+    page.wait_for_texts("can't be decoded: schema 9999")
+    page.expect(".details .value > button", ["Send again"] * 2)
+    page.save_picture("ui-decoded")
+    page.click("Send again")
+    page.click("Send", "button")
+    page.expect(".record .key", ["7", "7", "k"])
+    original, copy = query(broker, f"SELECT key, value FROM {topic} WHERE offset > 0", "--raw")
+    assert copy == original
+
+
+def test_a_silent_registry_blocks_no_other_request(broker, page, topic, tmp_path):
+    """The topics appear while a request for the subjects still waits."""
+    registry = FakeRegistry(lambda path: None)
+    create_topic(broker, topic)
+    page.visit(Ui(tmp_path, broker, registry.flag).url)
+    page.wait_for_texts("Partitions")
+    page.evaluate("void import('/api.js').then(api => api.call('subjects', {})).catch(() => window.hasEnded = true)")
+    page.wait_for("the registry is asked", lambda: registry.paths)
+    page.go(topics=topic)
+    page.find("a", topic)
+    assert not page.evaluate("window.hasEnded")

@@ -75,6 +75,7 @@ static void empty_cache(struct record_decoder *d)
 static const struct cached_schema *fetch_schema(struct record_decoder *d, int32_t id)
 {
     struct registry_client *r = d->registry;
+    const bool may_have_moved = !r->urls && r->addresses.n > 0; /* that broker may have stopped since */
     const int64_t began_ms = now_ms();
     struct schema_version v;
 
@@ -85,7 +86,9 @@ static const struct cached_schema *fetch_schema(struct record_decoder *d, int32_
     struct cached_schema *c = arena_alloc(&d->cache, sizeof(*c));
 
     c->id = id;
-    c->schema = version_fetch_by_id(r, &d->cache, id, &v) ? version_parse(r, &d->cache, &v) : NULL;
+    if (version_fetch_by_id(r, &d->cache, id, &v) ||
+        (may_have_moved && r->status == STATUS_UNREACHABLE && version_fetch_by_id(r, &d->cache, id, &v)))
+        c->schema = version_parse(r, &d->cache, &v);
     if (!c->schema && registry_is_unavailable(r)) {
         d->paused_until_ms = now_ms() + PAUSE_MIN_MS + PAUSE_FACTOR * (now_ms() - began_ms);
         return NULL;

@@ -1,0 +1,54 @@
+"""Confluent's serializers, for the tests of the tools. oracles.ask() runs it, with the URL of a registry as its argument.
+
+The question is a list of {topic, type, schema, value} to serialize, or with `hex` instead of `value` to deserialize. Protobuf's schema is
+a mapping of file names to texts, of which the last has the message Order."""
+import datetime
+import decimal
+import importlib
+import json
+import sys
+import tempfile
+from pathlib import Path
+
+import grpc_tools.protoc
+from confluent_kafka.schema_registry import SchemaRegistryClient, avro, json_schema, protobuf
+from confluent_kafka.serialization import SerializationContext
+from google.protobuf import json_format
+
+LOGICAL = {"price": decimal.Decimal, "day": datetime.date.fromisoformat}
+client = SchemaRegistryClient({"url": sys.argv[1]})
+
+
+def compile_order(files):
+    with tempfile.TemporaryDirectory() as directory:
+        for name, text in files.items():
+            Path(directory, name).write_text(text)
+        assert grpc_tools.protoc.main(["protoc", f"-I{directory}", f"--python_out={directory}", *files]) == 0
+        sys.path.append(directory)
+        return importlib.import_module(name.replace(".proto", "_pb2")).Order
+
+
+def serialize(kind, schema, value, context):
+    if kind == "PROTOBUF":
+        order = compile_order(schema)
+        return protobuf.ProtobufSerializer(order, client)(json_format.ParseDict(value, order()), context)
+    if kind == "JSON":
+        return json_schema.JSONSerializer(json.dumps(schema), client)(value, context)
+    value = {name: LOGICAL[name](str(field)) if name in LOGICAL else field for name, field in value.items()}
+    return avro.AvroSerializer(client, json.dumps(schema))(value, context)
+
+
+def deserialize(kind, schema, data, context):
+    if kind == "PROTOBUF":
+        return json_format.MessageToDict(protobuf.ProtobufDeserializer(compile_order(schema))(data, context))
+    return (json_schema.JSONDeserializer(json.dumps(schema)) if kind == "JSON" else avro.AvroDeserializer(client))(data, context)
+
+
+def answer(item):
+    context = SerializationContext(item["topic"], "value")
+    if "hex" in item:
+        return deserialize(item["type"], item["schema"], bytes.fromhex(item["hex"]), context)
+    return serialize(item["type"], item["schema"], item["value"], context).hex()
+
+
+json.dump([answer(item) for item in json.load(sys.stdin)], sys.stdout, default=lambda x: float(x) if type(x) is decimal.Decimal else str(x))

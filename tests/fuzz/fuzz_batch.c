@@ -76,6 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
                                 .before_max_ms = INT64_MAX,
                                 .after_max_ms = INT64_MAX,
                                 .now_ms = 1000000};
+    const struct schema_ids ids = {"s", (const int32_t[]){0, 1, 7}, 3};
     struct batch_checked checked;
     struct codec_cache *cache;
     struct heap *h;
@@ -92,6 +93,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     rules.produce_version = data[0] & 4 ? 3 : 9;
     if (data[0] & 8)
         rules.before_max_ms = rules.after_max_ms = 100;
+    rules.schemas[RECORD_KEY] = data[1] & 16 ? &ids : NULL;
+    rules.schemas[RECORD_VALUE] = data[1] & 32 ? &ids : NULL;
     fuzz_batches_repair(in.p, in.len, data[1] & 8 ? 7 : data[1]);
     planted_bug(in);
     if (batch_check(&rules, cache, in, &checked) == E_OK)

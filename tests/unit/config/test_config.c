@@ -260,7 +260,7 @@ TEST(config, descriptions_name_sources_and_synonyms)
     arena_init(&a, w.heap, SIZE_MAX);
     c = config_with_dynamic(c, &cluster, 1, NULL, 0);
     v = config_describe(c, CONFIG_TOPIC, false, &own, 1, &a, &n);
-    CHECK_EQ(n, 38); /* Kafka's 38 without internal.segment.bytes, and log.durable */
+    CHECK_EQ(n, 40); /* Kafka's 38 without internal.segment.bytes, and weir's three */
     d = of(v, n, "retention.ms");
     CHECK_STR(d->value, "60");
     CHECK_EQ(d->source, CONFIG_FROM_TOPIC);

@@ -588,6 +588,14 @@ void obstacles_of_topic(struct obstacles *o,
             check_unused_setting(o, &s);
             check_refused_setting(o, &s);
         }
+        if ((slice_is(c->name, "confluent.key.schema.validation") ||
+             slice_is(c->name, "confluent.value.schema.validation")) &&
+            slice_is_true(c->value))
+            obstacle_add(
+                o, OBSTACLE_WARNING, owner,
+                "Turn the topic's schema validation off until all brokers run weir with "
+                "schema.registry.listener.",
+                "weir checks schema ids only with its own registry, and takes no such records without it");
         if (slice_is(c->name, "max.message.bytes") &&
             slice_int(c->value, (LARGE_BATCH_MIB << 20) + 1, INT64_MAX, &bytes))
             obstacle_add(

@@ -250,6 +250,7 @@ static const struct {
     {CONFIG_FROM_TOPIC, "remote.storage.enable", "true", OBSTACLE_BLOCKER, "MirrorMaker"},
     {CONFIG_FROM_TOPIC, "retention.ms", "-7", OBSTACLE_BLOCKER, "doesn't accept"},
     {CONFIG_FROM_TOPIC, "max.message.bytes", "100000000", OBSTACLE_WARNING, "limits"},
+    {CONFIG_FROM_TOPIC, "confluent.value.schema.validation", "true", OBSTACLE_WARNING, "its own registry"},
     {CONFIG_FROM_DYNAMIC_DEFAULT, "metric.reporters", "x.Y", OBSTACLE_WARNING, "plug-in"},
     {CONFIG_FROM_FILE, "vendor.license", "x", OBSTACLE_WARNING, "doesn't know"},
     {CONFIG_FROM_DEFAULT, "broker.heartbeat.interval.ms", "2000", OBSTACLE_WARNING, "200 in weir"},

@@ -1,4 +1,5 @@
 #include "trace.h"
+#include "calendar.h"
 #include "check.h"
 #include "utf8.h"
 #include <stdatomic.h>
@@ -63,19 +64,6 @@ struct trace *trace_new(struct heap *h)
 void trace_drop(struct trace *t, struct heap *h)
 {
     heap_free(h, t);
-}
-
-/* Days since 1970 to a date of the Gregorian calendar. Years are counted from March, which puts the leap day
- * last; 400 of them have 146,097 days. (libc's functions would read the time zone from the environment.) */
-static void days_to_date(int64_t days, int *year, int *month, int *day)
-{
-    int64_t z = days + 719468, era = z / 146097, doe = z - era * 146097;
-    int64_t yoe = (doe - doe / 1460 + doe / 36524 - doe / 146096) / 365;
-    int64_t doy = doe - (365 * yoe + yoe / 4 - yoe / 100), mp = (5 * doy + 2) / 153;
-
-    *day = (int)(doy - (153 * mp + 2) / 5 + 1);
-    *month = (int)(mp < 10 ? mp + 3 : mp - 9);
-    *year = (int)(yoe + era * 400 + (*month <= 2));
 }
 
 /* Writes `number` with that many digits, followed by the character `behind`. */

@@ -1,4 +1,7 @@
 #include "base/text.h"
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
 
 struct slice slice_trim(struct slice s)
@@ -103,4 +106,25 @@ int hex_digit(uint8_t c)
 bool slice_starts_with(struct slice s, const char *prefix)
 {
     return slice_is(slice_head(s, strlen(prefix)), prefix);
+}
+
+const char *text_of_double(struct arena *a, double d)
+{
+    char text[40], *e;
+    int digits = 0;
+
+    if (isinf(d))
+        return d > 0 ? "Infinity" : "-Infinity";
+    if (d == 0 || (fabs(d) >= 1e-3 && fabs(d) < 1e7)) {
+        do {
+            snprintf(text, sizeof(text), "%.*f", ++digits, d);
+        } while (strtod(text, NULL) != d && digits < 20);
+        return arena_str(a, SLICE(text));
+    }
+    do {
+        snprintf(text, sizeof(text), "%.*e", ++digits, d);
+    } while (strtod(text, NULL) != d && digits < 17);
+    e = strchr(text, 'e');
+    *e = '\0';
+    return arena_printf(a, "%sE%d", text, atoi(e + 1));
 }

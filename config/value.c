@@ -424,28 +424,6 @@ struct config_verdict config_judge_change(const struct config_row *row, struct s
     return config_judge(&strict, text, a);
 }
 
-/* Java prints a double with the fewest digits that read back the same, and uses 1.0E10 from ten million on. */
-static const char *print_double(double d, struct arena *a)
-{
-    char text[40], *e;
-    int digits = 0;
-
-    if (isinf(d))
-        return d > 0 ? "Infinity" : "-Infinity";
-    if (d == 0 || (fabs(d) >= 1e-3 && fabs(d) < 1e7)) {
-        do {
-            snprintf(text, sizeof(text), "%.*f", ++digits, d);
-        } while (strtod(text, NULL) != d && digits < 20);
-        return arena_str(a, SLICE(text));
-    }
-    do {
-        snprintf(text, sizeof(text), "%.*e", ++digits, d);
-    } while (strtod(text, NULL) != d && digits < 17);
-    e = strchr(text, 'e');
-    *e = '\0';
-    return arena_printf(a, "%sE%d", text, atoi(e + 1));
-}
-
 static const char *print_list(struct config_list list, struct arena *a)
 {
     struct bytes all;
@@ -471,7 +449,7 @@ const char *config_print(const struct config_row *row, const struct config_value
     case CONFIG_LONG:
         return arena_printf(a, "%lld", (long long)v->i);
     case CONFIG_DOUBLE:
-        return print_double(v->d, a);
+        return text_of_double(a, v->d);
     case CONFIG_LIST:
         return print_list(v->list, a);
     case CONFIG_STRING:

@@ -59,6 +59,7 @@ static void serve(struct arena *a, struct slice line, struct json *j)
     struct bytes result = {.heap = a->heap};
     const struct schema *s, *writer;
     enum schema_type type;
+    bool ok;
 
     if (!schema_type_by_name(doc_string(doc_get(in, "type")), &type))
         abort();
@@ -67,8 +68,9 @@ static void serve(struct arena *a, struct slice line, struct json *j)
     writer = s && other ? parse(&w, type, other) : s;
     json_open(j, NULL, '{');
     json_bool(j, "parsed", writer);
-    json_bool(j, "ok", writer && (other ? schema_can_read(&w, s, writer) : convert(&w, s, in, &result)));
-    json_text(j, "result", result.p ? bytes_slice(&result) : SLICE(""));
+    ok = writer && (other ? schema_can_read(&w, s, writer) : convert(&w, s, in, &result));
+    json_bool(j, "ok", ok);
+    json_text(j, "result", ok && result.p ? bytes_slice(&result) : SLICE(""));
     json_str(j, "why", schema_why(&w));
     json_int(j, "steps", SCHEMA_STEPS_MAX - w.steps_left);
     json_close(j, '}');

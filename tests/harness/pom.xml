@@ -94,5 +94,12 @@
         <dependency><groupId>org.testcontainers</groupId><artifactId>testcontainers-kafka</artifactId><version>2.0.2</version></dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>avro</id>
+      <dependencies>
+        <dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.2</version></dependency>
+        <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.17</version></dependency>
+      </dependencies>
+    </profile>
   </profiles>
 </project>

@@ -1,0 +1,63 @@
+/* JSON Schema behind the interface of schema/schema.h. A record's payload is its JSON. */
+#include "schema/json/compare.h"
+#include "schema/json/validate.h"
+
+static const struct js_schema *as_json(const struct schema *s)
+{
+    return (const struct js_schema *)s;
+}
+
+static bool write_compactly(struct schema_work *w, const struct doc *d, enum doc_order order,
+                            struct bytes *out)
+{
+    const size_t start = out->len;
+
+    doc_write(&(struct json){.out = out}, NULL, d, order);
+    return js_pay_for(w, slice_of(out->p + start, out->len - start));
+}
+
+static const struct schema *parse(struct schema_work *w, const struct schema_source *source)
+{
+    struct js_schema *s = arena_alloc(w->arena, sizeof(*s));
+
+    s->base.format = &json_schema_format;
+    s->doc = doc_parse(w, source->text);
+    s->is_stored = source->is_stored;
+    for (int i = 0; i < source->n_imports; i++) {
+        const char *name = arena_str(w->arena, source->imports[i].name);
+
+        *vector_add(w->arena, &s->imports) = (struct schema_import){SLICE(name), source->imports[i].schema};
+    }
+    return s->doc && js_compile(w, s) ? &s->base : NULL;
+}
+
+static bool print(struct schema_work *w, const struct schema *s, enum schema_style style, struct bytes *out)
+{
+    return write_compactly(w, as_json(s)->doc, style == SCHEMA_NORMALIZED ? DOC_SORTED : DOC_AS_GIVEN, out);
+}
+
+static bool can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer)
+{
+    return js_can_read(w, as_json(reader), as_json(writer));
+}
+
+/* It doesn't validate: many producers don't either, and their records should still be shown. */
+static bool decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
+{
+    const struct doc *d = doc_parse(w, payload);
+
+    return d && write_compactly(w, d, DOC_AS_GIVEN, out);
+}
+
+static bool encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
+                   struct bytes *out)
+{
+    struct js_patterns patterns = {.work = w};
+    const struct doc *d = doc_parse(w, json);
+    const bool is_valid = d && js_validate(&patterns, as_json(s)->root, d);
+
+    js_patterns_drop(&patterns);
+    return is_valid && write_compactly(w, d, DOC_AS_GIVEN, out);
+}
+
+const struct schema_format json_schema_format = {parse, print, can_read, decode, encode};

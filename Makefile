@@ -16,16 +16,20 @@ MODULES := libuv libzstd liblz4 snappy zlib libisal libxxhash jansson libprotobu
 CONSOLE_MODULES := rdkafka libedit sqlite3
 ALL_MODULES := $(MODULES) $(CONSOLE_MODULES) krb5-gssapi libcurl
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
+# Nothing of this one is linked. Its files google/protobuf/*.proto are built in.
+DATA_MODULES := protobuf
+GOOGLE_PROTO_DIR ?= $(call pkg_config,--variable=includedir protobuf)/google/protobuf
+GOOGLE_PROTOS := any api descriptor duration empty field_mask source_context struct timestamp type wrappers
 # The HTTP parser is llhttp if the system has it. Otherwise it is http-parser, which pkg-config doesn't know.
 LLHTTP_LIBS := $(call pkg_config,--libs libllhttp)
 HTTP_CFLAGS := $(if $(LLHTTP_LIBS),-DHAVE_LLHTTP $(call pkg_config,--cflags libllhttp))
 HTTP_LIBS := $(or $(LLHTTP_LIBS),-lhttp_parser)
 include deploy/libraft.mk
 
-REQUIRE = CC='$(CC)' CPPFLAGS='$(CPPFLAGS)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.sh $(ALL_MODULES)
+REQUIRE = CC='$(CC)' CPPFLAGS='$(CPPFLAGS)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.sh $(ALL_MODULES) $(DATA_MODULES)
 INSTALL := deploy/packages.sh
 DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
-	zlib1g-dev libisal-dev libjansson-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
+	zlib1g-dev libisal-dev libjansson-dev libprotobuf-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
 	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev libcurl4-openssl-dev
 # Empty if the system has everything, from whatever source.
 BUILD_PACKAGES = $(shell $(REQUIRE) 2>/dev/null || echo $(DEBIAN_PACKAGES))
@@ -66,7 +70,7 @@ SIM_SRC := $(call sources,tests/sim tests/wire ! -path tests/sim/main.c)
 UNIT_SRC := $(call sources,tests/unit) $(GEN)/newer.pb-c.c
 UNIT_UV_SRC := $(call sources,tests/unit_uv)
 CONSOLE_SRC := $(sort $(wildcard tools/console/program/*.c))
-GEN_SRC := $(GEN)/proto_gen.c $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c
+GEN_SRC := $(GEN)/proto_gen.c $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c
 GEN_STAMP := $(GEN)/.done
 
 obj = $(patsubst %.c,$(B)/%.o,$(1))
@@ -81,17 +85,25 @@ include $(TARGET_FILES)
 requirements:
 	@$(REQUIRE)
 
-$(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg) | $(GEN)/quorum.pb-c.h $(GEN)/otlp.pb-c.h $(RAFT_HEADER)
+$(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg) | $(GEN)/quorum.pb-c.h $(GEN)/otlp.pb-c.h \
+		$(GEN)/file_descriptor.pb-c.h $(RAFT_HEADER)
 	@mkdir -p $(GEN)
 	python3 proto/gen.py --out $(GEN) proto/schema proto/records
 	@touch $@
 $(GEN)/proto_gen.c: $(GEN_STAMP)
-vpath %.proto proto tests/unit/quorum
+vpath %.proto proto schema/protobuf tests/unit/quorum
 $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto | requirements
 	@mkdir -p $(GEN)
 	protoc-c --proto_path=$(<D) --c_out=$(GEN) $<
-.SECONDARY: $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/newer.pb-c.c
+.SECONDARY: $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c $(GEN)/newer.pb-c.c
 $(B)/tests/unit/quorum/test_message_format.o: $(GEN)/newer.pb-c.h
+# In the form of schema/protobuf/built_in.txt, and without comments.
+$(GEN)/google_protobuf.txt: | requirements
+	@mkdir -p $(GEN)
+	@for name in $(GOOGLE_PROTOS); do echo "# google/protobuf/$$name.proto"; \
+		sed -E 's,(^| +)//.*,,; /^$$/d' $(GOOGLE_PROTO_DIR)/$$name.proto || exit 1; done >$@.new
+	@mv $@.new $@
+$(B)/schema/protobuf/format.o: $(GEN)/google_protobuf.txt schema/protobuf/built_in.txt schema/protobuf/standard_options.proto
 
 $(B)/%.o: %.c $(GEN_STAMP)
 	@mkdir -p $(@D)

@@ -38,6 +38,7 @@ uninstall: ## remove what `make install` has installed (DESTDIR, PREFIX=/usr/loc
 build/licenses: $(RAFT_DIR)/include/raft.h
 	install -D -m 644 -t $@ $(addprefix /usr/share/common-licenses/,Apache-2.0 LGPL-3 GPL-3)
 	install -m 644 $(RAFT_DIR)/LICENSE $@/libraft
+	sed -nE '/^$$/q; s,^// ?,,p' $(GOOGLE_PROTO_DIR)/any.proto >$@/protobuf
 
 VERSION = $(shell sed -n 's/.*WEIR_VERSION_TEXT "\(.*\)"/\1/p' base/version.h)
 DEB_PACKAGES := debhelper dpkg-dev lintian

@@ -1,0 +1,168 @@
+/* Confluent's rules of compatibility. Messages are matched by name, and fields by number. These changes are refused:
+ * 1. Another package, or a missing message.
+ * 2. A type of another family, or a message of another name.
+ * 3. Another label of a number, if both fields have a label in their text.
+ * 4. A required field that only one side has.
+ * 5. A oneof that loses some of its fields, or that joins fields which the writer can set together. */
+#include "base/map.h"
+#include "schema/protobuf/passes.h"
+
+struct pair {
+    const struct pb_node *reader, *writer;
+};
+
+struct comparison {
+    struct schema_work *work;
+    struct map seen;
+    VECTOR(const struct pair *) pairs; /* of messages; each is compared once */
+    bool ok;
+};
+
+static void compare_later(struct comparison *c, const struct pb_node *reader, const struct pb_node *writer)
+{
+    const struct pair pair = {reader, writer};
+
+    if (reader == writer || !schema_step(c->work, 10) || map_get(&c->seen, slice_of(&pair, sizeof(pair))))
+        return;
+    const struct slice key = arena_copy(c->work->arena, slice_of(&pair, sizeof(pair)));
+
+    map_put(&c->seen, key, key.p);
+    *vector_add(c->work->arena, &c->pairs) = (const struct pair *)key.p;
+}
+
+static const char *name_in_package(const struct pb_node *type)
+{
+    return type->full_name + strlen(type->file->root->full_name);
+}
+
+static bool types_match(struct comparison *c, const struct pb_node *reader, const struct pb_node *writer)
+{
+    if (pb_types[reader->field->type].family != pb_types[writer->field->type].family ||
+        pb_is_map(reader) != pb_is_map(writer))
+        return false;
+    if (pb_is_map(reader))
+        return types_match(c, reader->type->members.v[0], writer->type->members.v[0]) &&
+               types_match(c, reader->type->members.v[1], writer->type->members.v[1]);
+    if (!pb_is_message(reader))
+        return true;
+    if (strcmp(name_in_package(reader->type), name_in_package(writer->type)) != 0)
+        return false;
+    compare_later(c, reader->type, writer->type);
+    return true;
+}
+
+static void compare_fields(struct comparison *c, const struct pb_node *reader, const struct pb_node *writer)
+{
+    const enum pb_label read = pb_written_label(reader), written = pb_written_label(writer);
+    struct schema_work *w = c->work;
+
+    if (!types_match(c, reader, writer))
+        c->ok = pb_fail(w, reader, "(field %d) is %s for the reader, but %s for the writer", reader->number,
+                        pb_type_text(w, reader), pb_type_text(w, writer));
+    else if (pb_is_numeric(reader) && read && written && read != written)
+        c->ok = pb_fail(w, reader, "(field %d) is %s for the reader, but %s for the writer", reader->number,
+                        pb_labels[read], pb_labels[written]);
+}
+
+static void check_readers_oneof(struct comparison *c, const struct pb_node *oneof,
+                                const struct pb_node *writer)
+{
+    const struct pb_node *first = NULL;
+
+    for (int i = 0; i < oneof->members.n; i++) {
+        const struct pb_node *field = pb_member(c->work, writer, oneof->members.v[i]->number);
+
+        if (field && first && (!field->oneof || field->oneof != first->oneof)) {
+            c->ok =
+                pb_fail(c->work, oneof, "is a oneof for the reader, but the writer can set both %s and %s",
+                        first->name, field->name);
+            return;
+        }
+        first = first ?: field;
+    }
+}
+
+static void check_writers_oneof(struct comparison *c, const struct pb_node *oneof,
+                                const struct pb_node *reader, const struct pb_node *namesake)
+{
+    const struct pb_node *missing = NULL;
+    bool is_kept = namesake && namesake->members.n > 0;
+
+    for (int i = 0; i < oneof->members.n; i++) {
+        if (pb_member(c->work, reader, oneof->members.v[i]->number))
+            is_kept = true;
+        else
+            missing = oneof->members.v[i];
+    }
+    if (missing && is_kept)
+        c->ok =
+            pb_fail(c->work, missing, "(field %d) is in the oneof %s of the writer, but the reader lacks it",
+                    missing->number, oneof->name);
+}
+
+static const struct pb_node *find_namesake(struct schema_work *w, const struct pb_node *scope,
+                                           const struct pb_node *n)
+{
+    const struct pb_node *found =
+        w->exceeded ? NULL
+                    : pb_index_find(w, &scope->file->symbols,
+                                    arena_printf(w->arena, "%s.%s", scope->full_name, n->name), BY_NAME);
+
+    return found && found->kind == n->kind ? found : NULL;
+}
+
+static void compare_scopes(struct comparison *c, const struct pb_node *reader, const struct pb_node *writer)
+{
+    struct schema_work *w = c->work;
+
+    schema_step(w, reader->others.n + writer->others.n);
+    for (int i = 0; i < reader->members.n; i++) {
+        const struct pb_node *field = reader->members.v[i], *written = pb_member(w, writer, field->number);
+
+        if (written)
+            compare_fields(c, field, written);
+        else if (field->field->label == PB_REQUIRED)
+            c->ok = pb_fail(w, field, "(field %d) is required for the reader, but the writer lacks it",
+                            field->number);
+    }
+    for (int i = 0; i < writer->members.n; i++) {
+        const struct pb_node *field = writer->members.v[i];
+
+        if (!pb_member(w, reader, field->number) && field->field->label == PB_REQUIRED)
+            c->ok = pb_fail(w, field, "(field %d) is required for the writer, but the reader lacks it",
+                            field->number);
+    }
+    for (int i = 0; i < reader->others.n; i++)
+        if (reader->others.v[i]->kind == NODE_ONEOF)
+            check_readers_oneof(c, reader->others.v[i], writer);
+    for (int i = 0; i < writer->others.n; i++)
+        if (writer->others.v[i]->kind == NODE_ONEOF)
+            check_writers_oneof(c, writer->others.v[i], reader,
+                                find_namesake(w, reader, writer->others.v[i]));
+    for (int i = 0; i < writer->messages.n; i++) {
+        const struct pb_node *message = writer->messages.v[i], *read = find_namesake(w, reader, message);
+
+        if (message->owner || message->form == FORM_MAP_ENTRY) /* it was compared with its field */
+            continue;
+        if (read)
+            compare_later(c, read, message);
+        else
+            c->ok = pb_fail(w, message, "is a message of the writer, but the reader lacks it");
+    }
+}
+
+bool pb_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer)
+{
+    const struct pb_file *read = (const struct pb_file *)reader, *written = (const struct pb_file *)writer;
+    struct comparison c = {.work = w, .ok = true};
+
+    if (strcmp(read->descriptor->package, written->descriptor->package) != 0)
+        c.ok = schema_fail(w, "the package is \"%s\" for the reader, but \"%s\" for the writer",
+                           read->descriptor->package, written->descriptor->package);
+    map_init(&c.seen, w->arena->heap, w->seed);
+    compare_later(&c, read->root, written->root);
+    for (int i = 0; i < c.pairs.n && !w->exceeded && (c.ok || w->problems.n < SCHEMA_PROBLEMS_MAX); i++)
+        compare_scopes(&c, c.pairs.v[i]->reader, c.pairs.v[i]->writer);
+    map_drop(&c.seen);
+    return c.ok && !w->exceeded;
+}

@@ -1,0 +1,259 @@
+/* Records as JSON: proto3's mapping, with the fields' own names. */
+#include "base/crypto.h"
+#include "base/time.h"
+#include "base/utf8.h"
+#include "proto/varint.h"
+#include "schema/protobuf/passes.h"
+#include "schema/protobuf/tokens.h"
+#include "schema/protobuf/wire.h"
+#include "schema/values.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { BYTES_PER_STEP = 4, FIRST_TAG = 8 };
+
+struct decoder {
+    struct schema_work *work;
+    const struct pb_file *file;
+    struct bytes *out;
+    size_t paid; /* bytes of `out` */
+};
+
+static bool add_message(struct decoder *d, const struct pb_node *type, struct slice bytes);
+
+/* Also pays for all that was added before. */
+static bool add(struct decoder *d, const char *text)
+{
+    const size_t unpaid = d->out->len - d->paid;
+
+    d->paid = d->out->len;
+    bytes_add(d->out, text, strlen(text));
+    return schema_step(d->work, 1 + (int64_t)unpaid / BYTES_PER_STEP);
+}
+
+static bool add_integer(struct decoder *d, struct pb_value v, bool is_quoted)
+{
+    const char *quote = is_quoted ? "\"" : "";
+
+    if (v.field->field->type == PB_BOOL)
+        bytes_printf(d->out, "%s%s", quote, v.number ? "true" : "false");
+    else
+        bytes_printf(d->out, pb_types[v.field->field->type].is_signed ? "%s%" PRId64 : "%s%" PRIu64, quote,
+                     v.number);
+    return add(d, quote);
+}
+
+static bool add_value(struct decoder *d, struct pb_value v)
+{
+    const enum pb_type type = v.field->field->type;
+    const struct pb_node *constant;
+
+    switch (type) {
+    case PB_MESSAGE:
+    case PB_GROUP:
+        return add_message(d, v.field->type, pb_bytes(v));
+    case PB_STRING:
+        json_quote(d->out, pb_bytes(v));
+        return utf8_ok(pb_bytes(v)) || pb_fail(d->work, v.field, "isn't valid UTF-8");
+    case PB_BYTES:
+        add(d, "\"");
+        base64_add(d->out, pb_bytes(v));
+        return add(d, "\"");
+    case PB_FLOAT:
+    case PB_DOUBLE:
+        value_add_real(d->out, pb_real(v.number, type), type == PB_FLOAT ? REAL_FLOAT : REAL_DOUBLE);
+        return schema_step(d->work, VALUE_REAL_STEPS);
+    case PB_ENUM:
+        constant = pb_member(d->work, v.field->type, (int32_t)v.number);
+        if (!constant)
+            return add_integer(d, v, false);
+        if (v.field->type->form == FORM_NULL && v.number == 0)
+            return add(d, "null");
+        json_quote(d->out, SLICE(constant->name));
+        return true;
+    default:
+        return add_integer(d, v, pb_types[type].bits == 64);
+    }
+}
+
+static bool add_entry(struct decoder *d, struct pb_value entry)
+{
+    const struct pb_node *type = entry.field->type;
+    struct pb_values pair;
+
+    if (!pb_read(d->work, d->file, type, pb_bytes(entry), &pair))
+        return false;
+    const struct pb_value key = pb_value_of(&pair, type->members.v[0]);
+
+    return (pb_is_numeric(key.field) ? add_integer(d, key, true) : add_value(d, key)) && add(d, ":") &&
+           add_value(d, pb_value_of(&pair, type->members.v[1]));
+}
+
+static bool add_field(struct decoder *d, const struct pb_node *field, const struct pb_value *values, int n)
+{
+    const bool is_map = pb_is_map(field);
+
+    if (!pb_is_repeated(field))
+        return add_value(d, n > 0 ? values[0] : (struct pb_value){.field = field});
+    if (!schema_enter(d->work))
+        return false;
+    bool ok = add(d, is_map ? "{" : "[");
+
+    for (int i = 0; i < n && ok; i++)
+        ok = (i == 0 || add(d, ",")) && (is_map ? add_entry(d, values[i]) : add_value(d, values[i]));
+    schema_leave(d->work);
+    return ok && add(d, is_map ? "}" : "]");
+}
+
+static bool add_members(struct decoder *d, const struct pb_node *type, const struct pb_values *values,
+                        const char *separator)
+{
+    int n_required = 0;
+
+    for (int at = 0, end; at < values->n; at = end, separator = ",") {
+        const struct pb_node *field = values->v[at].field;
+
+        end = pb_run_end(values, at);
+        n_required += field->field->label == PB_REQUIRED;
+        bytes_printf(d->out, field->extendee ? "%s\"[%s]\"" : "%s\"%s\"", separator,
+                     field->extendee ? field->full_name + 1 : field->name);
+        if (!add(d, ":") || !add_field(d, field, values->v + at, end - at))
+            return false;
+    }
+    return n_required == type->n_required || pb_fail(d->work, type, "lacks a required field");
+}
+
+/* ---- well-known types ---- */
+
+static bool add_duration(struct bytes *out, int64_t seconds, int32_t nanos)
+{
+    int digits = 9;
+
+    if (seconds < -PB_DURATION_MAX_S || seconds > PB_DURATION_MAX_S || labs(nanos) >= NS_PER_S ||
+        (seconds < 0 && nanos > 0) || (seconds > 0 && nanos < 0))
+        return false;
+    for (; digits > 0 && nanos % 1000 == 0; digits -= 3)
+        nanos /= 1000;
+    bytes_printf(out, "\"%s%ld%s%.*ds\"", seconds < 0 || nanos < 0 ? "-" : "", labs(seconds),
+                 digits ? "." : "", digits, abs(nanos));
+    return true;
+}
+
+static bool add_time(struct decoder *d, const struct pb_node *type, const struct pb_values *values)
+{
+    const struct value_time t = {(int64_t)pb_value_of(values, type->members.v[0]).number,
+                                 (int32_t)pb_value_of(values, type->members.v[1]).number};
+    const bool ok = type->form == FORM_DURATION
+                        ? add_duration(d->out, t.seconds, t.nanos)
+                        : t.nanos >= 0 && t.nanos < NS_PER_S && value_add_time(d->out, t, TIME_UTC);
+
+    return ok ? schema_step(d->work, VALUE_TIME_STEPS) : pb_fail(d->work, type, "is out of range");
+}
+
+static bool add_field_mask(struct decoder *d, const struct pb_values *paths)
+{
+    add(d, "\"");
+    for (int i = 0; i < paths->n; i++) {
+        const char *path = arena_str(d->work->arena, pb_bytes(paths->v[i]));
+        bool ok = strspn(path, "abcdefghijklmnopqrstuvwxyz0123456789_.*") == paths->v[i].len;
+
+        for (const char *c = path; *c && ok; c++)
+            ok = *c != '_' || c[1] >= 'a';
+        if (!ok || !add(d, i > 0 ? "," : "") || !add(d, pb_camel_case(d->work, path)))
+            return pb_fail(d->work, paths->v[i].field, "has a path that can't be written in camel case");
+    }
+    return add(d, "\"");
+}
+
+/* The content of a type that the schema doesn't import is shown in base64, as "@value". */
+static bool add_any(struct decoder *d, const struct pb_node *any, const struct pb_values *values)
+{
+    const struct pb_value url = pb_value_of(values, any->members.v[0]),
+                          content = pb_value_of(values, any->members.v[1]);
+    const struct pb_node *type = pb_find_global(d->work, d->file, pb_bytes(url), NODE_MESSAGE);
+    struct pb_values members;
+
+    if (url.len == 0 && content.len == 0)
+        return true;
+    if (!add(d, "\"@type\":") || !add_value(d, url))
+        return false;
+    if (!type)
+        return add(d, ",\"@value\":") && add_value(d, content);
+    if (type->form != FORM_PLAIN)
+        return add(d, ",\"value\":") && add_message(d, type, pb_bytes(content));
+    return pb_read(d->work, d->file, type, pb_bytes(content), &members) &&
+           add_members(d, type, &members, ",");
+}
+
+static bool add_form(struct decoder *d, const struct pb_node *type, const struct pb_values *values)
+{
+    switch (type->form) {
+    case FORM_ONLY_FIELD:
+        return add_field(d, type->members.v[0], values->v, values->n);
+    case FORM_TIMESTAMP:
+    case FORM_DURATION:
+        return add_time(d, type, values);
+    case FORM_FIELD_MASK:
+        return add_field_mask(d, values);
+    case FORM_VALUE:
+        if (values->n == 0 || values->v->field->field->type == PB_ENUM)
+            return add(d, "null");
+        return add_value(d, values->v[0]);
+    case FORM_ANY:
+        return add(d, "{") && add_any(d, type, values) && add(d, "}");
+    default:
+        return add(d, "{") && add_members(d, type, values, "") && add(d, "}");
+    }
+}
+
+static bool add_message(struct decoder *d, const struct pb_node *type, struct slice bytes)
+{
+    struct pb_values values;
+
+    if (!schema_enter(d->work))
+        return false;
+    const bool ok = pb_read(d->work, d->file, type, bytes, &values) && add_form(d, type, &values);
+
+    schema_leave(d->work);
+    return ok;
+}
+
+/* ---- the payload ---- */
+
+/* Takes the count and the indexes. The count 0 stands for the first message. NULL: they name no message. */
+static const struct pb_node *take_indexes(const struct pb_node *n, struct slice *payload)
+{
+    const uint8_t *at = payload->p, *end = at + payload->len;
+    int32_t count, index = 0;
+
+    if (!varint_read_i32(&at, end, &count) || count < 0)
+        return NULL;
+    do {
+        if ((count > 0 && !varint_read_i32(&at, end, &index)) || index < 0 || index >= n->messages.n)
+            return NULL;
+        n = n->messages.v[index];
+    } while (--count > 0);
+    *payload = slice_of(at, (size_t)(end - at));
+    return n;
+}
+
+/* kafkajs writes no indexes. A count of up to three is no valid tag, so only a schema with four levels of messages leaves any doubt.
+ * There the indexes are tried first. */
+bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
+{
+    const size_t len_before = out->len;
+    const int n_problems = w->problems.n;
+    struct decoder d = {w, (const struct pb_file *)s, out, len_before};
+    struct slice rest = payload;
+    const struct pb_node *root = d.file->root, *type = payload.len > 0 ? take_indexes(root, &rest) : NULL;
+
+    if (root->messages.n == 0)
+        return schema_fail(w, "the schema has no message");
+    if (type && add_message(&d, type, rest))
+        return add(&d, "");
+    if (payload.len > 0 && payload.p[0] < FIRST_TAG)
+        return !type && schema_fail(w, "the record's message indexes name no message of the schema");
+    d.paid = out->len = len_before;
+    w->problems.n = n_problems;
+    return add_message(&d, root->messages.v[0], payload) && add(&d, "");
+}

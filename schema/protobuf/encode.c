@@ -1,0 +1,349 @@
+/* JSON as records. Fields are written by number and without needless zeros, as by protobuf's libraries, so that equal keys get equal bytes. */
+#include "base/crypto.h"
+#include "base/time.h"
+#include "proto/varint.h"
+#include "schema/protobuf/passes.h"
+#include "schema/protobuf/tokens.h"
+#include "schema/protobuf/wire.h"
+#include "schema/values.h"
+#include <ctype.h>
+#include <stdlib.h>
+
+struct encoder {
+    struct schema_work *work;
+    const struct pb_file *file;
+    struct bytes *out;
+};
+
+struct member {
+    const struct pb_node *field;
+    const struct doc *value;
+};
+
+/* `user` is what a problem names: the field, if there is one. */
+static bool put_message(struct encoder *e, const struct pb_node *user, const struct pb_node *type,
+                        const struct doc *d);
+
+/* ---- scalars ---- */
+
+/* Also reads 1.0 and 1e3. */
+static bool read_integer(struct schema_work *w, const struct doc *d, enum pb_type type, uint64_t *out)
+{
+    struct value_decimal decimal;
+
+    if (pb_integer_read((const char *)d->text.p, 10, type, out))
+        return true;
+    if (!value_read_decimal(w, d, &(int32_t){0}, &decimal) || decimal.unscaled.len > sizeof(*out) + 1)
+        return false;
+    const struct pb_type_info *t = &pb_types[type];
+    const __int128 limit = (__int128)1 << (t->bits - t->is_signed);
+    __int128 value = (int8_t)decimal.unscaled.p[0];
+
+    for (size_t i = 1; i < decimal.unscaled.len; i++)
+        value = value * 256 + decimal.unscaled.p[i];
+    *out = (uint64_t)value;
+    return value < limit && value >= (t->is_signed ? -limit : 0);
+}
+
+static bool read_real(struct schema_work *w, const struct doc *d, enum pb_type type, uint64_t *out)
+{
+    const int n_problems = w->problems.n;
+    double real;
+
+    if (d->kind == DOC_STRING && isdigit(d->text.p[d->text.p[0] == '-']))
+        d = doc_parse(w, d->text);
+    w->problems.n = n_problems;
+    if (!d || !value_read_real(d, type == PB_FLOAT ? REAL_FLOAT : REAL_DOUBLE, &real))
+        return false;
+    *out = pb_real_bits(real, type);
+    return true;
+}
+
+static bool read_number(struct schema_work *w, const struct pb_node *field, const struct doc *d,
+                        uint64_t *out)
+{
+    const enum pb_type type = field->field->type;
+
+    *out = d->kind == DOC_TRUE;
+    if (type == PB_BOOL)
+        return d->kind == DOC_TRUE || d->kind == DOC_FALSE;
+    if (d->kind != DOC_NUMBER && d->kind != DOC_STRING)
+        return d->kind == DOC_NULL && type == PB_ENUM && field->type->form == FORM_NULL;
+    if (memchr(d->text.p, 0, d->text.len))
+        return false;
+    if (type == PB_ENUM)
+        return pb_literal_read(w, field, (const char *)d->text.p, out);
+    return pb_types[type].bits > 0 ? read_integer(w, d, type, out) : read_real(w, d, type, out);
+}
+
+static bool put_value(struct encoder *e, const struct pb_node *field, const struct doc *d)
+{
+    struct schema_work *w = e->work;
+    const bool keeps_zero =
+        pb_has_presence(field) || pb_is_repeated(field) || field->parent->form == FORM_MAP_ENTRY;
+    struct slice bytes = doc_string(d);
+    uint64_t number;
+
+    if (pb_is_message(field)) {
+        const size_t opened = pb_open(e->out, field);
+
+        return put_message(e, field, field->type, d) && pb_close(w, e->out, field, opened);
+    }
+    if (pb_is_numeric(field)) {
+        if (!read_number(w, field, d, &number))
+            return pb_fail(w, field, "needs a value of the type %s", pb_type_text(w, field));
+        if (field->is_packed)
+            pb_put_packed(e->out, field, number);
+        else if (number != 0 || keeps_zero)
+            pb_put_number(e->out, field, number);
+    } else {
+        if (bytes.p && field->field->type == PB_BYTES)
+            bytes = base64_read(w->arena, bytes);
+        if (!bytes.p)
+            return pb_fail(w, field, "needs a string%s", field->field->type == PB_BYTES ? " in base64" : "");
+        if (bytes.len > 0 || keeps_zero)
+            pb_put_bytes(e->out, field, bytes);
+    }
+    return schema_step(w, 2);
+}
+
+/* ---- fields ---- */
+
+static bool put_entry(struct encoder *e, const struct pb_node *field, const struct doc *member)
+{
+    struct pb_node *const *pair = field->type->members.v;
+    const size_t opened = pb_open(e->out, field);
+    struct doc key = {.kind = DOC_STRING, .text = member->name};
+
+    if (pair[0]->field->type == PB_BOOL)
+        key.kind = slice_is(key.text, "true")    ? DOC_TRUE
+                   : slice_is(key.text, "false") ? DOC_FALSE
+                                                 : DOC_STRING;
+    return put_value(e, pair[0], &key) && put_value(e, pair[1], member) &&
+           pb_close(e->work, e->out, field, opened);
+}
+
+static bool put_field(struct encoder *e, const struct pb_node *field, const struct doc *d)
+{
+    const bool is_map = pb_is_map(field), is_packed = field->is_packed && d->n > 0;
+
+    if (!pb_is_repeated(field))
+        return put_value(e, field, d);
+    if (d->kind != (is_map ? DOC_OBJECT : DOC_ARRAY))
+        return pb_fail(e->work, field, "needs an %s", is_map ? "object" : "array");
+    const size_t opened = is_packed ? pb_open(e->out, field) : 0;
+
+    for (int i = 0; i < d->n; i++)
+        if (!(is_map ? put_entry(e, field, d->by_name[i]) : put_value(e, field, &d->v[i])))
+            return false;
+    return !is_packed || pb_close(e->work, e->out, field, opened);
+}
+
+static const struct pb_node *find_field(struct encoder *e, const struct pb_node *type, struct slice name)
+{
+    const struct pb_node *field = NULL;
+
+    for (int by = BY_NAME; by <= BY_JSON_NAME && !field && name.p[0]; by++)
+        field = pb_index_find(e->work, &type->index, (const char *)name.p, by);
+    if (field || name.p[0] != '[' || name.p[name.len - 1] != ']')
+        return field;
+    field = pb_find_global(e->work, e->file, slice_of(name.p + 1, name.len - 2), NODE_EXTENSION);
+    return pb_extends(e->work, e->file, field, type) ? field : NULL;
+}
+
+/* A null means that the field is absent, unless its type has a null. */
+static bool is_present(const struct pb_node *field, const struct doc *d)
+{
+    return d &&
+           (d->kind != DOC_NULL || (field->type && !pb_is_repeated(field) &&
+                                    (field->type->form == FORM_VALUE || field->type->form == FORM_NULL)));
+}
+
+static int compare_members(const void *a, const void *b)
+{
+    return ((const struct member *)a)->field->number - ((const struct member *)b)->field->number;
+}
+
+static bool check_required(struct schema_work *w, const struct pb_node *type, const struct member *members,
+                           size_t n)
+{
+    for (int i = 0; type->n_required > 0 && i < type->members.n && schema_step(w, 1); i++) {
+        const struct member key = {.field = type->members.v[i]};
+
+        if (key.field->field->label == PB_REQUIRED &&
+            !bsearch(&key, members, n, sizeof(key), compare_members))
+            return pb_fail(w, key.field, "is required");
+    }
+    return !w->exceeded;
+}
+
+static bool put_members(struct encoder *e, const struct pb_node *type, const struct doc *d,
+                        const struct doc *except)
+{
+    struct schema_work *w = e->work;
+    struct member *members = arena_alloc(w->arena, (size_t)d->n * sizeof(*members));
+    uint8_t *oneof_counts = arena_alloc(w->arena, type->message->n_oneofs);
+    size_t n = 0;
+
+    for (int i = 0; i < d->n; i++) {
+        if (&d->v[i] == except)
+            continue;
+        const struct pb_node *field = find_field(e, type, d->v[i].name);
+
+        if (!field)
+            return pb_fail(w, type, "has no field \"%s\"", (const char *)d->v[i].name.p);
+        if (is_present(field, &d->v[i]))
+            members[n++] = (struct member){field, &d->v[i]};
+    }
+    qsort(members, n, sizeof(*members), compare_members);
+    for (size_t i = 0; i < n; i++) {
+        const struct pb_node *field = members[i].field;
+
+        if (i > 0 && members[i - 1].field == field)
+            return pb_fail(w, field, "is given twice");
+        if (field->oneof && ++oneof_counts[field->field->oneof_index] > 1)
+            return pb_fail(w, field->oneof, "is a oneof, so only one of its fields can be given");
+        if (!put_field(e, field, members[i].value))
+            return false;
+    }
+    return check_required(w, type, members, n);
+}
+
+/* ---- well-known types ---- */
+
+static bool read_duration(struct slice text, struct value_time *out)
+{
+    struct slice whole;
+    int32_t unit = slice_starts_with(text, "-") ? -NS_PER_S : NS_PER_S;
+
+    if (text.len < 2 || text.p[--text.len] != 's' || !slice_cut(&text, '.', &whole) || text.len > 9)
+        return false;
+    for (size_t i = 0; i < text.len; i++) {
+        if (!isdigit(text.p[i]))
+            return false;
+        unit /= 10;
+        out->nanos += (text.p[i] - '0') * unit;
+    }
+    return slice_int(whole, -PB_DURATION_MAX_S, PB_DURATION_MAX_S, &out->seconds);
+}
+
+static bool put_time(struct encoder *e, const struct pb_node *type, const struct doc *d)
+{
+    struct value_time t = {0};
+
+    if (!(type->form == FORM_DURATION ? read_duration(doc_string(d), &t) : value_read_time(d, TIME_UTC, &t)))
+        return false;
+    if (t.seconds != 0)
+        pb_put_number(e->out, type->members.v[0], (uint64_t)t.seconds);
+    if (t.nanos != 0)
+        pb_put_number(e->out, type->members.v[1], (uint64_t)t.nanos);
+    return true;
+}
+
+static bool put_field_mask(struct encoder *e, const struct pb_node *field, struct slice text)
+{
+    for (struct slice rest = text, path; text.len > 0 && slice_cut(&rest, ',', &path);) {
+        const size_t opened = pb_open(e->out, field);
+
+        for (size_t i = 0; i < path.len; i++) {
+            const uint8_t c = path.p[i];
+
+            if (c > 'z' || (!isalnum(c) && c != '.' && c != '*'))
+                return false;
+            if (isupper(c))
+                bytes_add(e->out, "_", 1);
+            *bytes_more(e->out, 1) = isupper(c) ? c - 'A' + 'a' : c;
+        }
+        if (!pb_close(e->work, e->out, field, opened))
+            return false;
+    }
+    return text.p;
+}
+
+static bool put_any(struct encoder *e, const struct pb_node *user, const struct pb_node *any,
+                    const struct doc *d)
+{
+    const struct doc *url = doc_get(d, "@type");
+    const struct pb_node *content = any->members.v[1];
+
+    if (!doc_is(url, DOC_STRING))
+        return d->n == 0 || pb_fail(e->work, user, "needs a \"@type\"");
+    const struct pb_node *type = pb_find_global(e->work, e->file, url->text, NODE_MESSAGE);
+    const struct doc *value = d->n == 2 ? doc_get(d, type ? "value" : "@value") : NULL;
+
+    pb_put_bytes(e->out, any->members.v[0], url->text);
+    if (!type)
+        return value ? put_value(e, content, value)
+                     : pb_fail(e->work, user, "has a \"@type\" that the schema doesn't import");
+    if (type->form != FORM_PLAIN && !value)
+        return pb_fail(e->work, user, "needs just a \"value\" beside its \"@type\"");
+    const size_t opened = pb_open(e->out, content);
+
+    return (type->form == FORM_PLAIN ? put_members(e, type, d, url) : put_message(e, user, type, value)) &&
+           pb_close(e->work, e->out, content, opened);
+}
+
+static bool put_form(struct encoder *e, const struct pb_node *user, const struct pb_node *type,
+                     const struct doc *d)
+{
+    static const int VALUE_MEMBERS[] = {[DOC_NULL] = 0, [DOC_NUMBER] = 1, [DOC_STRING] = 2, [DOC_FALSE] = 3,
+                                        [DOC_TRUE] = 3, [DOC_OBJECT] = 4, [DOC_ARRAY] = 5};
+
+    switch (type->form) {
+    case FORM_ONLY_FIELD:
+        return put_field(e, type->members.v[0], d) || pb_fail(e->work, user, "needs a %s", type->name);
+    case FORM_VALUE:
+        return put_field(e, type->members.v[VALUE_MEMBERS[d->kind]], d);
+    case FORM_TIMESTAMP:
+        return put_time(e, type, d) ||
+               pb_fail(e->work, user, "needs a time such as \"2024-02-29T13:05:00Z\"");
+    case FORM_DURATION:
+        return put_time(e, type, d) || pb_fail(e->work, user, "needs a duration such as \"1.5s\"");
+    case FORM_FIELD_MASK:
+        return put_field_mask(e, type->members.v[0], doc_string(d)) ||
+               pb_fail(e->work, user, "needs paths such as \"id,user.firstName\"");
+    default:
+        if (d->kind != DOC_OBJECT)
+            return pb_fail(e->work, user, "needs an object");
+        return type->form == FORM_ANY ? put_any(e, user, type, d) : put_members(e, type, d, NULL);
+    }
+}
+
+static bool put_message(struct encoder *e, const struct pb_node *user, const struct pb_node *type,
+                        const struct doc *d)
+{
+    if (!schema_enter(e->work))
+        return false;
+    const bool ok = put_form(e, user, type, d);
+
+    schema_leave(e->work);
+    return ok;
+}
+
+/* ---- the payload ---- */
+
+static void put_indexes(struct bytes *out, const struct pb_node *n, int count)
+{
+    if (n->parent)
+        put_indexes(out, n->parent, count + 1);
+    pb_put_varint(out, zigzag(n->parent ? n->number : count));
+}
+
+bool pb_encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
+               struct bytes *out)
+{
+    struct encoder e = {w, (const struct pb_file *)s, out};
+    const struct pb_node *root = e.file->root;
+
+    if (root->messages.n == 0)
+        return schema_fail(w, "the schema has no message");
+    const char *name = message.p ? arena_str(w->arena, message) : root->messages.v[0]->full_name;
+    const struct pb_node *type = pb_resolve(w, root, name, true);
+
+    if (!type || type->kind != NODE_MESSAGE || type->file != e.file)
+        return schema_fail(w, "the schema has no message %s", name);
+    const struct doc *d = doc_parse(w, json);
+
+    put_indexes(out, type == root->messages.v[0] ? root : type, 0);
+    return d && put_message(&e, type, type, d);
+}

@@ -1,0 +1,25 @@
+/* The passes over a file, which format.c puts together. Each lies in the file of its name.
+ * Errors: NULL or false, with a problem or an exceeded limit in the work. */
+#pragma once
+#include "schema/protobuf/model.h"
+
+/* ---- making a file, in this order ---- */
+
+/* Names of types stay as they are written. `options` hold text, one option in each line, as pb_take_option() writes it. */
+PbFile *pb_parse(struct schema_work *w, struct slice text);
+/* Makes the nodes, and resolves names and defaults. The descriptor may be hostile. The lists of files must be complete. */
+bool pb_link(struct schema_work *w, struct pb_file *file);
+/* Replaces the text in a node's options by their encoding. `standard` is standard_options.proto. */
+bool pb_options_encode(struct schema_work *w, const struct pb_file *standard, struct pb_node *node);
+/* Applies the rules of the language, and finds maps, groups, packed fields and well-known types. */
+bool pb_check(struct schema_work *w, struct pb_file *file);
+/* Fills option_texts. */
+bool pb_options_describe(struct schema_work *w, const struct pb_file *standard, struct pb_node *node);
+
+/* ---- using it ---- */
+
+bool pb_print(struct schema_work *w, const struct pb_file *file, bool is_sorted, struct bytes *out);
+bool pb_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer);
+bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out);
+bool pb_encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
+               struct bytes *out);

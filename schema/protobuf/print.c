@@ -1,0 +1,307 @@
+/* The canonical text. It is a schema's identity, so no byte of it may change.
+ * Records name their message by its index, so messages keep their places in both styles. */
+#include "schema/protobuf/passes.h"
+#include "schema/protobuf/tokens.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct printer {
+    struct schema_work *work;
+    struct bytes *out;
+    size_t len_max;
+    bool is_sorted;
+    int depth;
+};
+
+#define PUT(p, ...)                (has_room(p) ? bytes_printf((p)->out, __VA_ARGS__) : (void)0)
+#define BEGIN_LINE(p, format, ...) PUT(p, "%*s" format, 2 * (p)->depth, "", ##__VA_ARGS__)
+
+static void print_block(struct printer *p, const struct pb_node *n);
+
+static bool has_room(struct printer *p)
+{
+    return p->out->len <= p->len_max && schema_step(p->work, 3);
+}
+
+static const char *escape(struct printer *p, const char *text)
+{
+    return pb_escape(p->work, SLICE(text), PB_STRING);
+}
+
+/* ---- order ---- */
+
+static int compare_numbers(const void *left, const void *right)
+{
+    const struct pb_node *a = *(struct pb_node *const *)left, *b = *(struct pb_node *const *)right;
+
+    return a->number == b->number ? a->order - b->order : a->number < b->number ? -1 : 1;
+}
+
+static int compare_ranges(const void *left, const void *right)
+{
+    const PbRange *a = *(PbRange *const *)left, *b = *(PbRange *const *)right;
+
+    return a->start == b->start ? (a->end > b->end) - (a->end < b->end) : a->start < b->start ? -1 : 1;
+}
+
+static int compare_texts(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Returns an array of pointers in the order of the style. */
+static void *in_order(struct printer *p, void *pointers, size_t n, int (*compare)(const void *, const void *))
+{
+    if (p->is_sorted && n > 1) {
+        pointers = memcpy(arena_alloc(p->work->arena, n * sizeof(void *)), pointers, n * sizeof(void *));
+        qsort(pointers, n, sizeof(void *), compare);
+    }
+    return pointers;
+}
+
+static struct pb_nodes select_nodes(struct printer *p, const struct pb_nodes *from, enum pb_kind kind)
+{
+    struct pb_nodes list = {0};
+    bool has_group = false; /* it is a message, and so can't move */
+
+    for (int i = 0; i < from->n; i++) {
+        if (from->v[i]->kind == kind) {
+            *vector_add(p->work->arena, &list) = from->v[i];
+            has_group |= from->v[i]->type && from->v[i]->field->type == PB_GROUP;
+        }
+    }
+    if (!has_group)
+        list.v = in_order(p, list.v, (size_t)list.n, compare_numbers);
+    return list;
+}
+
+/* ---- parts of declarations ---- */
+
+static void print_options(struct printer *p, const struct pb_node *n)
+{
+    for (int i = 0; i < n->option_texts.n; i++)
+        BEGIN_LINE(p, "option %s;\n", n->option_texts.v[i]);
+}
+
+static void print_brackets(struct printer *p, const struct pb_node *n, const PbField *f)
+{
+    int count = 0;
+
+    if (f && f->has_default_value) {
+        const struct slice value = slice_of(f->default_value.data, f->default_value.len);
+        const char *text =
+            f->type == PB_STRING ? pb_escape(p->work, value, PB_STRING) : (const char *)value.p;
+
+        PUT(p, pb_is_numeric(n) ? " [default = %s" : " [default = \"%s\"", text);
+        count++;
+    }
+    if (f && strcmp(f->json_name, pb_camel_case(p->work, f->name)) != 0)
+        PUT(p, "%sjson_name = \"%s\"", count++ ? ", " : " [", escape(p, f->json_name));
+    for (int i = 0; i < n->option_texts.n; i++)
+        PUT(p, "%s%s", count++ ? ", " : " [", n->option_texts.v[i]);
+    if (count > 0)
+        PUT(p, "]");
+}
+
+static void print_range(struct printer *p, const char *word, const PbRange *r, enum pb_kind kind)
+{
+    const int64_t last = (int64_t)r->end - (kind == NODE_MESSAGE);
+
+    BEGIN_LINE(p, "%s %d", word, r->start);
+    if (last == (kind == NODE_MESSAGE ? PB_NUMBER_MAX : INT32_MAX))
+        PUT(p, " to max");
+    else if (last != r->start)
+        PUT(p, " to %" PRId64, last);
+}
+
+static void print_reserved(struct printer *p, enum pb_kind kind, PbRange **ranges, size_t n_ranges,
+                           char **names, size_t n_names)
+{
+    ranges = in_order(p, ranges, n_ranges, compare_ranges);
+    names = in_order(p, names, n_names, compare_texts);
+    for (size_t i = 0; i < n_ranges; i++) {
+        print_range(p, "reserved", ranges[i], kind);
+        PUT(p, ";\n");
+    }
+    for (size_t i = 0; i < n_names; i++)
+        BEGIN_LINE(p, "reserved \"%s\";\n", escape(p, names[i]));
+}
+
+/* ---- declarations ---- */
+
+static void print_field(struct printer *p, const struct pb_node *n)
+{
+    const enum pb_label label = pb_written_label(n);
+    const bool is_group = n->field->type == PB_GROUP;
+
+    BEGIN_LINE(p, "%s%s%s %s = %d", pb_labels[label], label ? " " : "",
+               is_group ? "group" : pb_type_text(p->work, n), is_group ? n->type->name : n->name, n->number);
+    print_brackets(p, n, n->field);
+    if (is_group)
+        print_block(p, n->type);
+    else
+        PUT(p, ";\n");
+}
+
+static void print_method(struct printer *p, const struct pb_node *n)
+{
+    const PbMethod *m = n->method;
+
+    BEGIN_LINE(p, "rpc %s(%s%s) returns (%s%s)", m->name, m->client_streaming ? "stream " : "", m->input_type,
+               m->server_streaming ? "stream " : "", m->output_type);
+    if (n->option_texts.n > 0)
+        print_block(p, n);
+    else
+        PUT(p, ";\n");
+}
+
+static void print_node(struct printer *p, const struct pb_node *n)
+{
+    static const char *const WORDS[] = {
+        [NODE_MESSAGE] = "message", [NODE_ONEOF] = "oneof", [NODE_ENUM] = "enum", [NODE_SERVICE] = "service"};
+
+    if (p->depth == 0)
+        PUT(p, "\n");
+    if (n->kind == NODE_FIELD) {
+        print_field(p, n);
+    } else if (n->kind == NODE_EXTENSION) {
+        BEGIN_LINE(p, "extend %s {\n", n->extendee->full_name);
+        p->depth++;
+        print_field(p, n);
+        p->depth--;
+        BEGIN_LINE(p, "}\n");
+    } else if (n->kind == NODE_METHOD) {
+        print_method(p, n);
+    } else if (n->kind == NODE_CONSTANT || n->kind == NODE_EXTENSION_RANGE) {
+        if (n->kind == NODE_CONSTANT)
+            BEGIN_LINE(p, "%s = %d", n->name, n->number);
+        else
+            print_range(p, "extensions", n->range, NODE_MESSAGE);
+        print_brackets(p, n, NULL);
+        PUT(p, ";\n");
+    } else {
+        BEGIN_LINE(p, "%s %s", WORDS[n->kind], n->name);
+        print_block(p, n);
+    }
+}
+
+static void print_all(struct printer *p, const struct pb_nodes *from, enum pb_kind kind)
+{
+    const struct pb_nodes list = select_nodes(p, from, kind);
+
+    for (int i = 0; i < list.n; i++)
+        print_node(p, list.v[i]);
+}
+
+/* Fields or extensions that are yet to be printed. A map or a group declares a message, so it waits for a free place among those. */
+struct queue {
+    struct pb_nodes nodes;
+    int next, free_places;
+    bool *is_oneof_done;
+};
+
+static int count_own_types(const struct pb_node *n)
+{
+    int count = n->type && n->type->owner == n;
+
+    for (int i = 0; i < n->members.n; i++)
+        count += count_own_types(n->members.v[i]);
+    return count;
+}
+
+static void print_ready(struct printer *p, struct queue *q)
+{
+    for (; q->next < q->nodes.n; q->next++) {
+        const struct pb_node *field = q->nodes.v[q->next], *n = field->oneof ?: field;
+
+        if (field->oneof && q->is_oneof_done[field->field->oneof_index])
+            continue;
+        if (!schema_step(p->work, n->members.n) || count_own_types(n) > q->free_places)
+            return;
+        q->free_places -= count_own_types(n);
+        print_node(p, n);
+        if (field->oneof)
+            q->is_oneof_done[field->field->oneof_index] = true;
+    }
+}
+
+static void print_scope(struct printer *p, const struct pb_node *n)
+{
+    struct queue fields = {.nodes = select_nodes(p, &n->members, NODE_FIELD),
+                           .is_oneof_done = arena_alloc(p->work->arena, (size_t)n->others.n)};
+    struct queue extensions = {.nodes = select_nodes(p, &n->others, NODE_EXTENSION)};
+
+    print_ready(p, &fields);
+    for (int i = 0; i < n->messages.n; i++) {
+        const struct pb_node *owner = n->messages.v[i]->owner;
+
+        if (owner) {
+            struct queue *q = owner->extendee ? &extensions : &fields;
+
+            q->free_places++;
+            print_ready(p, q);
+        } else {
+            print_node(p, n->messages.v[i]);
+        }
+    }
+    print_all(p, &n->others, NODE_ENUM);
+    print_ready(p, &extensions);
+}
+
+static void print_block(struct printer *p, const struct pb_node *n)
+{
+    PUT(p, " {\n");
+    p->depth++;
+    print_options(p, n);
+    if (n->kind == NODE_MESSAGE) {
+        const PbMessage *m = n->message;
+
+        print_reserved(p, n->kind, m->reserved_ranges, m->n_reserved_ranges, m->reserved_names,
+                       m->n_reserved_names);
+        print_all(p, &n->others, NODE_EXTENSION_RANGE);
+        print_scope(p, n);
+    } else if (n->kind == NODE_ENUM) {
+        const PbEnum *e = n->enumeration;
+
+        print_reserved(p, n->kind, e->reserved_ranges, e->n_reserved_ranges, e->reserved_names,
+                       e->n_reserved_names);
+        print_node(p, n->members.v[0]); /* the default stays first */
+        print_all(p, &(struct pb_nodes){{.v = n->members.v + 1, .n = n->members.n - 1}}, NODE_CONSTANT);
+    } else {
+        print_all(p, &n->members, NODE_FIELD);
+        print_all(p, &n->others, NODE_METHOD);
+    }
+    p->depth--;
+    BEGIN_LINE(p, "}\n");
+}
+
+static void print_imports(struct printer *p, const PbFile *d)
+{
+    const char **lines = arena_alloc(p->work->arena, d->n_imports * sizeof(*lines));
+
+    for (size_t i = 0; i < d->n_weak_imports; i++)
+        lines[d->weak_imports[i]] = "weak ";
+    for (size_t i = 0; i < d->n_public_imports; i++)
+        lines[d->public_imports[i]] = "public ";
+    for (size_t i = 0; i < d->n_imports; i++)
+        lines[i] = arena_printf(p->work->arena, "%s\"%s\"", lines[i] ?: "", escape(p, d->imports[i]));
+    lines = in_order(p, lines, d->n_imports, compare_texts);
+    for (size_t i = 0; i < d->n_imports; i++)
+        PUT(p, "%simport %s;\n", i == 0 ? "\n" : "", lines[i]);
+}
+
+bool pb_print(struct schema_work *w, const struct pb_file *file, bool is_sorted, struct bytes *out)
+{
+    struct printer p = {.work = w, .out = out, .len_max = out->len + SCHEMA_TEXT_MAX, .is_sorted = is_sorted};
+
+    PUT(&p, "syntax = \"proto%d\";\n", file->is_proto3 ? 3 : 2);
+    if (file->root->full_name[0])
+        PUT(&p, "package %s;\n", file->root->full_name + 1);
+    print_imports(&p, file->descriptor);
+    if (file->root->option_texts.n > 0)
+        PUT(&p, "\n");
+    print_options(&p, file->root);
+    print_scope(&p, file->root);
+    print_all(&p, &file->root->others, NODE_SERVICE);
+    return has_room(&p) || schema_fail(w, "its text has more than %d bytes", SCHEMA_TEXT_MAX);
+}

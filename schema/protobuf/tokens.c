@@ -204,7 +204,7 @@ char *pb_take_key(struct pb_lexer *l)
 
 char *pb_take_literal(struct pb_lexer *l)
 {
-    const bool is_negative = pb_accept(l, "-");
+    const bool is_negative = !pb_accept(l, "+") && pb_accept(l, "-"); /* the Go client writes +Inf */
     char *text =
         arena_str(l->work->arena, take(l, l->kind == TOKEN_WORD ? TOKEN_WORD : TOKEN_NUMBER, "a value"));
 

@@ -20,8 +20,8 @@ void pb_expected(struct pb_lexer *l, const char *what);
 bool pb_at(const struct pb_lexer *l, const char *token);
 bool pb_accept(struct pb_lexer *l, const char *token);
 void pb_expect(struct pb_lexer *l, const char *token);
-bool pb_until(struct pb_lexer *l,
-              const char *closer); /* for loops: false once it has taken `closer`, or has failed */
+/* For loops: false once it has taken `closer`, or has failed. */
+bool pb_until(struct pb_lexer *l, const char *closer);
 char *pb_take_word(struct pb_lexer *l);
 char *pb_take_name(struct pb_lexer *l);          /* words with dots */
 char *pb_take_key(struct pb_lexer *l);           /* the name of an extension or a URL, and the ] after it */
@@ -34,13 +34,13 @@ void pb_take_option(struct pb_lexer *l, ProtobufCBinaryData *out);
 void *pb_grow(struct schema_work *w, void *array, size_t n, size_t more, size_t size);
 bool pb_is_word(struct slice text);
 struct slice pb_unescape(struct schema_work *w, struct slice text); /* null: an escape is invalid */
-const char *pb_escape(struct schema_work *w, struct slice text,
-                      enum pb_type type); /* only PB_STRING keeps UTF-8 */
+/* Only PB_STRING keeps UTF-8. */
+const char *pb_escape(struct schema_work *w, struct slice text, enum pb_type type);
 
 /* A number is held in 64 bits: an integer with its sign extended, or the bits of a float or a double. */
 bool pb_integer_read(const char *text, int base, enum pb_type type, uint64_t *out); /* base 0: as in C */
 uint64_t pb_real_bits(double value, enum pb_type type);
 double pb_real(uint64_t bits, enum pb_type type);
 bool pb_literal_read(struct schema_work *w, const struct pb_node *field, const char *text, uint64_t *out);
-const char *pb_literal_text(struct schema_work *w, const struct pb_node *field,
-                            uint64_t number); /* as protoc writes it */
+/* As protoc writes it. */
+const char *pb_literal_text(struct schema_work *w, const struct pb_node *field, uint64_t number);

@@ -37,8 +37,8 @@ static inline struct slice pb_bytes(struct pb_value v)
  * message are merged, and unknown fields and zeros without presence are dropped. The values are sorted by field, and maps by key. */
 bool pb_read(struct schema_work *w, const struct pb_file *file, const struct pb_node *type,
              struct slice bytes, struct pb_values *out);
-struct pb_value pb_value_of(const struct pb_values *values,
-                            const struct pb_node *field); /* or else its zero */
+/* Returns the field's zero if it has no value. */
+struct pb_value pb_value_of(const struct pb_values *values, const struct pb_node *field);
 int pb_run_end(const struct pb_values *values, int at); /* the index after the last value of the same field */
 
 void pb_put_varint(struct bytes *out, uint64_t number);

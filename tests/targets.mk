@@ -87,7 +87,7 @@ FUZZ := $(patsubst tests/fuzz/fuzz_%.c,%,$(wildcard tests/fuzz/fuzz_*.c))
 fuzz-build:
 	@$(BUILD) V=fuzz CC=clang WERROR= $(foreach name,$(FUZZ),build/fuzz/fuzz_$(name) build/fuzz/canary_$(name))
 
-$(B)/schema_probe: $(B)/tests/schemas/probe.o $(LIB)
+$(B)/schema_probe: $(call obj,tests/schemas/probe.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 $(B)/wire_gen: $(call obj,tests/interop/wire/wire_gen.c tests/wire/random.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)

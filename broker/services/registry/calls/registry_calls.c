@@ -15,7 +15,7 @@ static void fail_call(struct registry_call *call, enum registry_status status, c
     end_call(call);
 }
 
-bool registry_is_unavailable(const struct RegistryResponse *out)
+bool registry_gave_no_decision(const struct RegistryResponse *out)
 {
     return out->status == SR_NO_LEADER || out->status == SR_TIMED_OUT;
 }

@@ -22,7 +22,7 @@ struct registry_call {
 };
 
 void registry_call(struct net_loop *net, struct registry_call *call);
-bool registry_is_unavailable(
+bool registry_gave_no_decision(
     const struct RegistryResponse *out); /* no coordinator has decided it, as far as is known */
 
 struct sender *registry_calls_new(struct net_loop *net);

@@ -133,7 +133,7 @@ static void update_or_use_cache(struct exchange *x)
 {
     const struct cached_response *c = find_cached(x);
 
-    if (c && registry_is_unavailable(&x->call.out)) {
+    if (c && registry_gave_no_decision(&x->call.out)) {
         take_cached(x, c);
         return;
     }

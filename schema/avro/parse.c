@@ -15,6 +15,8 @@ struct parser {
     struct map types; /* by full name */
     const struct avro_path *at;
     bool is_stored;
+    struct map unchecked, enclosing; /* records, while defaults are checked */
+    bool default_is_circular;
 };
 
 #define FAIL(p, ...) avro_fail((p)->work, (p)->at, __VA_ARGS__)
@@ -347,32 +349,40 @@ static const struct avro_type *parse_type(struct parser *p, const struct doc *d,
 
 /* ---- defaults ---- */
 
-static bool is_valid_default(struct schema_work *w, const struct avro_type *t, const struct doc *d);
+static bool is_valid_default(struct parser *p, const struct avro_type *t, const struct doc *d);
 
-static bool are_valid_defaults(struct schema_work *w, const struct avro_type *t, const struct doc *d)
+/* A key that is short, however long the name is. */
+static struct slice identity_of(const struct avro_type *record)
+{
+    return slice_of(&record->name, sizeof(record->name));
+}
+
+static bool are_valid_defaults(struct parser *p, const struct avro_type *t, const struct doc *d)
 {
     bool ok = true;
 
-    if (d->kind != (t->kind == AVRO_ARRAY ? DOC_ARRAY : DOC_OBJECT) || !schema_enter(w))
+    if (d->kind != (t->kind == AVRO_ARRAY ? DOC_ARRAY : DOC_OBJECT) || !schema_enter(p->work))
         return false;
+    if (t->kind == AVRO_RECORD && map_get(&p->enclosing, identity_of(t)))
+        p->default_is_circular = true;
     for (int i = 0; ok && t->items && i < d->n; i++)
-        ok = is_valid_default(w, t->items, &d->v[i]);
+        ok = is_valid_default(p, t->items, &d->v[i]);
     for (int i = 0; ok && i < t->members.n; i++) {
         const struct avro_member *m = &t->members.v[i];
         const struct doc *given = doc_get(d, m->name);
 
-        ok = is_valid_default(w, m->type, given ? given : m->field->default_value);
+        ok = is_valid_default(p, m->type, given ? given : m->field->default_value);
     }
-    schema_leave(w);
+    schema_leave(p->work);
     return ok;
 }
 
 /* Like Java, this takes any string for an enum or a fixed. */
-static bool is_valid_default(struct schema_work *w, const struct avro_type *t, const struct doc *d)
+static bool is_valid_default(struct parser *p, const struct avro_type *t, const struct doc *d)
 {
     int64_t number;
 
-    if (!d || !schema_step(w, AVRO_FIND_STEPS))
+    if (!d || p->default_is_circular || !schema_step(p->work, AVRO_FIND_STEPS))
         return false;
     switch (t->kind) {
     case AVRO_NULL:
@@ -389,10 +399,10 @@ static bool is_valid_default(struct schema_work *w, const struct avro_type *t, c
     case AVRO_ARRAY:
     case AVRO_MAP:
     case AVRO_RECORD:
-        return are_valid_defaults(w, t, d);
+        return are_valid_defaults(p, t, d);
     case AVRO_UNION:
         for (int i = 0; i < t->members.n; i++)
-            if (is_valid_default(w, t->members.v[i].type, d))
+            if (is_valid_default(p, t->members.v[i].type, d))
                 return true;
         return false;
     default:
@@ -400,16 +410,38 @@ static bool is_valid_default(struct schema_work *w, const struct avro_type *t, c
     }
 }
 
-static bool check_defaults(struct parser *p, const struct avro_type *record)
+/* Java can't parse a default that has to be tried as a record which encloses the field. */
+static bool check_default(struct parser *p, const struct avro_type *record, const struct avro_member *m)
 {
-    for (int i = 0; i < record->members.n; i++) {
-        const struct avro_member *m = &record->members.v[i];
+    const bool ok = !m->field->default_value || is_valid_default(p, m->type, m->field->default_value);
 
-        if (m->field->default_value && !is_valid_default(p->work, m->type, m->field->default_value))
-            return FAIL(p, "field %s of %s: the default isn't a valid %s", m->name, record->name,
-                        m->type->kind == AVRO_UNION ? "value of any branch" : m->type->name);
-    }
-    return true;
+    if (p->default_is_circular)
+        return FAIL(p, "field %s of %s: the default can't contain a record that encloses the field", m->name,
+                    record->name);
+    return ok || FAIL(p, "field %s of %s: the default isn't a valid %s", m->name, record->name,
+                      m->type->kind == AVRO_UNION ? "value of any branch" : m->type->name);
+}
+
+/* Visits each of the schema's own records once, nested as in the canonical text. */
+static bool check_defaults(struct parser *p, const struct avro_type *t)
+{
+    const bool is_record = t->kind == AVRO_RECORD;
+    bool ok;
+
+    if (t->kind == AVRO_ENUM || (is_record && !map_remove(&p->unchecked, identity_of(t))))
+        return true;
+    if (!schema_enter(p->work))
+        return false;
+    if (is_record)
+        map_put(&p->enclosing, identity_of(t), p);
+    ok = !t->items || check_defaults(p, t->items);
+    for (int i = 0; ok && i < t->members.n; i++)
+        ok = check_defaults(p, t->members.v[i].type);
+    for (int i = 0; ok && is_record && i < t->members.n; i++)
+        ok = check_default(p, t, &t->members.v[i]);
+    map_remove(&p->enclosing, identity_of(t));
+    schema_leave(p->work);
+    return ok;
 }
 
 /* ---- the whole schema ---- */
@@ -461,14 +493,19 @@ static bool import_types(struct parser *p, const struct schema_source *source)
 static bool check_named_types(struct parser *p)
 {
     const struct avro_schema *s = p->schema;
+    bool ok;
 
     for (int i = s->n_imported; i < s->named.n; i++)
         if (s->named.v[i]->kind == AVRO_UNDEFINED)
             return FAIL(p, "the type %s isn't defined in the schema or its references", s->named.v[i]->name);
-    for (int i = s->n_imported; i < s->named.n && !p->is_stored; i++)
-        if (s->named.v[i]->kind == AVRO_RECORD && !check_defaults(p, s->named.v[i]))
-            return false;
-    return true;
+    map_init(&p->unchecked, p->arena->heap, p->work->seed);
+    map_init(&p->enclosing, p->arena->heap, p->work->seed);
+    for (int i = s->n_imported; i < s->named.n; i++)
+        map_put(&p->unchecked, identity_of(s->named.v[i]), p);
+    ok = p->is_stored || check_defaults(p, s->root);
+    map_drop(&p->unchecked);
+    map_drop(&p->enclosing);
+    return ok;
 }
 
 const struct schema *avro_parse(struct schema_work *w, const struct schema_source *source)

@@ -5,6 +5,7 @@
 #include "fuzz.h"
 #include "schema/document.h"
 #include "schema/schema.h"
+#include <stdio.h>
 
 enum { IS_STORED = 1, SECOND_IMPORTS_FIRST = 2, STEPS = 50000 };
 
@@ -12,6 +13,10 @@ enum { IS_STORED = 1, SECOND_IMPORTS_FIRST = 2, STEPS = 50000 };
 static const char *const SEEDS[] = {
     "'null'",
     "'long'",
+    "[1,-2]",
+    "12.50",
+    "'2024-02-29'",
+    "'13:05:00.25'",
     "'R'",
     "'a.R'",
     "'a.E'",
@@ -54,10 +59,12 @@ size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned s
 {
     size_t from = (seed >> 12) % (len + 1), to;
 
-    if (seed % 32 == 0 && max > 3) {
-        memset(data, 0, len = 3);
-        for (size_t at = 3; at > 0; at--)
-            len = put_seed(slice_of(data, len), max, at, at, seed >> 5 * at);
+    if (seed % 32 == 0 && max > 24) { /* two schemas, and small numbers or JSON */
+        len = seed & 32 ? 24 : 3;
+        for (size_t i = 0; i < len; i++)
+            data[i] = i < 3 ? 0 : seed >> (i + 5) & 6;
+        for (size_t at = len > 3 ? 2 : 3; at > 0; at--)
+            len = put_seed(slice_of(data, len), max, at, at, seed >> 6 * at);
         return len;
     }
     while (from < len && data[from] != (seed % 2 ? '"' : 0))
@@ -120,8 +127,11 @@ static void check_payload(struct arena *a, const struct schema *s, struct slice 
     struct bytes json = {.heap = a->heap}, encoded = json, again = json;
     struct schema_work w = begin_work(a);
 
-    if (!check_result(&w, avro_format.decode(&w, s, payload, &json)))
+    if (!check_result(&w, avro_format.decode(&w, s, payload, &json))) {
+        if (sscanf(schema_why(&w), "the value ends after %zu", &payload.len) == 1) /* repairs the length */
+            check_payload(a, s, payload);
         return;
+    }
 #ifdef FUZZ_CANARY
     ASSERT(json.p[0] != '[' || !memchr(json.p, ',', json.len));
 #endif

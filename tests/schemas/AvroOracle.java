@@ -23,7 +23,7 @@ public class AvroOracle {
                 new TimestampMillisConversion(), new TimestampMicrosConversion(), new TimestampNanosConversion(),
                 new LocalTimestampMillisConversion(), new LocalTimestampMicrosConversion(), new LocalTimestampNanosConversion())
             .forEach(LOGICAL::addLogicalTypeConversion);
-        LOGICAL.setFastReaderEnabled(false);
+        LOGICAL.setFastReaderEnabled(true); // the other reader crashes on a few recursive schemas
         var json = new ObjectMapper();
         var responses = new ArrayList<Object>();
         for (var requests = json.readerFor(JsonNode.class).<JsonNode>readValues(System.in); requests.hasNext();) {

@@ -54,6 +54,8 @@ def special_sources():
     yield from map(source, [record("a.R", early="E", late=ENUM), record("a.R", e=ENUM, f={"type": "E"}), record("a.int", me=["a.int"]),
                             record("a.R", bare=record(".B"), again="B"), record("größe"), record("R") | {"type": "error"}, record("a..R"),
                             ENUM | {"aliases": [".Old"]}, [], [[]], ["int", {"type": "int"}], {"type": "union"}, "map", 1])
+    for default in (None, {"f": None}):
+        yield source(record("R") | {"fields": [{"name": "f", "type": ["R", "null"], "default": default}]})
     for text in ('/* a */ {"type": // "b\n "int", "c": "/*\\"//"}', '"int" x', '/* "int"', "", '{"type":"int","a":1,"b":2,"a":3}',
                  '{"type":"int","n":[-0,-0.0,1E2,1.10,0.001,0.0009,9999999.0,1e300,123456789012345678901234567890],"s":"\\ud83d\\ude00"}'):
         yield {"text": text}
@@ -138,8 +140,8 @@ def with_itself(schema):
     return request("can_read", schema, writer=source(schema))
 
 
-def chain():
-    return [record(f"T{n}", next=f"T{(n + 1) % 5000}") for n in range(5000)]
+def chain(stored=True):
+    return source([record(f"T{n}", next=f"T{(n + 1) % 5000}") for n in range(5000)]) | {"stored": stored}
 
 
 def namesakes(n):
@@ -154,8 +156,9 @@ HOSTILE = {  # a part of the reason, or None if it succeeds
     "open_comments": ("valid JSON", lambda: {"op": "print", "schema": {"text": "/* " * 300000}}),
     "long_namespace": ("1000 bytes", lambda: request("print", record("n" * 100000 + ".R"))),
     "many_doubles": ("steps", lambda: request("print", {"type": "int", "x": [1e-300 / 3] * 40000})),
-    "chain_printed": ("nested", lambda: request("print", chain())),
-    "chain_compared": ("nested", lambda: with_itself(chain())),
+    "chain_parsed": ("nested", lambda: {"op": "print", "schema": chain(stored=False)}),
+    "chain_printed": ("nested", lambda: {"op": "print", "schema": chain()}),
+    "chain_compared": ("nested", lambda: {"op": "can_read", "schema": chain(), "writer": chain()}),
     "wide_record": (None, lambda: with_itself(record("R", **{f"f{n}": "int" for n in range(20000)}))),
     "wide_enum": (None, lambda: with_itself(ENUM | {"symbols": [f"S{n}" for n in range(50000)]})),
     "wide_union": (None, lambda: with_itself([record(f"T{n}") for n in range(2000)])),

@@ -4,6 +4,7 @@
 #
 #     clients on this machine     127.0.0.1:9092,127.0.0.1:9192,127.0.0.1:9292
 #     clients in other services   weir1:9092,weir2:9092,weir3:9092
+#     the schema registry         http://127.0.0.1:8081 or http://weir1:8081; if that port is taken, set WEIR_REGISTRY_PORT
 #     the status page             http://127.0.0.1:9404
 #     topics, groups and SQL      the address that `docker compose logs ui` shows last; it has a secret
 #
@@ -37,29 +38,32 @@ services:
     <<: *node
     build: .
     hostname: weir1
-    ports: ["127.0.0.1:9092:9094", "127.0.0.1:9404:9404"]
+    ports: ["127.0.0.1:9092:9094", "127.0.0.1:9404:9404", "127.0.0.1:${WEIR_REGISTRY_PORT:-8081}:${WEIR_REGISTRY_PORT:-8081}"]
     volumes: ["weir1:/var/lib/kafka/data"]
     environment:
       <<: *settings
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir1:9092,HOST://127.0.0.1:9092,CONTROLLER://weir1:9093
+      KAFKA_SCHEMA_REGISTRY_LISTENER: ":${WEIR_REGISTRY_PORT:-8081}" # the same port inside and outside, so that weir's commands find it
 
   weir2:
     <<: *node
     hostname: weir2
-    ports: ["127.0.0.1:9192:9094", "127.0.0.1:9405:9404"]
+    ports: ["127.0.0.1:9192:9094", "127.0.0.1:9405:9404", "127.0.0.1:8181:8181"]
     volumes: ["weir2:/var/lib/kafka/data"]
     environment:
       <<: *settings
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir2:9092,HOST://127.0.0.1:9192,CONTROLLER://weir2:9093
+      KAFKA_SCHEMA_REGISTRY_LISTENER: ":8181"
 
   weir3:
     <<: *node
     hostname: weir3
-    ports: ["127.0.0.1:9292:9094", "127.0.0.1:9406:9404"]
+    ports: ["127.0.0.1:9292:9094", "127.0.0.1:9406:9404", "127.0.0.1:8281:8281"]
     volumes: ["weir3:/var/lib/kafka/data"]
     environment:
       <<: *settings
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://weir3:9092,HOST://127.0.0.1:9292,CONTROLLER://weir3:9093
+      KAFKA_SCHEMA_REGISTRY_LISTENER: ":8281"
 
   ui:
     <<: *container

@@ -10,6 +10,7 @@ from harness import ROOT
 from harness.certificates import Authority
 from harness.node import weir
 from harness.process import run
+from schemas.connections import Client
 
 pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer]
 
@@ -276,7 +277,7 @@ def test_what_cannot_be_applied_stops_the_start(engine):
 
 def test_our_compose_file_forms_a_cluster_for_clients_on_the_host(engine):
     """Its health checks pass, it names the image of this version, and its page asks for the secret. All roots are read-only."""
-    services = yaml.safe_load(COMPOSE.read_text())["services"]
+    services = yaml.safe_load(re.sub(r"\$\{\w+:-(\w+)}", r"\1", COMPOSE.read_text()))["services"]  # variables have their defaults
     *nodes, ui = engine.create({name: service["environment"] for name, service in services.items()}, read_only=True)
     ui.command = ui.inside(*services["ui"]["command"])
     for container, service in zip([*nodes, ui], services.values()):
@@ -289,4 +290,5 @@ def test_our_compose_file_forms_a_cluster_for_clients_on_the_host(engine):
         node.wait_for_output(containers.READY)
         run(*node.inside(*services[node.name]["healthcheck"]["test"][1:]))
     check_serves(["--bootstrap-server", "127.0.0.1:9092"], replicas=3)
+    assert [Client(f"http://127.0.0.1:{port}").get("/subjects") for port in (8081, 8181, 8281)] == [(200, [])] * 3
     containers.check_ui(ui.start().output)

@@ -16,6 +16,7 @@ from harness.load import PARTITIONS, Load, end_and_check
 from harness.node import Brokers, weir
 from harness.ports import free_port_range
 from harness.wait import LIMIT, until
+from schemas.connections import Client
 
 pytestmark = pytest.mark.asan
 
@@ -81,6 +82,13 @@ def test_each_node_of_a_lab_serves_the_status_page(lab):
     for page in pages.values():
         with build_opener(ProxyHandler({})).open(page, timeout=LIMIT) as response:
             assert response.headers.get_content_type() == "text/html"
+
+
+def test_each_node_of_a_lab_serves_the_schema_registry(lab):
+    urls = lab.status("schemaRegistry")
+    assert f"The schema registry is at {urls[1]}\n" in lab.started and len(set(urls.values())) == 3
+    for url in urls.values():
+        until("it lists its subjects", lambda: Client(url).get("/subjects") == (200, []))
 
 
 @pytest.mark.basic

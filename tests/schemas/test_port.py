@@ -1,0 +1,210 @@
+"""The registry's port: when it opens, how it is found, its limits, and its stop."""
+import contextlib
+import http.client
+import itertools
+import json
+import re
+import select
+import socket
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from harness import wire
+from harness.cluster import Cluster
+from harness.node import BROKER, CONTROLLER, WEIR, Node
+from harness.process import Process, run
+from harness.wait import LIMIT, until
+from schemas.connections import Client, response_of, schema
+
+pytestmark = pytest.mark.asan
+
+DESCRIBE_CLUSTER = 60
+USERS = ["sasl.enabled.mechanisms=PLAIN",
+         'sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="a" user_bob="b";']
+LOGIN = ["schema.registry.security.protocol=SASL_PLAINTEXT", *USERS]
+ACLS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true"]
+CONNECTIONS, WAITING, TURNS_OF_USER = 128, 32, 2  # of a small_node()
+
+
+def small_node(directory, settings=(), files=1024):
+    node = Node(directory, settings).with_registry()
+    node.prefix = ["prlimit", f"--nofile={files}:{files}"]
+    return node.start()
+
+
+def told_urls(node):
+    with wire.Connection(node.bootstrap) as connection:
+        response = connection.exchange(wire.request(DESCRIBE_CLUSTER, 0, b"\0\0", flexible=True))
+    return re.findall("https?://.*", response.decode("latin-1"))
+
+
+def await_responses(connections, n):
+    """Returns the statuses that have arrived, when there are n. It leaves them unread."""
+    def readable():
+        return select.select([c.sock for c in connections], [], [], 0)[0]
+    until(f"{n} responses", lambda: len(readable()) >= n)
+    return sorted(int(s.recv(12, socket.MSG_PEEK)[9:]) for s in readable())
+
+
+# ---- opening and finding it ----
+
+def test_no_registry_opens_unasked(tmp_path):
+    """So an upgrade opens no port."""
+    node = Node(tmp_path).start()
+    assert told_urls(node) == [] and "schema registry" not in node.output()
+
+
+def test_a_node_for_tests_reports_its_registry(tmp_path):
+    """--port 0 --json has the URL."""
+    server = Process(tmp_path, [WEIR, "server", "--data", "data", "--port", 0, "--json"], only_stdout=True).start()
+    assert Client(json.loads(server.wait_for_output("}\n").output())["schemaRegistry"]).register("s") == 1
+    server.stop()
+
+
+def test_the_flag_of_make_run_takes_another_port_if_8081_is_taken(tmp_path):
+    """The node prints it, and tells it to the tools."""
+    with contextlib.ExitStack() as stack:
+        with contextlib.suppress(OSError):  # something else has it
+            stack.enter_context(socket.create_server(("127.0.0.1", 8081)))
+        node = Node(tmp_path, flags=["--with-registry"]).start()
+    [url] = told_urls(node)
+    node.wait_for_output(f"The schema registry is at {url}\n")
+    assert Client(url).code() == 200
+
+
+def test_a_taken_port_stops_the_start(tmp_path):
+    """The message names the setting."""
+    node = Node(tmp_path).with_registry()
+    with socket.create_server(("127.0.0.1", node.registry_port)):
+        assert f"{node.settings[0]} could not be opened" in run(*node.prepare(), code=1).stderr
+
+
+@pytest.mark.parametrize("flags", [[], ["--check"]], ids=["start", "check"])
+@pytest.mark.parametrize("settings, message", [
+    (["schema.registry.security.protocol=SSL"], "ssl.keystore.location"),
+    (["schema.registry.security.protocol=SASL_PLAINTEXT"], "listener.name.schema_registry.sasl.enabled.mechanisms"),
+    (["listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0", *USERS,
+      "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT"], "has a login"),
+], ids=["no key", "no mechanism", "no protocol"])
+def test_a_registry_is_never_open_by_mistake(tmp_path, settings, message, flags):
+    """The node doesn't start until the operator has chosen a protection that works, or none."""
+    node = Node(tmp_path, settings, flags).with_registry()
+    said = run(*node.prepare(), code=78).stderr
+    assert "schema.registry.security.protocol" in said and message in said
+    run(*node.prepare(), "--set", "schema.registry.security.protocol=PLAINTEXT", *({"--check"} - set(flags)))
+
+
+def test_a_web_page_can_not_use_an_open_port(tmp_path):
+    """Neither under its own host name, nor by a form."""
+    node = Node(tmp_path, ["schema.registry.advertised.listener=proxy.example:80"]).with_registry().start()
+    assert told_urls(node) == ["http://proxy.example:80"]
+    hosts = ("localhost:1", "Proxy.example", "evil.example", "proxy.example.evil")
+    assert [Client(node.registry, headers={"Host": host}).code() for host in hosts] == [200, 200, 403, 403]
+    form = Client(node.registry, headers={"Origin": "http://evil.example", "Content-Type": "text/plain"})
+    assert form.code("POST", "/subjects/s/versions", schema()) == 415
+
+
+def test_on_all_addresses_only_a_browser_needs_a_known_name(tmp_path):
+    """Programs may know the broker by any name, and the tools are told its advertised one."""
+    [url] = told_urls(Node(tmp_path, ["schema.registry.listener=:0"]).start())
+    assert [Client(url, headers={"Host": "a.example", "User-Agent": agent}).code() for agent in ("Java", "Mozilla/5.0")] == [200, 403]
+
+
+# ---- limits ----
+
+def test_the_servers_own_refusals_are_json(tmp_path):
+    """A long body is refused before it is sent."""
+    node = small_node(tmp_path)
+    client = Client(node.registry)
+    assert response_of(client.announce_body((2 << 20) + 1))[0] == 413
+    assert Client(node.registry, headers={"X": "x" * 17_000}).code() == 400
+    assert [client.code(method, "/nothing") for method in ("GET", "PATCH", "@")] == [404, 404, 400]
+
+
+def test_hundreds_of_clients_keep_their_connections(tmp_path):
+    """No response ends one."""
+    client = Client(small_node(tmp_path, files=4096).registry)
+    connections = []
+    for _ in range(250):
+        connections.append(client.send("GET", "/"))
+        assert response_of(connections[-1])[0] == 200
+    assert all(c.sock and response_of(client.send("GET", "/", on=c))[0] == 200 for c in connections)
+
+
+def test_a_flood_of_connections_displaces_only_its_own(tmp_path):
+    """It takes no more than the port's share of the descriptors."""
+    node = small_node(tmp_path)
+    files, victim = node.open_files(), Client(node.registry, source="127.0.0.2")
+    connection = victim.send("GET", "/")
+    response_of(connection)
+    for _ in range(3 * CONNECTIONS):
+        Client(node.registry).connect()
+    assert victim.code() == 200 and response_of(victim.send("GET", "/", on=connection))[0] == 200
+    assert node.open_files() <= files + CONNECTIONS + 8
+
+
+def test_a_user_with_slow_requests_locks_nobody_out(tmp_path):
+    """It has its share of the turns, and loses its waiting places to another user. Its turns are free when it has gone."""
+    node = small_node(tmp_path, LOGIN)
+    ann, bob = Client(node.registry, "ann:a"), Client(node.registry, "bob:b")
+    assert ann.register("s") == bob.register("s")
+    slow = [ann.announce_body() for _ in range(TURNS_OF_USER + WAITING + 10)]
+    assert await_responses(slow, TURNS_OF_USER + 10) == [100] * TURNS_OF_USER + [503] * 10
+    burst = [bob.send("POST", f"/subjects/s{i}/versions", schema()) for i in range(WAITING // 2)]
+    assert {response_of(connection)[0] for connection in burst} == {200}
+    assert ann.code("GET", "/schemas/ids/1") == 200
+    for connection in slow:
+        connection.close()
+    until("ann is served again", lambda: ann.code() == 200)
+    node.stop()
+
+
+def test_wrong_passwords_lock_nobody_out(tmp_path):
+    """Another address has its own turns, and a password in the cache needs none."""
+    node = small_node(tmp_path, [*LOGIN, f"connection.failed.authentication.delay.ms={LIMIT * 1000}"])
+    known = Client(node.registry, "ann:a")
+    assert known.code() == 200
+    guesses = [Client(node.registry, f"ann:{i}").send("GET", "/") for i in range(4 + WAITING + 10)]
+    assert await_responses(guesses, 10) == [503] * 10
+    assert (known.code(), Client(node.registry, "bob:b", source="127.0.0.2").code()) == (200, 200)
+
+
+# ---- the stop ----
+
+def test_a_node_stops_cleanly_under_load(tmp_path):
+    """Requests are in every state. Each acknowledged schema is kept, and is in the audit log."""
+    node, ids, numbers = small_node(tmp_path, LOGIN + ACLS), {}, itertools.count()
+
+    def register_until_stopped(login):
+        client = Client(node.registry, login)
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            for i in numbers:
+                code, response = client.call("POST", f"/subjects/s{i}/versions", schema(f"r{i}"))
+                if code == 200:
+                    ids[f"s{i}"] = response["id"]
+    for _ in range(10):
+        Client(node.registry, "bob:b").announce_body()
+    with ThreadPoolExecutor(16) as pool:
+        load = pool.map(register_until_stopped, ["ann:a"] * 8 + ["ann:wrong"] * 8)
+        try:
+            until("some are registered", lambda: len(ids) > 30)
+            node.stop()
+        finally:
+            node.kill()
+        list(load)
+    assert set(ids) <= set(re.findall(r"REGISTER SUBJECT (\w+)", node.output()))
+    stored = Client(node.start().registry, "ann:a").get("/schemas?limit=1000000")[1]
+    assert ids.items() <= {version["subject"]: version["id"] for version in stored}.items()
+
+
+def test_a_broker_stops_while_requests_wait_for_a_coordinator(tmp_path):
+    """_schemas can't get its three replicas. The controller has the same setting, and leaves the port to the broker."""
+    cluster = Cluster(tmp_path, [CONTROLLER, BROKER]).with_registry()
+    controller, broker = cluster.nodes
+    controller.settings = broker.settings
+    cluster.start()
+    for _ in range(30):
+        Client(broker.registry).send("POST", "/subjects/s/versions", schema())
+    broker.wait_for_output("_schemas, which could not be created")
+    cluster.stop()

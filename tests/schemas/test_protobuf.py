@@ -107,7 +107,7 @@ def test_javascript_uses_both_styles(tmp_path):
 @pytest.mark.parametrize("numbers", BATCHES)
 def test_records_are_those_of_pythons_library(numbers):
     """Records decode as in Python, also without indexes and with the normalized schema, and Python reads what weir encodes."""
-    files = generate(numbers[:20])
+    files = generate(numbers)
     descriptors, normalized = ask("compile_files", {**SHARED, **files}), printed(files, NORMALIZED)
     records = ask("records", descriptors, list(files))
     cases = [(r, normalized, r["indexes"]) for r in records] + [(r, files, "") for r in records if r["indexes"] == "00"]

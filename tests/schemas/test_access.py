@@ -75,7 +75,8 @@ def test_a_changed_password_counts_at_once(secured, mechanism):
 def test_a_burst_of_one_user_gets_no_error(secured):
     """All its requests need a login and a turn at the same time."""
     user = secured.add_user("busy", "Write --topic burst --resource-pattern-type prefixed")
-    connections = [user.connect() for _ in range(60)]
+    connections = [secured.root.send("GET", "/") for _ in range(60)]  # a connection without a request wouldn't stay open
+    assert all(response_of(connection)[0] == 200 for connection in connections)
     for i, connection in enumerate(connections):
         user.send("POST", f"/subjects/burst{i}/versions", schema(f"r{i}"), on=connection)
     assert len({response_of(connection)[1]["id"] for connection in connections}) == 60

@@ -126,7 +126,7 @@ def test_import_copies_everything_and_can_be_repeated(node, source):
     rest(source, "/config", {"compatibility": "FULL"}, "PUT")
     rest(source, "/config/user", {"compatibility": "NONE"}, "PUT")
     for copied, present in ((4, 0), (1, 4)):
-        assert node.json("schemas import --from", source.registry) == {"copied": copied, "present": present, "refused": 0, "mode": "READWRITE"}
+        assert node.json("schemas import", "--from", source.registry) == {"copied": copied, "present": present, "refused": 0, "mode": "READWRITE"}
         for path in ("/schemas?deleted=true", "/schemas", "/config", "/config/user", "/mode"):
             assert rest(node, path) == rest(source, path)
         last_id = register(source, "later", "int")
@@ -139,7 +139,7 @@ def test_import_reports_an_id_that_means_another_schema(node, source):
     register(source, "user", user(NAME))
     register(source, "team", TEAM, references=[{"name": "User", "subject": "user", "version": 1}])
     register(source, "word", "string")
-    assert "already means another schema" in node.weir("schemas import --from", source.registry, code=1).stderr
+    assert "already means another schema" in node.weir("schemas import", "--from", source.registry, code=1).stderr
     assert rest(node, "/subjects") == ["user", "word"] and rest(node, "/mode") == {"mode": "READWRITE"}
 
 
@@ -212,7 +212,7 @@ def test_a_password_that_kafka_encrypts_is_not_sent_in_plain_text(tmp_path):
     spy = FakeRegistry(lambda path: (401, {}))
     settings = ["schema.registry.security.protocol=SASL_PLAINTEXT", f"schema.registry.advertised.listener={spy.address}"]
     node = Node(tmp_path, settings, ["--secure"]).with_registry().start()
-    assert "needs a login" in node.weir("schemas list -c", node.data / "client.properties", code=1).stderr
+    assert "needs a login" in node.weir("schemas list", "-c", node.data / "client.properties", code=1).stderr
     assert spy.logins == [None]
     node.stop()
 

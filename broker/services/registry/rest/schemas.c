@@ -226,10 +226,11 @@ static void check_compatibility(struct parser *p, const struct schema *own, cons
                       "(the reader) can't read the records of the new schema (the writer)");
 }
 
+/* Confluent prints the oneofs of a message after its other fields, so an inherited text has lost their order. */
 static void check_equality(struct parser *p, const struct schema *own, const registry_entry *e)
 {
     const struct RegistryRequest *in = &p->x->call.in;
-    const bool normalizes = p->x->call.out.normalize == NORMALIZE_YES;
+    const bool normalizes = p->x->call.out.normalize == NORMALIZE_YES || e->type == SCHEMA_PROTOBUF;
     const struct slice text =
         print_schema(p, parse_entry(p, e), normalizes ? SCHEMA_NORMALIZED : SCHEMA_CANONICAL, p->work.arena);
 

@@ -103,7 +103,12 @@ static void serve_list(struct exchange *x)
         x->to_skip = 0;
     if (!slice_int(http_parameter(x->http, "limit"), 1, INT32_MAX, &x->to_list))
         x->to_list = in->with_text ? SCHEMAS_LISTED : INT32_MAX;
-    if (prefix.p && !slice_is(prefix, ":*:")) /* that stands for all contexts */
+    if (slice_starts_with(prefix, ":*:") ||
+        slice_starts_with(prefix, ":.:")) /* all contexts, or the default */
+        in->prefix = slice_of(prefix.p + 3, prefix.len - 3);
+    else if (subject_has_context(prefix))
+        exchange_fail(x, SR_INVALID_SUBJECT, "weir has no contexts");
+    else if (prefix.p)
         in->prefix = prefix;
     in->with_deleted = exchange_flag(x, "deleted") || exchange_flag(x, "deletedOnly");
     json_open(&x->json, NULL, '[');

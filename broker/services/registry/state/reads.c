@@ -283,12 +283,14 @@ void get_subject_config(struct registry_step *s)
     s->out->level = (int8_t)step_config(s).level;
     s->out->normalize = (int8_t)step_config(s).normalize;
     if (s->in->subject.p && !s->in->with_defaults && !(s->subject && s->subject->config_charge.owner))
-        step_refuse(s, SR_NO_CONFIG, "Subject '%s' has no compatibility level of its own", s->name);
+        step_refuse(s, s->in->operation == REGISTRY_GET_CONFIG ? SR_NO_CONFIG : SR_NO_SUBJECT,
+                    "Subject '%s' has no compatibility level of its own", s->name);
 }
 
 void get_subject_mode(struct registry_step *s)
 {
     s->out->mode = (int8_t)step_mode(s);
     if (s->in->subject.p && !s->in->with_defaults && !(s->subject && s->subject->mode_charge.owner))
-        step_refuse(s, SR_NO_MODE, "Subject '%s' has no mode of its own", s->name);
+        step_refuse(s, s->in->operation == REGISTRY_GET_MODE ? SR_NO_MODE : SR_NO_SUBJECT,
+                    "Subject '%s' has no mode of its own", s->name);
 }

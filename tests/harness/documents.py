@@ -38,3 +38,8 @@ def files(text):
 def prompted(lines):
     """(where, command) for each line `WHERE$ COMMAND`. deploy/test_manual.py runs these."""
     return [found.groups() for found in map(PROMPT.fullmatch, lines) if found]
+
+
+def examples(text):
+    """(a command that follows `desk$`, the output below it)"""
+    return re.findall(r"(?m)^    desk\$ ((?:.*\\\n)*.*)\n((?:    (?!desk\$).*\n)*)", text)

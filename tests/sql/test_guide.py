@@ -18,7 +18,7 @@ def lines_of(text):
 
 def examples():
     """(a command, the lines below it)"""
-    for command, shown in re.findall(r"(?m)^    desk\$ ((?:.*\\\n)*.*)\n((?:    (?!desk\$).*\n)*)", GUIDE):
+    for command, shown in documents.examples(GUIDE):
         yield command, lines_of(shown)
 
 

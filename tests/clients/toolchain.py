@@ -22,8 +22,8 @@ def need(*programs):
             pytest.skip(f"needs {program}")
 
 
-def files(language):
-    return sorted(path for path in (HERE / language).rglob("*") if path.is_file())
+def files(folder):
+    return sorted(path for path in (HERE / folder).rglob("*") if path.is_file())
 
 
 def java(name, version="newest"):
@@ -46,11 +46,11 @@ def pypi_python(script):
     return python(cached("venv", PYPI, install) / "bin/python", script)
 
 
-def run_go(verb, *words, cwd):
+def run_go(verb, *words, cwd, cgo=False):
     need("go")
     # Without inlining and debug information, and with fewer collections, the compiler needs two thirds of the time.
     return run("go", verb, "-gcflags=all=-l -dwarf=false", "-ldflags=-w", *words, cwd=cwd, timeout=BUILD_S,
-               env={**os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "CGO_ENABLED": "0", "GOGC": "400"})
+               env={**os.environ, "GOFLAGS": "-mod=readonly -buildvcs=false", "CGO_ENABLED": str(int(cgo)), "GOGC": "400"})
 
 
 def go(name):
@@ -63,12 +63,12 @@ def c(name):
     return [cached(f"c-{name}", [source], lambda directory: run("gcc", "-O1", "-o", directory / name, source, "-lrdkafka")) / name]
 
 
-def node_project():
+def node_project(name="node", source=HERE / "node"):
     def install(directory):
-        shutil.copytree(HERE / "node", directory, dirs_exist_ok=True)
+        shutil.copytree(source, directory, dirs_exist_ok=True)
         run("npm", "install", "--no-package-lock", "--no-audit", "--no-fund", "--silent", cwd=directory, timeout=BUILD_S)
     need("node", "npm")
-    return cached("node", files("node"), install)
+    return cached(name, files(source), install)
 
 
 def node_js(script):

@@ -17,7 +17,8 @@ class Authority:
         self.dir = Path(directory)
         self.dir.mkdir(parents=True, exist_ok=True)
         self.file = str(self.dir / "ca.pem")
-        self.openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-out", "ca.pem", "-days", 2, "-subj", f"/O=Example/CN={name}")
+        self.openssl("req", "-x509", *NEW_KEY, "-keyout", "ca.key", "-out", "ca.pem", "-days", 2, "-subj", f"/O=Example/CN={name}",
+                     "-addext", "keyUsage=digitalSignature,keyCertSign,cRLSign")  # Python 3.13 trusts no authority without it
 
     def openssl(self, *words):
         run("openssl", *words, cwd=self.dir)

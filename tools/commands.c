@@ -51,7 +51,7 @@ enum { SUMMARY_COLUMN = 23 };
 
 static void print_summary(struct tool *t, const char *name, const char *second, const char *summary)
 {
-    bytes_printf(&t->out, "  %-*s ", SUMMARY_COLUMN - 3, full_name(t, name, second));
+    bytes_printf(&t->out, "  %-*s  ", SUMMARY_COLUMN - 4, full_name(t, name, second));
     text_print_wrapped(summary, SUMMARY_COLUMN, screen_width(t), &t->out);
 }
 

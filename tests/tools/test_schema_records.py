@@ -42,14 +42,14 @@ def stored(node, topic):
 
 def test_weir_and_confluents_serializers_read_each_others_records(node):
     """In all three formats, with a union, logical types, a reference, and a message that isn't the first of its file."""
-    for sample, data in zip(SAMPLES, oracles.ask("confluent_records.py", SAMPLES, node.registry)):
+    for sample, data in zip(SAMPLES, oracles.ask("serializers_oracle.py", SAMPLES, node.registry)):
         topic = sample["topic"]
         create_topic(node, topic, [bytes.fromhex(data)])
         assert decoded(node, topic)[0]["value"] == sample["value"]
         assert query(node, f"SELECT buyer ->> 'name' AS name FROM {topic}") == [{"name": "Zoë"}]
         node.weir("produce", topic, *["--value-message=Order"] * (topic == "protobuf"), input=json.dumps(sample["value"]))
     ours = [sample | {"hex": stored(node, sample["topic"])[1].hex()} for sample in SAMPLES]
-    assert oracles.ask("confluent_records.py", ours, node.registry) == [sample["value"] for sample in SAMPLES]
+    assert oracles.ask("serializers_oracle.py", ours, node.registry) == [sample["value"] for sample in SAMPLES]
 
 
 def test_consume_decodes_only_at_a_terminal_or_on_request(node, tmp_path, monkeypatch):

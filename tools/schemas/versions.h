@@ -48,8 +48,8 @@ bool version_fetch_by_id(struct registry_client *r, struct arena *a, int64_t id,
 const struct doc *version_post(struct registry_client *r, struct arena *a, const char *path,
                                const struct schema_version *v);
 
-struct schema_work version_work_begin(struct registry_client *r,
-                                      struct arena *a); /* its limits apply to what it adds to `a` */
+/* Its limit on memory applies to what it adds to `a`. */
+struct schema_work version_work_begin(struct registry_client *r, struct arena *a);
 /* Sends requests only if `v` has references. STATUS_INVALID: a schema is invalid. */
 const struct schema *version_parse(struct registry_client *r, struct arena *a,
                                    const struct schema_version *v);

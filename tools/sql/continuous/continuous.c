@@ -77,10 +77,7 @@ static bool read_record(struct sql_continuous *q, struct sql_tail *tail)
     if (q->step.read != SQL_READ_RECORD || q->step.records >= STEP_RECORDS_MAX ||
         q->step.bytes >= STEP_BYTES_MAX)
         return false;
-    q->step.read = sql_tail_next(tail, &q->stored, q->step.error);
-    q->record = q->stored;
-    if (q->step.read == SQL_READ_RECORD)
-        q->step.read = sql_scan_decode(q->database, tail->reader, &q->record, q->step.error);
+    q->step.read = sql_tail_next(tail, &q->stored, &q->record, q->step.error);
     if (q->step.read != SQL_READ_RECORD)
         return false;
     q->records++;

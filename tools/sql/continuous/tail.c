@@ -98,13 +98,17 @@ int64_t sql_tail_lag(const struct sql_tail *t)
     return t->lag;
 }
 
-enum sql_read sql_tail_next(struct sql_tail *t, struct sql_record *out, struct sql_error *e)
+enum sql_read sql_tail_next(struct sql_tail *t, struct sql_record *out, struct sql_record *decoded,
+                            struct sql_error *e)
 {
     enum sql_read read;
 
     while ((read = sql_reader_next(t->reader, out, e)) == SQL_READ_RECORD || read == SQL_READ_CAUGHT_UP) {
         struct sql_position *position = &t->positions.v[out->partition];
 
+        *decoded = *out;
+        if (read == SQL_READ_RECORD && sql_scan_decode(t->database, t->reader, decoded, e) == SQL_READ_FAILED)
+            return SQL_READ_FAILED;
         t->lag -= partition_lag(t, out->partition);
         if (read == SQL_READ_RECORD)
             *position = (struct sql_position){out->offset + 1, out->offset, sql_record_hash(out)};

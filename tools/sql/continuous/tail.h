@@ -34,6 +34,7 @@ struct sql_tail {
 bool sql_tail_refresh(struct sql_tail *t, bool find_ends, struct sql_error *e);
 /* The number of offsets that are left before the ends that were found last. */
 int64_t sql_tail_lag(const struct sql_tail *t);
-/* As sql_reader_next(), but it returns only RECORD, WAIT and FAILED. */
-enum sql_read sql_tail_next(struct sql_tail *t, struct sql_record *out, struct sql_error *e);
+/* As sql_reader_next(), but it returns only RECORD, WAIT and FAILED. It also gives the record after sql_scan_decode(). */
+enum sql_read sql_tail_next(struct sql_tail *t, struct sql_record *out, struct sql_record *decoded,
+                            struct sql_error *e);
 void sql_tail_close(struct sql_tail *t);

@@ -18,7 +18,7 @@ function toLine(topic, [partition, offset, timestamp, key, value, headers]) {
 
 export function openSaveDialog(selection, listed, signal) {
   const scope = select([...listed.length ? [['listed', `The list: ${many(listed.length, 'record')}`]] : [], ['', 'All that match']]);
-  const encoding = select([['', 'Decoded, as in the list'], ['raw', 'Exact bytes; a search sees only those']]);
+  const encoding = select([['raw', 'Exact bytes'], ['', 'Decoded, as in the list']]);
   const progress = div('');
   let task = null;
 
@@ -38,7 +38,8 @@ export function openSaveDialog(selection, listed, signal) {
   }
 
   const dialog = openDialog(`Save records of ${selection.topic}`, actionForm('Save', save,
-    el('p', {className: 'soft'}, 'Each record becomes a line of JSON, with its whole key, value and headers.'),
+    el('p', {className: 'soft'}, 'Each record becomes a line of JSON, with its whole key, value and headers.',
+      selection.search && ' To save all that match as exact bytes, the search looks at those bytes, and not at decoded records.'),
     div('toolbar', field('Records', scope, 'grow'), field('Keys and values', encoding)), progress));
   dialog.addEventListener('close', () => task?.stop());
 }

@@ -11,7 +11,7 @@ enum {
     TURNS_MIN = 8,
     TURNS_MAX = 64
 };
-enum { LOOK_UPS, OTHER_REQUESTS, QUEUES };
+enum { CACHED_LOOK_UPS, OTHER_REQUESTS, QUEUES };
 
 struct registry_port {
     struct http_port port;
@@ -47,21 +47,14 @@ static void begin_turn(struct http_turn *turn)
     registry_rest_admit(port_of(r)->rest, r, container_of(turn, struct admission, turn)->user);
 }
 
-/* Of an id, or of a numbered version. */
-static bool is_look_up(struct http_request *r)
-{
-    return r->route && strcmp(r->method, "GET") == 0 &&
-           (strstr(r->route->path, "{id}") ||
-            slice_int(http_path_part(r, r->route->path, "{version}"), 1, INT32_MAX, &(int64_t){0}));
-}
-
 static void await_turn(struct http_request *r, const struct principal *user)
 {
     struct admission *a = arena_alloc(&r->arena, sizeof(*a));
 
     *a = (struct admission){.turn = {.request = r, .begin = begin_turn}, .user = user};
-    http_queue_add(&port_of(r)->queues[is_look_up(r) ? LOOK_UPS : OTHER_REQUESTS],
-                   user_or_address(user->name, r->peer.ip), &a->turn);
+    http_queue_add(
+        &port_of(r)->queues[registry_rest_has_cached(port_of(r)->rest, r) ? CACHED_LOOK_UPS : OTHER_REQUESTS],
+        user_or_address(user->name, r->peer.ip), &a->turn);
 }
 
 /* ---- who the client is ---- */

@@ -4,7 +4,15 @@
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 
-enum { CLIENTS_NODE = 20, CLIENTS = 6, PROGRESS_S = 60, PURGE_S = 15, LEADERLESS_S = 20 };
+enum {
+    CLIENTS_NODE = 20,
+    CLIENTS = 6,
+    PROGRESS_S = 60,
+    PURGE_S = 15,
+    LEADERLESS_S = 20,
+    READS = 10,
+    READS_S = 5
+};
 
 struct world {
     struct sim *s;
@@ -96,24 +104,34 @@ static void purge_highest_id(struct world *w)
     tally_add(TALLY_schemas_highest_id_purged, is_purged(w));
 }
 
-/* ---- one broker is left, and all clients ask it for an id that it has served ---- */
+/* ---- one broker is left, and serves a known id promptly, while other clients ask for an unknown one ---- */
+
+static bool is_idle(void *client)
+{
+    return !((struct schema_client *)client)->job;
+}
 
 static void read_without_a_leader(struct world *w)
 {
-    const struct schema_client *first = &w->clients[sim_below(w->s, THREE)];
+    const int broker = 1 + (int)sim_below(w->s, THREE), id = w->clients[broker - 1].last_id;
+    struct schema_client *reader = &w->clients[CLIENTS - 1];
 
-    finish_job(w, job_read_last_id, THREE);
     for (int i = 1; i <= THREE; i++)
-        if (i != first->broker)
+        if (i != broker)
             three_crash(&w->nodes, i);
     (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, LEADERLESS_S) * NS_PER_S);
     for (int i = 0; i < CLIENTS; i++) {
-        w->clients[i].broker = first->broker;
-        w->clients[i].last_id = first->last_id;
+        w->clients[i].broker = broker;
+        w->clients[i].last_id = JUDGED_MAX - 1;
     }
-    give_job(w, job_read_last_id, CLIENTS);
-    SIM_CHECK(sim_run(w->s, are_idle, w, LEADERLESS_S * NS_PER_S), "broker %d needs the others for id %d",
-              first->broker, first->last_id);
+    give_job(w, job_read_last_id, CLIENTS - 1);
+    (void)sim_run(w->s, NULL, NULL, NS_PER_S);
+    reader->last_id = id;
+    for (int64_t i = 0, end = sim_now(w->s) + READS_S * NS_PER_S; i < READS; i++) {
+        reader->job = job_read_last_id;
+        SIM_CHECK(sim_run(w->s, is_idle, reader, end - sim_now(w->s)), "broker %d needs the others for id %d",
+                  broker, id);
+    }
     tally_add(TALLY_schemas_ids_without_a_leader, 1);
 }
 
@@ -133,7 +151,7 @@ static void start_nodes(struct world *w)
 {
     const bool has_one_loop = sim_below(w->s, 2), needs_two = sim_below(w->s, 2);
     const char *const sets[] = {"schema.registry.listener=:8081",
-                                has_one_loop ? "num.network.threads=1" : "num.network.threads=3",
+                                has_one_loop ? "num.serving.threads=1" : "num.serving.threads=3",
                                 needs_two ? "min.insync.replicas=2" : "min.insync.replicas=1",
                                 "offsets.topic.replication.factor=3",
                                 "offsets.commit.timeout.ms=2000",

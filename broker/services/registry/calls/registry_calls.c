@@ -5,6 +5,7 @@ enum { IN_FLIGHT_MAX = 64, CALL_MS = 10000, RETRY_FIRST_MS = 10, RETRY_MAX_MS = 
 
 static void end_call(struct registry_call *call)
 {
+    timer_stop(&call->timer);
     sender_remove(&call->item);
     call->done(call);
 }
@@ -18,6 +19,15 @@ static void fail_call(struct registry_call *call, enum registry_status status, c
 bool registry_gave_no_decision(const struct RegistryResponse *out)
 {
     return out->status == SR_NO_LEADER || out->status == SR_TIMED_OUT;
+}
+
+static void stop_waiting(struct timer *t)
+{
+    struct registry_call *call = container_of(t, struct registry_call, timer);
+
+    if (call->request)
+        call->request->state = NULL;
+    fail_call(call, SR_TIMED_OUT, "The leader of " REGISTRY_TOPIC " doesn't respond");
 }
 
 static void retry_or_fail(struct registry_call *call, const char *why)
@@ -60,6 +70,9 @@ static void on_response(struct send_request *r)
         out ? out->may_have_written
             : err != E_REFUSED && err != E_BROKER_NOT_AVAILABLE && err != E_UNSUPPORTED_VERSION;
 
+    if (!call)
+        return;
+    call->request = NULL;
     call->is_in_doubt |= err && may_have_written;
     if (!err) {
         call->out = *out;
@@ -93,12 +106,17 @@ static void send_call(struct send_queue *q)
 
     struct registry_call *call = container_of(item, struct registry_call, item);
     struct send_request *r = sender_new_request(q);
+    struct RegistryRequest *in = arena_alloc(&r->arena, sizeof(*in)); /* a look-up's may outlive its call */
 
+    *in = call->in;
+    in->subject = arena_copy(&r->arena, in->subject);
+    in->user = arena_copy(&r->arena, in->user);
+    call->request = r;
     r->state = call;
     r->call = (struct node_call){.api_key = API_Registry,
                                  .only_to_weir = true,
                                  .as_broker = true,
-                                 .in = &call->in,
+                                 .in = in,
                                  .timeout_ms = CALL_MS,
                                  .response_more = 2 * REGISTRY_RESPONSE_MAX};
     sender_send(r);
@@ -118,6 +136,11 @@ void registry_call(struct net_loop *net, struct registry_call *call)
 {
     call->is_in_doubt = false;
     call->give_up_at = loop_now(net->loop) + call->retry_ms * NS_PER_MS;
+    call->request = NULL;
+    call->timer.fire = stop_waiting;
+    list_init(&call->timer.link);
+    if (call->wait_max_ms > 0)
+        timer_set(net->loop, &call->timer, loop_now(net->loop) + call->wait_max_ms * NS_PER_MS);
     sender_add(net->registry_calls, &call->item, call->user, SEND_NO_TIMEOUT);
     sender_queue(&call->item);
 }

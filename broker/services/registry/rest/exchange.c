@@ -7,7 +7,7 @@
 
 #define MEDIA_TYPE "application/vnd.schemaregistry.v1+json"
 
-enum { RETRY_MS = 8000, CACHE_BYTES = 16 << 20, MESSAGE_MAX = 8192 };
+enum { RETRY_MS = 8000, REFRESH_MS = 1000, OUTAGE_MS = 5000, CACHE_BYTES = 16 << 20, MESSAGE_MAX = 8192 };
 
 /* ---- the response ---- */
 
@@ -83,14 +83,36 @@ static void shrink_cache(struct response_cache *cache, size_t bytes)
         remove_cached(cache, ((struct cached_response *)map_next(&cache->entries, &(uint32_t){0}))->key);
 }
 
-static struct slice encode_message(const struct proto_type *type, const void *message, struct arena *a)
+static struct slice encode_response(const struct RegistryResponse *out, struct arena *a)
 {
     struct bytes bytes = {.heap = a->heap};
-    const struct slice copy =
-        proto_encode(type, 0, message, &bytes, NULL) ? SLICE_NULL : arena_copy(a, bytes_slice(&bytes));
+    const struct slice copy = proto_encode(&RegistryResponse_type, 0, out, &bytes, NULL)
+                                  ? SLICE_NULL
+                                  : arena_copy(a, bytes_slice(&bytes));
 
     bytes_drop(&bytes);
     return copy;
+}
+
+static bool asks_for_serialized(struct http_request *r)
+{
+    return slice_is_caseless(http_parameter(r, "format"), "serialized");
+}
+
+/* All users get the same response. */
+struct slice look_up_key(struct http_request *r, int32_t skip)
+{
+    const struct slice subject = http_path_part(r, r->route->path, "{subject}");
+    int64_t head[] = {0, skip, asks_for_serialized(r),
+                      subject.p && slice_is_true(http_parameter(r, "deleted"))};
+    uint8_t *key = arena_alloc(&r->arena, sizeof(head) + subject.len);
+
+    (void)slice_int(http_path_part(r, r->route->path, subject.p ? "{version}" : "{id}"), 1, INT32_MAX,
+                    &head[0]);
+    memcpy(key, head, sizeof(head));
+    if (subject.p)
+        memcpy(key + sizeof(head), subject.p, subject.len);
+    return slice_of(key, sizeof(head) + subject.len);
 }
 
 /* A new topic of the same name has other ids. */
@@ -108,7 +130,7 @@ static const struct cached_response *find_cached(const struct exchange *x)
 
 static void store_response(struct exchange *x)
 {
-    const struct slice response = encode_message(&RegistryResponse_type, &x->call.out, &x->call_arena);
+    const struct slice response = encode_response(&x->call.out, &x->call_arena);
     struct response_cache *cache = &x->rest->cache;
     struct cached_response *c = heap_alloc(cache->entries.heap, sizeof(*c) + x->cache_key.len + response.len);
 
@@ -158,6 +180,10 @@ static void on_call_done(struct registry_call *call)
     struct exchange *x = container_of(call, struct exchange, call);
 
     exchange_audit_call(x);
+    if (!registry_gave_no_decision(&call->out))
+        x->rest->cache.outage_until = 0;
+    else if (call->wait_max_ms == REFRESH_MS)
+        x->rest->cache.outage_until = loop_now(x->rest->net->loop) + OUTAGE_MS * NS_PER_MS;
     if (x->cache_key.p)
         update_or_use_cache(x);
     continue_with_response(x);
@@ -178,12 +204,14 @@ void exchange_call_cached(struct exchange *x, int64_t fresh_ms, exchange_fn then
 {
     const struct cached_response *c;
 
-    x->call.in.user = SLICE_NULL; /* all users get the same response */
-    x->cache_key = encode_message(&RegistryRequest_type, &x->call.in, &x->http->arena);
+    x->cache_key = look_up_key(x->http, x->call.in.skip);
     c = find_cached(x);
     x->is_from_cache = c && c->stored_at > x->rest->cache.deleted_at &&
                        loop_now(x->rest->net->loop) - c->stored_at < fresh_ms * NS_PER_MS;
     x->call.retry_ms = c ? 0 : RETRY_MS;
+    x->call.wait_max_ms = !c                                                           ? 0
+                          : loop_now(x->rest->net->loop) < x->rest->cache.outage_until ? 1
+                                                                                       : REFRESH_MS;
     if (!x->is_from_cache) {
         exchange_call(x, then);
         return;
@@ -324,7 +352,7 @@ void registry_rest_admit(struct registry_rest *rest, struct http_request *r, con
                                     .user = map_hash(0, user_or_address(user->name, r->peer.ip)),
                                     .retry_ms = RETRY_MS,
                                     .done = on_call_done},
-                           .wants_serialized = slice_is_caseless(http_parameter(r, "format"), "serialized"),
+                           .wants_serialized = asks_for_serialized(r),
                            .body.heap = heap,
                            .json.out = &x->body};
     arena_init(&x->call_arena, heap, SIZE_MAX);

@@ -11,10 +11,11 @@ typedef struct RegistryResponse_Entry registry_entry;
 
 /* The coordinator's responses for ids and numbered versions, which change only by deletions. */
 struct response_cache {
-    struct map entries; /* the encoded request → its response; the least recently stored first */
+    struct map entries; /* a look-up → its response; the least recently stored first */
     size_t bytes;
     struct uuid topic_id;
-    int64_t deleted_at; /* of the last deletion through this broker. No older response is fresh */
+    int64_t outage_until; /* the coordinator has just failed, so until then nobody waits for what is cached */
+    int64_t deleted_at;   /* of the last deletion through this broker. No older response is fresh */
 };
 
 struct registry_rest {
@@ -73,7 +74,8 @@ void exchange_work(struct exchange *x, exchange_fn work, exchange_fn then); /* `
 void exchange_respond(struct exchange *x);
 /* Like exchange_call(), but takes a response from the cache if it is younger than `fresh_ms`, or if there is no coordinator. */
 void exchange_call_cached(struct exchange *x, int64_t fresh_ms, exchange_fn then);
-void exchange_serve(struct http_request *r); /* for each route */
+struct slice look_up_key(struct http_request *r, int32_t skip); /* in the cache */
+void exchange_serve(struct http_request *r);                    /* for each route */
 /* Sets the error, unless there is one. Returns false. */
 bool exchange_fail(struct exchange *x, enum registry_status status, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

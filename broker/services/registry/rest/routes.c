@@ -179,6 +179,14 @@ static void serve_id(struct exchange *x)
     exchange_call_cached(x, ID_FRESH_MS, on_subjects_of_id);
 }
 
+bool registry_rest_has_cached(const struct registry_rest *rest, struct http_request *r)
+{
+    const struct rest_route *route = r->route ? r->route->data : NULL;
+
+    return route && (route->begin == serve_id || route->begin == serve_version) &&
+           map_get(&rest->cache.entries, look_up_key(r, 0));
+}
+
 /* ---- deleting ---- */
 
 static void on_deleted(struct exchange *x)

@@ -1,5 +1,6 @@
 #include "schema/document.h"
 #include "base/text.h"
+#include "base/utf8.h"
 #include <jansson.h>
 #include <stdlib.h>
 
@@ -147,11 +148,95 @@ static const struct doc *parse_prepared(const struct parser *p)
     return root;
 }
 
+/* ---- a fast path for most records of the registry, on which jansson would spend most of the time of loading: a small object without
+ * blanks, nested values and rare escapes. It reports no errors: jansson gets each text that it can't read. ---- */
+
+enum { FLAT_MEMBERS_MAX = 12 };
+
+/* Unescapes the string at *at in place. A NUL follows the text. */
+static bool take_flat_string(uint8_t **at, struct slice *out)
+{
+    uint8_t *from = *at + 1, *to = *at;
+
+    if (**at != '"')
+        return false;
+    for (uint8_t c; (c = *from++) != '"'; *to++ = c) {
+        if (c < ' ')
+            return false;
+        if (c != '\\' || (c = *from++) == '"' || c == '\\')
+            continue;
+        if (c != 'n')
+            return false;
+        c = '\n';
+    }
+    *out = slice_of(*at, (size_t)(to - *at));
+    *at = from;
+    return true;
+}
+
+static bool take_flat_value(uint8_t **at, struct doc *to)
+{
+    if (**at == '"') {
+        to->kind = DOC_STRING;
+        return take_flat_string(at, &to->text);
+    }
+
+    const struct slice word = slice_of(*at, strcspn((const char *)*at, ",}"));
+
+    *at += word.len;
+    to->kind = slice_is(word, "false") ? DOC_FALSE : slice_is(word, "true") ? DOC_TRUE : DOC_NUMBER;
+    to->text = to->kind == DOC_NUMBER ? word : SLICE_NULL;
+    return to->kind != DOC_NUMBER || (word.len > 0 && skip_number(word, 0) == word.len);
+}
+
+/* Returns the number of members, whose texts lie in `scratch`; 0: it is no such object. */
+static int read_flat_object(struct slice text, struct bytes *scratch, struct doc v[FLAT_MEMBERS_MAX])
+{
+    uint8_t *at;
+    int n = 0;
+
+    bytes_add(scratch, text.p, text.len);
+    bytes_add(scratch, "", 1);
+    for (at = scratch->p; n < FLAT_MEMBERS_MAX && *at == (n == 0 ? '{' : ','); n++) {
+        at++;
+        v[n] = (struct doc){0};
+        if (!take_flat_string(&at, &v[n].name) || *at++ != ':' || !take_flat_value(&at, &v[n]))
+            return 0;
+        for (int i = 0; i < n; i++)
+            if (slice_eq(v[i].name, v[n].name))
+                return 0;
+    }
+    return *at == '}' && at + 1 == scratch->p + text.len && utf8_ok(text) ? n : 0;
+}
+
+static const struct doc *copy_flat_object(const struct parser *p, const struct doc *v, int n)
+{
+    struct doc *root = arena_alloc(p->work->arena, (size_t)(1 + n) * sizeof(*root));
+
+    *root = (struct doc){.kind = DOC_OBJECT, .n = n, .v = root + 1};
+    root->by_name = arena_alloc(p->work->arena, (size_t)n * sizeof(*root->by_name));
+    for (int i = 0; i < n; i++) {
+        root->v[i] = (struct doc){.kind = v[i].kind, .name = copy_text(p, v[i].name)};
+        root->v[i].text = v[i].text.p ? copy_text(p, v[i].text) : SLICE_NULL;
+        root->by_name[i] = &root->v[i];
+    }
+    qsort(root->by_name, (size_t)n, sizeof(*root->by_name), compare_names);
+    return root;
+}
+
 const struct doc *doc_parse(struct schema_work *w, struct slice text)
 {
     struct parser p = {.work = w, .text.heap = w->arena->heap};
-    const struct doc *root = prepare_text(&p, text) ? parse_prepared(&p) : NULL;
+    struct doc members[FLAT_MEMBERS_MAX];
+    const int n = read_flat_object(text, &p.text, members);
+    const struct doc *root = NULL;
 
+    if (n == 0) {
+        p.text.len = 0;
+        root = prepare_text(&p, text) ? parse_prepared(&p) : NULL;
+    } else if (schema_step(w, (1 + n) * VALUE_STEPS + (int64_t)text.len / BYTES_PER_STEP)) {
+        root = copy_flat_object(&p, members, n);
+    }
     bytes_drop(&p.text);
     return root;
 }

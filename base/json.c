@@ -14,20 +14,22 @@ void json_quote(struct bytes *out, struct slice text)
         return;
     }
     bytes_add(out, "\"", 1);
-    for (size_t i = 0; i < text.len; i++) {
-        const size_t from = i;
+    for (size_t i = 0; i < text.len;) {
+        uint8_t piece[256]; /* a schema has too many quotes to append each by itself */
+        size_t n = 0;
 
-        while (i < text.len && text.p[i] >= ' ' && text.p[i] != '"' && text.p[i] != '\\')
-            i++;
-        bytes_add(out, text.p + from, i - from);
-        if (i == text.len)
-            break;
+        for (; i < text.len && text.p[i] >= ' ' && n + 2 <= sizeof(piece); i++) {
+            if (text.p[i] == '"' || text.p[i] == '\\')
+                piece[n++] = '\\';
+            piece[n++] = text.p[i];
+        }
+        bytes_add(out, piece, n);
+        if (i == text.len || text.p[i] >= ' ')
+            continue;
 
-        const uint8_t c = text.p[i];
+        const uint8_t c = text.p[i++];
 
-        if (c == '"' || c == '\\')
-            bytes_add(out, (uint8_t[]){'\\', c}, 2);
-        else if (c == '\n')
+        if (c == '\n')
             bytes_add(out, "\\n", 2);
         else if (c == '\t')
             bytes_add(out, "\\t", 2);

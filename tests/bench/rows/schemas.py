@@ -14,6 +14,8 @@ from measure import MIB, Meter
 from sites import SETTINGS, Site
 
 SUBJECTS, VERSIONS = 10_000, 100_000
+FIELDS = ",".join(f'{{"name":"field_{i}","type":["null","string"],"default":null}}' for i in range(10))
+MEDIA_TYPE = "application/vnd.schemaregistry.v1+json"
 ROUNDS_PER_S = 8
 PRODUCES = {"single": (1, 200), "batch": (150, 100), "large": (5000, 3)}  # the records of a request, and the requests of a round
 
@@ -27,19 +29,20 @@ def connect(node):
 
 
 def rest(connection, path, **body):
-    media_type = "application/vnd.schemaregistry.v1+json"
-    connection.request("POST" if body else "GET", path, json.dumps(body) if body else None,
-                       {"Accept": media_type, "Content-Type": media_type, "User-Agent": "bench"})
+    connection.request("POST" if body else "GET", path, json.dumps(body) if body else None, {"Content-Type": MEDIA_TYPE})
     response = connection.getresponse()
     answer = json.load(response)
     assert response.status == 200, answer
     return answer
 
 
+def compact(value):
+    return json.dumps(value, separators=(",", ":"))
+
+
 def avro_schema(number):
     """About 600 bytes."""
-    fields = [{"name": f"field_{i}", "type": ["null", "string"], "default": None} for i in range(10)]
-    return json.dumps({"type": "record", "name": f"Order{number}", "fields": fields}, separators=(",", ":"))
+    return f'{{"type":"record","name":"Order{number}","fields":[{FIELDS}]}}'
 
 
 def compare(site, seconds, count, plain, other):
@@ -55,14 +58,21 @@ def compare(site, seconds, count, plain, other):
 
 
 def look_up(site):
+    """Both use bare sockets: a slower client would leave the node colder caches."""
+    def get():
+        registry.sock.sendall(request)
+        response = registry.sock.recv(4096)
+        assert response.startswith(b"HTTP/1.1 200") and response.endswith(b"}")
+
     def turn(seconds):
-        us, times = compare(site, seconds, 300, lambda: broker.exchange(metadata), lambda: rest(registry, f"/schemas/ids/{schema_id}"))
+        us, times = compare(site, seconds, 300, lambda: broker.exchange(metadata), get)
         return {"us": us, "times": times}
 
     site.create("orders", 1)
     metadata = wire.request(wire.METADATA, 1, struct.pack(">i", 1) + wire.text("orders"))
     with connect(site.nodes[0]) as registry, wire.Connection(site.bootstrap) as broker:
         schema_id = rest(registry, "/subjects/orders-value/versions", schema=avro_schema(0))["id"]
+        request = f"GET /schemas/ids/{schema_id} HTTP/1.1\r\nHost: 127.0.0.1\r\nAccept: {MEDIA_TYPE}\r\nUser-Agent: bench\r\n\r\n".encode()
         yield turn
 
 
@@ -105,8 +115,8 @@ def load(site):
     producer = clients.producer(node, {"batch.num.messages": 1, "queue.buffering.max.messages": VERSIONS})  # as a registry writes them
     for number in range(VERSIONS):
         place = {"subject": f"topic-{number % SUBJECTS}-value", "version": number // SUBJECTS + 1}
-        producer.produce("_schemas", json.dumps({**place, "id": number + 1, "schema": avro_schema(number), "deleted": False}),
-                         json.dumps({"keytype": "SCHEMA", **place, "magic": 1}))
+        producer.produce("_schemas", compact({**place, "id": number + 1, "schema": avro_schema(number), "deleted": False}),
+                         compact({"keytype": "SCHEMA", **place, "magic": 1}))
     producer.flush()
     del producer
     node.with_registry().stop()

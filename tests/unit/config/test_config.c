@@ -355,7 +355,7 @@ TEST(config, the_controller_gets_defaults_and_validation_of_settings)
             CHECK_STR(t.broker_name, "log.retention.ms");
         }
     }
-    CHECK_EQ(n, 38);
+    CHECK_EQ(n, 40);
     heap_drop(w.heap);
 }
 

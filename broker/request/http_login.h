@@ -24,9 +24,9 @@ struct http_logins {
     struct client_log log;
 };
 
-struct http_logins *http_logins_new(struct net_loop *net, const char *listener,
-                                    int waiting_max); /* on any loop */
-void http_logins_drop(struct http_logins *all);       /* after the last request; NULL is fine */
+/* On any loop. */
+struct http_logins *http_logins_new(struct net_loop *net, const char *listener, int waiting_max);
+void http_logins_drop(struct http_logins *all); /* after the last request; NULL is fine */
 
 enum http_login_ways { LOGIN_BY_PASSWORD, LOGIN_BY_PASSWORD_OR_TOKEN };
 /* For admit() of a port that has logins: either refuses the request or calls `done`, perhaps inside this call. */

@@ -7,8 +7,8 @@ struct server_options {
     const struct config *config; /* checked; lent until the node has stopped */
     /* Runs on the control loop, when clients are served. */
     void (*ready)(void *arg, const struct addr *bound, int n_bound);
-    void (*registry_ready)(void *arg,
-                           const char *url); /* just before, if it has a schema registry; may be NULL */
+    /* Runs just before `ready`, if it has a schema registry; may be NULL. */
+    void (*registry_ready)(void *arg, const char *url);
     /* The last call; E_OK after an orderly stop. */
     void (*stopped)(void *arg, enum err why, const char *text);
     void (*restart)(void *arg); /* instead of `stopped`: start the node again now */

@@ -10,8 +10,8 @@ struct http_request {
     struct slice body;    /* null until the request is complete */
     struct arena arena;   /* for whoever serves the request */
     void *state;          /* the same */
-    void (*on_end)(
-        struct http_request *r); /* if set, it runs when the response has left, or the client has gone */
+    /* If set, it runs when the response has left, or the client has gone. */
+    void (*on_end)(struct http_request *r);
     void *on_end_state;
     /* The server sets these. */
     struct addr peer;

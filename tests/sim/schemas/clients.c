@@ -236,10 +236,8 @@ static void register_at_random(struct schema_client *c)
 }
 
 /* Half of the subjects keep all versions. A subject's level goes with it, so only those with the default are deleted as a whole. */
-static void delete_at_random(struct schema_client *c)
+static void delete_at_random(struct schema_client *c, struct place at)
 {
-    struct place at = recent_version(c).at;
-
     if (at.subject % 4 >= 2)
         return;
     if (strcmp(subject_level(at.subject)->name, "BACKWARD") == 0 && below(c, 2))
@@ -247,6 +245,13 @@ static void delete_at_random(struct schema_client *c)
     delete_versions(c, at, false);
     if (below(c, 2))
         delete_versions(c, at, true);
+}
+
+static void delete_with_reference(struct schema_client *c, struct listed v)
+{
+    delete_at_random(c, v.at);
+    if (c->judge->schemas[v.schema].reference.version)
+        delete_at_random(c, c->judge->schemas[v.schema].reference);
 }
 
 /* ---- jobs ---- */
@@ -260,7 +265,7 @@ bool job_random_request(struct schema_client *c)
     if (percent < 50)
         register_at_random(c);
     else if (percent < 70)
-        delete_at_random(c);
+        delete_with_reference(c, recent_version(c));
     else if (percent < 96)
         read_id(c, below(c, 2) ? recent_version(c).id : 1 + below(c, RECENT));
     else if (set_level(c, busy_subject(c)))

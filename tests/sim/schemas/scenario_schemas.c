@@ -56,10 +56,10 @@ static void audit_each_broker(struct world *w)
     finish_job(w, job_write_and_audit, THREE);
 }
 
-static void crash_all(struct world *w)
+static void cut_all_power(struct world *w)
 {
     for (int i = 1; i <= THREE; i++)
-        three_crash(&w->nodes, i);
+        weir_node_crash(w->nodes.nodes[i], SIM_POWER);
 }
 
 /* ---- the highest id is deleted, and compaction removes each trace of it ---- */
@@ -181,13 +181,13 @@ void scenario_schemas(struct sim *s)
         if (sim_below(s, 2))
             fault_disk_slow(s, 1 + (int)sim_below(s, THREE));
         if (sim_below(s, 3) == 0)
-            crash_all(w);
+            cut_all_power(w);
         three_run_faults(&w->nodes, NULL);
     }
     sim_calm(s);
     audit_each_broker(w);
     purge_highest_id(w);
-    crash_all(w);
+    cut_all_power(w);
     audit_each_broker(w);
     read_without_a_leader(w);
 

@@ -26,8 +26,8 @@ struct registry_call {
 };
 
 void registry_call(struct net_loop *net, struct registry_call *call);
-bool registry_gave_no_decision(
-    const struct RegistryResponse *out); /* no coordinator has decided it, as far as is known */
+/* No coordinator has decided it, as far as is known. */
+bool registry_gave_no_decision(const struct RegistryResponse *out);
 
 struct sender *registry_calls_new(struct net_loop *net);
 void registry_calls_drop(struct sender *calls);

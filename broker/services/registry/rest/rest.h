@@ -16,8 +16,8 @@ extern const struct http_route registry_routes[];
 struct registry_rest *registry_rest_new(struct net_loop *net); /* on any loop */
 void registry_rest_drop(struct registry_rest *rest);           /* after the last request */
 
-bool registry_rest_has_cached(const struct registry_rest *rest,
-                              struct http_request *r); /* then it needs no coordinator */
+/* If so, the request needs no coordinator. */
+bool registry_rest_has_cached(const struct registry_rest *rest, struct http_request *r);
 /* For admit(), when the user is known: refuses the request, or admits it. `user` must last as long as the request. */
 void registry_rest_admit(struct registry_rest *rest, struct http_request *r, const struct principal *user);
 /* Responds with an error, as the API's clients expect it. `code` is an enum registry_status or an HTTP status. */

@@ -31,8 +31,8 @@ typedef void (*exchange_fn)(struct exchange *x);
 
 /* http_route.data */
 struct rest_route {
-    enum acl_operation
-        right; /* on the subject's topic. Without a subject: on the cluster, but OP_DESCRIBE needs nothing */
+    /* On the subject's topic. Without a subject: on the cluster, but OP_DESCRIBE needs nothing. */
+    enum acl_operation right;
     enum registry_op operation;
     exchange_fn begin;
     void (*write)(struct exchange *x, const registry_entry *e); /* adds a result to the response */
@@ -81,8 +81,8 @@ bool exchange_fail(struct exchange *x, enum registry_status status, const char *
     __attribute__((format(printf, 3, 4)));
 bool exchange_flag(struct exchange *x, const char *name); /* of the query */
 bool exchange_may_see(const struct exchange *x, struct slice subject);
-bool exchange_authorize(struct exchange *x, enum acl_operation right,
-                        struct slice subject);                         /* null: the cluster */
+/* A null subject is the cluster. */
+bool exchange_authorize(struct exchange *x, enum acl_operation right, struct slice subject);
 const registry_entry *exchange_first_result(const struct exchange *x); /* NULL: the response has none */
 
 /* ---- audit.c ---- */

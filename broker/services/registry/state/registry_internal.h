@@ -151,8 +151,8 @@ bool step_need_subject(struct registry_step *s, bool with_deleted);
 struct subject_version *step_need_version(struct registry_step *s, bool with_deleted);
 struct subject_config step_config(const struct registry_step *s); /* with the defaults */
 enum registry_mode step_mode(const struct registry_step *s);      /* the same */
-bool stored_schema_refers_to(const struct stored_schema *schema, struct slice subject,
-                             int32_t number); /* 0: any */
+/* Number 0: any version. */
+bool stored_schema_refers_to(const struct stored_schema *schema, struct slice subject, int32_t number);
 
 void list_all_subjects(struct registry_step *s);
 void list_subject_versions(struct registry_step *s);

@@ -31,7 +31,7 @@ flags. It also runs under the script's name: the package has these names in `/us
 
 {exit_codes}
 
-Every command takes these flags:
+Every command takes these flags, unless it lists another meaning:
 
 {common_flags}
 ## Short forms
@@ -203,7 +203,7 @@ def flags_table(flags):
 
 
 def commands_page(commands):
-    common = [flag for flag in commands[0].flags if all(flag in c.flags for c in commands)]
+    common = [flag for flag in commands[0].flags if all(flag in c.flags or f"{flag[0]} N" in dict(c.flags) for c in commands)]
     text = COMMANDS_HEAD.format(exit_codes=EXIT_CODES, common_flags=flags_table(common))
     for family in dict.fromkeys(c.family for c in commands):
         rows = [(link(f"`{c.name}`", f"weir {c.name}"), markdown(c.summary)) for c in commands if c.family == family]

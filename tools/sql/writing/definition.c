@@ -1,18 +1,20 @@
 /* Version 1:
  *
  *   {"version":1, "query":TEXT, "grace":MS, "delimiter":BYTE, "now":MS, "sources":[SOURCE, …]}
- *   SOURCE: {"name":TEXT, "topic":TEXT, "table":BOOLEAN, "delimiter":BYTE, "fields":[[name, type, is_sampled, is_key], …]} */
+ *   SOURCE: {"name":TEXT, "topic":TEXT, "table":BOOLEAN, "delimiter":BYTE, "fields":[[name, type, is_sampled, is_key], …]}
+ *
+ * Version 2 has the same members, but its query decodes records. A weir that can't do that refuses it. */
 #include "tools/sql/writing/definition.h"
 #include "base/json.h"
 #include <jansson.h>
 
-enum { VERSION = 1 };
+enum { VERSION_RAW = 1, VERSION_DECODING = 2 };
 
 struct definition {
     const char *query;
     json_int_t grace_ms, now_ms;
     int delimiter;
-    bool is_raw; /* also a query that was defined before weir decoded records */
+    bool is_raw;
     VECTOR(struct sql_source) sources;
 };
 
@@ -51,12 +53,11 @@ const char *sql_definition_format(struct sql_database *d, const struct sql_state
     struct json j = {.out = &out};
 
     json_open(&j, NULL, '{');
-    json_int(&j, "version", VERSION);
+    json_int(&j, "version", d->is_raw ? VERSION_RAW : VERSION_DECODING);
     json_text(&j, "query", statement->query);
     json_int(&j, "grace", statement->grace_ms);
     json_int(&j, "delimiter", get_delimiter(statement));
     json_int(&j, "now", d->now_ms);
-    json_bool(&j, "decodes", !d->is_raw);
     json_open(&j, "sources", '[');
     for (int i = 0; i < d->sources.n; i++)
         format_source(&j, d->sources.v[i], true);
@@ -111,9 +112,9 @@ static bool parse_definition(struct arena *a, const char *text, struct definitio
     bool ok = json_unpack(json, "{si ss sI si sI so}", "version", &version, "query", &out->query, "grace",
                           &out->grace_ms, "delimiter", &out->delimiter, "now", &out->now_ms, "sources",
                           &sources) == 0 &&
-              version == VERSION;
+              (version == VERSION_RAW || version == VERSION_DECODING);
 
-    out->is_raw = !json_is_true(json_object_get(json, "decodes"));
+    out->is_raw = ok && version == VERSION_RAW;
     if (ok)
         out->query = arena_str(a, SLICE(out->query));
     for (size_t i = 0; ok && i < json_array_size(sources); i++)

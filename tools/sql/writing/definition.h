@@ -1,5 +1,5 @@
-/* All that decides what a persistent query computes: its text, the time of now(), and the columns of its sources. The first run stores
- * this as JSON, and every later run uses it.
+/* All that decides what a persistent query computes: its text, the time of now(), the columns of its sources, and whether it
+ * decodes records. The first run stores this as JSON, and every later run uses it.
  *
  * Memory: from d->arena. */
 #pragma once

@@ -665,11 +665,27 @@ TEST(sql_persistent, group_can_leave_a_table)
     world_drop(w);
 }
 
+/* An older weir would compute other results from the same records, so it must not take the query for one of its own. */
+TEST(sql_persistent, query_that_decodes_differs_only_in_the_version_of_its_definition)
+{
+    static const char sql[] = "SELECT replace(value, '\"version\":%d', '') FROM latest('" STATE_TOPIC
+                              "') WHERE key = '#definition'";
+    struct world *raw = world_new(1, 1), *w = world_new(1, 1);
+
+    raw->options.is_raw = true;
+    CHECK_STR(run(raw, TOTALS), "");
+    CHECK_STR(run(w, TOTALS), "");
+    CHECK_STR(run(w, arena_printf(&w->arena, sql, 2)), run(raw, arena_printf(&w->arena, sql, 1)));
+    world_drop(w);
+    world_drop(raw);
+}
+
 /* Later versions must read these records. */
 TEST(sql_persistent, state_topic_has_the_format_of_version_1)
 {
     struct world *w = world_new(1, 1);
 
+    w->options.is_raw = true;
     CHECK_STR(run(w, TOTALS), "");
     CHECK_STR(run(w, "SELECT iif(substr(key, 1, 1) = '#', key || ' ' || value, hex(key) || ' ' || hex(value))"
                      " FROM latest('" STATE_TOPIC "') WHERE key != '#owner' ORDER BY 1"),

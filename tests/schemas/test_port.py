@@ -149,6 +149,7 @@ def test_a_user_with_slow_requests_locks_nobody_out(tmp_path):
     node = small_node(tmp_path, LOGIN)
     ann, bob = Client(node.registry, "ann:a"), Client(node.registry, "bob:b")
     assert ann.register("s") == bob.register("s")
+    assert bob.code("GET", "/schemas/ids/1") == 200  # what is in the cache has a queue of its own
     slow = [ann.announce_body() for _ in range(TURNS_OF_USER + WAITING + 10)]
     assert await_responses(slow, TURNS_OF_USER + 10) == [100] * TURNS_OF_USER + [503] * 10
     burst = [bob.send("POST", f"/subjects/s{i}/versions", schema()) for i in range(WAITING // 2)]

@@ -6,7 +6,7 @@
  * Order:  new, open, serve, stop. A start that fails leaves out the middle ones. Until it serves, each request gets a 503.
  * Memory: only a request that has a turn has a body or a schema. The turn lasts until the response has left.
  * Always: 1. waiting requests leave connections for new clients
- *         2. what the cache has has a queue of its own, so it doesn't wait behind other requests while there is no coordinator */
+ *         2. cached look-ups have a queue of their own, so they don't wait behind other requests while there is no coordinator */
 #pragma once
 #include "broker/request/http_port.h"
 

@@ -21,8 +21,8 @@ const struct doc *doc_parse(struct schema_work *w, struct slice text); /* NULL: 
 const struct doc *doc_find(const struct doc *object, struct slice name);
 const struct doc *doc_get(const struct doc *object, const char *name);
 struct slice doc_string(const struct doc *d);
-bool doc_int(const struct doc *d, int64_t min, int64_t max,
-             int64_t *out); /* without a fraction or an exponent */
+/* Only for a number without a fraction or an exponent. */
+bool doc_int(const struct doc *d, int64_t min, int64_t max, int64_t *out);
 bool doc_is(const struct doc *d, enum doc_kind kind);
 
 enum doc_order { DOC_AS_GIVEN, DOC_SORTED };

@@ -16,8 +16,8 @@ struct schema {
 
 /* A direct reference. The imported schema has the same format, and brings its own imports. */
 struct schema_import {
-    struct slice
-        name; /* Avro: a type's full name. Protobuf: the imported file. JSON Schema: the URL in a $ref */
+    /* Avro: a type's full name. Protobuf: the imported file. JSON Schema: the URL in a $ref. */
+    struct slice name;
     const struct schema *schema;
 };
 
@@ -34,6 +34,7 @@ enum schema_style {
     SCHEMA_CANONICAL,
     SCHEMA_NORMALIZED, /* the same, but what has no meaningful order is sorted; its canonical text is itself */
     SCHEMA_SERIALIZED, /* protobuf: a FileDescriptorProto in base64. Otherwise canonical */
+    SCHEMA_INLINED,    /* Avro: normalized, with the imported types spelled out. Otherwise canonical */
 };
 
 struct schema_format {

@@ -284,11 +284,13 @@ static void print_type(struct printer *p, const struct avro_type *t, const char 
 bool avro_print(struct schema_work *w, const struct schema *s, enum schema_style style, struct bytes *out)
 {
     const struct avro_schema *schema = (const struct avro_schema *)s;
-    struct printer p = {.work = w, .out = out, .is_sorted = style == SCHEMA_NORMALIZED};
+    struct printer p = {
+        .work = w, .out = out, .is_sorted = style == SCHEMA_NORMALIZED || style == SCHEMA_INLINED};
+    const int n_known = style == SCHEMA_INLINED ? 0 : schema->n_imported;
 
     map_init(&p.begun, w->arena->heap, w->seed);
     map_init(&p.defined, w->arena->heap, w->seed);
-    for (int i = 0; i < schema->n_imported && avro_pay_for_bytes(w, strlen(schema->named.v[i]->name)); i++)
+    for (int i = 0; i < n_known && avro_pay_for_bytes(w, strlen(schema->named.v[i]->name)); i++)
         map_put(&p.defined, SLICE(schema->named.v[i]->name), (void *)schema->named.v[i]);
     print_type(&p, schema->root, "");
     map_drop(&p.begun);

@@ -224,6 +224,16 @@ def test_references_name_versions_that_exist(api):
                      "/subjects/o/versions/1/referencedby": []})
 
 
+def test_an_avro_schema_may_spell_out_its_references(api):
+    """Java's generated classes do so, and must find the version that has the references."""
+    assert api.register("o", OUTER, references=TO_FIRST_OF_S) == 3
+    inlined = json.loads(OUTER)
+    inlined["fields"][0]["type"] = json.loads(ONE)
+    assert api.register("o", json.dumps(inlined)) == 3
+    inlined["fields"][0]["type"] = json.loads(TWO)
+    assert api.register("o", json.dumps(inlined)) == 4
+
+
 def test_a_referenced_version_stays(api):
     """It can be deleted only as far as the schema that refers to it is."""
     assert api.register("o", OUTER, references=TO_FIRST_OF_S) == 3

@@ -231,10 +231,12 @@ static void check_equality(struct parser *p, const struct schema *own, const reg
 {
     const struct RegistryRequest *in = &p->x->call.in;
     const bool normalizes = p->x->call.out.normalize == NORMALIZE_YES || e->type == SCHEMA_PROTOBUF;
-    const struct slice text =
-        print_schema(p, parse_entry(p, e), normalizes ? SCHEMA_NORMALIZED : SCHEMA_CANONICAL, p->work.arena);
+    const enum schema_style style = !slice_eq(e->references, in->references) ? SCHEMA_INLINED
+                                    : normalizes                             ? SCHEMA_NORMALIZED
+                                                                             : SCHEMA_CANONICAL;
+    const struct slice text = print_schema(p, parse_entry(p, e), style, p->work.arena);
 
-    if (text.p && slice_eq(text, normalizes ? in->normalized_text : in->text))
+    if (text.p && slice_eq(text, style == SCHEMA_CANONICAL ? in->text : in->normalized_text))
         p->x->result = *e;
 }
 
@@ -265,7 +267,7 @@ static void compare_with_versions(struct exchange *x)
     struct parser p;
 
     parser_begin(&p, x);
-    check_each(&p, ENTRY_INHERITED, NULL, check_equality);
+    check_each(&p, ENTRY_MAY_EQUAL, NULL, check_equality);
 
     const bool is_new = !x->result.id && x->route->operation != REGISTRY_LOOK_UP;
 

@@ -95,11 +95,16 @@ static const struct subject_version *find_same_schema(const struct registry_step
     return v || !normalizes(s) ? v : find_text(s, true);
 }
 
-static bool may_equal_inherited(const struct registry_step *s, const struct subject_version *v)
+/* Another registry prints schemas in its own way. And Java's generated Avro classes spell out the types that a version refers to. */
+static bool may_equal_request(const struct registry_step *s, const struct subject_version *v)
 {
-    return (s->reg->owner == OWNED_BY_OTHER || v->schema->id <= s->reg->last_ids.inherited) &&
-           (int)v->schema->type == s->in->type && slice_eq(v->schema->references_text, s->in->references) &&
-           (!v->is_deleted || s->in->with_deleted) && !s->in->id && !s->in->version;
+    const struct RegistryRequest *in = s->in;
+
+    if ((int)v->schema->type != in->type || (v->is_deleted && !in->with_deleted) || in->id || in->version)
+        return false;
+    if (!slice_eq(v->schema->references_text, in->references))
+        return in->type == SCHEMA_AVRO && in->references.len == 0;
+    return s->reg->owner == OWNED_BY_OTHER || v->schema->id <= s->reg->last_ids.inherited;
 }
 
 /* Adds all that a broker needs to compare the request's schema, the newest version first. */
@@ -116,7 +121,7 @@ static bool add_versions_to_compare(struct registry_step *s, enum compatibility 
         const struct subject_version *v = s->subject->versions.v[i];
         const int roles =
             (!v->is_deleted && n_to_check-- > 0 ? ENTRY_TO_CHECK : 0) |
-            (s->in->operation != REGISTRY_CHECK && may_equal_inherited(s, v) ? ENTRY_INHERITED : 0);
+            (s->in->operation != REGISTRY_CHECK && may_equal_request(s, v) ? ENTRY_MAY_EQUAL : 0);
 
         if (roles && !step_add_entry(s, v, roles, WITH_IMPORTS))
             return false;

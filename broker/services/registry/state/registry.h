@@ -49,10 +49,9 @@ enum registry_op {
 
 enum entry_role {
     ENTRY_RESULT = 1,
-    ENTRY_IMPORT = 2,   /* another entry or the request refers to it. It follows its own imports */
-    ENTRY_TO_CHECK = 4, /* the request's schema must be compatible with it, at the response's Level */
-    ENTRY_INHERITED =
-        8, /* another registry has printed its text, so it may be the request's schema although the texts differ */
+    ENTRY_IMPORT = 2,    /* another entry or the request refers to it. It follows its own imports */
+    ENTRY_TO_CHECK = 4,  /* the request's schema must be compatible with it, at the response's Level */
+    ENTRY_MAY_EQUAL = 8, /* it may be the request's schema, although the texts differ */
 };
 
 enum compatibility {

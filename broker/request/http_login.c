@@ -187,8 +187,10 @@ static void begin_check(struct http_turn *turn)
     pool_call(loop, &l->port->logins->queue, &l->job, l->token.p ? check_token : check_password, on_checked);
 }
 
+/* A cached password doesn't overtake its address's other logins. Otherwise a guesser would never have to wait for a refusal. */
 void http_login(struct http_request *r, enum http_login_ways ways, http_login_done done)
 {
+    const struct slice address = slice_of(r->peer.ip, IP_BYTES);
     struct login *l = arena_alloc(&r->arena, sizeof(*l));
 
     *l = (struct login){.port = r->arg,
@@ -200,10 +202,10 @@ void http_login(struct http_request *r, enum http_login_ways ways, http_login_do
                         .refusal.fire = refuse_login};
     if (!read_authorization(l, ways))
         http_respond_text(r, 401, "Log in with the name and the password of a user of this cluster.\n");
-    else if (find_in_cache(l))
+    else if (!http_queue_has_user(&l->port->logins->turns, address) && find_in_cache(l))
         done(r, &l->user);
     else
-        http_queue_add(&l->port->logins->turns, slice_of(r->peer.ip, IP_BYTES), &l->turn);
+        http_queue_add(&l->port->logins->turns, address, &l->turn);
 }
 
 struct http_logins *http_logins_new(struct net_loop *net, const char *listener, int waiting_max)

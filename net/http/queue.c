@@ -67,6 +67,11 @@ static void refuse_newest(struct queue_user *u)
     refuse_turn(container_of(u->waiting.prev, struct http_turn, link));
 }
 
+bool http_queue_has_user(const struct http_queue *q, struct slice user)
+{
+    return map_get(&q->users, user);
+}
+
 void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *t)
 {
     struct queue_user *u = find_or_add_user(q, user);

@@ -35,4 +35,5 @@ void http_queue_drop(struct http_queue *q); /* after the last request */
 
 /* Either refuses the request or calls `begin`, perhaps inside this call. */
 void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *turn);
-void http_turn_end(struct http_turn *turn); /* calls nothing back */
+bool http_queue_has_user(const struct http_queue *q, struct slice user); /* it has a turn, or waits */
+void http_turn_end(struct http_turn *turn);                              /* calls nothing back */

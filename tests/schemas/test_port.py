@@ -161,14 +161,14 @@ def test_a_user_with_slow_requests_locks_nobody_out(tmp_path):
     node.stop()
 
 
-def test_wrong_passwords_lock_nobody_out(tmp_path):
-    """Another address has its own turns, and a password in the cache needs none."""
+def test_wrong_passwords_hold_up_only_their_address(tmp_path):
+    """Another address has its own turns. From the same one, a right password looks like one more guess, even if it is in the cache."""
     node = small_node(tmp_path, [*LOGIN, f"connection.failed.authentication.delay.ms={LIMIT * 1000}"])
     known = Client(node.registry, "ann:a")
     assert known.code() == 200
     guesses = [Client(node.registry, f"ann:{i}").send("GET", "/") for i in range(4 + WAITING + 10)]
     assert await_responses(guesses, 10) == [503] * 10
-    assert (known.code(), Client(node.registry, "bob:b", source="127.0.0.2").code()) == (200, 200)
+    assert (known.code(), Client(node.registry, "bob:b", source="127.0.0.2").code()) == (503, 200)
 
 
 # ---- the stop ----

@@ -102,17 +102,10 @@ static bool asks_for_serialized(struct http_request *r)
 /* All users get the same response. */
 struct slice look_up_key(struct http_request *r, int32_t skip)
 {
-    const struct slice subject = http_path_part(r, r->route->path, "{subject}");
-    int64_t head[] = {0, skip, asks_for_serialized(r),
-                      subject.p && slice_is_true(http_parameter(r, "deleted"))};
-    uint8_t *key = arena_alloc(&r->arena, sizeof(head) + subject.len);
+    int64_t key[] = {0, skip, asks_for_serialized(r)};
 
-    (void)slice_int(http_path_part(r, r->route->path, subject.p ? "{version}" : "{id}"), 1, INT32_MAX,
-                    &head[0]);
-    memcpy(key, head, sizeof(head));
-    if (subject.p)
-        memcpy(key + sizeof(head), subject.p, subject.len);
-    return slice_of(key, sizeof(head) + subject.len);
+    (void)slice_int(http_path_part(r, r->route->path, "{id}"), 1, INT32_MAX, &key[0]);
+    return arena_copy(&r->arena, slice_of(key, sizeof(key)));
 }
 
 /* A new topic of the same name has other ids. */

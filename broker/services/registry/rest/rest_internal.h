@@ -9,7 +9,7 @@
 
 typedef struct RegistryResponse_Entry registry_entry;
 
-/* The coordinator's responses for ids and numbered versions, which change only by deletions. */
+/* The coordinator's responses for ids. An id never means another schema, so no response is too old to be right. */
 struct response_cache {
     struct map entries; /* a look-up → its response; the least recently stored first */
     size_t bytes;

@@ -143,15 +143,12 @@ static void on_found(struct exchange *x)
     }
 }
 
-/* Clients resolve references by numbered versions. So these, too, are served from the cache while there is no coordinator. */
+/* It is never cached: after a permanent deletion, a version's number may mean another schema. */
 static void serve_version(struct exchange *x)
 {
     x->call.in.with_deleted = exchange_flag(x, "deleted");
     x->call.in.with_imports = x->wants_serialized;
-    if (x->call.in.version == VERSION_LATEST)
-        exchange_call(x, on_found);
-    else
-        exchange_call_cached(x, 0, on_found);
+    exchange_call(x, on_found);
 }
 
 /* The schema may have come into one of the client's subjects since the response was cached. */
@@ -183,8 +180,7 @@ bool registry_rest_has_cached(const struct registry_rest *rest, struct http_requ
 {
     const struct rest_route *route = r->route ? r->route->data : NULL;
 
-    return route && (route->begin == serve_id || route->begin == serve_version) &&
-           map_get(&rest->cache.entries, look_up_key(r, 0));
+    return route && route->begin == serve_id && map_get(&rest->cache.entries, look_up_key(r, 0));
 }
 
 /* ---- deleting ---- */

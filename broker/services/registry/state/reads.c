@@ -4,7 +4,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { PAGE_BYTES = 512 << 10, PAGE_VISITS = 20000, ID_PAGE_ENTRIES = 100, IMPORT_DEPTH_MAX = 100 };
+enum {
+    PAGE_BYTES = 512 << 10,
+    PAGE_VISITS = 20000,
+    ID_PAGE_ENTRIES = 100,
+    LATER_ID_PAGE_ENTRIES = 2000,
+    IMPORT_DEPTH_MAX = 100
+};
 
 bool step_refuse(struct registry_step *s, enum registry_status status, const char *fmt, ...)
 {
@@ -242,7 +248,8 @@ void get_schema_by_id(struct registry_step *s)
     list_each (it, &schema->versions) {
         const struct subject_version *v = container_of(it, struct subject_version, of_schema);
 
-        if (n_added == ID_PAGE_ENTRIES) {
+        /* As a rule the first page is enough. Later ones are long, because each walks the list from its start. */
+        if (n_added == (s->in->skip > 0 ? LATER_ID_PAGE_ENTRIES : ID_PAGE_ENTRIES)) {
             end_page(s, SLICE_NULL, n_passed);
             return;
         }

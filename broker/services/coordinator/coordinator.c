@@ -369,6 +369,7 @@ static void open_core(struct coordinator *c)
     c->core = c->kind->open(c, seed);
     c->phase = COORDINATOR_LOADING;
     c->end = c->skipped = 0;
+    c->is_resumed = false;
 }
 
 /* ---- loading ---- */

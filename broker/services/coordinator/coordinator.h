@@ -102,7 +102,8 @@ struct coordinator {
     struct uuid topic_id;
     int32_t partition;
     int32_t leader_epoch;
-    int64_t end; /* offset after the last record in the core */
+    int64_t end;     /* offset after the last record in the core */
+    bool is_resumed; /* by coordinator_resume_loading() */
     /* private */
     struct coordinator_set *set;
     struct list link; /* coordinator_set.list */
@@ -113,7 +114,6 @@ struct coordinator {
     int64_t not_before_ns; /* after an error, loading waits until then */
     bool may_be_refuted;   /* its log, which is then looked at every second */
     uint32_t refutations;  /* partition_refutations() at the last look */
-    bool is_resumed;       /* by coordinator_resume_loading() */
     bool preparing;        /* the pool loads its log */
 };
 

@@ -16,8 +16,8 @@ enum err registry_admit_produce(struct serving_loop *owner, const struct partiti
 
     if (!c || !uuid_eq(c->topic_id, id->topic_id))
         return E_OK;
-    if (err)
-        return E_NOT_ENOUGH_REPLICAS;
+    if (err) /* weir has written nothing since it admitted the batch for which loading was resumed */
+        return c->core && c->is_resumed ? E_OK : E_NOT_ENOUGH_REPLICAS;
     if (registry_owns_topic(c->core))
         return E_INVALID_TOPIC_EXCEPTION;
     coordinator_resume_loading(c);

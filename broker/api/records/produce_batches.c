@@ -250,6 +250,21 @@ static void ask_registry(struct produce_batches *b)
     call_group_close(g);
 }
 
+static void postpone_if_overtaking(struct request *r, struct produce_batch *batch)
+{
+    const struct partition_id partition = {batch->subjects->topic_id, batch->out->index};
+    struct batch_view head;
+
+    if (batch_head(batch->bytes, &head) ||
+        subject_cache_keeps_order(r->net->subjects, &partition, &head, batch->err == E_NOT_ENOUGH_REPLICAS) ||
+        batch->err)
+        return;
+    produce_batch_drop(r, batch);
+    batch->err = E_NOT_ENOUGH_REPLICAS;
+    batch->out->error_message =
+        SLICE("The schema ids of the producer's first batch couldn't be checked. It has to come first");
+}
+
 static void finish_or_ask_registry(struct produce_batches *b)
 {
     for (const struct produce_batch *batch = b->first; batch && b->subjects; batch = batch->next)
@@ -257,6 +272,9 @@ static void finish_or_ask_registry(struct produce_batches *b)
             ask_registry(b);
             return;
         }
+    for (struct produce_batch *batch = b->first; batch && b->subjects; batch = batch->next)
+        if (batch->subjects)
+            postpone_if_overtaking(b->request, batch);
     for (struct topic_subjects *t = b->subjects; t; t = t->next)
         for (int f = 0; f < RECORD_FIELDS; f++)
             if (t->uses[f])

@@ -37,6 +37,7 @@ struct subject_cache {
     struct list unused; /* the first one is evicted first */
     size_t unused_bytes;
     bool has_stopped;
+    struct map postponed; /* struct postponed_batch, the oldest first */
 };
 
 static const char IS_OVERDUE[] =
@@ -245,6 +246,46 @@ void subject_use_end(struct subject_use *use)
     subject_unref(use->subject);
 }
 
+/* ---- first batches that were postponed ---- */
+
+enum { POSTPONED_MAX = 10000, POSTPONED_MS = 30000 /* by then the producer has given the batch up */ };
+
+struct postponed_batch {
+    struct {
+        struct uuid topic_id;
+        int64_t partition, producer_id;
+    } key;
+    int64_t expires_at;
+};
+
+static void forget_postponed(struct map *all, int64_t now)
+{
+    const struct postponed_batch *b;
+
+    while ((b = map_next(all, &(uint32_t){0})) && (b->expires_at <= now || all->count > POSTPONED_MAX))
+        heap_free(all->heap, map_remove(all, slice_of(&b->key, sizeof(b->key))));
+}
+
+bool subject_cache_keeps_order(struct subject_cache *c, const struct partition_id *partition,
+                               const struct batch_view *head, bool is_postponed)
+{
+    const int64_t now = loop_now(c->net->loop);
+    const struct postponed_batch b = {{partition->topic_id, partition->index, head->producer_id},
+                                      now + POSTPONED_MS * NS_PER_MS};
+    struct map *all = &c->postponed;
+
+    forget_postponed(all, now);
+    if (head->base_sequence != 0)
+        return all->count == 0 || !map_get(all, slice_of(&b.key, sizeof(b.key)));
+    heap_free(all->heap, map_remove(all, slice_of(&b.key, sizeof(b.key))));
+    if (is_postponed && head->producer_id >= 0) {
+        void *copy = heap_copy(all->heap, slice_of(&b, sizeof(b))).p;
+
+        map_put(all, slice_of(copy, sizeof(b.key)), copy);
+    }
+    return true;
+}
+
 /* ---- start and stop ---- */
 
 struct subject_cache *subject_cache_new(struct net_loop *net)
@@ -256,6 +297,7 @@ struct subject_cache *subject_cache_new(struct net_loop *net)
     *c = (struct subject_cache){.net = net, .heap = net->node->heap};
     map_init(&c->subjects, c->heap, seed);
     list_init(&c->unused);
+    map_init(&c->postponed, net->node->heap, seed);
     return c;
 }
 
@@ -272,6 +314,8 @@ void subject_cache_stop(struct subject_cache *c, struct msg *call)
 
 void subject_cache_drop(struct subject_cache *c)
 {
+    forget_postponed(&c->postponed, INT64_MAX);
+    map_drop(&c->postponed);
     evict_down_to(c, 0);
     ASSERT(c->subjects.count == 0);
     map_drop(&c->subjects);

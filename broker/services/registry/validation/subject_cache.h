@@ -8,6 +8,7 @@
  *         3. a refresh without a problem gives what the registry had at some time after subject_refresh() */
 #pragma once
 #include "broker/node/node.h"
+#include "broker/node/partition_id.h"
 #include "proto/batch.h"
 
 enum { SUBJECT_CACHE_BYTES = 8 << 20, SUBJECT_ASK_GAP_MS = 50, SUBJECT_TRUST_MS = 3000 };
@@ -29,6 +30,11 @@ struct subject_use *subject_use_begin(struct subject_cache *c, struct slice topi
                                       uint64_t user, struct arena *a);
 void subject_refresh(struct subject_use *use, struct msg *call); /* returns `call` within about two seconds */
 void subject_use_end(struct subject_use *use);                   /* not during a refresh */
+
+/* A log takes any batch as the first of a new producer. So if that batch was postponed for want of a registry, the later ones must not
+ * overtake it. Call this for each batch, in order. False: postpone this one too. */
+bool subject_cache_keeps_order(struct subject_cache *c, const struct partition_id *partition,
+                               const struct batch_view *head, bool is_postponed);
 
 struct subject_cache *subject_cache_new(struct net_loop *net);
 void subject_cache_stop(struct subject_cache *c, struct msg *call);

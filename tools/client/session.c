@@ -428,12 +428,13 @@ int64_t session_now(struct tool *t)
     return t->session->now;
 }
 
-const char *session_find_registry(struct tool *t, const char **why)
+const char *session_find_registry(struct tool *t, const char **cluster_id, const char **why)
 {
     const struct client_call *call =
         session_try(t, client_any(), API_DescribeCluster, session_request(t, API_DescribeCluster));
     const struct DescribeClusterResponse *out = call->err ? NULL : call->out;
 
     *why = call->err && call->err != E_UNSUPPORTED_VERSION ? tool_call_error_text(t, call) : NULL;
+    *cluster_id = out ? arena_str(&t->arena, out->cluster_id) : NULL;
     return out && out->schema_registry.len > 0 ? arena_str(&t->arena, out->schema_registry) : NULL;
 }

@@ -39,7 +39,7 @@ const struct MetadataResponse *session_list_brokers(struct tool *t);
 const struct MetadataResponse *session_list_topics(struct tool *t, const char *name);
 /* Returns the URL of a broker's schema registry, from t->arena. Any user may ask. NULL: it has none, or `why` says why it can't be
  * asked; no error is reported. */
-const char *session_find_registry(struct tool *t, const char **why);
+const char *session_find_registry(struct tool *t, const char **cluster_id, const char **why);
 /* Sends a request and returns the finished call. It reports no error. */
 struct client_call *session_try(struct tool *t, struct client_route route, int16_t api_key, const void *in);
 /* Sends several requests at once: call session_queue_call() for each, then session_wait(). After that, tool_response_or_fail() returns the

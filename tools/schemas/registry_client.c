@@ -130,7 +130,7 @@ static void reuse_kafka_security(struct registry_client *r, const char *url)
     }
 }
 
-static const char *ask_broker(struct registry_client *r)
+static const char *ask_broker(struct registry_client *r, const char **cluster_id)
 {
     struct tool *t = r->tool;
     const char *url, *why;
@@ -141,7 +141,7 @@ static const char *ask_broker(struct registry_client *r)
                       "with --schema-registry");
         return NULL;
     }
-    if ((url = session_find_registry(t, &why)))
+    if ((url = session_find_registry(t, cluster_id, &why)))
         reuse_kafka_security(r, url);
     else if (why)
         registry_fail(r, STATUS_UNREACHABLE, "%s", why);
@@ -153,14 +153,30 @@ static const char *ask_broker(struct registry_client *r)
     return url;
 }
 
+/* Through a tunnel, a broker's 127.0.0.1 means this machine, where another registry may have that port. */
+static bool check_cluster(struct registry_client *r, const char *cluster_id)
+{
+    const struct doc *d = registry_send(r, &r->arena, "GET", "/v1/metadata/id", NULL, DOC_OBJECT);
+
+    if (slice_is(doc_string(doc_get(doc_get(doc_get(d, "scope"), "clusters"), "kafka-cluster")), cluster_id))
+        return true;
+    if (d || !registry_is_unavailable(r))
+        registry_fail(
+            r, STATUS_UNREACHABLE,
+            "from here, %s isn't this cluster's schema registry; name the right one with --schema-registry",
+            r->addresses.v[0]);
+    r->addresses.n = 0;
+    return false;
+}
+
 static bool find_addresses(struct registry_client *r)
 {
     typeof(r->addresses) found = {0};
     char why[HTTP_WHY_MAX];
-    const char *urls;
+    const char *urls, *cluster_id = NULL;
 
     arena_reset(&r->arena);
-    if (!apply_settings(r) || !(urls = r->urls ?: ask_broker(r)))
+    if (!apply_settings(r) || !(urls = r->urls ?: ask_broker(r, &cluster_id)))
         return false;
     for (struct slice rest = SLICE(urls), url; slice_cut(&rest, ',', &url) && (r->urls || found.n == 0);) {
         url = slice_trim(url);
@@ -172,7 +188,9 @@ static bool find_addresses(struct registry_client *r)
                                                    : why);
     }
     r->addresses = found;
-    return found.n > 0 || registry_fail(r, STATUS_UNREACHABLE, "the schema registry's URL is empty");
+    if (found.n == 0)
+        return registry_fail(r, STATUS_UNREACHABLE, "the schema registry's URL is empty");
+    return r->urls || check_cluster(r, cluster_id);
 }
 
 /* ---- requests ---- */

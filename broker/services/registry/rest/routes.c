@@ -287,6 +287,15 @@ static void serve_types(struct exchange *x)
     exchange_respond(x);
 }
 
+static void serve_cluster_id(struct exchange *x)
+{
+    bytes_printf(&x->body, "{\"scope\":{\"path\":[],\"clusters\":{");
+    json_str(&x->json, "kafka-cluster", x->rest->net->node->cluster_id);
+    json_str(&x->json, "schema-registry-cluster", "schema-registry");
+    bytes_printf(&x->body, "}},\"id\":\"\"}");
+    exchange_respond(x);
+}
+
 static void serve_contexts(struct exchange *x)
 {
     bytes_printf(&x->body, "[\".\"]"); /* the default one */
@@ -335,6 +344,7 @@ const struct http_route registry_routes[] = {
     ROUTE("DELETE", "/mode/{subject}", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_SET_MODE, serve_settings, NULL),
     ROUTE("POST", "/weir/take-over", SETTINGS_BODY_MAX, OP_ALTER_CONFIGS, REGISTRY_TAKE_OVER, serve_settings, NULL),
     ROUTE("GET", "/schemas/types", 0, OP_DESCRIBE, 0, serve_types, NULL),
+    ROUTE("GET", "/v1/metadata/id", 0, OP_DESCRIBE, 0, serve_cluster_id, NULL),
     ROUTE("GET", "/contexts", 0, OP_DESCRIBE, 0, serve_contexts, NULL),
     ROUTE("GET", "/", 0, OP_DESCRIBE, 0, respond_with_settings, NULL),
     {0},

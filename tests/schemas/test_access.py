@@ -139,7 +139,7 @@ READERS = "reader writer deleter"
 LISTS = ["GET /schemas", "GET /subjects", "GET /schemas/ids/{id}/subjects", "GET /schemas/ids/{id}/versions"]
 VERSION = "/subjects/{subject}/versions/{version}"
 RIGHTS = {
-    " ".join(USERS): [*LISTS, "GET /", "GET /config", "GET /mode", "GET /schemas/types", "GET /contexts"],
+    " ".join(USERS): [*LISTS, "GET /", "GET /config", "GET /mode", "GET /schemas/types", "GET /contexts", "GET /v1/metadata/id"],
     READERS: ["GET /schemas/ids/{id}", "GET /schemas/ids/{id}/schema", "GET /subjects/{subject}/versions", f"GET {VERSION}",
               f"GET {VERSION}/schema", f"GET {VERSION}/referencedby", "POST /subjects/{subject}", f"POST /compatibility{VERSION}",
               "POST /compatibility/subjects/{subject}/versions", "GET /config/{subject}", "GET /mode/{subject}"],

@@ -161,3 +161,13 @@ def test_inherited_rules_are_never_dropped(api):
     api.node.weir("schemas take-over")
     assert api.get("/schemas/ids/40") == {"schema": '"int"', "ruleSet": rules}
     assert api.register("secret", '"long"') == Refused(42205) and "rules" in api.message
+
+
+def test_the_other_writers_batches_may_follow_each_other(api):
+    """A restore sends them without a pause, and they would change their order if some had to be sent again."""
+    assert api.get("/subjects")
+    producer, errors = clients.producer(api.node, {"enable.idempotence": False, "retries": 0, "batch.num.messages": 1}), []
+    for key, value in (schema_record("s", n, 100 + n, f'{{"type":"fixed","name":"f","size":{n}}}') for n in range(1, 101)):
+        producer.produce("_schemas", compact(value), compact(key), on_delivery=lambda error, _: errors.append(error))
+    assert producer.flush(LIMIT) == 0 and errors == [None] * 100
+    assert api.get("/subjects/s/versions") == list(range(1, 101))

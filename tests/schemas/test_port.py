@@ -215,4 +215,4 @@ def test_the_tools_use_no_registry_of_another_cluster(tmp_path):
     """A broker's address for its registry may lead elsewhere, as it does through a tunnel."""
     other = Node(tmp_path / "other").with_registry().start()
     node = small_node(tmp_path / "own", [f"schema.registry.advertised.listener={other.registry.removeprefix('http://')}"])
-    assert "isn't this cluster's schema registry" in run(WEIR, "schemas", "list", "--bootstrap-server", node.address, code=1).stderr
+    assert "isn't this cluster's schema registry" in run(WEIR, "schemas", "list", "--bootstrap-server", node.bootstrap, code=1).stderr

@@ -27,6 +27,7 @@ struct sending {
     struct slice key, value;
     enum codec codec;
     int connection, request, partition;
+    int nth; /* batch of an idempotent producer; 0: it is none */
     struct world *w;
 };
 
@@ -167,6 +168,10 @@ static struct ProduceRequest_PartitionProduceData partition_data(struct world *w
     spec.n = 2;
     spec.codec = s.codec;
     spec.level = INT_MIN;
+    if (s.nth > 0) {
+        spec.producer_id = spec.producer_epoch = 1;
+        spec.base_sequence = (s.nth - 1) * spec.n;
+    }
     batch_build(codecs, &spec, &batch);
     data.records = arena_copy(&w->arena, bytes_slice(&batch));
     bytes_drop(&batch);
@@ -388,6 +393,23 @@ TEST_EACH(schema_validation, known_ids_outlast_the_registry, BOTH)
         weir_node_start(w->nodes.v[REGISTRY]);
     three_nodes_run(&w->nodes, 15000);
     check_all_get(w, unseen, E_OK);
+    world_drop(w);
+}
+
+/* The log would take a new producer's second batch, and then refuse its first. */
+TEST(schema_validation, no_batch_overtakes_a_postponed_first_one)
+{
+    struct world *w = world_new();
+    const struct sending first = {.value = with_id(w, w->id, 0), .nth = 1},
+                         second = {.value = first.value, .nth = 2};
+
+    sim_pause(w->nodes.sim, REGISTRY + 1, true);
+    CHECK_EQ(produce_batch(w, first)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
+    sim_pause(w->nodes.sim, REGISTRY + 1, false);
+    three_nodes_run(&w->nodes, 15000);
+    CHECK_EQ(produce_batch(w, second)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
+    CHECK_EQ(produce_batch(w, first)->error_code, 0);
+    CHECK_EQ(produce_batch(w, second)->error_code, 0);
     world_drop(w);
 }
 

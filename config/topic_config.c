@@ -97,12 +97,35 @@ void config_fill_log_config(const struct config *c, const struct config_entry *o
     arena_drop(&a);
 }
 
-void topic_log_config(const struct config *config, const struct image *image, struct slice topic,
-                      struct log_config *out)
+static void read_log_config(const struct config *config, const struct image *image, struct slice topic,
+                            struct log_config *out)
 {
     struct config_entry own[ENTRIES_MAX];
 
     config_fill_log_config(config, own, collect_dynamic_settings(image, CONFIG_TOPIC, topic, own), out);
+}
+
+bool registry_is_enabled(const struct config *c)
+{
+    const char *listener = config_str(c, C_schema_registry_listener);
+
+    return listener && *listener;
+}
+
+bool registry_topic_asks_for_deletion(const struct config *config, const struct image *image)
+{
+    struct log_config settings;
+
+    read_log_config(config, image, SLICE(REGISTRY_TOPIC), &settings);
+    return settings.cleanup_delete;
+}
+
+void topic_log_config(const struct config *config, const struct image *image, struct slice topic,
+                      struct log_config *out)
+{
+    read_log_config(config, image, topic, out);
+    if (slice_eq(topic, SLICE(REGISTRY_TOPIC)) && registry_is_enabled(config))
+        out->cleanup_delete = false;
 }
 
 struct config_described *topic_describe_settings(const struct config *config, const struct image *image,

@@ -12,10 +12,9 @@
  *         4. every response waits until what it shows has committed */
 #pragma once
 #include "broker/services/step/step.h"
+#include "config/topic_config.h"
 #include "proto_gen.h"
 #include "schema/document.h"
-
-#define REGISTRY_TOPIC "_schemas"
 
 enum {
     SUBJECT_LEN_MAX = 500,
@@ -113,6 +112,7 @@ void registry_request(void *core, struct step_request *r, struct step_time now, 
 void registry_appended(void *core, struct step_effects *fx, enum err err, struct step_time now);
 void registry_refuse(struct step_request *r, enum err err);
 void registry_close(void *core, enum err err, struct step_effects *fx);
+int32_t registry_last_id(const struct registry *reg);
 bool registry_owns_topic(const struct registry *reg);                /* its last record is weir's */
 void registry_set_records_expire(struct registry *reg, bool expire); /* if they do, it writes none */
 

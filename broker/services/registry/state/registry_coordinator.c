@@ -2,13 +2,6 @@
 #include "broker/services/coordinator/calls.h"
 #include "config/topic_config.h"
 
-bool registry_is_enabled(const struct config *c)
-{
-    const char *listener = config_str(c, C_schema_registry_listener);
-
-    return listener && *listener;
-}
-
 enum err registry_admit_produce(struct serving_loop *owner, const struct partition_id *id)
 {
     struct coordinator *c;
@@ -36,13 +29,24 @@ static void *open_registry(struct coordinator *c, uint64_t seed)
     return registry_new(node->heap, seed, node->accounts, state_memory_max(node->io, STATE_SCHEMAS));
 }
 
-static bool note_topic_settings(struct coordinator *c, struct coordinator_call *call)
+/* This leader may have been replaced without knowing it, and its successor may have given out the id. */
+static bool may_lack_id(struct coordinator *c, const struct RegistryRequest *in)
 {
-    struct log_config settings;
+    struct partition *p;
 
-    topic_log_config(c->owner->config, c->owner->image, SLICE(REGISTRY_TOPIC), &settings);
-    registry_set_records_expire(c->core, settings.cleanup_delete);
-    return false;
+    return in->operation == REGISTRY_GET_ID && in->id > registry_last_id(c->core) &&
+           partition_find(c->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, &p) ==
+               E_OK &&
+           !partition_confirm_end(c->owner->partitions, p, partition_end(p) + 1);
+}
+
+static bool prepare_or_refuse(struct coordinator *c, struct coordinator_call *call)
+{
+    registry_set_records_expire(c->core, registry_topic_asks_for_deletion(c->owner->config, c->owner->image));
+    if (!may_lack_id(c, call->request.in))
+        return false;
+    coordinator_call_return(call, E_COORDINATOR_NOT_AVAILABLE);
+    return true;
 }
 
 const struct coordinator_kind registry_coordinator = {
@@ -59,5 +63,5 @@ const struct coordinator_kind registry_coordinator = {
     .refuse = registry_refuse,
     .close = registry_close,
 
-    .defer = note_topic_settings,
+    .defer = prepare_or_refuse,
 };

@@ -229,6 +229,11 @@ struct registry *registry_new(struct heap *heap, uint64_t seed, struct accounts 
     return reg;
 }
 
+int32_t registry_last_id(const struct registry *reg)
+{
+    return reg->last_ids.used;
+}
+
 bool registry_owns_topic(const struct registry *reg)
 {
     return reg->owner == OWNED_BY_WEIR;

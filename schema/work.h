@@ -22,7 +22,7 @@ struct schema_work {
     int64_t steps_left;
     size_t bytes_max;
     int depth;
-    const char *exceeded; /* NULL: no limit is */
+    const char *exceeded; /* NULL: no limit is. Like the problems, it may lie in the arena */
     /* Sentences for the user, without a full stop. To try an alternative, remember `n` and set it back. */
     VECTOR(const char *) problems;
 };

@@ -151,6 +151,19 @@ FORBIDDEN = {"NONE": [], "BACKWARD": ["read the latest"], "BACKWARD_TRANSITIVE":
              "FULL": ["read the latest", "be read by the latest"], "FULL_TRANSITIVE": list(CHANGES)[1:]}
 
 
+@pytest.mark.asan
+def test_findings_outlive_the_version_that_caused_them(empty):
+    """Objections to several versions, and a limit that one of them exceeds, are reported intact."""
+    empty.put("/config", compatibility="NONE")
+    for n in range(1, 6):
+        assert empty.register("s", record(**{f"f{i}": "int" for i in range(600 // n)})) == n
+    assert empty.register("j", compact({"title": "t" * 500000, "const": "a" * 50 + "b"}), schemaType="JSON") == 6
+    empty.put("/config", compatibility="FULL_TRANSITIVE")
+    assert empty.register("s", record(**{f"f{i}": "string" for i in range(600)})) == Refused(409)
+    assert isinstance(empty.register("j", compact({"pattern": "^(a+)+$"}), schemaType="JSON"), Refused)
+    assert empty.message == "Invalid schema: the pattern ^(a+)+$ takes too many steps to match"
+
+
 @pytest.mark.parametrize("level", FORBIDDEN)
 def test_each_level_refuses_its_changes(empty, level):
     """A check and a registration have the same verdict."""

@@ -254,10 +254,13 @@ static void check_each(struct parser *p, enum entry_role role, const struct sche
          i++) {
         if (x->call.out.entries.v[i].roles & role)
             check(p, own, &x->call.out.entries.v[i]);
+        /* The findings lie in the version's arena. */
+        if (p->work.exceeded)
+            p->work.exceeded = arena_str(&p->arena, SLICE(p->work.exceeded));
+        p->work.problems = (typeof(p->work.problems)){0};
         arena_reset(&arena);
     }
     p->work.arena = &p->arena;
-    p->work.problems = (typeof(p->work.problems)){0};
     arena_drop(&arena);
 }
 

@@ -16,6 +16,8 @@ enum {
     WORK_MAX = 4000000,    /* a matcher's initial and maximum credit */
     WORK_PER_NAME = 20000, /* each name adds this to the credit */
     WORK_PER_STEP = 2000000,
+    /* A repeated class can't be interrupted, so it doesn't begin if it may take more than this. */
+    RUN_WORK_MAX = 200000000,
     ITEM_WORK = 12,  /* an item of the expression: a character, a class, a parenthesis … */
     BYTE_WORK = 3,   /* a byte of the name */
     BRANCH_WORK = 4, /* an alternative that is skipped */
@@ -25,6 +27,8 @@ struct regex {
     struct heap *heap;
     pcre2_code *code;
     uint32_t groups;
+    uint32_t behind_max; /* the characters of the longest look-behind */
+    uint32_t n_bars;
     int64_t item_work; /* grows with the groups, because each step copies their offsets */
     uint8_t *text;
     uint16_t bars[]; /* for each position in the text, the number of | before it */
@@ -230,12 +234,14 @@ enum err regex_new(struct heap *heap, struct slice text, enum regex_syntax synta
     r->heap = heap;
     r->code = code;
     (void)pcre2_pattern_info(code, PCRE2_INFO_CAPTURECOUNT, &r->groups);
+    (void)pcre2_pattern_info(code, PCRE2_INFO_MAXLOOKBEHIND, &r->behind_max);
     r->item_work = ITEM_WORK + 2 * r->groups;
     r->text = (uint8_t *)&r->bars[text.len + 1];
     for (size_t i = 0; i < text.len; i++) {
         r->text[i] = text.p[i];
         r->bars[i + 1] = r->bars[i] + (text.p[i] == '|');
     }
+    r->n_bars = r->bars[text.len];
     return E_OK;
 }
 
@@ -258,6 +264,23 @@ bool regex_is_valid(struct heap *heap, struct slice text, enum regex_syntax synt
 
 /* ---- matching ---- */
 
+/* A back-reference or a look-behind may walk far and then fail, which no later position shows. */
+static int64_t hidden_work(const struct regex *r, const pcre2_callout_block *b)
+{
+    const uint8_t *item = r->text + b->pattern_position;
+    const size_t len = b->next_item_length, at = b->current_position;
+    size_t longest = 0;
+
+    if (len >= 4 && memcmp(item, "(?<", 3) == 0 && is_one_of(item[3], "=!")) /* each alternative walks back */
+        return (int64_t)(at < r->behind_max ? at : r->behind_max) * (1 + r->n_bars);
+    if (len < 2 || item[0] != '\\' || !is_one_of(item[1], "k123456789"))
+        return 0;
+    for (size_t i = 2; i < 2 * b->capture_top; i += 2)
+        if (b->offset_vector[i + 1] - b->offset_vector[i] > longest)
+            longest = b->offset_vector[i + 1] - b->offset_vector[i];
+    return (int64_t)longest * BYTE_WORK;
+}
+
 /* PCRE2 calls this before each item of the expression. PCRE2's own limit isn't enough: it restarts for each name, and counts an
  * item as one step even if it runs over the whole name. */
 static int count_work(pcre2_callout_block *b, void *arg)
@@ -269,6 +292,7 @@ static int count_work(pcre2_callout_block *b, void *arg)
 
     m->work_left -= r->item_work + (at > m->position ? (int64_t)(at - m->position) * m->byte_work : 0) +
                     (bars > m->bars ? (bars - m->bars) * BRANCH_WORK : 0);
+    m->work_left -= hidden_work(r, b);
     m->position = at;
     m->bars = bars;
     m->byte_work = BYTE_WORK;
@@ -278,6 +302,8 @@ static int count_work(pcre2_callout_block *b, void *arg)
         m->work_left -=
             m->byte_work *
             (memchr(r->text + b->pattern_position, '{', len) ? (int64_t)(m->name.len - at) + 1 : 1);
+        if (m->byte_work * (int64_t)(m->name.len - at) > RUN_WORK_MAX)
+            m->work_left = -1;
     }
     return m->work_left < 0 ? PCRE2_ERROR_CALLOUT : 0;
 }

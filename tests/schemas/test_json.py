@@ -1,5 +1,6 @@
 """JSON Schema: generated schemas and documents that Python's jsonschema judges, ordinary evolutions, references, and hostile input."""
 import json
+import os
 
 import pytest
 
@@ -245,3 +246,15 @@ def test_hostile_input_ends_with_a_reason(name):
     request, reason = HOSTILE[name]
     [response] = probe("JSON", [request()])
     assert not response.ok and reason in response.why
+
+
+@pytest.mark.parametrize("pattern, text", [
+    pytest.param(r"(?i)^(a*b).*?\1", "a" * 100000 + "b" + "a" * 300000, id="back-reference"),
+    pytest.param("(?<=(?:a{1000}){60})", "a" * 30000, id="look-behind"),
+    pytest.param("[" + "".join(map(chr, range(0x1000, 0x2501, 2))) + "]*$", "\u2500" * 330000, id="long class"),
+])
+def test_slow_part_of_a_pattern_is_charged(pattern, text):
+    """A comparison ends within a second of processor time, even if one part of a pattern runs over a long value."""
+    before = os.times().children_user
+    [response] = probe("JSON", [can_read({"allOf": [{"not": {"pattern": pattern}}] * 20}, {"const": text})])
+    assert STEPS in response.why and os.times().children_user - before < 1

@@ -71,8 +71,11 @@ static bool read_number(struct schema_work *w, const struct pb_node *field, cons
         return d->kind == DOC_NULL && type == PB_ENUM && field->type->form == FORM_NULL;
     if (memchr(d->text.p, 0, d->text.len))
         return false;
-    if (type == PB_ENUM)
+    if (type == PB_ENUM && pb_is_word(d->text))
         return pb_literal_read(w, field, (const char *)d->text.p, out);
+    if (type == PB_ENUM)
+        return read_integer(w, d, type, out) &&
+               (field->type->file->is_proto3 || pb_member(w, field->type, (int32_t)*out));
     return pb_types[type].bits > 0 ? read_integer(w, d, type, out) : read_real(w, d, type, out);
 }
 

@@ -150,6 +150,18 @@ struct pb_value pb_value_of(const struct pb_values *values, const struct pb_node
         .number = field->field->type == PB_ENUM ? (uint64_t)field->type->members.v[0]->number : 0};
 }
 
+/* Once the parts are joined, the next part would complete a field that is cut off. */
+static bool check_parts(struct schema_work *w, const struct pb_value *parts, int n)
+{
+    struct pb_raw raw;
+
+    for (int i = 0; i < n - 1; i++)
+        for (struct slice rest = pb_bytes(parts[i]); rest.len > 0;)
+            if (!pb_take_raw(w, &rest, &raw))
+                return pb_fail(w, parts->field->type, "is cut off or malformed");
+    return true;
+}
+
 /* Encoded messages are merged by joining them. */
 static struct pb_value join(struct schema_work *w, const struct pb_value *parts, int n)
 {
@@ -228,6 +240,8 @@ static bool reduce(struct schema_work *w, const struct pb_file *file, struct pb_
         } else if (end < all.n && place_of(&all.v[end]) == place_of(&last)) {
             out->has_overwritten = true;
         } else if (pb_is_message(last.field)) {
+            if (!check_parts(w, all.v + at, end - at))
+                return false;
             out->v[out->n++] = end - at > 1 ? join(w, all.v + at, end - at) : last;
         } else {
             out->has_overwritten |= end - at > 1;

@@ -142,6 +142,12 @@ def test_verdicts_are_protocs():
     assert [(text, got.why) for text, got, ok in zip(texts, ours, ask("accepts", texts)) if got.ok != ok or bool(got.why) == ok] == []
 
 
+def test_number_of_an_enum_is_decimal():
+    """In JSON, a leading zero doesn't make the number of an enum octal."""
+    text = "enum E { A = 8; B = 10; } message M { optional E e = 1; }"
+    assert results([{"op": "encode", "schema": schema(text), "json": '{"e": "010"}'}]) == ["00080a"]
+
+
 def wrapped(tag, depth, data=b""):
     for _ in range(depth):
         data = bytes([tag, len(data) & 127 | 128, len(data) >> 7 & 127 | 128, len(data) >> 14]) + data
@@ -171,6 +177,7 @@ HOSTILE = {
     "empty items": (RECURSIVE, {"op": "decode", "hex": "00" + "1200" * 1000000}, "memory"),
     "empty entries": (RECURSIVE, {"op": "decode", "hex": "00" + "2200" * 200000}, ""),
     "huge count of indexes": (RECURSIVE, {"op": "decode", "hex": "feffffff0f00"}, "malformed"),
+    "field across two parts": (RECURSIVE, {"op": "decode", "hex": "00" + "0a0118" + "0a0101"}, "cut off"),
     "deep JSON": (RECURSIVE, {"op": "encode", "json": '{"m":' * 9000}, "nested"),
 }
 

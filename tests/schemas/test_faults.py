@@ -1,6 +1,5 @@
 """The registry gives no wrong answer when its topic is in trouble."""
 import json
-import signal
 
 from harness.cluster import Cluster
 from harness.node import WEIR, Node
@@ -24,17 +23,14 @@ def test_no_setting_deletes_schemas(tmp_path):
 
 def test_a_leader_that_is_cut_off_denies_nothing(tmp_path):
     """The others may have gone on without it, and a consumer that is told that an id doesn't exist may skip records."""
-    cluster = Cluster(tmp_path, 3)
-    for node in cluster.nodes:
-        node.with_registry()
-    cluster.start()
+    cluster = Cluster(tmp_path).with_registry().start()
     assert Rest(cluster.nodes[0]).register("a", '"int"') == 1
     [topic] = json.loads(run("kcat", "-L", "-J", "-b", cluster.bootstrap, "-t", "_schemas").stdout)["topics"]
     [leader] = [node for node in cluster.nodes if node.id == topic["partitions"][0]["leader"]]
     others = [node for node in cluster.nodes if node is not leader]
     for node in others:
-        node.process.signal(signal.SIGSTOP)
+        node.pause()
     assert Rest(leader).get("/schemas/ids/2") == Refused(50004)
     for node in others:
-        node.process.signal(signal.SIGCONT)
+        node.resume()
     assert Rest(leader).get("/schemas/ids/2") == Refused(40403)

@@ -72,6 +72,7 @@ def test_a_changed_password_counts_at_once(secured, mechanism):
     assert new.code() == 401
 
 
+@pytest.mark.tsan
 def test_a_burst_of_one_user_gets_no_error(secured):
     """All its requests need a login and a turn at the same time."""
     user = secured.add_user("busy", "Write --topic burst --resource-pattern-type prefixed")

@@ -87,7 +87,7 @@ def check_records(cluster, serializers, versions):
 
 
 @pytest.mark.needs("openssl")
-@pytest.mark.parametrize("names", [pytest.param(["confluent-python"] * 2, id="python"),
+@pytest.mark.parametrize("names", [pytest.param(["confluent-python"] * 2, id="python", marks=pytest.mark.tsan),
                                    pytest.param(list(COMMANDS), id="all", marks=pytest.mark.soak)])
 def test_clients_read_each_others_records_through_kills(cluster, names):
     """No id is lost or changes its meaning when the leader of _schemas dies, or a follower, or all nodes at once."""

@@ -1,5 +1,6 @@
 """The registry gives no wrong answer when its topic is in trouble."""
 import json
+import os
 
 from harness.cluster import Cluster
 from harness.node import WEIR, Node
@@ -30,6 +31,7 @@ def test_a_leader_that_is_cut_off_denies_nothing(tmp_path):
     others = [node for node in cluster.nodes if node is not leader]
     for node in others:
         node.pause()
+        os.waitid(os.P_PID, node.pid, os.WSTOPPED | os.WNOWAIT)  # until then its threads go on fetching
     assert Rest(leader).get("/schemas/ids/2") == Refused(50004)
     for node in others:
         node.resume()

@@ -173,6 +173,7 @@ def test_wrong_passwords_hold_up_only_their_address(tmp_path):
 
 # ---- the stop ----
 
+@pytest.mark.tsan
 def test_a_node_stops_cleanly_under_load(tmp_path):
     """Requests are in every state. Each acknowledged schema is kept, and is in the audit log."""
     node, ids, numbers = small_node(tmp_path, LOGIN + ACLS), {}, itertools.count()

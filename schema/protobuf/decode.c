@@ -1,4 +1,4 @@
-/* Records as JSON: proto3's mapping, with the fields' own names. */
+/* Records as JSON: proto3's mapping, with the fields' own names. Queries also get defaults, and 64-bit integers without quotes. */
 #include "base/crypto.h"
 #include "base/time.h"
 #include "base/utf8.h"
@@ -17,6 +17,7 @@ struct decoder {
     const struct pb_file *file;
     struct bytes *out;
     size_t paid; /* bytes of `out` */
+    bool is_for_queries;
 };
 
 static bool add_message(struct decoder *d, const struct pb_node *type, struct slice bytes);
@@ -72,7 +73,7 @@ static bool add_value(struct decoder *d, struct pb_value v)
         json_quote(d->out, SLICE(constant->name));
         return true;
     default:
-        return add_integer(d, v, pb_types[type].bits == 64);
+        return add_integer(d, v, pb_types[type].bits == 64 && !d->is_for_queries);
     }
 }
 
@@ -105,21 +106,65 @@ static bool add_field(struct decoder *d, const struct pb_node *field, const stru
     return ok && add(d, is_map ? "}" : "]");
 }
 
-static bool add_members(struct decoder *d, const struct pb_node *type, const struct pb_values *values,
-                        const char *separator)
+static bool add_name(struct decoder *d, const struct pb_node *field)
 {
-    int n_required = 0;
+    const char *comma = d->out->p[d->out->len - 1] == '{' ? "" : ",";
 
-    for (int at = 0, end; at < values->n; at = end, separator = ",") {
+    bytes_printf(d->out, field->extendee ? "%s\"[%s]\"" : "%s\"%s\"", comma,
+                 field->extendee ? field->full_name + 1 : field->name);
+    return add(d, ":");
+}
+
+/* Adds nothing for a field whose absence has a meaning. */
+static bool add_default(struct decoder *d, const struct pb_node *field)
+{
+    const PbField *f = field->field;
+    struct slice text = slice_of(f->default_value.data, f->default_value.len);
+    struct pb_value v = {.field = field};
+
+    if (pb_is_repeated(field) || !pb_has_presence(field))
+        return add_name(d, field) && add_field(d, field, NULL, 0);
+    if (!f->has_default_value || field->oneof)
+        return true;
+    if (pb_is_numeric(field)) {
+        (void)pb_literal_read(d->work, field, (const char *)text.p, &v.number); /* pb_link() has checked it */
+    } else {
+        text = f->type == PB_BYTES ? pb_unescape(d->work, text) : text;
+        v.p = text.p;
+        v.len = (uint32_t)text.len;
+    }
+    return add_name(d, field) && add_value(d, v);
+}
+
+/* Adds those of the fields before `number`. *next is a position in the type's index, which is sorted by number. */
+static bool add_defaults(struct decoder *d, const struct pb_node *type, int *next, int32_t number)
+{
+    for (; d->is_for_queries && *next < type->index.n; ++*next) {
+        const struct pb_key *key = &type->index.v[*next];
+
+        if (key->number > number)
+            break;
+        if (!schema_step(d->work, 1) || (!*key->name && key->number < number && !add_default(d, key->node)))
+            return false;
+    }
+    return true;
+}
+
+static bool add_members(struct decoder *d, const struct pb_node *type, const struct pb_values *values)
+{
+    int n_required = 0, next = 0;
+
+    for (int at = 0, end; at < values->n; at = end) {
         const struct pb_node *field = values->v[at].field;
 
         end = pb_run_end(values, at);
         n_required += field->field->label == PB_REQUIRED;
-        bytes_printf(d->out, field->extendee ? "%s\"[%s]\"" : "%s\"%s\"", separator,
-                     field->extendee ? field->full_name + 1 : field->name);
-        if (!add(d, ":") || !add_field(d, field, values->v + at, end - at))
+        if (!add_defaults(d, type, &next, field->number) || !add_name(d, field) ||
+            !add_field(d, field, values->v + at, end - at))
             return false;
     }
+    if (!add_defaults(d, type, &next, INT32_MAX))
+        return false;
     return n_required == type->n_required || pb_fail(d->work, type, "lacks a required field");
 }
 
@@ -181,8 +226,7 @@ static bool add_any(struct decoder *d, const struct pb_node *any, const struct p
         return add(d, ",\"@value\":") && add_value(d, content);
     if (type->form != FORM_PLAIN)
         return add(d, ",\"value\":") && add_message(d, type, pb_bytes(content));
-    return pb_read(d->work, d->file, type, pb_bytes(content), &members) &&
-           add_members(d, type, &members, ",");
+    return pb_read(d->work, d->file, type, pb_bytes(content), &members) && add_members(d, type, &members);
 }
 
 static bool add_form(struct decoder *d, const struct pb_node *type, const struct pb_values *values)
@@ -202,7 +246,7 @@ static bool add_form(struct decoder *d, const struct pb_node *type, const struct
     case FORM_ANY:
         return add(d, "{") && add_any(d, type, values) && add(d, "}");
     default:
-        return add(d, "{") && add_members(d, type, values, "") && add(d, "}");
+        return add(d, "{") && add_members(d, type, values) && add(d, "}");
     }
 }
 
@@ -239,11 +283,12 @@ static const struct pb_node *take_indexes(const struct pb_node *n, struct slice 
 
 /* kafkajs writes no indexes. A count of up to three is no valid tag, so only a schema with four levels of messages leaves any doubt.
  * There the indexes are tried first. */
-bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
+static bool decode(struct schema_work *w, const struct schema *s, struct slice payload, bool is_for_queries,
+                   struct bytes *out)
 {
     const size_t len_before = out->len;
     const int n_problems = w->problems.n;
-    struct decoder d = {w, (const struct pb_file *)s, out, len_before};
+    struct decoder d = {w, (const struct pb_file *)s, out, len_before, is_for_queries};
     struct slice rest = payload;
     const struct pb_node *root = d.file->root, *type = payload.len > 0 ? take_indexes(root, &rest) : NULL;
 
@@ -256,4 +301,15 @@ bool pb_decode(struct schema_work *w, const struct schema *s, struct slice paylo
     d.paid = out->len = len_before;
     w->problems.n = n_problems;
     return add_message(&d, root->messages.v[0], payload) && add(&d, "");
+}
+
+bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
+{
+    return decode(w, s, payload, false, out);
+}
+
+bool pb_decode_for_queries(struct schema_work *w, const struct schema *s, struct slice payload,
+                           struct bytes *out)
+{
+    return decode(w, s, payload, true, out);
 }

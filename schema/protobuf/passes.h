@@ -21,5 +21,7 @@ bool pb_options_describe(struct schema_work *w, const struct pb_file *standard, 
 bool pb_print(struct schema_work *w, const struct pb_file *file, bool is_sorted, struct bytes *out);
 bool pb_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer);
 bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out);
+bool pb_decode_for_queries(struct schema_work *w, const struct schema *s, struct slice payload,
+                           struct bytes *out);
 bool pb_encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
                struct bytes *out);

@@ -61,3 +61,52 @@ def test_a_persistent_query_that_began_raw_stays_raw(broker, topic, tmp_path):
         wait_for_results(command, broker, f"{topic}_n", count)
         command.stop()
     assert query(broker, f"SELECT n FROM {topic}_n") == [{"n": 1}, {"n": 2}]
+
+
+def produce_protobuf(broker, topic, text, *lines):
+    rest(broker, f"/subjects/{topic}-value/versions", {"schemaType": "PROTOBUF", "schema": text})
+    create_topic(broker, topic)
+    broker.weir("produce", topic, input="\n".join(lines))
+
+
+def test_protobuf_has_exact_numbers_and_its_zeros(broker, topic):
+    """Also in nested messages, wrappers and maps. Only a field with presence can be NULL."""
+    big = 2**53 + 1
+    produce_protobuf(broker, topic, """syntax = "proto3"; import "google/protobuf/wrappers.proto"; message M {
+        bool paid = 20; int64 total = 2; string s = 1; E e = 3; repeated fixed64 list = 4; map<int64, N> m = 5; N n = 6;
+        google.protobuf.Int64Value w = 7; optional int32 o = 8; oneof x { int32 a = 9; } } message N { uint64 u = 1; } enum E { Z = 0; }""",
+                     '{"total":9}', f'{{"total":{big},"paid":true,"list":[1],"m":{{"1":{{}}}},"n":{{}},"w":0,"o":0,"a":0}}')
+    rows = [dict(paid=False, total=9, s="", e="Z", list=[], m={}, n=None, w=None, o=None, a=None),
+            dict(paid=True, total=big, s="", e="Z", list=[1], m={"1": {"u": 0}}, n={"u": 0}, w=0, o=0, a=0)]
+    for ending in "ORDER BY total", "EMIT CHANGES LIMIT 2":
+        assert query(broker, f"SELECT {', '.join(rows[0])} FROM {topic} {ending}") == rows
+    assert query(broker, f"SELECT total FROM {topic} WHERE total > 50") == [{"total": big}]
+
+
+def test_proto2_has_its_declared_defaults(broker, topic):
+    """A oneof's field that isn't chosen has none."""
+    produce_protobuf(broker, topic, r"""message M { optional sint64 n = 1 [default = -7]; optional string s = 2 [default = "x"];
+        optional bytes b = 3 [default = "\377"]; optional E e = 4 [default = B]; optional float f = 5 [default = 1.5];
+        optional int32 o = 6; oneof x { int32 a = 7 [default = 1]; } } enum E { A = 1; B = 2; }""", "{}", '{"n":0,"o":0,"a":0}')
+    row = dict(n=-7, s="x", b="/w==", e="B", f=1.5, o=None, a=None)
+    assert query(broker, f"SELECT {', '.join(row)} FROM {topic}") == [row, row | dict(n=0, o=0, a=0)]
+
+
+def test_avros_longs_and_decimals_are_numbers(broker, topic):
+    """As text, 9 would be the greater one."""
+    decimal = {"type": "bytes", "logicalType": "decimal", "precision": 6, "scale": 2}
+    register(broker, f"{topic}-value", user({"name": "n", "type": "long"}, {"name": "d", "type": decimal}))
+    create_topic(broker, topic)
+    broker.weir("produce", topic, input='{"n":9,"d":9.5}\n{"n":10000000000000001,"d":100.25}')
+    assert query(broker, f"SELECT n, d FROM {topic} WHERE n > 50 OR d > 50") == [{"n": 10**16 + 1, "d": 100.25}]
+
+
+def test_eight_bytes_need_a_schema_of_their_own_topic(broker, topic):
+    """Otherwise they may be one of Java's longs."""
+    data = framed(register(broker, f"{topic}_other-key", "int"), b"\x80\x80\1")
+    create_topic(broker, topic, [Record(data, data)])
+    assert query(broker, f"SELECT key, hex(value) AS v FROM {topic}") == [{"key": str(int.from_bytes(data, "big")), "v": data.hex().upper()}]
+    for part in "key", "value":
+        register(broker, f"{topic}-{part}", "int")
+    rest(broker, f"/subjects/{topic}-key", method="DELETE")
+    assert query(broker, f"SELECT key, value + 0 AS v FROM {topic}") == [{"key": "8192", "v": 8192}]

@@ -15,11 +15,19 @@ enum {
     REFUSAL_KEPT_MS = 30000
 };
 
+/* Whether a subject has a schema. Only a "no" expires. */
+struct membership {
+    const char *subject;
+    bool is_member;
+    int64_t retry_ms;
+};
+
 struct cached_schema {
     int32_t id;
     const struct schema *schema; /* NULL: the registry has refused it, or it is invalid */
     struct decoded failure;
     int64_t retry_ms;
+    VECTOR(struct membership) memberships;
 };
 
 struct record_decoder {
@@ -71,8 +79,13 @@ static void empty_cache(struct record_decoder *d)
     arena_reset(&d->cache);
 }
 
+static void pause_requests(struct record_decoder *d, int64_t began_ms)
+{
+    d->paused_until_ms = now_ms() + PAUSE_MIN_MS + PAUSE_FACTOR * (now_ms() - began_ms);
+}
+
 /* NULL: the registry is unavailable. */
-static const struct cached_schema *fetch_schema(struct record_decoder *d, int32_t id)
+static struct cached_schema *fetch_schema(struct record_decoder *d, int32_t id)
 {
     struct registry_client *r = d->registry;
     const bool may_have_moved = !r->urls && r->addresses.n > 0; /* that broker may have stopped since */
@@ -90,7 +103,7 @@ static const struct cached_schema *fetch_schema(struct record_decoder *d, int32_
         (may_have_moved && r->status == STATUS_UNREACHABLE && version_fetch_by_id(r, &d->cache, id, &v)))
         c->schema = version_parse(r, &d->cache, &v);
     if (!c->schema && registry_is_unavailable(r)) {
-        d->paused_until_ms = now_ms() + PAUSE_MIN_MS + PAUSE_FACTOR * (now_ms() - began_ms);
+        pause_requests(d, began_ms);
         return NULL;
     }
     if (!c->schema) {
@@ -102,7 +115,48 @@ static const struct cached_schema *fetch_schema(struct record_decoder *d, int32_
     return c;
 }
 
-static struct decoded decode_with_schema(struct record_decoder *d, int32_t id, struct slice payload,
+/* False: the registry is unavailable. */
+static bool fetch_membership(struct record_decoder *d, int32_t id, struct membership *m, struct arena *a)
+{
+    const int64_t began_ms = now_ms();
+
+    if (began_ms < d->paused_until_ms)
+        return false;
+    const char *path = arena_printf(a, "/schemas/ids/%d/subjects?deleted=true", id);
+    const struct doc *subjects = registry_send(d->registry, a, "GET", path, NULL, DOC_ARRAY);
+
+    if (!subjects && registry_is_unavailable(d->registry)) {
+        pause_requests(d, began_ms);
+        return false;
+    }
+    for (int i = 0; subjects && i < subjects->n; i++)
+        m->is_member |= slice_is(doc_string(&subjects->v[i]), m->subject);
+    m->retry_ms = m->is_member ? INT64_MAX : now_ms() + REFUSAL_KEPT_MS;
+    return true;
+}
+
+static struct decoded accept_if_in_subject(struct record_decoder *d, struct cached_schema *c,
+                                           struct record_part part, struct slice json, struct arena *a)
+{
+    const char *subject = arena_printf(a, "%s-%s", part.topic, part.is_key ? "key" : "value");
+    int i = 0;
+
+    while (i < c->memberships.n && strcmp(c->memberships.v[i].subject, subject) != 0)
+        i++;
+    if (i == c->memberships.n)
+        *vector_add(&d->cache, &c->memberships) =
+            (struct membership){.subject = arena_str(&d->cache, SLICE(subject))};
+    struct membership *m = &c->memberships.v[i];
+
+    if (now_ms() >= m->retry_ms && !fetch_membership(d, c->id, m, a))
+        return (struct decoded){.error = d->registry->why, .is_temporary = true};
+    if (!m->is_member)
+        return (struct decoded){
+            .error = arena_printf(a, "it is no version of %s, so these 8 bytes may be a number", subject)};
+    return (struct decoded){.json = json};
+}
+
+static struct decoded decode_with_schema(struct record_decoder *d, int32_t id, struct record_part part,
                                          struct arena *a)
 {
     if (!d->registry) {
@@ -110,7 +164,7 @@ static struct decoded decode_with_schema(struct record_decoder *d, int32_t id, s
         d->registry->timeout_ms = TIMEOUT_MS;
         empty_cache(d);
     }
-    const struct cached_schema *c = map_get(&d->by_id, slice_of(&id, sizeof(id)));
+    struct cached_schema *c = map_get(&d->by_id, slice_of(&id, sizeof(id)));
     struct schema_work w = version_work_begin(d->registry, a);
 
     if (!c || (!c->schema && now_ms() > c->retry_ms))
@@ -120,10 +174,20 @@ static struct decoded decode_with_schema(struct record_decoder *d, int32_t id, s
                                 .is_temporary = d->registry->status >= STATUS_UNREACHABLE};
     if (!c->schema)
         return c->failure;
+    const struct schema_format *f = c->schema->format;
+    const typeof(f->decode) decode =
+        part.is_for_queries && f->decode_for_queries ? f->decode_for_queries : f->decode;
+    const struct slice payload =
+        slice_of(part.data.p + SCHEMA_FRAME_BYTES, part.data.len - SCHEMA_FRAME_BYTES);
+
     d->json.len = 0;
-    if (!c->schema->format->decode(&w, c->schema, payload, &d->json))
+    if (!decode(&w, c->schema, payload, &d->json))
         return (struct decoded){.error = schema_why(&w)};
-    return (struct decoded){.json = arena_copy(a, bytes_slice(&d->json))};
+    const struct slice json = arena_copy(a, bytes_slice(&d->json));
+    const bool may_be_long =
+        part.data.len == sizeof(int64_t) && (part.is_key || !slice_starts_with(json, "{"));
+
+    return may_be_long ? accept_if_in_subject(d, c, part, json, a) : (struct decoded){.json = json};
 }
 
 /* ---- what needs no registry: each returns a null slice for anything else ---- */
@@ -163,16 +227,14 @@ static struct slice decode_integer(struct slice data, struct arena *a)
     return SLICE(text);
 }
 
-struct decoded record_decoder_run(struct record_decoder *d, enum record_part part, struct slice data,
-                                  struct arena *a)
+struct decoded record_decoder_run(struct record_decoder *d, struct record_part part, struct arena *a)
 {
-    const struct slice integer = part == PART_KEY ? decode_integer(data, a) : SLICE_NULL;
-    const int32_t id = schema_frame_id(data);
+    const struct slice integer = part.is_key ? decode_integer(part.data, a) : SLICE_NULL;
+    const int32_t id = schema_frame_id(part.data);
 
     if (id <= 0)
-        return (struct decoded){.json = integer.p ? integer : decode_envelope(d, data, a)};
-    struct decoded result =
-        decode_with_schema(d, id, slice_of(data.p + SCHEMA_FRAME_BYTES, data.len - SCHEMA_FRAME_BYTES), a);
+        return (struct decoded){.json = integer.p ? integer : decode_envelope(d, part.data, a)};
+    struct decoded result = decode_with_schema(d, id, part, a);
 
     if (result.error && !result.is_temporary && integer.p) /* a large long begins like an id */
         return (struct decoded){.json = integer};

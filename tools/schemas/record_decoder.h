@@ -2,6 +2,8 @@
  *   - Avro, protobuf or JSON after the id of its schema,
  *   - Kafka Connect's envelope {"schema":…,"payload":…}, which becomes its payload, or
  *   - a key of 4 or 8 bytes that is no text, which is taken as one of Java's integers.
+ * One of Java's longs may look like an id and three bytes. So 8 bytes need a schema of the topic's own subject, except for a value with
+ * fields.
  *
  * Loop:   the main thread. It waits for the registry when it meets a new id.
  * Memory: the cache of schemas is emptied when it has grown beyond 32 MiB.
@@ -9,7 +11,12 @@
 #pragma once
 #include "tools/schemas/registry_client.h"
 
-enum record_part { PART_KEY, PART_VALUE };
+struct record_part {
+    const char *topic;
+    struct slice data;
+    bool is_key;
+    bool is_for_queries; /* see decode_for_queries in schema/schema.h */
+};
 
 /* All zero: the bytes need no decoding. */
 struct decoded {
@@ -24,5 +31,4 @@ struct record_decoder *record_decoder_new(struct heap *heap,
                                           struct registry_client *(*get_registry)(void *arg), void *arg);
 void record_decoder_drop(struct record_decoder *d); /* NULL is fine */
 /* The result lies in the arena. */
-struct decoded record_decoder_run(struct record_decoder *d, enum record_part part, struct slice data,
-                                  struct arena *a);
+struct decoded record_decoder_run(struct record_decoder *d, struct record_part part, struct arena *a);

@@ -54,9 +54,11 @@ static void record_print(struct console *c, const struct record_format *format, 
         record.timestamp_type = type == RD_KAFKA_TIMESTAMP_CREATE_TIME ? TIMESTAMP_CREATE : TIMESTAMP_APPEND;
     arena_init(&a, c->heap, SIZE_MAX);
     if (c->decoder && (format->key || prints_all))
-        record.decoded_key = record_decoder_run(c->decoder, PART_KEY, record.key, &a);
+        record.decoded_key = record_decoder_run(
+            c->decoder, (struct record_part){record.topic, record.key, .is_key = true}, &a);
     if (c->decoder && (format->value || prints_all))
-        record.decoded_value = record_decoder_run(c->decoder, PART_VALUE, record.value, &a);
+        record.decoded_value = record_decoder_run(
+            c->decoder, (struct record_part){record.topic, record.value, .is_key = false}, &a);
     record_format_print(format, &c->rows, &record);
     arena_drop(&a);
 }

@@ -265,10 +265,12 @@ enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, stru
 bool sql_reader_decode(struct sql_reader *r, struct sql_record *record, struct sql_error *e)
 {
     struct record_decoder *decoder = r->cluster->console->decoder;
+    const struct record_part key_part = {r->name, record->key, .is_key = true, .is_for_queries = true},
+                             value_part = {r->name, record->value, .is_for_queries = true};
 
     arena_reset(&r->decoded);
-    const struct decoded key = record_decoder_run(decoder, PART_KEY, record->key, &r->decoded),
-                         value = record_decoder_run(decoder, PART_VALUE, record->value, &r->decoded);
+    const struct decoded key = record_decoder_run(decoder, key_part, &r->decoded),
+                         value = record_decoder_run(decoder, value_part, &r->decoded);
 
     if (key.json.p) /* a string loses its quotes, so that it equals a field in a join */
         record->key = key.json.p[0] == '"' ? sql_json_decode(&r->decoded, key.json).bytes : key.json;

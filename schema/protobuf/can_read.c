@@ -3,7 +3,8 @@
  * 2. A type of another family, or a message of another name.
  * 3. Another label of a number, if both fields have a label in their text.
  * 4. A required field that only one side has.
- * 5. A oneof that loses some of its fields, or that joins fields which the writer can set together. */
+ * 5. A oneof that loses some of its fields, or that joins fields which the writer can set together.
+ * weir also refuses a single number where the writer packs a list, because the reader would drop it as an unknown field. */
 #include "base/map.h"
 #include "schema/protobuf/passes.h"
 
@@ -62,6 +63,10 @@ static void compare_fields(struct comparison *c, const struct pb_node *reader, c
     else if (pb_is_numeric(reader) && read && written && read != written)
         c->ok = pb_fail(w, reader, "(field %d) is %s for the reader, but %s for the writer", reader->number,
                         pb_labels[read], pb_labels[written]);
+    else if (writer->is_packed && !pb_is_repeated(reader))
+        c->ok =
+            pb_fail(w, reader, "(field %d) is one number for the reader, but a packed list for the writer",
+                    reader->number);
 }
 
 static void check_readers_oneof(struct comparison *c, const struct pb_node *oneof,

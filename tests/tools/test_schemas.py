@@ -143,6 +143,24 @@ def test_import_reports_an_id_that_means_another_schema(node, source):
     assert rest(node, "/subjects") == ["user", "word"] and rest(node, "/mode") == {"mode": "READWRITE"}
 
 
+def test_a_repeated_import_reports_what_differs_and_deletes_nothing(node, source):
+    """A read-only subject arrives as such, and is no obstacle."""
+    for subject, schema in (("fixed", "int"), ("fixed", "long"), ("gone", "int"), ("hidden", "int")):
+        register(source, subject, schema)
+    rest(source, "/subjects/fixed/versions/1", method="DELETE")
+    rest(source, "/config/fixed", {"compatibility": "NONE"}, "PUT")
+    rest(source, "/mode/fixed", {"mode": "READONLY"}, "PUT")
+    for _ in range(2):
+        node.weir("schemas import", "--from", source.registry)
+    for path in ("/mode/fixed", "/config/fixed", "/subjects/gone", "/subjects/gone?permanent=true"):
+        rest(source, path, method="DELETE")
+    rest(node, "/subjects/hidden", method="DELETE")
+    for _ in range(2):
+        message = node.weir("schemas import", "--from", source.registry, code=1).stderr
+        assert dict(re.findall(r"(\S+) is (\S+) here", message)) == {
+            "/config/fixed": "NONE", "/mode/fixed": "READONLY", "/subjects/gone/versions/1": "present", "/subjects/hidden/versions/1": "soft-deleted"}
+
+
 def test_an_interrupted_import_restores_the_mode(source):
     """Otherwise no producer could register a schema afterwards."""
     def respond(path):

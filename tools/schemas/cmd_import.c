@@ -1,5 +1,6 @@
 /* `weir schemas import`: copies another registry. It reads all of the source before it changes the target, and leaves out the versions
- * that the target has already. What the target refuses is reported, and the rest is still copied. */
+ * that the target has already. What the target refuses is reported, and the rest is still copied. What only the target has is
+ * reported too, and never deleted. */
 #include "base/map.h"
 #include "base/text.h"
 #include "tools/cli/commands.h"
@@ -25,31 +26,51 @@ struct import {
     struct registry_client source, *target;
     struct map items;             /* by their paths */
     struct properties configs;    /* the path and the body of each request */
+    struct properties modes;      /* the path and the mode of each subject that has one */
     VECTOR(struct item *) copied; /* now or earlier; each comes after those that it refers to */
     struct arena scratch;
-    int n_new, n_refused;
+    int n_new, n_refused, n_differences;
 };
 
 /* ---- reading the source ---- */
 
 /* It passes on all settings, so that the target can refuse those that it would ignore. */
-static bool read_config(struct import *im, const char *path)
+static bool read_config(struct registry_client *r, struct arena *a, const char *path, struct properties *out)
 {
-    struct arena *a = &im->tool->arena;
-    const struct doc *config = registry_send(&im->source, a, "GET", path, NULL, DOC_OBJECT);
+    const struct doc *config = registry_send(r, a, "GET", path, NULL, DOC_OBJECT);
     struct bytes body = {.heap = a->heap};
     struct json j = {.out = &body};
 
     if (!config || config->n == 0)
-        return config || im->source.status == 404;
+        return config || r->status == 404;
     json_open(&j, NULL, '{');
     for (const struct doc *d = config->v; d < config->v + config->n; d++)
         doc_write(&j, slice_is(d->name, "compatibilityLevel") ? "compatibility" : (const char *)d->name.p, d,
                   DOC_AS_GIVEN);
     json_close(&j, '}');
-    *vector_add(a, &im->configs) = (struct property){.name = path, .value = arena_str(a, bytes_slice(&body))};
+    *vector_add(a, out) = (struct property){.name = path, .value = arena_str(a, bytes_slice(&body))};
     bytes_drop(&body);
     return true;
+}
+
+/* *out NULL: it isn't set. */
+static bool fetch_setting(struct registry_client *r, struct arena *a, const char *path, const char *name,
+                          const char **out)
+{
+    const struct doc *d = registry_send(r, a, "GET", path, NULL, DOC_OBJECT);
+
+    *out = (const char *)doc_string(doc_get(d, name)).p;
+    return d || r->status == 404;
+}
+
+static bool read_mode(struct import *im, const char *path)
+{
+    const char *mode;
+    const bool ok = fetch_setting(&im->source, &im->tool->arena, path, "mode", &mode);
+
+    if (mode)
+        *vector_add(&im->tool->arena, &im->modes) = (struct property){.name = path, .value = mode};
+    return ok;
 }
 
 static bool read_subject(struct import *im, const char *subject)
@@ -69,13 +90,14 @@ static bool read_subject(struct import *im, const char *subject)
             return false;
         map_put(&im->items, SLICE(path), item);
     }
-    return read_config(im, registry_path(a, "/config/", subject, ""));
+    return read_config(&im->source, a, registry_path(a, "/config/", subject, ""), &im->configs) &&
+           read_mode(im, registry_path(a, "/mode/", subject, ""));
 }
 
 static bool read_source(struct import *im)
 {
     const struct doc *subjects = subjects_fetch(&im->source, &im->tool->arena, true);
-    bool ok = subjects && read_config(im, "/config");
+    bool ok = subjects && read_config(&im->source, &im->tool->arena, "/config", &im->configs);
 
     for (int i = 0; ok && i < subjects->n; i++)
         ok = read_subject(im, (const char *)subjects->v[i].text.p);
@@ -139,6 +161,14 @@ static bool target_has(struct import *im, const struct schema_version *v)
     return is_same;
 }
 
+static bool target_has_config(struct import *im, const struct property *config)
+{
+    struct properties found = {0};
+
+    return read_config(im->target, &im->scratch, config->name, &found) && found.n == 1 &&
+           strcmp(found.v[0].value, config->value) == 0;
+}
+
 /* If a reference isn't copied, the target may have another schema under its name. */
 static bool copy_version(struct import *im, struct item *item, int depth)
 {
@@ -169,6 +199,73 @@ static bool copy_version(struct import *im, struct item *item, int depth)
     return item->is_copied = ok;
 }
 
+/* ---- comparing afterwards: false means that a request to the target has failed ---- */
+
+static void report_difference(struct import *im, const char *path, const char *here, const char *there)
+{
+    im->n_differences++;
+    tool_warn(im->tool, "weir: %s is %s here, but %s in the registry of --from", path, here, there);
+}
+
+static bool compare_versions(struct import *im, const char *subject)
+{
+    struct listed_versions all;
+
+    if (!versions_fetch(im->target, &im->scratch, subject, true, &all))
+        return false;
+    for (int i = 0; i < all.n; i++) {
+        const char *path = version_path(&im->scratch, (struct version_name){subject, all.v[i].number});
+        const struct item *item = map_get(&im->items, SLICE(path));
+
+        if (!item || (all.v[i].is_deleted && !item->is_deleted))
+            report_difference(im, path, all.v[i].is_deleted ? "soft-deleted" : "present",
+                              item ? "present" : "missing");
+    }
+    return true;
+}
+
+static bool compare_level(struct import *im, const char *subject)
+{
+    const char *path = registry_path(&im->scratch, "/config/", subject, ""), *level;
+    const bool ok = fetch_setting(im->target, &im->scratch, path, "compatibilityLevel", &level);
+
+    if (level && !strstr(properties_get(&im->configs, path) ?: "", "\"compatibility\""))
+        report_difference(im, path, level, "not set");
+    return ok;
+}
+
+/* Only READONLY is copied, once nothing is missing. IMPORT would turn the checks off, and READWRITE would block the next import. */
+static bool copy_or_compare_mode(struct import *im, const char *subject)
+{
+    const char *path = registry_path(&im->scratch, "/mode/", subject, ""), *here;
+    const char *there = properties_get(&im->modes, path);
+
+    if (!fetch_setting(im->target, &im->scratch, path, "mode", &here))
+        return false;
+    if (!here && there && strcmp(there, "READONLY") == 0 && im->n_refused == 0)
+        return registry_put(im->target, &im->scratch, path, "mode", there);
+    if (strcmp(here ?: "READWRITE", there ?: "READWRITE") != 0)
+        report_difference(im, path, here ?: "not set", there ?: "not set");
+    return true;
+}
+
+static void compare_all(struct import *im)
+{
+    const struct doc *subjects = subjects_fetch(im->target, &im->tool->arena, true);
+    bool ok = subjects;
+
+    for (int i = 0; ok && i < subjects->n && begin_step(im); i++) {
+        const char *subject = (const char *)subjects->v[i].text.p;
+
+        ok = compare_versions(im, subject) && compare_level(im, subject) && copy_or_compare_mode(im, subject);
+    }
+    if (!ok)
+        tool_fail(im->tool, "the registries may still differ: %s", im->target->why);
+}
+
+/* ---- the command ---- */
+
+/* A read-only subject refuses even a request that changes nothing, so each change is preceded by a look. */
 static void copy_all(struct import *im)
 {
     map_each (struct item, item, &im->items)
@@ -177,14 +274,18 @@ static void copy_all(struct import *im)
         const char *path = version_path(&im->scratch, im->copied.v[i]->version.name);
 
         if (im->copied.v[i]->is_deleted &&
-            !registry_send(im->target, &im->scratch, "DELETE", path, NULL, DOC_NUMBER) &&
+            !(registry_send(im->target, &im->scratch, "GET", path, NULL, DOC_OBJECT) &&
+              registry_send(im->target, &im->scratch, "DELETE", path, NULL, DOC_NUMBER)) &&
             im->target->status != 404)
             report_refusal(im, arena_printf(&im->scratch, "the deletion of %s", path));
     }
     for (int i = 0; i < im->configs.n && begin_step(im); i++)
-        if (!registry_send(im->target, &im->scratch, "PUT", im->configs.v[i].name, im->configs.v[i].value,
+        if (!target_has_config(im, &im->configs.v[i]) &&
+            !registry_send(im->target, &im->scratch, "PUT", im->configs.v[i].name, im->configs.v[i].value,
                            DOC_OBJECT))
             report_refusal(im, im->configs.v[i].name);
+    if (begin_step(im))
+        compare_all(im);
 }
 
 static void print_summary(struct import *im, const char *mode)
@@ -203,7 +304,7 @@ static void print_summary(struct import *im, const char *mode)
     if (strcmp(mode, "IMPORT") == 0)
         tool_warn(
             t, "Clients can't register schemas in this mode. An import with --final-mode READWRITE ends it.");
-    if (im->n_refused > 0)
+    if (im->n_refused > 0 || im->n_differences > 0)
         t->exit = EXIT_FAILED;
 }
 

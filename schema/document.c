@@ -16,6 +16,14 @@ struct parser {
     VECTOR(struct slice) numbers;
 };
 
+/* A text of one line may be any line of the user's input, so it gets no number. */
+static bool fail_syntax(struct schema_work *w, struct slice text, int line, const char *why)
+{
+    if (text.len > 0 && memchr(text.p, '\n', text.len))
+        return schema_fail(w, "line %d isn't valid JSON: %s", line, why);
+    return schema_fail(w, "it isn't valid JSON: %s", why);
+}
+
 /* ---- before jansson allocates anything ---- */
 
 static size_t skip_digits(struct slice s, size_t at)
@@ -61,7 +69,7 @@ static bool prepare_text(struct parser *p, struct slice s)
         depth += (c == '{' || c == '[') - (c == '}' || c == ']');
         n_values += c == ',' || c == '{' || c == '[';
         if (end == at)
-            return schema_fail(w, "line %d isn't valid JSON: invalid number", line);
+            return fail_syntax(w, s, line, "invalid number");
         if (depth > SCHEMA_DEPTH_MAX)
             return schema_fail(w, "the JSON is nested more than %d levels deep", SCHEMA_DEPTH_MAX);
         if (w->arena->used + n_values * VALUE_BYTES > w->bytes_max)
@@ -139,7 +147,7 @@ static const struct doc *parse_prepared(const struct parser *p)
 
         if (quote && skip_digits(SLICE(quote), strlen(" near '")) > strlen(" near '"))
             *quote = 0; /* it would show an index, and not the number */
-        schema_fail(p->work, "line %d isn't valid JSON: %s", error.line, error.text);
+        fail_syntax(p->work, bytes_slice(&p->text), error.line, error.text);
         return NULL;
     }
     root = arena_alloc(p->work->arena, sizeof(*root));

@@ -232,9 +232,15 @@ static bool require(struct prover *p, const struct facts *known, const struct go
 
     if (follows || !g->path)
         return follows;
-    each_rule (r, p, known, g->rule->keyword, g->rule->keyword)
-        return js_fail(w, g->path, "the reader demands %s, but the writer has %s",
-                       js_rule_excerpt(w, g->rule), js_rule_excerpt(w, r));
+    each_rule (r, p, known, g->rule->keyword, g->rule->keyword) {
+        const char *demanded = js_rule_excerpt(w, g->rule), *given = js_rule_excerpt(w, r);
+
+        if (strcmp(demanded, given) == 0)
+            return js_fail(
+                w, g->path,
+                "the reader and the writer both have %s, but differ in what it contains or refers to", given);
+        return js_fail(w, g->path, "the reader demands %s, but the writer has %s", demanded, given);
+    }
     return js_fail(w, g->path, "the reader demands %s, and the writer doesn't", js_rule_excerpt(w, g->rule));
 }
 

@@ -7,6 +7,7 @@ from confluent_kafka import KafkaError
 
 from harness import clients
 from harness.cluster import Cluster
+from harness.node import Node
 from harness.wait import LIMIT, until
 
 
@@ -40,3 +41,15 @@ def test_every_broker_takes_only_live_schemas_of_the_subject(tmp_path):
         assert errors(latest) == {None}
     rest(nodes[0], "DELETE", "/subjects/orders-value/versions/3")
     until("the deleted schema is refused", lambda: errors(latest) == refused)
+
+
+def test_the_log_says_when_validation_refuses_a_dead_letter(tmp_path):
+    """It names the setting to change."""
+    node, prefix = Node(tmp_path).with_registry().start(), "errors.deadletterqueue"
+    clients.create_topic(node, "dlq.jobs", config={"confluent.value.schema.validation": "true", f"{prefix}.group.enable": "true"})
+    node.weir("configs --alter --group g", "--add-config",
+              f"{prefix}.topic.name=dlq.jobs,{prefix}.copy.record.enable=true,share.auto.offset.reset=earliest")
+    node.weir("produce --topic jobs", input="text")
+    node.weir("share-consume --topic jobs --group g --reject --max-messages 1")
+    node.wait_for_output("confluent.value.schema.validation for that topic")
+    node.stop()

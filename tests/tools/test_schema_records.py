@@ -143,3 +143,10 @@ def test_produce_writes_text_only_without_a_schema_or_on_request(node, tmp_path)
     (tmp_path / "kafka-console-producer.sh").symlink_to(WEIR)
     run(tmp_path / "kafka-console-producer.sh", "--topic=t", "-b", node.bootstrap, input="c")
     assert stored(node, "t") == [b"a", b"b", b"c"]
+
+
+def test_produce_names_one_line_for_invalid_json(node):
+    """It is the line of the input."""
+    register(node, "t-value", "int")
+    message = node.weir("produce --topic t", input="1\n{\n", code=1).stderr
+    assert "line 2: " in message and "valid JSON" in message and "line 1" not in message

@@ -157,7 +157,18 @@ static void queue_request(struct letter_write *w, int32_t broker, int16_t api_ke
     sender_queue(&w->item);
 }
 
-static const char *produce_advice(enum err err)
+static bool topic_validates_schemas(const struct letter_write *w)
+{
+    const struct image *image = w->all->owner->image;
+    const struct slice keys =
+        image_config(image, CONFIG_TOPIC, w->topic, config_row(T_confluent_key_schema_validation)->name);
+    const struct slice values =
+        image_config(image, CONFIG_TOPIC, w->topic, config_row(T_confluent_value_schema_validation)->name);
+
+    return (keys.p && slice_is_true(keys)) || (values.p && slice_is_true(values));
+}
+
+static const char *produce_advice(const struct letter_write *w, enum err err)
 {
     switch (err) {
     case E_TOPIC_AUTHORIZATION_FAILED:
@@ -168,6 +179,9 @@ static const char *produce_advice(enum err err)
     case E_KAFKA_STORAGE_ERROR:
         return "Its disk may only be full; see `weir status`";
     case E_INVALID_RECORD:
+        if (topic_validates_schemas(w))
+            return "A dead letter may have no schema, so turn off confluent.key.schema.validation and "
+                   "confluent.value.schema.validation for that topic";
         return "A dead letter may have no key, so that topic needs cleanup.policy=delete";
     default:
         return "See `weir status`";
@@ -182,7 +196,7 @@ static void on_produced(struct letter_write *w, const struct node_call *call)
     if (!call->err && out->responses.n == 1 && out->responses.v[0].partition_responses.n == 1)
         err = err_of_wire(out->responses.v[0].partition_responses.v[0].error_code);
     if (err)
-        fail_write(w, err, arena_printf(&w->arena, "%s. %s", err_text(err), produce_advice(err)));
+        fail_write(w, err, arena_printf(&w->arena, "%s. %s", err_text(err), produce_advice(w, err)));
     else
         finish_write(w, true);
 }

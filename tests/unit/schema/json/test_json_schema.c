@@ -91,6 +91,10 @@ static const struct {
      "{`oneOf`:[{`type`:`null`},{`type`:`object`,`properties`:{`a`:{`maxLength`:4},`b`:{`enum`:[1,2]}}}]}",
      "$.a: the reader demands `maxLength`: 3, but the writer has `maxLength`: 4; $.b: the writer allows the "
      "value 2, and the reader doesn't"},
+    {"{`not`:{`$ref`:`#/$defs/a`},`$defs`:{`a`:{`type`:`string`}}}",
+     "{`not`:{`$ref`:`#/$defs/a`},`$defs`:{`a`:{`type`:`integer`}}}",
+     "$: the reader and the writer both have `not`: {`$ref`:`#/$defs/a`}, but differ in what it contains or "
+     "refers to"},
     {"{`oneOf`:[{`required`:[`a`]},{`required`:[`b`]}]}", "{`type`:`object`,`required`:[`a`]}",
      "$: a value of the writer may match the alternatives 1 and 2 of the reader's `oneOf`, which allows only "
      "one match. Use `anyOf`, or tell them apart by a required property with a `const`"},

@@ -8,6 +8,7 @@ import pytest
 
 from harness.node import Node, weir
 from harness.ports import free_port
+from schemas.rest import Rest
 from tools.registries import AGE, NAME, FakeRegistry, register, rest, user
 from tools.support import in_background, on_terminal, write_json
 
@@ -241,7 +242,9 @@ def test_without_tls_only_a_password_of_plain_is_reused(tmp_path):
         return settings_file(tmp_path, "security.protocol=SASL_PLAINTEXT", f"sasl.mechanism={mechanism}",
                              f'sasl.jaas.config={module} required username="ann" password="pw";')
     plain, scram = (f"org.apache.kafka.common.security.{name}LoginModule" for name in ("plain.Plain", "scram.Scram"))
-    spy, node = FakeRegistry(lambda path: (200, [])), Node(tmp_path / "node").with_registry().start()
+    node = Node(tmp_path / "node").with_registry().start()
+    identity = Rest(node).get("/v1/metadata/id")
+    spy = FakeRegistry(lambda path: (200, identity if path == "/v1/metadata/id" else []))
     node.weir("configs --alter --user ann --add-config SCRAM-SHA-256=[password=pw]")
     node.stop()
     node.settings += [f"listeners=SASL_PLAINTEXT://{node.bootstrap},PLAINTEXT://127.0.0.1:{free_port()},CONTROLLER://127.0.0.1:{free_port()}",
@@ -252,7 +255,7 @@ def test_without_tls_only_a_password_of_plain_is_reused(tmp_path):
     node.weir("schemas list", login("SCRAM-SHA-256", scram))
     node.weir("schemas list", login("PLAIN", plain))
     node.weir("schemas list", login("PLAIN", plain), spy.flag)
-    assert spy.logins == [None, basic("ann:pw"), None]
+    assert spy.logins == [None, None, basic("ann:pw"), basic("ann:pw"), None]  # a discovered registry is first asked for its cluster
     node.stop()
 
 

@@ -174,7 +174,7 @@ static const struct {
     {50, 50, {.operation = REGISTRY_LIST, .with_text = true}},
     {2500, 1, {.operation = REGISTRY_LIST, .latest_only = true}},
     {1, 2500, {.operation = REGISTRY_LIST_VERSIONS}},
-    {300, 1, {.operation = REGISTRY_GET_ID, .id = 1}},
+    {2500, 1, {.operation = REGISTRY_GET_ID, .id = 1}},
 };
 
 /* A long list comes in pages, which have each version once, in order. */

@@ -161,9 +161,9 @@ bool pb_can_read(struct schema_work *w, const struct schema *reader, const struc
     const struct pb_file *read = (const struct pb_file *)reader, *written = (const struct pb_file *)writer;
     struct comparison c = {.work = w, .ok = true};
 
-    if (strcmp(read->descriptor->package, written->descriptor->package) != 0)
+    if (strcmp(pb_package(read->descriptor), pb_package(written->descriptor)) != 0)
         c.ok = schema_fail(w, "the package is \"%s\" for the reader, but \"%s\" for the writer",
-                           read->descriptor->package, written->descriptor->package);
+                           pb_package(read->descriptor), pb_package(written->descriptor));
     map_init(&c.seen, w->arena->heap, w->seed);
     compare_later(&c, read->root, written->root);
     for (int i = 0; i < c.pairs.n && !w->exceeded && (c.ok || w->problems.n < SCHEMA_PROBLEMS_MAX); i++)

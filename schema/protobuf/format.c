@@ -122,7 +122,7 @@ static struct pb_file *make_file(struct schema_work *w, PbFile *d, const struct 
 
     file->schema.format = &protobuf_format;
     file->descriptor = d;
-    file->is_proto3 = strcmp(d->syntax, "proto3") == 0;
+    file->is_proto3 = pb_has_syntax(d, "proto3");
     file->is_stored = source->is_stored;
     return add_imports(w, file, source) && pb_link(w, file) && check_with_options(w, file, is_from_text)
                ? file
@@ -174,7 +174,7 @@ static bool descriptor_to_text(struct schema_work *w, const struct schema_source
         !are_below(d->weak_imports, d->n_weak_imports, d->n_imports))
         return schema_fail(w, "it is base64, but as a FileDescriptorProto it is malformed, is nested too "
                               "deeply, or takes too much memory");
-    if (d->syntax[0] && strcmp(d->syntax, "proto2") != 0 && strcmp(d->syntax, "proto3") != 0)
+    if (!pb_has_syntax(d, "proto2") && !pb_has_syntax(d, "proto3"))
         return schema_fail(w, "editions aren't supported; use proto2 or proto3");
     const struct pb_file *file = make_file(w, d, source, false);
 

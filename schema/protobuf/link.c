@@ -122,9 +122,9 @@ static void declare_file(struct linker *l)
 {
     PbFile *d = l->file->descriptor;
     struct pb_node *root = l->file->root = declare(l, NULL, NODE_OF(NODE_FILE, d, NULL));
-    struct slice rest = SLICE(d->package), part;
+    struct slice rest = SLICE(pb_package(d)), part;
 
-    while (d->package[0] && l->ok && slice_cut(&rest, '.', &part)) {
+    while (pb_package(d)[0] && l->ok && slice_cut(&rest, '.', &part)) {
         const struct pb_node package = {.kind = NODE_PACKAGE, .name = arena_str(l->work->arena, part)};
 
         root->full_name = declare(l, root, &package)->full_name;

@@ -173,3 +173,13 @@ bool pb_fail(struct schema_work *w, const struct pb_node *node, const char *fmt,
     __attribute__((format(printf, 3, 4)));
 /* The same for a flaw that a stored schema may have. For such a schema it is true. */
 #define pb_flaw(w, node, ...) ((node)->file->is_stored || pb_fail(w, node, __VA_ARGS__))
+
+static inline const char *pb_package(const PbFile *d)
+{
+    return d->package ? d->package : "";
+}
+
+static inline bool pb_has_syntax(const PbFile *d, const char *name)
+{
+    return strcmp(d->syntax && d->syntax[0] ? d->syntax : "proto2", name) == 0;
+}

@@ -364,10 +364,10 @@ PbFile *pb_parse(struct schema_work *w, struct slice text)
             pb_refuse(l, "the syntax must be proto2 or proto3");
         pb_expect(l, ";");
     }
-    const struct scope s = {.message = &top, .is_proto3 = strcmp(file->syntax, "proto3") == 0};
+    const struct scope s = {.message = &top, .is_proto3 = pb_has_syntax(file, "proto3")};
 
     while (l->kind != TOKEN_END) {
-        if (!file->package[0] && pb_accept(l, "package")) {
+        if (!pb_package(file)[0] && pb_accept(l, "package")) {
             file->package = pb_take_name(l);
             pb_expect(l, ";");
         } else if (pb_accept(l, "import")) {

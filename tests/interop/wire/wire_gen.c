@@ -83,6 +83,8 @@ static void without_ours(const struct proto_type *t, void *msg)
                 r->responses.v[i].partitions.v[k].digests = SLICE_NULL;
             }
     }
+    if (t == &DescribeClusterResponse_type)
+        ((struct DescribeClusterResponse *)msg)->schema_registry = SLICE_NULL;
     if (t == &BrokerHeartbeatResponse_type)
         ((struct BrokerHeartbeatResponse *)msg)->metadata_max_bytes = 0;
     if (t == &InitializeShareGroupStateRequest_type)

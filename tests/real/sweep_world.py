@@ -25,6 +25,7 @@ LITERAL, PREFIXED, ALL, READ, CLUSTER_ACTION, DENY, ALLOW = 3, 4, 2, 3, 9, 2, 3
 BROKER_LOGGER, CLIENT_METRICS = 8, 16
 PASSWORD = dict(Mechanism=1, Iterations=4096, Salt=b"salt", SaltedPassword=bytes(32))
 TOKEN_USER = dict(PrincipalType="User", PrincipalName="owner")
+SCHEMA = dict(Operation=8, User=b"admin", Subject=b"swept-value", Text=b'"int"', NormalizedText=b'"int"')  # a registration
 METADATA_LOG = "__cluster_metadata"
 FEATURES = [dict(Name=name, MaxSupportedVersion=100)
             for name in re.findall(r'#define \w+ +"([\w.]+\.version)"', (ROOT / "metadata/features.h").read_text())]
@@ -40,6 +41,8 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:admin
 delegation.token.secret.key=swept
 metrics.listener=127.0.0.1:{http}
+schema.registry.listener=127.0.0.1:{registry}
+schema.registry.security.protocol=SASL_PLAINTEXT
 offsets.topic.replication.factor={n}
 transaction.state.log.replication.factor={n}
 transaction.state.log.min.isr=1
@@ -62,7 +65,7 @@ def new_cluster(directory, size):
     """A cluster with authentication and ACLs that hasn't started yet."""
     cluster, users = Cluster(directory, [COMBINED] * size), " ".join(f'user_{user}="{user}"' for user in USERS)
     for node in cluster.nodes:
-        node.settings += SETTINGS.format(node=node, n=size, hour=HOUR_MS, http=free_port(), users=users).splitlines()
+        node.settings += SETTINGS.format(node=node, n=size, hour=HOUR_MS, http=free_port(), registry=free_port(), users=users).splitlines()
     return cluster
 
 
@@ -116,6 +119,7 @@ class World:
         self.produce("swept", range(PARTITIONS), batch())
         for producer in range(PRODUCERS):
             self.produce("swept", [0], batch(1000000 + producer, 0, 0))
+        self.make_schemas()
         self.make_groups()
         self.make_transactions()
         partition = f":{base64.urlsafe_b64encode(self.topic_id).decode().rstrip('=')}:0"
@@ -147,9 +151,9 @@ class World:
     def replicas(self):
         return [self.node.id, *(n.id for n in self.nodes if n is not self.node)]
 
-    def create_topic(self, name, partitions):
+    def create_topic(self, name, partitions, setting=("retention.ms", str(24 * HOUR_MS))):
         return self.do("CreateTopics", 7, Topics=[dict(
-            Name=name, NumPartitions=-1, ReplicationFactor=-1, Configs=[dict(Name="retention.ms", Value=str(24 * HOUR_MS))],
+            Name=name, NumPartitions=-1, ReplicationFactor=-1, Configs=[dict(Name=setting[0], Value=setting[1])],
             Assignments=[dict(PartitionIndex=i, BrokerIds=self.replicas()) for i in range(partitions)])])["Topics"][0]["TopicId"]
 
     def wait_for_topic(self, name, user):
@@ -193,6 +197,11 @@ class World:
     def join_streams(self, group, member):
         values = dict(STREAMS_JOIN, GroupId=group, MemberId=member)
         return self.do("StreamsGroupHeartbeat", 1, **fill(Codec("StreamsGroupHeartbeatRequest", 1), values))
+
+    def make_schemas(self):
+        self.create_topic("_schemas", 1, ("cleanup.policy", "compact"))
+        fingerprint = self.do("Registry", 0, **SCHEMA)["Fingerprint"]
+        assert self.do("Registry", 0, **SCHEMA, Fingerprint=fingerprint)["Entries"][0]["Id"] == 1
 
     def make_groups(self):
         self.classic, self.consumer, self.share, self.idle_share, self.own_group, *idle = self.coordinated("group", 0, GROUPS)
@@ -280,6 +289,7 @@ class World:
                 "AssignReplicasToDirs": dict(Id=self.ghost["LogDirs"][0]),
                 "ListConfigResources": dict(ResourceTypes=TOPIC),
                 **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), voter),
+                "Registry": SCHEMA,
                 "Scrub": dict(Action=1, FirstOffset=0),
                 "ListOwned": dict(Kind=2, User=b"admin"),
                 "NodeStatus": dict(NodeId=self.node.id),

@@ -2,10 +2,13 @@
 import json
 import os
 
+from harness import wire
 from harness.cluster import Cluster
 from harness.node import WEIR, Node
 from harness.process import run
 from schemas.rest import Refused, Rest
+
+NOT_ENOUGH_REPLICAS = 19
 
 
 def test_no_setting_deletes_schemas(tmp_path):
@@ -23,15 +26,20 @@ def test_no_setting_deletes_schemas(tmp_path):
 
 
 def test_a_leader_that_is_cut_off_denies_nothing(tmp_path):
-    """The others may have gone on without it, and a consumer that is told that an id doesn't exist may skip records."""
+    """The others may have gone on without it. Told that an id doesn't exist, a consumer may skip records, and a producer gives them up."""
     cluster = Cluster(tmp_path).with_registry().start()
     assert Rest(cluster.nodes[0]).register("a", '"int"') == 1
     [topic] = json.loads(run("kcat", "-L", "-J", "-b", cluster.bootstrap, "-t", "_schemas").stdout)["topics"]
     [leader] = [node for node in cluster.nodes if node.id == topic["partitions"][0]["leader"]]
     others = [node for node in cluster.nodes if node is not leader]
+    run(WEIR, "topics", "--bootstrap-server", leader.bootstrap, "--create", "--topic", "orders", "--replica-assignment", str(leader.id),
+        "--config", "confluent.value.schema.validation=true")
     for node in others:
         node.pause()
         os.waitid(os.P_PID, node.pid, os.WSTOPPED | os.WNOWAIT)  # until then its threads go on fetching
+    with wire.Connection(leader.bootstrap) as producer:
+        response = producer.exchange(wire.produce("orders", wire.batch(wire.record(0, b"\0\0\0\0\2")), acks=1))
+    assert wire.produce_error(response)[0] == NOT_ENOUGH_REPLICAS
     assert Rest(leader).get("/schemas/ids/2") == Refused(50004)
     for node in others:
         node.resume()

@@ -88,9 +88,11 @@ static enum err find_committed_records(const struct fetch_read *read)
 /* The consumer has seen an offset or a leader epoch that this replica lacks. It waits until no other leader can have them. */
 static enum err refuse_beyond_end(const struct fetch_read *read)
 {
+    enum { CONFIRMATION_MS = 5000 };
+
     if (partition_replication(read->partition)->role == ROLE_FOLLOWER)
         return E_NOT_LEADER_OR_FOLLOWER;
-    if (partition_confirm_end(read->owner->partitions, read->partition, read->part->offset))
+    if (partition_confirm_end(read->owner->partitions, read->partition, read->part->offset, CONFIRMATION_MS))
         return E_OFFSET_OUT_OF_RANGE;
     read->part->is_idle = false;
     return E_OK;

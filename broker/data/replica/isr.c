@@ -229,9 +229,9 @@ enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p,
     return E_OK;
 }
 
-bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset)
+bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset, int64_t valid_ms)
 {
-    if (replication_confirm_end(&p->rep, offset, partitions_now_ms(ps)))
+    if (replication_confirm_end(&p->rep, offset, valid_ms, partitions_now_ms(ps)))
         return true;
     COVER(consumer_waits_for_a_confirmed_end);
     watchers_wake_followers(p);

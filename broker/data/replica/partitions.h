@@ -88,7 +88,7 @@ int64_t partition_confirmed_start(const struct partition *p); /* as in struct fo
 bool partition_start_is_unconfirmed(const struct partition *p);
 /* True if this leader may tell a consumer that the partition ends before `offset` (replication.h). If not, waiting fetches are woken
  * when it may. */
-bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset);
+bool partition_confirm_end(struct partitions *ps, struct partition *p, int64_t offset, int64_t valid_ms);
 
 /* ---- a leader writes (commit.c) ---- */
 

@@ -4,7 +4,7 @@
 #include "net/backoff.h"
 
 enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000, PROBATION_LAG_SHARE = 100 };
-enum { CONFIRMING_FETCHES = 2, CONFIRMATION_MS = 5000 };
+enum { CONFIRMING_FETCHES = 2 };
 
 void replication_init(struct replication *r, int32_t self, int64_t end, int64_t hw, int32_t lag_max_ms)
 {
@@ -285,10 +285,10 @@ static bool awaits_fetches(const struct replication *r)
     return false;
 }
 
-bool replication_confirm_end(struct replication *r, int64_t offset, int64_t now_ms)
+bool replication_confirm_end(struct replication *r, int64_t offset, int64_t valid_ms, int64_t now_ms)
 {
     ASSERT(r->role == ROLE_LEADER);
-    if (offset < r->end_asked || now_ms - r->end_asked_ms > CONFIRMATION_MS) {
+    if (offset < r->end_asked || now_ms - r->end_asked_ms > valid_ms) {
         r->end_asked = offset;
         r->end_asked_ms = now_ms;
         for (int i = 0; i < r->n; i++)

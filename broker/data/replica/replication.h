@@ -123,8 +123,8 @@ bool replication_repeats_proposal(const struct replication *r);
 /* A leader may have been replaced without knowing it, and its successor may have committed `offset`. A consumer that was told that it is
  * out of range would skip or repeat records. So this returns true only when the ISR has gone on following this leader after the question
  * was first asked: each member has fetched twice, because its first fetch may have been on its way. Below min.insync.replicas a successor
- * may come from outside the ISR, so nothing is confirmed. A confirmation also serves higher offsets, for a few seconds. */
-bool replication_confirm_end(struct replication *r, int64_t offset, int64_t now_ms);
+ * may come from outside the ISR, so nothing is confirmed. A confirmation also serves higher offsets, until `valid_ms` after the question. */
+bool replication_confirm_end(struct replication *r, int64_t offset, int64_t valid_ms, int64_t now_ms);
 
 /* ---- queries ---- */
 

@@ -29,21 +29,27 @@ static void *open_registry(struct coordinator *c, uint64_t seed)
     return registry_new(node->heap, seed, node->accounts, state_memory_max(node->io, STATE_SCHEMAS));
 }
 
-/* This leader may have been replaced without knowing it, and its successor may have given out the id. */
-static bool may_lack_id(struct coordinator *c, const struct RegistryRequest *in)
+/* Clients don't retry when they hear that an id doesn't exist: a consumer may skip the record, and a producer gives it up. */
+static bool denies_ids(const struct registry *reg, const struct RegistryRequest *in)
 {
+    return in->operation == REGISTRY_LIST_IDS ||
+           (in->operation == REGISTRY_GET_ID && in->id > registry_last_id(reg));
+}
+
+static bool may_have_successor(struct coordinator *c)
+{
+    enum { CONFIRMATION_MS = 1000 }; /* by default it takes longer to fence a broker */
+    struct partitions *all = c->owner->partitions;
     struct partition *p;
 
-    return in->operation == REGISTRY_GET_ID && in->id > registry_last_id(c->core) &&
-           partition_find(c->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, &p) ==
-               E_OK &&
-           !partition_confirm_end(c->owner->partitions, p, partition_end(p) + 1);
+    return partition_find(all, &(struct partition_id){c->topic_id, c->partition}, &p) == E_OK &&
+           !partition_confirm_end(all, p, partition_end(p) + 1, CONFIRMATION_MS);
 }
 
 static bool prepare_or_refuse(struct coordinator *c, struct coordinator_call *call)
 {
     registry_set_records_expire(c->core, registry_topic_asks_for_deletion(c->owner->config, c->owner->image));
-    if (!may_lack_id(c, call->request.in))
+    if (!denies_ids(c->core, call->request.in) || !may_have_successor(c))
         return false;
     coordinator_call_return(call, E_COORDINATOR_NOT_AVAILABLE);
     return true;

@@ -164,6 +164,9 @@ static bool read_members(struct parser *p, const struct doc *body)
     in->type = (int8_t)type;
     in->text = arena_copy(a, doc_string(doc_get(body, "schema")));
     in->references = references_text(&references, a);
+    if (in->references.len > REFERENCES_TEXT_MAX)
+        return exchange_fail(p->x, SR_TOO_LARGE, "The list of references has more than %d bytes",
+                             REFERENCES_TEXT_MAX);
     if (in->text.len + in->references.len > SCHEMA_TEXT_MAX)
         return exchange_fail(p->x, SR_TOO_LARGE, "The schema has more than %d bytes", SCHEMA_TEXT_MAX);
     return in->text.len > 0 ||

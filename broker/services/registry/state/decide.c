@@ -428,7 +428,7 @@ static bool is_valid_request(const struct RegistryRequest *in)
            (uint8_t)in->normalize <= NORMALIZE_YES && in->id >= 0 &&
            in->version >= (in->operation == REGISTRY_REGISTER ? 0 : VERSION_LATEST) &&
            in->text.len <= SCHEMA_TEXT_MAX && in->normalized_text.len <= SCHEMA_TEXT_MAX &&
-           in->references.len <= SCHEMA_TEXT_MAX && utf8_ok(in->text) && utf8_ok(in->normalized_text);
+           in->references.len <= REFERENCES_TEXT_MAX && utf8_ok(in->text) && utf8_ok(in->normalized_text);
 }
 
 void registry_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx)

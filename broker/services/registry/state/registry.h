@@ -19,7 +19,8 @@
 enum {
     SUBJECT_LEN_MAX = 500,
     SUBJECT_VERSIONS_MAX = 10000,
-    REFERENCES_MAX = 1000, /* of one schema; also of one response, with the indirect ones */
+    REFERENCES_MAX = 1000,           /* of one schema; also of one response, with the indirect ones */
+    REFERENCES_TEXT_MAX = 128 << 10, /* the coordinator parses them on its loop */
     REGISTRY_RESPONSE_MAX = 8 << 20,
     VERSION_LATEST = -1
 };

@@ -3,6 +3,8 @@
 #include "schema/protobuf/tokens.h"
 #include "schema/protobuf/wire.h"
 
+enum { UNINTERPRETED_OPTION = 999 }; /* custom options have the numbers above it */
+
 struct options {
     struct schema_work *work;
     struct pb_node *node;
@@ -190,12 +192,26 @@ static bool describe_value(struct options *o, struct pb_value v, int depth)
     return schema_step(w, 5);
 }
 
+/* A descriptor has only an option's number, and a text needs its name. Unknown standard options pass, because a client may be newer than weir. */
+static bool check_declared(const struct options *o, const struct pb_node *type, struct slice rest)
+{
+    for (struct pb_raw raw; pb_take_raw(o->work, &rest, &raw);) {
+        if (raw.tag == UNINTERPRETED_OPTION)
+            return pb_flaw(o->work, o->node, "has an uninterpreted option; register the .proto text instead");
+        if (raw.tag > UNINTERPRETED_OPTION && !pb_field(o->work, o->node->file, type, raw.tag))
+            return pb_flaw(o->work, o->node, "has the custom option %d, which no imported file declares",
+                           raw.tag);
+    }
+    return !o->work->exceeded;
+}
+
 bool pb_options_describe(struct schema_work *w, const struct pb_file *standard, struct pb_node *node)
 {
     struct options o = {.work = w, .node = node, .out.heap = w->arena->heap};
     const struct pb_node *type = options_type(&o, standard);
     struct pb_values values;
-    bool ok = type && read_values(&o, type, slice_of(node->options->data, node->options->len), &values);
+    const struct slice bytes = slice_of(node->options->data, node->options->len);
+    bool ok = type && read_values(&o, type, bytes, &values) && check_declared(&o, type, bytes);
 
     for (int i = 0; ok && i < values.n; i++) {
         const struct pb_node *f = values.v[i].field;

@@ -1,5 +1,6 @@
 /* The canonical text. It is a schema's identity, so no byte of it may change.
- * Records name their message by its index, so messages keep their places in both styles. */
+ * Records name their message by its index, so messages keep their places in both styles, or printing fails.
+ * Only the entries of maps may swap places, because no record is one. */
 #include "schema/protobuf/passes.h"
 #include "schema/protobuf/tokens.h"
 #include <inttypes.h>
@@ -11,6 +12,8 @@ struct printer {
     size_t len_max;
     bool is_sorted;
     int depth;
+    int next_index;              /* that the text gives to the next message of this scope */
+    const struct pb_node *moved; /* the first message that has another index in the text */
 };
 
 #define PUT(p, ...)                (has_room(p) ? bytes_printf((p)->out, __VA_ARGS__) : (void)0)
@@ -137,6 +140,8 @@ static void print_field(struct printer *p, const struct pb_node *n)
     BEGIN_LINE(p, "%s%s%s %s = %d", pb_labels[label], label ? " " : "",
                is_group ? "group" : pb_type_text(p->work, n), is_group ? n->type->name : n->name, n->number);
     print_brackets(p, n, n->field);
+    if (pb_is_map(n) && n->type->owner == n)
+        p->next_index++;
     if (is_group)
         print_block(p, n->type);
     else
@@ -255,11 +260,16 @@ static void print_block(struct printer *p, const struct pb_node *n)
     print_options(p, n);
     if (n->kind == NODE_MESSAGE) {
         const PbMessage *m = n->message;
+        const int index = p->next_index;
 
+        if (index != n->number && !p->moved)
+            p->moved = n;
         print_reserved(p, n->kind, m->reserved_ranges, m->n_reserved_ranges, m->reserved_names,
                        m->n_reserved_names);
         print_all(p, &n->others, NODE_EXTENSION_RANGE);
+        p->next_index = 0;
         print_scope(p, n);
+        p->next_index = index + 1;
     } else if (n->kind == NODE_ENUM) {
         const PbEnum *e = n->enumeration;
 
@@ -303,5 +313,10 @@ bool pb_print(struct schema_work *w, const struct pb_file *file, bool is_sorted,
     print_options(&p, file->root);
     print_scope(&p, file->root);
     print_all(&p, &file->root->others, NODE_SERVICE);
-    return has_room(&p) || schema_fail(w, "its text has more than %d bytes", SCHEMA_TEXT_MAX);
+    if (!has_room(&p))
+        return schema_fail(w, "its text has more than %d bytes", SCHEMA_TEXT_MAX);
+    return !p.moved ||
+           pb_flaw(w, p.moved,
+                   "would get another message index in the stored text, so records would be misread; "
+                   "list the types of groups and maps in the order of their fields, as protoc does");
 }

@@ -2,6 +2,7 @@
 Descriptors are in base64, and records in hex."""
 import base64
 import importlib
+import itertools
 import json
 import random
 import struct
@@ -150,6 +151,25 @@ def paths(messages, scope, path=()):
         if not message.options.map_entry:
             yield f"{scope}.{message.name}".lstrip("."), (*path, index)
             yield from paths(message.nested_type, f"{scope}.{message.name}", (*path, index))
+
+
+def indexes(descriptors):
+    """For each file, the indexes of each message that a record can have."""
+    return {name: dict(paths(from_base64(text).message_type, "")) for name, text in descriptors.items()}
+
+
+def permute(text, depth):
+    """The file's descriptor with the messages at this depth in every order, protoc's first. Each has a package of its own."""
+    found = {}
+    for number in itertools.count():
+        name = f"p{number}.proto"
+        file = from_base64(compile_files({name: f'syntax = "proto2"; package p{number}; {text}'})[name])
+        messages = file.message_type[0].nested_type if depth else file.message_type
+        orders = list(itertools.permutations(message.name for message in messages))
+        if number == len(orders):
+            return found
+        messages.sort(key=lambda message: orders[number].index(message.name))
+        found[name] = to_base64(file.SerializeToString())
 
 
 def records(descriptors, names):

@@ -154,6 +154,40 @@ def wrapped(tag, depth, data=b""):
     return data
 
 
+@pytest.mark.parametrize("text, depth, n_accepted", [
+    ("message M { optional group A = 2 { message In {} } optional group B = 1 {} message N {} }", 1, 3),
+    ("message M { map<int32, M> a = 3; optional group B = 2 {} map<int32, M> c = 1; }", 1, 2),
+    ("message M { oneof o { group A = 1 {} group B = 2 {} } message N {} }", 1, 2),
+    ("message M { extensions 1, 2; } extend M { optional group A = 2 {} optional group B = 1 {} }", 0, 3),
+    ("message M { map<int32, M> a = 2; map<int32, M> b = 1; message N {} }", 1, 6)])
+def test_messages_of_a_descriptor_keep_their_indexes(text, depth, n_accepted):
+    """In whatever order a descriptor has its messages, protoc gives them the same indexes in weir's text, or weir refuses it."""
+    descriptors = ask("permute", text, depth)
+    expected = ask("indexes", descriptors)
+    for style in CANONICAL, NORMALIZED:
+        responses = probe("PROTOBUF", [{"op": "print", "schema": {"text": d}, "style": style} for d in descriptors.values()])
+        texts = {name: got.result for name, got in zip(descriptors, responses) if got.ok}
+        assert ask("indexes", ask("compile_files", texts)) == {name: expected[name] for name in texts}
+        assert len(texts) == n_accepted and all(got.ok or "another message index" in got.why for got in responses)
+
+
+def test_custom_option_of_a_descriptor_is_printed_or_refused():
+    """A custom option is printed if an import declares it, and else the descriptor is refused with the option's number."""
+    declaring = 'import "google/protobuf/descriptor.proto"; extend google.protobuf.FieldOptions { optional bool secret = 1000; }'
+    files = {"o.proto": declaring, "a.proto": 'import "o.proto"; message M { optional int32 a = 1 [(secret) = true]; }'}
+    descriptor = ask("compile_files", files)["a.proto"]
+    known, unknown = probe("PROTOBUF", [{"op": "print", "schema": {"text": descriptor, "imports": {"o.proto": {"text": text}}}}
+                                        for text in (declaring, P3)])
+    assert "[(secret) = true]" in known.result
+    assert not unknown.ok and "M.a has the custom option 1000" in unknown.why
+
+
+def test_newer_standard_option_is_left_out():
+    """A descriptor may have a standard option that weir doesn't know, here the file's option 100."""
+    descriptor = base64.b64encode(wrapped(0x42, 1, bytes.fromhex("a00601"))).decode()
+    assert printed({"a": descriptor}, CANONICAL) == {"a": 'syntax = "proto2";\n'}
+
+
 def many(pattern, count):
     return "".join(pattern.replace("#", str(n)).replace("@", str(n + 1)) for n in range(20000, 20000 + count))
 
@@ -164,6 +198,7 @@ HOSTILE = {
     "deep text": ("message M {" * 50000, {}, "too deeply"),
     "deep option": ("option (a) = " + "{a" * 50000, {}, "too deeply"),
     "deep descriptor": (base64.b64encode(wrapped(0x22, 1, wrapped(0x1a, 9000))).decode(), {}, "FileDescriptorProto"),
+    "uninterpreted option": (base64.b64encode(wrapped(0x42, 1, bytes.fromhex("ba3e00"))).decode(), {}, "uninterpreted"),
     "empty messages": (base64.b64encode(b"\x22\x03\x0a\x01M" * 150000).decode(), {}, "memory"),
     "long package": ("package " + "a." * 200000 + "a;", {}, "1000 characters"),
     "many scopes": (P3 + "package " + "a." * 480 + 'a; import "google/type/date.proto"; message M {' + many("google.type.Date f# = #;", 9000) + "}", {}, "steps"),

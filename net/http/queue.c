@@ -1,5 +1,7 @@
 #include "net/http/queue.h"
 
+enum { SAMPLE_MS = 250 };
+
 struct queue_user {
     struct slice name;
     int n_turns, n_waiting;
@@ -34,6 +36,37 @@ static bool take_turn(struct http_queue *q, struct queue_user *u)
     return true;
 }
 
+static struct queue_user *find_next_user(const struct http_queue *q)
+{
+    struct queue_user *next = NULL;
+
+    map_each (struct queue_user, u, &q->users)
+        if (u->n_waiting > 0 && (!next || u->n_turns < next->n_turns))
+            next = u;
+    return next;
+}
+
+static void close_if_slow(struct timer *timer)
+{
+    struct http_turn *t = container_of(timer, struct http_turn, timer);
+
+    timer_set(t->queue->loop, timer, loop_now(t->queue->loop) + SAMPLE_MS * NS_PER_MS);
+    if (!http_waits_for_client(t->request))
+        return;
+    const struct queue_user *next = find_next_user(t->queue);
+
+    t->slow_ms += SAMPLE_MS;
+    if (t->slow_ms >= HTTP_SLOW_MS && next && next->n_turns == 0)
+        http_abort(t->request);
+}
+
+static void begin_turn(struct http_turn *t)
+{
+    t->timer = (struct timer){.fire = close_if_slow};
+    timer_set(t->queue->loop, &t->timer, loop_now(t->queue->loop) + SAMPLE_MS * NS_PER_MS);
+    t->begin(t);
+}
+
 /* The request goes on in a callback of its own. */
 static void end_wait(struct http_turn *t)
 {
@@ -57,7 +90,7 @@ static void on_timer(struct timer *timer)
     if (!list_empty(&t->link))
         refuse_turn(t);
     else if (t->user)
-        t->begin(t);
+        begin_turn(t);
     else
         http_respond_text(t->request, 503, "Too many requests are waiting. Try again.\n");
 }
@@ -79,7 +112,7 @@ void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *t
     t->queue = q;
     t->user = u;
     if (u->n_waiting == 0 && take_turn(q, u)) {
-        t->begin(t);
+        begin_turn(t);
         return;
     }
     list_add(&u->waiting, &t->link);
@@ -94,20 +127,11 @@ void http_queue_add(struct http_queue *q, struct slice user, struct http_turn *t
     refuse_newest(u);
 }
 
-static struct queue_user *find_next_user(const struct http_queue *q)
-{
-    struct queue_user *next = NULL;
-
-    map_each (struct queue_user, u, &q->users)
-        if (u->n_waiting > 0 && (!next || u->n_turns < next->n_turns))
-            next = u;
-    return next;
-}
-
 void http_turn_end(struct http_turn *t)
 {
     struct http_queue *q = t->queue;
 
+    timer_stop(&t->timer);
     q->free_turns++;
     t->user->n_turns--;
     remove_user_if_idle(q, t->user);

@@ -5,12 +5,13 @@
  * Order:  the requests of one user begin in their order. A free turn goes to the user who has the fewest.
  * Always: 1. a user gets a turn only while more than three times its own are free. So it has at most a quarter, and leaves room for others
  *         2. one waiting request too many displaces the newest of the user who has the most
- *         3. a request that is displaced, or has waited for HTTP_QUEUE_MS, gets a 503 */
+ *         3. a request that is displaced, or has waited for HTTP_QUEUE_MS, gets a 503
+ *         4. while a user who has no turn waits, a turn that has waited HTTP_SLOW_MS in all for its client loses its connection */
 #pragma once
 #include "base/map.h"
 #include "net/http/server.h"
 
-enum { HTTP_QUEUE_MS = 20000 };
+enum { HTTP_QUEUE_MS = 20000, HTTP_SLOW_MS = 2000 };
 
 struct http_queue {
     struct loop *loop;
@@ -27,6 +28,7 @@ struct http_turn {
     struct queue_user *user; /* NULL: it is refused */
     struct list link;        /* while it waits */
     struct timer timer;
+    int slow_ms; /* how long it has waited for its client, by samples */
 };
 
 void http_queue_init(struct http_queue *q, struct io *io, struct loop *loop, int turns, int waiting_max);

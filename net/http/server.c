@@ -436,6 +436,18 @@ bool http_peer_name(const struct http_request *r, struct bytes *to)
     return stream_peer_name(&container_of(r, struct conn, request)->stream, to);
 }
 
+bool http_waits_for_client(const struct http_request *r)
+{
+    const struct conn *c = container_of(r, struct conn, request);
+
+    return c->state == READING_BODY || c->piece.len > 0;
+}
+
+void http_abort(struct http_request *r)
+{
+    abort_conn(container_of(r, struct conn, request));
+}
+
 void http_admit(struct http_request *r)
 {
     struct conn *c = container_of(r, struct conn, request);

@@ -58,6 +58,8 @@ void http_stop(struct http *h, struct msg *call);
 void http_drop(struct http *h);
 
 bool http_peer_name(const struct http_request *r, struct bytes *to); /* stream_peer_name(), inside admit() */
+bool http_waits_for_client(const struct http_request *r); /* to send the body, or to read the response */
+void http_abort(struct http_request *r); /* closes its connection; the request ends in a later callback */
 /* Lets a request go on to its route. The server itself refuses it if there is none, or if its body is too long. */
 void http_admit(struct http_request *r);
 /* Copies `text`. type: the media type. The request must not be used afterwards. */

@@ -24,7 +24,7 @@ USERS = ["sasl.enabled.mechanisms=PLAIN",
          'sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="a" user_bob="b";']
 LOGIN = ["schema.registry.security.protocol=SASL_PLAINTEXT", *USERS]
 ACLS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true"]
-CONNECTIONS, WAITING, TURNS_OF_USER = 128, 32, 2  # of a small_node()
+CONNECTIONS, WAITING, TURNS, TURNS_OF_USER = 128, 32, 8, 2  # of a small_node()
 
 
 def small_node(directory, settings=(), files=1024):
@@ -159,6 +159,45 @@ def test_a_user_with_slow_requests_locks_nobody_out(tmp_path):
         connection.close()
     until("ann is served again", lambda: ann.code() == 200)
     node.stop()
+
+
+def leave_response_unread(client):
+    """Small segments keep the kernel's buffers too small for the response."""
+    connection = client.connect()
+    connection.close()
+    connection.sock = socket.socket()
+    connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)
+    connection.sock.bind((client.source, 0))
+    connection.sock.connect((connection.host, connection.port))
+    return client.send("GET", "/subjects/large/versions/1", on=connection)
+
+
+@pytest.mark.parametrize("stall, status", [(Client.announce_body, 100), (leave_response_unread, 200)], ids=["body", "response"])
+def test_slow_users_with_all_turns_lock_nobody_out(tmp_path, stall, status):
+    """Another user is served before their 20 s are over, although more of their requests wait."""
+    node = small_node(tmp_path)
+    honest, hostile = Client(node.registry), [Client(node.registry, source=f"127.0.1.{i + 1}") for i in range(TURNS)]
+    honest.register("large", schema(doc="x" * 900_000))
+    assert await_responses([stall(client) for client in hostile], TURNS) == [status] * TURNS
+    for client in hostile * 3:
+        stall(client)
+    look_up = honest.send("GET", "/subjects")
+    look_up.sock.settimeout(15)
+    assert response_of(look_up) == (200, ["large"])
+    node.stop()
+
+
+def test_a_slow_request_keeps_a_turn_that_no_other_user_needs(tmp_path):
+    """Its user's own waiting requests don't count. The 5 s of a silent connection are the clock."""
+    client, body = Client(small_node(tmp_path).registry), json.dumps(schema()).encode()
+    slow = [client.announce_body(len(body)) for _ in range(TURNS_OF_USER + 1)]
+    silent = client.connect()
+    silent.send(b"GET /")
+    with contextlib.suppress(ConnectionResetError):
+        assert silent.sock.recv(1) == b""
+    for connection in slow:
+        connection.send(body)
+    assert {response_of(connection)[0] for connection in slow} == {200}
 
 
 def test_wrong_passwords_hold_up_only_their_address(tmp_path):

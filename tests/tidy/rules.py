@@ -19,7 +19,7 @@ ORDER = {
     "broker/services/share": "state leader|group",
     "broker/services/registry": "state calls rest|validation .",
     "tools": "cli client node admin groups reassign health roll dump metadata migrate lab schemas sql ui console .",
-    "tools/sql": "common syntax tables continuous writing .",
+    "tools/sql": "common types syntax functions expression formats once|flow running catalog service flink statements . server",
 }
 # What the order would allow, but these files may not include: why.
 WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane includes nothing of the control plane"),

@@ -1,7 +1,7 @@
 /* All that SQL needs from a Kafka cluster, and the clock. Like base/io.h, it exists twice: on librdkafka in weir-console, and in memory
  * in the unit tests.
  *
- * Loop:   one thread. A call with a `struct sql_error` may block, but fails soon after the user interrupts it.
+ * Loop:   one thread for each handle. A call with a `struct sql_error` may block, but fails soon after the user interrupts it.
  * Always: readers see committed records only. No call creates a topic, except sql_cluster_create_topic(). */
 #pragma once
 #include "base/properties.h"
@@ -13,6 +13,14 @@ struct sql_cluster;
 int64_t sql_cluster_wall_ms(struct sql_cluster *c);
 int64_t sql_cluster_monotonic_ms(struct sql_cluster *c);
 bool sql_cluster_is_interrupted(struct sql_cluster *c); /* true after Ctrl-C; cheap */
+
+uint64_t sql_cluster_random(struct sql_cluster *c);
+
+/* Returns a handle for another thread, with the same login. Close it before `c`. */
+struct sql_cluster *sql_cluster_fork(struct sql_cluster *c);
+void sql_cluster_close_fork(struct sql_cluster *fork);
+/* Interrupts one handle and wakes it, or lets it work again. Any thread may call this. */
+void sql_cluster_set_interrupted(struct sql_cluster *c, bool is_interrupted);
 
 /* ---- topics ---- */
 
@@ -32,6 +40,11 @@ bool sql_cluster_count_partitions(struct sql_cluster *c, const char *topic, int3
 /* Succeeds if the topic exists already. replicas -1: the cluster's default. */
 bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,
                               const struct properties *settings, struct sql_error *e);
+
+bool sql_cluster_delete_topic(struct sql_cluster *c, const char *topic,
+                              struct sql_error *e); /* it may be gone already */
+bool sql_cluster_topic_settings(struct sql_cluster *c, const char *topic, struct arena *a,
+                                struct properties *out, struct sql_error *e);
 
 enum { SQL_LAST_STABLE = -1, SQL_LOG_START = -2 };
 /* Finds one of these two offsets, or the first with a timestamp of `time_ms` or later (-1: there is none), in each partition. */
@@ -73,9 +86,6 @@ struct sql_reader *sql_reader_open(struct sql_cluster *c, const char *topic, con
                                    int n_ranges, struct sql_error *e);
 /* Never waits. The record's bytes are valid until the next call. */
 enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, struct sql_error *e);
-/* Turns the key and value of that record into JSON, as tools/schemas/record_decoder.h says. It may wait for a schema registry.
- * False: one of them stays bytes. The error is retriable if the registry is to blame. */
-bool sql_reader_decode(struct sql_reader *r, struct sql_record *record, struct sql_error *e);
 void sql_reader_close(struct sql_reader *r); /* NULL is fine */
 /* Waits until something may have arrived for a reader that has returned SQL_READ_WAIT, or for at most `wait_ms`. */
 void sql_cluster_wait(struct sql_cluster *c, int wait_ms);

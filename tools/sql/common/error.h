@@ -7,6 +7,7 @@ struct sql_error {
     struct slice place; /* the part of the user's text that is wrong; null: no single place */
     bool interrupted;   /* nothing is wrong: the user has ended the statement */
     bool retriable;     /* the cluster is unavailable now, and the same statement may succeed later */
+    bool is_denied;     /* the user lacks a right */
 };
 
 /* These functions replace the error, and return false. */

@@ -1,0 +1,29 @@
+/* All that a process needs to run a persistent query. It has its own copies of its sources, so its columns and types are fixed. */
+#pragma once
+#include "tools/sql/flow/plan.h"
+
+struct sql_start {
+    int input;
+    struct sql_offset at;
+};
+struct sql_definition {
+    const char *id;          /* such as CTAS_TOTALS_3 */
+    const char *state_topic; /* also its transactional id; CREATE OR REPLACE keeps both names */
+    const char *text;        /* CREATE … AS SELECT or INSERT INTO … SELECT, without variables */
+    const char *creator;     /* a principal; NULL: the cluster has no logins */
+    struct sql_fields types; /* of CREATE TYPE */
+    VECTOR(const struct sql_source *) inputs; /* in the order of FROM */
+    const struct sql_source *sink;
+    struct properties settings; /* those of SET that concern it */
+    /* With 'auto.offset.reset' = 'latest': where its streams ended when it was created. Other partitions are read from their start. */
+    VECTOR(struct sql_start) starts;
+};
+
+/* Parses and plans the text with the definition's own sources. */
+const struct sql_plan *sql_definition_plan(const struct sql_definition *d, struct sql_context *context,
+                                           struct sql_error *e);
+
+struct sql_definition *sql_definition_copy(struct arena *a, const struct sql_definition *d);
+/* The stored form. Loading checks it as hostile input. */
+void sql_definition_save(struct json *j, const char *name, const struct sql_definition *d);
+struct sql_definition *sql_definition_load(struct arena *a, const json_t *saved, struct sql_error *e);

@@ -1,0 +1,69 @@
+/* The state of a persistent query: the rows of continuous.h's table `state`, in a compacted topic and in an SQLite file.
+ *
+ * 1. The topic is the state. Changed rows reach it in the same Kafka transaction as the results that the caller has sent to `writer`.
+ * 2. Each such transaction ends with a checkpoint, which has a checksum of all rows.
+ * 3. The file is a cache. sql_store_open() adds the records that the file lacks, and uses it only if it then has the checksum of the last
+ *    checkpoint. So it doesn't matter where the file comes from, or what has happened to it.
+ * 4. sql_store_open() fences all other writers, commits an owner record, and reads up to that record. No earlier transaction is
+ *    undecided then.
+ * 5. Kafka reports a transaction's timeout as fencing, so a fenced process opens the store again. It gives up only if it finds, after its
+ *    own owner record, that of a process which started later. So exactly one of two processes remains.
+ *
+ * Order:  open, any number of commits, close, and again. After an error the store must be closed. */
+#pragma once
+#include "tools/sql/common/cluster.h"
+#include "tools/sql/types/output.h"
+#include <sqlite3.h>
+
+/* Names a process. */
+struct sql_owner {
+    char text[40];
+};
+struct sql_owner sql_owner_new(struct sql_cluster *cluster);
+
+struct sql_store {
+    /* The caller sets these fields, and zeroes the others. */
+    struct heap *heap;
+    struct sql_cluster *cluster;
+    struct sql_output *output; /* for notices */
+    const char *topic;         /* also the transactional id */
+    const char *results_topic; /* for errors */
+    const char *directory;     /* of the file; NULL: the file is temporary */
+    struct sql_owner owner;
+
+    /* While the store is open, both are in a transaction. */
+    sqlite3 *db;
+    struct sql_writer *writer;
+
+    /* ---- store.c's own ---- */
+    uint64_t checksum;
+    bool has_changes;
+    bool was_owner;
+    int64_t first_owner_offset; /* of this process's first owner record */
+    int64_t unseen_offset;      /* another owner record can only be here or later */
+};
+
+bool sql_store_create_topic(const struct sql_store *s, int32_t replicas, struct sql_error *e);
+bool sql_store_open(struct sql_store *s, struct sql_error *e);
+void sql_store_close(struct sql_store *s); /* discards what isn't committed; a closed store is fine */
+
+/* These functions are for rows of text whose key begins with '#'. *value is NULL if there is no such row. */
+bool sql_store_get(struct sql_store *s, struct arena *a, const char *key, const char **value,
+                   struct sql_error *e);
+bool sql_store_put(struct sql_store *s, const char *key, const char *value, struct sql_error *e);
+
+/* Gets the first row that was ever committed, if it has this key and never changes. The store may be closed, and no writer is fenced. */
+bool sql_store_peek(struct sql_store *s, struct arena *a, const char *key, const char **value,
+                    struct sql_error *e);
+
+bool sql_store_has_changes(const struct sql_store *s);
+bool sql_store_commit(struct sql_store *s, struct sql_error *e);
+/* Fails if another process has opened the store. A process that has nothing to commit doesn't notice that otherwise. */
+bool sql_store_check_owner(struct sql_store *s, struct sql_error *e);
+
+/* Fails with this reason why the query can't continue, and says how to start over. */
+bool sql_store_fail_for_good(const struct sql_store *s, struct sql_error *e, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Waits for the next record of any reader. Returns RECORD, END or FAILED. */
+enum sql_read sql_read_record(struct sql_cluster *cluster, struct sql_reader *reader,
+                              struct sql_record *record, struct sql_error *e);

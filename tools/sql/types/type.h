@@ -1,0 +1,61 @@
+/* The types of KSQL.
+ *
+ * Memory: a type never changes. It is static, or lies in the arena of its statement.
+ * Always: every value may be NULL. A type is at most SQL_DEPTH_MAX levels deep, so code may recurse over types and values. */
+#pragma once
+#include "base/vector.h"
+
+enum { SQL_DEPTH_MAX = 200 };
+
+/* Stored values have these numbers, so add new kinds at the end. A number widens to each number after it. */
+enum sql_kind {
+    SQL_NULL, /* as a type: that of the literal NULL, which fits every other */
+    SQL_BOOLEAN,
+    SQL_INTEGER,
+    SQL_BIGINT,
+    SQL_DECIMAL,
+    SQL_DOUBLE,
+    SQL_STRING,
+    SQL_BYTES,
+    SQL_DATE,
+    SQL_TIME,
+    SQL_TIMESTAMP,
+    SQL_ARRAY,
+    SQL_MAP,
+    SQL_STRUCT,
+    SQL_KINDS
+};
+
+/* A field of a STRUCT, or a column. */
+struct sql_field {
+    const char *name;
+    const struct sql_type *type;
+    bool keeps_case; /* nobody has declared it, so it is spelled as in the records */
+};
+struct sql_fields {
+    VECTOR(struct sql_field);
+};
+
+struct sql_type {
+    enum sql_kind kind;
+    int precision, scale;           /* DECIMAL */
+    const struct sql_type *key;     /* MAP */
+    const struct sql_type *element; /* ARRAY, and the values of a MAP */
+    struct sql_fields fields;       /* STRUCT */
+};
+
+const struct sql_type *sql_type_of(enum sql_kind kind); /* for a kind without parameters */
+const struct sql_type *sql_type_decimal(struct arena *a, int precision, int scale);
+const struct sql_type *sql_type_array(struct arena *a, const struct sql_type *element);
+const struct sql_type *sql_type_map(struct arena *a, const struct sql_type *key,
+                                    const struct sql_type *value);
+const struct sql_type *sql_type_struct(struct arena *a, struct sql_fields fields);
+const struct sql_type *sql_type_copy(struct arena *a, const struct sql_type *type);
+
+const char *sql_kind_name(enum sql_kind kind);
+bool sql_kind_is_number(enum sql_kind kind);
+/* As ksqlDB prints it: STRUCT<`A` DECIMAL(4, 2), `B` MAP<STRING, INTEGER>>. */
+const char *sql_type_text(struct arena *a, const struct sql_type *type);
+bool sql_type_equal(const struct sql_type *x, const struct sql_type *y);
+/* The narrowest type to which both widen without a CAST. NULL: there is none. */
+const struct sql_type *sql_type_common(struct arena *a, const struct sql_type *x, const struct sql_type *y);

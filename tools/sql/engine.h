@@ -3,16 +3,7 @@
  * Loop:   one thread, which blocks.
  * Always: no statement can name a file or load an extension. The engine stays usable after any error. */
 #pragma once
-#include "tools/sql/catalog/catalog.h"
-#include "tools/sql/once/query.h"
-
-struct sql_options {
-    const char *service_id; /* NULL: the default */
-    bool read_only;         /* refuse statements that change the cluster */
-    bool is_headless;       /* its declarations are its own, and it runs its persistent queries itself */
-    const char *state_dir;  /* for the SQLite files of those queries; NULL: temporary files */
-    struct sql_table_cache *table_cache; /* NULL: none */
-};
+#include "tools/sql/statements/request.h"
 
 struct sql_engine;
 struct sql_engine *sql_engine_new(struct heap *heap, struct sql_cluster *cluster,
@@ -26,3 +17,19 @@ bool sql_engine_run(struct sql_engine *engine, struct slice text, struct sql_out
 /* True if the last run was interrupted while it had a push query or a persistent one, and no INSERT or one-time result was left undone. */
 bool sql_engine_stopped_normally(const struct sql_engine *engine);
 struct sql_catalog *sql_engine_catalog(struct sql_engine *engine);
+
+/* As SET and DEFINE. A value of NULL removes the name. */
+bool sql_engine_set(struct sql_engine *engine, const char *name, const char *value, struct sql_error *e);
+bool sql_engine_define(struct sql_engine *engine, const char *name, const char *value, struct sql_error *e);
+
+/* ---- one statement at a time, for a server ---- */
+
+/* Forgets all settings and variables. The next statements are the caller's. NULL: only the cluster checks rights. */
+void sql_engine_reset(struct sql_engine *engine, struct sql_caller *caller);
+/* Parses a result of sql_take_statement() with the variables and the types of CREATE TYPE. If it has variables, places point into a copy. */
+const struct sql_statement *sql_engine_parse(struct sql_engine *engine, struct arena *a, struct slice text,
+                                             struct sql_error *e);
+/* Only SELECT and PRINT give rows to the output; PRINT's are ROWTIME, ROWPARTITION, ROWOFFSET, KEY and VALUE, the last two as STRING.
+ * Others may call its `notice` and `progress`. The outcome is valid until the next call of the engine. */
+bool sql_engine_execute(struct sql_engine *engine, struct arena *a, const struct sql_statement *statement,
+                        struct sql_output *output, struct sql_outcome *outcome, struct sql_error *e);

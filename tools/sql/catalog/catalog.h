@@ -16,10 +16,13 @@ struct sql_stored_query {
     int64_t version; /* of the image in which its definition last changed */
     bool is_paused;
 };
+struct sql_stored_queries {
+    VECTOR(struct sql_stored_query);
+};
 struct sql_catalog_image {
     int64_t version; /* rises with each change */
     VECTOR(struct sql_stored_source) sources;
-    VECTOR(struct sql_stored_query) queries; /* the oldest first */
+    struct sql_stored_queries queries; /* the oldest first */
     struct sql_fields types;
 };
 

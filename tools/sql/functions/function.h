@@ -8,10 +8,11 @@
 /* What the expressions of one query share. One thread at a time uses it. */
 struct sql_context {
     struct heap *heap;
-    struct arena *arena;              /* lasts as long as the query */
-    struct arena scratch;             /* has the values of expressions; the query resets it between rows */
-    int64_t now_ms;                   /* the query keeps it current, or fixed if it runs once */
-    uint64_t seed;                    /* random */
+    struct arena *arena;  /* lasts as long as the query */
+    struct arena scratch; /* has the values of expressions; the query resets it between rows */
+    int64_t now_ms;       /* the query keeps it current, or fixed if it runs once */
+    bool runs_once;       /* set it before compiling: NOW() is a constant then, and states may be larger */
+    uint64_t seed;        /* random */
     struct sql_function_cache *cache; /* compiled patterns and time zones */
 };
 void sql_context_init(struct sql_context *c, struct arena *a, int64_t now_ms, uint64_t seed);
@@ -29,7 +30,7 @@ struct sql_function {
     const char *name;
     enum sql_function_kind kind;
     const char *category, *usage, *description;
-    bool is_volatile; /* the same arguments may give another result */
+    bool is_volatile; /* the same arguments may give another result; a bound call knows better */
     bool
         takes_unit; /* its first argument is a word such as DAYS, which it gets as a BIGINT of milliseconds */
 };
@@ -50,8 +51,10 @@ struct sql_call {
 
     const struct sql_type *type; /* of the result; for a table function, an ARRAY */
     bool can_retract;            /* the aggregate works on a table */
+    bool is_volatile;            /* it can't be replaced by its result, even if its arguments are constant */
     void *bound;                 /* the function's own */
 };
+/* COUNT(*) has no arguments. Calls of the kinds LAMBDA and WINDOW can't be bound. */
 bool sql_call_bind(struct sql_call *call, struct sql_error *e);
 /* The result lies in the context's scratch arena, or points into the arguments. */
 bool sql_call_run(const struct sql_call *call, const struct sql_value *arguments, struct sql_value *out,

@@ -5,7 +5,7 @@
 #pragma once
 #include "base/vector.h"
 
-enum { SQL_DEPTH_MAX = 200 };
+enum { SQL_DEPTH_MAX = 200, SQL_PRECISION_MAX = 1000 };
 
 /* Stored values have these numbers, so add new kinds at the end. A number widens to each number after it. */
 enum sql_kind {

@@ -1,0 +1,28 @@
+/* Dates, times and timestamps in UTC, and their texts by ISO 8601.
+ *
+ * Always: the Gregorian calendar holds for all years, and any 64-bit number of milliseconds or 32-bit number of days prints. */
+#pragma once
+#include "base/mem.h"
+
+#define SQL_DAY_MS INT64_C(86400000)
+
+struct sql_date {
+    int year, month, day; /* months and days begin at 1 */
+};
+struct sql_date sql_date_of_days(int64_t days);
+bool sql_date_to_days(struct sql_date date, int64_t *days); /* false: there is no such date */
+int64_t sql_timestamp_days(int64_t ms);                     /* its DATE, also before 1970 */
+int64_t sql_timestamp_time(int64_t ms);                     /* its TIME */
+
+/* 2020-05-26, 2020-05 or 2020. */
+bool sql_date_parse(struct slice text, int64_t *days);
+/* 23:59, 23:59:58 or 23:59:58.123. Digits after the milliseconds are dropped. */
+bool sql_time_parse(struct slice text, int64_t *ms);
+/* Z, +02, +0200 or +02:00. */
+bool sql_offset_parse(struct slice text, int64_t *ms);
+/* A date. A whole one may go on with T or a blank, a time or just its hour, and an offset. */
+bool sql_timestamp_parse(struct slice text, int64_t *ms);
+
+void sql_date_print(struct bytes *out, int64_t days); /* 2020-05-26 */
+void sql_time_print(struct bytes *out, int64_t ms);   /* the shortest of 23:59, 23:59:58 and 23:59:58.123 */
+void sql_timestamp_print(struct bytes *out, int64_t ms); /* 2020-05-26T23:59:58.000 */

@@ -30,6 +30,9 @@ struct http_call {
     size_t body_max;
     /* Any thread may set it. The call ends within HTTP_CANCEL_MS, or after its lookup of a name. */
     atomic_bool canceled;
+    /* For a tool that reads an endless response: runs when bytes arrive, and at least every HTTP_CANCEL_MS. It may remove bytes from the
+     * body. NULL: none. */
+    void (*consume)(struct http_call *call, struct bytes *body);
     /* The result. */
     int status;
     char why[HTTP_WHY_MAX];

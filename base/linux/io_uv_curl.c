@@ -109,6 +109,12 @@ static void set_tls_options(struct transfer *t, const struct http_tls *tls)
     SET(t, CURLOPT_SSL_VERIFYHOST, tls->accepts_any_host ? 0L : 2L);
 }
 
+static void consume_body(struct transfer *t)
+{
+    if (t->call->consume)
+        t->call->consume(t->call, t->body);
+}
+
 static size_t on_body(char *bytes, size_t one, size_t len, void *arg)
 {
     struct transfer *t = arg;
@@ -116,6 +122,7 @@ static size_t on_body(char *bytes, size_t one, size_t len, void *arg)
     if (t->body->len + len > t->call->body_max)
         return 0;
     bytes_add(t->body, bytes, len);
+    consume_body(t);
     return len;
 }
 
@@ -179,8 +186,10 @@ static CURLcode perform(struct transfer *t)
     CURLMcode error = lib.multi_add_handle(multi, t->easy);
     int running, left;
 
-    while (!error && lib.multi_perform(multi, &running) == CURLM_OK && running && !t->call->canceled)
+    while (!error && lib.multi_perform(multi, &running) == CURLM_OK && running && !t->call->canceled) {
+        consume_body(t);
         error = lib.multi_poll(multi, NULL, 0, HTTP_CANCEL_MS, NULL);
+    }
     const CURLMsg *done = lib.multi_info_read(multi, &left);
     const CURLcode result = done ? done->data.result : CURLE_ABORTED_BY_CALLBACK;
 

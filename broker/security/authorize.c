@@ -1,6 +1,6 @@
 #include "broker/security/authorize.h"
 #include "base/account.h"
-#include "base/text.h"
+#include "metadata/acl_settings.h"
 
 const struct principal principal_anonymous = {
     .type = {.p = (uint8_t *)"User", .len = sizeof("User") - 1},
@@ -22,28 +22,14 @@ bool authorizer_init(struct authorizer *a, const struct config *c)
 
 bool authorizer_is_super_user(const struct authorizer *a, const struct principal *who)
 {
-    struct slice rest = a->super_users ? SLICE(a->super_users) : SLICE_NULL, one;
-
-    while (slice_cut(&rest, ';', &one)) {
-        struct principal p = principal_split(slice_trim(one));
-
-        if (p.type.len > 0 && slice_eq(p.name, who->name) && slice_eq(p.type, who->type))
-            return true;
-    }
-    return false;
+    return principal_is_listed(a->super_users, who);
 }
 
 bool authorizer_allows(const struct authorizer *a, const struct image *image, const struct acl_question *q)
 {
-    enum acl_result said;
-
     if (q->who.is_this_broker || authorizer_is_super_user(a, &q->who))
         return true;
-    if (!image)
-        return false;
-    said = acl_decide(image, q);
-    return said == ACL_NO_MATCH ? a->allow_everyone && !acl_exists(image, q->type, q->name)
-                                : said == ACL_ALLOWED;
+    return image && acl_allows(image, q, a->allow_everyone);
 }
 
 bool authorizer_allows_some(const struct authorizer *a, const struct image *image,

@@ -139,3 +139,20 @@ const struct sasl_login *client_security_login(const struct client_security *s)
 {
     return s && s->logs_in ? &newest_credentials(s)->login : NULL;
 }
+
+struct client_security *client_security_for_user(const struct client_security *s,
+                                                 enum sasl_mechanism mechanism, struct slice user,
+                                                 struct slice password)
+{
+    struct client_security *other = heap_alloc(s->heap, sizeof(*other));
+    struct credentials *c = heap_alloc(s->heap, sizeof(*c));
+
+    arena_init(&c->arena, s->heap, SIZE_MAX);
+    c->tls = s->encrypts ? tls_context_ref(client_security_tls(s)) : NULL;
+    c->login = (struct sasl_login){.mechanism = mechanism,
+                                   .user = arena_str(&c->arena, user),
+                                   .password = arena_str(&c->arena, password)};
+    *other = (struct client_security){
+        .heap = s->heap, .refs = 1, .encrypts = s->encrypts, .logs_in = true, .n = 1, .v = {c}};
+    return other;
+}

@@ -11,6 +11,10 @@ struct client_security;
  * sasl.jaas.config, or a JAAS file. *out is NULL for PLAINTEXT. E_INVALID_CONFIG, or the error of a file. */
 enum err client_security_new(struct io *io, const struct security_settings *settings, const char *protocol,
                              const char *mechanism, char *why, size_t why_size, struct client_security **out);
+/* Returns the TLS of `s` with another user's password, which it copies. It reads no file. */
+struct client_security *client_security_for_user(const struct client_security *s,
+                                                 enum sasl_mechanism mechanism, struct slice user,
+                                                 struct slice password);
 struct client_security *client_security_ref(struct client_security *s); /* NULL is fine */
 void client_security_unref(struct client_security *s);                  /* NULL is fine */
 

@@ -5,7 +5,7 @@
  *
  * 1. In ADMITTING and SERVING the server's owner has the request. So the connection has no deadline, and isn't freed.
  * 2. Nothing is read between a request and the end of its response, because a client may close its half of the connection and still
- *    wait. Only a live body needs to notice that the client has gone.
+ *    wait. Only a live body and http_watch_client() need to notice that the client has gone.
  * 3. Only a complete request is followed by another one. So no part of a refused request is ever taken for a new one.
  * 4. ENDING drops what the client may still send. Closing at once would reset the connection, and lose the response. */
 #include "net/http/server.h"
@@ -37,6 +37,7 @@ struct conn {
     struct client_address *address; /* while it is open */
 
     struct http_request request;
+    void (*on_gone)(struct http_request *r);
     struct http_reader *reader; /* NULL: no byte of a request has arrived */
     struct slice unread;        /* of `in` */
     uint8_t in[READ_BYTES];
@@ -134,6 +135,7 @@ static void end_request(struct conn *c)
     arena_drop(&c->request.arena);
     http_reader_drop(c->reader);
     c->reader = NULL;
+    c->on_gone = NULL;
     c->is_live = false;
 }
 
@@ -265,6 +267,7 @@ static const char *reason_phrase(int status)
                    {403, "Forbidden"},
                    {404, "Not Found"},
                    {405, "Method Not Allowed"},
+                   {406, "Not Acceptable"},
                    {409, "Conflict"},
                    {413, "Content Too Large"},
                    {415, "Unsupported Media Type"},
@@ -334,7 +337,7 @@ void http_respond_in_pieces(struct http_request *r, const char *type, struct htt
     ASSERT(c->state == SERVING);
     c->body = body;
     c->is_live = body->is_live;
-    c->is_chunked = http_reader_framing(c->reader).is_http_1_1 && !c->is_live;
+    c->is_chunked = http_reader_framing(c->reader).is_http_1_1 && (!c->is_live || body->marks_end);
     if (!begin_response(c, 200, type))
         return;
     bytes_printf(&c->piece, "%s\r\n", c->is_chunked ? "Transfer-Encoding: chunked\r\n" : "");
@@ -448,6 +451,15 @@ void http_abort(struct http_request *r)
     abort_conn(container_of(r, struct conn, request));
 }
 
+void http_watch_client(struct http_request *r, void (*on_gone)(struct http_request *r))
+{
+    struct conn *c = container_of(r, struct conn, request);
+
+    ASSERT(c->state == SERVING);
+    c->on_gone = on_gone;
+    stream_resume_reading(&c->stream);
+}
+
 void http_admit(struct http_request *r)
 {
     struct conn *c = container_of(r, struct conn, request);
@@ -470,6 +482,11 @@ static bool is_reading(const struct conn *c)
     return c->state == READING_HEAD || c->state == READING_BODY;
 }
 
+static bool is_watched(const struct conn *c)
+{
+    return c->state == SERVING && c->on_gone;
+}
+
 static void on_open(struct sock *s)
 {
     (void)s; /* the client speaks first */
@@ -478,19 +495,22 @@ static void on_open(struct sock *s)
 static struct slice get_buffer(struct sock *s)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
+    const bool reads =
+        is_reading(c) || c->is_live || c->state == ENDING || (is_watched(c) && c->unread.len == 0);
 
-    return is_reading(c) || c->is_live || c->state == ENDING ? slice_of(c->in, sizeof(c->in)) : SLICE_NULL;
+    return reads ? slice_of(c->in, sizeof(c->in)) : SLICE_NULL;
 }
 
 static void on_received(struct sock *s, size_t len)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
 
-    if (!is_reading(c))
+    if (!is_reading(c) && !is_watched(c))
         return;
     ASSERT(c->unread.len == 0);
     c->unread = slice_of(c->in, len);
-    read_request(c);
+    if (is_reading(c))
+        read_request(c);
 }
 
 static void on_closed(struct sock *s, enum err why)
@@ -498,7 +518,9 @@ static void on_closed(struct sock *s, enum err why)
     struct conn *c = container_of(s, struct conn, stream.sock);
 
     end_socket(c, CLOSED);
-    if (!is_with_owner(c))
+    if (is_watched(c))
+        c->on_gone(&c->request);
+    else if (!is_with_owner(c))
         free_conn(c);
 }
 

@@ -60,6 +60,9 @@ void http_drop(struct http *h);
 bool http_peer_name(const struct http_request *r, struct bytes *to); /* stream_peer_name(), inside admit() */
 bool http_waits_for_client(const struct http_request *r); /* to send the body, or to read the response */
 void http_abort(struct http_request *r); /* closes its connection; the request ends in a later callback */
+/* For a serve() that takes long: `on_gone` runs if the client closes its half of the connection before the response begins. It must not
+ * respond. */
+void http_watch_client(struct http_request *r, void (*on_gone)(struct http_request *r));
 /* Lets a request go on to its route. The server itself refuses it if there is none, or if its body is too long. */
 void http_admit(struct http_request *r);
 /* Copies `text`. type: the media type. The request must not be used afterwards. */
@@ -75,6 +78,7 @@ struct http_body {
     /* A live body may have nothing to append, and then waits for http_resume(). It has no time limit, so it is for trusted clients. It ends
      * together with its connection. */
     bool is_live;
+    bool marks_end; /* a live body comes in chunks too, so that its client notices if it is cut off */
 };
 void http_respond_in_pieces(struct http_request *r, const char *type, struct http_body *body); /* 200 */
 void http_resume(struct http_request *r); /* may call `more` and `end` */

@@ -1,0 +1,23 @@
+#include "metadata/acl_settings.h"
+#include "base/text.h"
+
+bool principal_is_listed(const char *list, const struct principal *who)
+{
+    struct slice rest = list ? SLICE(list) : SLICE_NULL, one;
+
+    while (slice_cut(&rest, ';', &one)) {
+        struct principal p = principal_split(slice_trim(one));
+
+        if (p.type.len > 0 && slice_eq(p.name, who->name) && slice_eq(p.type, who->type))
+            return true;
+    }
+    return false;
+}
+
+bool acl_allows(const struct image *i, const struct acl_question *q, bool allows_everyone)
+{
+    const enum acl_result result = acl_decide(i, q);
+
+    return result == ACL_NO_MATCH ? allows_everyone && !acl_exists(i, q->type, q->name)
+                                  : result == ACL_ALLOWED;
+}

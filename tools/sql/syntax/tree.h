@@ -148,6 +148,7 @@ struct sql_froms {
 struct sql_item {
     const struct sql_node *value;
     struct sql_name alias;
+    bool keeps_case; /* sql_expand_items() took the alias from a sampled field */
 };
 struct sql_items {
     VECTOR(struct sql_item);

@@ -59,3 +59,11 @@ const char *sql_type_text(struct arena *a, const struct sql_type *type);
 bool sql_type_equal(const struct sql_type *x, const struct sql_type *y);
 /* The narrowest type to which both widen without a CAST. NULL: there is none. */
 const struct sql_type *sql_type_common(struct arena *a, const struct sql_type *x, const struct sql_type *y);
+/* The index of the field with the same name, or -1. A declared name also finds a sampled one in another case. `guess` is tried first. */
+int sql_fields_match(const struct sql_fields *fields, const struct sql_field *field, int guess);
+/* The DECIMAL that holds each value of an INTEGER, a BIGINT or a DECIMAL. */
+const struct sql_type *sql_type_as_decimal(const struct sql_type *type);
+/* False if it is too deep, or has too many parts or digits. Check each type that is built from others. */
+bool sql_type_is_within_limits(const struct sql_type *type);
+/* The type of `items.v[index]` in a value of an ARRAY, a MAP or a STRUCT. */
+const struct sql_type *sql_type_of_item(const struct sql_type *type, int index);

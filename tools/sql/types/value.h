@@ -38,13 +38,23 @@ struct sql_value {
     ((struct sql_value){.kind = (of_kind), .items = {(values), (count)}})
 
 struct sql_value sql_value_copy(struct arena *a, const struct sql_value *value);
-/* A total order of the values of one type. NULL comes first, NaN last, and the order of a MAP's entries doesn't count. */
+/* About the bytes that a copy takes. It stops counting soon after SQL_VALUE_BYTES_MAX. */
+size_t sql_value_size(const struct sql_value *value);
+size_t sql_value_text_size(const struct sql_value *value,
+                           const struct sql_type *type); /* the same for its text */
+/* Makes a MAP of `n` keys and values, in place. A key that comes again keeps its first place, and gets its last value. */
+struct sql_value sql_value_map(struct heap *heap, struct sql_value *items, int n);
+/* A total order of the values of one type. NULL comes first, NaN last, and the order of a MAP's entries doesn't count.
+ * INTEGER, BIGINT and any DECIMAL also compare with each other. */
 int sql_value_compare(const struct sql_value *x, const struct sql_value *y);
 
 /* CAST. It fails if the value doesn't fit, with a message that doesn't have the value. `out` may be `value`. */
 bool sql_can_cast(const struct sql_type *from, const struct sql_type *to);
 bool sql_value_cast(struct arena *a, const struct sql_value *value, const struct sql_type *from,
                     const struct sql_type *to, struct sql_value *out, struct sql_error *e);
+
+/* Reads any beginning of true, false, yes or no, in any case. */
+bool sql_boolean_parse(struct slice text, bool *out);
 
 /* Appends the value as CAST(… AS STRING) gives it. NULL is "null", and BYTES are in base64. */
 void sql_value_print(struct bytes *out, const struct sql_value *value, const struct sql_type *type);

@@ -59,6 +59,26 @@ void sql_cluster_close(struct sql_cluster *c)
     close(c->arrivals);
 }
 
+struct sql_cluster *sql_cluster_fork(struct sql_cluster *c)
+{
+    struct sql_cluster *fork = heap_alloc(c->console->heap, sizeof(*fork));
+
+    *fork = (struct sql_cluster){
+        .console = c->console, .conf = c->conf, .timeout_us = c->timeout_us, .is_fork = true};
+    bytes_init(&fork->brokers, c->console->heap);
+    fork->arrivals = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC); /* without it, each wait takes its whole time */
+    return fork;
+}
+
+void sql_cluster_close_fork(struct sql_cluster *fork)
+{
+    if (!fork)
+        return;
+    bytes_drop(&fork->brokers);
+    close(fork->arrivals);
+    heap_free(fork->console->heap, fork);
+}
+
 rd_kafka_conf_t *sql_cluster_copy_conf(struct sql_cluster *c)
 {
     return rd_kafka_conf_dup(c->conf);
@@ -76,7 +96,21 @@ int64_t sql_cluster_monotonic_ms(struct sql_cluster *c)
 
 bool sql_cluster_is_interrupted(struct sql_cluster *c)
 {
-    return console_is_interrupted();
+    return c->is_interrupted || (!c->is_fork && console_is_interrupted());
+}
+
+void sql_cluster_set_interrupted(struct sql_cluster *c, bool is_interrupted)
+{
+    c->is_interrupted = is_interrupted;
+    (void)eventfd_write(c->arrivals, 1);
+}
+
+uint64_t sql_cluster_random(struct sql_cluster *c)
+{
+    uint64_t random;
+
+    ASSERT(getentropy(&random, sizeof(random)) == 0);
+    return random;
 }
 
 void sql_cluster_wait(struct sql_cluster *c, int wait_ms)
@@ -84,8 +118,9 @@ void sql_cluster_wait(struct sql_cluster *c, int wait_ms)
     struct pollfd arrivals = {.fd = c->arrivals, .events = POLLIN};
     eventfd_t count;
 
-    rd_kafka_poll(c->console->rk, 0); /* warns of failed connections */
-    if (!console_is_interrupted() && poll(&arrivals, 1, wait_ms) == 1)
+    if (!c->is_fork)
+        rd_kafka_poll(c->console->rk, 0); /* warns of failed connections */
+    if (!sql_cluster_is_interrupted(c) && poll(&arrivals, 1, wait_ms) == 1)
         (void)eventfd_read(c->arrivals, &count);
 }
 
@@ -120,6 +155,11 @@ bool sql_is_unknown_partition(rd_kafka_resp_err_t err)
            err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION;
 }
 
+bool sql_is_denial(rd_kafka_resp_err_t err)
+{
+    return console_acl_advice(err) || err == RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+}
+
 bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fmt, ...)
 {
     const char *advice = console_acl_advice(err);
@@ -132,6 +172,7 @@ bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fm
     sql_fail(e, "%s: %s%s", text, advice ? advice : rd_kafka_err2str(err),
              is_retriable(err) ? "; `weir status` shows what is down" : "");
     e->retriable = is_retriable(err);
+    e->is_denied = sql_is_denial(err);
     return false;
 }
 
@@ -144,10 +185,10 @@ static int attempt_ms(int64_t began_us)
 /* Call it after an attempt has failed with `e`. It backs off, and may replace the error. */
 static bool should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error *e)
 {
-    rd_kafka_poll(c->console->rk, e->retriable ? BACK_OFF_MS : 0);
-    if (console_is_interrupted())
+    sql_cluster_wait(c, e->retriable ? BACK_OFF_MS : 0);
+    if (sql_cluster_is_interrupted(c))
         return sql_fail_interrupted(e);
-    if (console_cannot_connect(c->console, began_us + c->timeout_us)) {
+    if (!c->is_fork && console_cannot_connect(c->console, began_us + c->timeout_us)) {
         sql_fail(e, "%s", console_connect_failure(c->console));
         e->retriable = true;
         return false;
@@ -181,7 +222,8 @@ static const struct rd_kafka_metadata *fetch_metadata(struct sql_cluster *c, con
         rd_kafka_resp_err_t err = rd_kafka_metadata(c->console->rk, !name, topic, &m, attempt_ms(began_us));
 
         if (!err) {
-            c->console->connected = true;
+            if (!c->is_fork)
+                c->console->connected = true;
             note_brokers(c, m);
             if (name)
                 err = m->topic_cnt == 1 ? m->topics[0].err : RD_KAFKA_RESP_ERR__BAD_MSG;
@@ -292,7 +334,7 @@ bool sql_cluster_find_offsets(struct sql_cluster *c, const char *topic, int32_t 
 
     while (partitions > 0 &&
            (err = list_offsets(c, topic, partitions, time_ms, attempt_ms(began_us), offsets))) {
-        if (console_is_interrupted())
+        if (sql_cluster_is_interrupted(c))
             return sql_fail_interrupted(e);
         explain_missing_offsets(c, topic, err, began_us, &failure);
         if (!should_retry(c, began_us, &failure)) {

@@ -16,6 +16,8 @@ struct sql_cluster {
     struct bytes brokers; /* their addresses in the latest metadata, with commas and a NUL */
     int64_t timeout_us;   /* how long a statement waits for an unavailable broker */
     int arrivals;         /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
+    bool is_fork; /* it shares `conf` and the console's client and heap, and changes nothing in the console */
+    atomic_bool is_interrupted;
 };
 
 /* Returns a copy of the user's settings, for a client that prints nothing and creates no topic. */
@@ -25,4 +27,8 @@ void sql_conf_set(rd_kafka_conf_t *conf, const char *name, const char *value);
 /* Fails with the text, a colon and what `err` means. The error is retriable if `err` says that the cluster is unavailable. */
 bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* Fails with "can't", the action, the name and the reason. The error is retriable unless it is known to last. `text` is the broker's, or NULL. */
+bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *action, const char *name,
+                      rd_kafka_resp_err_t err, const char *text);
+bool sql_is_denial(rd_kafka_resp_err_t err);
 bool sql_is_unknown_partition(rd_kafka_resp_err_t err); /* or an unknown topic */

@@ -6,13 +6,12 @@
  * Memory: all cursors share one queue. Fetching pauses while that is full, so a reader holds at most the queue and one decompressed
  *         response from each broker, however many partitions there are. */
 #include "tools/console/program/sql_cluster.h"
-#include "tools/sql/tables/json_fields.h"
 #include <inttypes.h>
 
 enum { QUEUE_RECORDS = 10000, QUEUE_KIB = 8192, FETCH_BYTES = 512 * 1024 };
 
 struct cursor {
-    bool is_started;
+    bool is_started, is_paused;
     int64_t next, end;
 };
 
@@ -33,7 +32,6 @@ struct sql_reader {
 
     rd_kafka_message_t *message; /* of the record that was returned last */
     VECTOR(struct sql_header) headers;
-    struct arena decoded; /* its key and value as JSON */
 };
 
 /* ---- the consumer ---- */
@@ -106,9 +104,20 @@ static bool start_cursor(struct sql_reader *r, const struct sql_range *range, st
     return true;
 }
 
+void sql_reader_set_paused(struct sql_reader *r, int32_t partition, bool is_paused)
+{
+    struct cursor *p = &r->cursors.v[partition];
+
+    if (is_paused && !p->is_paused)
+        rd_kafka_consume_stop(r->topic, partition);
+    else if (!is_paused && p->is_paused) /* it fails only for invalid arguments */
+        (void)rd_kafka_consume_start_queue(r->topic, partition, p->next, r->queue);
+    p->is_paused = is_paused;
+}
+
 static void stop_cursor(struct sql_reader *r, int32_t partition)
 {
-    rd_kafka_consume_stop(r->topic, partition);
+    sql_reader_set_paused(r, partition, true);
     r->cursors.v[partition].is_started = false;
     r->n_started--;
 }
@@ -120,7 +129,6 @@ struct sql_reader *sql_reader_open(struct sql_cluster *c, const char *topic, con
 
     r->cluster = c;
     arena_init(&r->arena, c->console->heap, SIZE_MAX);
-    arena_init(&r->decoded, c->console->heap, SIZE_MAX);
     r->name = arena_str(&r->arena, SLICE(topic));
     for (int i = 0; i < n_ranges; i++)
         r->is_endless |= ranges[i].end == SQL_NO_END;
@@ -153,7 +161,6 @@ void sql_reader_close(struct sql_reader *r)
         rd_kafka_queue_destroy(r->queue);
         rd_kafka_destroy(r->consumer);
     }
-    arena_drop(&r->decoded);
     arena_drop(&r->arena);
     heap_free(r->cluster->console->heap, r);
 }
@@ -240,7 +247,7 @@ enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, stru
         if (!check_message(r, m, e))
             return SQL_READ_FAILED;
         const bool is_eof = m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
-        if ((m->err && !is_eof) || !r->cursors.v[m->partition].is_started)
+        if ((m->err && !is_eof) || r->cursors.v[m->partition].is_paused)
             continue;
         r->waiting_since_us = 0;
         r->taken_bytes += m->len;
@@ -260,26 +267,4 @@ enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, stru
         }
     }
     return SQL_READ_END;
-}
-
-bool sql_reader_decode(struct sql_reader *r, struct sql_record *record, struct sql_error *e)
-{
-    struct record_decoder *decoder = r->cluster->console->decoder;
-    const struct record_part key_part = {r->name, record->key, .is_key = true, .is_for_queries = true},
-                             value_part = {r->name, record->value, .is_for_queries = true};
-
-    arena_reset(&r->decoded);
-    const struct decoded key = record_decoder_run(decoder, key_part, &r->decoded),
-                         value = record_decoder_run(decoder, value_part, &r->decoded);
-
-    if (key.json.p) /* a string loses its quotes, so that it equals a field in a join */
-        record->key = key.json.p[0] == '"' ? sql_json_decode(&r->decoded, key.json).bytes : key.json;
-    if (value.json.p)
-        record->value = value.json;
-    if (!key.error && !value.error)
-        return true;
-    sql_fail(e, "the %s at offset %" PRId64 " of %s-%d can't be decoded: %s", value.error ? "value" : "key",
-             record->offset, r->name, record->partition, value.error ?: key.error);
-    e->retriable = key.is_temporary || value.is_temporary;
-    return false;
 }

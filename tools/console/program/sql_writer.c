@@ -1,10 +1,11 @@
-/* The calls of tools/sql/common/cluster.h that change the cluster. Each writer has a producer of its own. */
+/* The writers of tools/sql/common/cluster.h. Each has a producer of its own. */
 #include "tools/console/program/sql_cluster.h"
 
-enum { SLICE_MS = 500, ABORT_MS = 2000, TIMEOUT_MS = 30000 };
+enum { SLICE_MS = 500, ABORT_MS = 2000, TIMEOUT_MS = 30000, POLL_RECORDS = 1024 };
 
 struct sql_writer {
     struct heap *heap;
+    struct sql_cluster *cluster;
     rd_kafka_t *producer;
     const char *transactional_id; /* NULL: none */
     VECTOR(rd_kafka_topic_t *) topics;
@@ -31,6 +32,9 @@ static const char *describe_lasting_error(rd_kafka_resp_err_t err, const char *t
         return console_acl_advice(err);
     case RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
         return "no ACL lets this user write with the transactional id of that name";
+    case RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED:
+        return "no ACL lets this user read as the group of that name";
+    case RD_KAFKA_RESP_ERR_TOPIC_DELETION_DISABLED:
     case RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION:
     case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
     case RD_KAFKA_RESP_ERR_INVALID_PARTITIONS:
@@ -45,15 +49,16 @@ static const char *describe_lasting_error(rd_kafka_resp_err_t err, const char *t
     }
 }
 
-static bool fail_request(struct sql_error *e, const char *action, const char *name, rd_kafka_resp_err_t err,
-                         const char *text)
+bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *action, const char *name,
+                      rd_kafka_resp_err_t err, const char *text)
 {
-    const char *lasting = describe_lasting_error(err, text);
+    const char *reason = text ?: rd_kafka_err2str(err), *lasting = describe_lasting_error(err, reason);
 
-    if (console_is_interrupted())
+    if (sql_cluster_is_interrupted(c))
         return sql_fail_interrupted(e);
-    sql_fail(e, "can't %s %s: %s", action, name, lasting ? lasting : text);
+    sql_fail(e, "can't %s %s: %s", action, name, lasting ?: reason);
     e->retriable = !lasting;
+    e->is_denied = sql_is_denial(err);
     return false;
 }
 
@@ -64,7 +69,7 @@ static void record_failure(struct sql_writer *w, const char *action, const char 
     struct sql_error e;
 
     err = fatal ? fatal : err;
-    fail_request(&e, action, name, err, rd_kafka_err2str(err));
+    sql_fail_request(w->cluster, &e, action, name, err, NULL);
     if (!w->has_failed || (w->failure.retriable && !e.retriable))
         w->failure = e;
     w->has_failed = true;
@@ -92,7 +97,8 @@ static bool check_transaction(struct sql_writer *w, rd_kafka_error_t *error, str
 
 static bool should_wait(const struct sql_writer *w, int64_t began_us)
 {
-    return !w->has_failed && !console_is_interrupted() && console_now_us() - began_us < TIMEOUT_MS * 1000ll;
+    return !w->has_failed && !sql_cluster_is_interrupted(w->cluster) &&
+           console_now_us() - began_us < TIMEOUT_MS * 1000ll;
 }
 
 /* The call goes on in the background after its timeout, and the next one resumes it. */
@@ -128,17 +134,20 @@ static void on_delivery(rd_kafka_t *producer, const rd_kafka_message_t *m, void 
         w->last_written = (struct sql_offset){m->partition, m->offset};
 }
 
-static bool create_producer(struct sql_writer *w, struct sql_cluster *c, struct sql_error *e)
+static bool create_producer(struct sql_writer *w, int32_t batch_bytes, struct sql_error *e)
 {
-    rd_kafka_conf_t *conf = sql_cluster_copy_conf(c);
-    char why[512];
+    rd_kafka_conf_t *conf = sql_cluster_copy_conf(w->cluster);
+    char why[512], batch_size[16];
 
+    snprintf(batch_size, sizeof(batch_size), "%d", batch_bytes);
+    sql_conf_set(conf, "batch.size", batch_size);
     sql_conf_set(conf, "transactional.id", w->transactional_id);
     sql_conf_set(conf, "enable.idempotence", "true");
     sql_conf_set(conf, "acks", "all");
     sql_conf_set(conf, "partitioner", "murmur2_random");
     sql_conf_set(conf, "message.max.bytes", "33554432"); /* the topic's limit decides */
     sql_conf_set(conf, "queue.buffering.max.kbytes", "32768");
+    sql_conf_set(conf, "queue.buffering.max.messages", "20000");
     rd_kafka_conf_set_opaque(conf, w);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     w->producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, why, sizeof(why));
@@ -148,13 +157,16 @@ static bool create_producer(struct sql_writer *w, struct sql_cluster *c, struct 
     return sql_fail(e, "%s", why);
 }
 
-struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactional_id, struct sql_error *e)
+struct sql_writer *sql_writer_open_limited(struct sql_cluster *c, const char *transactional_id,
+                                           int32_t batch_bytes, struct sql_error *e)
 {
     struct sql_writer *w = heap_alloc(c->console->heap, sizeof(*w));
 
     w->heap = c->console->heap;
+    w->cluster = c;
     w->transactional_id = transactional_id;
-    if (create_producer(w, c, e) && (!transactional_id || finish_call(w, rd_kafka_init_transactions, e)))
+    if (create_producer(w, batch_bytes, e) &&
+        (!transactional_id || finish_call(w, rd_kafka_init_transactions, e)))
         return w;
     sql_writer_close(w);
     return NULL;
@@ -188,10 +200,10 @@ static rd_kafka_resp_err_t produce(struct sql_writer *w, const char *topic, cons
         rd_kafka_header_add(headers, (const char *)h->name.p, h->name.len, h->value.p, h->value.len);
     }
 
-    /* To librdkafka, the timestamp 0 means now. */
+    /* To librdkafka, the timestamp 0 means now. The nearest one that it can write is 1. */
     const rd_kafka_resp_err_t err = rd_kafka_producev(
         w->producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(r->partition),
-        RD_KAFKA_V_TIMESTAMP((r->timestamp < 0 ? 0 : r->timestamp)), RD_KAFKA_V_KEY(r->key.p, r->key.len),
+        RD_KAFKA_V_TIMESTAMP((r->timestamp < 0 ? 0 : r->timestamp ?: 1)), RD_KAFKA_V_KEY(r->key.p, r->key.len),
         RD_KAFKA_V_VALUE(r->value.p, r->value.len), RD_KAFKA_V_HEADERS(headers),
         RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_OPAQUE((void *)w->n_sent), RD_KAFKA_V_END);
 
@@ -209,7 +221,8 @@ bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_r
     if (!begin_transaction(w, e))
         return false;
     look_up_topic(w, topic);
-    w->n_sent++;
+    if (++w->n_sent % POLL_RECORDS == 0)
+        rd_kafka_poll(w->producer, 0); /* frees those that are acknowledged */
     while ((err = produce(w, topic, record)) == RD_KAFKA_RESP_ERR__QUEUE_FULL && should_wait(w, began_us))
         rd_kafka_poll(w->producer, SLICE_MS);
     if (err) {
@@ -250,67 +263,4 @@ void sql_writer_close(struct sql_writer *w)
     if (w->producer)
         rd_kafka_destroy(w->producer);
     heap_free(w->heap, w);
-}
-
-/* ---- topics ---- */
-
-static bool check_creation(rd_kafka_event_t *event, const char *topic, struct sql_error *e)
-{
-    rd_kafka_resp_err_t err = rd_kafka_event_error(event);
-    const char *text = NULL;
-    size_t n = 0;
-    const rd_kafka_topic_result_t **results =
-        err ? NULL : rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(event), &n);
-
-    if (n > 0) {
-        err = rd_kafka_topic_result_error(results[0]);
-        text = rd_kafka_topic_result_error_string(results[0]);
-    }
-    return !err || err == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS ||
-           fail_request(e, "create the topic", topic, err, text ? text : rd_kafka_err2str(err));
-}
-
-static bool request_topic(rd_kafka_t *client, const struct sql_topic *topic,
-                          const struct properties *settings, struct sql_error *e)
-{
-    char why[256];
-    rd_kafka_NewTopic_t *request =
-        rd_kafka_NewTopic_new(topic->name, topic->partitions, topic->replicas, why, sizeof(why));
-
-    if (!request)
-        return sql_fail(e, "can't create the topic %s: %s", topic->name, why);
-
-    rd_kafka_queue_t *queue = rd_kafka_queue_new(client);
-    rd_kafka_event_t *event = NULL;
-
-    for (int i = 0; i < settings->n; i++)
-        rd_kafka_NewTopic_set_config(request, settings->v[i].name, settings->v[i].value);
-    rd_kafka_CreateTopics(client, &request, 1, NULL, queue);
-    /* This needs no deadline: librdkafka also sends an event if the request times out. */
-    while (!event && !console_is_interrupted())
-        event = rd_kafka_queue_poll(queue, SLICE_MS);
-
-    const bool ok = event ? check_creation(event, topic->name, e) : sql_fail_interrupted(e);
-
-    rd_kafka_event_destroy(event);
-    rd_kafka_queue_destroy(queue);
-    rd_kafka_NewTopic_destroy(request);
-    return ok;
-}
-
-/* It looks first, so that a user whose topics exist needs no right to create them. */
-bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,
-                              const struct properties *settings, struct sql_error *e)
-{
-    int32_t partitions;
-
-    for (int attempt = 0; sql_cluster_count_partitions(c, topic->name, &partitions, e); attempt++) {
-        if (partitions > 0)
-            return true;
-        if (attempt > 0) /* the brokers learn of a new topic a little after the controller */
-            sql_cluster_wait(c, 50);
-        if (!request_topic(c->console->rk, topic, settings, e))
-            return false;
-    }
-    return false;
 }

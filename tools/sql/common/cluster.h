@@ -16,9 +16,10 @@ bool sql_cluster_is_interrupted(struct sql_cluster *c); /* true after Ctrl-C; ch
 
 uint64_t sql_cluster_random(struct sql_cluster *c);
 
-/* Returns a handle for another thread, with the same login. Close it before `c`. */
+/* Returns a handle for another thread, with the same login. Any thread may call this, and it is cheap. Ctrl-C doesn't interrupt a fork.
+ * Close it before `c`. */
 struct sql_cluster *sql_cluster_fork(struct sql_cluster *c);
-void sql_cluster_close_fork(struct sql_cluster *fork);
+void sql_cluster_close_fork(struct sql_cluster *fork); /* NULL is fine */
 /* Interrupts one handle and wakes it, or lets it work again. Any thread may call this. */
 void sql_cluster_set_interrupted(struct sql_cluster *c, bool is_interrupted);
 
@@ -84,11 +85,19 @@ enum sql_read {
 struct sql_reader;
 struct sql_reader *sql_reader_open(struct sql_cluster *c, const char *topic, const struct sql_range *ranges,
                                    int n_ranges, struct sql_error *e);
+/* Reads what a topic with one partition has now. */
+struct sql_reader *sql_reader_open_whole(struct sql_cluster *c, const char *topic, struct sql_error *e);
 /* Never waits. The record's bytes are valid until the next call. */
 enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, struct sql_error *e);
+/* The same, but it waits. Returns RECORD, END or FAILED. */
+enum sql_read sql_read_record(struct sql_cluster *c, struct sql_reader *reader, struct sql_record *record,
+                              struct sql_error *e);
+/* Holds back a range without an end, or continues it. What was fetched ahead is fetched again. */
+void sql_reader_set_paused(struct sql_reader *r, int32_t partition, bool is_paused);
 void sql_reader_close(struct sql_reader *r); /* NULL is fine */
 /* Waits until something may have arrived for a reader that has returned SQL_READ_WAIT, or for at most `wait_ms`. */
 void sql_cluster_wait(struct sql_cluster *c, int wait_ms);
+bool sql_cluster_sleep_until(struct sql_cluster *c, int64_t monotonic_ms); /* false: it was interrupted */
 
 /* ---- writing ---- */
 
@@ -101,6 +110,10 @@ struct sql_offset {
  * After an error it can only be closed. Being fenced is a retriable error, because a transaction's timeout looks the same. */
 struct sql_writer;
 struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactional_id, struct sql_error *e);
+/* The same, for a topic whose max.message.bytes may be less than SQL_BATCH_BYTES. A larger record is a batch of its own. */
+enum { SQL_BATCH_BYTES = 256 * 1024 };
+struct sql_writer *sql_writer_open_limited(struct sql_cluster *c, const char *transactional_id,
+                                           int32_t batch_bytes, struct sql_error *e);
 /* Copies the record. partition -1: by the key, as Java's producer chooses it. timestamp -1: now. */
 bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_record *record,
                      struct sql_error *e);
@@ -109,3 +122,21 @@ bool sql_writer_commit(struct sql_writer *w, struct sql_error *e);
 /* After a commit: where the record of the last sql_writer_send() is. */
 struct sql_offset sql_writer_last_written(const struct sql_writer *w);
 void sql_writer_close(struct sql_writer *w); /* aborts an open transaction; NULL is fine */
+
+/* ---- groups ---- */
+
+/* Joins a consumer group in the background. A member must subscribe to a topic that exists, but doesn't read it. The group drops it about six
+ * seconds after its death. The texts must outlive the membership. */
+struct sql_membership;
+struct sql_membership *sql_group_join(struct sql_cluster *c, const char *group, const char *topic,
+                                      const char *name, struct sql_error *e);
+bool sql_group_stay(struct sql_membership *m,
+                    struct sql_error *e);       /* call it every second; after an error, leave */
+void sql_group_leave(struct sql_membership *m); /* NULL is fine */
+
+struct sql_members {
+    VECTOR(const char *);
+};
+/* Lists the names, in any order. That of a member which has just joined again may come twice. */
+bool sql_group_list_members(struct sql_cluster *c, const char *group, struct arena *a,
+                            struct sql_members *out, struct sql_error *e);

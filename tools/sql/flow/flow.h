@@ -8,6 +8,8 @@
 #include "tools/sql/formats/codec.h"
 #include <sqlite3.h>
 
+#define SQL_STATE_SCHEMA "CREATE TABLE state(key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID"
+
 struct sql_flow_output {
     bool (*change)(struct sql_flow_output *o, const struct sql_change *change, struct sql_error *e);
     /* An expression has failed. As in ksqlDB, a column is then NULL, and a condition or key drops the row. */

@@ -23,6 +23,13 @@ struct sql_definition {
 const struct sql_plan *sql_definition_plan(const struct sql_definition *d, struct sql_context *context,
                                            struct sql_error *e);
 
+/* Fails with the reason unless `later` can continue the state and the results of `earlier`: for CREATE OR REPLACE, or an edited file. */
+bool sql_definition_may_replace(struct heap *heap, const struct sql_definition *earlier,
+                                const struct sql_definition *later, struct sql_error *e);
+/* Fills `starts` from its inputs, if its settings have 'auto.offset.reset' = 'latest'. */
+bool sql_definition_find_starts(struct sql_cluster *c, struct arena *a, struct sql_definition *d,
+                                struct sql_error *e);
+
 struct sql_definition *sql_definition_copy(struct arena *a, const struct sql_definition *d);
 /* The stored form. Loading checks it as hostile input. */
 void sql_definition_save(struct json *j, const char *name, const struct sql_definition *d);

@@ -12,6 +12,7 @@ struct sql_runner {
     struct sql_output *output; /* a persistent query gives it only notices */
     const char *service_id;    /* names the processing log */
     const char *state_dir;     /* NULL: temporary files */
+    bool wants_every_change;   /* as in flow.h; so does the setting 'cache.max.bytes.buffering' = '0' */
 };
 
 /* Runs a push query until its LIMIT, an interruption or an error. `settings` are those of SET. */
@@ -29,6 +30,11 @@ enum sql_step {
 };
 enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e);
 void sql_task_close(struct sql_task *t); /* NULL is fine */
+
+/* Finds the definition with which a headless query first ran, so that its inputs needn't be inferred again. *out NULL: it has never run.
+ * It doesn't disturb a process that runs the query. */
+bool sql_task_recall(struct sql_cluster *c, struct arena *a, const char *state_topic, const char *sink_topic,
+                     const struct sql_definition **out, struct sql_error *e);
 
 /* Runs the queries of a file until an interruption, or until one of them can't go on. Each may read the results of those before it. */
 bool sql_tasks_run(const struct sql_runner *r, const struct sql_definition *const *definitions, int n,

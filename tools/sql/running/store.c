@@ -1,15 +1,15 @@
-/* The topic has one partition, with these records (version 1):
+/* The topic has one partition, with these records (version 2):
  *
  *   key           value
  *   #owner        when the process started, as 15 digits of milliseconds; a blank; 16 random hex digits
  *   #checkpoint   the version; a blank; the sum of hash_row() over all rows, as 16 hex digits
- *   a row's key   its closes_at in decimal, or nothing for NULL; a colon; its value. Null: the row was deleted
+ *   a row's key   its value. Null: the row was deleted
  *
  * The file has the table `state`, and the table `checkpoint` with the offset of the last checkpoint that it contains. */
 #include "tools/sql/running/store.h"
 #include "base/codec.h"
 #include "base/text.h"
-#include "tools/sql/continuous/continuous.h"
+#include "tools/sql/flow/flow.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -19,9 +19,13 @@
 
 #define OWNER_KEY      "#owner"
 #define CHECKPOINT_KEY "#checkpoint"
-#define VERSION        "1"
+#define VERSION        "2"
 
-enum { WAIT_MS = 100, LOCK_TIMEOUT_MS = 10000 };
+/* What weir 0.2.0 wrote. */
+#define OLD_VERSION   "1"
+#define OLD_FIRST_KEY "#definition"
+
+enum { WAIT_MS = 100, LOCK_TIMEOUT_MS = 3000 };
 
 struct checkpoint {
     char text[32];
@@ -42,44 +46,35 @@ bool sql_store_fail_for_good(const struct sql_store *s, struct sql_error *e, con
     va_start(args, fmt);
     vsnprintf(e->message, sizeof(e->message), fmt, args);
     va_end(args);
-    return sql_fail(e, "%s. To start over, delete the topics %s and %s", e->message, s->results_topic,
-                    s->topic);
+    return sql_fail(e, "%s. %s", e->message, s->advice);
+}
+
+static bool fail_old_state(const struct sql_store *s, struct sql_error *e)
+{
+    return sql_store_fail_for_good(s, e,
+                                   "weir 0.2.0 has written this query's state, and this version can't "
+                                   "continue it. Keep running it with 0.2.0, or write to another topic");
 }
 
 /* ---- the topic ---- */
 
-bool sql_store_create_topic(const struct sql_store *s, int32_t replicas, struct sql_error *e)
+bool sql_store_create_topic(struct sql_cluster *cluster, const char *topic, int32_t replicas,
+                            struct sql_error *e)
 {
     /* The newest segment is never compacted, so its size adds to the time of a restore. */
     struct property settings[] = {{.name = "cleanup.policy", .value = "compact"},
-                                  {.name = "segment.bytes", .value = "52428800"}};
+                                  {.name = "segment.bytes", .value = "52428800"},
+                                  {.name = "max.message.bytes", .value = "33554432"}};
 
-    return sql_cluster_create_topic(s->cluster, &(struct sql_topic){s->topic, 1, replicas},
-                                    &(struct properties){.v = settings, .n = 2}, e);
-}
-
-enum sql_read sql_read_record(struct sql_cluster *cluster, struct sql_reader *reader,
-                              struct sql_record *record, struct sql_error *e)
-{
-    while (!sql_cluster_is_interrupted(cluster)) {
-        const enum sql_read read = sql_reader_next(reader, record, e);
-
-        if (read == SQL_READ_WAIT)
-            sql_cluster_wait(cluster, WAIT_MS);
-        else if (read != SQL_READ_CAUGHT_UP)
-            return read;
-    }
-    sql_fail_interrupted(e);
-    return SQL_READ_FAILED;
+    return sql_cluster_create_topic(cluster, &(struct sql_topic){topic, 1, replicas},
+                                    &(struct properties){.v = settings, .n = 3}, e);
 }
 
 bool sql_store_peek(struct sql_store *s, struct arena *a, const char *key, const char **value,
                     struct sql_error *e)
 {
-    struct sql_range range = {0};
     struct sql_reader *reader;
     struct sql_record record;
-    struct slice closes_at;
     enum sql_read read;
     int32_t partitions;
 
@@ -88,17 +83,18 @@ bool sql_store_peek(struct sql_store *s, struct arena *a, const char *key, const
         return false;
     if (partitions == 0)
         return true;
-    if (!sql_cluster_find_offsets(s->cluster, s->topic, 1, SQL_LOG_START, &range.start, e) ||
-        !sql_cluster_find_offsets(s->cluster, s->topic, 1, SQL_LAST_STABLE, &range.end, e) ||
-        !(reader = sql_reader_open(s->cluster, s->topic, &range, 1, e)))
+    if (!(reader = sql_reader_open_whole(s->cluster, s->topic, e)))
         return false;
     do
         read = sql_read_record(s->cluster, reader, &record, e);
     while (read == SQL_READ_RECORD && slice_is(record.key, OWNER_KEY));
-    if (read == SQL_READ_RECORD && slice_is(record.key, key) && slice_cut(&record.value, ':', &closes_at))
+    if (read == SQL_READ_RECORD && slice_is(record.key, key))
         *value = arena_str(a, record.value);
+
+    const bool is_old = read == SQL_READ_RECORD && slice_is(record.key, OLD_FIRST_KEY);
+
     sql_reader_close(reader);
-    return read != SQL_READ_FAILED;
+    return is_old ? fail_old_state(s, e) : read != SQL_READ_FAILED;
 }
 
 static bool send_record(struct sql_store *s, struct slice key, struct slice value, struct sql_error *e)
@@ -174,19 +170,19 @@ static struct slice get_column(sqlite3_stmt *statement, int index)
     return get_bytes(sqlite3_column_value(statement, index));
 }
 
-/* `columns` are key, closes_at and value. The shift keeps the sum from staying the same if two rows swap their values. */
+/* `columns` are key and value. The shift keeps the sum from staying the same if two rows swap their values. */
 static uint64_t hash_row(sqlite3_value **columns)
 {
     uint64_t hash = 0;
 
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < 2; i++) {
         hash = (hash ^ xxh3_64(get_bytes(columns[i]))) * 0x9e3779b97f4a7c15u;
         hash ^= hash >> 32;
     }
     return hash;
 }
 
-/* add_to_checksum(1 or -1, key, closes_at, value) */
+/* add_to_checksum(1 or -1, key, value) */
 static void add_to_checksum(sqlite3_context *context, int n, sqlite3_value **arguments)
 {
     struct sql_store *s = sqlite3_user_data(context);
@@ -196,7 +192,7 @@ static void add_to_checksum(sqlite3_context *context, int n, sqlite3_value **arg
 }
 
 #define TRACK(sign, row)                                                                                     \
-    "SELECT add_to_checksum(" sign ", " row ".key, " row ".closes_at, " row ".value);"                       \
+    "SELECT add_to_checksum(" sign ", " row ".key, " row ".value);"                                          \
     "INSERT INTO changed VALUES (" row ".key) ON CONFLICT DO NOTHING;"
 #define TRACK_OLD TRACK("-1", "old")
 #define TRACK_NEW TRACK("1", "new")
@@ -220,10 +216,10 @@ static bool open_file(struct sql_store *s, const char *path, struct sql_error *e
     close_file(s);
     if (sqlite3_open_v2(path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL))
         return fail_file(s, e);
-    sqlite3_create_function(s->db, "add_to_checksum", 4, SQLITE_UTF8, s, add_to_checksum, NULL, NULL);
+    sqlite3_create_function(s->db, "add_to_checksum", 3, SQLITE_UTF8, s, add_to_checksum, NULL, NULL);
     return execute(s,
                    "PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL;"
-                   "PRAGMA journal_size_limit = 16000000; PRAGMA cache_size = -32000; BEGIN EXCLUSIVE",
+                   "PRAGMA journal_size_limit = 16000000; PRAGMA cache_size = -4000; BEGIN EXCLUSIVE",
                    e);
 }
 
@@ -254,7 +250,7 @@ bool sql_store_put(struct sql_store *s, const char *key, const char *value, stru
 {
     sqlite3_stmt *replace;
 
-    if (!prepare(s, "REPLACE INTO state VALUES (?, NULL, ?)", &replace, e))
+    if (!prepare(s, "REPLACE INTO state VALUES (?, ?)", &replace, e))
         return false;
     bind_bytes(replace, 1, SLICE(key));
     bind_bytes(replace, 2, SLICE(value));
@@ -271,22 +267,15 @@ bool sql_store_has_changes(const struct sql_store *s)
 
 static bool send_changes(struct sql_store *s, struct sql_error *e)
 {
-    struct bytes value = {.heap = s->heap};
     sqlite3_stmt *rows;
     bool ok =
-        prepare(s, "SELECT key, closes_at, value, state.key IS NULL FROM changed LEFT JOIN state USING (key)",
-                &rows, e);
+        prepare(s, "SELECT key, value, state.key IS NULL FROM changed LEFT JOIN state USING (key)", &rows, e);
 
     while (ok && sqlite3_step(rows) == SQLITE_ROW) {
-        const struct slice closes_at = get_column(rows, 1), bytes = get_column(rows, 2);
-        const bool is_deleted = sqlite3_column_int(rows, 3);
+        const bool is_deleted = sqlite3_column_int(rows, 2);
 
-        value.len = 0;
-        bytes_printf(&value, "%.*s:", (int)closes_at.len, closes_at.p);
-        bytes_add(&value, bytes.p, bytes.len);
-        ok = send_record(s, get_column(rows, 0), is_deleted ? SLICE_NULL : bytes_slice(&value), e);
+        ok = send_record(s, get_column(rows, 0), is_deleted ? SLICE_NULL : get_column(rows, 1), e);
     }
-    bytes_drop(&value);
     return finalize(s, rows, e) && ok;
 }
 
@@ -304,11 +293,9 @@ bool sql_store_commit(struct sql_store *s, struct sql_error *e)
 struct sql_owner sql_owner_new(struct sql_cluster *cluster)
 {
     struct sql_owner owner;
-    uint64_t random;
 
-    sqlite3_randomness(sizeof(random), &random);
     snprintf(owner.text, sizeof(owner.text), "%015" PRId64 " %016" PRIx64, sql_cluster_wall_ms(cluster),
-             random);
+             sql_cluster_random(cluster));
     return owner;
 }
 
@@ -325,7 +312,7 @@ static enum sql_read read_record(struct sql_store *s, struct sql_reader *reader,
 {
     const enum sql_read read = sql_read_record(s->cluster, reader, record, e);
 
-    if (read == SQL_READ_RECORD && slice_is(record->key, OWNER_KEY) &&
+    if (read == SQL_READ_RECORD && !s->is_assigned && slice_is(record->key, OWNER_KEY) &&
         record->offset > s->first_owner_offset && slice_cmp(record->value, SLICE(s->owner.text)) > 0) {
         sql_fail(e, "another process has taken this query over, so this process is fenced and stops");
         return SQL_READ_FAILED;
@@ -360,15 +347,16 @@ static bool become_owner(struct sql_store *s, int64_t *offset, struct sql_error 
 {
     int32_t partitions;
 
-    if (s->was_owner) {
-        if (!sql_cluster_count_partitions(s->cluster, s->topic, &partitions, e))
-            return false;
-        if (partitions == 0)
-            return fail_deleted(s, e);
-        if (!sql_store_check_owner(s, e))
-            return false;
+    if (!sql_cluster_count_partitions(s->cluster, s->topic, &partitions, e))
+        return false;
+    if (partitions == 0) {
+        fail_deleted(s, e);
+        e->retriable = !s->was_owner; /* this broker may not know a new topic yet */
+        return false;
     }
-    s->writer = sql_writer_open(s->cluster, s->topic, e);
+    if (s->was_owner && !s->is_assigned && !sql_store_check_owner(s, e))
+        return false;
+    s->writer = sql_writer_open_limited(s->cluster, s->topic, s->batch_bytes, e);
     if (!s->writer || !commit_with_record(s, OWNER_KEY, s->owner.text, offset, e))
         return false;
     if (!s->was_owner)
@@ -393,13 +381,13 @@ struct restore {
 static bool apply_record(struct restore *r, const struct sql_record *record, struct sql_error *e)
 {
     sqlite3_stmt *change = record->value.p ? r->replace : r->erase;
-    struct slice rest = record->value, head = {0};
-    int64_t closes_at;
 
     if (slice_is(record->key, OWNER_KEY))
         return true;
     if (slice_is(record->key, CHECKPOINT_KEY)) {
-        if (!slice_cut(&rest, ' ', &head) || !slice_is(head, VERSION))
+        if (slice_starts_with(record->value, OLD_VERSION " "))
+            return fail_old_state(r->store, e);
+        if (!slice_starts_with(record->value, VERSION " "))
             return sql_fail(e, "a newer version of weir has written the topic %s; use that version",
                             r->store->topic);
         snprintf(r->checkpoint.text, sizeof(r->checkpoint.text), "%.*s", (int)record->value.len,
@@ -407,13 +395,9 @@ static bool apply_record(struct restore *r, const struct sql_record *record, str
         r->checkpoint_offset = record->offset;
         return true;
     }
-    sqlite3_clear_bindings(change);
     bind_bytes(change, 1, record->key);
-    if (record->value.p) {
-        if (slice_cut(&rest, ':', &head) && slice_int(head, INT64_MIN, INT64_MAX, &closes_at))
-            sqlite3_bind_int64(change, 2, closes_at);
-        bind_bytes(change, 3, rest);
-    }
+    if (record->value.p)
+        bind_bytes(change, 2, record->value);
     sqlite3_step(change);
     return sqlite3_reset(change) == SQLITE_OK || fail_file(r->store, e);
 }
@@ -425,7 +409,7 @@ static bool apply_records(struct restore *r, int64_t start, struct sql_error *e)
     struct sql_reader *reader =
         sql_reader_open(s->cluster, s->topic, &(struct sql_range){0, start, SQL_NO_END}, 1, e);
     struct sql_record record = {.offset = -1};
-    bool ok = reader && prepare(s, "REPLACE INTO state VALUES (?, ?, ?)", &r->replace, e) &&
+    bool ok = reader && prepare(s, "REPLACE INTO state VALUES (?, ?)", &r->replace, e) &&
               prepare(s, "DELETE FROM state WHERE key = ?", &r->erase, e);
 
     r->checkpoint = format_checkpoint(0);
@@ -439,7 +423,7 @@ static bool apply_records(struct restore *r, int64_t start, struct sql_error *e)
     if (ok && record.offset > r->owner_offset) /* compaction has replaced our owner record */
         return fail_contested(s, e);
     s->checksum = 0;
-    ok = ok && execute(s, "SELECT add_to_checksum(1, key, closes_at, value) FROM state", e);
+    ok = ok && execute(s, "SELECT add_to_checksum(1, key, value) FROM state", e);
     r->agrees = strcmp(r->checkpoint.text, format_checkpoint(s->checksum).text) == 0;
     return ok;
 }
@@ -479,12 +463,11 @@ static int64_t open_cache(struct restore *r)
         }
         sql_cluster_wait(s->cluster, WAIT_MS);
     }
-    if (prepare(
-            s,
-            "SELECT offset, (SELECT key || closes_at || value FROM state)" /* fails if a column is missing */
-            " FROM checkpoint, pragma_integrity_check WHERE integrity_check = 'ok' AND NOT EXISTS"
-            " (SELECT 1 FROM state WHERE typeof(key) != 'blob')",
-            &select, &ignored) &&
+    if (prepare(s,
+                "SELECT offset, (SELECT key || value FROM state)" /* fails if a column is missing */
+                " FROM checkpoint, pragma_integrity_check WHERE integrity_check = 'ok' AND NOT EXISTS"
+                " (SELECT 1 FROM state WHERE typeof(key) != 'blob')",
+                &select, &ignored) &&
         sqlite3_step(select) == SQLITE_ROW)
         offset = sqlite3_column_int64(select, 0);
     sqlite3_finalize(select);
@@ -499,7 +482,7 @@ static bool rebuild_file(struct restore *r, struct sql_error *e)
     if (r->path[0])
         remove(r->path); /* SQLite discards the write-ahead log of a new file */
     if (!open_file(s, r->path, e) ||
-        !execute(s, SQL_STATE_SCHEMA "CREATE TABLE checkpoint AS SELECT -1 AS offset", e) ||
+        !execute(s, SQL_STATE_SCHEMA "; CREATE TABLE checkpoint AS SELECT -1 AS offset", e) ||
         !apply_records(r, r->log_start, e))
         return false;
     return r->agrees ||

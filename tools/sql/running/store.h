@@ -1,4 +1,4 @@
-/* The state of a persistent query: the rows of continuous.h's table `state`, in a compacted topic and in an SQLite file.
+/* The state of a persistent query: the rows of flow.h's table `state`, in a compacted topic and in an SQLite file.
  *
  * 1. The topic is the state. Changed rows reach it in the same Kafka transaction as the results that the caller has sent to `writer`.
  * 2. Each such transaction ends with a checkpoint, which has a checksum of all rows.
@@ -7,7 +7,8 @@
  * 4. sql_store_open() fences all other writers, commits an owner record, and reads up to that record. No earlier transaction is
  *    undecided then.
  * 5. Kafka reports a transaction's timeout as fencing, so a fenced process opens the store again. It gives up only if it finds, after its
- *    own owner record, that of a process which started later. So exactly one of two processes remains.
+ *    own owner record, that of a process which started later. So exactly one of two processes remains. A process
+ *    to which a group has assigned the query never gives up.
  *
  * Order:  open, any number of commits, close, and again. After an error the store must be closed. */
 #pragma once
@@ -27,9 +28,11 @@ struct sql_store {
     struct sql_cluster *cluster;
     struct sql_output *output; /* for notices */
     const char *topic;         /* also the transactional id */
-    const char *results_topic; /* for errors */
+    const char *advice;        /* a sentence that says how to start over */
     const char *directory;     /* of the file; NULL: the file is temporary */
     struct sql_owner owner;
+    bool is_assigned;
+    int32_t batch_bytes; /* for the writer */
 
     /* While the store is open, both are in a transaction. */
     sqlite3 *db;
@@ -43,7 +46,8 @@ struct sql_store {
     int64_t unseen_offset;      /* another owner record can only be here or later */
 };
 
-bool sql_store_create_topic(const struct sql_store *s, int32_t replicas, struct sql_error *e);
+bool sql_store_create_topic(struct sql_cluster *cluster, const char *topic, int32_t replicas,
+                            struct sql_error *e);
 bool sql_store_open(struct sql_store *s, struct sql_error *e);
 void sql_store_close(struct sql_store *s); /* discards what isn't committed; a closed store is fine */
 
@@ -64,6 +68,3 @@ bool sql_store_check_owner(struct sql_store *s, struct sql_error *e);
 /* Fails with this reason why the query can't continue, and says how to start over. */
 bool sql_store_fail_for_good(const struct sql_store *s, struct sql_error *e, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* Waits for the next record of any reader. Returns RECORD, END or FAILED. */
-enum sql_read sql_read_record(struct sql_cluster *cluster, struct sql_reader *reader,
-                              struct sql_record *record, struct sql_error *e);

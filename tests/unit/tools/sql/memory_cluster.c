@@ -1,6 +1,8 @@
 #include "tests/unit/tools/sql/memory_cluster.h"
 #include "base/check.h"
 #include "base/map.h"
+#include <stdlib.h>
+#include <unistd.h>
 
 struct memory_transaction {
     const char *transactional_id;
@@ -14,9 +16,11 @@ struct sql_reader {
     VECTOR(struct cursor {
         struct sql_range range;
         int64_t caught_up_at;
+        bool is_paused;
     })
     cursors;
     int current;
+    bool has_caught_up;
     struct slice key, value; /* copies, so that AddressSanitizer finds a use after the next call */
 };
 
@@ -34,6 +38,8 @@ struct sql_cluster *memory_cluster_new(struct heap *heap, uint64_t seed)
 
     *c = (struct sql_cluster){.heap = heap, .now_ms = MEMORY_START_MS, .record_bytes_max = 1 << 20};
     arena_init(&c->arena, heap, SIZE_MAX);
+    c->root = c;
+    c->lock = (pthread_mutex_t)PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
     test_random_init(&c->random, seed);
     return c;
 }
@@ -44,14 +50,55 @@ void memory_cluster_drop(struct sql_cluster *c)
     heap_free(c->heap, c);
 }
 
-int64_t sql_cluster_wall_ms(struct sql_cluster *c)
+struct sql_cluster *memory_lock(struct sql_cluster *handle)
 {
+    pthread_mutex_lock(&handle->root->lock);
+    return handle->root;
+}
+
+void memory_unlock(struct sql_cluster **root)
+{
+    pthread_mutex_unlock(&(*root)->lock);
+}
+
+struct sql_cluster *sql_cluster_fork(struct sql_cluster *c)
+{
+    struct sql_cluster *fork = heap_alloc(c->heap, sizeof(*fork));
+
+    *fork = (struct sql_cluster){.heap = c->heap, .root = c->root};
+    return fork;
+}
+
+void sql_cluster_close_fork(struct sql_cluster *fork)
+{
+    if (fork)
+        heap_free(fork->heap, fork);
+}
+
+void sql_cluster_set_interrupted(struct sql_cluster *c, bool is_interrupted)
+{
+    c->interrupted = is_interrupted;
+}
+
+int64_t sql_cluster_wall_ms(struct sql_cluster *handle)
+{
+    MEMORY_LOCK(c, handle);
+
     return c->now_ms;
 }
 
-int64_t sql_cluster_monotonic_ms(struct sql_cluster *c)
+int64_t sql_cluster_monotonic_ms(struct sql_cluster *handle)
 {
+    MEMORY_LOCK(c, handle);
+
     return c->now_ms - MEMORY_START_MS + 1;
+}
+
+uint64_t sql_cluster_random(struct sql_cluster *handle)
+{
+    MEMORY_LOCK(c, handle);
+
+    return test_random_next(&c->random);
 }
 
 bool sql_cluster_is_interrupted(struct sql_cluster *c)
@@ -68,19 +115,22 @@ static bool fail_retriable(struct sql_error *e, const char *message)
     return false;
 }
 
-static bool call_succeeds(struct sql_cluster *c, const char *function, struct sql_error *e)
+static bool call_succeeds(struct sql_cluster *handle, const char *function, struct sql_error *e)
 {
+    MEMORY_LOCK(c, handle);
     bool fails = ++c->calls == c->failing_call || (c->on_call && !c->on_call(c, function));
 
-    if (c->interrupted)
+    if (handle->interrupted)
         return sql_fail_interrupted(e);
     return !fails || fail_retriable(e, "the cluster is unavailable");
 }
 
 /* ---- topics ---- */
 
-struct memory_topic *memory_find_topic(struct sql_cluster *c, const char *name)
+struct memory_topic *memory_find_topic(struct sql_cluster *handle, const char *name)
 {
+    MEMORY_LOCK(c, handle);
+
     for (int i = 0; i < c->topics.n; i++)
         if (!c->topics.v[i]->is_deleted && strcmp(c->topics.v[i]->name, name) == 0)
             return c->topics.v[i];
@@ -96,8 +146,18 @@ static struct memory_topic *require_topic(struct sql_cluster *c, const char *nam
     return t;
 }
 
-struct memory_topic *memory_create_topic(struct sql_cluster *c, const char *name, int32_t partitions)
+static bool check_right(const struct memory_topic *t, bool is_denied, struct sql_error *e)
 {
+    if (is_denied) {
+        sql_fail(e, "no ACL lets this user do that with the topic %s", t->name);
+        e->is_denied = true;
+    }
+    return !is_denied;
+}
+
+struct memory_topic *memory_create_topic(struct sql_cluster *handle, const char *name, int32_t partitions)
+{
+    MEMORY_LOCK(c, handle);
     struct memory_topic *t = memory_find_topic(c, name);
 
     if (!t) {
@@ -114,9 +174,11 @@ struct memory_topic *memory_create_topic(struct sql_cluster *c, const char *name
     return t;
 }
 
-bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_topics *out,
+bool sql_cluster_list_topics(struct sql_cluster *handle, struct arena *a, struct sql_topics *out,
                              struct sql_error *e)
 {
+    MEMORY_LOCK(c, handle);
+
     *out = (struct sql_topics){0};
     for (int i = 0; i < c->topics.n; i++) {
         const struct memory_topic *t = c->topics.v[i];
@@ -124,22 +186,25 @@ bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_
         if (!t->is_deleted)
             *vector_add(a, out) = (struct sql_topic){t->name, t->partitions.n, t->replicas};
     }
-    return call_succeeds(c, __func__, e);
+    return call_succeeds(handle, __func__, e);
 }
 
-bool sql_cluster_count_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
+bool sql_cluster_count_partitions(struct sql_cluster *handle, const char *topic, int32_t *partitions,
                                   struct sql_error *e)
 {
+    MEMORY_LOCK(c, handle);
     const struct memory_topic *t = memory_find_topic(c, topic);
 
     *partitions = t ? t->partitions.n : 0;
-    return call_succeeds(c, __func__, e);
+    return call_succeeds(handle, __func__, e);
 }
 
-bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,
+bool sql_cluster_create_topic(struct sql_cluster *handle, const struct sql_topic *topic,
                               const struct properties *settings, struct sql_error *e)
 {
-    if (!call_succeeds(c, __func__, e))
+    MEMORY_LOCK(c, handle);
+
+    if (!call_succeeds(handle, __func__, e))
         return false;
     if (memory_find_topic(c, topic->name))
         return true;
@@ -154,6 +219,32 @@ bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *top
             (struct property){.name = arena_str(&c->arena, SLICE(settings->v[i].name)),
                               .value = arena_str(&c->arena, SLICE(settings->v[i].value))};
     return true;
+}
+
+bool sql_cluster_delete_topic(struct sql_cluster *handle, const char *topic, struct sql_error *e)
+{
+    MEMORY_LOCK(c, handle);
+    struct memory_topic *t = memory_find_topic(c, topic);
+
+    if (!call_succeeds(handle, __func__, e) || (t && !check_right(t, t->denies_writing, e)))
+        return false;
+    if (t)
+        t->is_deleted = true;
+    return true;
+}
+
+bool sql_cluster_topic_settings(struct sql_cluster *handle, const char *topic, struct arena *a,
+                                struct properties *out, struct sql_error *e)
+{
+    MEMORY_LOCK(c, handle);
+    const struct memory_topic *t = call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
+
+    *out = (struct properties){0};
+    *vector_add(a, out) =
+        (struct property){.name = "max.message.bytes", .value = arena_printf(a, "%zu", c->record_bytes_max)};
+    for (int i = 0; t && i < t->settings.n; i++)
+        *vector_add(a, out) = t->settings.v[i];
+    return t != NULL;
 }
 
 bool memory_is_committed(const struct memory_record *r)
@@ -195,10 +286,11 @@ static int64_t find_offset(const struct sql_cluster *c, const struct memory_part
     return time_ms == SQL_LAST_STABLE ? p->end : -1;
 }
 
-bool sql_cluster_find_offsets(struct sql_cluster *c, const char *topic, int32_t partitions, int64_t time_ms,
-                              int64_t *offsets, struct sql_error *e)
+bool sql_cluster_find_offsets(struct sql_cluster *handle, const char *topic, int32_t partitions,
+                              int64_t time_ms, int64_t *offsets, struct sql_error *e)
 {
-    const struct memory_topic *t = call_succeeds(c, __func__, e) ? require_topic(c, topic, e) : NULL;
+    MEMORY_LOCK(c, handle);
+    const struct memory_topic *t = call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
 
     ASSERT(time_ms >= SQL_LOG_START);
     if (t && partitions > t->partitions.n)
@@ -208,8 +300,9 @@ bool sql_cluster_find_offsets(struct sql_cluster *c, const char *topic, int32_t 
     return t != NULL;
 }
 
-void memory_compact(struct sql_cluster *c, const char *topic, bool remove_tombstones)
+void memory_compact(struct sql_cluster *handle, const char *topic, bool remove_tombstones)
 {
+    MEMORY_LOCK(c, handle);
     struct memory_topic *t = memory_find_topic(c, topic);
 
     for (struct memory_partition *p = t->partitions.v; p < t->partitions.v + t->partitions.n; p++) {
@@ -226,20 +319,21 @@ void memory_compact(struct sql_cluster *c, const char *topic, bool remove_tombst
 
 /* ---- reading ---- */
 
-struct sql_reader *sql_reader_open(struct sql_cluster *c, const char *topic, const struct sql_range *ranges,
-                                   int n_ranges, struct sql_error *e)
+struct sql_reader *sql_reader_open(struct sql_cluster *handle, const char *topic,
+                                   const struct sql_range *ranges, int n_ranges, struct sql_error *e)
 {
-    struct memory_topic *t = call_succeeds(c, __func__, e) ? require_topic(c, topic, e) : NULL;
+    MEMORY_LOCK(c, handle);
+    struct memory_topic *t = call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
 
-    if (!t)
+    if (!t || !check_right(t, t->denies_reading, e))
         return NULL;
 
     struct sql_reader *r = heap_alloc(c->heap, sizeof(*r));
 
-    *r = (struct sql_reader){.cluster = c, .topic = t};
+    *r = (struct sql_reader){.cluster = handle, .topic = t};
     for (int i = 0; i < n_ranges; i++) {
         ASSERT(ranges[i].partition >= 0 && ranges[i].partition < t->partitions.n);
-        *vector_add(c->heap, &r->cursors) = (struct cursor){ranges[i], -1};
+        *vector_add(c->heap, &r->cursors) = (struct cursor){.range = ranges[i], .caught_up_at = -1};
     }
     c->readers_opened++;
     return r;
@@ -254,16 +348,18 @@ static enum sql_read read_cursor(struct sql_reader *r, struct cursor *cursor, st
 
     if (range->start >= range->end)
         return SQL_READ_END;
+    if (cursor->is_paused)
+        return SQL_READ_WAIT;
     if (r->topic->is_deleted || range->start < p->start || range->start > p->end) {
         sql_fail(e, "records of %s were deleted before they were read", r->topic->name);
         return SQL_READ_FAILED;
     }
-    while (i < p->n && is_stable(r->cluster, &p->v[i]) && !memory_is_committed(&p->v[i]))
+    while (i < p->n && is_stable(r->cluster->root, &p->v[i]) && !memory_is_committed(&p->v[i]))
         i++;
     range->start = i < p->n ? p->v[i].record.offset : p->end;
     if (range->start >= range->end)
         return SQL_READ_END;
-    if (i < p->n && is_stable(r->cluster, &p->v[i])) {
+    if (i < p->n && is_stable(r->cluster->root, &p->v[i])) {
         *out = p->v[i].record;
         range->start++;
         return SQL_READ_RECORD;
@@ -271,6 +367,7 @@ static enum sql_read read_cursor(struct sql_reader *r, struct cursor *cursor, st
     if (range->end != SQL_NO_END || cursor->caught_up_at == range->start)
         return SQL_READ_WAIT;
     cursor->caught_up_at = range->start;
+    r->has_caught_up = true;
     *out = (struct sql_record){.partition = range->partition, .offset = range->start};
     return SQL_READ_CAUGHT_UP;
 }
@@ -284,14 +381,15 @@ static void free_copies(struct sql_reader *r)
 
 enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, struct sql_error *e)
 {
-    struct sql_cluster *c = r->cluster;
+    MEMORY_LOCK(c, r->cluster);
     enum sql_read result = SQL_READ_END;
 
     free_copies(r);
-    if (!call_succeeds(c, __func__, e))
+    if (!call_succeeds(r->cluster, __func__, e))
         return SQL_READ_FAILED;
-    if (test_random_below(&c->random, 16) == 0) {
-        c->reader_was_delayed = true;
+    /* A query that has caught up sees the next record at once, so that a test can feed it step by step. */
+    if (!r->has_caught_up && test_random_below(&c->random, 16) == 0) {
+        r->cluster->reader_was_delayed = true;
         return SQL_READ_WAIT;
     }
     if (r->cursors.n > 0 && test_random_below(&c->random, 4) == 0)
@@ -314,10 +412,11 @@ enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, stru
     return result;
 }
 
-/* This cluster has no schemas. tests/sql/test_schemas.py has a real one. */
-bool sql_reader_decode(struct sql_reader *r, struct sql_record *record, struct sql_error *e)
+void sql_reader_set_paused(struct sql_reader *r, int32_t partition, bool is_paused)
 {
-    return true;
+    for (int i = 0; i < r->cursors.n; i++)
+        if (r->cursors.v[i].range.partition == partition)
+            r->cursors.v[i].is_paused = is_paused;
 }
 
 void sql_reader_close(struct sql_reader *r)
@@ -329,11 +428,20 @@ void sql_reader_close(struct sql_reader *r)
     heap_free(r->cluster->heap, r);
 }
 
-void sql_cluster_wait(struct sql_cluster *c, int wait_ms)
+void sql_cluster_wait(struct sql_cluster *handle, int wait_ms)
 {
-    if (c->reader_was_delayed) {
-        c->reader_was_delayed = false;
+    if (handle != handle->root && !handle->reader_was_delayed)
+        usleep(1000);
+
+    MEMORY_LOCK(c, handle);
+
+    if (handle->reader_was_delayed) {
+        handle->reader_was_delayed = false;
         c->now_ms++;
+        return;
+    }
+    if (handle != c) {
+        c->now_ms += wait_ms < 10 ? wait_ms : 10;
         return;
     }
     c->now_ms += wait_ms;
@@ -369,8 +477,10 @@ static struct memory_record *append(struct sql_cluster *c, struct memory_topic *
     return added;
 }
 
-int64_t memory_append_record(struct sql_cluster *c, const char *topic, const struct sql_record *record)
+int64_t memory_append_record(struct sql_cluster *handle, const char *topic, const struct sql_record *record)
 {
+    MEMORY_LOCK(c, handle);
+
     return append(c, memory_find_topic(c, topic), *record)->record.offset;
 }
 
@@ -396,7 +506,7 @@ static bool has_records_of(const struct memory_partition *p, const struct memory
 /* A marker takes an offset in each partition of the transaction. */
 static void end_transaction(struct sql_writer *w, bool commit)
 {
-    struct sql_cluster *c = w->cluster;
+    MEMORY_LOCK(c, w->cluster);
 
     if (!w->transaction)
         return;
@@ -418,14 +528,17 @@ static void end_transaction(struct sql_writer *w, bool commit)
     w->transaction = NULL;
 }
 
-struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactional_id, struct sql_error *e)
+struct sql_writer *sql_writer_open_limited(struct sql_cluster *handle, const char *transactional_id,
+                                           int32_t batch_bytes, struct sql_error *e)
 {
-    if (!call_succeeds(c, __func__, e))
+    MEMORY_LOCK(c, handle);
+
+    if (!call_succeeds(handle, __func__, e))
         return NULL;
 
     struct sql_writer *w = heap_alloc(c->heap, sizeof(*w));
 
-    w->cluster = c;
+    w->cluster = handle;
     if (!transactional_id)
         return w;
     w->transactional_id = arena_str(&c->arena, SLICE(transactional_id));
@@ -447,14 +560,18 @@ static bool may_write(struct sql_writer *w, const char *function, struct sql_err
 bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_record *record,
                      struct sql_error *e)
 {
-    struct sql_cluster *c = w->cluster;
+    MEMORY_LOCK(c, w->cluster);
     struct memory_topic *t = may_write(w, __func__, e) ? require_topic(c, topic, e) : NULL;
 
-    if (!t)
+    if (!t || !check_right(t, t->denies_writing, e))
         return false;
+
+    const char *own_limit = properties_get(&t->settings, "max.message.bytes");
+
     if (record->partition >= t->partitions.n)
         return sql_fail(e, "the topic %s has no partition %d", topic, record->partition);
-    if (record->key.len + record->value.len > c->record_bytes_max)
+    if (record->key.len + record->value.len >
+        (own_limit ? strtoul(own_limit, NULL, 10) : c->record_bytes_max))
         return sql_fail(e, "a record is too large for the topic %s", topic);
     if (w->transactional_id && !w->transaction) {
         w->transaction = arena_alloc(&c->arena, sizeof(*w->transaction));
@@ -470,6 +587,8 @@ bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_r
 
 bool sql_writer_commit(struct sql_writer *w, struct sql_error *e)
 {
+    MEMORY_LOCK(c, w->cluster);
+
     if (!may_write(w, __func__, e))
         return false;
     end_transaction(w, true);
@@ -486,11 +605,62 @@ void sql_writer_close(struct sql_writer *w)
     if (!w)
         return;
 
-    struct sql_cluster *c = w->cluster;
+    MEMORY_LOCK(c, w->cluster);
 
     end_transaction(w, false);
     for (int i = 0; i < c->writers.n; i++)
         if (c->writers.v[i] == w)
             vector_remove(&c->writers, i, 1);
     heap_free(c->heap, w);
+}
+
+/* ---- groups ---- */
+
+struct sql_membership {
+    struct sql_cluster *cluster;
+    const char *group, *name;
+};
+
+struct sql_membership *sql_group_join(struct sql_cluster *handle, const char *group, const char *topic,
+                                      const char *name, struct sql_error *e)
+{
+    MEMORY_LOCK(c, handle);
+
+    if (!call_succeeds(handle, __func__, e) || !require_topic(c, topic, e))
+        return NULL;
+
+    struct sql_membership *m = arena_alloc(&c->arena, sizeof(*m));
+
+    *m = (struct sql_membership){handle, group, name};
+    *vector_add(&c->arena, &c->members) = m;
+    return m;
+}
+
+bool sql_group_stay(struct sql_membership *m, struct sql_error *e)
+{
+    return call_succeeds(m->cluster, __func__, e);
+}
+
+void sql_group_leave(struct sql_membership *m)
+{
+    if (!m)
+        return;
+
+    MEMORY_LOCK(c, m->cluster);
+
+    for (int i = 0; i < c->members.n; i++)
+        if (c->members.v[i] == m)
+            vector_remove(&c->members, i, 1);
+}
+
+bool sql_group_list_members(struct sql_cluster *handle, const char *group, struct arena *a,
+                            struct sql_members *out, struct sql_error *e)
+{
+    MEMORY_LOCK(c, handle);
+
+    *out = (struct sql_members){0};
+    for (int i = 0; i < c->members.n; i++)
+        if (strcmp(c->members.v[i]->group, group) == 0)
+            *vector_add(a, out) = arena_str(a, SLICE(c->members.v[i]->name));
+    return call_succeeds(handle, __func__, e);
 }

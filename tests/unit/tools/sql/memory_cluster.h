@@ -1,10 +1,14 @@
 /* tools/sql/common/cluster.h in memory, for the unit tests and the fuzzer.
  *
  * The seed decides how readers interleave partitions, when they have to wait, and how late commit markers arrive. Time passes only in
- * sql_cluster_wait(), and by 1 ms for each hundred records read. Tests may read and set the fields of the struct. */
+ * sql_cluster_wait(), and by 1 ms for each hundred records read. Tests may read and set the fields of the struct.
+ *
+ * A fork has only its own `interrupted`; all else is in `root`, behind a lock that each function takes. A wait of a fork takes a real
+ * millisecond, moves the clock by at most 10 ms, and calls no `on_idle`. */
 #pragma once
 #include "tests/check.h"
 #include "tools/sql/common/cluster.h"
+#include <pthread.h>
 
 #define MEMORY_START_MS 1798452000000 /* 2026-12-28T10:00Z */
 
@@ -23,11 +27,12 @@ struct memory_topic {
     VECTOR(struct memory_partition) partitions;
     int64_t records_read;
     bool is_deleted;
+    bool denies_reading, denies_writing;
 };
 
 struct sql_cluster {
     int64_t now_ms;
-    bool interrupted;
+    atomic_bool interrupted;
     int64_t checks_until_interrupt; /* this many calls of sql_cluster_is_interrupted() set it; 0: none do */
     /* sql_cluster_wait() calls this when the readers have nothing left to read. It may append records or set `interrupted`.
      * NULL: the tenth such wait in a row sets `interrupted`. Clear `interrupted` before the next statement. */
@@ -41,6 +46,9 @@ struct sql_cluster {
     int64_t records_read, readers_opened;
 
     /* ---- memory_cluster.c's own ---- */
+    struct sql_cluster *root; /* itself, unless it is a fork */
+    pthread_mutex_t lock;
+    VECTOR(struct sql_membership *) members;
     struct heap *heap;
     struct arena arena;
     struct test_random random;
@@ -53,6 +61,12 @@ struct sql_cluster {
 
 struct sql_cluster *memory_cluster_new(struct heap *heap, uint64_t seed);
 void memory_cluster_drop(struct sql_cluster *c);
+
+/* Declares `name` as the root of a handle, and holds its lock until the end of the block. */
+#define MEMORY_LOCK(name, handle)                                                                            \
+    struct sql_cluster *name __attribute__((cleanup(memory_unlock))) = memory_lock(handle)
+struct sql_cluster *memory_lock(struct sql_cluster *handle);
+void memory_unlock(struct sql_cluster **root);
 
 /* Creates the topic, or adds partitions to it. */
 struct memory_topic *memory_create_topic(struct sql_cluster *c, const char *name, int32_t partitions);

@@ -1,0 +1,53 @@
+/* What the process that runs a persistent query tells all others about it, in the compacted topic _weir-sql-<service id>-status.
+ * `weir status` reads it too, so this module needs no cluster.h. Reports only inform people: no query depends on them. */
+#pragma once
+#include "base/vector.h"
+
+#define SQL_INTERNAL_PREFIX "_weir-sql-"
+#define SQL_STATUS_SUFFIX   "-status"
+
+enum sql_query_state {
+    SQL_QUERY_WAITING, /* no process runs it */
+    SQL_QUERY_RUNNING,
+    SQL_QUERY_PAUSED, /* by PAUSE, or else for the reason in `error` */
+    SQL_QUERY_ERROR,
+    SQL_QUERY_STATES
+};
+const char *sql_query_state_name(enum sql_query_state state); /* in upper case */
+
+/* Since the query was created. */
+struct sql_counts {
+    int64_t read, written;
+    int64_t skipped; /* records that didn't fit, and results that couldn't be written */
+    int64_t failed;  /* expressions */
+    int64_t late;
+};
+
+struct sql_report {
+    const char *state_topic; /* the record's key */
+    const char *id;
+    const char *server; /* NULL: none, or `weir sql --file` */
+    bool is_headless;
+    enum sql_query_state state;
+    int64_t time_ms;
+    int64_t lag; /* offsets that are still to be read; -1: unknown */
+    struct sql_counts counts;
+    const char *error; /* the last one, also if the query runs again; NULL: none */
+    int64_t error_ms;
+    VECTOR(struct sql_report_input {
+        const char *topic;
+        int64_t position; /* the sum of the next offsets of its partitions */
+    })
+    inputs;
+};
+struct sql_reports {
+    VECTOR(struct sql_report);
+};
+
+enum { SQL_REPORT_INTERVAL_MS = 5000, SQL_REPORT_STALE_MS = 45000 };
+
+const char *sql_report_topic(struct arena *a, const char *service_id);
+void sql_report_save(struct bytes *out, const struct sql_report *report);
+/* False: the record is no report. A running query whose report is stale at `now_ms` comes out as waiting. */
+bool sql_report_load(struct arena *a, struct slice key, struct slice value, int64_t now_ms,
+                     struct sql_report *out);

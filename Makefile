@@ -28,7 +28,7 @@ include deploy/libraft.mk
 
 REQUIRE = CC='$(CC)' CPPFLAGS='$(CPPFLAGS)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.sh $(ALL_MODULES) $(DATA_MODULES)
 INSTALL := deploy/packages.sh
-DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
+DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config lemon libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
 	zlib1g-dev libisal-dev libjansson-dev libprotobuf-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
 	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev libhttp-parser-dev libcurl4-openssl-dev
 # Empty if the system has everything, from whatever source.
@@ -70,7 +70,7 @@ SIM_SRC := $(call sources,tests/sim tests/wire ! -path tests/sim/main.c)
 UNIT_SRC := $(call sources,tests/unit) $(GEN)/newer.pb-c.c
 UNIT_UV_SRC := $(call sources,tests/unit_uv)
 CONSOLE_SRC := $(sort $(wildcard tools/console/program/*.c))
-GEN_SRC := $(GEN)/proto_gen.c $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c
+GEN_SRC := $(GEN)/proto_gen.c $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c $(GEN)/grammar.c
 GEN_STAMP := $(GEN)/.done
 
 obj = $(patsubst %.c,$(B)/%.o,$(1))
@@ -97,6 +97,11 @@ $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto | requirements
 	protoc-c --proto_path=$(<D) --c_out=$(GEN) $<
 .SECONDARY: $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/file_descriptor.pb-c.c $(GEN)/newer.pb-c.c
 $(B)/tests/unit/quorum/test_message_format.o: $(GEN)/newer.pb-c.h
+# lemon also writes grammar.h, and writes both even if the grammar has conflicts.
+$(GEN)/grammar.c: tools/sql/syntax/grammar.y | requirements
+	@mkdir -p $(GEN)
+	lemon -q -d$(GEN) $< || { rm -f $@; false; }
+$(B)/tools/sql/syntax/parse.o: $(GEN)/grammar.c
 # In the form of schema/protobuf/built_in.txt, and without comments.
 $(GEN)/google_protobuf.txt: | requirements
 	@mkdir -p $(GEN)

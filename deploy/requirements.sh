@@ -4,7 +4,7 @@
 set -u
 
 programs=
-for program in "${CC%% *}" "${AR%% *}" "${PKG_CONFIG%% *}" python3 protoc-c; do
+for program in "${CC%% *}" "${AR%% *}" "${PKG_CONFIG%% *}" python3 protoc-c lemon; do
     command -v "$program" >/dev/null || programs="$programs $program"
 done
 

@@ -81,7 +81,7 @@ def test_make_names_all_that_a_system_without_apt_lacks(tmp_path):
     for module in {*MODULES, "libllhttp"} - {"libisal", "rdkafka"}:
         write_module(tmp_path, module, {"libssl": "1.1.1", "libcurl": "7.77"}.get(module, "3.0"))
     said = make("run", f"B={tmp_path}/build", code=2, PATH=str(tmp_path), PKG_CONFIG_LIBDIR=str(tmp_path)).stderr
-    assert "programs: protoc-c\n" in said and "them: libisal, libssl >= 3, rdkafka\n" in said, said
+    assert "programs: protoc-c lemon\n" in said and "them: libisal, libssl >= 3, rdkafka\n" in said, said
     assert not (tmp_path / "build").exists()
 
 

@@ -1,32 +1,31 @@
 #include "tools/sql/syntax/complete.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "tools/sql/syntax/rewrite.h"
+#include "tools/sql/syntax/parse.h"
 #include "tools/sql/syntax/token.h"
 #include <ctype.h>
 
-#define STATEMENTS "CREATE DESCRIBE DROP INSERT SELECT SET SHOW VALUES WITH"
+#define STATEMENTS                                                                                           \
+    "ALTER CREATE DEFINE DESCRIBE DROP EXPLAIN INSERT PAUSE PRINT RESUME SELECT SET SHOW TERMINATE UNSET "   \
+    "WITH"
 #define KEYWORDS                                                                                             \
-    "ALL AND AS ASC BETWEEN BIGINT BOOLEAN CASE CROSS DESC DISTINCT DOUBLE ELSE EMIT END EXCEPT EXISTS "     \
-    "FALSE FILTER FROM GLOB GRACE GROUP HAVING IN INNER INTEGER INTERSECT IS JOIN LEFT LIKE LIMIT NOT "      \
-    "NULL OFFSET ON OR ORDER OVER PARTITION REGEXP SELECT TEXT THEN TRUE UNION USING VALUES VARCHAR "        \
-    "WHEN WHERE WITH"
-#define FUNCTIONS                                                                                            \
-    "abs( ago( avg( cast( coalesce( count( dense_rank( first_value( format( group_concat( hex( ifnull( "     \
-    "iif( instr( iso( json_array( json_array_length( json_extract( json_group_array( json_object( "          \
-    "json_valid( lag( last_value( lead( length( lower( max( millis( min( now() nullif( rank() replace( "     \
-    "round( row_number() strftime( substr( sum( trim( tumble( typeof( upper("
-#define TABLE_FUNCTIONS "hop( json_each( latest("
+    "ADVANCE ALL AND ARRAY AS ASC BETWEEN BIGINT BOOLEAN BYTES CASE CAST( CROSS DECIMAL( DESC DISTINCT "     \
+    "DOUBLE ELSE EMIT END EXCEPT EXISTS FALSE FROM FULL GRACE GROUP HAVING IN INNER INTEGER INTERSECT IS "   \
+    "JOIN KAFKA_TOPIC KEY_FORMAT LEFT LIKE LIMIT NOT NULL ON OR ORDER OVER PARTITION PRIMARY RETENTION "     \
+    "RIGHT ROWOFFSET ROWPARTITION ROWTIME SELECT SIZE STRING STRUCT THEN TIMESTAMP TRUE UNION VALUE_FORMAT " \
+    "VALUES VARCHAR WHEN WHERE WINDOW WINDOWEND WINDOWSTART WITH WITHIN"
+#define TOPIC_FUNCTIONS "LATEST RECORDS"
 
 /* After these words only keywords can follow. */
 static const struct {
     const char *previous, *next;
 } phrases[] = {
-    {"SHOW", "STREAMS TABLES TOPICS"},
-    {"CREATE DROP", "STREAM TABLE"},
-    {"GROUP ORDER", "BY"},
+    {"SHOW LIST", "FUNCTIONS PROPERTIES QUERIES STREAMS TABLES TOPICS TYPES VARIABLES"},
+    {"CREATE DROP", "STREAM TABLE TYPE"},
+    {"ADVANCE GROUP ORDER PARTITION", "BY"},
     {"INSERT", "INTO"},
-    {"EMIT", "CHANGES"},
+    {"EMIT", "CHANGES FINAL"},
+    {"WINDOW", "HOPPING SESSION TUMBLING"},
     {"GRACE", "PERIOD"},
 };
 
@@ -60,43 +59,35 @@ bool sql_is_unfinished(struct slice text)
 
 /* ---- the place of the cursor ---- */
 
-static bool is_in_latest(const struct scanner *s)
+static bool is_in_topic_function(const struct scanner *s)
 {
-    return sql_token_is(s->last[0], "(") && sql_token_is(s->last[1], "latest");
+    return sql_token_is(s->last[0], "(") && sql_token_is(s->last[1], TOPIC_FUNCTIONS);
 }
 
 static bool expects_table(const struct scanner *s)
 {
-    return sql_token_is(s->last[0], "FROM JOIN DESCRIBE INTO") || sql_token_is(s->last[1], "DROP") ||
-           (s->in_from && sql_token_is(s->last[0], ",")) || is_in_latest(s);
+    return sql_token_is(s->last[0], "FROM JOIN DESCRIBE INTO PRINT") || sql_token_is(s->last[1], "DROP") ||
+           (s->in_from && sql_token_is(s->last[0], ",")) || is_in_topic_function(s);
 }
 
-/* A topic such as shop.new-orders counts as one word. */
 static struct sql_token take_token(const struct scanner *s, struct slice *rest)
 {
-    struct sql_token t = sql_token_next(rest);
-
-    while (t.kind == SQL_TOKEN_WORD && expects_table(s) && rest->len > 0 &&
-           (isalnum(*rest->p) || memchr("._-", *rest->p, 3))) {
-        t.text.len++;
-        *rest = slice_of(rest->p + 1, rest->len - 1);
-    }
-    return t;
+    return expects_table(s) ? sql_token_next_topic(rest) : sql_token_next(rest);
 }
 
 static void note_token(struct scanner *s, struct sql_token t, struct slice rest)
 {
     if (expects_table(s) && (sql_token_is_name(t) || t.kind == SQL_TOKEN_STRING) &&
-        !sql_token_is(t, "hop json_each latest")) {
+        !sql_token_is(t, TOPIC_FUNCTIONS)) {
         struct named_table *table = vector_add(s->arena, &s->tables);
+        struct sql_token alias = sql_token_next(&rest);
 
-        sql_accept(&rest, ")");
-        sql_accept(&rest, "AS");
-        struct sql_token alias = sql_token_peek(rest);
+        while (sql_token_is(alias, ") AS"))
+            alias = sql_token_next(&rest);
         table->name = sql_token_value(s->arena, t);
         table->alias = sql_token_is_name(alias) ? sql_token_value(s->arena, alias) : table->name;
     }
-    if (sql_token_is(t, "FROM SELECT ON USING hop json_each " SQL_CLAUSE_KEYWORDS))
+    if (sql_token_is(t, "FROM SELECT ON WINDOW WHERE GROUP PARTITION HAVING ORDER"))
         s->in_from = sql_token_is(t, "FROM");
     s->last[1] = s->last[0];
     s->last[0] = t;
@@ -139,25 +130,16 @@ static void offer_keywords(struct search *s, const char *keywords)
     }
 }
 
-static bool needs_quotes(const char *name)
-{
-    struct sql_token t = sql_token_peek(SLICE(name));
-
-    if (t.kind != SQL_TOKEN_WORD || !slice_is(t.text, name))
-        return true;
-    return sqlite3_keyword_check(name, (int)t.text.len) && !sql_token_is(t, "partition offset key");
-}
-
-static void offer_names(struct search *s, struct sql_words names, bool in_latest)
+static void offer_names(struct search *s, struct sql_words names, bool in_topic_function)
 {
     for (int i = 0; i < names.n; i++) {
         const char *name = names.v[i];
 
         if (!has_prefix(s, name) || utf8_printable_len(SLICE(name)) < strlen(name))
             continue;
-        if (in_latest)
+        if (in_topic_function)
             name = arena_printf(s->arena, "'%s')", name);
-        else if (s->quote || needs_quotes(name))
+        else if (s->quote || !sql_is_plain_name(name))
             name = sql_quote_name(s->arena, name);
         *vector_add(s->arena, &s->words) = name;
     }
@@ -178,8 +160,11 @@ static void offer_operands(struct sql_completer *c, struct search *search, struc
         if (!qualifier || strcasecmp(qualifier, table->alias) == 0 || strcasecmp(qualifier, table->name) == 0)
             offer_names(search, c->list_names(c, table->name), false);
     }
-    if (!qualifier && search->prefix.len > 0)
-        offer_keywords(search, KEYWORDS " " FUNCTIONS);
+    if (qualifier || search->prefix.len == 0)
+        return;
+    offer_keywords(search, KEYWORDS);
+    for (int i = 0; i < c->functions.n; i++)
+        offer_keywords(search, arena_printf(c->arena, "%s(", c->functions.v[i]));
 }
 
 static const char *required_keywords(const struct scanner *s)
@@ -205,10 +190,10 @@ struct sql_words sql_complete(struct sql_completer *c, struct slice text, size_t
     if (keywords) {
         offer_keywords(&search, keywords);
     } else if (expects_table(&scanner)) {
-        offer_names(&search, c->list_names(c, NULL), is_in_latest(&scanner));
+        offer_names(&search, c->list_names(c, NULL), is_in_topic_function(&scanner));
         if (search.words.n == 0 && search.prefix.len > 0)
-            offer_keywords(&search, TABLE_FUNCTIONS);
-    } else if (!search.quote || search.quote == '"') {
+            offer_keywords(&search, "LATEST( RECORDS(");
+    } else if (!search.quote || search.quote == '"' || search.quote == '`') {
         offer_operands(c, &search, &scanner, slice_of(text.p + cursor, text.len - cursor));
     }
     return search.words;

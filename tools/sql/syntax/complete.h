@@ -10,6 +10,7 @@ struct sql_completer {
     struct arena *arena;
     /* Returns the columns of a table, or all tables if `table` is NULL. */
     struct sql_words (*list_names)(struct sql_completer *c, const char *table);
+    struct sql_words functions;
 };
 
 /* Returns the words that may replace the text between *start and the cursor, in quotes where they need them. A name with control

@@ -28,16 +28,16 @@ static const struct {
 } completions[] = {
     {"", "sel", "", " select"},
     {"SELECT 1; ", "SH", "", " SHOW"},
-    {"SHOW ", "T", "", " TABLES TOPICS"},
+    {"SHOW ", "T", "", " TABLES TOPICS TYPES"},
     {"SELECT ", "tum", "", " tumble("},
-    {"SELECT * FROM ", "", "", " orders \"shop.new-items\""},
-    {"SELECT * FROM ", "shop.new-", "", " \"shop.new-items\""},
-    {"DESCRIBE ", "\"o", "", " \"orders\""},
+    {"SELECT * FROM ", "", "", " orders `shop.new-items`"},
+    {"SELECT * FROM ", "shop.new-", "", " `shop.new-items`"},
+    {"DESCRIBE ", "\"o", "", " `orders`"},
     {"SELECT * FROM orders JOIN ", "la", "", " latest("},
     {"SELECT * FROM latest(", "'sh", "", " 'shop.new-items')"},
-    {"SELECT * FROM orders\nWHERE ", "", "", " key status \"order\""},
+    {"SELECT * FROM orders\nWHERE ", "", "", " key status `order`"},
     {"SELECT key, ", "sta", " FROM orders", " status"},
-    {"SELECT ", "\"a ", " FROM shop.new-items", " \"a \"\"b\"\"\""},
+    {"SELECT ", "\"a ", " FROM shop.new-items", " `a \"b\"`"},
     {"SELECT i.", "s", " FROM orders o, latest('shop.new-items') AS i", " stock"},
     {"SELECT orders.", "s", " FROM orders JOIN shop.new-items", " status"},
     {"SELECT 1 FROM orders; SELECT ", "sta", "; SELECT 1 FROM orders", ""},
@@ -48,7 +48,7 @@ TEST_EACH(sql_complete, offers_what_may_stand_at_the_cursor, completions)
 {
     struct heap *heap = heap_new(true);
     struct arena a;
-    struct sql_completer completer = {&a, list_names};
+    struct sql_completer completer = {&a, list_names, {.v = (const char *[]){"TUMBLE"}, .n = 1}};
     const char *all = "";
     size_t start;
 

@@ -75,7 +75,7 @@ programs = $(BUILD) V=$(1) $(addprefix build/$(1)/,weir weir-console $(2))
 test-build:
 	@$(call programs,$(V),unit unit_uv sim)
 integration-build:
-	@$(call programs,$(V),wire_gen schema_probe unit_uv)
+	@$(call programs,$(V),wire_gen schema_probe sql_probe unit_uv)
 asan-build:
 	@$(call programs,asan,wire_gen schema_probe unit unit_uv sim)
 deploy-build: packages deb
@@ -89,6 +89,8 @@ fuzz-build:
 
 $(B)/schema_probe: $(call obj,tests/schemas/probe.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
+$(B)/sql_probe: $(call obj,tests/sql/probe.c $(wildcard tests/unit/tools/sql/memory_*.c)) $(LIB)
+	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(SQL_LIBS) $(LIBS)
 $(B)/wire_gen: $(call obj,tests/interop/wire/wire_gen.c tests/wire/random.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 

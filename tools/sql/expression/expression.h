@@ -1,7 +1,7 @@
 /* Resolves the names of an expression, checks its types, and evaluates it. Every kind of query uses this, so they agree.
  *
  * Memory: an expression lies in its context's arena. Its values lie in the scratch arena, or point into the row.
- * Always: an error of evaluation has the expression's place, and no value. */
+ * Always: an error of evaluation has the expression's place, and no value. One evaluation takes limited time and memory. */
 #pragma once
 #include "tools/sql/functions/function.h"
 #include "tools/sql/syntax/tree.h"
@@ -30,6 +30,8 @@ struct sql_scope {
 /* For an SQL_NODE_COLUMN. The error suggests a similar name. */
 const struct sql_scope_column *sql_scope_find(const struct sql_scope *scope, const struct sql_node *column,
                                               struct sql_error *e);
+/* True for a column with `is_time`, also after MIN or MAX, or with milliseconds added or subtracted. */
+bool sql_node_is_time(const struct sql_scope *scope, const struct sql_node *node);
 /* True if the expressions are the same once their columns are resolved. */
 bool sql_nodes_equal(const struct sql_scope *scope, const struct sql_node *x, const struct sql_node *y);
 /* The first call of a function of this kind that has no OVER, outside subqueries. NULL: there is none, or `node` is NULL. */

@@ -1,0 +1,50 @@
+import static java.time.Duration.ofMillis;
+
+import java.util.Properties;
+import java.util.Scanner;
+import org.apache.kafka.common.serialization.Serdes;
+import org.apache.kafka.common.serialization.StringSerializer;
+import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.TopologyTestDriver;
+import org.apache.kafka.streams.kstream.*;
+
+/** Kafka Streams: reads lines "TOPIC KEY VALUE TIME", and prints each result of the queries of test_late_records.py after their name. */
+class LateRecords {
+    static void print(String name, KTable<Windowed<String>, Long> counts) {
+        counts.toStream().foreach((key, n) -> System.out.println(name + " " + key.key() + " " + key.window().start() + " " + n));
+    }
+
+    static void print(String name, KStream<String, String> pairs) {
+        pairs.foreach((key, pair) -> System.out.println(name + " " + key + " " + pair));
+    }
+
+    public static void main(String[] args) {
+        StreamsBuilder builder = new StreamsBuilder();
+        KStream<String, String> a = builder.stream("a"), b = builder.stream("b");
+        TimeWindows tumbling = TimeWindows.ofSizeAndGrace(ofMillis(100), ofMillis(50));
+        SessionWindows session = SessionWindows.ofInactivityGapAndGrace(ofMillis(40), ofMillis(50));
+        for (String emit : new String[] {"CHANGES", "FINAL"}) {
+            EmitStrategy strategy = emit.equals("FINAL") ? EmitStrategy.onWindowClose() : EmitStrategy.onWindowUpdate();
+            print("TUMBLING_" + emit, a.groupByKey().windowedBy(tumbling).emitStrategy(strategy).count());
+            print("HOPPING_" + emit, a.groupByKey().windowedBy(tumbling.advanceBy(ofMillis(30))).emitStrategy(strategy).count());
+            print("SESSION_" + emit, a.groupByKey().windowedBy(session).emitStrategy(strategy).count());
+        }
+        JoinWindows within = JoinWindows.ofTimeDifferenceAndGrace(ofMillis(40), ofMillis(50));
+        ValueJoiner<String, String, String> pair = (x, y) -> x + " " + y;
+        print("INNER_JOIN", a.join(b, pair, within));
+        print("LEFT_JOIN", a.leftJoin(b, pair, within));
+        print("FULL_JOIN", a.outerJoin(b, pair, within));
+
+        Properties settings = new Properties();
+        settings.put("state.dir", "state");
+        settings.put("statestore.cache.max.bytes", "0");
+        settings.put("__emit.interval.ms.kstreams.windowed.aggregation__", "0");
+        settings.put("__emit.interval.ms.kstreams.outer.join.spurious.results.fix__", "0");
+        settings.put("default.key.serde", Serdes.StringSerde.class.getName());
+        settings.put("default.value.serde", Serdes.StringSerde.class.getName());
+        try (TopologyTestDriver driver = new TopologyTestDriver(builder.build(), settings); Scanner in = new Scanner(System.in)) {
+            while (in.hasNext())
+                driver.createInputTopic(in.next(), new StringSerializer(), new StringSerializer()).pipeInput(in.next(), in.next(), in.nextLong());
+        }
+    }
+}

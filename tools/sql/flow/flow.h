@@ -1,4 +1,4 @@
-/* Runs a plan: rows go in, and changes of the result come out. It knows no cluster and no clock.
+/* Runs a plan: rows go in, and changes of the result come out. It knows no cluster.
  *
  * State:  the table `state(key BLOB PRIMARY KEY, value BLOB) WITHOUT ROWID`, behind a cache. Keys that begin with '#' are the caller's.
  * Always: after sql_flow_flush() that table has all state, so a new flow on it continues exactly. No row can stop a flow: it fails only
@@ -12,7 +12,7 @@
 
 struct sql_flow_output {
     bool (*change)(struct sql_flow_output *o, const struct sql_change *change, struct sql_error *e);
-    /* An expression has failed. As in ksqlDB, a column is then NULL, and a condition or key drops the row. */
+    /* An expression has failed. As in ksqlDB, a column is then NULL, and a condition or a term of GROUP BY drops the row. */
     void (*problem)(struct sql_flow_output *o, const struct sql_error *why);
     void (*late)(struct sql_flow_output *o); /* a row came after the grace period */
     bool wants_every_change; /* otherwise the changes of a group between two flushes may come as one */
@@ -31,3 +31,7 @@ struct sql_arrival {
 /* The caller resets the context's scratch arena between two calls. */
 bool sql_flow_push(struct sql_flow *f, const struct sql_arrival *arrival, struct sql_error *e);
 bool sql_flow_flush(struct sql_flow *f, struct sql_error *e);
+
+/* Says that a stream has this many partitions. Windows then also wait for those that haven't had a row yet. They wait until a partition
+ * has been idle by the context's `now_ms`, so flush now and then even if nothing arrives. */
+void sql_flow_expect_partitions(struct sql_flow *f, int32_t partitions);

@@ -18,8 +18,9 @@ enum {
     WORK_PER_STEP = 2000000,
     /* A repeated class can't be interrupted, so it doesn't begin if it may take more than this. */
     RUN_WORK_MAX = 200000000,
-    ITEM_WORK = 12,  /* an item of the expression: a character, a class, a parenthesis … */
-    BYTE_WORK = 3,   /* a byte of the name */
+    ITEM_WORK = 12, /* an item of the expression: a character, a class, a parenthesis … */
+    BYTE_WORK = 3,  /* a byte of the name */
+    SEARCHED_BYTES_PER_WORK = 256,
     BRANCH_WORK = 4, /* an alternative that is skipped */
 };
 
@@ -253,6 +254,11 @@ void regex_drop(struct regex *r)
     heap_free(r->heap, r);
 }
 
+unsigned regex_group_count(const struct regex *r)
+{
+    return r->groups;
+}
+
 bool regex_is_valid(struct heap *heap, struct slice text, enum regex_syntax syntax)
 {
     struct regex *r;
@@ -330,25 +336,47 @@ void regex_matcher_drop(struct regex_matcher *m)
     heap_free(m->heap, m);
 }
 
+static bool match_from(struct regex_matcher *m, size_t from, uint32_t options)
+{
+    int got;
+
+    if (!m->data)
+        m->data = pcre2_match_data_create(GROUPS_KEPT, m->memory);
+    m->position = from;
+    got = pcre2_match(m->regex->code, m->name.p, m->name.len, from, options, m->data, m->limits);
+    if (got == PCRE2_ERROR_MATCHLIMIT || got == PCRE2_ERROR_DEPTHLIMIT || got == PCRE2_ERROR_HEAPLIMIT)
+        m->work_left = -1;
+    return got >= 0 && !regex_gave_up(m);
+}
+
 static bool match_within_work_limit(struct regex_matcher *m, const struct regex *r, struct slice name,
                                     size_t from, uint32_t options)
 {
     int64_t granted = m->work_left < WORK_MAX - WORK_PER_NAME ? m->work_left + WORK_PER_NAME : WORK_MAX;
-    int got;
+    bool found;
 
     if (regex_gave_up(m))
         return false;
-    if (!m->data)
-        m->data = pcre2_match_data_create(GROUPS_KEPT, m->memory);
     m->work_left = granted - r->item_work - (int64_t)name.len * BYTE_WORK; /* PCRE2 first checks the UTF-8 */
     m->regex = r;
     m->name = name.p ? name : SLICE("");
-    m->position = from;
-    got = pcre2_match(r->code, m->name.p, m->name.len, from, options, m->data, m->limits);
-    if (got == PCRE2_ERROR_MATCHLIMIT || got == PCRE2_ERROR_DEPTHLIMIT || got == PCRE2_ERROR_HEAPLIMIT)
-        m->work_left = -1;
+    found = match_from(m, from, options);
     m->work_done += granted - m->work_left;
-    return got >= 0 && !regex_gave_up(m);
+    return found;
+}
+
+void regex_scan_begin(struct regex_matcher *m, const struct regex *r, struct slice text)
+{
+    m->work_left = RUN_WORK_MAX;
+    m->regex = r;
+    m->name = text.p ? text : SLICE("");
+}
+
+bool regex_scan(struct regex_matcher *m, size_t from)
+{
+    /* PCRE2 may search the rest of the text for a first letter in its other case, without calling back. */
+    m->work_left -= (int64_t)(m->name.len - from) / SEARCHED_BYTES_PER_WORK;
+    return match_from(m, from, PCRE2_NO_UTF_CHECK);
 }
 
 bool regex_matches(struct regex_matcher *m, const struct regex *r, struct slice name)
@@ -370,6 +398,11 @@ struct slice regex_group(const struct regex_matcher *m, unsigned group)
     if (at[2 * group] == PCRE2_UNSET)
         return SLICE("");
     return slice_of(m->name.p + at[2 * group], at[2 * group + 1] - at[2 * group]);
+}
+
+bool regex_group_has_matched(const struct regex_matcher *m, unsigned group)
+{
+    return regex_group(m, group).p && pcre2_get_ovector_pointer(m->data)[2 * group] != PCRE2_UNSET;
 }
 
 bool regex_gave_up(const struct regex_matcher *m)

@@ -23,6 +23,7 @@ struct regex;
  * more than 8,192 bytes, 250 groups, 50 nested groups, or 1,000 repetitions. */
 enum err regex_new(struct heap *heap, struct slice text, enum regex_syntax syntax, struct regex **out);
 void regex_drop(struct regex *r); /* NULL is fine */
+unsigned regex_group_count(const struct regex *r);
 bool regex_is_valid(struct heap *heap, struct slice text, enum regex_syntax syntax);
 
 struct regex_matcher;
@@ -35,6 +36,11 @@ bool regex_find(struct regex_matcher *m, const struct regex *r, struct slice nam
 /* After a match: the part of the name that the group 0 to 9 has matched; 0 is the whole match. It is empty if the group had no part
  * in the match, and null if the expression has no such group. */
 struct slice regex_group(const struct regex_matcher *m, unsigned group);
+bool regex_group_has_matched(const struct regex_matcher *m, unsigned group);
+/* For tools that look for all matches in a long text, which must be valid UTF-8. Each scan may take a few tenths of a second in all,
+ * whatever the matcher has done before. `from` must be the start of a character. */
+void regex_scan_begin(struct regex_matcher *m, const struct regex *r, struct slice text);
+bool regex_scan(struct regex_matcher *m, size_t from);
 /* True if matching took too much work. Every match fails from then on, so the caller must not use the result. */
 bool regex_gave_up(const struct regex_matcher *m);
 /* True if a few milliseconds of work were done since it last returned true. The caller should then let its loop do other work.

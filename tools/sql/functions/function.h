@@ -33,7 +33,6 @@ struct sql_function {
     const char *name;
     enum sql_function_kind kind;
     const char *category, *usage, *description;
-    bool is_volatile; /* the same arguments may give another result; a bound call knows better */
     bool
         takes_unit; /* its first argument is a word such as DAYS, which it gets as a BIGINT of milliseconds */
 };

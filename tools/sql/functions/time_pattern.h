@@ -10,9 +10,10 @@ const struct sql_time_pattern *sql_time_pattern_compile(struct arena *a, struct 
                                                         struct sql_error *e);
 
 /* `kind` is SQL_TIMESTAMP, or else SQL_DATE or SQL_TIME, which refuse each other's fields. */
-bool sql_time_format(const struct sql_time_pattern *pattern, enum sql_kind kind, int64_t ms,
-                     const struct sql_time_zone *zone, struct bytes *out, struct sql_error *e);
-/* Missing fields are those of 1970-01-01 00:00. A zone in the text counts instead of `zone`, and is looked up in `zones`. */
-bool sql_time_parse(const struct sql_time_pattern *pattern, enum sql_kind kind, struct slice text,
-                    struct sql_time_zones *zones, const struct sql_time_zone *zone, int64_t *ms,
-                    struct sql_error *e);
+bool sql_time_pattern_format(const struct sql_time_pattern *pattern, enum sql_kind kind, int64_t ms,
+                             const struct sql_time_zone *zone, struct bytes *out, struct sql_error *e);
+/* Missing fields are those of 1970-01-01 00:00. A zone in the text counts instead of `zone`, and is looked up in `zones`.
+ * A DATE is read as by the older SimpleDateFormat: numbers may be shorter, more text may follow, and yy means 1950 to 2049. */
+bool sql_time_pattern_parse(const struct sql_time_pattern *pattern, enum sql_kind kind, struct slice text,
+                            struct sql_time_zones *zones, const struct sql_time_zone *zone, int64_t *ms,
+                            struct sql_error *e);

@@ -26,3 +26,9 @@ int sql_time_zone_local_offset(const struct sql_time_zone *zone, int64_t local_s
 
 /* Takes an offset such as +2, -08, +0530 or +05:30:15 from `rest`. */
 bool sql_time_offset_take(struct slice *rest, int *seconds);
+
+/* 0 is Sunday. */
+static inline int sql_weekday(int64_t days)
+{
+    return (int)((days % 7 + 11) % 7);
+}

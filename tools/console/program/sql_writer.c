@@ -124,6 +124,11 @@ static bool begin_transaction(struct sql_writer *w, struct sql_error *e)
 
 /* ---- the writer ---- */
 
+int32_t sql_partition_of_key(struct slice key, int32_t partitions)
+{
+    return rd_kafka_msg_partitioner_murmur2(NULL, key.p, key.len, partitions, NULL, NULL);
+}
+
 static void on_delivery(rd_kafka_t *producer, const rd_kafka_message_t *m, void *opaque)
 {
     struct sql_writer *w = opaque;
@@ -221,8 +226,8 @@ bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_r
     if (!begin_transaction(w, e))
         return false;
     look_up_topic(w, topic);
-    if (++w->n_sent % POLL_RECORDS == 0)
-        rd_kafka_poll(w->producer, 0); /* frees those that are acknowledged */
+    if (++w->n_sent % POLL_RECORDS == 0 || !w->transactional_id)
+        rd_kafka_poll(w->producer, 0); /* frees acknowledged records, and notices errors */
     while ((err = produce(w, topic, record)) == RD_KAFKA_RESP_ERR__QUEUE_FULL && should_wait(w, began_us))
         rd_kafka_poll(w->producer, SLICE_MS);
     if (err) {

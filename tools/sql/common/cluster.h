@@ -41,6 +41,9 @@ bool sql_cluster_count_partitions(struct sql_cluster *c, const char *topic, int3
 /* Succeeds if the topic exists already. replicas -1: the cluster's default. */
 bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,
                               const struct properties *settings, struct sql_error *e);
+/* Creates a topic with one partition, and as many replicas as the topic `like`. NULL: as any topic has, up to three. */
+bool sql_cluster_create_own_topic(struct sql_cluster *c, struct arena *a, const char *name, const char *like,
+                                  const struct properties *settings, struct sql_error *e);
 
 bool sql_cluster_delete_topic(struct sql_cluster *c, const char *topic,
                               struct sql_error *e); /* it may be gone already */
@@ -51,6 +54,14 @@ enum { SQL_LAST_STABLE = -1, SQL_LOG_START = -2 };
 /* Finds one of these two offsets, or the first with a timestamp of `time_ms` or later (-1: there is none), in each partition. */
 bool sql_cluster_find_offsets(struct sql_cluster *c, const char *topic, int32_t partitions, int64_t time_ms,
                               int64_t *offsets, struct sql_error *e);
+/* The same, for all partitions. A topic that doesn't exist has none. */
+struct sql_offsets {
+    int64_t *v;
+    int32_t n;
+    int64_t sum;
+};
+bool sql_cluster_list_offsets(struct sql_cluster *c, struct arena *a, const char *topic, int64_t time_ms,
+                              struct sql_offsets *out, struct sql_error *e);
 
 /* ---- reading ---- */
 
@@ -105,6 +116,8 @@ struct sql_offset {
     int32_t partition;
     int64_t offset;
 };
+
+int32_t sql_partition_of_key(struct slice key, int32_t partitions); /* as Java's producer chooses it */
 
 /* With a transactional id, the writer fences all earlier writers of that id, and writes in transactions. NULL: no transactions.
  * After an error it can only be closed. Being fenced is a retriable error, because a transaction's timeout looks the same. */

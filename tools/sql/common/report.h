@@ -1,6 +1,7 @@
 /* What the process that runs a persistent query tells all others about it, in the compacted topic _weir-sql-<service id>-status.
  * `weir status` reads it too, so this module needs no cluster.h. Reports only inform people: no query depends on them. */
 #pragma once
+#include "base/map.h"
 #include "base/vector.h"
 
 #define SQL_INTERNAL_PREFIX "_weir-sql-"
@@ -48,6 +49,10 @@ enum { SQL_REPORT_INTERVAL_MS = 5000, SQL_REPORT_STALE_MS = 45000 };
 
 const char *sql_report_topic(struct arena *a, const char *service_id);
 void sql_report_save(struct bytes *out, const struct sql_report *report);
-/* False: the record is no report. A running query whose report is stale at `now_ms` comes out as waiting. */
-bool sql_report_load(struct arena *a, struct slice key, struct slice value, int64_t now_ms,
-                     struct sql_report *out);
+
+/* To read the topic, add all its records to an empty map. Finishing drops the map, and leaves out what is no report. A running query whose
+ * report is stale at `now_ms` comes out as waiting. */
+void sql_reports_add(struct map *latest, struct slice key, struct slice value);
+struct sql_reports sql_reports_finish(struct map *latest, struct arena *a, int64_t now_ms);
+/* Never NULL: a query without a report is waiting, and its lag is unknown. */
+const struct sql_report *sql_status_find(const struct sql_reports *reports, const char *state_topic);

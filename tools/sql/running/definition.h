@@ -7,11 +7,12 @@ struct sql_start {
     struct sql_offset at;
 };
 struct sql_definition {
-    const char *id;          /* such as CTAS_TOTALS_3 */
-    const char *state_topic; /* also its transactional id; CREATE OR REPLACE keeps both names */
-    const char *text;        /* CREATE … AS SELECT or INSERT INTO … SELECT, without variables */
-    const char *creator;     /* a principal; NULL: the cluster has no logins */
-    struct sql_fields types; /* of CREATE TYPE */
+    const char *id;           /* such as CTAS_TOTALS_3 */
+    const char *state_topic;  /* also its transactional id; CREATE OR REPLACE keeps both names */
+    const char *text;         /* CREATE … AS SELECT or INSERT INTO … SELECT, without variables */
+    const char *creator;      /* a principal; NULL: the cluster has no logins */
+    const char *creator_host; /* its address, because ACLs may name hosts */
+    struct sql_fields types;  /* of CREATE TYPE */
     VECTOR(const struct sql_source *) inputs; /* in the order of FROM */
     const struct sql_source *sink;
     struct properties settings; /* those of SET that concern it */
@@ -26,6 +27,8 @@ const struct sql_plan *sql_definition_plan(const struct sql_definition *d, struc
 /* Fails with the reason unless `later` can continue the state and the results of `earlier`: for CREATE OR REPLACE, or an edited file. */
 bool sql_definition_may_replace(struct heap *heap, const struct sql_definition *earlier,
                                 const struct sql_definition *later, struct sql_error *e);
+bool sql_definition_feeds(const struct sql_definition *writer, const struct sql_definition *reader);
+bool sql_starts_at_end(const struct properties *settings);
 /* Fills `starts` from its inputs, if its settings have 'auto.offset.reset' = 'latest'. */
 bool sql_definition_find_starts(struct sql_cluster *c, struct arena *a, struct sql_definition *d,
                                 struct sql_error *e);

@@ -3,6 +3,7 @@
  * Loop:   the thread of the cluster's handle.
  * Always: a persistent query commits its results, state, positions and lines of the processing log in one transaction (store.h). */
 #pragma once
+#include "tools/sql/common/report.h"
 #include "tools/sql/running/definition.h"
 #include "tools/sql/types/output.h"
 
@@ -25,7 +26,7 @@ struct sql_task *sql_task_open(const struct sql_runner *r, const struct sql_defi
                                struct sql_error *e);
 enum sql_step {
     SQL_STEP_BUSY,
-    SQL_STEP_IDLE,   /* all that has arrived is committed: call sql_cluster_wait() */
+    SQL_STEP_IDLE,   /* all that has arrived is committed: sleep a little */
     SQL_STEP_FAILED, /* close it; after a retriable error it may be opened again */
 };
 enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e);

@@ -58,16 +58,16 @@ static bool fail_old_state(const struct sql_store *s, struct sql_error *e)
 
 /* ---- the topic ---- */
 
-bool sql_store_create_topic(struct sql_cluster *cluster, const char *topic, int32_t replicas,
-                            struct sql_error *e)
+bool sql_store_create_topic(struct sql_cluster *cluster, struct arena *a, const char *topic,
+                            const char *results_topic, struct sql_error *e)
 {
     /* The newest segment is never compacted, so its size adds to the time of a restore. */
     struct property settings[] = {{.name = "cleanup.policy", .value = "compact"},
                                   {.name = "segment.bytes", .value = "52428800"},
                                   {.name = "max.message.bytes", .value = "33554432"}};
 
-    return sql_cluster_create_topic(cluster, &(struct sql_topic){topic, 1, replicas},
-                                    &(struct properties){.v = settings, .n = 3}, e);
+    return sql_cluster_create_own_topic(cluster, a, topic, results_topic,
+                                        &(struct properties){.v = settings, .n = 3}, e);
 }
 
 bool sql_store_peek(struct sql_store *s, struct arena *a, const char *key, const char **value,
@@ -314,6 +314,7 @@ static enum sql_read read_record(struct sql_store *s, struct sql_reader *reader,
 
     if (read == SQL_READ_RECORD && !s->is_assigned && slice_is(record->key, OWNER_KEY) &&
         record->offset > s->first_owner_offset && slice_cmp(record->value, SLICE(s->owner.text)) > 0) {
+        s->has_successor = true;
         sql_fail(e, "another process has taken this query over, so this process is fenced and stops");
         return SQL_READ_FAILED;
     }

@@ -24,7 +24,6 @@ struct sql_owner sql_owner_new(struct sql_cluster *cluster);
 
 struct sql_store {
     /* The caller sets these fields, and zeroes the others. */
-    struct heap *heap;
     struct sql_cluster *cluster;
     struct sql_output *output; /* for notices */
     const char *topic;         /* also the transactional id */
@@ -38,16 +37,17 @@ struct sql_store {
     sqlite3 *db;
     struct sql_writer *writer;
 
+    bool was_owner, has_successor; /* these outlast a close */
+
     /* ---- store.c's own ---- */
     uint64_t checksum;
     bool has_changes;
-    bool was_owner;
     int64_t first_owner_offset; /* of this process's first owner record */
     int64_t unseen_offset;      /* another owner record can only be here or later */
 };
 
-bool sql_store_create_topic(struct sql_cluster *cluster, const char *topic, int32_t replicas,
-                            struct sql_error *e);
+bool sql_store_create_topic(struct sql_cluster *cluster, struct arena *a, const char *topic,
+                            const char *results_topic, struct sql_error *e);
 bool sql_store_open(struct sql_store *s, struct sql_error *e);
 void sql_store_close(struct sql_store *s); /* discards what isn't committed; a closed store is fine */
 

@@ -21,5 +21,3 @@ bool sql_status_list_servers(struct sql_cluster *c, struct arena *a, const char 
 /* Reads the latest report of each query, also of headless ones. The lag of a query that doesn't run is measured now. */
 bool sql_status_read(struct sql_cluster *c, struct arena *a, const char *service_id, struct sql_reports *out,
                      struct sql_error *e);
-/* Never NULL: a query without a report is waiting, and its lag is unknown. */
-const struct sql_report *sql_status_find(const struct sql_reports *reports, const char *state_topic);

@@ -453,6 +453,11 @@ void sql_cluster_wait(struct sql_cluster *handle, int wait_ms)
 
 /* ---- writing ---- */
 
+int32_t sql_partition_of_key(struct slice key, int32_t partitions)
+{
+    return map_hash(0, key) % partitions;
+}
+
 static struct memory_record *append(struct sql_cluster *c, struct memory_topic *t, struct sql_record r)
 {
     struct sql_header *headers = arena_alloc(&c->arena, r.n_headers * sizeof(*headers));
@@ -466,7 +471,8 @@ static struct memory_record *append(struct sql_cluster *c, struct memory_topic *
     if (r.timestamp == -1)
         r.timestamp = c->now_ms;
     if (r.partition == -1)
-        r.partition = (r.key.p ? map_hash(0, r.key) : test_random_next(&c->random)) % t->partitions.n;
+        r.partition = r.key.p ? sql_partition_of_key(r.key, t->partitions.n)
+                              : (int32_t)(test_random_next(&c->random) % t->partitions.n);
     ASSERT(r.partition >= 0 && r.partition < t->partitions.n);
 
     struct memory_partition *p = &t->partitions.v[r.partition];

@@ -71,7 +71,7 @@ const struct flag flags_consume[] = {
 };
 
 const struct flag flags_sql[] = {
-    {"file", 'f', FLAG_TEXT, "FILE", NULL, NULL, "run the statements of this file, before those of the argument"},
+    {"file", 'f', FLAG_TEXT, "FILE", NULL, NULL, "run this file before the argument, with private declarations; this process runs the persistent queries"},
     {"interactive", 'i', FLAG_BOOL, NULL, NULL, NULL, "open the prompt after the file and the argument have run"},
     {"csv", 0, FLAG_BOOL, NULL, NULL, NULL, "print comma-separated values"},
     {"vertical", 0, FLAG_BOOL, NULL, NULL, NULL, "print each value whole, on a line of its own"},
@@ -79,7 +79,8 @@ const struct flag flags_sql[] = {
     {"read-only", 0, FLAG_BOOL, NULL, NULL, NULL, "refuse statements that change the cluster"},
     {"state-dir", 0, FLAG_TEXT, "DIR", NULL, NULL, "where persistent queries cache their state; by default ~/.local/state/weir/sql"},
     {"command-property", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting of the client"},
-    {"raw", 0, FLAG_BOOL, NULL, NULL, NULL, "don't decode records with a schema, Connect's envelopes and Java's integer keys"},
+    {"service-id", 0, FLAG_TEXT, "ID", "default_", NULL, "names the catalog of streams, tables and queries that prompts and servers share"},
+    {"define", 'd', FLAG_LIST, "NAME=VALUE", NULL, NULL, "a variable, which statements use as ${NAME}"},
     FLAG_REGISTRY,
     FLAGS_CLIENT,
     {0},

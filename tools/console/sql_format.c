@@ -1,7 +1,6 @@
 #include "tools/console/sql_format.h"
 #include "base/utf8.h"
 #include "tools/console/sql_table.h"
-#include "tools/sql/common/value_text.h"
 #include <sys/param.h>
 
 #define DELETED_COLUMN "_deleted"
@@ -19,7 +18,7 @@ struct sql_formatter {
     struct sql_table *table;
     struct arena arena;
     const char **json_names;
-    struct bytes line;
+    struct bytes line, field;
 };
 
 /* ---- results ---- */
@@ -52,6 +51,7 @@ struct sql_formatter *sql_formatter_new(struct bytes *out, const struct sql_resu
         .out = out, .result = *result, .format = format, .is_for_screen = screen_width > 0};
     arena_init(&f->arena, out->heap, SIZE_MAX);
     bytes_init(&f->line, out->heap);
+    bytes_init(&f->field, out->heap);
     if (format == SQL_FORMAT_JSON)
         choose_json_names(f);
     else if (format != SQL_FORMAT_CSV)
@@ -75,25 +75,43 @@ static void print_json_row(struct sql_formatter *f, const struct sql_row *row)
 
     json_open(&j, NULL, '{');
     for (int i = 0; i < f->result.n_columns; i++)
-        sql_value_print_json(&j, f->json_names[i], &row->values[i]);
+        sql_value_print_json(&j, f->json_names[i], &row->values[i], f->result.columns[i].type);
     if (row->is_deleted)
         json_bool(&j, DELETED_COLUMN, true);
     json_close(&j, '}');
     end_line(f);
 }
 
-static void add_csv_field(struct sql_formatter *f, int column, struct sql_value value)
+/* An empty string has quotes, and NULL has none. */
+static void add_csv_field(struct sql_formatter *f, int column, struct sql_value value,
+                          const struct sql_type *type)
 {
+    f->field.len = 0;
+    sql_print_cell(&f->field, &value, type);
+    bool has_quotes = f->field.len == 0 && value.kind != SQL_NULL;
+    for (size_t i = 0; i < f->field.len && !has_quotes; i++)
+        has_quotes = memchr(",\"\r\n", f->field.p[i], 4);
     if (column > 0)
         bytes_add(&f->line, ",", 1);
-    sql_value_print_field(&f->line, &value, ',');
+    if (!has_quotes) {
+        bytes_add(&f->line, f->field.p, f->field.len);
+        return;
+    }
+    bytes_add(&f->line, "\"", 1);
+    for (size_t i = 0; i < f->field.len; i++) {
+        bytes_add(&f->line, f->field.p + i, 1);
+        if (f->field.p[i] == '"')
+            bytes_add(&f->line, "\"", 1);
+    }
+    bytes_add(&f->line, "\"", 1);
 }
 
-static void print_csv_headings(struct sql_formatter *f, bool has_groups)
+static void print_csv_headings(struct sql_formatter *f)
 {
     for (int i = 0; i < f->result.n_columns; i++)
-        add_csv_field(f, i, (struct sql_value){.type = SQL_TEXT, .bytes = SLICE(f->result.columns[i].name)});
-    if (has_groups)
+        add_csv_field(f, i, SQL_BYTES_VALUE(SQL_STRING, SLICE(f->result.columns[i].name)),
+                      sql_type_of(SQL_STRING));
+    if (f->result.is_table)
         bytes_printf(&f->line, "," DELETED_COLUMN);
     end_line(f);
     f->has_headings = true;
@@ -102,10 +120,10 @@ static void print_csv_headings(struct sql_formatter *f, bool has_groups)
 static void print_csv_row(struct sql_formatter *f, const struct sql_row *row)
 {
     if (!f->has_headings)
-        print_csv_headings(f, row->group.p != NULL);
+        print_csv_headings(f);
     for (int i = 0; i < f->result.n_columns; i++)
-        add_csv_field(f, i, row->values[i]);
-    if (row->group.p)
+        add_csv_field(f, i, row->values[i], f->result.columns[i].type);
+    if (f->result.is_table)
         bytes_printf(&f->line, ",%s", row->is_deleted ? "true" : "false");
     end_line(f);
 }
@@ -131,9 +149,10 @@ bool sql_formatter_end(struct sql_formatter *f)
     bool has_shortened = f->table && sql_table_end(f->table);
 
     if (f->format == SQL_FORMAT_CSV && !f->has_headings)
-        print_csv_headings(f, false);
+        print_csv_headings(f);
     arena_drop(&f->arena);
     bytes_drop(&f->line);
+    bytes_drop(&f->field);
     heap_free(f->out->heap, f);
     return has_shortened;
 }

@@ -1,11 +1,11 @@
 /* The text of the results and errors of `weir sql`.
  *
  * JSON:   one object in a line for each row. A repeated name gets its column's number, as in "key:2". A deleted row has "_deleted":true.
- * CSV:    RFC 4180 with headings, and LF between lines. A continuous aggregation has a last column _deleted.
+ * CSV:    RFC 4180 with headings, and LF between lines. A push query of a table has a last column _deleted.
  * Always: control characters are escaped, except in CSV that goes to a file. */
 #pragma once
 #include "tools/sql/common/error.h"
-#include "tools/sql/common/output.h"
+#include "tools/sql/types/output.h"
 
 enum sql_format { SQL_FORMAT_TABLE, SQL_FORMAT_VERTICAL, SQL_FORMAT_JSON, SQL_FORMAT_CSV, SQL_FORMAT_COUNT };
 extern const char *const sql_format_names[SQL_FORMAT_COUNT];

@@ -2,7 +2,6 @@
 #include "base/utf8.h"
 #include "base/vector.h"
 #include "tools/metadata/point.h"
-#include "tools/sql/common/value_text.h"
 #include <limits.h>
 #include <sys/param.h>
 #include <wchar.h>
@@ -57,6 +56,14 @@ int text_screen_width(struct slice printable)
     return width;
 }
 
+void sql_print_cell(struct bytes *out, const struct sql_value *value, const struct sql_type *type)
+{
+    if (value->kind >= SQL_ARRAY)
+        sql_value_print_json(&(struct json){.out = out}, NULL, value, type);
+    else if (value->kind != SQL_NULL)
+        sql_value_print(out, value, type);
+}
+
 /* ---- collecting a batch ---- */
 
 static struct slice cell_text(const struct sql_table *t, const struct cell *cell)
@@ -78,20 +85,21 @@ static void add_cell(struct sql_table *t, struct table_column *column, struct sl
 }
 
 static void add_value(struct sql_table *t, struct table_column *column, const struct sql_value *value,
-                      bool is_time)
+                      const struct sql_result_column *about)
 {
-    bool is_number = value->type == SQL_INTEGER || value->type == SQL_REAL;
+    bool is_number = sql_kind_is_number(value->kind);
+    bool is_time = value->kind == SQL_DATE || value->kind == SQL_TIME || value->kind == SQL_TIMESTAMP;
     char date[META_TIME_LEN + 1];
 
-    if (value->type == SQL_NULL) {
+    if (value->kind == SQL_NULL) {
         add_cell(t, column, SLICE("NULL"), false);
-    } else if (is_time && value->type == SQL_INTEGER &&
+    } else if (about->is_time && value->kind == SQL_BIGINT &&
                strlen(meta_format_time(value->integer, date)) == META_TIME_LEN) {
         add_cell(t, column, SLICE(date), false);
     } else {
         t->unescaped.len = 0;
-        sql_value_print(&t->unescaped, value);
-        add_cell(t, column, bytes_slice(&t->unescaped), !is_number);
+        sql_print_cell(&t->unescaped, value, about->type);
+        add_cell(t, column, bytes_slice(&t->unescaped), !is_number && !is_time);
         column->has_numbers |= is_number;
         column->has_text |= !is_number;
     }
@@ -122,7 +130,7 @@ struct sql_table *sql_table_new(struct bytes *out, const struct sql_result *resu
 void sql_table_add(struct sql_table *t, const struct sql_row *row)
 {
     for (int i = 0; i < t->result.n_columns; i++)
-        add_value(t, &t->columns[i], &row->values[i], t->result.columns[i].is_time);
+        add_value(t, &t->columns[i], &row->values[i], &t->result.columns[i]);
     t->is_deleted[t->rows++] = row->is_deleted;
     t->has_deleted |= row->is_deleted;
     if (t->rows == BATCH_ROWS || t->text.len + (size_t)t->cells.n * sizeof(struct cell) >= BATCH_BYTES)

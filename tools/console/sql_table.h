@@ -7,7 +7,7 @@
  *
  * Memory: copies one batch. The widths of characters are those of the locale, which must be one of UTF-8. */
 #pragma once
-#include "tools/sql/common/output.h"
+#include "tools/sql/types/output.h"
 
 struct sql_table;
 /* screen_width 0: the table goes to a file. `vertical`: each value gets a line of its own, and none is shortened. */
@@ -18,4 +18,6 @@ void sql_table_flush(struct sql_table *t);
 /* Prints the rest and frees the table; true if any text was shortened. */
 bool sql_table_end(struct sql_table *t);
 
+/* Appends a value as CAST(… AS STRING) gives it, but an ARRAY, MAP or STRUCT as JSON, and NULL as nothing. */
+void sql_print_cell(struct bytes *out, const struct sql_value *value, const struct sql_type *type);
 int text_screen_width(struct slice printable); /* a Chinese character takes two columns, an accent none */

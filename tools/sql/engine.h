@@ -11,7 +11,7 @@ struct sql_engine *sql_engine_new(struct heap *heap, struct sql_cluster *cluster
 void sql_engine_drop(struct sql_engine *engine);
 
 /* Runs the statements of `text` in order, and stops at the first error. A headless engine then runs its persistent queries, until they are
- * interrupted or one fails. e->place points into `text`, or is null. */
+ * interrupted or one fails; a server's leaves them in the catalog's image, as private ones. e->place points into `text`, or is null. */
 bool sql_engine_run(struct sql_engine *engine, struct slice text, struct sql_output *output,
                     struct sql_error *e);
 /* True if the last run was interrupted while it had a push query or a persistent one, and no INSERT or one-time result was left undone. */

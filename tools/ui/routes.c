@@ -184,7 +184,7 @@ static const struct http_route routes[] = {
     COMMAND("/api/reset", "consumer-groups --json --reset-offsets --execute --from-file=/proc/self/fd/0", WRITES,
      {{"group", .is_required = true}}),
     COMMAND("/api/sql", "sql --events", TAKES_READ_ONLY_FLAG,
-     {{"raw", .kind = NO_VALUE}}, .uses_registry = true),
+     {{"service-id", .kind = TEXT}}, .uses_registry = true),
     COMMAND("/api/subjects", "schemas list --json", READS,
      {{"subject", .kind = TEXT}}, .uses_registry = true),
     COMMAND("/api/schema", "schemas show --json", READS,

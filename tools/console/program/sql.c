@@ -1,8 +1,18 @@
 /* `weir sql`: its flags, and where its statements come from. */
 #include "tools/console/program/sql_cluster.h"
 #include "tools/console/program/sql_shell.h"
+#include "tools/sql/service/service.h"
+#include "tools/sql/service/status.h"
 #include <stdlib.h>
 #include <unistd.h>
+
+struct command {
+    struct sql_shell shell;
+    struct sql_cluster *cluster;
+    struct sql_options options;
+    struct sql_service *service; /* runs the catalog's queries behind the prompt; NULL: none */
+    bool has_advised;
+};
 
 static bool choose_format(struct console *c, enum sql_format *format)
 {
@@ -34,8 +44,94 @@ static const char *state_path(struct arena *a, const char *name)
     return NULL;
 }
 
-static int run_statements(struct sql_shell *shell)
+/* ---- queries without a server ---- */
+
+static bool lacks_server(struct command *command)
 {
+    struct sql_servers servers = {0};
+    struct sql_error ignored; /* this is only for advice */
+    bool lacks = sql_status_list_servers(command->cluster, &command->shell.console->arena,
+                                         command->options.service_id, &servers, &ignored);
+
+    for (int i = 0; i < servers.n; i++)
+        lacks &= servers.v[i].is_prompt;
+    return lacks;
+}
+
+static const char *describe_server_command(const struct command *command)
+{
+    const char *id = command->options.service_id;
+
+    return strcmp(id, SQL_DEFAULT_SERVICE_ID) == 0
+               ? "weir sql server"
+               : arena_printf(&command->shell.console->arena, "weir sql server --service-id %s", id);
+}
+
+static void run_queries_meanwhile(struct command *command)
+{
+    struct console *c = command->shell.console;
+    const struct sql_service_options options = {.service_id = command->options.service_id,
+                                                .name = arena_printf(&c->arena, "prompt-%d", getpid()),
+                                                .state_dir = command->options.state_dir,
+                                                .is_prompt = true};
+    struct sql_error e;
+
+    command->service = sql_service_start(c->heap, command->cluster, &options, &e);
+    console_warn("weir", command->service
+                             ? arena_printf(&c->arena,
+                                            "no server is running, so persistent queries run only while a "
+                                            "prompt is open; `%s` keeps them running",
+                                            describe_server_command(command))
+                             : e.message);
+}
+
+static void on_query(void *user, struct sql_output *output)
+{
+    struct command *command = user;
+
+    if (command->service || (command->has_advised && !command->shell.at_prompt) || !lacks_server(command))
+        return;
+    command->has_advised = true;
+    if (command->shell.at_prompt)
+        run_queries_meanwhile(command);
+    else
+        output->notice(output,
+                       arena_printf(&command->shell.console->arena,
+                                    "no server is running; persistent queries wait until you start `%s`",
+                                    describe_server_command(command)));
+}
+
+static void continue_queries(struct command *command)
+{
+    struct sql_catalog *catalog = sql_engine_catalog(command->shell.engine);
+    struct sql_error ignored; /* the first statement will show it */
+
+    if (!command->options.read_only && !command->options.is_headless &&
+        sql_catalog_refresh(catalog, &ignored) && sql_catalog_image(catalog)->queries.n > 0 &&
+        lacks_server(command))
+        run_queries_meanwhile(command);
+}
+
+/* ---- the command ---- */
+
+static bool define_variables(struct console *c, struct sql_engine *engine)
+{
+    const struct flag_value *list = flag_list(&c->flags, "define");
+    struct sql_error e = {.message = "--define takes NAME=VALUE"};
+    struct property variable;
+
+    for (int i = 0; i < list->n; i++)
+        if (!property_split(&c->arena, list->v[i], &variable) ||
+            !sql_engine_define(engine, variable.name, variable.value, &e)) {
+            console_usage(c, "%s", e.message);
+            return false;
+        }
+    return true;
+}
+
+static int run_statements(struct command *command)
+{
+    struct sql_shell *shell = &command->shell;
     struct console *c = shell->console;
     const char *path = flag_text(&c->flags, "file"),
                *argument = c->flags.n_rest > 0 ? c->flags.rest[0] : NULL;
@@ -48,31 +144,39 @@ static int run_statements(struct sql_shell *shell)
         return code;
     if (!isatty(STDIN_FILENO))
         return sql_shell_run_file(shell, NULL);
+    continue_queries(command);
     sql_prompt_run(shell, state_path(&c->arena, "sql-history"));
     return EXIT_OK;
 }
 
 int console_sql(struct console *c)
 {
-    struct sql_shell shell = {.console = c};
-    struct sql_options options = {
-        .read_only = flag_given(&c->flags, "read-only"),
-        .is_raw = flag_given(&c->flags, "raw"),
-        .state_dir = flag_text(&c->flags, "state-dir"),
-    };
+    const char *state_dir = flag_text(&c->flags, "state-dir");
+    struct command command = {.shell.console = c};
+    struct sql_error e;
 
-    if (!options.state_dir)
-        options.state_dir = state_path(&c->arena, "sql");
-    if (!choose_format(c, &shell.format) || !console_conf_begin(c) ||
-        !console_conf_end(c, "command-config", NULL, "command-property", NULL))
+    command.options = (struct sql_options){
+        .service_id = flag_text(&c->flags, "service-id"),
+        .read_only = flag_given(&c->flags, "read-only"),
+        .is_headless = flag_given(&c->flags, "file"),
+        .state_dir = state_dir ? state_dir : state_path(&c->arena, "sql"),
+        .read_script =
+            flag_given(&c->flags, "events") ? NULL : sql_read_script, /* the page may name no file */
+        .on_query = on_query,
+        .user = &command,
+    };
+    if (!sql_check_service_id(command.options.service_id, &e)) {
+        console_usage(c, "%s", e.message);
         return c->exit;
-    struct sql_cluster *cluster = sql_cluster_open(c);
-    if (!cluster)
+    }
+    if (!choose_format(c, &command.shell.format) || !console_conf_begin(c) ||
+        !console_conf_end(c, "command-config", NULL, "command-property", NULL) ||
+        !(command.cluster = sql_cluster_open(c)))
         return c->exit;
-    console_start_decoding(c);
-    shell.engine = sql_engine_new(c->heap, cluster, &options);
-    int code = run_statements(&shell);
-    sql_engine_drop(shell.engine);
-    sql_cluster_close(cluster);
+    command.shell.engine = sql_engine_new(c->heap, command.cluster, &command.options);
+    int code = define_variables(c, command.shell.engine) ? run_statements(&command) : c->exit;
+    sql_service_stop(command.service);
+    sql_engine_drop(command.shell.engine);
+    sql_cluster_close(command.cluster);
     return code;
 }

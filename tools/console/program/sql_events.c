@@ -1,6 +1,6 @@
 #include "tools/console/program/sql_events.h"
 #include "base/list.h"
-#include "tools/sql/common/value_text.h"
+#include "tools/console/sql_table.h"
 #include <inttypes.h>
 
 #define SAFE_INTEGER_MAX ((INT64_C(1) << 53) - 1) /* JavaScript rounds larger numbers */
@@ -10,7 +10,8 @@ struct events {
     struct sql_output output;
     struct console *console;
     struct json line;
-    int n_columns;
+    struct sql_result result;
+    struct bytes text;
 };
 
 static struct events *events_of(struct sql_output *o)
@@ -43,29 +44,49 @@ static void print_begin(struct sql_output *o, const struct sql_result *result)
 {
     struct json *j = begin_line(o);
 
-    events_of(o)->n_columns = result->n_columns;
+    events_of(o)->result = *result;
     json_open(j, "begin", '{');
     json_open(j, "columns", '[');
     for (int i = 0; i < result->n_columns; i++) {
         json_open(j, NULL, '{');
         json_str(j, "name", result->columns[i].name);
+        json_str(j, "type", sql_type_text(&events_of(o)->console->arena, result->columns[i].type));
         json_bool(j, "isTime", result->columns[i].is_time);
         json_bool(j, "isKey", result->columns[i].is_key);
         json_close(j, '}');
     }
     json_close(j, ']');
     json_bool(j, "isContinuous", result->is_continuous);
+    json_bool(j, "isTable", result->is_table);
     json_close(j, '}');
     send_line(o);
 }
 
-/* Nested JSON becomes a string, so that its numbers stay exact and it can't be mistaken for {"hex":…} or {"integer":…}. */
-static void print_value(struct json *j, struct sql_value value)
+static void print_hex(struct json *j, const char *name, struct slice bytes)
 {
-    if (value.type == SQL_JSON)
-        value.type = SQL_TEXT;
-    if (value.type == SQL_INTEGER &&
-        (value.integer > SAFE_INTEGER_MAX || value.integer < -SAFE_INTEGER_MAX)) {
+    static const char digits[] = "0123456789abcdef";
+
+    json_raw(j, name, SLICE("\""));
+    for (size_t i = 0; i < bytes.len; i++)
+        bytes_add(j->out, (char[]){digits[bytes.p[i] >> 4], digits[bytes.p[i] & 15]}, 2);
+    bytes_add(j->out, "\"", 1);
+}
+
+/* A nested value becomes a string, so that its numbers stay exact and it can't be mistaken for {"hex":…} or {"integer":…}. */
+static void print_value(struct events *events, struct sql_value value, const struct sql_type *type)
+{
+    struct json *j = &events->line;
+
+    if (value.kind == SQL_DECIMAL || value.kind >= SQL_ARRAY) {
+        events->text.len = 0;
+        sql_print_cell(&events->text, &value, type);
+        json_text(j, NULL, bytes_slice(&events->text));
+    } else if (value.kind == SQL_BYTES) {
+        json_open(j, NULL, '{');
+        print_hex(j, "hex", value.bytes);
+        json_close(j, '}');
+    } else if (value.kind == SQL_BIGINT &&
+               (value.integer > SAFE_INTEGER_MAX || value.integer < -SAFE_INTEGER_MAX)) {
         char digits[24];
 
         snprintf(digits, sizeof(digits), "%" PRId64, value.integer);
@@ -73,7 +94,7 @@ static void print_value(struct json *j, struct sql_value value)
         json_str(j, "integer", digits);
         json_close(j, '}');
     } else {
-        sql_value_print_json(j, NULL, &value);
+        sql_value_print_json(j, NULL, &value, type);
     }
 }
 
@@ -82,11 +103,11 @@ static void print_row(struct sql_output *o, const struct sql_row *row)
     struct json *j = begin_line(o);
 
     json_open(j, "row", '[');
-    for (int i = 0; i < events_of(o)->n_columns; i++)
-        print_value(j, row->values[i]);
+    for (int i = 0; i < events_of(o)->result.n_columns; i++)
+        print_value(events_of(o), row->values[i], events_of(o)->result.columns[i].type);
     json_close(j, ']');
     if (row->group.p) {
-        json_text(j, "group", row->group);
+        print_hex(j, "group", row->group);
         json_bool(j, "isDeleted", row->is_deleted);
     }
     end_line(j);
@@ -134,11 +155,13 @@ static void print_error(struct sql_output *o, const struct sql_error *e, struct 
 int sql_events_run(struct console *c, struct sql_engine *engine, struct slice text)
 {
     struct events events = {.output = {print_begin, print_row, print_end, print_progress, print_notice},
-                            .console = c};
+                            .console = c,
+                            .text.heap = c->heap};
     struct sql_error e;
 
-    if (sql_engine_run(engine, text, &events.output, &e))
-        return EXIT_OK;
-    print_error(&events.output, &e, text);
-    return EXIT_FAILED;
+    bool ok = sql_engine_run(engine, text, &events.output, &e);
+    if (!ok)
+        print_error(&events.output, &e, text);
+    bytes_drop(&events.text);
+    return ok ? EXIT_OK : EXIT_FAILED;
 }

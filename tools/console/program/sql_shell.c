@@ -209,21 +209,31 @@ static int read_to_end(FILE *file, struct bytes *text)
     return 0;
 }
 
-int sql_shell_run_file(struct sql_shell *shell, const char *path)
+bool sql_read_script(struct arena *a, const char *path, struct slice *out, struct sql_error *e)
 {
-    struct bytes text;
-    int code = EXIT_FAILED;
-
-    bytes_init(&text, shell->console->heap);
+    struct bytes text = {.heap = a->heap};
     FILE *file = path ? fopen(path, "r") : stdin;
     int error = file ? read_to_end(file, &text) : errno;
+
     if (file && path)
         fclose(file);
-    if (error)
-        console_warn("weir", arena_printf(&shell->console->arena, "%s can't be read: %s",
-                                          path ? path : "stdin", strerror(error)));
-    else
-        code = run_text(shell, text.len > 0 ? bytes_slice(&text) : SLICE(""), path);
+    *out = text.len > 0 ? arena_copy(a, bytes_slice(&text)) : SLICE("");
     bytes_drop(&text);
+    return !error || sql_fail(e, "%s can't be read: %s", path ? path : "stdin", strerror(error));
+}
+
+int sql_shell_run_file(struct sql_shell *shell, const char *path)
+{
+    struct arena arena;
+    struct slice text;
+    struct sql_error e;
+    int code = EXIT_FAILED;
+
+    arena_init(&arena, shell->console->heap, SIZE_MAX);
+    if (sql_read_script(&arena, path, &text, &e))
+        code = run_text(shell, text, path);
+    else
+        console_warn("weir", e.message);
+    arena_drop(&arena);
     return code;
 }

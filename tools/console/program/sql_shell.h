@@ -16,5 +16,8 @@ struct sql_shell {
 int sql_shell_run(struct sql_shell *shell, struct slice text);
 int sql_shell_run_file(struct sql_shell *shell, const char *path); /* NULL: stdin */
 
+bool sql_read_script(struct arena *a, const char *path, struct slice *out,
+                     struct sql_error *e); /* the same */
+
 /* Reads statements from the terminal until the user leaves. history_path NULL: the history isn't saved. */
 void sql_prompt_run(struct sql_shell *shell, const char *history_path);

@@ -12,6 +12,11 @@ struct sql_options {
     /* Queries begin at 'latest' unless SET says otherwise, and a catalog that is denied is an error. A one-time query may see a catalog
      * that is 200 ms old, if that has all its names. */
     bool is_server;
+    /* Reads the file of RUN SCRIPT into the arena. NULL: that statement is refused. */
+    bool (*read_script)(struct arena *a, const char *path, struct slice *text, struct sql_error *e);
+    /* sql_engine_run() calls it when it has created or resumed a query that a server must run. NULL: none. */
+    void (*on_query)(void *user, struct sql_output *output);
+    void *user;
 };
 
 enum sql_right {
@@ -26,6 +31,7 @@ enum sql_right {
 /* Someone whose statements a server runs with its own login. */
 struct sql_caller {
     const char *principal; /* such as User:alice */
+    const char *host;      /* the address that ACLs see */
     /* Is asked before a topic is sampled, read, listed, written, created or deleted. A refusal sets e->is_denied. */
     bool (*check)(struct sql_caller *c, enum sql_right right, const char *topic, struct sql_error *e);
 };

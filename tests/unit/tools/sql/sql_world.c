@@ -1,16 +1,22 @@
 #include "tests/unit/tools/sql/sql_world.h"
-#include "tools/sql/common/value_text.h"
 
 static void on_begin(struct sql_output *o, const struct sql_result *result)
 {
     struct sql_world *w = (struct sql_world *)o;
 
+    struct arena arena;
+
     CHECK_EQ(w->n_columns, 0);
     w->n_columns = result->n_columns;
-    w->columns.len = 0;
+    w->result = result->columns;
+    w->columns.len = w->types.len = 0;
+    arena_init(&arena, w->types.heap, SIZE_MAX);
     for (int i = 0; i < result->n_columns; i++)
         bytes_printf(&w->columns, "%s%s%s", i > 0 ? "|" : "", result->columns[i].name,
                      result->columns[i].is_time ? "@" : "");
+    for (int i = 0; i < result->n_columns; i++)
+        bytes_printf(&w->types, "%s%s", i > 0 ? "|" : "", sql_type_text(&arena, result->columns[i].type));
+    arena_drop(&arena);
 }
 
 static void on_row(struct sql_output *o, const struct sql_row *row)
@@ -20,13 +26,11 @@ static void on_row(struct sql_output *o, const struct sql_row *row)
     CHECK(w->n_columns > 0);
     bytes_printf(&w->rows, "%s%s", w->rows.len > 0 ? "; " : "", row->is_deleted ? "deleted " : "");
     for (int i = 0; i < w->n_columns; i++) {
-        enum sql_type type = row->values[i].type;
+        const struct sql_value *value = &row->values[i];
 
-        bytes_printf(&w->rows, "%s%s", i > 0 ? "|" : "",
-                     type == SQL_NULL   ? "NULL"
-                     : type == SQL_JSON ? "json "
-                                        : "");
-        sql_value_print(&w->rows, &row->values[i]);
+        bytes_printf(&w->rows, "%s%s", i > 0 ? "|" : "", value->kind == SQL_NULL ? "NULL" : "");
+        if (value->kind != SQL_NULL)
+            sql_value_print(&w->rows, value, w->result[i].type);
     }
 }
 
@@ -55,9 +59,16 @@ struct sql_world *sql_world_new(struct heap *heap, uint64_t seed)
     w->cluster = memory_cluster_new(heap, seed);
     w->engine = sql_engine_new(heap, w->cluster, &(struct sql_options){0});
     bytes_init(&w->columns, heap);
+    bytes_init(&w->types, heap);
     bytes_init(&w->rows, heap);
     bytes_init(&w->notices, heap);
     return w;
+}
+
+void sql_world_restart(struct sql_world *w, const struct sql_options *options)
+{
+    sql_engine_drop(w->engine);
+    w->engine = sql_engine_new(w->rows.heap, w->cluster, options);
 }
 
 void sql_world_drop(struct sql_world *w)
@@ -67,6 +78,7 @@ void sql_world_drop(struct sql_world *w)
     sql_engine_drop(w->engine);
     memory_cluster_drop(w->cluster);
     bytes_drop(&w->columns);
+    bytes_drop(&w->types);
     bytes_drop(&w->rows);
     bytes_drop(&w->notices);
     heap_free(heap, w);
@@ -74,7 +86,7 @@ void sql_world_drop(struct sql_world *w)
 
 const char *sql_world_run(struct sql_world *w, const char *sql)
 {
-    w->columns.len = w->rows.len = w->notices.len = 0;
+    w->columns.len = w->types.len = w->rows.len = w->notices.len = 0;
     w->error = (struct sql_error){0};
     w->cluster->interrupted = false;
     w->cluster->records_read = 0;
@@ -84,6 +96,7 @@ const char *sql_world_run(struct sql_world *w, const char *sql)
     }
     CHECK_EQ(w->n_columns, 0);
     bytes_add(&w->columns, "", 1);
+    bytes_add(&w->types, "", 1);
     bytes_add(&w->rows, "", 1);
     bytes_add(&w->notices, "", 1);
     return (const char *)w->rows.p;

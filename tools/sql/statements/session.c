@@ -1,0 +1,170 @@
+/* A statement's rights, and its access to the catalog. */
+#include "tools/sql/statements/session.h"
+#include "base/text.h"
+#include "metadata/topic_name.h"
+#include "tools/sql/running/processing_log.h"
+
+enum { FRESH_MS = 200 };
+
+const struct sql_property *sql_find_property(const struct sql_statement *s, const char *name)
+{
+    for (int i = 0; i < s->properties.n; i++)
+        if (strcmp(s->properties.v[i].name.text, name) == 0)
+            return &s->properties.v[i];
+    return NULL;
+}
+
+struct sql_once sql_once_of(struct sql_run *r)
+{
+    return (struct sql_once){.heap = r->session->heap,
+                             .cluster = r->cluster,
+                             .resolver = &r->resolver,
+                             .output = r->output,
+                             .cache = r->session->options.table_cache};
+}
+
+void sql_open_context(struct sql_run *r, struct sql_context *context)
+{
+    sql_context_init(context, r->arena, sql_cluster_wall_ms(r->cluster), sql_cluster_random(r->cluster));
+}
+
+/* ---- rights ---- */
+
+const char *sql_principal(const struct sql_run *r)
+{
+    return r->session->caller ? r->session->caller->principal : NULL;
+}
+
+#define deny(r, ...) (sql_fail_at_name(r, __VA_ARGS__), (r)->e->is_denied = true, false)
+
+bool sql_is_internal_topic(const char *topic)
+{
+    return slice_starts_with(SLICE(topic), SQL_INTERNAL_PREFIX) || topic_is_internal(SLICE(topic)) ||
+           strcmp(topic, "_schemas") == 0;
+}
+
+bool sql_check_right(struct sql_run *r, enum sql_right right, const char *topic)
+{
+    struct sql_caller *caller = r->session->caller;
+
+    if (right == SQL_RIGHT_WRITE || right == SQL_RIGHT_CREATE || right == SQL_RIGHT_DELETE) {
+        if (r->session->options.read_only)
+            return deny(r, "this statement changes the cluster, which --read-only forbids");
+        if (sql_is_internal_topic(topic) ||
+            strcmp(topic, sql_processing_log_topic(r->arena, r->session->options.service_id)) == 0)
+            return deny(r, "%s is an internal topic, which no statement may change", topic);
+    }
+    return !caller || caller->check(caller, right, topic, r->e);
+}
+
+bool sql_ask_right(struct sql_run *r, enum sql_right right, const char *topic, bool *is_allowed)
+{
+    return (*is_allowed = sql_check_right(r, right, topic)) || r->e->is_denied;
+}
+
+static const char *why_private(const struct sql_session *session)
+{
+    return session->options.read_only ? "--read-only forbids changes of the catalog"
+           : session->options.is_headless
+               ? "the statements of --file don't change the catalog"
+               : "this user may not write the catalog; `weir sql --server URL` lets a server do that";
+}
+
+bool sql_check_owner(struct sql_run *r, const char *name, const char *creator, bool is_private)
+{
+    bool is_admin;
+
+    if (r->session->is_private && !is_private)
+        return deny(r, "%s is shared with others, and %s", name, why_private(r->session));
+    if (creator && sql_principal(r) && strcmp(creator, sql_principal(r)) == 0)
+        return true;
+    return sql_ask_right(r, SQL_RIGHT_ADMIN, NULL, &is_admin) &&
+           (is_admin || deny(r, "only its creator or an administrator may change %s", name));
+}
+
+/* ---- the catalog ---- */
+
+bool sql_session_refresh(struct sql_session *session, struct sql_error *e)
+{
+    const int64_t began_ms = sql_cluster_monotonic_ms(session->cluster);
+
+    if (sql_catalog_refresh(session->catalog, e))
+        session->fresh_until_ms = began_ms + FRESH_MS;
+    else if (e->is_denied && (!session->options.is_server || session->options.is_headless))
+        session->is_private = true;
+    else
+        return false;
+    return true;
+}
+
+bool sql_refresh(struct sql_run *r)
+{
+    return r->is_fresh = r->is_fresh || sql_session_refresh(r->session, r->e);
+}
+
+struct sql_fields sql_types_in(const struct sql_session *session, struct arena *a, struct slice text)
+{
+    const struct sql_catalog_image *image = sql_catalog_image(session->catalog);
+    const char *words = image->types.n > 0 ? arena_str(a, text) : NULL;
+    struct sql_fields types = {0};
+
+    for (int i = 0; i < image->types.n; i++) {
+        const struct sql_field *type = &image->types.v[i].field;
+
+        if (strcasestr(words, type->name) || strpbrk(type->name, "`\""))
+            *vector_add(a, &types) = (struct sql_field){.name = arena_str(a, SLICE(type->name)),
+                                                        .type = sql_type_copy(a, type->type)};
+    }
+    return types;
+}
+
+void sql_add_edit(struct sql_run *r, struct sql_edit edit)
+{
+    *vector_add(r->arena, &r->edits) = edit;
+}
+
+bool sql_commit(struct sql_run *r, const char *message)
+{
+    struct sql_session *session = r->session;
+
+    r->outcome->message = message;
+    if (r->edits.n == 0)
+        return true;
+    if (session->is_private) {
+        if (session->options.is_server && !session->options.is_headless) /* its session serves many callers */
+            return deny(r, "%s", why_private(session));
+        if (session->private_changes++ == 0 && !session->options.is_headless)
+            sql_notice(r, "declarations last only for this session, because %s", why_private(session));
+        return sql_catalog_commit_privately(session->catalog, &r->edits, r->e);
+    }
+
+    const enum sql_commit result = sql_catalog_commit(session->catalog, &r->edits, r->e);
+
+    if (result == SQL_COMMIT_CONFLICT) {
+        sql_fail(r->e, "others are changing the catalog all the time; try again");
+        r->e->retriable = r->must_retry = true;
+    } else if (result == SQL_COMMIT_FAILED && r->e->is_denied && !session->options.is_server) {
+        session->is_private = r->must_retry = true;
+    }
+    return result == SQL_COMMIT_DONE;
+}
+
+bool sql_leave_unchanged(struct sql_run *r, const char *why)
+{
+    r->outcome->message = why;
+    r->outcome->is_warning = true;
+    return r->statement->is_conditional || sql_fail_at_name(r, "%s", why);
+}
+
+bool sql_query_reads(const struct sql_definition *d, const char *source_name)
+{
+    for (int i = 0; i < d->inputs.n; i++)
+        if (!d->inputs.v[i]->is_undeclared && strcmp(d->inputs.v[i]->name, source_name) == 0)
+            return true;
+    return false;
+}
+
+bool sql_query_writes(const struct sql_definition *d, const char *source_name)
+{
+    return strcmp(d->sink->name, source_name) == 0;
+}

@@ -121,7 +121,7 @@ static bool define_variables(struct console *c, struct sql_engine *engine)
     struct property variable;
 
     for (int i = 0; i < list->n; i++)
-        if (!property_split(&c->arena, list->v[i], &variable) ||
+        if (!property_split(&c->arena, list->list[i], &variable) ||
             !sql_engine_define(engine, variable.name, variable.value, &e)) {
             console_usage(c, "%s", e.message);
             return false;

@@ -68,10 +68,19 @@ static void ignore_notice(struct sql_output *o, const char *text)
 {
 }
 
+/* A name gets quotes only if it needs them, so that `orders` finds the stream ORDERS. */
+static const char *quote_table(struct arena *a, const char *name)
+{
+    struct slice rest = SLICE(name);
+
+    return sql_token_next_topic(&rest).kind == SQL_TOKEN_WORD && rest.len == 0 ? name
+                                                                               : sql_quote_name(a, name);
+}
+
 static struct sql_words list_names(struct sql_completer *c, const char *table)
 {
     struct name_lister *l = container_of(c, struct name_lister, completer);
-    const char *text = table ? arena_printf(c->arena, "DESCRIBE %s", sql_quote_name(c->arena, table))
+    const char *text = table ? arena_printf(c->arena, "DESCRIBE %s", quote_table(c->arena, table))
                              : "SHOW STREAMS; SHOW TABLES; SHOW TOPICS";
     struct sql_error ignored; /* the user sees it when the statement runs */
 
@@ -100,6 +109,8 @@ static size_t complete_sql(void *arg, struct slice line, size_t cursor)
         return cursor;
     }
     arena_init(&arena, p->shell->console->heap, SIZE_MAX);
+    for (int i = 0; sql_function_at(i); i++)
+        *vector_add(&arena, &lister.completer.functions) = sql_function_at(i)->name;
     bytes_add(&p->statement, line.p, line.len);
     struct sql_words words =
         sql_complete(&lister.completer, bytes_slice(&p->statement), line_start + cursor, &start);

@@ -83,6 +83,8 @@ struct sql_source *sql_source_derive(struct sql_cluster *c, struct arena *a,
 struct sql_source *sql_source_infer(struct sql_cluster *c, struct arena *a, const char *topic,
                                     struct sql_error *e);
 
+/* Checks all that the decoder and the encoder rely on. */
+bool sql_source_check(struct arena *a, const struct sql_source *source, struct sql_error *e);
 /* Registers the schemas of its key and value, if their formats have any. */
 bool sql_source_register(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                          struct sql_error *e);

@@ -1,5 +1,4 @@
 /* SHOW, DESCRIBE and EXPLAIN. They fill the outcome with what the caller may see. */
-#include "tools/sql/running/processing_log.h"
 #include "tools/sql/statements/settings.h"
 #include "tools/sql/statements/statements.h"
 

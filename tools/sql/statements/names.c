@@ -1,7 +1,6 @@
 /* Finds the stream, table or topic that a name means. No message names a topic that the caller may not describe. */
 #include "base/list.h"
 #include "tools/cli/flags.h"
-#include "tools/sql/running/processing_log.h"
 #include "tools/sql/statements/session.h"
 #include "tools/sql/syntax/parse.h"
 
@@ -121,6 +120,19 @@ static bool may_be_stale(const struct sql_run *r)
            sql_cluster_monotonic_ms(r->cluster) < r->session->fresh_until_ms;
 }
 
+static bool declare_processing_log(struct sql_run *r, struct sql_stored_source *out)
+{
+    out->text = arena_printf(r->arena,
+                             "CREATE SOURCE STREAM " SQL_PROCESSING_LOG_STREAM
+                             " (%s) WITH (KAFKA_TOPIC='%sksql_processing_log', VALUE_FORMAT='JSON')",
+                             "logger STRING, level STRING, `TIME` BIGINT, message STRING",
+                             r->session->options.service_id);
+
+    const struct sql_statement *s = sql_parse(r->arena, SLICE(out->text), NULL, r->e);
+
+    return s && (out->source = sql_source_declare(r->cluster, r->arena, s, &(struct properties){0}, r->e));
+}
+
 bool sql_find_declared(struct sql_run *r, const char *name, struct sql_stored_source *out)
 {
     if (!(may_be_stale(r) && sql_catalog_find_source(r->session->catalog, name)) && !sql_refresh(r))
@@ -132,7 +144,7 @@ bool sql_find_declared(struct sql_run *r, const char *name, struct sql_stored_so
     if (stored)
         out->source = sql_source_copy(r->arena, stored->source);
     else if (strcmp(name, SQL_PROCESSING_LOG_STREAM) == 0)
-        out->source = sql_processing_log_source(r->arena, r->session->options.service_id);
+        return declare_processing_log(r, out);
     return true;
 }
 

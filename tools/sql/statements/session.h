@@ -4,7 +4,10 @@
  *         commits to the catalog. If another change came first, the engine runs it again.
  * Memory: the catalog's image lasts from sql_refresh() to sql_commit(). */
 #pragma once
+#include "tools/sql/common/report.h"
 #include "tools/sql/statements/request.h"
+
+#define SQL_PROCESSING_LOG_STREAM "KSQL_PROCESSING_LOG"
 
 struct sql_session {
     struct heap *heap;

@@ -17,5 +17,7 @@ bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_
                          struct sql_error *e);
 bool sql_registry_add(struct sql_cluster *c, const char *subject, enum schema_type type, struct slice text,
                       struct sql_schema *out, struct sql_error *e);
+/* Makes a schema that the registry has a version of this subject too, with its references. */
+bool sql_registry_add_id(struct sql_cluster *c, const char *subject, int32_t id, struct sql_error *e);
 bool sql_registry_delete(struct sql_cluster *c, const char *subject,
                          struct sql_error *e); /* softly; it may be gone already */

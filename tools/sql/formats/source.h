@@ -22,6 +22,15 @@ struct sql_serde {
     char delimiter;
     const char *schema_name;
     int32_t schema_id; /* 0: the subject's newest schema, or one that is made from the columns */
+    enum sql_nullables {
+        SQL_NULL_AS_ZERO,
+        SQL_NULL_AS_OPTIONAL,
+        SQL_NULL_AS_WRAPPER
+    } nullables; /* in protobuf */
+    /* Nobody has declared it. So nothing is coerced with a loss, and each record shows whether it has a schema or Connect's envelope. */
+    bool is_sampled;
+    const char
+        *envelope; /* of a sampled key: the text of Connect's envelope up to its payload; NULL: it has none */
 };
 const char *sql_serde_name(enum sql_serde_kind kind);
 
@@ -29,6 +38,7 @@ struct sql_column {
     struct sql_field field;
     enum sql_column_part { SQL_IN_VALUE, SQL_IN_KEY, SQL_IN_HEADERS } part;
     const char *header; /* the one header that it has; NULL: all */
+    const char *member; /* its name in the records, if a pseudo column or ROWKEY has that name; else NULL */
 };
 struct sql_columns {
     VECTOR(struct sql_column);
@@ -48,11 +58,13 @@ enum sql_pseudo_column {
     SQL_ROWHEADERS,
     SQL_PSEUDO_COLUMNS
 };
+const struct sql_field *sql_pseudo_field(enum sql_pseudo_column column);
 
 struct sql_source {
     const char *name, *topic;
     bool is_table;
     bool is_read_only;  /* CREATE SOURCE */
+    bool is_derived;    /* CREATE … AS SELECT */
     bool is_undeclared; /* its columns come from the registry or a sample, and its key is the column ROWKEY */
     bool shows_tombstones; /* RECORDS('topic') */
     struct sql_columns columns;

@@ -7,7 +7,6 @@
 #include "tools/sql/types/decimal.h"
 #include <ctype.h>
 #include <math.h>
-#include <stdlib.h>
 
 enum { CODING_BYTES_MAX = 128 << 20, NESTING_MAX = 32, TYPE_STEPS = 200 };
 
@@ -250,37 +249,11 @@ bool sql_take_unscaled(struct sql_coding *c, struct slice big_endian, int64_t sc
     return sql_take_scalar(c, SQL_DECIMAL_VALUE(unscaled, (int32_t)scale), shape, out);
 }
 
-static int compare_entries(const void *left, const void *right)
-{
-    const struct sql_value *const *x = left, *const *y = right;
-
-    return sql_value_compare(*x, *y) ?: (*x > *y) - (*x < *y);
-}
-
-/* Of the entries with one key, the last counts. */
-static void remove_repeated_keys(struct arena *a, struct sql_item_list *items)
-{
-    const size_t n = (size_t)items->n / 2;
-    const struct sql_value **sorted = arena_alloc(a, n * sizeof(*sorted));
-    bool *is_replaced = arena_alloc(a, n);
-
-    for (size_t i = 0; i < n; i++)
-        sorted[i] = &items->v[2 * i];
-    qsort(sorted, n, sizeof(*sorted), compare_entries);
-    for (size_t i = 0; i + 1 < n; i++)
-        is_replaced[(sorted[i] - items->v) / 2] = sql_value_compare(sorted[i], sorted[i + 1]) == 0;
-    items->n = 0;
-    for (size_t i = 0; i < 2 * n; i++)
-        if (!is_replaced[i / 2])
-            items->v[items->n++] = items->v[i];
-}
-
 bool sql_take_items(struct sql_coding *c, struct sql_item_list *items, const struct sql_shape *shape,
                     struct sql_value *out)
 {
-    if (shape->kind == SQL_MAP && items->n > 2)
-        remove_repeated_keys(c->work.arena, items);
-    *out = SQL_ITEMS_VALUE(shape->kind, items->v, items->n);
+    *out = shape->key ? sql_value_map(c->work.arena->heap, items->v, items->n)
+                      : SQL_ITEMS_VALUE(SQL_ARRAY, items->v, items->n);
     return true;
 }
 

@@ -119,8 +119,6 @@ const struct sql_type *sql_part_type(struct arena *a, const struct sql_serde *se
 void sql_part_add_columns(struct arena *a, struct sql_source *source, enum sql_column_part part,
                           const struct sql_type *type);
 int sql_source_find(const struct sql_source *source, const char *name); /* -1: it has no such column */
-/* Checks all that the decoder and the encoder rely on. */
-bool sql_source_check(struct arena *a, const struct sql_source *source, struct sql_error *e);
 
 /* ---- schemas.c ---- */
 

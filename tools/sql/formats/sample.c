@@ -15,7 +15,6 @@ enum {
     SAMPLE_TOMBSTONES = 100000,
     SAMPLE_SCHEMAS = 32,
     ENVELOPE_BYTES_MAX = 16 << 10,
-    WAIT_MS = 100,
 };
 
 struct sample {
@@ -37,20 +36,15 @@ static bool read_ranges(struct sample *s, const struct ranges *ranges, struct sq
     const size_t bytes_max = s->arena->used + SAMPLE_BYTES;
     const int values_min = s->n_values + SAMPLE_VALUES_MIN;
     struct sql_reader *reader = sql_reader_open(s->cluster, s->source->topic, ranges->v, ranges->n, e);
-    enum sql_read read = reader ? SQL_READ_WAIT : SQL_READ_FAILED;
+    enum sql_read read = reader ? SQL_READ_RECORD : SQL_READ_FAILED;
     struct sql_record r;
 
-    for (int tombstones = 0;
-         read != SQL_READ_END && read != SQL_READ_FAILED && tombstones < SAMPLE_TOMBSTONES;) {
+    for (int tombstones = 0; read == SQL_READ_RECORD && tombstones < SAMPLE_TOMBSTONES;) {
         const bool is_full = s->arena->used > bytes_max;
 
         if (s->n_values >= SAMPLE_VALUES || (is_full && s->n_values >= values_min))
             break;
-        read = sql_reader_next(reader, &r, e);
-        if (sql_cluster_is_interrupted(s->cluster) && !sql_fail_interrupted(e))
-            read = SQL_READ_FAILED;
-        if (read == SQL_READ_WAIT)
-            sql_cluster_wait(s->cluster, WAIT_MS);
+        read = sql_read_record(s->cluster, reader, &r, e);
         if (read != SQL_READ_RECORD || (!r.value.p && (++tombstones > SAMPLE_VALUES || is_full)))
             continue;
         r.key = arena_copy(s->arena, r.key);

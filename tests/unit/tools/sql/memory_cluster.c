@@ -115,7 +115,7 @@ static bool fail_retriable(struct sql_error *e, const char *message)
     return false;
 }
 
-static bool call_succeeds(struct sql_cluster *handle, const char *function, struct sql_error *e)
+bool memory_call_succeeds(struct sql_cluster *handle, const char *function, struct sql_error *e)
 {
     MEMORY_LOCK(c, handle);
     bool fails = ++c->calls == c->failing_call || (c->on_call && !c->on_call(c, function));
@@ -186,7 +186,7 @@ bool sql_cluster_list_topics(struct sql_cluster *handle, struct arena *a, struct
         if (!t->is_deleted)
             *vector_add(a, out) = (struct sql_topic){t->name, t->partitions.n, t->replicas};
     }
-    return call_succeeds(handle, __func__, e);
+    return memory_call_succeeds(handle, __func__, e);
 }
 
 bool sql_cluster_count_partitions(struct sql_cluster *handle, const char *topic, int32_t *partitions,
@@ -196,7 +196,7 @@ bool sql_cluster_count_partitions(struct sql_cluster *handle, const char *topic,
     const struct memory_topic *t = memory_find_topic(c, topic);
 
     *partitions = t ? t->partitions.n : 0;
-    return call_succeeds(handle, __func__, e);
+    return memory_call_succeeds(handle, __func__, e);
 }
 
 bool sql_cluster_create_topic(struct sql_cluster *handle, const struct sql_topic *topic,
@@ -204,7 +204,7 @@ bool sql_cluster_create_topic(struct sql_cluster *handle, const struct sql_topic
 {
     MEMORY_LOCK(c, handle);
 
-    if (!call_succeeds(handle, __func__, e))
+    if (!memory_call_succeeds(handle, __func__, e))
         return false;
     if (memory_find_topic(c, topic->name))
         return true;
@@ -226,7 +226,7 @@ bool sql_cluster_delete_topic(struct sql_cluster *handle, const char *topic, str
     MEMORY_LOCK(c, handle);
     struct memory_topic *t = memory_find_topic(c, topic);
 
-    if (!call_succeeds(handle, __func__, e) || (t && !check_right(t, t->denies_writing, e)))
+    if (!memory_call_succeeds(handle, __func__, e) || (t && !check_right(t, t->denies_writing, e)))
         return false;
     if (t)
         t->is_deleted = true;
@@ -237,7 +237,8 @@ bool sql_cluster_topic_settings(struct sql_cluster *handle, const char *topic, s
                                 struct properties *out, struct sql_error *e)
 {
     MEMORY_LOCK(c, handle);
-    const struct memory_topic *t = call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
+    const struct memory_topic *t =
+        memory_call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
 
     *out = (struct properties){0};
     *vector_add(a, out) =
@@ -290,7 +291,8 @@ bool sql_cluster_find_offsets(struct sql_cluster *handle, const char *topic, int
                               int64_t time_ms, int64_t *offsets, struct sql_error *e)
 {
     MEMORY_LOCK(c, handle);
-    const struct memory_topic *t = call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
+    const struct memory_topic *t =
+        memory_call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
 
     ASSERT(time_ms >= SQL_LOG_START);
     if (t && partitions > t->partitions.n)
@@ -323,7 +325,7 @@ struct sql_reader *sql_reader_open(struct sql_cluster *handle, const char *topic
                                    const struct sql_range *ranges, int n_ranges, struct sql_error *e)
 {
     MEMORY_LOCK(c, handle);
-    struct memory_topic *t = call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
+    struct memory_topic *t = memory_call_succeeds(handle, __func__, e) ? require_topic(c, topic, e) : NULL;
 
     if (!t || !check_right(t, t->denies_reading, e))
         return NULL;
@@ -385,7 +387,7 @@ enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, stru
     enum sql_read result = SQL_READ_END;
 
     free_copies(r);
-    if (!call_succeeds(r->cluster, __func__, e))
+    if (!memory_call_succeeds(r->cluster, __func__, e))
         return SQL_READ_FAILED;
     /* A query that has caught up sees the next record at once, so that a test can feed it step by step. */
     if (!r->has_caught_up && test_random_below(&c->random, 16) == 0) {
@@ -539,7 +541,7 @@ struct sql_writer *sql_writer_open_limited(struct sql_cluster *handle, const cha
 {
     MEMORY_LOCK(c, handle);
 
-    if (!call_succeeds(handle, __func__, e))
+    if (!memory_call_succeeds(handle, __func__, e))
         return NULL;
 
     struct sql_writer *w = heap_alloc(c->heap, sizeof(*w));
@@ -559,7 +561,7 @@ struct sql_writer *sql_writer_open_limited(struct sql_cluster *handle, const cha
 
 static bool may_write(struct sql_writer *w, const char *function, struct sql_error *e)
 {
-    return call_succeeds(w->cluster, function, e) &&
+    return memory_call_succeeds(w->cluster, function, e) &&
            (!w->is_fenced || fail_retriable(e, "the producer was fenced"));
 }
 
@@ -598,7 +600,7 @@ bool sql_writer_commit(struct sql_writer *w, struct sql_error *e)
     if (!may_write(w, __func__, e))
         return false;
     end_transaction(w, true);
-    return call_succeeds(w->cluster, __func__, e);
+    return memory_call_succeeds(w->cluster, __func__, e);
 }
 
 struct sql_offset sql_writer_last_written(const struct sql_writer *w)
@@ -632,7 +634,7 @@ struct sql_membership *sql_group_join(struct sql_cluster *handle, const char *gr
 {
     MEMORY_LOCK(c, handle);
 
-    if (!call_succeeds(handle, __func__, e) || !require_topic(c, topic, e))
+    if (!memory_call_succeeds(handle, __func__, e) || !require_topic(c, topic, e))
         return NULL;
 
     struct sql_membership *m = arena_alloc(&c->arena, sizeof(*m));
@@ -644,7 +646,7 @@ struct sql_membership *sql_group_join(struct sql_cluster *handle, const char *gr
 
 bool sql_group_stay(struct sql_membership *m, struct sql_error *e)
 {
-    return call_succeeds(m->cluster, __func__, e);
+    return memory_call_succeeds(m->cluster, __func__, e);
 }
 
 void sql_group_leave(struct sql_membership *m)
@@ -668,5 +670,5 @@ bool sql_group_list_members(struct sql_cluster *handle, const char *group, struc
     for (int i = 0; i < c->members.n; i++)
         if (strcmp(c->members.v[i]->group, group) == 0)
             *vector_add(a, out) = arena_str(a, SLICE(c->members.v[i]->name));
-    return call_succeeds(handle, __func__, e);
+    return memory_call_succeeds(handle, __func__, e);
 }

@@ -55,6 +55,7 @@ struct sql_cluster {
     VECTOR(struct memory_topic *) topics;
     VECTOR(struct sql_writer *) writers;
     VECTOR(struct memory_transaction *) ended; /* the last one of each id */
+    struct memory_registry *registry;          /* in the arena */
     bool reader_was_delayed;
     int idle_waits;
 };
@@ -67,6 +68,8 @@ void memory_cluster_drop(struct sql_cluster *c);
     struct sql_cluster *name __attribute__((cleanup(memory_unlock))) = memory_lock(handle)
 struct sql_cluster *memory_lock(struct sql_cluster *handle);
 void memory_unlock(struct sql_cluster **root);
+/* Counts a call that can fail, and decides whether it does. */
+bool memory_call_succeeds(struct sql_cluster *handle, const char *function, struct sql_error *e);
 
 /* Creates the topic, or adds partitions to it. */
 struct memory_topic *memory_create_topic(struct sql_cluster *c, const char *name, int32_t partitions);

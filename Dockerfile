@@ -35,7 +35,7 @@ FROM $BASE
 COPY --from=build /weir/packages /tmp/
 RUN apt-get update \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        $(cat /tmp/packages) ca-certificates libcurl4 libgssapi-krb5-2 netcat-openbsd \
+        $(cat /tmp/packages) ca-certificates libcurl4 libgssapi-krb5-2 netcat-openbsd tzdata \
     && rm -rf /tmp/packages /var/lib/apt/lists/* /var/cache/apt/*
 COPY --from=build /installed/usr /usr
 COPY deploy/image /tmp/image

@@ -82,6 +82,29 @@ as `log.retention.ms` does for `retention.ms`."""),
 }
 UNUSED_HEAD = "Settings of Kafka that weir doesn't use"
 
+FUNCTIONS_HEAD = """# SQL functions
+
+<!-- `make docs` writes this page from tools/sql/functions/functions.def. -->
+
+These are the functions of [`weir sql`](sql.md). Names and meanings are ksqlDB's, except for the window
+functions and those that say "weir only". Positions count from 1.
+
+| notation | meaning |
+|---|---|
+| `[x INTEGER]`, `x STRING...` | The argument may be left out, or repeated. |
+| `x STRING?` | It may be NULL. Any other NULL makes the result NULL, or makes an aggregate skip the row. |
+| `T`, `K` | Any type, but the same one throughout the call. `ANY` needn't be the same. |
+| `NUMBER`, `WHOLE` | Any type of number; INTEGER or BIGINT. Any number also serves as a DOUBLE. |
+| `TEXT` | STRING or BYTES. |
+| `MOMENT` | A TIMESTAMP, or a BIGINT of milliseconds such as ROWTIME. |
+| `UNIT` | One of the words MILLISECONDS, SECONDS, MINUTES, HOURS and DAYS. |
+| `pattern`, `regex` | The syntax is that of Java's DateTimeFormatter and Pattern. |
+| `zone` | A name such as `'Europe/London'`, or an offset such as `'+02:00'`. The default is UTC. |
+
+A continuous query over a table can use only the aggregates that say "also for tables".
+
+"""
+
 APIS_MARK = "<!-- `make docs` writes the rest of this page from broker/api/handlers.def and proto/schema. -->\n"
 OWN_API_FIRST = 0x7000
 LISTENERS = {"ON_BROKER": "brokers", "ON_CONTROLLER": "controllers", "ON_BOTH": "both"}
@@ -253,11 +276,23 @@ def compatibility_page():
                       textwrap.fill(f"**weir's own**, which only its nodes and tools see: {own}.", 110) + "\n"])
 
 
+def functions_page():
+    source = (ROOT / "tools/sql/functions/functions.def").read_text(encoding="utf-8")
+    sections = {}
+    for category, name, signature, what in re.findall(r'(?m)^[A-Z]+\(([\w ]+), (\w+), \w+,\s+"(.*?)",\s+(".*?")[,)]', source):
+        forms = "<br>".join(f"`{name}{form}`" for form in signature.split(" | "))
+        sections.setdefault(category, []).append((forms, markdown(json.loads(what))))
+    contents = "".join(f"- {link(heading, heading)}\n" for heading in sections)
+    return FUNCTIONS_HEAD + contents + "".join(
+        f"\n## {heading}\n\n{markdown_table(['function', 'result'], rows)}" for heading, rows in sections.items())
+
+
 def references(weir):
     """Path in the repository -> its text."""
     return {"docs/commands.md": commands_page(list(read_commands(weir))),
             "docs/settings.md": settings_page(read_settings(weir)),
             "docs/compatibility.md": compatibility_page(),
+            "docs/sql-functions.md": functions_page(),
             "docs/metrics.md": table.metrics_page(),
             "deploy/monitoring/alerts.yml": table.alerts()}
 

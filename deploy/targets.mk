@@ -15,7 +15,7 @@ demo: ## three nodes under load, whose leader is killed every few seconds; nothi
 	@$(BUILD) all
 	@exec tests/demo.py $(if $(filter command,$(origin SECONDS)),$(SECONDS))
 
-docs: ## write the references of settings, commands and metrics, and the alerts, from the tables in the code
+docs: ## write the references of settings, commands, metrics and SQL functions, and the alerts, from the tables in the code
 	@$(BUILD) all
 	python3 -B deploy/generate.py $(B)/weir
 

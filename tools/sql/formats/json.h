@@ -1,12 +1,6 @@
-/* Walks over JSON without building a tree.
- *
- * Memory: results point into the text, or lie in the arena. */
+/* What this folder needs of JSON besides json_text.h. Results point into the text. */
 #pragma once
-#include "base/mem.h"
+#include "tools/sql/types/json_text.h"
 
-/* Returns the value without the space around it. Null: the text isn't JSON. */
-struct slice sql_json_check(struct slice text);
-/* Takes the next member or element from a valid object or array. `name` is NULL for an array. False: there is no more. */
-bool sql_json_next(struct arena *a, struct slice *rest, struct slice *name, struct slice *value);
 /* Returns the payload of Kafka Connect's envelope {"schema":…,"payload":…}, or else the text itself. */
 struct slice sql_json_payload(struct arena *a, struct slice text);

@@ -49,8 +49,6 @@ struct sql_value sql_give_exact(struct sql_computation *c,
 
 /* The arguments after the first as an ARRAY, which the caller may also have passed in their place. */
 struct sql_value sql_later_arguments(const struct sql_computation *c);
-/* Takes four hexadecimal digits that follow \u, and a second such escape if the two form a pair. False: that is no character. */
-bool sql_take_unicode_escape(struct slice *rest, uint32_t *character);
 uint64_t sql_next_random(struct sql_computation *c);
 /* The position of a STRING among words that are separated by blanks, in any case. -1: it is none of them. */
 int sql_word_index(struct slice word, const char *words);

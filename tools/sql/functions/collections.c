@@ -137,6 +137,7 @@ struct sql_value sql_scalar_array_join(struct sql_computation *c)
                                    : c->v[1].kind == SQL_NULL ? SLICE("")
                                                               : c->v[1].bytes;
 
+    sql_check_size(c, sql_value_text_size(c->v, c->call->arguments[0].type));
     for (int i = 0; i < c->v->items.n && !c->failed; i++) {
         if (i > 0)
             sql_add_text(c, separator);

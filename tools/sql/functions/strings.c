@@ -1,6 +1,7 @@
 /* The functions on strings, many of which also take BYTES. Positions count characters in a STRING, and bytes in BYTES. */
 #include "base/utf8.h"
 #include "tools/sql/functions/builtin.h"
+#include "tools/sql/types/json_text.h"
 #include <ctype.h>
 #include <stdlib.h>
 #include <wctype.h>
@@ -219,45 +220,25 @@ struct sql_value sql_scalar_instr(struct sql_computation *c)
 
 /* ---- characters ---- */
 
-static bool take_code_unit(struct slice *rest, uint32_t *unit)
-{
-    *unit = 0;
-    for (size_t i = 0; i < 4; i++) {
-        if (i == rest->len || hex_digit(rest->p[i]) < 0)
-            return false;
-        *unit = *unit << 4 | (uint32_t)hex_digit(rest->p[i]);
-    }
-    *rest = sql_slice_from(*rest, 4);
-    return true;
-}
-
-static bool is_character(int64_t code)
-{
-    return code >= 0 && code <= 0x10ffff && (code < 0xd800 || code > 0xdfff);
-}
-
-bool sql_take_unicode_escape(struct slice *rest, uint32_t *character)
-{
-    uint32_t low;
-
-    if (!take_code_unit(rest, character))
-        return false;
-    if ((*character & 0xfc00) == 0xd800 && sql_slice_take(rest, "\\u") && take_code_unit(rest, &low) &&
-        (low & 0xfc00) == 0xdc00)
-        *character = 0x10000 + ((*character & 0x3ff) << 10 | (low & 0x3ff));
-    return is_character(*character);
-}
-
+/* Java's escapes are those of JSON. */
 struct sql_value sql_scalar_chr(struct sql_computation *c)
 {
-    struct slice rest = c->v->kind == SQL_STRING ? c->v->bytes : SLICE("");
+    const int64_t code = c->v->integer;
+    struct slice quoted;
 
-    if (c->v->kind == SQL_INTEGER && is_character(c->v->integer))
-        sql_add_character(c, (uint32_t)c->v->integer);
-    for (uint32_t character; sql_slice_take(&rest, "\\u"); sql_add_character(c, character))
-        if (!sql_take_unicode_escape(&rest, &character))
+    if (c->v->kind == SQL_INTEGER) {
+        if (code < 0 || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
             return SQL_NULL_VALUE;
-    return c->text->len && !rest.len ? sql_give_text(c) : SQL_NULL_VALUE;
+        sql_add_character(c, (uint32_t)code);
+        return sql_give_text(c);
+    }
+    sql_add_character(c, '"');
+    sql_add_text(c, c->v->bytes);
+    sql_add_character(c, '"');
+    quoted = sql_json_check(sql_take_text(c));
+    return slice_starts_with(quoted, "\"\\u")
+               ? SQL_BYTES_VALUE(SQL_STRING, sql_json_unquote(c->arena, quoted))
+               : SQL_NULL_VALUE;
 }
 
 /* The process's own locale must not change a result. */

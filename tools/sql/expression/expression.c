@@ -104,6 +104,19 @@ void sql_expression_mark_slots(const struct sql_expression *x, bool *is_used)
         sql_expression_mark_slots(x->operands[i], is_used);
 }
 
+bool sql_expression_is_volatile(const struct sql_expression *x)
+{
+    for (int i = 0; i < x->n_operands; i++)
+        if (sql_expression_is_volatile(x->operands[i]))
+            return true;
+    return x->call && x->call->is_volatile;
+}
+
+const struct sql_expression *sql_expression_operand(const struct sql_expression *x, int index)
+{
+    return x->operands[index];
+}
+
 bool sql_fold(struct sql_expression *x, struct sql_error *e)
 {
     struct sql_context *c = x->context;

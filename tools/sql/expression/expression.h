@@ -60,6 +60,9 @@ const struct sql_type *sql_expression_type(const struct sql_expression *x);
 const struct sql_value *sql_expression_constant(const struct sql_expression *x); /* NULL: it isn't constant */
 int sql_expression_as_slot(const struct sql_expression *x); /* -1: it is more than a slot */
 void sql_expression_mark_slots(const struct sql_expression *x, bool *is_used); /* sets those that it reads */
+bool sql_expression_is_volatile(const struct sql_expression *x); /* the same row may give another value */
+/* Of a comparison: converted to the type in which it is compared, unless both are exact numbers. */
+const struct sql_expression *sql_expression_operand(const struct sql_expression *x, int index);
 
 bool sql_evaluate(const struct sql_expression *x, const struct sql_value *row, struct sql_value *out,
                   struct sql_error *e);

@@ -45,6 +45,12 @@ struct sql_reports {
     VECTOR(struct sql_report);
 };
 
+/* `end` is the sum of the ends of its partitions. */
+static inline int64_t sql_report_input_lag(const struct sql_report_input *input, int64_t end)
+{
+    return end > input->position ? end - input->position : 0;
+}
+
 enum { SQL_REPORT_INTERVAL_MS = 5000, SQL_REPORT_STALE_MS = 45000 };
 
 const char *sql_report_topic(struct arena *a, const char *service_id);

@@ -190,10 +190,13 @@ static void emit_to_stream(struct sql_flow *f, struct sql_change c)
  * track of its rows. */
 static void emit_to_table(struct sql_flow *f, const struct sql_change *c)
 {
+    struct sql_change named = *c;
+
+    sql_key_begin(&f->key, SQL_SPACE_SHOWN, 0);
+    sql_flow_pack_slots(&f->key, &f->steps->input_key, c->values);
+    sql_flow_pack_window(f, &f->key, c);
+    named.group = arena_copy(&f->context->scratch, bytes_slice(&f->key));
     if (f->steps->where || f->steps->purpose == SQL_FOR_TOPIC) {
-        sql_key_begin(&f->key, SQL_SPACE_SHOWN, 0);
-        sql_flow_pack_slots(&f->key, &f->steps->input_key, c->values);
-        sql_flow_pack_window(f, &f->key, c);
         if (!sql_flow_check_size(f, f->key.len + SQL_MARK.len))
             return;
         struct sql_entry *shown = sql_state_get(&f->state, bytes_slice(&f->key));
@@ -202,7 +205,7 @@ static void emit_to_table(struct sql_flow *f, const struct sql_change *c)
         else if (c->is_tombstone && f->steps->where)
             return;
     }
-    sql_flow_emit(f, c);
+    sql_flow_emit(f, &named);
 }
 
 void sql_flow_forward(struct sql_flow *f, int join, const struct sql_change *c)

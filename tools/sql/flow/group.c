@@ -78,6 +78,7 @@ static bool emit_group(struct sql_flow *f, struct slice key, struct slice stored
         }
     }
     c.timestamp = g.timestamp;
+    c.group = key;
     c.is_tombstone = is_removed || !sql_flow_holds(f, f->steps->having, c.values);
     if (!c.is_tombstone || g.is_shown)
         sql_flow_emit(f, &c);

@@ -3,6 +3,7 @@
  * Memory: the plan lies in the context's arena. */
 #pragma once
 #include "tools/sql/formats/source.h"
+#include "tools/sql/types/output.h"
 
 enum sql_purpose { SQL_FOR_CLIENT, SQL_FOR_TOPIC };
 
@@ -15,6 +16,7 @@ struct sql_plan {
     VECTOR(struct sql_input) inputs; /* in the order of FROM */
     /* As sql_source_derive() takes it. For a topic the key's columns come first; for a client the order is that of SELECT. */
     struct sql_source result;
+    VECTOR(struct sql_result_column) shown; /* the same columns, for a client */
     bool keeps_key; /* each result has the key of a record of the only stream or table that drives it */
     /* Two plans with the same text here can continue each other's state. It is stored, so it must not change between releases. */
     const char *state_layout;

@@ -72,6 +72,10 @@ enum sql_read sql_driver_step(struct sql_driver *d, struct sql_error *e)
     if (began_ms >= d->refresh_due_ms) {
         if (!sql_merge_refresh(d->merge, e))
             return SQL_READ_FAILED;
+        for (int i = 0; i < d->plan->inputs.n; i++)
+            if (!d->plan->inputs.v[i].source->is_table)
+                sql_flow_expect_partitions(d->flow,
+                                           sql_merge_positions(d->merge, &d->plan->context->scratch, i).n);
         d->refresh_due_ms = sql_cluster_monotonic_ms(c) + REFRESH_MS;
     }
     do {

@@ -37,7 +37,7 @@ static bool step_query(const struct file *f, struct query *q, struct sql_error *
         return q == &f->v[f->n - 1] || sql_task_publish(q->task, e);
     }
     if (step == SQL_STEP_IDLE)
-        q->step_due_ms = sql_cluster_monotonic_ms(f->runner->cluster) + SQL_IDLE_MS;
+        q->step_due_ms = sql_cluster_monotonic_ms(f->runner->cluster) + SQL_TASK_PACE_MS;
     return step != SQL_STEP_FAILED;
 }
 

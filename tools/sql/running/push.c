@@ -162,7 +162,11 @@ bool sql_push_run(const struct sql_runner *r, const struct sql_select *select, s
     bool ok = p.driver.plan && open_push(&p, settings, e);
 
     if (ok) {
-        r->output->begin(r->output, &p.driver.plan->shown);
+        const struct sql_plan *plan = p.driver.plan;
+        const struct sql_result result = {plan->shown.v, plan->shown.n, .is_continuous = true,
+                                          .is_table = plan->result.is_table};
+
+        r->output->begin(r->output, &result);
         ok = run_steps(&p, e);
         r->output->end(r->output);
         give_notices(&p);

@@ -370,7 +370,7 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
         return false;
     note_progress(t);
     run->watched_ms = now_ms(t);
-    run->commit_due_ms = now_ms(t) + SQL_IDLE_MS;
+    run->commit_due_ms = now_ms(t) + SQL_TASK_PACE_MS;
     give_notice(run, arena_printf(&t->scratch, "running from %s; the results go to the topic %s",
                                   run->saved[0].n > 0   ? "where it had stopped"
                                   : first->starts.n > 0 ? "its creation on"
@@ -477,16 +477,16 @@ static bool save_positions(struct sql_task *t, struct sql_error *e)
     return true;
 }
 
-/* Every result has moved a position. So a store without changes has no results to commit either. */
+/* Every result has moved a position or the flow's time. So a store without changes has no results to commit either. */
 static bool commit(struct sql_task *t, struct sql_error *e)
 {
     struct run *run = t->run;
     const struct sql_counts *c = &run->driver.counts;
 
-    if (!check_inputs_after_pause(t, e) || !save_positions(t, e))
+    if (!check_inputs_after_pause(t, e) || !sql_driver_flush(&run->driver, e) || !save_positions(t, e))
         return false;
     if (sql_store_has_changes(&t->store)) {
-        if (!sql_driver_flush(&run->driver, e) || !sql_processing_log_send(&run->log, t->store.writer, e) ||
+        if (!sql_processing_log_send(&run->log, t->store.writer, e) ||
             !sql_store_put(&t->store, COUNTS_KEY,
                            arena_printf(&t->scratch,
                                         "%" PRId64 " %" PRId64 " %" PRId64 " %" PRId64 " %" PRId64, c->read,

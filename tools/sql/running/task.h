@@ -5,7 +5,7 @@
 #include "tools/sql/running/store.h"
 
 enum {
-    SQL_IDLE_MS = 100
+    SQL_TASK_PACE_MS = 100
 }; /* how long to sleep after SQL_STEP_IDLE, which is also the least time between two commits */
 
 struct sql_task_options {

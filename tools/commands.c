@@ -36,13 +36,15 @@ static const struct command *find_command_by_script(const char *word)
     return NULL;
 }
 
-/* `second` may be any word, or "". */
+/* `second` may be any word, or "". A command of two words follows that of its first word, and wins. */
 static const struct command *find_command_by_words(const char *first, const char *second)
 {
+    const struct command *found = NULL;
+
     for (const struct command *c = commands; c < commands + commands_n; c++)
         if (strcmp(first, c->name) == 0 && (!c->second || strcmp(second, c->second) == 0))
-            return c;
-    return NULL;
+            found = c;
+    return found;
 }
 
 /* ---- help ---- */

@@ -24,20 +24,13 @@ static bool is_own_host(const struct http_port *p, struct slice host, struct con
     return own;
 }
 
-/* In some browsers a page may replace User-Agent, but it can't remove Accept-Language. */
-static bool is_from_browser(const struct http_request *r)
-{
-    return slice_is(slice_head(http_header(r, "User-Agent"), 8), "Mozilla/") ||
-           http_header(r, "Accept-Language").p;
-}
-
 bool http_port_allows_host(const struct http_request *r, enum other_names others,
                            struct config_list further_names)
 {
     const struct http_port *p = r->arg;
 
     return others == OTHER_NAMES_EVERYBODY || is_own_host(p, http_host(r), further_names) ||
-           (others == OTHER_NAMES_PROGRAMS && !is_from_browser(r) && !ip_is_loopback(p->at.ip));
+           (others == OTHER_NAMES_PROGRAMS && !http_is_from_browser(r) && !ip_is_loopback(p->at.ip));
 }
 
 /* ---- certificates and keys ---- */

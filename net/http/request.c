@@ -90,3 +90,10 @@ struct slice http_path_part(struct http_request *r, const char *pattern, const c
             return percent_decode(part, '+', &r->arena);
     return SLICE_NULL;
 }
+
+/* In some browsers a page may replace User-Agent, but it can't remove Accept-Language. */
+bool http_is_from_browser(const struct http_request *r)
+{
+    return slice_is(slice_head(http_header(r, "User-Agent"), 8), "Mozilla/") ||
+           http_header(r, "Accept-Language").p;
+}

@@ -23,6 +23,7 @@ struct slice http_header(const struct http_request *r, const char *name); /* nul
 int http_count_headers(const struct http_request *r, const char *name);
 /* The header Host, without the port and without brackets. Null: there is none. */
 struct slice http_host(const struct http_request *r);
+bool http_is_from_browser(const struct http_request *r);
 /* The decoded value of a parameter in the query. Null: there is no such parameter. */
 struct slice http_parameter(struct http_request *r, const char *name);
 bool http_path_matches(const char *pattern, struct slice path); /* see struct http_route */

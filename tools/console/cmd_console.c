@@ -30,6 +30,11 @@ void cmd_sql(struct tool *t)
     tool_exec(t, "weir-console", "sql");
 }
 
+void cmd_sql_server(struct tool *t)
+{
+    tool_exec(t, "weir-console", "sql-server");
+}
+
 void cmd_perf_produce(struct tool *t)
 {
     tool_exec(t, "weir-console", "perf-produce");

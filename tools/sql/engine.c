@@ -45,6 +45,12 @@ void sql_engine_reset(struct sql_engine *engine, struct sql_caller *caller)
     engine->session.caller = caller;
 }
 
+void sql_engine_set_read_only(struct sql_engine *engine, bool read_only)
+{
+    engine->session.options.read_only = read_only;
+    engine->session.is_private = read_only || engine->session.options.is_headless;
+}
+
 struct sql_catalog *sql_engine_catalog(struct sql_engine *engine)
 {
     return engine->session.catalog;

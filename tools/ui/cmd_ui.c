@@ -10,6 +10,7 @@ const struct flag flags_ui[] = {
     {"host", 0, FLAG_TEXT, "ADDRESS", UI_DEFAULT_HOST, NULL, "the IP address to listen on; in a container, use 0.0.0.0"},
     {"port", 0, FLAG_NUMBER, "PORT", NULL, NULL, "the port of the page; the default is any free port"},
     {"read-only", 0, FLAG_BOOL, NULL, NULL, NULL, "refuse everything that changes the cluster"},
+    {"sql-server", 0, FLAG_TEXT, "URL", NULL, NULL, "let this `weir sql server` run the page's SQL"},
     FLAG_REGISTRY,
     FLAGS_CLIENT,
     {0},
@@ -61,6 +62,7 @@ static void serve(struct tool *t, const char *host, struct addr at)
                                        .bootstrap = t->options.bootstrap,
                                        .command_config = flag_text(&t->flags, "command-config"),
                                        .registry = flag_text(&t->flags, "schema-registry"),
+                                       .sql_server = flag_text(&t->flags, "sql-server"),
                                        .read_only = flag_given(&t->flags, "read-only")};
     struct ui_server *server;
     const enum err err = ui_server_start(t, &options, &at, &server);

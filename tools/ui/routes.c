@@ -126,6 +126,8 @@ static void serve_command(struct http_request *r)
         *vector_add(a, &argv) = arena_printf(a, "--command-config=%s", options->command_config);
     if (options->registry && command->uses_registry)
         *vector_add(a, &argv) = arena_printf(a, "--schema-registry=%s", options->registry);
+    if (options->sql_server && strcmp(argv.v[1], "sql") == 0)
+        *vector_add(a, &argv) = arena_printf(a, "--server=%s", options->sql_server);
     *vector_add(a, &argv) = NULL;
     options->run_command(r, argv.v);
 }

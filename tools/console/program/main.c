@@ -6,6 +6,7 @@
 #include "tools/cli/short_form.h"
 #include "tools/console/program/console.h"
 #include "tools/console/program/shell.h"
+#include "tools/console/program/sql_server.h"
 #include <errno.h>
 #include <locale.h>
 #include <poll.h>
@@ -153,6 +154,7 @@ static const struct {
     {"perf-produce", flags_perf_produce, console_perf_produce, 0},
     {"perf-consume", flags_perf_consume, console_perf_consume, 0},
     {"sql", flags_sql, console_sql, 1},
+    {"sql-server", flags_sql_server, console_sql_server, 0},
 };
 
 static int command_run(struct console *c, int argc, char **argv)

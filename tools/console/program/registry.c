@@ -1,93 +1,20 @@
 /* The console's schema registry. librdkafka can't ask a broker where that is, so weir's own client does, in a `struct tool`. */
-#include "base/linux/io_uv.h"
-#include "tools/console/program/console.h"
-#include <signal.h>
-#include <stdlib.h>
-#include <unistd.h>
-
-enum { BROKER_TIMEOUT_MS = 5000 };
+#include "tools/console/program/tool.h"
 
 struct console_registry {
     struct tool tool;
     struct registry_client client;
 };
 
-static void discard_output(void *arg, int fd, struct slice bytes)
-{
-}
-
-static const char *get_variable(void *arg, const char *name)
-{
-    return getenv(name);
-}
-
-static void unblock_signals(void *arg)
-{
-    sigset_t none;
-
-    sigemptyset(&none);
-    (void)pthread_sigmask(SIG_SETMASK, &none, NULL);
-}
-
-static void add_setting(struct tool *t, const char *name, const char *value)
-{
-    if (value)
-        *vector_add(&t->arena, &t->client_settings) = (struct property){.name = name, .value = value};
-}
-
-static void add_file(struct tool *t, const char *name, const char *path)
-{
-    struct slice text;
-
-    if (path && tool_read_file(t, path, &text))
-        add_setting(t, name, arena_str(&t->arena, text));
-}
-
-/* The console also accepts librdkafka's names. Those of Java come later, and so win. */
-static void copy_settings(struct tool *t, const struct properties *p)
-{
-    const char *user = properties_get(p, "sasl.username"), *password = properties_get(p, "sasl.password");
-    const char *mechanism = properties_get(p, "sasl.mechanisms") ?: properties_get(p, "sasl.mechanism");
-    const char *host_check = properties_get(p, "ssl.endpoint.identification.algorithm");
-    struct bytes jaas = {.heap = t->heap};
-
-    if (user && password && mechanism) {
-        bytes_printf(&jaas, "org.apache.kafka.common.security.%sLoginModule required username=",
-                     strcmp(mechanism, "PLAIN") == 0 ? "plain.Plain" : "scram.Scram");
-        json_quote(&jaas, SLICE(user));
-        bytes_printf(&jaas, " password=");
-        json_quote(&jaas, SLICE(password));
-        add_setting(t, "sasl.jaas.config", arena_printf(&t->arena, "%.*s;", (int)jaas.len, jaas.p));
-        bytes_drop(&jaas);
-    }
-    add_setting(t, "sasl.mechanism", mechanism);
-    add_setting(t, "ssl.truststore.location", properties_get(p, "ssl.ca.location"));
-    add_setting(t, "ssl.truststore.certificates", properties_get(p, "ssl.ca.pem"));
-    add_file(t, "ssl.keystore.certificate.chain", properties_get(p, "ssl.certificate.location"));
-    add_file(t, "ssl.keystore.key", properties_get(p, "ssl.key.location"));
-    for (int i = 0; i < p->n; i++)
-        add_setting(t, p->v[i].name, p->v[i].value);
-    if (properties_get(p, "bootstrap.servers")) /* for the console, it wins over the flag */
-        (void)flag_set(&t->flags, "bootstrap-server", properties_get(p, "bootstrap.servers"), NULL);
-    if (host_check && strcmp(host_check, "none") == 0)
-        add_setting(t, "ssl.endpoint.identification.algorithm", "");
-}
-
 struct registry_client *console_registry(struct console *c)
 {
-    static const struct tool_world world = {
-        .write = discard_output, .env = get_variable, .interruptible = unblock_signals};
     struct console_registry *r = c->registry;
 
     if (r)
         return &r->client;
     r = c->registry = arena_alloc(&c->arena, sizeof(*r));
-    tool_init(&r->tool, io_uv_new(), &world);
-    r->tool.flags = c->flags;
-    r->tool.timeout_ms = BROKER_TIMEOUT_MS;
-    copy_settings(&r->tool, &c->settings);
+    console_tool_open(c, &r->tool, true);
     registry_client_init(&r->client, &r->tool, flag_text(&c->flags, "schema-registry"), &c->settings);
-    unblock_signals(NULL); /* io_uv_new() has blocked them */
     return &r->client;
 }
 
@@ -106,15 +33,6 @@ void console_close_registry(struct console *c, int exit_code)
     record_decoder_drop(c->decoder);
     if (!c->registry)
         return;
-    struct tool *t = &c->registry->tool;
-
     registry_client_drop(&c->registry->client);
-    if (t->cleanup)
-        t->cleanup(t);
-    if (t->lookup_hangs)
-        _exit(exit_code);
-    if (t->running)
-        io_uv_run(t->io);
-    tool_end(t);
-    io_uv_drop(t->io);
+    console_tool_close(&c->registry->tool, exit_code);
 }

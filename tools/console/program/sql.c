@@ -1,6 +1,6 @@
 /* `weir sql`: its flags, and where its statements come from. */
 #include "tools/console/program/sql_cluster.h"
-#include "tools/console/program/sql_shell.h"
+#include "tools/console/program/sql_server.h"
 #include "tools/sql/service/service.h"
 #include "tools/sql/service/status.h"
 #include <stdlib.h>
@@ -30,8 +30,7 @@ static bool choose_format(struct console *c, enum sql_format *format)
     return true;
 }
 
-/* Returns a path in the directory that systemd gives a service, or else in the user's. NULL: there is neither. */
-static const char *state_path(struct arena *a, const char *name)
+const char *sql_state_path(struct arena *a, const char *name)
 {
     const char *service = getenv("STATE_DIRECTORY"), *user = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
 
@@ -114,29 +113,32 @@ static void continue_queries(struct command *command)
 
 /* ---- the command ---- */
 
-static bool define_variables(struct console *c, struct sql_engine *engine)
+static bool define_variables(struct sql_shell *shell)
 {
+    struct console *c = shell->console;
     const struct flag_value *list = flag_list(&c->flags, "define");
     struct sql_error e = {.message = "--define takes NAME=VALUE"};
     struct property variable;
 
-    for (int i = 0; i < list->n; i++)
+    for (int i = 0; i < list->n; i++) {
         if (!property_split(&c->arena, list->list[i], &variable) ||
-            !sql_engine_define(engine, variable.name, variable.value, &e)) {
+            (shell->engine && !sql_engine_define(shell->engine, variable.name, variable.value, &e))) {
             console_usage(c, "%s", e.message);
             return false;
         }
+        if (shell->remote)
+            *vector_add(&c->arena, &shell->remote->variables) = variable;
+    }
     return true;
 }
 
-static int run_statements(struct command *command)
+static int run_statements(struct sql_shell *shell)
 {
-    struct sql_shell *shell = &command->shell;
     struct console *c = shell->console;
     const char *path = flag_text(&c->flags, "file"),
                *argument = c->flags.n_rest > 0 ? c->flags.rest[0] : NULL;
     bool reads_stdin = (!path && !argument) || flag_given(&c->flags, "interactive");
-    int code = path ? sql_shell_run_file(shell, path) : EXIT_OK;
+    int code = !define_variables(shell) ? c->exit : path ? sql_shell_run_file(shell, path) : EXIT_OK;
 
     if (code == EXIT_OK && argument)
         code = sql_shell_run(shell, SLICE(argument));
@@ -144,8 +146,9 @@ static int run_statements(struct command *command)
         return code;
     if (!isatty(STDIN_FILENO))
         return sql_shell_run_file(shell, NULL);
-    continue_queries(command);
-    sql_prompt_run(shell, state_path(&c->arena, "sql-history"));
+    if (shell->engine)
+        continue_queries(container_of(shell, struct command, shell));
+    sql_prompt_run(shell, sql_state_path(&c->arena, "sql-history"));
     return EXIT_OK;
 }
 
@@ -159,7 +162,7 @@ int console_sql(struct console *c)
         .service_id = flag_text(&c->flags, "service-id"),
         .read_only = flag_given(&c->flags, "read-only"),
         .is_headless = flag_given(&c->flags, "file"),
-        .state_dir = state_dir ? state_dir : state_path(&c->arena, "sql"),
+        .state_dir = state_dir ? state_dir : sql_state_path(&c->arena, "sql"),
         .read_script =
             flag_given(&c->flags, "events") ? NULL : sql_read_script, /* the page may name no file */
         .on_query = on_query,
@@ -170,11 +173,14 @@ int console_sql(struct console *c)
         return c->exit;
     }
     if (!choose_format(c, &command.shell.format) || !console_conf_begin(c) ||
-        !console_conf_end(c, "command-config", NULL, "command-property", NULL) ||
-        !(command.cluster = sql_cluster_open(c)))
+        !console_conf_end(c, "command-config", NULL, "command-property", NULL))
+        return c->exit;
+    if (flag_given(&c->flags, "server"))
+        return sql_shell_use_server(&command.shell, run_statements);
+    if (!(command.cluster = sql_cluster_open(c)))
         return c->exit;
     command.shell.engine = sql_engine_new(c->heap, command.cluster, &command.options);
-    int code = define_variables(c, command.shell.engine) ? run_statements(&command) : c->exit;
+    int code = run_statements(&command.shell);
     sql_service_stop(command.service);
     sql_engine_drop(command.shell.engine);
     sql_cluster_close(command.cluster);

@@ -152,14 +152,15 @@ static void print_error(struct sql_output *o, const struct sql_error *e, struct 
     send_line(o);
 }
 
-int sql_events_run(struct console *c, struct sql_engine *engine, struct slice text)
+int sql_events_run(struct sql_shell *shell, struct slice text)
 {
+    struct console *c = shell->console;
     struct events events = {.output = {print_begin, print_row, print_end, print_progress, print_notice},
                             .console = c,
                             .text.heap = c->heap};
     struct sql_error e;
 
-    bool ok = sql_engine_run(engine, text, &events.output, &e);
+    bool ok = sql_shell_execute(shell, text, &events.output, &e);
     if (!ok)
         print_error(&events.output, &e, text);
     bytes_drop(&events.text);

@@ -1,8 +1,7 @@
 /* `weir sql --events`, which `weir ui` runs: everything that the engine reports becomes a line of JSON on stdout. tools/ui/README.md
  * describes the lines. */
 #pragma once
-#include "tools/console/program/console.h"
-#include "tools/sql/engine.h"
+#include "tools/console/program/sql_shell.h"
 
 /* Runs the statements of `text`, and returns the exit code. */
-int sql_events_run(struct console *c, struct sql_engine *engine, struct slice text);
+int sql_events_run(struct sql_shell *shell, struct slice text);

@@ -41,7 +41,7 @@ struct prompt {
 struct name_lister {
     struct sql_completer completer;
     struct sql_output output;
-    struct sql_engine *engine;
+    struct sql_shell *shell;
     struct sql_words names;
 };
 
@@ -85,7 +85,7 @@ static struct sql_words list_names(struct sql_completer *c, const char *table)
     struct sql_error ignored; /* the user sees it when the statement runs */
 
     l->names = (struct sql_words){0};
-    sql_engine_run(l->engine, SLICE(text), &l->output, &ignored);
+    sql_shell_execute(l->shell, SLICE(text), &l->output, &ignored);
     return l->names;
 }
 
@@ -100,7 +100,7 @@ static size_t complete_sql(void *arg, struct slice line, size_t cursor)
                    .end = ignore_end,
                    .progress = ignore_progress,
                    .notice = ignore_notice},
-        .engine = p->shell->engine,
+        .shell = p->shell,
     };
     size_t line_start = p->statement.len, start;
 

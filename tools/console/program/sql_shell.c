@@ -161,6 +161,13 @@ static void print_error(struct heap *heap, const struct sql_error *e, struct sli
     bytes_drop(&message);
 }
 
+bool sql_shell_execute(struct sql_shell *shell, struct slice text, struct sql_output *output,
+                       struct sql_error *e)
+{
+    return shell->remote ? sql_remote_run(shell->remote, text, output, e)
+                         : sql_engine_run(shell->engine, text, output, e);
+}
+
 static int run_text(struct sql_shell *shell, struct slice text, const char *path)
 {
     struct sql_error e = {0};
@@ -174,12 +181,13 @@ static int run_text(struct sql_shell *shell, struct slice text, const char *path
     };
 
     if (flag_given(&shell->console->flags, "events"))
-        return sql_events_run(shell->console, shell->engine, text);
+        return sql_events_run(shell, text);
     bytes_init(&p.notices, shell->console->heap);
-    bool ok = sql_engine_run(shell->engine, text, &p.output, &e);
+    bool ok = sql_shell_execute(shell, text, &p.output, &e);
     bytes_drop(&p.notices);
     erase_progress(&p);
-    if (ok || sql_engine_stopped_normally(shell->engine)) {
+    if (ok ||
+        (shell->remote ? shell->remote->stopped_normally : sql_engine_stopped_normally(shell->engine))) {
         print_summary(&p);
         return EXIT_OK;
     }

@@ -3,13 +3,19 @@
 #include "tools/console/program/console.h"
 #include "tools/console/sql_format.h"
 #include "tools/sql/engine.h"
+#include "tools/sql/server/remote.h"
 
 struct sql_shell {
     struct console *console;
     struct sql_engine *engine;
+    struct sql_remote *remote; /* with --server, in place of the engine */
     enum sql_format format;
     bool at_prompt;
 };
+
+/* Runs statements on the engine or the server, and shows nothing. */
+bool sql_shell_execute(struct sql_shell *shell, struct slice text, struct sql_output *output,
+                       struct sql_error *e);
 
 /* These return an exit code. An interruption is the normal end of continuous and persistent queries, and a failure of all others.
  * For a file, the code is EXIT_AGAIN if a later try may succeed. */
@@ -18,6 +24,9 @@ int sql_shell_run_file(struct sql_shell *shell, const char *path); /* NULL: stdi
 
 bool sql_read_script(struct arena *a, const char *path, struct slice *out,
                      struct sql_error *e); /* the same */
+
+/* Returns a path in the directory that systemd gives a service, or else in the user's. NULL: there is neither. */
+const char *sql_state_path(struct arena *a, const char *name);
 
 /* Reads statements from the terminal until the user leaves. history_path NULL: the history isn't saved. */
 void sql_prompt_run(struct sql_shell *shell, const char *history_path);

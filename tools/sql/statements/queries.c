@@ -261,6 +261,7 @@ static bool begin_definition(struct sql_run *r, struct sql_definition *d)
 
     d->text = arena_str(r->arena, r->statement->text);
     d->creator = sql_principal(r);
+    d->creator_host = session->caller ? session->caller->host : NULL;
     d->types = sql_types_in(session, r->arena, r->statement->text);
     d->settings = r->settings;
     d->state_topic = arena_printf(r->arena, SQL_INTERNAL_PREFIX "%s-%s-%08x", session->options.service_id,

@@ -1,0 +1,136 @@
+/* `weir sql server`, and the connection of `weir sql --server` to one. */
+#include "tools/console/program/sql_server.h"
+#include "base/ip.h"
+#include "base/text.h"
+#include "net/client/client_security.h"
+#include "tools/console/program/sql_cluster.h"
+#include "tools/console/program/tool.h"
+#include "tools/sql/server/server.h"
+
+/* ---- the server ---- */
+
+static void log_line(void *unused, const char *text)
+{
+    console_warn("weir", text);
+}
+
+static int serve(struct console *c, const struct sql_server_options *options)
+{
+    struct tool tool;
+
+    console_tool_open(c, &tool, false);
+    sql_server_run(&tool, options);
+    const int code = tool.exit;
+
+    console_tool_close(&tool, code);
+    return code;
+}
+
+static int serve_file(struct console *c, struct sql_server_options options, const char *path)
+{
+    const struct sql_options headless = {.service_id = options.service_id,
+                                         .is_headless = true,
+                                         .is_server = true,
+                                         .read_script = sql_read_script};
+    struct sql_shell shell = {.console = c,
+                              .engine = sql_engine_new(c->heap, options.cluster, &headless),
+                              .format = flag_given(&c->flags, "json") ? SQL_FORMAT_JSON : SQL_FORMAT_TABLE};
+    int code = sql_shell_run_file(&shell, path);
+    const struct sql_stored_queries *queries = &sql_catalog_image(sql_engine_catalog(shell.engine))->queries;
+    VECTOR(const struct sql_definition *) own = {0};
+
+    for (int i = 0; i < queries->n; i++)
+        if (queries->v[i].is_private)
+            *vector_add(&c->arena, &own) = sql_definition_copy(&c->arena, queries->v[i].definition);
+    sql_engine_drop(shell.engine);
+    if (code != EXIT_OK || console_is_interrupted())
+        return code;
+    if (own.n == 0) {
+        console_fail(c, "%s has no persistent query for a server to run", path);
+        return c->exit;
+    }
+    options.definitions = own.v;
+    options.n_definitions = own.n;
+    return serve(c, &options);
+}
+
+int console_sql_server(struct console *c)
+{
+    const char *path = flag_text(&c->flags, "file");
+    struct sql_server_options options = {.heap = c->heap,
+                                         .service_id = flag_text(&c->flags, "service-id"),
+                                         .state_dir = flag_text(&c->flags, "state-dir")
+                                                          ?: sql_state_path(&c->arena, "sql"),
+                                         .log = log_line};
+    struct sql_error e;
+
+    if (!sql_check_service_id(options.service_id, &e)) {
+        console_usage(c, "%s", e.message);
+        return c->exit;
+    }
+    if (!console_conf_begin(c) || !console_conf_end(c, "command-config", NULL, "command-property", NULL) ||
+        !(options.cluster = sql_cluster_open(c)))
+        return c->exit;
+    const int code = path ? serve_file(c, options, path) : serve(c, &options);
+
+    sql_cluster_close(options.cluster);
+    return code;
+}
+
+/* ---- its client ---- */
+
+static bool keeps_secrets(const char *url)
+{
+    const char *at = strstr(url, "://") + 3;
+    const struct slice host =
+        *at == '[' ? slice_of(at + 1, strcspn(at + 1, "]")) : slice_of(at, strcspn(at, ":/"));
+    uint8_t ip[IP_BYTES];
+
+    return strncasecmp(url, "https:", 6) == 0 || slice_is_caseless(host, "localhost") ||
+           (ip_parse(host, ip) && ip_is_loopback(ip));
+}
+
+static bool read_access(struct tool *t, struct http_call *access)
+{
+    const char *url = flag_text(&t->flags, "server");
+
+    if (!http_check_url(url, access->why))
+        tool_usage(t, "--server: %s", access->why);
+    if (t->ended || !tool_read_client_options(t, "bootstrap-server"))
+        return false;
+    const struct tls_context *tls = client_security_tls(t->options.security);
+    const struct sasl_login *login = client_security_login(t->options.security);
+    const int len = (int)strlen(url);
+
+    access->url = arena_printf(&t->arena, "%.*s" SQL_REMOTE_PATH, len - (url[len - 1] == '/'), url);
+    if (tls)
+        tls_context_export(tls, &t->arena, &access->tls);
+    if (!login)
+        return true;
+    if (!login->password || login->by_token)
+        tool_usage(t, "a SQL server takes only a user's name and password, of SCRAM or PLAIN");
+    else if (!keeps_secrets(url))
+        tool_usage(t, "--server needs https, so that your password doesn't cross the network unencrypted");
+    access->user = login->user;
+    access->password = login->password;
+    return !t->ended;
+}
+
+int sql_shell_use_server(struct sql_shell *shell, int (*run)(struct sql_shell *shell))
+{
+    struct console *c = shell->console;
+    struct sql_remote remote = {.read_only = flag_given(&c->flags, "read-only"),
+                                .is_interrupted = console_is_interrupted,
+                                .kept.heap = c->heap};
+    struct tool tool;
+
+    console_tool_open(c, &tool, false);
+    remote.io = tool.io;
+    shell->remote = &remote;
+    const int code = read_access(&tool, &remote.access) ? run(shell) : tool.exit;
+
+    shell->remote = NULL;
+    bytes_drop(&remote.kept);
+    console_tool_close(&tool, code);
+    return code;
+}

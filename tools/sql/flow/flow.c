@@ -294,6 +294,13 @@ void sql_flow_expect_partitions(struct sql_flow *f, int32_t partitions)
     sql_clock_expect(&f->clock, partitions);
 }
 
+static void report_inner_problem(struct sql_context *c, const struct sql_error *why)
+{
+    struct sql_flow_output *output = c->reporter;
+
+    output->problem(output, why);
+}
+
 struct sql_flow *sql_flow_new(const struct sql_plan *plan, sqlite3 *db, struct sql_flow_output *output,
                               struct sql_error *e)
 {
@@ -301,6 +308,8 @@ struct sql_flow *sql_flow_new(const struct sql_plan *plan, sqlite3 *db, struct s
     struct sql_flow *f = heap_alloc(heap, sizeof *f);
 
     *f = (struct sql_flow){.plan = plan, .steps = plan->steps, .context = plan->context, .output = output};
+    f->context->report = report_inner_problem;
+    f->context->reporter = output;
     bytes_init(&f->key, heap);
     bytes_init(&f->value, heap);
     f->result = heap_alloc(heap, f->steps->columns.n * sizeof *f->result);
@@ -322,6 +331,7 @@ void sql_flow_drop(struct sql_flow *f)
 {
     if (!f)
         return;
+    f->context->report = NULL;
     sql_grouping_drop(f);
     for (int i = 0; i < f->steps->joins.n; i++)
         sql_clock_drop(&f->joins[i].clock);

@@ -87,6 +87,8 @@ static bool check_node(const struct sql_node *node, struct sql_error *e)
         return true;
     if (node->query)
         return refuse(e, node->place, "A subquery", CREATE_FIRST);
+    if (node->is_distinct)
+        return refuse(e, node->place, "DISTINCT", "Use COUNT_DISTINCT or COLLECT_SET");
     if (node->over)
         return refuse(e, node->place, "OVER", "Use WINDOW and GROUP BY");
     for (int i = 0; i < node->operands.n; i++)

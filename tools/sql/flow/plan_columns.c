@@ -202,7 +202,6 @@ static bool add_unselected_key(struct sql_planner *p, const struct sql_key_colum
     const struct sql_source *first = p->plan->inputs.v[0].source;
     const struct sql_node *node = key->names.v[0];
     const struct sql_steps *s = p->steps;
-    bool keeps_bytes = !first->is_table;
 
     if (!first->is_undeclared || s->is_grouped || s->partition_by.n) {
         struct slice name = node->place.p ? node->place : SLICE(node->name.text);
@@ -210,16 +209,12 @@ static bool add_unselected_key(struct sql_planner *p, const struct sql_key_colum
                            "The result's key is missing from its columns. Add %.*s to SELECT.", (int)name.len,
                            name.p);
     }
+    /* A stream keeps its own key when it only looks rows up. */
+    int slot = s->joins.n && s->joins.v[0].left_key.n ? s->joins.v[0].left_key.v[0] : key->slot;
     for (int i = 0; i < s->joins.n; i++)
-        keeps_bytes &= s->joins.v[i].method == SQL_STREAM_TABLE;
-    if (!keeps_bytes) {
-        add_rowkey(p, sql_expression_slot(p->plan->context, key->slot, key->type));
-        return true;
-    }
-    add_rowkey(p, sql_expression_slot(p->plan->context, first->columns.n + SQL_ROWKEY_BYTES,
-                                      sql_type_of(SQL_BYTES)));
-    p->plan->result.key = (struct sql_serde){.kind = SQL_SERDE_KAFKA, .is_unwrapped = true};
-    p->plan->keeps_key = true;
+        if (s->joins.v[i].method != SQL_STREAM_TABLE)
+            slot = key->slot;
+    add_rowkey(p, sql_expression_slot(p->plan->context, slot, s->slots.v[slot].type));
     return true;
 }
 

@@ -140,11 +140,8 @@ static bool choose_key_type(struct sql_planner *p, const struct sql_join *j, con
 
 static void plan_within(struct sql_join *j, const struct sql_from *from)
 {
-    /* In ksqlDB, "before" and "after" of a RIGHT JOIN are seen from its right side. */
-    int first = from->join == SQL_JOIN_RIGHT ? SQL_RIGHT : SQL_LEFT;
-
-    j->sides[first].reach_ms = from->within.after_ms;
-    j->sides[!first].reach_ms = from->within.before_ms;
+    j->sides[SQL_LEFT].reach_ms = from->within.after_ms;
+    j->sides[SQL_RIGHT].reach_ms = from->within.before_ms;
     j->awaits_partner = from->within.grace_ms != SQL_UNSET;
     j->grace_ms =
         j->awaits_partner ? from->within.grace_ms : sql_default_grace_ms(2 * from->within.before_ms);

@@ -1,181 +1,221 @@
-"""A grammar of queries over the topics of test_generated.py. It favours what weir sql doesn't leave to SQLite: conditions on partition,
-offset and time, ORDER BY, LIMIT, and topics that are scanned more than once.
+"""A grammar of typed queries over the sources of test_generated.py. One text stands for weir's query and for DuckDB's:
 
-No result depends on the order in which rows are visited, except that of `Query.limit`. Results pass through quote(), so their types are
-compared, too."""
+    «a¦b»      a in weir, and b in DuckDB
+    ~NAME(…)   NAME in weir, and a macro from MACROS in DuckDB
+    {int}      an expression of that type, or one of WORDS
+
+Each of these marks is a difference of spelling or of meaning. The following ones can't be bridged, so they aren't generated:
+- Overflow is NULL and a notice in weir, and fails the query in DuckDB. The numbers are small, and such a query isn't compared.
+- The text of a DOUBLE, a TIMESTAMP or a collection is Java's in weir, and the scale of a DECIMAL follows ksqlDB's rules.
+- The order of additions is open. So the type `real` has only fractions that a DOUBLE holds exactly, and nothing is computed from `inexact`.
+"""
 import random
-from dataclasses import dataclass
+import re
 
-START_MS, SECONDS = 1_700_000_000_000, 300  # the range of the timestamps
-STREAMS = ["orders", "orders", "orders", "payments", "declared", '"audit-log.v1"']
-TABLES = ["latest('orders')", "latest('payments')"]
-POSITION = ["partition", "offset", "timestamp"]
-COLUMNS = [*POSITION, "key", "value", "id", "status", "total", "customer", "mixed"]
-MIXED_LITERALS = ["1", "7", "'7'", "2.5", "'k3'", "'K3'", "''", "'paid'", "NULL", "x'ff00'"]
+MACROS = {
+    # In ksqlDB a comparison with NULL is false, and so are IN, BETWEEN and searches.
+    "(x)": "coalesce(x, false)",
+    "INSTR(s, part)": "coalesce(instr(s, part), 0)",
+    # ksqlDB's aggregates begin at 0.
+    "ZERO(x)": "coalesce(x, 0)",
+    # Java rounds a half upwards, and drops the fraction in a cast.
+    "ROUND(x)": "floor(x + 0.5)::BIGINT",
+    # DuckDB would also read '1.5' as an integer.
+    "DIGITS(s)": "CASE WHEN regexp_full_match(trim(s), '[-+]?[0-9]+') THEN s END",
+    # These differ only in spelling.
+    "REGEXP_REPLACE(s, regex, new)": "regexp_replace(s, regex, new, 'g')",
+    "FROM_UNIXTIME(ms)": "epoch_ms(ms::BIGINT)",
+    "TIMESTAMPADD(unit, n, t)": "t + unit * n::INTEGER",
+    "DATEADD(unit, n, d)": "(d + unit * n::INTEGER)::DATE",
+}
+START_MS = 1_709_164_800_000  # 2024-02-29
+TEXTS = ["", "a", "ab", "Ab", " a ", "b,a", "12", "-3", "1.5", "é", "aéb", "a%", "日本", "null"]
+WORDS = {
+    "n": ["1", "2", "3"],
+    "index": ["1", "2", "-1", "-2", "0", "5"],
+    "is": ["=", "<>", "<", "<=", ">", ">="],
+    "sign": ["+", "-", "*"],
+    "not": ["", "NOT"],
+    "pattern": ["'a%'", "'%b'", "'_'", "'%a%b%'", "'_é_'", "'%!%' ESCAPE '!'", "'%__'"],
+    "direction": [f"{way} NULLS {end}" for way in ("ASC", "DESC") for end in ("FIRST", "LAST")],
+    "frame": ["", "ROWS BETWEEN 2 PRECEDING AND CURRENT ROW", "ROWS BETWEEN 1 PRECEDING AND 1 FOLLOWING", "ROWS BETWEEN 1 FOLLOWING AND 3 FOLLOWING",
+              "ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING", "ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING"],
+    "peers": ["", "RANGE BETWEEN 2 PRECEDING AND 1 FOLLOWING", "RANGE BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING"],
+    "source": ["a", "b", "«LATEST('b')¦latest_b»"],
+    "join": ["JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN"],
+    "combine": ["UNION", "UNION ALL", "INTERSECT", "EXCEPT"],
+    "offset": ["-1", "0", "3", "7", "4.5", "100"],
+    "moment": [*(str(START_MS + 1000 * s) for s in (0, 7, 20, 99)), f"«'2024-02-29T00:00:15'¦{START_MS + 15000}»"],
+}
+# @ is the alias of a source. The casts give a sampled field the type of the declared one.
+COLUMNS = {
+    "int": ["@.i", "@.g", "@.id", "@.r«->¦.»x", "@.r«->¦.»sub«->¦.»y", "@.ROWPARTITION", "@.ROWOFFSET"],
+    "real": ["@.d"],
+    "decimal": ["CAST(@.price AS DECIMAL(6, 2))"],
+    "text": ["@.s", "@.mixed", "@.r«->¦.»name", "@.ROWKEY"],
+    "bool": ["@.ok"],
+    "time": ["~FROM_UNIXTIME(@.ms)", "~FROM_UNIXTIME(@.ROWTIME)"],
+    "date": ["CAST(@.born AS DATE)"],
+    "ints": ["@.numbers"],
+}
+LITERALS = {
+    "int": ["(0 + 0)", "(0 + 1)", "(1 + 1)", "(0 - 3)", "CAST(NULL AS INTEGER)"],  # a bare number in ORDER BY would be a position
+    "real": ["5e-1", "(-225e-2)", "2e0"],
+    "decimal": ["1.5", "(-0.25)", "2.00"],
+    "text": [f"'{text}'" for text in TEXTS],
+    "bool": ["TRUE", "FALSE"],
+    "time": ["CAST('2024-02-29T00:00:10.500' AS TIMESTAMP)"],
+    "date": ["CAST('1969-12-31' AS DATE)"],
+    "ints": ["ARRAY[1, 2]"],
+}
+SCALARS = [name for name in COLUMNS if name != "ints"]
+# In one rule, each {same} has the rule's type, and all {any} have one scalar type.
+CHOICES = ["CASE WHEN {bool} THEN {same} ELSE {same} END", "CASE {any} WHEN {any} THEN {same} END", "COALESCE({same}, {same})"]
+SCALAR_CHOICES = ["NULLIF({same}, {same})", "GREATEST({same}, {same})", "LEAST({same}, {same})", "(ARRAY[{same}, {same}])[{index}]",
+                  "(«STRUCT¦struct_pack»(p := {any}, q := {same}))«->¦.»q", "«MAP('a' := ¦MAP(['a'], [»{same}«¦]»)[{text}]"]
+NUMBERS = ["({same} {sign} {same})", "({same} {sign} {int})", "(- {same})", "ABS({same})", "({same} % NULLIF({int}, 0))"]
+RULES = {
+    "int": [*NUMBERS, "({int} «/¦//» NULLIF({int}, 0))", "LEN({text})", "~INSTR({text}, 'a')", "({ints})[{int}]", "ARRAY_LENGTH({ints})",
+            "«ARRAY_MAX¦list_max»({ints})", "CAST(«¦trunc»({real}) AS INTEGER)", "CAST(«¦trunc»({decimal}) AS BIGINT)", "~ROUND({real})",
+            "CAST(«¦ksql_DIGITS»({text}) AS BIGINT)", "(«UNIX_TIMESTAMP¦epoch_ms»({time}) % 1000)"],
+    "real": [*NUMBERS, "({real} / 4)", "CAST({int} AS DOUBLE)", "FLOOR({real})", "CEIL({real})", "COALESCE({int}, {real})"],
+    "decimal": [*NUMBERS[:4], "(CAST({decimal} AS DECIMAL(12, 3)) % 0.7)", "CAST({decimal} AS DECIMAL(12, 1))", "CAST({int} AS DECIMAL(12, 2))",
+                "FLOOR({decimal})", "CEIL({decimal})", "COALESCE({int}, {decimal})"],
+    "inexact": ["({real} / NULLIF({real}, 0))", "SQRT(ABS({real}))", "LN(1 + ABS({int}))", "({decimal} * {real})", "CAST({decimal} AS DOUBLE)",
+                "(CAST({decimal} AS DECIMAL(12, 2)) / NULLIF(CAST({int} AS BIGINT), 0))"],
+    "text": ["({text} «+¦||» {text})", "«¦concat»({text} «||¦,» {text})", "CONCAT_WS('-', {text}, {text})", "UCASE({text})", "LCASE({text})",
+             "TRIM({text})", "SUBSTRING({text}, {n}, {n})", "REPLACE({text}, 'a', {text})", "LPAD({text}, {n}, 'xy')", "RPAD({text}, 5, 'é')",
+             "SPLIT({text}, 'a')[{index}]", "~REGEXP_REPLACE({text}, '[ab]+', '#')", "CAST({int} AS VARCHAR)", "CAST({bool} AS VARCHAR)",
+             "CAST({date} AS VARCHAR)", "CAST(CAST({decimal} AS DECIMAL(14, 3)) AS VARCHAR)",
+             "«FORMAT_TIMESTAMP¦strftime»({time}, «'EEE MMM dd yyyy HH:mm'¦'%a %b %d %Y %H:%M'»)"],
+    "bool": [*["~({any} {is} {any})", "({bool} AND {bool})", "({bool} OR {bool})"] * 3, "(NOT {bool})", "~({int} {is} {real})", "~({decimal} {is} {int})",
+             "~({date} {is} {time})", "~({time} {is} '2024-02-29')", "~({any} BETWEEN {any} AND {any})", "({not} ~({any} IN ({any}, {any})))",
+             "~({int} IN (3, NULL, 1, 2.0))", "({any} IS {not} NULL)", "({any} IS {not} DISTINCT FROM {any})", "({ints} IS DISTINCT FROM {ints})",
+             "({text} {not} LIKE {pattern})", "({text} LIKE {text})", "~(ARRAY_CONTAINS({ints}, {n}))"],
+    "time": ["~TIMESTAMPADD(«¦INTERVAL 1 »HOURS, {int}, {time})", "CAST({date} AS TIMESTAMP)"],
+    "date": ["~DATEADD(«¦INTERVAL 1 »DAYS, {int}, {date})", "CAST({time} AS DATE)"],
+    "ints": ["ARRAY[{int}, {int}]", "ARRAY_SORT({ints})", "«¦list_»TRANSFORM({ints}, «e =>¦lambda e:» e {sign} {int})",
+             "«¦list_»FILTER({ints}, «e =>¦lambda e:» e {is} {int})"],
+}
+# $ is the place of OVER.
+AGGREGATES = {
+    "int": ["COUNT(*)$", "COUNT({any})$", "«¦ksql_ZERO»(SUM({int})$)«¦::BIGINT»"],
+    "real": ["«¦ksql_ZERO»(SUM({real})$)"],
+    "decimal": ["«¦ksql_ZERO»(SUM({decimal})$)"],
+    "inexact": ["«¦ksql_ZERO»(AVG({int})$)", "«¦ksql_ZERO»(AVG({decimal})$)", "«¦ksql_ZERO»(STDDEV_SAMP«LE¦»({real})$)"],
+}
+# The conditions that let weir skip records.
+BOUNDS = ["@.ROWOFFSET {is} {offset}", "{offset} {is} @.ROWOFFSET", "@.ROWOFFSET BETWEEN {offset} AND {offset}", "@.ROWPARTITION {is} {n}",
+          "@.ROWPARTITION IN (0, {n})", "@.ROWTIME {is} {moment}", "{moment} {is} @.ROWTIME", "@.ROWTIME BETWEEN {moment} AND {moment}",
+          "@.ROWKEY {is} 'k{n}'", "@.ROWKEY IN ('k{n}', 'k{n}')"]
 
 
-@dataclass
-class Query:
-    text: str
-    is_ordered: bool = False
-    limit: tuple = None  # (count, offset) of a LIMIT without ORDER BY, which isn't in `text`: any rows are right
-
-    def __str__(self):
-        return self.text + (" LIMIT {} OFFSET {}".format(*self.limit) if self.limit else "")
+def for_weir(text):
+    return re.sub("«(.*?)¦.*?»", r"\1", text).replace("~", "")
 
 
-def select(*expressions):
-    return "SELECT " + ", ".join(f"quote({expression}) AS c{i}" for i, expression in enumerate(expressions))
+def for_duckdb(text):
+    return re.sub("«.*?¦(.*?)»", r"\1", text).replace("~", "ksql_")
 
 
-class Grammar(random.Random):
-    def pick(self, *choices):
-        return self.choice(choices)
+def columns_of(*aliases):
+    """A scope: for each type, what expressions are built from."""
+    return {kind: [column.replace("@", alias) for column in columns for alias in aliases] for kind, columns in COLUMNS.items()}
 
-    def some(self, choices, most=3):
-        return self.sample(choices, self.randint(1, most))
 
-    def source(self):
-        return self.choice(STREAMS + TABLES)
+class Grammar:
+    def __init__(self, seed):
+        self.rng = random.Random(seed)
+        self.pick = self.rng.choice
 
-    def columns(self, table):
-        return [f"{table}.{column}" for column in self.some(COLUMNS)]
+    def fill(self, rule, scope, depth=1, same=None):
+        kinds = {"same": same, "any": self.pick(SCALARS)}
+        return re.sub(r"\{(\w+)\}", lambda m: self.pick(WORDS[m[1]]) if m[1] in WORDS else self.value(kinds.get(m[1], m[1]), scope, depth), rule)
 
-    def bound(self, column):
-        n = {"partition": self.randint(0, 4), "offset": self.randint(0, 70),
-             "timestamp": START_MS + 1000 * self.randrange(SECONDS) + self.pick(-1, 0, 0, 1)}[column]
-        unusual = [f"{n}.5", f"{n}.0", f"{n + 1} - 1", "NULL", "-1", "-2", "0", "-0.5", "1e300", "-1e300", 2**32 + n, 2**63 - 1, -2**63]
-        if column != "timestamp":
-            unusual += [f"'{n}'", f"' {n}.5'", "'text'", "x'31'"]
-        return self.choice(unusual) if self.random() < 0.25 else n
+    def value(self, kind, scope, depth=1):
+        if kind in COLUMNS and (depth <= 0 or self.rng.random() < 0.25):
+            return self.pick(scope[kind] if scope.get(kind) and self.rng.random() < 0.85 else LITERALS[kind])
+        rules = RULES[kind] * 2 + CHOICES * (kind in COLUMNS) + SCALAR_CHOICES * (kind in SCALARS)
+        return self.fill(self.pick(rules), scope, depth - 1, kind)
 
-    def position_condition(self, table):
-        column = self.choice(POSITION)
-        name, operator = f"{table}.{column}", self.pick("<", "<=", ">", ">=", ">", ">=", "=", "!=", "IS", "IS NOT")
-        a, b, c = (self.bound(column) for _ in range(3))
-        maybe_not = self.pick("", "", "NOT ")
-        return self.pick(f"{name} {operator} {a}", f"{name} {operator} {a}", f"{a} {operator} {name}",
-                         f"{name} {maybe_not}BETWEEN {a} AND {b}", f"{name} {maybe_not}IN ({a}, {b}, {c}, {a})")
+    def items(self, scope, depth=1):
+        return ", ".join(f"{self.value(self.pick(list(RULES if scope.keys() == COLUMNS.keys() else scope)), scope, depth)} AS c{i}" for i in range(3))
 
-    def other_condition(self, t):
-        return self.pick(f"{t}.status = 'paid'", f"{t}.total > {self.randint(-20, 80)}", f"{t}.value IS NOT NULL", f"{t}.id % 3 = 1",
-                         f"{t}.key IS NULL", f"{t}.key IN ('k1', 'k2', 7)", f"{t}.key = 'K3' COLLATE NOCASE", f"{t}.value LIKE '%new%'",
-                         f"{t}.{self.pick('key', 'mixed')} {self.pick('=', '<', '>=', 'IS NOT')} {self.choice(MIXED_LITERALS)}",
-                         f"{t}.offset > {t}.id", f"{t}.offset > 20 = 0", f"{t}.headers ->> 'source' = 'web'",
-                         f"({t}.partition, {t}.offset) {self.pick('<', '>', '>=')} (1, {self.bound('offset')})",
-                         f"({t}.partition, {t}.offset) IN (VALUES (0, 12), (1, {self.bound('offset')}), (0, 30))",
-                         f"({t}.key, {t}.status) IN (VALUES ('k1', 'new'), ('k2', 'paid'), ('k3', NULL))",
-                         f"({t}.offset = 11 OR {t}.offset = '12')", f"({t}.partition = 0 AND {t}.offset < 9 OR {t}.partition = 1)",
-                         f"CASE WHEN {t}.id > 3 AND {t}.offset > 30 AND {t}.id < 9 THEN 0 ELSE 1 END")
+    def condition(self, *aliases):
+        parts = [self.pick(["TRUE", "{bool}", f"~({self.pick(BOUNDS)})".replace("@", self.pick(aliases))]) for _ in range(2)]
+        return self.fill(self.pick([" AND ", " AND ", " OR ", " AND NOT "]).join(parts), columns_of(*aliases), 2)
 
-    def condition(self, t, depth=2):
-        if depth == 0 or self.random() < 0.5:
-            return self.position_condition(t) if self.random() < 0.7 else self.other_condition(t)
-        a, b = self.condition(t, depth - 1), self.condition(t, depth - 1)
-        return self.pick(f"{a} AND {b}", f"{a} AND {b}", f"{a} OR {b}", f"({a} OR {b})", f"NOT ({a} AND {b})")
+    def rows(self, alias="t"):
+        return f"FROM {self.pick(WORDS['source'])} {alias} WHERE ({self.condition(alias)})"
 
-    def where(self, *tables):
-        conditions = [self.condition(table) for table in tables if self.random() < 0.8 / len(tables)]
-        return " WHERE " + " AND ".join(conditions) if conditions else ""
+    def term(self, kind, alias="t"):
+        """An expression that isn't constant."""
+        return next(text for text in iter(lambda: self.value(kind, columns_of(alias)), None) if f"{alias}." in text)
 
-    def aggregates(self, t):
-        return self.some(["count(*)", f"count({t}.mixed)", f"sum({t}.total)", f"sum({t}.id)", f"sum({t}.mixed)", f"avg({t}.total)",
-                          f"min({t}.mixed)", f"max({t}.mixed)", f"max({t}.key)", f"min({t}.offset)", f"max({t}.offset)",
-                          f"max({t}.timestamp) - min({t}.timestamp)", f"count(*) FILTER (WHERE {t}.offset > 30)",
-                          f"sum({t}.total / 2) / count(*)", f"max(sum({t}.id), 50)", f"lower(min({t}.status COLLATE NOCASE))"])
+    def aggregate(self, kind=None, alias="t", over=""):
+        kind = kind or self.pick([*SCALARS, *AGGREGATES])
+        rules = AGGREGATES.get(kind, []) + ["MIN({same})$", "MAX({same})$"]
+        return self.fill(self.pick(rules), columns_of(alias), same=kind).replace("$", over)
 
-    def join_condition(self, a, b):
-        equality = self.pick(f"{b}.key = {a}.customer", f"{b}.key = {a}.key", f"{a}.id = {b}.id", f"{b}.key = {a}.mixed",
-                             f"{b}.key = {a}.id", f"{b}.key = {a}.offset", f"{b}.offset = {a}.mixed", f"{b}.timestamp = {a}.timestamp",
-                             f"{b}.key = upper({a}.key) COLLATE NOCASE", f"{b}.partition = {a}.partition AND {b}.offset = {a}.offset + 1",
-                             f"{b}.timestamp BETWEEN {a}.timestamp AND {a}.timestamp + 2000", f"({b}.offset = {a}.id OR {b}.key = {a}.key)")
-        return equality + self.pick("", f" AND ({self.condition(self.pick(a, b), 1)})")
+    # ---- Each of these returns a query. ----
 
-    def grouped(self, sources, *tables):
-        """Returns a query with GROUP BY, and the number of its first columns that identify a group."""
-        t, size = self.choice(tables), self.pick(7, 60, 100)
-        keys = self.sample([f"{t}.status", f"{t}.key", f"{t}.mixed", "a.partition", "a.id % 3"], self.randint(0, 2))
-        keys += self.pick([], [], [f"tumble(a.timestamp, '{size} seconds')"], ["w.window_start"])
-        if "w.window_start" in keys:
-            sources += self.pick(",", " LEFT JOIN") + f" hop(a.timestamp, '{size} seconds', '{size // self.randint(1, 3)} seconds') w"
-        text = f"{select(*keys, *self.aggregates(self.choice(tables)))} FROM {sources}{self.where(*tables)}"
-        if keys:
-            text += " GROUP BY " + ", ".join(self.pick(key, key, f"c{i}", f"{i + 1}") if i else key for i, key in enumerate(keys))
-            text += self.pick("", "", " HAVING count(*) % 2 = 1", " HAVING sum(a.total) > 50", f" HAVING ({keys[0]}) > 1 OR count(*) > 9")
-        return text, len(keys)
+    def expressions(self):
+        return f"SELECT t.id, {self.items(columns_of('t'), 3)} {self.rows()}"
 
-    # One-time queries
+    def groups(self):
+        kinds = self.rng.sample(list(COLUMNS), self.pick([0, 1, 1, 2]))
+        terms = [self.term(kind) for kind in kinds]
+        scope = {kind: [self.aggregate(kind)] for kind in SCALARS}
+        for kind, term in zip(kinds, terms):
+            scope.setdefault(kind, []).append(term)
+        distinct = self.pick(["COUNT(DISTINCT {any})", "COUNT«_DISTINCT(¦(DISTINCT »{any})", "«¦ksql_ZERO»(SUM(DISTINCT {int}))"])
+        items = ", ".join([*terms, self.aggregate(), self.fill(distinct, columns_of("t")), self.items(scope)])
+        return f"SELECT {items} {self.rows()}" + f" GROUP BY {', '.join(terms)}" * bool(terms) + self.fill(self.pick(["", " HAVING {bool}"]), scope)
 
-    def scan(self):
-        limit = self.pick(None, (self.randint(0, 40), self.pick(0, 3, 50)))
-        return Query(f"{select(*self.columns('a'))} FROM {self.source()} a{self.where('a')}", limit=limit)
+    def joins(self):
+        aliases, text = "tuv"[:self.pick([2, 2, 3])], "{source} t"
+        for i, alias in list(enumerate(aliases))[1:]:
+            left, right = self.pick([("int", "int"), ("int", "decimal"), ("real", "int"), ("date", "time"), ("text", "text")])
+            relation = self.pick("===<" if len(aliases) == 2 else "=")
+            text += f" {{join}} {{source}} {alias} ON {self.term(left, self.pick(aliases[:i]))} {relation} {self.term(right, alias)}"
+            text += self.pick(["", f" AND ({self.condition(*aliases[:i + 1])})"])
+        return f"SELECT t.id, u.id, {self.items(columns_of(*aliases))} FROM {self.fill(text, {})} WHERE {self.condition(*aliases)}"
 
-    def sorted_scan(self):
-        terms = self.pick(["a.offset"], ["a.offset"], ["a.timestamp"], ["a.partition", "a.offset"], ["a.offset", "a.partition"],
-                          ["a.offset", *self.columns("a")], self.columns("a"))
-        order = ", ".join(term + self.pick("", " DESC", " DESC", " NULLS LAST") for term in terms)
-        where = self.pick(self.where("a"), f" WHERE a.partition {self.pick('= 0', '= 1', 'IN (1, 0)')} AND {self.condition('a', 0)}")
-        limit = self.pick("", " LIMIT 1", " LIMIT 10", " LIMIT 7 OFFSET 5", " LIMIT 30, 100", " LIMIT -1 OFFSET 4")
-        return Query(f"{select(*terms)} FROM {self.source()} a{where} ORDER BY {order}{limit}", is_ordered=True)
+    def subqueries(self):
+        kind = self.pick(SCALARS)
+        inner = self.rows("u") + self.pick(["", " AND u.g = t.g", f" AND {self.term(kind, 'u')} {{is}} {self.term(kind)}"])
+        test = self.pick([f"{{not}} EXISTS (SELECT 1 {inner})", f"{{not}} ~({self.term(kind)} IN (SELECT {self.term(kind, 'u')} {inner}))",
+                          f"~({self.term(kind)} {{is}} (SELECT {self.aggregate(kind, 'u')} {inner}))"])
+        return self.fill(self.pick([f"SELECT t.id {self.rows()} AND {test}", f"SELECT t.id, {test}, (SELECT COUNT(*) {inner}) {self.rows()}"]), {})
 
-    def aggregation(self):
-        column, rows = f"a.{self.choice(POSITION)}", f"FROM {self.source()} a{self.where('a')}"
-        if self.random() < 0.6:
-            return Query(self.grouped(f"{self.source()} a", "a")[0])
-        return Query(self.pick(f"SELECT quote(x) FROM (SELECT DISTINCT {column} AS x {rows})", f"{select(f'max({column})')} {rows} LIMIT 1",
-                               f"{select(column, 'count(*)')} {rows} GROUP BY {column} ORDER BY {column} DESC LIMIT 5",
-                               f"{select(f'count(DISTINCT {column})')} {rows}"))
+    def combinations(self):
+        kinds = self.rng.sample(list(COLUMNS), 2)
+        first, second = (f"SELECT {self.pick(['', 'DISTINCT'])} {self.term(kinds[0])} AS p, {self.term(kinds[1])} AS q {self.rows()}" for _ in range(2))
+        inner, scope = self.pick([first, f"{first} {{combine}} {second}"]), {kinds[0]: ["w.p"], kinds[1]: ["w.q"]}
+        return self.fill(self.pick([inner, f"SELECT {self.items(scope)} FROM ({inner}) w",
+                                    f"WITH w AS ({inner}) SELECT w.q, COUNT(*) FROM w JOIN w z ON w.q IS NOT DISTINCT FROM z.q GROUP BY w.q"]), scope)
 
-    def join(self):
-        tables, sources = self.pick("ab", "ab", "ab", "abc"), f"{self.source()} a"
-        for left, right in zip(tables, tables[1:]):
-            kind = self.pick("JOIN", "JOIN", "CROSS JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN")
-            using = right == "b" and self.random() < 0.15
-            sources += f" {kind} {self.source()} {right} " + ("USING (partition, offset)" if using else f"ON {self.join_condition(left, right)}")
-        if tables == "ab" and self.random() < 0.3:
-            return Query(self.grouped(sources, *tables)[0])
-        columns = self.aggregates("a") + self.aggregates("c") if "c" in tables else self.columns("a") + self.columns("b")
-        return Query(f"{select(*columns)} FROM {sources}{self.where(*tables)}")
+    def orders(self):
+        first, second = (self.term(self.pick(SCALARS)) for _ in range(2))
+        order = self.pick(["c {direction}", "2 {direction}", f"{second} {{direction}}, c {{direction}}", "t.ROWTIME DESC", "t.ROWOFFSET DESC"])
+        limit = self.pick(["", "LIMIT {n}", "LIMIT 10 OFFSET {n}"])
+        return self.fill(f"SELECT t.id, {first} AS c {self.rows()} ORDER BY {order}, t.id {limit}", {})
 
-    def subquery(self):
-        column, inner = self.choice([*POSITION, "key"]), f"FROM {self.source()} b"
-        condition = self.pick(f"a.{column} {self.pick('IN', 'NOT IN')} (SELECT b.{column} {inner}{self.where('b')})",
-                              f"a.{column} >= (SELECT max(b.{column}) - 2 {inner}{self.where('b')})",
-                              f"{self.pick('', 'NOT ')}EXISTS (SELECT 1 {inner} WHERE {self.join_condition('a', 'b')})",
-                              f"a.offset = (SELECT b.offset {inner} WHERE b.partition = a.partition ORDER BY b.offset DESC LIMIT 1 OFFSET 2)")
-        return Query(f"{select(*self.columns('a'))} FROM {self.source()} a WHERE {condition}")
+    def windows(self):
+        partition = self.pick(["", "PARTITION BY t.g", f"PARTITION BY {self.term(self.pick(SCALARS))}"])
+        ties = f"{partition} ORDER BY {self.term(self.pick(SCALARS))} {{direction}}"
+        calls = [f"{name}() OVER ({ties})" for name in ("RANK", "DENSE_RANK")]
+        calls += [f"{call} OVER ({ties}, t.id)" for call in ("ROW_NUMBER()", "NTILE({n})", "LAG({any})", "LEAD({any}, {n}, {any})")]
+        calls += [f"{end}_VALUE({{any}}) OVER ({ties}, t.id {{frame}})" for end in ("FIRST", "LAST")]
+        calls += [self.aggregate(over=f" OVER ({over})") for over in (partition, ties, f"{ties}, t.id {{frame}}", f"{partition} ORDER BY t.i {{direction}} {{peers}}")]
+        return self.fill(f"SELECT t.id, {', '.join(self.rng.sample(calls, 3))} {self.rows()}", columns_of("t"))
 
-    def common_table(self):
-        rows = f"SELECT *, value, headers FROM {self.source()} a{self.where('a')}" + self.pick("", " ORDER BY offset DESC, partition LIMIT 40")
-        use = self.pick(f"part b{self.where('b')}", f"part a JOIN part b ON {self.join_condition('a', 'b')}{self.where('a', 'b')}",
-                        f"steps {self.pick('', 'LEFT', 'CROSS')} JOIN part b ON b.offset {self.pick('=', '>', '<')} n")
-        return Query(f"WITH part AS {self.pick('', 'MATERIALIZED', 'NOT MATERIALIZED')} ({rows}), "
-                     f"steps(n) AS (VALUES (40) UNION SELECT (n + 20) % 60 FROM steps) {select(*self.columns('b'))} FROM {use}")
+    def pushed_rows(self):
+        exploded = self.pick(["", f", «EXPLODE¦unnest»({self.term('ints')})"])
+        return f"SELECT t.id, {self.items(columns_of('t'), 2)}{exploded} FROM a t WHERE {self.condition('t')} «EMIT CHANGES¦»"
 
-    def compound(self):
-        column = self.choice(COLUMNS + POSITION)
-        a, b = (f"SELECT a.{column} AS x FROM {self.source()} a{self.where('a')}" for _ in range(2))
-        order = self.pick("", " ORDER BY 1 DESC LIMIT 20 OFFSET 2")
-        return Query(f"SELECT quote(x) FROM ({a} {self.pick('UNION', 'UNION ALL', 'INTERSECT', 'EXCEPT')} {b}{order})",
-                     limit=self.pick(None, (30, 100)))
-
-    def window(self):
-        function = self.pick("row_number()", "lag(a.mixed)", "sum(a.total)", "first_value(a.key)")
-        window = self.pick("PARTITION BY a.partition ORDER BY a.offset", "ORDER BY a.offset DESC, a.partition",
-                           "PARTITION BY a.key ORDER BY a.timestamp, a.partition, a.offset ROWS 2 PRECEDING")
-        return Query(f"{select('a.offset', f'{function} OVER w')} FROM {self.source()} a{self.where('a')} WINDOW w AS ({window})",
-                     limit=self.pick(None, (5, 0)))
-
-    def one_time(self):
-        return self.pick(self.scan, self.scan, self.sorted_scan, self.sorted_scan, self.aggregation, self.aggregation, self.join, self.join,
-                         self.subquery, self.common_table, self.compound, self.window)()
-
-    def continuous(self):
-        """Returns what grouped() does, or a query without groups and None. Only orders may grow while the query runs."""
-        tables, sources = self.pick("a", "a", "ab"), "orders a"
-        if "b" in tables:
-            on = self.pick("b.key = a.customer", "a.key = b.key", "b.key = a.mixed", "b.key = a.id", "b.id = a.id")
-            sources += f" {self.pick('JOIN', 'LEFT JOIN')} latest('payments') b ON {on}" + self.pick("", f" AND {self.condition('a', 0)}")
-        if self.random() < 0.6:
-            return self.grouped(sources, *tables)
-        return f"{select(*self.columns('a'), *self.columns(tables[-1]))} FROM {sources}{self.where(*tables)}", None
+    def pushed_groups(self):
+        """ksqlDB has no group for NULL."""
+        term = self.term(self.pick(SCALARS))
+        return (f"SELECT {term}, {self.aggregate()}, {self.aggregate()} FROM a t WHERE ({self.condition('t')}) AND {term} IS NOT NULL "
+                f"GROUP BY {term} «EMIT CHANGES¦»")

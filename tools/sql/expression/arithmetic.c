@@ -84,7 +84,7 @@ static bool join_strings(const struct sql_expression *x, struct sql_evaluation *
     const struct slice left = x->values[0].bytes, right = x->values[1].bytes;
 
     out->len = left.len + right.len;
-    if (!sql_check_size(x, run, out->len))
+    if (!sql_spend_on_value(x, run, out->len))
         return false;
     out->p = arena_alloc(&run->context->scratch, out->len);
     slice_copy_to(out->p, left);

@@ -70,7 +70,7 @@ static bool evaluate_call(const struct sql_expression *x, struct sql_evaluation 
             (x->operands[i]->kind != SQL_NODE_CALL || !sql_recover(run, &x->values[i])))
             return false;
     if (sql_call_run(x->call, x->values, out, run->e))
-        return sql_check_size(x, run, sql_value_size(out)) && sql_spend(x, run, CALL_WORK);
+        return sql_spend_on_value(x, run, sql_value_size(out)) && sql_spend(x, run, CALL_WORK);
     if (!run->e->place.p)
         run->e->place = x->place;
     return false;

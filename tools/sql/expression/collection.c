@@ -5,7 +5,7 @@ bool sql_make_collection(const struct sql_expression *x, struct sql_evaluation *
                          int n, struct sql_value *out)
 {
     *out = SQL_ITEMS_VALUE(x->type->kind, items, n);
-    if (!sql_check_size(x, run, sql_value_text_size(out, x->type)))
+    if (!sql_spend_on_value(x, run, sql_value_text_size(out, x->type)))
         return false;
     if (out->kind != SQL_MAP)
         return true;

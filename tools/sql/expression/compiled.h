@@ -74,7 +74,7 @@ static inline bool sql_give(struct sql_value *out, struct sql_value value)
 
 /* After a failure: reports it and gives NULL, if the query wants that. */
 bool sql_recover(struct sql_evaluation *run, struct sql_value *out);
-bool sql_check_size(const struct sql_expression *x, struct sql_evaluation *run, size_t size);
+bool sql_spend_on_value(const struct sql_expression *x, struct sql_evaluation *run, size_t size);
 /* Makes a value of x's type from its items. */
 bool sql_make_collection(const struct sql_expression *x, struct sql_evaluation *run, struct sql_value *items,
                          int n, struct sql_value *out);

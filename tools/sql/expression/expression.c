@@ -18,7 +18,7 @@ bool sql_spend(const struct sql_expression *x, struct sql_evaluation *run, size_
     return true;
 }
 
-bool sql_check_size(const struct sql_expression *x, struct sql_evaluation *run, size_t size)
+bool sql_spend_on_value(const struct sql_expression *x, struct sql_evaluation *run, size_t size)
 {
     return sql_spend(x, run, size) &&
            (size <= SQL_VALUE_BYTES_MAX ||

@@ -57,7 +57,7 @@ def check_ui(log):
 
     def query(token):
         with contextlib.closing(http.client.HTTPConnection(server, timeout=LIMIT)) as page:
-            page.request("POST", "/api/sql", "SELECT value FROM t", {"Authorization": f"Bearer {token}"})
+            page.request("POST", "/api/sql", "SELECT ROWVAL FROM t", {"Authorization": f"Bearer {token}"})
             return page.getresponse().read().decode()
     assert "a record" in query(secret) and "a record" not in query("guess")
 

@@ -132,9 +132,9 @@ def test_error_for_another_log_directory_says_how_to_allow_it(installed):
 def test_sql_service_runs_its_file_and_is_restarted_after_a_kill(machine):
     def has_counted(n):
         """The query fails until the service has created its topic. That counts as False, and the caller asks again."""
-        return machine.sh("""weir sql --csv "SELECT n FROM latest('counts')" 2>&1 || true""").split() == ["n", str(n)]
+        return machine.sh("""weir sql --csv "SELECT SUM(n) AS n FROM counts" 2>/dev/null || true""").split() == ["N", str(n)]
 
-    (machine.root / "etc/weir/shop.sql").write_text("CREATE TABLE counts AS SELECT count(*) AS n FROM hello;")
+    (machine.root / "etc/weir/shop.sql").write_text("CREATE TABLE counts AS SELECT ROWPARTITION AS p, COUNT(*) AS n FROM hello GROUP BY ROWPARTITION;")
     machine.sh("systemctl start weir-sql@shop && systemd-analyze security --no-pager --threshold=20 weir-sql@shop.service")
     until("the query has counted the first record", lambda: has_counted(1))
     machine.sh("systemctl kill --signal=KILL weir-sql@shop && echo 'a second record' | weir produce --topic hello")

@@ -8,26 +8,32 @@
 
 enum { PARTITIONS = 3, INTERRUPT_CHECKS_MAX = 1000, SQLITE_BYTES_MAX = 64 << 20 };
 
-/* SQLite isn't instrumented, so the fuzzer needs examples. */
+/* Examples, which get the fuzzer past the parser. */
 static const char *const statements[] = {
-    "SELECT * FROM a WHERE partition IN (0, 2) AND offset BETWEEN 1 AND 5.5 ORDER BY offset DESC LIMIT 3 "
-    "OFFSET 1",
-    "SELECT s, count(*), sum(n) FROM a WHERE timestamp > ago('1 hour') OR s REGEXP 'x+' GROUP BY s",
-    "WITH c AS (SELECT * FROM latest('b')) SELECT a.*, rank() OVER (ORDER BY c.n) FROM a FULL JOIN c USING "
-    "(key)",
-    "SELECT iso(n), millis(s), o ->> '$.p[0]', headers FROM a WHERE key IN (SELECT key FROM b)",
-    "SELECT a.n, b.s FROM a LEFT JOIN latest('b') b ON b.key = a.key WHERE a.offset >= 1 EMIT CHANGES LIMIT "
-    "9",
-    "SELECT window_start, avg(n), min(s) FROM a, hop(timestamp, '2s', '1s') GROUP BY 1 EMIT CHANGES GRACE "
-    "PERIOD '1s'",
-    "CREATE TABLE t AS SELECT s, tumble(n, '1m') w, sum(n) total FROM a GROUP BY s, w HAVING count(*) < 2",
-    "CREATE STREAM c WITH (partitions = 2) AS SELECT key, n, s, o FROM a; CREATE STREAM d AS SELECT * FROM c",
-    "CREATE STREAM c (n INT, s TEXT, r REAL) WITH (kafka_topic = 'a', value_format = 'DELIMITED'); SELECT * "
-    "FROM c",
-    "CREATE TABLE b (n BIGINT, t BOOLEAN); SELECT * FROM b; SHOW TABLES; DROP TABLE b; DESCRIBE b; SHOW "
-    "TOPICS",
-    "INSERT INTO b (key, value, headers) VALUES ('k', x'ff', '{\"h\":\"v\"}'); SET 'auto.offset.reset' = "
-    "'latest'",
+    "SELECT * FROM a WHERE rowpartition IN (0, 2) AND rowoffset BETWEEN 1 AND 5.5 ORDER BY rowoffset DESC "
+    "LIMIT 3 OFFSET 1",
+    "SELECT s, COUNT(*), SUM(n) FROM a WHERE rowtime > '2026-12-28' OR s LIKE 'x%' GROUP BY s",
+    "WITH c AS (SELECT * FROM LATEST('b')) SELECT a.*, RANK() OVER (ORDER BY c.n) FROM a FULL JOIN c ON "
+    "a.rowkey = c.rowkey",
+    "SELECT CAST(n AS DECIMAL(9, 2)) / 3, CAST(s AS TIMESTAMP), o->p[1], rowheaders FROM a WHERE rowkey IN "
+    "(SELECT rowkey FROM RECORDS('b'))",
+    "SELECT EXPLODE(TRANSFORM(SPLIT(s, '-'), x => LEN(x))), STRUCT(m := MAP(s := n)), LEN(rowkey_bytes) FROM "
+    "a EMIT CHANGES",
+    "SELECT a.n, b.s FROM a LEFT JOIN LATEST('b') b ON b.rowkey = a.rowkey EMIT CHANGES LIMIT 9",
+    "SELECT * FROM a FULL JOIN b WITHIN 1 SECOND GRACE PERIOD 1 SECOND ON a.s = b.s EMIT CHANGES",
+    "SELECT windowstart, AVG(n) FROM a WINDOW HOPPING (SIZE 2 SECONDS, ADVANCE BY 1 SECOND) GROUP BY s EMIT "
+    "FINAL",
+    "CREATE TABLE t AS SELECT s, TOPK(n, 2) m FROM a WINDOW SESSION (1 SECOND) GROUP BY s HAVING COUNT(*) < "
+    "2; SHOW QUERIES; TERMINATE ALL",
+    "CREATE STREAM c WITH (partitions = 2, format = 'AVRO') AS SELECT n, s, o FROM a PARTITION BY s; CREATE "
+    "OR REPLACE STREAM d AS SELECT * FROM c",
+    "CREATE STREAM c (n INT, s STRING, r DOUBLE) WITH (kafka_topic = 'a', value_format = 'DELIMITED'); ALTER "
+    "STREAM c ADD COLUMN d DATE; SELECT * FROM c",
+    "CREATE TYPE y AS ARRAY<INT>; CREATE TABLE b (k INT PRIMARY KEY, v y) WITH (format = 'PROTOBUF'); INSERT "
+    "INTO b VALUES (1, ARRAY[2]); SELECT * FROM b; DROP TABLE b DELETE TOPIC",
+    "INSERT INTO b (rowkey, rowval, rowheaders) VALUES ('k', 'v', MAP('h' := 'v')); PRINT b FROM BEGINNING "
+    "LIMIT 9",
+    "DEFINE t = 'a'; SET 'auto.offset.reset' = 'latest'; DESCRIBE ${t} EXTENDED; EXPLAIN SELECT * FROM a",
 };
 static const char records[] =
     "a{\"n\":1,\"s\":\"x\\u00e9\",\"t\":true,\"o\":{\"p\":[null]}}\n"
@@ -37,6 +43,7 @@ static const char records[] =
 struct checker {
     struct sql_output output;
     struct heap *heap;
+    const struct sql_result_column *columns;
     int n_columns; /* 0: outside a result */
 };
 
@@ -50,6 +57,7 @@ static void check_begin(struct sql_output *o, const struct sql_result *result)
     struct checker *c = (struct checker *)o;
 
     ASSERT(c->n_columns == 0);
+    c->columns = result->columns;
     c->n_columns = result->n_columns;
     for (int i = 0; i < c->n_columns; i++)
         touch(c, SLICE(result->columns[i].name));
@@ -61,11 +69,15 @@ static void check_row(struct sql_output *o, const struct sql_row *row)
 
     ASSERT(c->n_columns > 0);
     touch(c, row->group);
-    for (const struct sql_value *v = row->values; v < row->values + c->n_columns; v++) {
-        if (v->type == SQL_TEXT || v->type == SQL_BLOB || v->type == SQL_JSON)
-            touch(c, v->bytes);
+    for (int i = 0; i < c->n_columns; i++) {
+        const struct sql_value *v = &row->values[i];
+        struct bytes text = {.heap = c->heap};
+
+        ASSERT(v->kind == SQL_NULL || v->kind == c->columns[i].type->kind);
+        sql_value_print(&text, v, c->columns[i].type);
+        bytes_drop(&text);
 #ifdef FUZZ_CANARY
-        ASSERT(v->type != SQL_BLOB); /* no example returns one */
+        ASSERT(v->kind != SQL_BYTES); /* no example returns one */
 #endif
     }
 }
@@ -119,7 +131,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     struct checker checker = {.output = {check_begin, check_row, check_end, check_progress, check_notice},
                               .heap = heap};
     struct sql_cluster *cluster = memory_cluster_new(heap, len);
-    struct sql_engine *engine = sql_engine_new(heap, cluster, &(struct sql_options){0});
+    struct sql_engine *engine = sql_engine_new(heap, cluster, &(struct sql_options){.is_headless = len % 2});
 
     /* A valid query may run for ever, or ask for a gigabyte. */
     cluster->checks_until_interrupt = INTERRUPT_CHECKS_MAX;

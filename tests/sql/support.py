@@ -8,6 +8,10 @@ from harness.node import WEIR
 from harness.process import Process
 from harness.wait import LIMIT
 
+# For FROM: 10^12 rows without a topic, whose column a.i begins at 1.
+NUMBERS = "(SELECT EXPLODE(GENERATE_SERIES(1, 10000)) AS i)"
+ENDLESS = f"{NUMBERS} a CROSS JOIN {NUMBERS} b CROSS JOIN {NUMBERS} c"
+
 
 class Record(NamedTuple):
     value: object  # bytes, text and None are written as they are; all else as JSON

@@ -14,9 +14,8 @@ from harness.cleanup import at_end
 from harness.node import WEIR, weir
 from harness.process import run
 from harness.wait import LIMIT, until
-from sql.support import RunningQuery, create_topic, produce
+from sql.support import ENDLESS, RunningQuery, create_topic, error_of, produce, query
 
-ENDLESS = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n) "
 CONTINUOUS = "SELECT id FROM shop-orders EMIT CHANGES"
 CTRL_A, CTRL_C, CTRL_D, CTRL_F, UP = "\x01", "\x03", "\x04", "\x06", "\x1b[A"
 
@@ -63,7 +62,7 @@ def shop(broker):
 
 def test_the_argument_sees_the_declarations_of_the_file(shop, tmp_path):
     (tmp_path / "q.sql").write_text("CREATE STREAM o (id INTEGER) WITH (kafka_topic='shop-orders');")
-    assert shop.weir("sql", "--csv", "--file", tmp_path / "q.sql", "-- all\nSELECT id FROM o").stdout == "id\n1\n20\n"
+    assert shop.weir("sql", "--csv", "--file", tmp_path / "q.sql", "-- all\nSELECT id FROM o").stdout == "ID\n1\n20\n"
 
 
 def test_a_pipe_gets_whole_values_and_no_summary(shop):
@@ -77,8 +76,31 @@ def test_an_error_names_the_file_and_points_at_its_place(shop, tmp_path):
     assert message.startswith("weir: q.sql:2: ") and excerpt == ["    oops FROM shop-orders;", "    ^^^^"]
 
 
+def test_a_script_sees_the_variables_and_its_error_has_its_line(shop, tmp_path):
+    (tmp_path / "q.sql").write_text("SELECT MAX(id) AS n FROM ${topic};\nSELECT oops")
+    done = shop.weir("sql", "--csv", "--define", "topic=shop-orders", "RUN SCRIPT 'q.sql'", cwd=tmp_path, code=1)
+    assert done.stdout == "N\n20\n" and "q.sql:2: " in done.stderr
+
+
+def test_only_commands_with_the_same_service_id_share_declarations(shop):
+    query(shop, "CREATE STREAM ids (id INT) WITH (kafka_topic='shop-orders', value_format='JSON')", "--service-id", "one")
+    assert query(shop, "SELECT * FROM ids", "--service-id", "one") == [{"ID": 1}, {"ID": 20}]
+    assert "there is no topic" in error_of(shop, "SELECT * FROM ids")
+
+
+@pytest.mark.asan
+def test_a_prompt_runs_the_queries_while_there_is_no_server(shop):
+    service = "--service-id", "alone"
+    assert "`weir sql server --service-id alone`" in shop.weir("sql", *service, "CREATE STREAM copied AS SELECT id FROM shop-orders").stderr
+    prompt = Prompt(shop, "--json", *service)
+    assert '{"id":20}' in prompt.type("SELECT id FROM copied EMIT CHANGES LIMIT 2;\n")
+    prompt.leave()
+
+
 def test_wrong_arguments_are_reported(tmp_path):
     assert "only one of --json and --csv" in weir("sql", "--csv", "--json", code=2).stderr
+    assert "NAME=VALUE" in weir("sql", "--define", "x", code=2).stderr
+    assert "a service id has" in weir("sql", "--service-id", "a/b", code=2).stderr
     assert "Is a directory" in weir("sql", "--file", tmp_path, code=1).stderr
 
 
@@ -87,16 +109,16 @@ def test_a_file_exits_with_75_if_no_broker_is_available(tmp_path):
     weir("sql", "-b", "127.0.0.1:1", "--file", tmp_path / "q.sql", code=75)
 
 
-@pytest.mark.parametrize("sql", [ENDLESS + "SELECT i AS id FROM n", CONTINUOUS], ids=["busy", "idle"])
+@pytest.mark.parametrize("sql", [f"SELECT a.i AS `id` FROM {ENDLESS}", CONTINUOUS], ids=["busy", "idle"])
 def test_a_closed_pipe_ends_a_query_silently(shop, sql):
     done = run("bash", "-o", "pipefail", "-c", '"$@" | head -1', "-", WEIR, "sql", "-b", shop.bootstrap, "--json", sql, code=141)
     assert (done.stdout, done.stderr) == ('{"id":1}\n', "")
 
 
 @pytest.mark.parametrize("sql, code", [
-    pytest.param(ENDLESS + "SELECT i FROM n WHERE i = 1", 1, id="one-time"),
+    pytest.param(f"SELECT a.i FROM {ENDLESS} WHERE a.i + b.i + c.i = 3", 1, id="one-time"),
     pytest.param("SELECT id FROM shop-orders WHERE id < 0; " + CONTINUOUS, 0, id="continuous"),
-    pytest.param(f"SELECT 1; INSERT INTO shop-orders (value) VALUES (({ENDLESS} SELECT max(i) FROM n)); {CONTINUOUS}", 1, id="insert"),
+    pytest.param(f"SELECT 1; INSERT INTO shop-orders SELECT COUNT(*) AS id FROM {ENDLESS}; {CONTINUOUS}", 1, id="insert"),
     pytest.param(CONTINUOUS + "; SELECT 1", 1, id="not-begun")])
 def test_sigterm_is_a_failure_only_if_it_leaves_work_undone(shop, tmp_path, sql, code):
     running = RunningQuery(tmp_path, shop, sql).start()
@@ -110,8 +132,8 @@ def test_tab_completes_keywords_topics_and_columns(shop):
     prompt = Prompt(shop, "--json")
     assert '{"status":"paid"}' in prompt.type("sel\to.sta fro\tshop-\to lim\t1;" + CTRL_A + CTRL_F * len("select o.sta") + "\t\n")
     prompt.type("SELECT * FROM shop-orders\n", "...> ")
-    listed = prompt.type("WHERE \t", "value")
-    assert "status" in listed and "\x1b[2J" not in listed
+    listed = prompt.type("WHERE \t", "status") + prompt.read_until("...> ")
+    assert "note" in listed and "\x1b[2J" not in listed
     prompt.type(CTRL_C)
     prompt.leave()
 
@@ -130,15 +152,15 @@ def test_the_prompt_keeps_the_declarations_of_a_file_and_reads_another(shop, tmp
     (tmp_path / "second.sql").write_text("SELECT sum(id) AS n FROM o")
     prompt = Prompt(shop, "--json", "-i", "--file", tmp_path / "first.sql")
     assert "can't be read" in prompt.type(".read missing.sql\n")
-    assert '{"n":21}' in prompt.type(f".read {tmp_path}/second.sql\n")
+    assert '{"N":21}' in prompt.type(f".read {tmp_path}/second.sql\n")
     prompt.leave()
 
 
 @pytest.mark.soak
 def test_the_state_goes_to_the_given_directory(shop, tmp_path, state_home):
     directory = tmp_path / "new" / "state"
-    running = RunningQuery(tmp_path, shop, "--state-dir", directory,
-                           "CREATE TABLE counts AS SELECT id, count(*) AS n FROM shop-orders GROUP BY id").start()
+    (tmp_path / "q.sql").write_text("CREATE TABLE counts AS SELECT id, COUNT(*) AS n FROM shop-orders GROUP BY id")
+    running = RunningQuery(tmp_path, shop, "--state-dir", directory, "--file", tmp_path / "q.sql").start()
     running.wait_until("it has a file", lambda: any(path.is_file() for path in directory.rglob("*")))
     running.stop()
     assert not state_home.exists()
@@ -146,7 +168,7 @@ def test_the_state_goes_to_the_given_directory(shop, tmp_path, state_home):
 
 def test_pasted_text_keeps_its_tabs_and_line_ends(shop):
     prompt = Prompt(shop, "--json")
-    assert '{"v":"é\\t;\\n"}' in prompt.type("\x1b[200~SELECT\t'é\t;\r' AS v;\x1b[201~\n")
+    assert '{"V":"é\\t;\\n"}' in prompt.type("\x1b[200~SELECT\t'é\t;\r' AS v;\x1b[201~\n")
     prompt.leave()
 
 
@@ -154,7 +176,7 @@ def test_pasted_text_keeps_its_tabs_and_line_ends(shop):
 def test_the_history_is_private_and_has_the_statements_of_all_prompts(shop, state_home):
     first, second = Prompt(shop), Prompt(shop)
     first.type("SELECT 6 -- times\n", "...> ")
-    first.type("* 7 AS é;\n")
+    first.type("* 7 AS `é`;\n")
     second.type("SELECT 1;\n")
     third = Prompt(shop, "--json")
     assert '{"é":42}' in third.type(UP + UP + "\n")
@@ -166,16 +188,16 @@ def test_the_history_is_private_and_has_the_statements_of_all_prompts(shop, stat
 def test_ctrl_c_ends_the_query_and_never_the_program(broker, topic):
     create_topic(broker, topic, ["first"])
     prompt = Prompt(broker, "--json")
-    prompt.type(f"SELECT value FROM {topic} EMIT CHANGES;\n", "waiting for more")
+    prompt.type(f"SELECT ROWVAL FROM {topic} EMIT CHANGES;\n", "waiting for more")
     produce(broker, topic, ["second"])
     prompt.read_until("second")
     assert "(2 rows in " in prompt.type(CTRL_C)
-    prompt.type(ENDLESS + "SELECT count(*) FROM n;\n", "Ctrl-C ends the query")
+    prompt.type(f"SELECT COUNT(*) FROM {ENDLESS};\n", "Ctrl-C ends the query")
     assert "interrupted" in prompt.type(CTRL_C)
     prompt.type("SELECT 'unfinished\n", "...> ")
     for _ in range(3):
         prompt.type(CTRL_C)
-    assert '{"n":1}' in prompt.type("SELECT 1 AS n;\n")
+    assert '{"N":1}' in prompt.type("SELECT 1 AS n;\n")
     prompt.leave()
 
 

@@ -14,9 +14,9 @@ from harness import clients
 from harness.node import Node, weir
 from harness.ports import free_port
 from harness.wait import LIMIT, until
-from sql.support import Ui
+from sql.support import NUMBERS, Ui
 
-ENDLESS_ROWS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i, hex(zeroblob(5000)) FROM n"
+MANY_ROWS = f"SELECT i, LPAD('', 10000, '0') FROM {NUMBERS} n"
 COMMANDS_MAX, CONNS_MAX = 32, 128
 
 
@@ -130,7 +130,7 @@ def test_read_only_changes_nothing(node):
     ui = Server(node, "--read-only")
     assert json.load(ui.request("/api/server")) == {"cluster": node.bootstrap, "readOnly": True}
     assert ui.request("/api/reset?group=g", "t,0,0").status == 403
-    for sql in ("SELECT 1; INSERT INTO t (value) VALUES ('x')", "CREATE STREAM copy AS SELECT value FROM t",
+    for sql in ("SELECT 1; INSERT INTO t (ROWVAL) VALUES ('x')", "CREATE STREAM copy AS SELECT ROWVALUE_TEXT FROM t",
                 "CREATE STREAM fresh (id INTEGER) WITH (partitions=1)"):
         assert "read-only" in ui.error(sql)["message"]
     assert ui.rows("SELECT count(*) FROM t") == [[0]] and list(clients.topics(node)) == ["t"]
@@ -138,10 +138,9 @@ def test_read_only_changes_nothing(node):
 
 def test_sql_touches_no_file(ui, tmp_path):
     path = tmp_path / "stolen"
-    for sql in (f"ATTACH '{path}' AS a", f"SELECT 1; /**/ vacuum INTO '{path}'", f"PRAGMA temp_store_directory = '{tmp_path}'",
-                f"SELECT writefile('{path}', 'x')", "SELECT readfile('/etc/passwd')", "SELECT fts3_tokenizer('simple')"):
-        assert ui.error(sql) and not path.exists()
-    assert str(path) not in ui.error(f"SELECT load_extension('{path}')")["message"]  # the loader's error would name the file
+    path.write_text("SELECT 1")
+    for sql in (f"RUN SCRIPT '{path}'", f"ATTACH '{path}' AS a", f"SELECT readfile('{path}')", f"SELECT load_extension('{path}')"):
+        assert str(path) not in ui.error(sql)["message"]  # an error about the file would name it
 
 
 def test_the_process_list_shows_neither_sql_nor_the_secret(ui):
@@ -175,9 +174,9 @@ def test_a_reset_commits_the_previewed_offsets(node, ui):
 
 @pytest.mark.asan
 def test_values_arrive_without_loss(ui):
-    values = {"9007199254740991": 2**53 - 1, "-9007199254740993": {"integer": "-9007199254740993"}, "0.1 + 0.2": 0.1 + 0.2,
-              "-1e999": float("-inf"), "x'ff00'": {"hex": "ff00"}, "x''": {"hex": ""}, "''": "", "NULL": None,
-              "CAST(x'ff' AS TEXT)": {"hex": "ff"}, "char(10, 0, 233)": "\n\0é", "json_array(1)": "[1]"}
+    values = {"9007199254740991": 2**53 - 1, "-9007199254740993": {"integer": "-9007199254740993"}, "1e-1 + 2e-1": 0.1 + 0.2,
+              "0.10 + 0.2": "0.30", "TO_BYTES('ff00', 'hex')": {"hex": "ff00"}, "TO_BYTES('', 'hex')": {"hex": ""}, "''": "",
+              "CAST(NULL AS INT)": None, "CHR(10) + CHR(0) + 'é'": "\n\0é", "ARRAY[1]": "[1]"}
     assert ui.rows(f"SELECT {', '.join(values)}") == [list(values.values())]
 
 
@@ -188,15 +187,16 @@ def test_an_error_has_its_place_in_bytes(ui):
 
 
 def test_rows_arrive_while_the_query_runs(ui):
-    with ui.request("/api/sql", "SELECT value, count(*) FROM a.b WHERE value = '1' GROUP BY value EMIT CHANGES") as response:
-        assert [column["isKey"] for column in next_event(response, "begin")["begin"]["columns"]] == [True, False]
+    with ui.request("/api/sql", "SELECT ROWVALUE_TEXT AS v, COUNT(*) FROM a.b WHERE ROWVALUE_TEXT = '1' GROUP BY ROWVALUE_TEXT EMIT CHANGES") as response:
+        columns = next_event(response, "begin")["begin"]["columns"]
+        assert [(column["type"], column["isKey"]) for column in columns] == [("STRING", True), ("BIGINT", False)]
         first = next_event(response, "row")
-        ui.call("sql", "INSERT INTO a.b (value) VALUES ('1')")
+        ui.call("sql", "INSERT INTO a.b (ROWVAL) VALUES ('1')")
         assert next_event(response, "row") == {"row": ["1", 2], "group": first["group"], "isDeleted": False}
 
 
 @pytest.mark.asan
-@pytest.mark.parametrize("sql", ["SELECT value FROM a.b EMIT CHANGES", ENDLESS_ROWS], ids=["idle", "busy"])
+@pytest.mark.parametrize("sql", ["SELECT ROWVALUE_TEXT FROM a.b EMIT CHANGES", MANY_ROWS], ids=["idle", "busy"])
 @pytest.mark.parametrize("cause", ["close", "stop", "kill"])
 def test_a_command_ends_with_its_connection_or_its_server(ui, sql, cause):
     response = ui.request("/api/sql", sql)
@@ -208,14 +208,14 @@ def test_a_command_ends_with_its_connection_or_its_server(ui, sql, cause):
 
 @pytest.mark.soak
 def test_a_command_that_hangs_is_killed(ui):
-    with ui.request("/api/sql", ENDLESS_ROWS) as response:
+    with ui.request("/api/sql", MANY_ROWS) as response:
         next_event(response, "row")
         os.kill(ui.children()[0], signal.SIGSTOP)
     until("the command has ended", lambda: not ui.children())
 
 
 def test_the_last_line_reports_a_killed_command(ui):
-    response = ui.request("/api/sql", ENDLESS_ROWS)
+    response = ui.request("/api/sql", MANY_ROWS)
     next_event(response, "row")
     os.kill(ui.children()[0], signal.SIGKILL)
     assert json.loads(response.readlines()[-1])["exit"] == 128 + signal.SIGKILL
@@ -224,7 +224,7 @@ def test_the_last_line_reports_a_killed_command(ui):
 # ---- limits ----
 
 def test_a_slow_reader_holds_up_only_its_own_query(ui):
-    with ui.request("/api/sql", ENDLESS_ROWS) as response:
+    with ui.request("/api/sql", MANY_ROWS) as response:
         next_event(response, "row")
         until("the query waits", lambda: "sleeping" in Path(f"/proc/{ui.children()[0]}/status").read_text())
         assert ui.rows("SELECT count(*) FROM a.b") == [[3]]
@@ -233,7 +233,7 @@ def test_a_slow_reader_holds_up_only_its_own_query(ui):
 
 @pytest.mark.asan
 def test_the_size_of_a_request_is_limited(ui):
-    assert ui.rows(f"SELECT length('{'x' * 3_000_000}')") == [[3_000_000]]
+    assert ui.rows(f"SELECT LEN('{'x' * 3_000_000}')") == [[3_000_000]]
     assert ui.request("/api/sql", " " * (17 << 20)).status == 413
     assert ui.request("/api/sql", Cookie="x" * 200_000).status == 400
 
@@ -250,11 +250,11 @@ def test_the_number_of_commands_is_limited(ui):
 
 @pytest.mark.asan
 def test_strangers_neither_lock_the_owner_out_nor_end_a_query(ui):
-    with ui.request("/api/sql", "SELECT value FROM a.b WHERE offset >= 2 EMIT CHANGES") as response, ExitStack() as sockets:
+    with ui.request("/api/sql", "SELECT ROWVALUE_TEXT FROM a.b WHERE ROWOFFSET >= 2 EMIT CHANGES") as response, ExitStack() as sockets:
         next_event(response, "row")
         before = ui.open_files()
         for sent in (b"", b"GET / HT", b"POST /api/sql HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n") * CONNS_MAX:
             sockets.enter_context(socket.create_connection(ui.address)).sendall(sent)
-        ui.call("sql", "INSERT INTO a.b (value) VALUES ('4')")
+        ui.call("sql", "INSERT INTO a.b (ROWVAL) VALUES ('4')")
         assert next_event(response, "row")["row"] == ["4"]
         assert ui.open_files() <= before + 1.5 * CONNS_MAX

@@ -1,4 +1,4 @@
-/* Tests the text of results and errors (tools/console/sql_format.h, sql_table.h, and tools/sql/common/value_text.h). */
+/* Tests the text of results and errors (tools/console/sql_format.h and sql_table.h). */
 #include "base/text.h"
 #include "base/utf8.h"
 #include "tests/check.h"
@@ -10,23 +10,25 @@
 
 /* clang-format off */
 #define BYTES(kind, text) {kind, .bytes = {(uint8_t *)text, sizeof(text) - 1}}
-#define TEXT(text) BYTES(SQL_TEXT, text)
-#define INTEGER(n) {SQL_INTEGER, .integer = n}
-#define REAL(n) {SQL_REAL, .real = n}
-#define ADD(p, ...) sql_formatter_add((p)->formatter, &(struct sql_row){.values = (struct sql_value[]){__VA_ARGS__}})
+#define TEXT(text) BYTES(SQL_STRING, text)
+#define INTEGER(n) {SQL_BIGINT, .integer = n}
+#define REAL(n) {SQL_DOUBLE, .real = n}
+#define LIST(strings) {SQL_ARRAY, .items = {strings, sizeof(strings) / sizeof(*strings)}}
+#define ADD(p, ...) add(p, &(struct sql_row){.values = (struct sql_value[4]){__VA_ARGS__}})
 /* clang-format on */
 
 struct page {
     struct bytes out;
     struct sql_result_column columns[4];
+    struct sql_type types[4];
     struct sql_formatter *formatter;
     char text[1024];
 };
 
-/* `names` has blanks between the columns. The column "time" is a time. */
+/* `names` has blanks between the columns. The column "time" is a time, and a lone column "group" is that of a table. */
 static void begin(struct page *p, enum sql_format format, int screen_width, const char *names)
 {
-    struct sql_result result = {.columns = p->columns};
+    struct sql_result result = {.columns = p->columns, .is_table = strcmp(names, "group") == 0};
 
     CHECK(setlocale(LC_CTYPE, "C.UTF-8"));
     bytes_init(&p->out, heap_new(false));
@@ -34,6 +36,16 @@ static void begin(struct page *p, enum sql_format format, int screen_width, cons
         p->columns[result.n_columns++] =
             (struct sql_result_column){name, .is_time = strcmp(name, "time") == 0};
     p->formatter = sql_formatter_new(&p->out, &result, format, screen_width);
+}
+
+/* Gives each column the type of its value. */
+static void add(struct page *p, const struct sql_row *row)
+{
+    for (int i = 0; i < 4; i++) {
+        p->types[i] = (struct sql_type){row->values[i].kind, .element = sql_type_of(SQL_STRING)};
+        p->columns[i].type = &p->types[i];
+    }
+    sql_formatter_add(p->formatter, row);
 }
 
 static const char *end(struct page *p)
@@ -48,24 +60,25 @@ static const char *end(struct page *p)
     return p->text;
 }
 
+static const struct sql_value strings[] = {TEXT("a, b"), {0}}, controls[] = {TEXT("\xc2\x9b")};
 static const struct {
     struct sql_value value;
     const char *json, *csv;
 } values[] = {
-    {{.type = SQL_NULL}, "null", ""},
+    {{.kind = SQL_NULL}, "null", ""},
     {TEXT(""), "\"\"", "\"\""},
     {TEXT("a,b"), "\"a,b\"", "\"a,b\""},
     {TEXT("\"\n"), "\"\\\"\\n\"", "\"\"\"\n\""},
-    {TEXT("\xff"), "{\"hex\":\"ff\"}", "\xff"},
+    {{SQL_DECIMAL, 2, .unscaled = 150}, "1.50", "1.50"},
     {INTEGER(INT64_MIN), "-9223372036854775808", "-9223372036854775808"},
     {REAL(100), "100.0", "100.0"},
     {REAL(0.1), "0.1", "0.1"},
     {REAL(0.1 + 0.2), "0.30000000000000004", "0.30000000000000004"},
-    {REAL(5e-324), "5e-324", "5e-324"},
-    {REAL(-INFINITY), "-9e999", "-9e999"},
+    {{SQL_DATE, .integer = 1}, "\"1970-01-02\"", "1970-01-02"},
+    {REAL(-INFINITY), "\"-Infinity\"", "-Infinity"},
     {{SQL_BOOLEAN, .integer = 1}, "true", "true"},
-    {BYTES(SQL_BLOB, "\0\xfe"), "{\"hex\":\"00fe\"}", "x'00fe'"},
-    {BYTES(SQL_JSON, "[ \"\\\" \\\\\" ,\n1]"), "[\"\\\" \\\\\",1]", "\"[\"\"\\\"\" \\\\\"\",1]\""},
+    {BYTES(SQL_BYTES, "\0\xfe"), "\"AP4=\"", "AP4="},
+    {LIST(strings), "[\"a, b\",null]", "\"[\"\"a, b\"\",null]\""},
 };
 
 TEST_EACH(sql_format, json_and_csv_lose_nothing_of_a_value, values)
@@ -155,19 +168,19 @@ static const struct {
     enum sql_format format;
     const char *deleted_row;
 } formats[] = {
-    {SQL_FORMAT_TABLE, "n\n-\n1  (deleted)\n"},
-    {SQL_FORMAT_VERTICAL, "(deleted)\nn  1\n"},
-    {SQL_FORMAT_JSON, "{\"n\":1,\"_deleted\":true}\n"},
-    {SQL_FORMAT_CSV, "n,_deleted\n1,true\n"},
+    {SQL_FORMAT_TABLE, "group\n-----\n    1  (deleted)\n"},
+    {SQL_FORMAT_VERTICAL, "(deleted)\ngroup  1\n"},
+    {SQL_FORMAT_JSON, "{\"group\":1,\"_deleted\":true}\n"},
+    {SQL_FORMAT_CSV, "group,_deleted\n1,true\n"},
 };
 
 TEST_EACH(sql_format, a_deleted_row_is_marked, formats)
 {
-    struct sql_value one = INTEGER(1);
+    struct sql_value one[4] = {INTEGER(1)};
     struct page p;
 
-    begin(&p, row->format, 0, "n");
-    sql_formatter_add(p.formatter, &(struct sql_row){&one, .group = SLICE("g"), .is_deleted = true});
+    begin(&p, row->format, 0, "group");
+    add(&p, &(struct sql_row){one, .group = SLICE("g"), .is_deleted = true});
     CHECK_STR(end(&p), row->deleted_row);
 }
 
@@ -177,7 +190,7 @@ TEST_EACH(sql_format, no_control_character_reaches_a_screen, formats)
     struct slice line;
 
     begin(&p, row->format, 200, "\033[2J b c");
-    ADD(&p, TEXT("\033]0;x\a\r\x7f\xc2\x9b"), TEXT("\x9b"), BYTES(SQL_JSON, "[\"\xc2\x9b\"]"));
+    ADD(&p, TEXT("\033]0;x\a\r\x7f\xc2\x9b"), TEXT("\x9b"), LIST(controls));
     const char *text = end(&p);
     for (struct slice rest = SLICE(text); slice_cut(&rest, '\n', &line);)
         CHECK_EQ(utf8_printable_len(line), line.len);

@@ -2,7 +2,7 @@
 
 # `make test` needs the first list, .ci/run the first two, and `make soak` all three. Java, Go and Node.js may come from elsewhere.
 TEST_PACKAGES := python3-pytest python3-pytest-xdist python3-pytest-timeout python3-confluent-kafka python3-yaml \
-	kcat procps openssl
+	kcat procps openssl tzdata
 unless_found = $(if $(shell command -v $(1)),,$(2))
 CI_PACKAGES = git curl clang clang-format spin iproute2 e2fsprogs xfsprogs mount krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
 	python3-venv $(DEB_PACKAGES) mmdebstrap systemd-container chromium chromium-driver $(call unless_found,prometheus,prometheus) \

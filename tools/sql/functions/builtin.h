@@ -35,10 +35,10 @@ struct sql_value sql_pass_error(struct sql_computation *c); /* `c->error` is set
 struct sql_value sql_give_overflow(struct sql_computation *c);
 /* These fail if the result gets too large. */
 bool sql_check_size(struct sql_computation *c, size_t bytes);
-void sql_add_text(struct sql_computation *c, struct slice text);
+void sql_add_bytes(struct sql_computation *c, struct slice text);
 void sql_add_character(struct sql_computation *c, uint32_t character);
 void sql_add_item(struct sql_computation *c, struct sql_value item);
-struct slice sql_take_text(struct sql_computation *c); /* moves what was added into the arena */
+struct slice sql_finish_text(struct sql_computation *c); /* moves what was added into the arena */
 /* These return a value of the result's type. */
 struct sql_value sql_give_text(struct sql_computation *c);
 struct sql_value sql_give_items(struct sql_computation *c);

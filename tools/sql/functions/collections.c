@@ -97,7 +97,7 @@ struct sql_value sql_scalar_array_contains(struct sql_computation *c)
 static struct slice key_of(struct sql_computation *c, const struct sql_value *value)
 {
     sql_value_pack(c->text, value);
-    return sql_take_text(c);
+    return sql_finish_text(c);
 }
 
 struct sql_value sql_scalar_array_union(struct sql_computation *c)
@@ -140,7 +140,7 @@ struct sql_value sql_scalar_array_join(struct sql_computation *c)
     sql_check_size(c, sql_value_text_size(c->v, c->call->arguments[0].type));
     for (int i = 0; i < c->v->items.n && !c->failed; i++) {
         if (i > 0)
-            sql_add_text(c, separator);
+            sql_add_bytes(c, separator);
         sql_value_print(c->text, &c->v->items.v[i], c->call->arguments[0].type->element);
     }
     return sql_give_text(c);

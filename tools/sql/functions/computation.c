@@ -33,7 +33,7 @@ bool sql_check_size(struct sql_computation *c, size_t bytes)
     return !c->failed;
 }
 
-void sql_add_text(struct sql_computation *c, struct slice text)
+void sql_add_bytes(struct sql_computation *c, struct slice text)
 {
     if (sql_check_size(c, c->text->len + text.len))
         bytes_add(c->text, text.p, text.len);
@@ -43,7 +43,7 @@ void sql_add_character(struct sql_computation *c, uint32_t character)
 {
     uint8_t encoded[4];
 
-    sql_add_text(c, slice_of(encoded, utf8_encode(encoded, character)));
+    sql_add_bytes(c, slice_of(encoded, utf8_encode(encoded, character)));
 }
 
 void sql_add_item(struct sql_computation *c, struct sql_value item)
@@ -55,7 +55,7 @@ void sql_add_item(struct sql_computation *c, struct sql_value item)
         *vector_add(c->arena, &c->items) = item;
 }
 
-struct slice sql_take_text(struct sql_computation *c)
+struct slice sql_finish_text(struct sql_computation *c)
 {
     struct slice text = bytes_slice(c->text);
 
@@ -65,7 +65,7 @@ struct slice sql_take_text(struct sql_computation *c)
 
 struct sql_value sql_give_text(struct sql_computation *c)
 {
-    return SQL_BYTES_VALUE(c->call->type->kind, sql_take_text(c));
+    return SQL_BYTES_VALUE(c->call->type->kind, sql_finish_text(c));
 }
 
 struct sql_value sql_give_items(struct sql_computation *c)

@@ -28,7 +28,7 @@ static void add_encoded(struct sql_computation *c, struct slice bytes, enum enco
             sql_add_character(c, bytes.p[i] < 0x80 ? bytes.p[i] : 0xfffd);
     else
         for (size_t i = 0; i < bytes.len; i++)
-            sql_add_text(c, slice_of((char[]){digits[bytes.p[i] >> 4], digits[bytes.p[i] & 15]}, 2));
+            sql_add_bytes(c, slice_of((char[]){digits[bytes.p[i] >> 4], digits[bytes.p[i] & 15]}, 2));
 }
 
 /* It also takes 0x1F and X'1F'. After 0x, the first digit may be missing. Null: the text is something else. */
@@ -61,7 +61,7 @@ static struct slice decode(struct sql_computation *c, struct slice text, enum en
 
             sql_add_character(c, character < 0x80 ? character : '?');
         }
-        return sql_take_text(c);
+        return sql_finish_text(c);
     }
     text = encoding == HEX ? read_hex(c->arena, text) : base64_read(c->arena, text);
     if (!text.p)

@@ -52,10 +52,10 @@ static bool take_step(struct sql_computation *c, struct slice *path, struct slic
     while (path->len && !strchr(is_quoted ? "\"" : ".[]*?(),'\" ", path->p[0])) {
         if (path->len > 1)
             sql_slice_take(path, "\\");
-        sql_add_text(c, slice_head(*path, 1));
+        sql_add_bytes(c, slice_head(*path, 1));
         *path = sql_slice_from(*path, 1);
     }
-    *step = sql_take_text(c);
+    *step = sql_finish_text(c);
     return (is_quoted || step->len) && sql_slice_take(path, closer);
 }
 
@@ -201,7 +201,7 @@ struct sql_value sql_scalar_json_concat(struct sql_computation *c)
             json_quote(c->text, all.items.v[i++].bytes);
             sql_add_character(c, ':');
         }
-        sql_add_text(c, all.items.v[i].bytes);
+        sql_add_bytes(c, all.items.v[i].bytes);
     }
     sql_add_character(c, are_objects ? '}' : ']');
     return sql_give_text(c);

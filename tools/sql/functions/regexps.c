@@ -90,12 +90,12 @@ static void add_replacement(struct sql_computation *c, struct slice new)
                    group * 10 + new.p[i + 1] - '0' <= regex_group_count(c->bound->regex))
                 group = group * 10 + new.p[++i] - '0';
             text = read_group(c, group);
-            sql_add_text(c, text.kind == SQL_NULL ? SLICE("") : text.bytes);
+            sql_add_bytes(c, text.kind == SQL_NULL ? SLICE("") : text.bytes);
         } else if (new.p[i] == '$' || (new.p[i] == '\\' && ++i == new.len)) {
             sql_give_error(
                 c, "in the new text, write $1 for a group, \\$ for a dollar sign, and \\\\ for a backslash");
         } else {
-            sql_add_text(c, slice_of(&new.p[i], 1));
+            sql_add_bytes(c, slice_of(&new.p[i], 1));
         }
     }
 }
@@ -106,10 +106,10 @@ struct sql_value sql_scalar_regexp_replace(struct sql_computation *c)
 
     /* References to empty groups take time without adding to the result. */
     for (size_t work = 0; sql_check_size(c, work) && next_match(c, &s); work += c->v[2].bytes.len) {
-        sql_add_text(c, s.before);
+        sql_add_bytes(c, s.before);
         add_replacement(c, c->v[2].bytes);
     }
-    sql_add_text(c, s.after);
+    sql_add_bytes(c, s.after);
     return sql_give_text(c);
 }
 

@@ -67,8 +67,8 @@ static struct sql_value join(struct sql_computation *c, struct slice separator, 
         if (parts.items.v[i].kind == SQL_NULL)
             continue;
         if (joined++)
-            sql_add_text(c, separator);
-        sql_add_text(c, parts.items.v[i].bytes);
+            sql_add_bytes(c, separator);
+        sql_add_bytes(c, parts.items.v[i].bytes);
     }
     return sql_give_text(c);
 }
@@ -91,14 +91,14 @@ struct sql_value sql_scalar_pad(struct sql_computation *c)
     if (length < 0 || filler_length == 0 || !sql_check_size(c, (size_t)length))
         return SQL_NULL_VALUE;
     if (c->variant == SQL_RIGHT)
-        sql_add_text(c, text.bytes);
+        sql_add_bytes(c, text.bytes);
     for (int64_t missing = length - count_characters(&text); missing > 0; missing -= filler_length) {
         struct sql_value filler = c->v[2];
 
-        sql_add_text(c, take_characters(&filler, missing).bytes);
+        sql_add_bytes(c, take_characters(&filler, missing).bytes);
     }
     if (c->variant == SQL_LEFT)
-        sql_add_text(c, text.bytes);
+        sql_add_bytes(c, text.bytes);
     return sql_give_text(c);
 }
 
@@ -111,13 +111,13 @@ struct sql_value sql_scalar_replace(struct sql_computation *c)
     struct slice head = SLICE("");
 
     if (old.len == 0) /* that occurs before and after each character */
-        for (sql_add_text(c, new); rest.bytes.len; sql_add_text(c, new))
-            sql_add_text(c, take_characters(&rest, 1).bytes);
+        for (sql_add_bytes(c, new); rest.bytes.len; sql_add_bytes(c, new))
+            sql_add_bytes(c, take_characters(&rest, 1).bytes);
     while (cut_at(&rest.bytes, old, &head)) {
-        sql_add_text(c, head);
-        sql_add_text(c, new);
+        sql_add_bytes(c, head);
+        sql_add_bytes(c, new);
     }
-    sql_add_text(c, head);
+    sql_add_bytes(c, head);
     return sql_give_text(c);
 }
 
@@ -233,9 +233,9 @@ struct sql_value sql_scalar_chr(struct sql_computation *c)
         return sql_give_text(c);
     }
     sql_add_character(c, '"');
-    sql_add_text(c, c->v->bytes);
+    sql_add_bytes(c, c->v->bytes);
     sql_add_character(c, '"');
-    quoted = sql_json_check(sql_take_text(c));
+    quoted = sql_json_check(sql_finish_text(c));
     return slice_starts_with(quoted, "\"\\u")
                ? SQL_BYTES_VALUE(SQL_STRING, sql_json_unquote(c->arena, quoted))
                : SQL_NULL_VALUE;
@@ -275,7 +275,7 @@ struct sql_value sql_scalar_change_case(struct sql_computation *c)
         else if (x < 0x80)
             sql_add_character(c, x ^ ('a' - 'A'));
         else if (x == U'ß')
-            sql_add_text(c, SLICE("SS"));
+            sql_add_bytes(c, SLICE("SS"));
         else if (x == U'Σ' && classify(c, previous) <= LOWER &&
                  (!ahead.len || classify(c, utf8_next(&ahead)) > LOWER))
             sql_add_character(c, U'ς'); /* its form at the end of a word */
@@ -305,7 +305,7 @@ struct sql_value sql_scalar_mask(struct sql_computation *c)
         const struct slice mask = masks[classify(c, x)];
 
         if (mask.p && is_among_n != keeps)
-            sql_add_text(c, mask);
+            sql_add_bytes(c, mask);
         else
             sql_add_character(c, x);
     }

@@ -32,9 +32,9 @@ static struct sql_value unescape(struct sql_computation *c, struct slice text, u
         } else if (byte == '%') {
             return sql_give_error(c, "two hexadecimal digits must follow each percent sign");
         }
-        sql_add_text(c, slice_of(&byte, 1));
+        sql_add_bytes(c, slice_of(&byte, 1));
     }
-    utf8_add(c->text, sql_take_text(c));
+    utf8_add(c->text, sql_finish_text(c));
     return sql_give_text(c);
 }
 

@@ -10,7 +10,6 @@ struct command {
     struct sql_shell shell;
     struct sql_cluster *cluster;
     struct sql_options options;
-    struct sql_service *service; /* runs the catalog's queries behind the prompt; NULL: none */
     bool has_advised;
 };
 
@@ -57,58 +56,37 @@ static bool lacks_server(struct command *command)
     return lacks;
 }
 
-static const char *describe_server_command(const struct command *command)
+static void advise_server(void *user, struct sql_output *output)
 {
+    struct command *command = user;
     const char *id = command->options.service_id;
+    const bool is_default = strcmp(id, SQL_DEFAULT_SERVICE_ID) == 0;
 
-    return strcmp(id, SQL_DEFAULT_SERVICE_ID) == 0
-               ? "weir sql server"
-               : arena_printf(&command->shell.console->arena, "weir sql server --service-id %s", id);
+    if (command->has_advised || !lacks_server(command))
+        return;
+    command->has_advised = true;
+    output->notice(output, arena_printf(&command->shell.console->arena,
+                                        "no server is running, so persistent queries run only while a prompt "
+                                        "of weir sql is open; `weir sql server%s%s` keeps them running",
+                                        is_default ? "" : " --service-id ", is_default ? "" : id));
 }
 
-static void run_queries_meanwhile(struct command *command)
+/* Behind the prompt, a service runs the catalog's queries whenever no server does. */
+static void run_prompt(struct command *command)
 {
     struct console *c = command->shell.console;
     const struct sql_service_options options = {.service_id = command->options.service_id,
                                                 .name = arena_printf(&c->arena, "prompt-%d", getpid()),
                                                 .state_dir = command->options.state_dir,
                                                 .is_prompt = true};
+    struct sql_service *service = NULL;
     struct sql_error e;
 
-    command->service = sql_service_start(c->heap, command->cluster, &options, &e);
-    console_warn("weir", command->service
-                             ? arena_printf(&c->arena,
-                                            "no server is running, so persistent queries run only while a "
-                                            "prompt is open; `%s` keeps them running",
-                                            describe_server_command(command))
-                             : e.message);
-}
-
-static void on_query(void *user, struct sql_output *output)
-{
-    struct command *command = user;
-
-    if (command->service || (command->has_advised && !command->shell.at_prompt) || !lacks_server(command))
-        return;
-    command->has_advised = true;
-    if (command->shell.at_prompt)
-        run_queries_meanwhile(command);
-    else
-        output->notice(output,
-                       arena_printf(&command->shell.console->arena,
-                                    "no server is running; persistent queries wait until you start `%s`",
-                                    describe_server_command(command)));
-}
-
-static void continue_queries(struct command *command)
-{
-    struct sql_catalog *catalog = sql_engine_catalog(command->shell.engine);
-    struct sql_error ignored; /* the first statement will show it */
-
     if (!command->options.read_only && !command->options.is_headless &&
-        sql_catalog_refresh(catalog, &ignored) && sql_catalog_image(catalog)->queries.n > 0 &&
-        lacks_server(command))
-        run_queries_meanwhile(command);
+        !(service = sql_service_start(c->heap, command->cluster, &options, &e)))
+        console_warn("weir", e.message);
+    sql_prompt_run(&command->shell, state_path(&c->arena, "sql-history"));
+    sql_service_stop(service);
 }
 
 /* ---- the command ---- */
@@ -165,7 +143,7 @@ int console_sql(struct console *c)
         .state_dir = state_dir ? state_dir : sql_state_path(&c->arena, "sql"),
         .read_script =
             flag_given(&c->flags, "events") ? NULL : sql_read_script, /* the page may name no file */
-        .on_query = on_query,
+        .on_query = advise_server,
         .user = &command,
     };
     if (!sql_check_service_id(command.options.service_id, &e)) {
@@ -181,7 +159,6 @@ int console_sql(struct console *c)
         return c->exit;
     command.shell.engine = sql_engine_new(c->heap, command.cluster, &command.options);
     int code = run_statements(&command.shell);
-    sql_service_stop(command.service);
     sql_engine_drop(command.shell.engine);
     sql_cluster_close(command.cluster);
     return code;

@@ -1,6 +1,7 @@
 /* Finds the stream, table or topic that a name means. No message names a topic that the caller may not describe. */
 #include "base/list.h"
 #include "tools/cli/flags.h"
+#include "tools/sql/running/processing_log.h"
 #include "tools/sql/statements/session.h"
 #include "tools/sql/syntax/parse.h"
 
@@ -124,9 +125,9 @@ static bool declare_processing_log(struct sql_run *r, struct sql_stored_source *
 {
     out->text = arena_printf(r->arena,
                              "CREATE SOURCE STREAM " SQL_PROCESSING_LOG_STREAM
-                             " (%s) WITH (KAFKA_TOPIC='%sksql_processing_log', VALUE_FORMAT='JSON')",
-                             "logger STRING, level STRING, `TIME` BIGINT, message STRING",
-                             r->session->options.service_id);
+                             " (%s) WITH (KAFKA_TOPIC='%s', VALUE_FORMAT='JSON')",
+                             SQL_PROCESSING_LOG_COLUMNS,
+                             sql_processing_log_topic(r->arena, r->session->options.service_id));
 
     const struct sql_statement *s = sql_parse(r->arena, SLICE(out->text), NULL, r->e);
 

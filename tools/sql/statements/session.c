@@ -2,6 +2,7 @@
 #include "tools/sql/statements/session.h"
 #include "base/text.h"
 #include "metadata/topic_name.h"
+#include "tools/sql/running/processing_log.h"
 
 enum { FRESH_MS = 200 };
 
@@ -49,8 +50,8 @@ bool sql_check_right(struct sql_run *r, enum sql_right right, const char *topic)
     if (right == SQL_RIGHT_WRITE || right == SQL_RIGHT_CREATE || right == SQL_RIGHT_DELETE) {
         if (r->session->options.read_only)
             return deny(r, "this statement changes the cluster, which --read-only forbids");
-        if (sql_is_internal_topic(topic) || strcmp(topic, arena_printf(r->arena, "%sksql_processing_log",
-                                                                       r->session->options.service_id)) == 0)
+        if (sql_is_internal_topic(topic) ||
+            strcmp(topic, sql_processing_log_topic(r->arena, r->session->options.service_id)) == 0)
             return deny(r, "%s is an internal topic, which no statement may change", topic);
     }
     return !caller || caller->check(caller, right, topic, r->e);

@@ -47,9 +47,6 @@ struct schema_format {
     /* The reverse. `message` names one of a .proto file; null: the first. */
     bool (*encode)(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
                    struct bytes *out);
-    /* Like decode, but all integers are numbers, and a field that was left out has its default. NULL: decode does that already. */
-    bool (*decode_for_queries)(struct schema_work *w, const struct schema *s, struct slice payload,
-                               struct bytes *out);
 };
 extern const struct schema_format avro_format, protobuf_format, json_schema_format;
 

@@ -297,7 +297,8 @@ static struct subschema *new_subschema(struct compiler *c, struct resource *r, c
 {
     struct subschema *s = arena_alloc(c->work->arena, sizeof(*s));
 
-    *s = (struct subschema){.node.types = doc_is(d, DOC_FALSE) ? 0 : JS_ALL, .doc = d, .resource = r};
+    *s =
+        (struct subschema){.node = {doc_is(d, DOC_FALSE) ? 0 : JS_ALL, .source = d}, .doc = d, .resource = r};
     return s;
 }
 

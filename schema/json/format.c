@@ -60,4 +60,4 @@ static bool encode(struct schema_work *w, const struct schema *s, struct slice m
     return is_valid && write_compactly(w, d, DOC_AS_GIVEN, out);
 }
 
-const struct schema_format json_schema_format = {parse, print, can_read, decode, encode, NULL};
+const struct schema_format json_schema_format = {parse, print, can_read, decode, encode};

@@ -71,6 +71,7 @@ struct js_rule {
 struct js_node {
     unsigned types;
     struct js_rule *rules;
+    const struct doc *source; /* has the annotations; may be NULL */
     /* Of the resource that the node is in; unsorted, and may be NULL. */
     const struct js_rule *dynamic_anchors;
 };

@@ -1,4 +1,4 @@
-/* Records as JSON: proto3's mapping, with the fields' own names. Queries also get defaults, and 64-bit integers without quotes. */
+/* Records as JSON: proto3's mapping, with the fields' own names. */
 #include "base/crypto.h"
 #include "base/time.h"
 #include "base/utf8.h"
@@ -17,7 +17,6 @@ struct decoder {
     const struct pb_file *file;
     struct bytes *out;
     size_t paid; /* bytes of `out` */
-    bool is_for_queries;
 };
 
 static bool add_message(struct decoder *d, const struct pb_node *type, struct slice bytes);
@@ -73,7 +72,7 @@ static bool add_value(struct decoder *d, struct pb_value v)
         json_quote(d->out, SLICE(constant->name));
         return true;
     default:
-        return add_integer(d, v, pb_types[type].bits == 64 && !d->is_for_queries);
+        return add_integer(d, v, pb_types[type].bits == 64);
     }
 }
 
@@ -115,56 +114,18 @@ static bool add_name(struct decoder *d, const struct pb_node *field)
     return add(d, ":");
 }
 
-/* Adds nothing for a field whose absence has a meaning. */
-static bool add_default(struct decoder *d, const struct pb_node *field)
-{
-    const PbField *f = field->field;
-    struct slice text = slice_of(f->default_value.data, f->default_value.len);
-    struct pb_value v = {.field = field};
-
-    if (pb_is_repeated(field) || !pb_has_presence(field))
-        return add_name(d, field) && add_field(d, field, NULL, 0);
-    if (!f->has_default_value || field->oneof)
-        return true;
-    if (pb_is_numeric(field)) {
-        (void)pb_literal_read(d->work, field, (const char *)text.p, &v.number); /* pb_link() has checked it */
-    } else {
-        text = f->type == PB_BYTES ? pb_unescape(d->work, text) : text;
-        v.p = text.p;
-        v.len = (uint32_t)text.len;
-    }
-    return add_name(d, field) && add_value(d, v);
-}
-
-/* Adds those of the fields before `number`. *next is a position in the type's index, which is sorted by number. */
-static bool add_defaults(struct decoder *d, const struct pb_node *type, int *next, int32_t number)
-{
-    for (; d->is_for_queries && *next < type->index.n; ++*next) {
-        const struct pb_key *key = &type->index.v[*next];
-
-        if (key->number > number)
-            break;
-        if (!schema_step(d->work, 1) || (!*key->name && key->number < number && !add_default(d, key->node)))
-            return false;
-    }
-    return true;
-}
-
 static bool add_members(struct decoder *d, const struct pb_node *type, const struct pb_values *values)
 {
-    int n_required = 0, next = 0;
+    int n_required = 0;
 
     for (int at = 0, end; at < values->n; at = end) {
         const struct pb_node *field = values->v[at].field;
 
         end = pb_run_end(values, at);
         n_required += field->field->label == PB_REQUIRED;
-        if (!add_defaults(d, type, &next, field->number) || !add_name(d, field) ||
-            !add_field(d, field, values->v + at, end - at))
+        if (!add_name(d, field) || !add_field(d, field, values->v + at, end - at))
             return false;
     }
-    if (!add_defaults(d, type, &next, INT32_MAX))
-        return false;
     return n_required == type->n_required || pb_fail(d->work, type, "lacks a required field");
 }
 
@@ -264,8 +225,8 @@ static bool add_message(struct decoder *d, const struct pb_node *type, struct sl
 
 /* ---- the payload ---- */
 
-/* Takes the count and the indexes. The count 0 stands for the first message. NULL: they name no message. */
-static const struct pb_node *take_indexes(const struct pb_node *n, struct slice *payload)
+/* Their count comes first. The count 0 stands for the first message. */
+const struct pb_node *pb_take_indexes(const struct pb_node *n, struct slice *payload)
 {
     const uint8_t *at = payload->p, *end = at + payload->len;
     int32_t count, index = 0;
@@ -283,14 +244,13 @@ static const struct pb_node *take_indexes(const struct pb_node *n, struct slice 
 
 /* kafkajs writes no indexes. A count of up to three is no valid tag, so only a schema with four levels of messages leaves any doubt.
  * There the indexes are tried first. */
-static bool decode(struct schema_work *w, const struct schema *s, struct slice payload, bool is_for_queries,
-                   struct bytes *out)
+bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
 {
     const size_t len_before = out->len;
     const int n_problems = w->problems.n;
-    struct decoder d = {w, (const struct pb_file *)s, out, len_before, is_for_queries};
+    struct decoder d = {w, (const struct pb_file *)s, out, len_before};
     struct slice rest = payload;
-    const struct pb_node *root = d.file->root, *type = payload.len > 0 ? take_indexes(root, &rest) : NULL;
+    const struct pb_node *root = d.file->root, *type = payload.len > 0 ? pb_take_indexes(root, &rest) : NULL;
 
     if (root->messages.n == 0)
         return schema_fail(w, "the schema has no message");
@@ -303,13 +263,10 @@ static bool decode(struct schema_work *w, const struct schema *s, struct slice p
     return add_message(&d, root->messages.v[0], payload) && add(&d, "");
 }
 
-bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out)
+bool pb_decode_message(struct schema_work *w, const struct pb_file *file, const struct pb_node *type,
+                       struct slice bytes, struct bytes *out)
 {
-    return decode(w, s, payload, false, out);
-}
+    struct decoder d = {w, file, out, out->len};
 
-bool pb_decode_for_queries(struct schema_work *w, const struct schema *s, struct slice payload,
-                           struct bytes *out)
-{
-    return decode(w, s, payload, true, out);
+    return add_message(&d, type, bytes) && add(&d, "");
 }

@@ -232,5 +232,4 @@ static bool print(struct schema_work *w, const struct schema *s, enum schema_sty
     return true;
 }
 
-const struct schema_format protobuf_format = {parse,     print,     pb_can_read,
-                                              pb_decode, pb_encode, pb_decode_for_queries};
+const struct schema_format protobuf_format = {parse, print, pb_can_read, pb_decode, pb_encode};

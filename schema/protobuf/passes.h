@@ -21,7 +21,9 @@ bool pb_options_describe(struct schema_work *w, const struct pb_file *standard, 
 bool pb_print(struct schema_work *w, const struct pb_file *file, bool is_sorted, struct bytes *out);
 bool pb_can_read(struct schema_work *w, const struct schema *reader, const struct schema *writer);
 bool pb_decode(struct schema_work *w, const struct schema *s, struct slice payload, struct bytes *out);
-bool pb_decode_for_queries(struct schema_work *w, const struct schema *s, struct slice payload,
-                           struct bytes *out);
+/* The two halves of pb_decode(). The first returns NULL if the payload's indexes name no message. */
+const struct pb_node *pb_take_indexes(const struct pb_node *root, struct slice *payload);
+bool pb_decode_message(struct schema_work *w, const struct pb_file *file, const struct pb_node *type,
+                       struct slice bytes, struct bytes *out);
 bool pb_encode(struct schema_work *w, const struct schema *s, struct slice message, struct slice json,
                struct bytes *out);

@@ -174,14 +174,11 @@ static struct decoded decode_with_schema(struct record_decoder *d, int32_t id, s
                                 .is_temporary = d->registry->status >= STATUS_UNREACHABLE};
     if (!c->schema)
         return c->failure;
-    const struct schema_format *f = c->schema->format;
-    const typeof(f->decode) decode =
-        part.is_for_queries && f->decode_for_queries ? f->decode_for_queries : f->decode;
     const struct slice payload =
         slice_of(part.data.p + SCHEMA_FRAME_BYTES, part.data.len - SCHEMA_FRAME_BYTES);
 
     d->json.len = 0;
-    if (!decode(&w, c->schema, payload, &d->json))
+    if (!c->schema->format->decode(&w, c->schema, payload, &d->json))
         return (struct decoded){.error = schema_why(&w)};
     const struct slice json = arena_copy(a, bytes_slice(&d->json));
     const bool may_be_long =

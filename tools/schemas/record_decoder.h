@@ -15,7 +15,6 @@ struct record_part {
     const char *topic;
     struct slice data;
     bool is_key;
-    bool is_for_queries; /* see decode_for_queries in schema/schema.h */
 };
 
 /* All zero: the bytes need no decoding. */

@@ -12,7 +12,7 @@ struct registry_client *console_registry(struct console *c)
 
     if (r)
         return &r->client;
-    r = c->registry = arena_alloc(&c->arena, sizeof(*r));
+    r = c->registry = heap_alloc(c->heap, sizeof(*r)); /* only the main thread may use the arena */
     console_tool_open(c, &r->tool, true);
     registry_client_init(&r->client, &r->tool, flag_text(&c->flags, "schema-registry"), &c->settings);
     return &r->client;
@@ -35,4 +35,5 @@ void console_close_registry(struct console *c, int exit_code)
         return;
     registry_client_drop(&c->registry->client);
     console_tool_close(&c->registry->tool, exit_code);
+    heap_free(c->heap, c->registry);
 }

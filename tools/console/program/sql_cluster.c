@@ -54,6 +54,7 @@ void sql_cluster_close(struct sql_cluster *c)
 {
     if (!c)
         return;
+    sql_cluster_drop_schemas(c);
     rd_kafka_conf_destroy(c->conf);
     bytes_drop(&c->brokers);
     close(c->arrivals);
@@ -74,6 +75,7 @@ void sql_cluster_close_fork(struct sql_cluster *fork)
 {
     if (!fork)
         return;
+    sql_cluster_drop_schemas(fork);
     bytes_drop(&fork->brokers);
     close(fork->arrivals);
     heap_free(fork->console->heap, fork);

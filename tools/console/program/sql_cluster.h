@@ -18,7 +18,9 @@ struct sql_cluster {
     int arrivals;         /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
     bool is_fork; /* it shares `conf` and the console's client and heap, and changes nothing in the console */
     atomic_bool is_interrupted;
+    struct sql_schema_cache *schemas; /* NULL: it has none yet */
 };
+void sql_cluster_drop_schemas(struct sql_cluster *c);
 
 /* Returns a copy of the user's settings, for a client that prints nothing and creates no topic. */
 rd_kafka_conf_t *sql_cluster_copy_conf(struct sql_cluster *c);

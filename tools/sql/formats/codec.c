@@ -103,14 +103,20 @@ static bool use_own_schema(struct codec *c, struct part *p, struct sql_coding *c
     return coding->schema;
 }
 
-/* Returns the schema's format. A right may be granted later, and no record may be skipped until then. */
+/* Returns the schema's format. No record may be skipped for lack of a registry or a right, because both can be mended.
+ * But a record with an id from somebody else's subject must not stop the query. */
 static const struct sql_format *use_schema(struct codec *c, const struct part *p, int32_t id,
                                            struct sql_coding *coding, struct sql_error *e)
 {
     struct sql_schema schema = {0};
 
     if (id > 0 && !sql_registry_by_id(c->cluster, id, &schema, e)) {
-        e->retriable |= e->is_denied;
+        const char *subject = sql_part_subject(coding->work.arena, c->source, p->which);
+
+        if (p->format->uses_registry &&
+            !(e->is_denied && sql_registry_latest(c->cluster, subject, &schema, e) && schema.parsed &&
+              sql_registry_by_id(c->cluster, schema.id, &schema, e)))
+            e->retriable = !e->interrupted;
         return NULL;
     }
     const enum sql_serde_kind kind = sql_serde_for_schema(schema.type);

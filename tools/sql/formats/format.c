@@ -8,7 +8,7 @@
 #include <ctype.h>
 #include <math.h>
 
-enum { CODING_BYTES_MAX = 128 << 20, NESTING_MAX = 32, TYPE_STEPS = 200 };
+enum { CODING_BYTES_MAX = 128 << 20, NESTING_MAX = 32, TYPE_STEPS = 200, CONNECT_PRECISION = 64 };
 
 static const struct sql_format *const formats[] = {
     [SQL_SERDE_NONE] = &sql_none_format,
@@ -194,6 +194,12 @@ bool sql_take_scalar(struct sql_coding *c, struct sql_value found, const struct 
     return sql_take_output(c, out);
 }
 
+bool sql_take_name(struct sql_coding *c, struct slice name, const struct sql_shape *shape,
+                   struct sql_value *out)
+{
+    return sql_take_scalar(c, SQL_BYTES_VALUE(SQL_STRING, arena_copy(c->work.arena, name)), shape, out);
+}
+
 static bool parse_double(struct slice text, double *out)
 {
     *out = slice_is(text, "NaN")         ? NAN
@@ -327,4 +333,22 @@ void sql_add_field(struct sql_coding *c, struct sql_fields *fields, const char *
         if (strcmp(fields->v[i].name, copy) == 0)
             strcpy(copy, name);
     *vector_add(c->work.arena, fields) = (struct sql_field){copy, type, c->serde->is_sampled};
+}
+
+enum sql_kind sql_connect_kind(struct slice name, enum sql_kind plain)
+{
+    if (plain == SQL_INTEGER && slice_is(name, "org.apache.kafka.connect.data.Date"))
+        return SQL_DATE;
+    if (plain == SQL_INTEGER && slice_is(name, "org.apache.kafka.connect.data.Time"))
+        return SQL_TIME;
+    return plain == SQL_BIGINT && slice_is(name, "org.apache.kafka.connect.data.Timestamp") ? SQL_TIMESTAMP
+                                                                                            : plain;
+}
+
+const struct sql_type *sql_connect_decimal(struct sql_coding *c, int64_t precision, int64_t scale)
+{
+    precision = precision > 0 ? precision : CONNECT_PRECISION;
+    if (precision > SQL_PRECISION_MAX || scale > precision || (scale < 0 && c->serde->is_sampled))
+        return sql_type_of(SQL_STRING);
+    return sql_type_decimal(c->work.arena, (int)precision, scale < 0 ? 0 : (int)scale);
 }

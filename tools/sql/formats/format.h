@@ -81,6 +81,8 @@ bool sql_take_scalar(struct sql_coding *c, struct sql_value found, const struct 
                      struct sql_value *out);
 bool sql_take_text(struct sql_coding *c, struct slice text, const struct sql_shape *shape,
                    struct sql_value *out);
+bool sql_take_name(struct sql_coding *c, struct slice name, const struct sql_shape *shape,
+                   struct sql_value *out); /* copies it from the schema */
 bool sql_take_unscaled(struct sql_coding *c, struct slice big_endian, int64_t scale,
                        const struct sql_shape *shape, struct sql_value *out);
 bool sql_take_items(struct sql_coding *c, struct sql_item_list *items, const struct sql_shape *shape,
@@ -103,6 +105,9 @@ struct sql_nesting {
 bool sql_nesting_ends(struct sql_coding *c, const struct sql_nesting *at);
 void sql_add_field(struct sql_coding *c, struct sql_fields *fields, const char *name,
                    const struct sql_type *type);
+/* Kafka Connect names the integers that are dates and times. A decimal's parameter is -1 if the schema lacks it. */
+enum sql_kind sql_connect_kind(struct slice name, enum sql_kind plain);
+const struct sql_type *sql_connect_decimal(struct sql_coding *c, int64_t precision, int64_t scale);
 
 /* ---- source.c ---- */
 

@@ -235,9 +235,9 @@ static bool type_from_schemas(struct sample *s, struct census *c, struct sql_ser
         *vector_add(s->arena, &c->schemas) = (struct seen_schema){.id = schema.id};
     for (int i = 0; i < MIN(c->schemas.n, SAMPLE_SCHEMAS) && !(may_be_longs && c->part == SQL_IN_KEY); i++) {
         if (!sql_registry_by_id(s->cluster, c->schemas.v[i].id, &schema, e)) {
-            if (e->interrupted || e->retriable || e->is_denied)
-                return !e->interrupted && 2 * clear <= c->total;
-            continue;
+            if (e->is_denied && *type)
+                continue;
+            return !e->interrupted && (2 * clear <= c->total || !(e->retriable || e->is_denied));
         }
         const struct sql_type *found =
             schema.parsed ? sql_schema_type(s->arena, &schema, serde, c->schemas.v[i].example, e) : NULL;

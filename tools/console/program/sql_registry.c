@@ -1,0 +1,214 @@
+/* tools/sql/common/registry.h on the console's client for the registry. All handles share that client, and take turns with it. Each has
+ * a cache of its own, so records with known schemas need no lock.
+ *
+ * Memory: a cache is emptied when it has grown beyond 32 MiB.
+ * Always: after a failure, requests for schemas by their ids take at most half of a handle's time. */
+#include "base/map.h"
+#include "tools/console/program/sql_cluster.h"
+#include "tools/schemas/versions.h"
+#include "tools/sql/common/registry.h"
+#include <pthread.h>
+#include <signal.h>
+
+enum { CACHE_BYTES = 32 << 20, TIMEOUT_MS = 5000, PAUSE_MIN_MS = 200, REFUSAL_KEPT_MS = 30000 };
+
+struct cached_schema {
+    struct sql_schema schema;
+    bool is_denied;
+    int64_t retry_ms; /* if it isn't parsed */
+};
+
+struct sql_schema_cache {
+    struct arena arena;
+    struct map by_id;
+    int64_t paused_until_ms; /* until then, the last failure stands for all new ids */
+    struct sql_error failure;
+};
+
+/* One handle's use of the client. */
+struct turn {
+    struct registry_client *client;
+    struct arena *arena;
+    sigset_t blocked; /* the client changes this for its thread */
+};
+static pthread_mutex_t turn_lock = PTHREAD_MUTEX_INITIALIZER;
+
+void sql_cluster_drop_schemas(struct sql_cluster *c)
+{
+    if (!c->schemas)
+        return;
+    map_drop(&c->schemas->by_id);
+    arena_drop(&c->schemas->arena);
+    heap_free(c->console->heap, c->schemas);
+    c->schemas = NULL;
+}
+
+static bool begin_turn(struct sql_cluster *c, struct turn *t, struct sql_error *e)
+{
+    struct heap *heap = c->console->heap;
+
+    if (c->schemas && c->schemas->arena.used > CACHE_BYTES)
+        sql_cluster_drop_schemas(c);
+    if (!c->schemas) {
+        c->schemas = heap_alloc(heap, sizeof(*c->schemas));
+        arena_init(&c->schemas->arena, heap, SIZE_MAX);
+        map_init(&c->schemas->by_id, heap, sql_cluster_random(c));
+    }
+    *t = (struct turn){.arena = &c->schemas->arena};
+    (void)pthread_mutex_lock(&turn_lock);
+    if (sql_cluster_is_interrupted(c)) {
+        (void)pthread_mutex_unlock(&turn_lock);
+        sql_fail_interrupted(e);
+        return false;
+    }
+    (void)pthread_sigmask(SIG_SETMASK, NULL, &t->blocked);
+    t->client = console_registry(c->console);
+    t->client->timeout_ms = TIMEOUT_MS;
+    return true;
+}
+
+/* Returns `ok`. */
+static bool end_turn(struct turn *t, bool ok, const char *what, struct sql_error *e)
+{
+    const struct registry_client *r = t->client;
+
+    if (!ok) {
+        sql_fail(e, "%s: %s", what, r->why);
+        e->retriable = registry_is_unavailable(r) && r->status >= STATUS_UNREACHABLE;
+        e->is_denied = r->status == 403;
+    }
+    (void)pthread_sigmask(SIG_SETMASK, &t->blocked, NULL);
+    (void)pthread_mutex_unlock(&turn_lock);
+    return ok;
+}
+
+/* Tries again if the broker that has served the registry may have stopped since. */
+#define WITH_FAILOVER(r, request)                                                                            \
+    ({                                                                                                       \
+        const bool may_have_moved_ = !(r)->urls && (r)->addresses.n > 0;                                     \
+        (request) || (may_have_moved_ && (r)->status == STATUS_UNREACHABLE && (request));                    \
+    })
+
+static bool parse_version(struct turn *t, const struct schema_version *v, struct sql_schema *out)
+{
+    *out = (struct sql_schema){(int32_t)v->id, v->type, version_parse(t->client, t->arena, v)};
+    return out->parsed;
+}
+
+/* An invalid schema counts as a missing one. */
+static const struct cached_schema *fetch_by_id(struct sql_cluster *c, int32_t id, struct sql_error *e)
+{
+    const int64_t began_ms = sql_cluster_monotonic_ms(c);
+    struct schema_version v;
+    struct turn t;
+
+    if (c->schemas && began_ms < c->schemas->paused_until_ms) {
+        *e = c->schemas->failure;
+        return NULL;
+    }
+    if (!begin_turn(c, &t, e))
+        return NULL;
+    struct cached_schema *cached = arena_alloc(t.arena, sizeof(*cached));
+
+    *cached = (struct cached_schema){.schema.id = id, .retry_ms = began_ms + REFUSAL_KEPT_MS};
+    const bool is_found = WITH_FAILOVER(t.client, version_fetch_by_id(t.client, t.arena, id, &v)) &&
+                          parse_version(&t, &v, &cached->schema);
+
+    cached->is_denied = !is_found && t.client->status == 403;
+    if (!end_turn(&t, is_found || !registry_is_unavailable(t.client),
+                  arena_printf(t.arena, "can't fetch schema %d", id), e)) {
+        c->schemas->failure = *e;
+        c->schemas->paused_until_ms = 2 * sql_cluster_monotonic_ms(c) - began_ms + PAUSE_MIN_MS;
+        return NULL;
+    }
+    map_put(&c->schemas->by_id, slice_of(&cached->schema.id, sizeof(id)), cached);
+    return cached;
+}
+
+bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *out, struct sql_error *e)
+{
+    const struct cached_schema *cached =
+        c->schemas ? map_get(&c->schemas->by_id, slice_of(&id, sizeof(id))) : NULL;
+
+    if (!cached || (!cached->schema.parsed && sql_cluster_monotonic_ms(c) >= cached->retry_ms))
+        cached = fetch_by_id(c, id, e);
+    if (!cached)
+        return false;
+    *out = cached->schema;
+    if (cached->is_denied) {
+        sql_fail(e, "the registry doesn't allow this user to read schema %d", id);
+        e->is_denied = true;
+    }
+    return !cached->is_denied;
+}
+
+bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_schema *out,
+                         struct sql_error *e)
+{
+    const struct version_name name = {subject, LATEST_VERSION};
+    struct schema_version v;
+    struct turn t;
+
+    *out = (struct sql_schema){0};
+    if (!begin_turn(c, &t, e))
+        return false;
+    const bool ok = WITH_FAILOVER(t.client, version_fetch(t.client, t.arena, name, &v))
+                        ? parse_version(&t, &v, out)
+                        : t.client->status == 404;
+
+    return end_turn(&t, ok, arena_printf(t.arena, "can't fetch the schema of %s", subject), e);
+}
+
+/* `v` has a text, or else the id of a schema. It gets the id that it has in the subject. */
+static bool add_version(struct sql_cluster *c, const char *subject, struct schema_version *v,
+                        struct sql_error *e)
+{
+    const struct doc *response = NULL;
+    const int64_t id = v->id;
+    struct turn t;
+
+    if (!begin_turn(c, &t, e))
+        return false;
+    const char *path = registry_path(t.arena, "/subjects/", subject, "/versions");
+    bool ok = v->text.p || WITH_FAILOVER(t.client, version_fetch_by_id(t.client, t.arena, id, v));
+
+    v->id = 0;
+    ok = ok && WITH_FAILOVER(t.client, response = version_post(t.client, t.arena, path, v)) &&
+         (doc_int(doc_get(response, "id"), 1, INT32_MAX, &v->id) ||
+          registry_fail(t.client, STATUS_INVALID, "the response has no id"));
+    return end_turn(&t, ok, arena_printf(t.arena, "can't register a schema for %s", subject), e);
+}
+
+bool sql_registry_add(struct sql_cluster *c, const char *subject, enum schema_type type, struct slice text,
+                      struct sql_schema *out, struct sql_error *e)
+{
+    struct schema_version v = {.type = type, .text = text};
+
+    if (!add_version(c, subject, &v, e))
+        return false;
+    const struct cached_schema *cached =
+        fetch_by_id(c, (int32_t)v.id, e); /* the cache may know it as missing */
+
+    if (cached)
+        *out = cached->schema;
+    return cached;
+}
+
+bool sql_registry_add_id(struct sql_cluster *c, const char *subject, int32_t id, struct sql_error *e)
+{
+    return add_version(c, subject, &(struct schema_version){.id = id}, e);
+}
+
+bool sql_registry_delete(struct sql_cluster *c, const char *subject, struct sql_error *e)
+{
+    struct turn t;
+
+    if (!begin_turn(c, &t, e))
+        return false;
+    const char *path = registry_path(t.arena, "/subjects/", subject, "");
+    const bool ok =
+        WITH_FAILOVER(t.client, registry_send(t.client, t.arena, "DELETE", path, NULL, DOC_ARRAY)) ||
+        t.client->status == 404;
+
+    return end_turn(&t, ok, arena_printf(t.arena, "can't delete the subject %s", subject), e);
+}

@@ -91,13 +91,20 @@ struct sql_value sql_scalar_geo_distance(struct sql_computation *c)
 
 /* ---- rounding ---- */
 
-/* A DECIMAL loses its fraction, unless the call says how many places it wants. */
+/* ROUND and TRUNC without places drop a DECIMAL's fraction. ksqlDB's type has no room for a carry, as from 9.9 to 10; in a one-time
+ * query, whose types are stored nowhere, ours has. */
 bool sql_prepare_round(struct sql_call *call, struct sql_error *e)
 {
     const struct sql_type *type = call->type;
+    const int rounding = ((const struct sql_bound *)call->bound)->builtin->variant;
+    const int scale = call->n_arguments == 2 || rounding == SQL_ROUND_FLOOR || rounding == SQL_ROUND_CEILING
+                          ? type->scale
+                          : 0;
+    const int precision = type->precision - type->scale + scale;
+    const bool adds_digit = precision == 0 || (call->context->runs_once && precision < SQL_DECIMAL_DIGITS);
 
-    if (type->kind == SQL_DECIMAL && call->n_arguments == 1)
-        call->type = sql_type_decimal(call->context->arena, type->precision - type->scale ?: 1, 0);
+    if (type->kind == SQL_DECIMAL)
+        call->type = sql_type_decimal(call->context->arena, precision + adds_digit, scale);
     return true;
 }
 

@@ -360,6 +360,16 @@ TEST(sql_functions, clock_stands_still_once)
     CHECK(!sql_expression_constant(sql_compile(&scope, parse("RANDOM()"), &error)));
 }
 
+/* In a one-time query, sums and rounded decimals get wider types than their arguments. */
+TEST(sql_functions, one_time_results_have_room)
+{
+    set_up();
+    CHECK_STR(outcome_of("CEIL(9.5)"), "fails");
+    context.runs_once = true;
+    CHECK_STR(outcome_of("CEIL(9.5)"), "10.0");
+    CHECK_EQ(sql_compile_call(&scope, parse("SUM(1)"), &error)->call.type->kind, SQL_BIGINT);
+}
+
 static const char *const zone_names[] = {
     "America/New_York",    "America/Nuuk",   "America/Santiago",  "Europe/Dublin",
     "Australia/Lord_Howe", "Asia/Jerusalem", "Africa/Casablanca", "Etc/GMT+5"};
@@ -510,8 +520,13 @@ TEST(sql_functions, full_state_is_an_error)
 static const struct {
     const char *call, *base64;
 } stored_states[] = {
-    {"COUNT(x)", "G0"}, {"SUM(x)", "G1"}, {"STDDEV_SAMPLE(x)", "G2"},    {"COLLECT_SET(x)", "G3"},
-    {"ATTR(x)", "G4"},  {"MAX(x)", "G5"}, {"LATEST_BY_OFFSET(x)", "G6"},
+    {"COUNT(x)", "AQMAAAAAAAAA"},
+    {"SUM(x)", "AQMAAAAAAAAA/f///////////////////w=="},
+    {"STDDEV_SAMPLE(x)", "AQAAAAAAAAhAAAAAAAAACMAAAAAAAAAIwAAAAAAAADhAAAAAAAAAOEAAAAAAAAA4QA=="},
+    {"COLLECT_SET(x)", "AQIAAAAAAAAAFAAAAAMAAAADgQEAAAAAAAAAAAMAAAADfvs="},
+    {"ATTR(x)", "AQIAAAACAAAAAAAAAAMAAAADgQEBAAAAAAAAAAMAAAADfvs="},
+    {"MAX(x)", "AQEAAAADAAAAAAAAAAMAAAADgQE="},
+    {"LATEST_BY_OFFSET(x)", "AQEAAAACAAAAAAAAAAMAAAADgQE="},
 };
 
 /* The bytes of a state don't change, because later releases read them. */

@@ -37,7 +37,7 @@ bool sql_flow_check_size(struct sql_flow *f, size_t stored_bytes)
     if (stored_bytes > SQL_STATE_BYTES_MAX)
         sql_flow_report(
             f, SLICE_NULL,
-            "The row is left out, because it or its group would be too large for the query's state.");
+            "the row is left out, because it or its group would be too large for the query's state");
     return stored_bytes <= SQL_STATE_BYTES_MAX;
 }
 
@@ -46,8 +46,7 @@ bool sql_flow_check_time(struct sql_flow *f, int64_t timestamp)
     bool is_valid = timestamp >= 0 && timestamp <= SQL_TIME_MAX;
 
     if (!is_valid)
-        sql_flow_report(f, SLICE_NULL,
-                        "The row is left out, because its timestamp is negative or too large.");
+        sql_flow_report(f, SLICE_NULL, "the row is left out, because its timestamp is negative or too large");
     return is_valid;
 }
 
@@ -258,7 +257,7 @@ bool sql_flow_push(struct sql_flow *f, const struct sql_arrival *arrival, struct
     }
     f->partition = (int32_t)pseudo[SQL_ROWPARTITION].integer;
     if (source->is_table && c.has_no_key)
-        sql_flow_report(f, SLICE_NULL, "The record is left out of the table, because it has no key.");
+        sql_flow_report(f, SLICE_NULL, "the record is left out of the table, because it has no key");
     else if (arrival->input == 0)
         sql_flow_forward(f, 0, &c);
     else

@@ -181,7 +181,7 @@ static bool evaluate_row(struct sql_flow *f, const struct sql_value *row)
             return false;
         if (term.kind == SQL_NULL) {
             sql_flow_report(f, s->group_by.v[i].node->place,
-                            "The row is left out, because a term of GROUP BY is NULL.");
+                            "the row is left out, because a term of GROUP BY is NULL");
             return false;
         }
         sql_value_pack(&f->terms, &term);

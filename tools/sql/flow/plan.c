@@ -74,23 +74,23 @@ int64_t sql_default_grace_ms(int64_t window_ms)
 
 static bool refuse(struct sql_error *e, struct slice place, const char *feature, const char *advice)
 {
-    return sql_fail_at(e, place, "%s works only in a one-time query, which is a SELECT without EMIT. %s.",
+    return sql_fail_at(e, place, "%s works only in a one-time query, which is a SELECT without EMIT; %s",
                        feature, advice);
 }
 
 static const char CREATE_FIRST[] =
-    "Make the inner query a stream or table of its own with CREATE, and read or join that";
+    "make the inner query a stream or table of its own with CREATE, and read or join that";
 
 static bool check_node(const struct sql_node *node, struct sql_error *e)
 {
     if (!node)
         return true;
     if (node->query)
-        return refuse(e, node->place, "A subquery", CREATE_FIRST);
+        return refuse(e, node->place, "a subquery", CREATE_FIRST);
     if (node->is_distinct)
-        return refuse(e, node->place, "DISTINCT", "Use COUNT_DISTINCT or COLLECT_SET");
+        return refuse(e, node->place, "DISTINCT", "use COUNT_DISTINCT or COLLECT_SET");
     if (node->over)
-        return refuse(e, node->place, "OVER", "Use WINDOW and GROUP BY");
+        return refuse(e, node->place, "OVER", "use WINDOW and GROUP BY");
     for (int i = 0; i < node->operands.n; i++)
         if (!check_node(node->operands.v[i], e))
             return false;
@@ -105,20 +105,20 @@ static bool check_clauses(const struct sql_select *s, enum sql_purpose purpose, 
         return refuse(e, s->right->place, "UNION, INTERSECT or EXCEPT", "INSERT INTO merges streams");
     if (s->order_by.n)
         return refuse(e, s->order_by.v[0].value->place, "ORDER BY",
-                      "Sort the result when you read it, or use TOPK");
+                      "sort the result when you read it, or use TOPK");
     if (s->is_distinct)
-        return refuse(e, s->place, "DISTINCT", "Use GROUP BY");
+        return refuse(e, s->place, "DISTINCT", "use GROUP BY");
     if (s->offset > 0)
-        return refuse(e, s->place, "OFFSET", "Use a condition on ROWOFFSET or ROWTIME");
+        return refuse(e, s->place, "OFFSET", "use a condition on ROWOFFSET or ROWTIME");
     if (!s->from.n)
-        return refuse(e, s->place, "SELECT without FROM", "Name a stream or a table");
+        return refuse(e, s->place, "SELECT without FROM", "name a stream or a table");
     if (s->limit != SQL_UNSET && purpose == SQL_FOR_TOPIC)
-        return sql_fail_at(e, s->place, "A persistent query never ends, so it can't have a LIMIT.");
+        return sql_fail_at(e, s->place, "a persistent query never ends, so it can't have a LIMIT");
     for (int i = 0; i < s->from.n; i++) {
         if (s->from.v[i].kind == SQL_FROM_QUERY)
-            return refuse(e, s->from.v[i].place, "A subquery", CREATE_FIRST);
+            return refuse(e, s->from.v[i].place, "a subquery", CREATE_FIRST);
         if (i > 0 && !s->from.v[i].on)
-            return refuse(e, s->from.v[i].place, "A join without ON", "Write JOIN b ON a.x = b.y");
+            return refuse(e, s->from.v[i].place, "a join without ON", "write JOIN b ON a.x = b.y");
     }
     for (int i = 0; i < s->items.n; i++)
         if (!check_node(s->items.v[i].value, e))
@@ -151,7 +151,7 @@ static bool reads_value(const struct sql_planner *p, const struct sql_expression
 static bool plan_new_key(struct sql_planner *p, const struct sql_nodes *nodes, struct sql_terms *terms)
 {
     if (nodes->n > TERMS_MAX)
-        return sql_fail_at(p->error, nodes->v[TERMS_MAX]->place, "A key can have at most %d columns.",
+        return sql_fail_at(p->error, nodes->v[TERMS_MAX]->place, "a key can have at most %d columns",
                            TERMS_MAX);
     p->key.n = 0;
     p->plan->keeps_key = false;
@@ -162,9 +162,9 @@ static bool plan_new_key(struct sql_planner *p, const struct sql_nodes *nodes, s
             return false;
         const struct sql_type *type = sql_expression_type(value);
         if (type->kind == SQL_NULL)
-            return sql_fail_at(p->error, node->place, "NULL can't be a column of a key.");
+            return sql_fail_at(p->error, node->place, "NULL can't be a column of a key");
         if (sql_planner_find(p, &(struct sql_nodes){.v = nodes->v, .n = i}, node) >= 0)
-            return sql_fail_at(p->error, node->place, "The key has this expression twice.");
+            return sql_fail_at(p->error, node->place, "the key has this expression twice");
         int slot = p->steps->is_grouped ? SQL_GROUP_TERMS + i : sql_planner_add_slot(p, type);
         *vector_add(p->arena, terms) = (struct sql_term){node, value, slot, reads_value(p, value)};
         sql_planner_add_key(p, slot, type, node);
@@ -180,7 +180,7 @@ static bool plan_partition_by(struct sql_planner *p)
         return true;
     if (p->plan->result.is_table)
         return sql_fail_at(p->error, nodes->v[0]->place,
-                           "PARTITION BY works only on a stream. A table gets a new key from GROUP BY.");
+                           "PARTITION BY works only on a stream; a table gets a new key from GROUP BY");
     p->steps->drops_key = nodes->n == 1 && nodes->v[0]->kind == SQL_NODE_NULL;
     if (!p->steps->drops_key)
         return plan_new_key(p, nodes, &p->steps->partition_by);
@@ -197,19 +197,19 @@ static bool plan_window(struct sql_planner *p)
 
     if (w.kind == SQL_WINDOW_NONE)
         return !is_final || sql_fail_at(p->error, p->select->place,
-                                        "EMIT FINAL needs a WINDOW. Add one, or use EMIT CHANGES.");
+                                        "EMIT FINAL needs a WINDOW; add one, or use EMIT CHANGES");
     if (!p->steps->is_grouped)
-        return sql_fail_at(p->error, w.place, "A WINDOW needs GROUP BY or an aggregate.");
+        return sql_fail_at(p->error, w.place, "a WINDOW needs GROUP BY or an aggregate");
     if (p->steps->reads_table)
         return sql_fail_at(p->error, w.place,
-                           "A WINDOW works only on a stream, and this query reads a table.");
+                           "a WINDOW works only on a stream, and this query reads a table");
     if (w.kind == SQL_WINDOW_HOPPING && (w.size_ms - 1) / w.advance_ms >= HOPS_MAX)
-        return sql_fail_at(p->error, w.place, "Each row would be in more than %d windows. Raise ADVANCE BY.",
+        return sql_fail_at(p->error, w.place, "each row would be in more than %d windows; raise ADVANCE BY",
                            HOPS_MAX);
     int64_t longest_grace = w.retention_ms == SQL_UNSET ? INT64_MAX : w.retention_ms - w.size_ms;
     if (longest_grace < MAX(w.grace_ms, 0))
         return sql_fail_at(p->error, w.place,
-                           "RETENTION must be at least the window's size plus its grace period.");
+                           "RETENTION must be at least the window's size plus its grace period");
     if (w.grace_ms == SQL_UNSET)
         w.grace_ms = is_final ? 0 : MIN(sql_default_grace_ms(w.size_ms), longest_grace);
     p->steps->window = w;
@@ -225,7 +225,7 @@ static bool plan_group_by(struct sql_planner *p)
         is_grouped = sql_find_call(s->items.v[i].value, SQL_FUNCTION_AGGREGATE) != NULL;
     if (!is_grouped)
         return !s->having ||
-               sql_fail_at(p->error, s->having->place, "HAVING needs GROUP BY or an aggregate. Use WHERE.");
+               sql_fail_at(p->error, s->having->place, "HAVING needs GROUP BY or an aggregate; use WHERE");
     p->steps->is_grouped = p->plan->result.is_table = true;
     p->plan->result.window = s->window;
     p->plan->result.window.place = SLICE_NULL;

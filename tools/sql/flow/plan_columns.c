@@ -35,7 +35,7 @@ static const struct sql_planned_call *add_call(struct sql_planner *p, const stru
         if (sql_nodes_equal(&p->inputs, calls->v[i].node, node))
             return &calls->v[i];
     if (calls->n == CALLS_MAX) {
-        sql_fail_at(e, node->place, "A query can have at most %d aggregates or table functions.", CALLS_MAX);
+        sql_fail_at(e, node->place, "a query can have at most %d aggregates or table functions", CALLS_MAX);
         return NULL;
     }
     struct sql_planned_call call = {.node = node, .compiled = sql_compile_call(&p->inputs, node, e)};
@@ -65,16 +65,16 @@ static bool supply_from_group(struct sql_planner *p, const struct sql_node *node
             return false;
         if (p->steps->reads_table && !call->compiled->call.can_retract)
             return sql_fail_at(e, node->place,
-                               "%s can't take back a row that has changed, so it can't follow a table. Use "
-                               "it on a stream, or in a one-time query.",
+                               "%s can't take back a row that has changed, so it can't follow a table; use "
+                               "it on a stream, or in a one-time query",
                                node->name.text);
         *out = sql_expression_slot(c, call->slot, call->compiled->call.type);
     } else if (node->kind == SQL_NODE_COLUMN &&
                (p->steps->window.kind == SQL_WINDOW_NONE || bound_of(node) < 0)) {
         return sql_scope_find(&p->inputs, node, e) &&
                sql_fail_at(e, node->place,
-                           "%s may differ within a group. Add it to GROUP BY, or use an aggregate such as "
-                           "LATEST_BY_OFFSET.",
+                           "%s may differ within a group; add it to GROUP BY, or use an aggregate such as "
+                           "LATEST_BY_OFFSET",
                            node->name.text);
     }
     return true;
@@ -90,7 +90,7 @@ static bool supply(struct sql_scope *scope, const struct sql_node *node, const s
     if (p->plan->result.is_table)
         return sql_fail_at(
             e, node->place,
-            "%s gives several rows for one key, so it works only on a stream, and without aggregates.",
+            "%s gives several rows for one key, so it works only on a stream, and without aggregates",
             node->name.text);
     const struct sql_planned_call *call = add_call(p, node, e);
     if (call)
@@ -206,7 +206,7 @@ static bool add_unselected_key(struct sql_planner *p, const struct sql_key_colum
     if (!first->is_undeclared || s->is_grouped || s->partition_by.n) {
         struct slice name = node->place.p ? node->place : SLICE(node->name.text);
         return sql_fail_at(p->error, node->place.p ? node->place : p->select->place,
-                           "The result's key is missing from its columns. Add %.*s to SELECT.", (int)name.len,
+                           "the result's key is missing from its columns; add %.*s to SELECT", (int)name.len,
                            name.p);
     }
     /* A stream keeps its own key when it only looks rows up. */
@@ -235,7 +235,7 @@ static bool select_key(struct sql_planner *p, const struct sql_key_column *key, 
     int again = find_item(p, items, at + 1, items->v[at].value);
     if (again >= 0)
         return sql_fail_at(p->error, items->v[again].value->place,
-                           "SELECT has the key column %s twice. AS_VALUE() copies it into the value.",
+                           "SELECT has the key column %s twice; AS_VALUE() copies it into the value",
                            items->v[at].alias.text);
     add_column(p, field_of(&items->v[at]), keys[at], keys[at]);
     return true;
@@ -264,7 +264,7 @@ static bool select_item(struct sql_planner *p, const struct sql_item *item, cons
             return true; /* the record's key has it */
         if (sql_expression_type(value)->kind == SQL_NULL)
             return sql_fail_at(p->error, item->value->place,
-                               "A stored column needs a type. Write CAST(NULL AS STRING), for example.");
+                               "a stored column needs a type; write CAST(NULL AS STRING), for example");
     }
     add_column(p, field_of(item), value, key);
     *vector_add(p->arena, &p->plan->shown) = (struct sql_result_column){
@@ -300,7 +300,7 @@ bool sql_plan_columns(struct sql_planner *p)
     if (s->columns.n == n_keys)
         return sql_fail_at(
             p->error, p->select->place,
-            "The result has only its key. Select another column, or copy the key with AS_VALUE().");
+            "the result has only its key; select another column, or copy the key with AS_VALUE()");
     if (p->select->having)
         s->having = sql_compile_as(&p->results, p->select->having, sql_type_of(SQL_BOOLEAN), p->error);
     return s->having || !p->select->having;

@@ -12,11 +12,11 @@ static bool add_input(struct sql_planner *p, struct sql_resolver *resolver, int 
     struct sql_steps *s = p->steps;
 
     if (input == SQL_INPUTS_MAX)
-        return sql_fail_at(p->error, from->place, "A query can join at most %d sources.", SQL_INPUTS_MAX);
+        return sql_fail_at(p->error, from->place, "a query can join at most %d sources", SQL_INPUTS_MAX);
     for (int i = 0; i < input; i++)
         if (!strcmp(qualifier_of(&p->select->from.v[i]), qualifier_of(from)))
             return sql_fail_at(p->error, from->place,
-                               "Two sources have the name %s. Give one another with AS.", qualifier_of(from));
+                               "two sources have the name %s; give one another with AS", qualifier_of(from));
     const struct sql_source *source = resolver->resolve(resolver, from, p->error);
     if (!source)
         return false;
@@ -52,8 +52,8 @@ static bool split_condition(struct sql_planner *p, struct sql_join *j, const str
 
     if (from->on->kind != SQL_NODE_EQUAL)
         return sql_fail_at(p->error, from->on->place,
-                           "ON must be one equality here, such as a.x = b.y. Put other conditions into "
-                           "WHERE, or use a one-time query.");
+                           "ON must be one equality here, such as a.x = b.y; put other conditions into "
+                           "WHERE, or use a one-time query");
     for (int i = 0; i < SQL_SIDES; i++) {
         struct sql_term term = {.node = from->on->operands.v[i]};
         term.value = sql_compile(&p->inputs, term.node, p->error);
@@ -65,7 +65,7 @@ static bool split_condition(struct sql_planner *p, struct sql_join *j, const str
             j->sides[side].on.node)
             return sql_fail_at(
                 p->error, term.node->place,
-                "One side of ON must use columns of %s, and the other those of the sources before it.",
+                "one side of ON must use columns of %s, and the other those of the sources before it",
                 qualifier_of(from));
         j->sides[side].on = term;
     }
@@ -83,27 +83,26 @@ static bool choose_method(struct sql_planner *p, struct sql_join *j, const struc
         j->method = SQL_STREAM_STREAM;
         if (p->steps->reads_table)
             return sql_fail_at(e, from->place,
-                               "A table can't be joined with a stream. Name the stream first.");
+                               "a table can't be joined with a stream; name the stream first");
         return from->within.place.p ||
                sql_fail_at(e, from->place,
-                           "A join of two streams needs a limit such as WITHIN 1 HOUR before ON. To look "
-                           "rows up by their key, join a table or LATEST('topic').");
+                           "a join of two streams needs a limit such as WITHIN 1 HOUR before ON; to look "
+                           "rows up by their key, join a table or LATEST('topic')");
     }
     if (from->within.place.p)
         return sql_fail_at(e, from->within.place,
-                           "WITHIN is only for a join of two streams, and %s is a table.",
-                           qualifier_of(from));
+                           "WITHIN is only for a join of two streams, and %s is a table", qualifier_of(from));
     if (!is_whole_key(p, j->number + 1, right))
         return sql_fail_at(e, right->node->place,
-                           "The table %s can be joined only on its primary key, which must be one column.",
+                           "the table %s can be joined only on its primary key, which must be one column",
                            qualifier_of(from));
     j->method = !p->steps->reads_table ? SQL_STREAM_TABLE : is_on_key ? SQL_TABLE_TABLE : SQL_FOREIGN_KEY;
     if (j->method != SQL_TABLE_TABLE && j->sides[SQL_RIGHT].is_outer)
         return sql_fail_at(e, from->place,
-                           "A RIGHT or FULL join needs two streams, or the primary keys of two tables. Use "
-                           "JOIN or LEFT JOIN.");
+                           "a RIGHT or FULL join needs two streams, or the primary keys of two tables; use "
+                           "JOIN or LEFT JOIN");
     if (j->method == SQL_FOREIGN_KEY && p->steps->input_window != SQL_WINDOW_NONE)
-        return sql_fail_at(e, from->place, "Tables with windows can be joined only on their primary keys.");
+        return sql_fail_at(e, from->place, "tables with windows can be joined only on their primary keys");
     return true;
 }
 
@@ -119,7 +118,7 @@ static bool check_windows(struct sql_planner *p, const struct sql_join *j, const
     const char *right = KINDS[p->plan->inputs.v[j->number + 1].source->window.kind];
 
     return !strcmp(left, right) ||
-           sql_fail_at(p->error, from->place, "The keys can never match: %s has %s, and %s has %s.",
+           sql_fail_at(p->error, from->place, "the keys can never match: %s has %s, and %s has %s",
                        qualifier_of(&p->select->from.v[0]), left, qualifier_of(from), right);
 }
 
@@ -132,7 +131,7 @@ static bool choose_key_type(struct sql_planner *p, const struct sql_join *j, con
     /* Only exact numbers widen, so that different keys stay different. */
     if (!type || (!sql_type_equal(left, right) && type->kind != SQL_BIGINT && type->kind != SQL_DECIMAL))
         return sql_fail_at(p->error, from->on->place,
-                           "The sides of ON have different types: %s and %s. Use CAST.",
+                           "the sides of ON have different types: %s and %s; use CAST",
                            sql_type_text(p->arena, left), sql_type_text(p->arena, right));
     p->steps->slots.v[j->key_slot].type = type;
     return true;

@@ -7,14 +7,14 @@ enum { CACHE_BYTES = 8 << 20 };
 static void fail_in_sqlite(struct sql_state *s, sqlite3 *db)
 {
     if (!s->has_failed)
-        sql_fail(&s->error, "The file with the query's state has failed: %s.", sqlite3_errmsg(db));
+        sql_fail(&s->error, "the file with the query's state has failed: %s", sqlite3_errmsg(db));
     s->has_failed = true;
 }
 
 bool sql_state_check(struct sql_state *s, bool is_intact)
 {
     if (!is_intact && !s->has_failed) {
-        sql_fail(&s->error, "The query's state is damaged. Drop the query, and create it again.");
+        sql_fail(&s->error, "the query's state is damaged; drop the query, and create it again");
         s->has_failed = true;
     }
     return !s->has_failed;

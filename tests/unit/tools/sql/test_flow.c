@@ -422,12 +422,65 @@ TEST(sql_flow, a_clients_tombstone_has_its_key)
 }
 
 static const struct example GOLDEN[] = {
-    {"shown", "SELECT * FROM t", "T:1,2@3", "?shown"},
-    {"window", TUMBLING, "S:1,0@17", "?window"},
-    {"session", SESSION, "S:1,0@3 S:1,0@4", "?session"},
-    {"contribution", "SELECT w, COUNT(v) FROM t GROUP BY w", "T:1,2,x@3", "?contribution"},
-    {"streams", STREAMS("s.k", "LEFT", GRACE), "S:1,2@3 R:4,5@6", "?streams"},
-    {"foreign_key", FOREIGN(""), "T:1,2@3 T2:2,0,x@4", "?foreign_key"},
+    {"shown", "SELECT * FROM t", "T:1,2@3",
+     "version 1\n"
+     "read topic T as a table\n"
+     "key 1.`K` INTEGER\n"
+     "6B00038101=01"},
+    {"window", TUMBLING, "S:1,0@17",
+     "version 1\n"
+     "read topic S as a stream\n"
+     "tumbling window of 10 ms, grace 5 ms\n"
+     "group by 1.`K` INTEGER\n"
+     "aggregate (call `COUNT`)\n"
+     "6700000000000000000A038101=0100000000000000110000000000000009010100000000000000 "
+     "6E00=0000000000000001 "
+     "7400=0000000000000011000000000000001100000000000000000000000000000011"},
+    {"session", SESSION, "S:1,0@3 S:1,0@4",
+     "version 1\n"
+     "read topic S as a stream\n"
+     "session window of 10 ms, grace 20 ms\n"
+     "group by 1.`K` INTEGER\n"
+     "aggregate (call `COUNT`)\n"
+     "65000000000000000004670003810100000000000000040000000000000003=01 "
+     "670003810100000000000000040000000000000003=0100000000000000040000000000000009010200000000000000 "
+     "6E00=0000000000000002 "
+     "7400=0000000000000004000000000000000400000000000000000000000000000004"},
+    {"contribution", "SELECT w, COUNT(v) FROM t GROUP BY w", "T:1,2,x@3",
+     "version 1\n"
+     "read topic T as a table\n"
+     "key 1.`K` INTEGER\n"
+     "group by 1.`W` STRING\n"
+     "aggregate (call `COUNT` 1.`V`) INTEGER\n"
+     "6300038101=000000000000000407780000038102 "
+     "670007780000=0100000000000000030000000000000009010100000000000000 "
+     "6E00=0000000000000001"},
+    {"streams", STREAMS("s.k", "LEFT", GRACE), "S:1,2@3 R:4,5@6",
+     "version 1\n"
+     "read topic S as a stream\n"
+     "read topic R as a stream\n"
+     "left stream-stream join on 1.`K` = 2.`K` INTEGER, from 10 ms before to 10 ms after, grace 5 ms\n"
+     "store left 1.`V` INTEGER\n"
+     "store right 2.`V` INTEGER\n"
+     "610000000000000000036C0003810100000000000000030000000000000001=01 "
+     "62000000000000000006720003810400000000000000060000000000000002=01 "
+     "6A00=0000000000000006000000000000000300000000000000060000000000000006 "
+     "6C0003810100000000000000030000000000000001=0000000000000003038101038102 "
+     "6E00=0000000000000002 "
+     "720003810400000000000000060000000000000002=0000000000000006038104038105 "
+     "7500000000000000000D6C0003810100000000000000030000000000000001=01"},
+    {"foreign_key", FOREIGN(""), "T:1,2@3 T2:2,0,x@4",
+     "version 1\n"
+     "read topic T as a table\n"
+     "read topic T2 as a table\n"
+     "inner foreign-key join on 1.`V` = 2.`K` INTEGER\n"
+     "store left 1.`K` INTEGER\n"
+     "store right 2.`W` STRING\n"
+     "key 1.`K` INTEGER\n"
+     "66000381026C00038101=01 "
+     "6B00038101=01 "
+     "6C00038101=0000000000000003038102038101 "
+     "7200038102=000000000000000403810207780000"},
 };
 
 /* The layout's text and the state's bytes are those of version 1. */
@@ -499,18 +552,18 @@ static const struct outcome REFUSALS[] = {
     {"order", "SELECT * FROM s ORDER BY v", "one-time query"},
     {"subquery", "SELECT * FROM s WHERE v IN (SELECT k FROM t)", "one-time query"},
     {"over", "SELECT k, SUM(v) OVER () FROM s", "one-time query"},
-    {"no_key", "SELECT v FROM s", "Add K to SELECT"},
+    {"no_key", "SELECT v FROM s", "add K to SELECT"},
     {"key_twice", "SELECT k, k c, v FROM s", "AS_VALUE"},
     {"only_key", "SELECT k FROM s", "only its key"},
-    {"ungrouped", "SELECT k, v, COUNT(*) FROM s GROUP BY k", "Add it to GROUP BY"},
+    {"ungrouped", "SELECT k, v, COUNT(*) FROM s GROUP BY k", "add it to GROUP BY"},
     {"no_retraction", "SELECT w, MAX(v) FROM t GROUP BY w", "can't follow a table"},
-    {"hops", COUNT_IN("HOPPING (SIZE 1 DAY, ADVANCE BY 1 MILLISECOND)"), "Raise ADVANCE BY"},
+    {"hops", COUNT_IN("HOPPING (SIZE 1 DAY, ADVANCE BY 1 MILLISECOND)"), "raise ADVANCE BY"},
     {"retention", COUNT_IN("TUMBLING (SIZE 2 DAYS, RETENTION 1 DAY)"), "RETENTION"},
     {"final", "SELECT * FROM s EMIT FINAL", "needs a WINDOW"},
     {"rekeyed_table", "SELECT * FROM t PARTITION BY v", "only on a stream"},
     {"no_within", "SELECT * FROM s JOIN r ON s.k = r.k", "WITHIN"},
     {"not_the_key", "SELECT * FROM s JOIN t ON s.k = t.v", "primary key"},
-    {"one_side", "SELECT * FROM s JOIN t ON s.k = s.v", "One side of ON"},
+    {"one_side", "SELECT * FROM s JOIN t ON s.k = s.v", "one side of ON"},
     {"types", "SELECT * FROM s JOIN t ON s.w = t.k", "STRING and INTEGER"},
     {"windows", "SELECT * FROM w JOIN t ON w.k = t.k", "never match"},
 };

@@ -154,7 +154,6 @@ static bool plan_new_key(struct sql_planner *p, const struct sql_nodes *nodes, s
         return sql_fail_at(p->error, nodes->v[TERMS_MAX]->place, "a key can have at most %d columns",
                            TERMS_MAX);
     p->key.n = 0;
-    p->plan->keeps_key = false;
     for (int i = 0; i < nodes->n; i++) {
         const struct sql_node *node = nodes->v[i];
         const struct sql_expression *value = sql_compile(&p->inputs, node, p->error);
@@ -185,7 +184,6 @@ static bool plan_partition_by(struct sql_planner *p)
     if (!p->steps->drops_key)
         return plan_new_key(p, nodes, &p->steps->partition_by);
     p->key.n = 0;
-    p->plan->keeps_key = false;
     p->plan->result.window = (struct sql_window){0};
     return true;
 }
@@ -297,7 +295,7 @@ const struct sql_plan *sql_plan_query(struct sql_context *context, const struct 
     p.steps = arena_alloc(p.arena, sizeof *p.steps);
     *p.steps = (struct sql_steps){.select = select, .purpose = purpose};
     p.plan = arena_alloc(p.arena, sizeof *p.plan);
-    *p.plan = (struct sql_plan){.context = context, .steps = p.steps, .keeps_key = true};
+    *p.plan = (struct sql_plan){.context = context, .steps = p.steps};
     if (!check_clauses(select, purpose, e) || !sql_plan_from(&p, resolver) || !plan_where(&p) ||
         !plan_group_by(&p) || !plan_window(&p) || !plan_partition_by(&p) || !sql_plan_columns(&p))
         return NULL;

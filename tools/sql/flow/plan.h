@@ -17,7 +17,6 @@ struct sql_plan {
     /* As sql_source_derive() takes it. For a topic the key's columns come first; for a client the order is that of SELECT. */
     struct sql_source result;
     VECTOR(struct sql_result_column) shown; /* the same columns, for a client */
-    bool keeps_key; /* each result has the key of a record of the only stream or table that drives it */
     /* Two plans with the same text here can continue each other's state. It is stored, so it must not change between releases. */
     const char *state_layout;
     const struct sql_steps *steps;

@@ -180,7 +180,6 @@ static bool plan_join(struct sql_planner *p, struct sql_join *j)
         plan_within(j, from);
     if (j->method != SQL_FOREIGN_KEY)
         take_join_key(p, j, from, is_on_key);
-    p->plan->keeps_key &= is_on_key && j->method == SQL_STREAM_TABLE;
     return true;
 }
 

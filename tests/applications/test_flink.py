@@ -1,12 +1,14 @@
-"""Flink SQL counts the visits of each page in each second, from one topic into another (Visits.java), and runs the query of docs/sql.md."""
+"""Flink SQL counts the visits of each page in each second, from one topic into another (Visits.java), and runs what `weir sql --flink` prints."""
 import json
-import re
+import random
+from collections import Counter
 from pathlib import Path
 
 import pytest
 
 from clients.workload import ROUNDS, TopicReader, kill_each_broker, wait_for_first_output
-from harness import ROOT, clients, documents, kafka
+from harness import clients, kafka
+from harness.node import WEIR
 from harness.process import Process
 from harness.wait import until
 
@@ -68,16 +70,56 @@ def test_each_window_is_written_once(cluster, tmp_path, rounds):
     until("the job has died before a commit", kill_job_after_checkpoint, seconds=800)
 
 
-def test_the_query_of_the_sql_guide(node, tmp_path):
-    """The query at the end of docs/sql.md gives the sales that the page names."""
-    files = documents.files((ROOT / "docs/sql.md").read_text())
-    clients.create_topic(node, "orders")
-    node.weir("produce", "--topic", "orders", input="\n".join(re.findall(r'\{"id".*\}', files["shop.sql"])))
-    *statements, _ = files["flink.sql"].replace("localhost:9092", node.bootstrap).split(";")
-    job = Process(tmp_path / "job", [*kafka.java_program("flink-2.2.1", Path(__file__).with_name("Statements.java")), *statements]).start()
+SOURCES = "".join(f"CREATE {kind} {name} ({key}, g STRING, v INT, d DOUBLE, ok BOOLEAN) WITH (kafka_topic='{name}', value_format='JSON');"
+                  for kind, name, key in [("STREAM", "x", "k STRING KEY"), ("STREAM", "y", "k BIGINT KEY"), ("TABLE", "t", "k STRING PRIMARY KEY")])
+AGGREGATES = "WINDOWSTART AS since, WINDOWEND AS until, count(*) AS n, count(v), sum(v), min(d), max(v), avg(v)"
+EXPORTED = {
+    "filtered": "STREAM AS SELECT *, v * 2 - 1 AS odd, d + v AS total, NOT v >= 3 AS small FROM y "
+                "WHERE NOT (g = 'a' AND v < 5) AND (d <= 2.5 OR ok <> FALSE OR v > 7 OR ok = TRUE OR g IS NULL)",
+    "tumbled": f"TABLE AS SELECT g, {AGGREGATES} FROM x WINDOW TUMBLING (SIZE 5 SECONDS, GRACE PERIOD 1 SECOND) GROUP BY g EMIT FINAL",
+    "hopped": f"TABLE WITH (key_format='JSON') AS SELECT g, ok, {AGGREGATES} FROM x WINDOW HOPPING (SIZE 2 MINUTES, ADVANCE BY 30 SECONDS, "
+              "GRACE PERIOD 1 SECOND) WHERE v > 0 GROUP BY g, ok HAVING count(*) > 1 EMIT FINAL",
+    **{f"streams_{join}": f"STREAM AS SELECT x.g, x.v, y.v FROM x {join} JOIN y WITHIN (2 SECONDS, 5 SECONDS) GRACE PERIOD 1 SECOND ON x.g = y.g"
+       for join in ("inner", "left")},
+    **{f"table_{join}": f"STREAM AS SELECT x.g, x.v, t.v FROM x {join} JOIN t ON x.g = t.k WHERE x.k <> 'end'" for join in ("inner", "left")}}
 
-    def rows():
-        return re.findall(r"\+I\[2026-12-01T(.*), (\d+)\]", job.output())
 
-    until("two windows have closed", lambda: len(rows()) >= 2 or not job.alive(), seconds=600)
-    assert rows() == [("09:00", "175"), ("10:00", "250")]
+def write_generated(node):
+    """Fields may be missing or null, and the table has tombstones. The last records close all windows."""
+    rng, producer, start = random.Random(1), clients.producer(node), 1798452000000
+    for topic in "xyt":
+        clients.create_topic(node, topic, config={"retention.ms": -1})
+    for i in range(400):
+        topic, value = rng.choice("xxyyt"), {"g": rng.choice("abcd"), "v": rng.randrange(10), "d": rng.randrange(20) / 4, "ok": rng.random() < 0.5}
+        value = json.dumps({name: rng.choice([field] * 9 + [None]) for name, field in value.items() if rng.random() < 0.95})
+        producer.produce(topic, None if topic == "t" and rng.random() < 0.2 else value, i.to_bytes(8) if topic == "y" else rng.choice("abc"),
+                         timestamp=start + 500 * i)
+    for topic in "xyt":
+        producer.produce(topic, '{"g":"z","v":1,"ok":true}', bytes(8) if topic == "y" else "end", timestamp=start + 10**6)
+    assert producer.flush(60) == 0
+
+
+def test_an_exported_query_gives_the_same_rows_on_flink(node, tmp_path):
+    """These queries have each form that tools/sql/flink/flink.c accepts."""
+    def rows(lines):
+        return Counter(frozenset((name, value) for name, value in json.loads(line).items() if not name.startswith("WINDOW")) for line in lines)
+
+    write_generated(node)
+    statements = [f"CREATE {query.replace(' ', f' {name} ', 1)};" for name, query in EXPORTED.items()]
+    for name in EXPORTED:
+        clients.create_topic(node, f"{name.upper()}-flink", config={"retention.ms": -1})
+    node.weir("sql", SOURCES)
+    scripts = [node.weir("sql", "--flink", statement).stdout for statement in statements]
+    node.weir("sql", "".join(statements))
+    Process(tmp_path / "server", [WEIR, "sql", "server", "--bootstrap-server", node.bootstrap, "--port", 0, "--state-dir", "."]).start()
+    java = kafka.java_program("flink-2.2.1", Path(__file__).with_name("Statements.java"), lambda *words: kafka.java(*words, heap="2g"))
+    job = Process(tmp_path / "job", [*java, *scripts]).start()
+    until("Flink runs", lambda: "all scripts have started" in job.output() or 'thread "main"' in job.output(), seconds=600)
+    assert "all scripts have started" in job.output()
+
+    for name in EXPORTED:
+        def differences():
+            ours = rows(node.weir("sql", "--json", f"SELECT * FROM {name}").stdout.splitlines())
+            theirs = rows(TopicReader(node, f"{name.upper()}-flink", 1).read_to_end().values()[0])
+            return (ours - theirs, theirs - ours) if len(ours) > 20 else "too few rows"
+        until(f"both have the same rows in {name}", lambda: differences() == ({}, {}), state=differences)

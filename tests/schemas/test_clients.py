@@ -99,6 +99,9 @@ def test_clients_read_each_others_records_through_kills(cluster, names):
         leader = clients.leader_of(cluster, "_schemas", 0)
         write_version(cluster, serializers, version, leader if kills_leader else cluster.node(leader.id % 3 + 1))
         check_records(cluster, serializers, [version])
+        for serializer in serializers:  # some clients report the error of their last address
+            serializer.urls = [node.registry for node in sorted(cluster.nodes, key=lambda node: not node.alive())]
+            patiently(serializer.write, "AVRO", version)
         cluster.start()
     cluster.kill()
     cluster.start()

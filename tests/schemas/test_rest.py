@@ -56,7 +56,7 @@ def check_gets(api, expected):
 def test_a_new_registry_has_the_defaults(empty):
     """It answers before anything was registered."""
     check_gets(empty, {"/": {}, "/subjects": [], "/schemas": [], "/contexts": ["."], "/schemas/types": ["JSON", "PROTOBUF", "AVRO"],
-                       "/config": {"compatibilityLevel": "BACKWARD"}, "/mode": {"mode": "READWRITE"}})
+                       "/config": {"compatibilityLevel": "BACKWARD"}, "/mode": {"mode": "READWRITE"}, "/associations/resources/-/orders": []})
 
 
 def test_each_route_finds_a_schema(api):
@@ -122,7 +122,7 @@ def test_errors_have_confluents_codes(api):
     codes = {40401: ["/subjects/x/versions", "/subjects/x/versions/1", "/subjects/x/versions/latest", "/subjects/x/versions/1/schema"],
              40402: ["/subjects/s/versions/3", "/subjects/s/versions/3/schema", "/subjects/s/versions/3/referencedby"],
              40403: ["/schemas/ids/3", "/schemas/ids/0", "/schemas/ids/3/schema", "/schemas/ids/3/subjects", "/schemas/ids/3/versions"],
-             40408: ["/config/s"], 40409: ["/mode/s"], 404: ["/nothing", "/associations/resources/-/orders"],
+             40408: ["/config/s"], 40409: ["/mode/s"], 404: ["/nothing"],
              42202: [f"/subjects/s/versions/{number}" for number in (0, -2, "first", 2 ** 31)]}
     check_gets(api, {path: Refused(code) for code in codes for path in codes[code]})
     assert api.post("/subjects/x", ONE) == api.delete("/subjects/x") == api.delete("/subjects/x/versions/1") == Refused(40401)

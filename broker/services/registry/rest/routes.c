@@ -302,6 +302,14 @@ static void serve_contexts(struct exchange *x)
     exchange_respond(x);
 }
 
+/* Serializers ask this before their first record. After a 404, Confluent's client for JavaScript would try its other addresses, and fail
+ * if the last one is down. */
+static void serve_associations(struct exchange *x)
+{
+    bytes_printf(&x->body, "[]");
+    exchange_respond(x);
+}
+
 /* ---- the table ---- */
 
 #define ROUTE(method, path, body_max, ...)                                                                   \
@@ -346,6 +354,7 @@ const struct http_route registry_routes[] = {
     ROUTE("GET", "/schemas/types", 0, OP_DESCRIBE, 0, serve_types, NULL),
     ROUTE("GET", "/v1/metadata/id", 0, OP_DESCRIBE, 0, serve_cluster_id, NULL),
     ROUTE("GET", "/contexts", 0, OP_DESCRIBE, 0, serve_contexts, NULL),
+    ROUTE("GET", "/associations/resources/{namespace}/{topic}", 0, OP_DESCRIBE, 0, serve_associations, NULL),
     ROUTE("GET", "/", 0, OP_DESCRIBE, 0, respond_with_settings, NULL),
     {0},
 };

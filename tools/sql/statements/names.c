@@ -97,21 +97,6 @@ const char *sql_find_topic(struct sql_run *r, struct sql_name name)
     return matches == 1 ? found : NULL;
 }
 
-struct sql_range *sql_find_ranges(struct sql_run *r, const char *topic, int64_t from, int32_t *partitions)
-{
-    if (!sql_cluster_count_partitions(r->cluster, topic, partitions, r->e))
-        return NULL;
-
-    int64_t *offsets = arena_alloc(r->arena, (*partitions + 1) * sizeof(*offsets));
-    struct sql_range *ranges = arena_alloc(r->arena, (*partitions + 1) * sizeof(*ranges));
-
-    if (*partitions > 0 && !sql_cluster_find_offsets(r->cluster, topic, *partitions, from, offsets, r->e))
-        return NULL;
-    for (int32_t i = 0; i < *partitions; i++)
-        ranges[i] = (struct sql_range){i, offsets[i], SQL_NO_END};
-    return ranges;
-}
-
 /* ---- sources ---- */
 
 static bool may_be_stale(const struct sql_run *r)

@@ -73,6 +73,20 @@ static bool print_records(struct printer *p, struct sql_reader *reader)
     return true;
 }
 
+static struct sql_reader *open_reader(struct sql_run *r, const char *topic)
+{
+    VECTOR(struct sql_range) ranges = {0};
+    struct sql_offsets starts;
+
+    if (!sql_cluster_list_offsets(r->cluster, r->arena, topic,
+                                  r->statement->from_beginning ? SQL_LOG_START : SQL_LAST_STABLE, &starts,
+                                  r->e))
+        return NULL;
+    for (int32_t i = 0; i < starts.n; i++)
+        *vector_add(r->arena, &ranges) = (struct sql_range){i, starts.v[i], SQL_NO_END};
+    return sql_reader_open(r->cluster, topic, ranges.v, ranges.n, r->e);
+}
+
 bool sql_run_print(struct sql_run *r)
 {
     const struct sql_result_column columns[] = {
@@ -87,14 +101,9 @@ bool sql_run_print(struct sql_run *r)
     const char *topic = sql_find_topic(r, r->statement->name);
     const struct sql_source source = {
         .name = topic, .topic = topic, .is_undeclared = true, .shows_tombstones = true};
-    const struct sql_range *ranges;
     struct sql_reader *reader;
-    int32_t partitions;
 
-    if (!topic || !sql_check_right(r, SQL_RIGHT_READ, topic) ||
-        !(ranges = sql_find_ranges(r, topic, r->statement->from_beginning ? SQL_LOG_START : SQL_LAST_STABLE,
-                                   &partitions)) ||
-        !(reader = sql_reader_open(r->cluster, topic, ranges, partitions, r->e)))
+    if (!topic || !sql_check_right(r, SQL_RIGHT_READ, topic) || !(reader = open_reader(r, topic)))
         return false;
 
     struct printer p = {.run = r, .decoder = sql_decoder_new(r->session->heap, r->cluster, &source, is_used)};

@@ -313,15 +313,16 @@ static bool find_replaced_query(struct sql_run *r, const char *name, const struc
 
 static bool warn_of_old_records(struct sql_run *r, const char *topic)
 {
-    int32_t partitions;
-    const struct sql_range *ends = sql_find_ranges(r, topic, SQL_LAST_STABLE, &partitions);
+    struct sql_offsets ends = {0};
+    struct sql_topic found;
 
-    for (int32_t i = 0; ends && i < partitions; i++)
-        if (ends[i].start > 0) {
-            sql_notice(r, "the topic %s isn't new; its old records stay among the results", topic);
-            break;
-        }
-    return ends;
+    if (!sql_describe_topic(r, topic, &found) ||
+        (found.partitions > 0 &&
+         !sql_cluster_list_offsets(r->cluster, r->arena, topic, SQL_LAST_STABLE, &ends, r->e)))
+        return false;
+    if (ends.sum > 0)
+        sql_notice(r, "the topic %s isn't new; its old records stay among the results", topic);
+    return true;
 }
 
 bool sql_run_create_as(struct sql_run *r)

@@ -88,8 +88,6 @@ bool sql_describe_topic(struct sql_run *r, const char *name,
                         struct sql_topic *out); /* no partitions: there is none */
 /* The topic as it is written, or else the only one that differs just in case. */
 const char *sql_find_topic(struct sql_run *r, struct sql_name name);
-/* From where each partition is read, for SQL_LOG_START or SQL_LAST_STABLE. The ranges have no end. */
-struct sql_range *sql_find_ranges(struct sql_run *r, const char *topic, int64_t from, int32_t *partitions);
 /* A stream or table of the catalog, or the processing log. out->source is NULL if there is none. */
 bool sql_find_declared(struct sql_run *r, const char *name, struct sql_stored_source *out);
 const struct sql_source *sql_resolve(struct sql_resolver *resolver, const struct sql_from *from,

@@ -82,10 +82,10 @@ static void run_prompt(struct command *command)
     struct sql_service *service = NULL;
     struct sql_error e;
 
-    if (!command->options.read_only && !command->options.is_headless &&
+    if (command->cluster && !command->options.read_only && !command->options.is_headless &&
         !(service = sql_service_start(c->heap, command->cluster, &options, &e)))
         console_warn("weir", e.message);
-    sql_prompt_run(&command->shell, state_path(&c->arena, "sql-history"));
+    sql_prompt_run(&command->shell, sql_state_path(&c->arena, "sql-history"));
     sql_service_stop(service);
 }
 
@@ -124,9 +124,7 @@ static int run_statements(struct sql_shell *shell)
         return code;
     if (!isatty(STDIN_FILENO))
         return sql_shell_run_file(shell, NULL);
-    if (shell->engine)
-        continue_queries(container_of(shell, struct command, shell));
-    sql_prompt_run(shell, sql_state_path(&c->arena, "sql-history"));
+    run_prompt(container_of(shell, struct command, shell));
     return EXIT_OK;
 }
 

@@ -743,6 +743,21 @@ static void share_groups_check(struct examination *x)
     x->causes[FINDING_DEAD_LETTERS_STUCK].groups = subjects_copy(x->arena, &stuck);
 }
 
+static void sql_queries_check(struct examination *x)
+{
+    struct subjects failing = {0}, waiting = {0};
+    const char *error = NULL;
+
+    for (int i = 0; i < x->view->stopped_queries.n; i++) {
+        const struct view_stopped_query *q = &x->view->stopped_queries.v[i];
+
+        subject_add(q->error ? &failing : &waiting, q->id);
+        error = error ?: q->error;
+    }
+    add_cause(x, FINDING_SQL_QUERIES_FAIL, &failing, error);
+    add_cause(x, FINDING_SQL_QUERIES_WAIT, &waiting, NULL);
+}
+
 /* ---- all ---- */
 
 /* Causes are looked for before their effects. */
@@ -766,6 +781,7 @@ static void examine(struct examination *x)
     throttles_check(x);
     groups_check(x);
     share_groups_check(x);
+    sql_queries_check(x);
     state_memory_check(x);
     limits_check(x);
 }

@@ -98,6 +98,12 @@ struct view_share_group {
     struct slice stuck_reason;
 };
 
+/* A persistent query of `weir sql` that should run, and doesn't. */
+struct view_stopped_query {
+    struct slice id;
+    const char *error; /* NULL: no process tries to run it */
+};
+
 struct view_voter {
     int32_t id;
     struct slice host; /* null: unknown */
@@ -121,9 +127,10 @@ struct view {
     int moving;            /* partitions that are being reassigned */
     bool forbidden;        /* the user may not describe the cluster, so most of the view is missing */
     int unlisted_replicas; /* on disks, of partitions that the view lacks: the user may not describe them */
-    VECTOR(struct view_loss) lost; /* these three are empty if not requested */
+    VECTOR(struct view_loss) lost; /* these four are empty if not requested */
     VECTOR(struct view_lagging_group) lagging;
     VECTOR(struct view_share_group) share_groups; /* sorted by id */
+    VECTOR(struct view_stopped_query) stopped_queries;
 };
 
 void view_sort(struct view *v);                                          /* its brokers and partitions */

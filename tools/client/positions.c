@@ -129,18 +129,19 @@ static struct client_call *queue_list_offsets(struct tool *t, const struct posit
 }
 
 static void store_listed_offset(struct tool *t, const struct positions *s, struct slice topic,
-                                const struct ListOffsetsResponse_ListOffsetsPartitionResponse *from)
+                                const struct ListOffsetsResponse_ListOffsetsPartitionResponse *from,
+                                bool is_quiet)
 {
     struct position *p = positions_find(s, topic, from->partition_index);
 
-    if (from->error_code)
+    if (from->error_code && !is_quiet)
         tool_warn(t, "the offset of %.*s-%d is unknown: %s", (int)topic.len, topic.p, from->partition_index,
                   tool_error_text(t, from->error_code, SLICE_NULL));
-    else if (p)
+    else if (!from->error_code && p)
         p->offset = from->offset;
 }
 
-struct positions positions_list_offsets(struct tool *t, const struct positions *s, int64_t time)
+static struct positions list_offsets(struct tool *t, const struct positions *s, int64_t time, bool is_quiet)
 {
     struct arena *a = session_arena(t);
     VECTOR(struct client_call *) calls = {0}; /* one for each leader */
@@ -151,7 +152,7 @@ struct positions positions_list_offsets(struct tool *t, const struct positions *
 
         *vector_add(a, &at) = *p;
         at.v[at.n - 1].offset = -1;
-        if (p->leader == NO_LEADER)
+        if (p->leader == NO_LEADER && !is_quiet)
             tool_warn(t, "%.*s-%d has no leader at the moment: its offset is unknown", (int)p->topic.len,
                       p->topic.p, p->partition);
         while (c < calls.n && calls.v[c]->route.node != p->leader)
@@ -161,11 +162,23 @@ struct positions positions_list_offsets(struct tool *t, const struct positions *
     }
     session_wait(t);
     for (int c = 0; c < calls.n; c++) {
-        const struct ListOffsetsResponse *out = tool_response_or_fail(t, calls.v[c]);
+        const struct ListOffsetsResponse *out =
+            is_quiet && calls.v[c]->err ? NULL : tool_response_or_fail(t, calls.v[c]);
 
         for (int i = 0; out && i < out->topics.n; i++)
             for (int k = 0; k < out->topics.v[i].partitions.n; k++)
-                store_listed_offset(t, &at, out->topics.v[i].name, &out->topics.v[i].partitions.v[k]);
+                store_listed_offset(t, &at, out->topics.v[i].name, &out->topics.v[i].partitions.v[k],
+                                    is_quiet);
     }
     return at;
+}
+
+struct positions positions_list_offsets(struct tool *t, const struct positions *s, int64_t time)
+{
+    return list_offsets(t, s, time, false);
+}
+
+struct positions positions_try_offsets(struct tool *t, const struct positions *s, int64_t time)
+{
+    return list_offsets(t, s, time, true);
 }

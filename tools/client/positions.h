@@ -42,3 +42,5 @@ enum {
 /* Returns a copy of a sorted list with the offsets that the leaders report for `time`. Prints a warning for each partition whose
  * offset is unknown. If a leader doesn't respond, it calls tool_fail() and still returns the other offsets. */
 struct positions positions_list_offsets(struct tool *t, const struct positions *s, int64_t time);
+/* The same, but it prints nothing and never fails. */
+struct positions positions_try_offsets(struct tool *t, const struct positions *s, int64_t time);

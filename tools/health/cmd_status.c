@@ -5,6 +5,7 @@
 #include "cluster/diagnosis.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
+#include "tools/health/sql_queries.h"
 #include "tools/health/survey.h"
 #include <stdlib.h>
 
@@ -164,7 +165,8 @@ static void largest_user_print(struct tool *t, const struct view *v)
 }
 
 /* The first line begins with the verdict and says the most important thing, because a monitoring system shows only that line. */
-static void findings_print(struct tool *t, struct view *v, const struct diagnosis *d)
+static void findings_print(struct tool *t, struct view *v, const struct diagnosis *d,
+                           const struct sql_reports *queries)
 {
     enum verdict worst = diagnosis_worst(d);
     const char *summary = cluster_summary_text(t, v);
@@ -185,6 +187,7 @@ static void findings_print(struct tool *t, struct view *v, const struct diagnosi
     largest_user_print(t, v);
     programs_print(t, v);
     share_groups_print(t, v);
+    sql_queries_print(t, queries);
     row_end(r);
 }
 
@@ -194,10 +197,11 @@ static void status_show(struct tool *t)
 
     if (!survey_cluster(t, &v))
         return;
+    const struct sql_reports queries = sql_queries_survey(t, &v);
     struct diagnosis f = diagnose(session_arena(t), &v, tool_connection_flags(t, session_arena(t)));
     if (flag_given(&t->flags, "watch"))
         screen_clear(t);
-    findings_print(t, &v, &f);
+    findings_print(t, &v, &f, &queries);
     t->exit = (int)diagnosis_worst(&f);
 }
 

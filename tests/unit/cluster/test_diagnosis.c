@@ -167,6 +167,16 @@ static void share_group_lags(struct world *w)
     report_share_group(w, 0, (struct NodeStatusResponse_ShareGroup){.lag = 20000, .falls_behind = true});
     share_group_rejects(w);
 }
+static void query_fails(struct world *w)
+{
+    *vector_add(&w->arena, &w->view.stopped_queries) = (struct view_stopped_query){SLICE("CTAS_A_1"), "why"};
+}
+
+static void query_waits(struct world *w)
+{
+    vector_add(&w->arena, &w->view.stopped_queries)->id = SLICE("CTAS_A_1");
+}
+
 static void dead_letters_stuck(struct world *w)
 {
     share_group_lags(w);
@@ -258,6 +268,8 @@ static const struct {
      "`weir share-groups --describe --group workers -b h:1`"},
     {dead_letters_stuck, VERDICT_WARNING, "share group workers can't write its dead letters: why (3 waiting)",
      "errors.deadletterqueue.topic.name"},
+    {query_fails, VERDICT_WARNING, "SQL query CTAS_A_1 can't go on: why", "`weir status --json -b h:1`"},
+    {query_waits, VERDICT_WARNING, "no process runs the SQL query CTAS_A_1", "`weir sql server -b h:1`"},
     {hostile_group_lags, VERDICT_WARNING, "group x; rm -r ~ falls",
      "`weir consumer-groups --describe --all-groups -b h:1`"},
     {voter_missing, VERDICT_WARNING, "only 2 of 3 voters (controller 1 and controller 2)", "add-controller"},

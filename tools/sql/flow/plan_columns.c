@@ -241,15 +241,6 @@ static bool select_key(struct sql_planner *p, const struct sql_key_column *key, 
     return true;
 }
 
-static bool is_time(const struct sql_planner *p, const struct sql_node *node)
-{
-    struct sql_error ignored;
-    const struct sql_scope_column *column =
-        node->kind == SQL_NODE_COLUMN ? sql_scope_find(&p->inputs, node, &ignored) : NULL;
-
-    return column && column->is_time;
-}
-
 static bool select_item(struct sql_planner *p, const struct sql_item *item, const struct sql_expression *key)
 {
     const struct sql_expression *value =
@@ -267,8 +258,9 @@ static bool select_item(struct sql_planner *p, const struct sql_item *item, cons
                                "a stored column needs a type; write CAST(NULL AS STRING), for example");
     }
     add_column(p, field_of(item), value, key);
-    *vector_add(p->arena, &p->plan->shown) = (struct sql_result_column){
-        item->alias.text, sql_expression_type(value), bound >= 0 || is_time(p, item->value), key != NULL};
+    *vector_add(p->arena, &p->plan->shown) =
+        (struct sql_result_column){item->alias.text, sql_expression_type(value),
+                                   bound >= 0 || sql_node_is_time(&p->inputs, item->value), key != NULL};
     if (bound >= 0 && p->steps->purpose == SQL_FOR_CLIENT)
         p->steps->columns.v[p->steps->columns.n - 1].key = value;
     return true;

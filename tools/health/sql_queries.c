@@ -1,0 +1,197 @@
+/* Reads the topics of tools/sql/common/report.h with weir's own client. */
+#include "tools/health/sql_queries.h"
+#include "base/text.h"
+#include "tools/cli/screen.h"
+#include "tools/client/positions.h"
+#include "tools/client/record_log.h"
+#include <stdlib.h>
+
+enum { FETCHES_MAX = 64, RECORD_BYTES_MAX = 1 << 20, QUERIES_SHOWN = 5 };
+
+/* ---- reading ---- */
+
+static bool is_readable(const struct view *v, const struct view_partition *p)
+{
+    const struct view_broker *leader = view_broker(v, p->leader);
+
+    return leader && !leader->fenced && !leader->silent;
+}
+
+static void add_partitions(struct tool *t, const struct view *v, struct slice topic, struct positions *list)
+{
+    const struct view_partition *p;
+
+    for (int32_t i = 0; (p = view_partition(v, topic, i)); i++)
+        *vector_add(session_arena(t), list) = (struct position){
+            .topic = topic, .partition = i, .leader = is_readable(v, p) ? p->leader : NO_LEADER};
+}
+
+/* Returns the offset after the batches; -1: there are none. */
+static int64_t add_batches(struct slice batches, struct map *latest)
+{
+    struct codec_cache *codecs = codec_cache_new(latest->heap);
+    struct batch_view batch;
+    int64_t next = -1;
+
+    while (batch_next(&batches, &batch) == E_OK) {
+        struct record_iter records;
+        struct record record;
+
+        record_iter_open(&records, latest->heap, codecs, &batch, RECORD_BYTES_MAX);
+        while (record_next(&records, &record) == E_OK)
+            sql_reports_add(latest, record.key, record.value);
+        record_iter_close(&records);
+        next = batch.last_offset + 1;
+    }
+    codec_cache_drop(codecs);
+    return next;
+}
+
+/* A part of the topic would give outdated reports, so it gives none. */
+static struct sql_reports read_reports(struct tool *t, const struct position *start, int64_t now_ms)
+{
+    int64_t offset = start->offset, end = INT64_MAX;
+    struct slice batches;
+    struct map latest;
+
+    map_init(&latest, t->heap, (uint64_t)session_now(t));
+    for (int i = 0; i < FETCHES_MAX && offset >= 0 && offset < end; i++) {
+        const struct client_call *call = record_log_fetch(t, start->topic, 0, offset, 0);
+
+        session_wait(t);
+        offset = record_log_fetch_result(call, &batches, &end) == E_OK ? add_batches(batches, &latest) : -1;
+    }
+
+    const struct sql_reports reports = sql_reports_finish(&latest, session_arena(t), now_ms);
+
+    return offset >= end ? reports : (struct sql_reports){0};
+}
+
+static bool is_status_topic(struct slice name)
+{
+    const size_t len = strlen(SQL_STATUS_SUFFIX);
+
+    return slice_starts_with(name, SQL_INTERNAL_PREFIX) &&
+           slice_is(slice_of(name.p + name.len - len, len), SQL_STATUS_SUFFIX);
+}
+
+/* ---- lag ---- */
+
+static int64_t find_lag(const struct sql_report *r, const struct positions *ends)
+{
+    int64_t lag = r->inputs.n > 0 ? 0 : -1;
+
+    for (int i = 0; i < r->inputs.n; i++) {
+        const struct position *p;
+        int64_t end = 0;
+
+        for (int32_t k = 0; (p = positions_find(ends, SLICE(r->inputs.v[i].topic), k)) || k == 0; k++) {
+            if (!p || p->offset < 0)
+                return -1;
+            end += p->offset;
+        }
+        lag += sql_report_input_lag(&r->inputs.v[i], end);
+    }
+    return lag;
+}
+
+/* Only a running query knows its own lag. */
+static void measure_lags(struct tool *t, const struct view *v, struct sql_reports *reports)
+{
+    struct positions inputs = {0};
+
+    for (int i = 0; i < reports->n; i++)
+        for (int k = 0; reports->v[i].state != SQL_QUERY_RUNNING && k < reports->v[i].inputs.n; k++) {
+            const struct slice topic = SLICE(reports->v[i].inputs.v[k].topic);
+
+            if (view_partition(v, topic, 0) && !positions_find(&inputs, topic, 0)) {
+                add_partitions(t, v, topic, &inputs);
+                positions_sort(&inputs);
+            }
+        }
+
+    const struct positions ends = positions_try_offsets(t, &inputs, POSITION_LAST_STABLE);
+
+    for (int i = 0; i < reports->n; i++)
+        if (reports->v[i].state != SQL_QUERY_RUNNING)
+            reports->v[i].lag = find_lag(&reports->v[i], &ends);
+}
+
+static int largest_lag_first(const void *a, const void *b)
+{
+    const struct sql_report *x = a, *y = b;
+
+    return x->lag != y->lag ? (x->lag < y->lag) - (x->lag > y->lag) : strcmp(x->id, y->id);
+}
+
+struct sql_reports sql_queries_survey(struct tool *t, struct view *v)
+{
+    struct arena *a = session_arena(t);
+    struct positions topics = {0};
+    struct sql_reports all = {0};
+
+    for (int i = 0; i < v->n_partitions; i++)
+        if (v->partitions[i].id == 0 && is_status_topic(v->partitions[i].topic) &&
+            !view_partition(v, v->partitions[i].topic, 1))
+            add_partitions(t, v, v->partitions[i].topic, &topics);
+    if (topics.n > 0)
+        topics = positions_try_offsets(t, &topics, POSITION_EARLIEST);
+    for (int i = 0; i < topics.n; i++) {
+        const struct sql_reports reports = read_reports(t, &topics.v[i], v->now_ms);
+
+        for (int k = 0; k < reports.n;
+             k++) /* a query is gone with its state, unless a server still tries to run it */
+            if (view_partition(v, SLICE(reports.v[k].state_topic), 0) ||
+                (reports.v[k].state == SQL_QUERY_ERROR && !reports.v[k].is_headless))
+                *vector_add(a, &all) = reports.v[k];
+    }
+    if (all.n == 0)
+        return all;
+    measure_lags(t, v, &all);
+    qsort(all.v, (size_t)all.n, sizeof(*all.v), largest_lag_first);
+    for (const struct sql_report *r = all.v; r < all.v + all.n; r++)
+        if (r->state == SQL_QUERY_WAITING && (!r->is_headless || r->lag != 0))
+            *vector_add(a, &v->stopped_queries) = (struct view_stopped_query){SLICE(r->id), NULL};
+        else if ((r->state == SQL_QUERY_ERROR || r->state == SQL_QUERY_PAUSED) && r->error)
+            *vector_add(a, &v->stopped_queries) = (struct view_stopped_query){SLICE(r->id), r->error};
+    return all;
+}
+
+/* ---- printing ---- */
+
+static const char *describe_query(struct arena *a, const struct sql_report *q)
+{
+    return arena_printf(a, "SQL query %s: %s%s%s; lag %s; %lld skipped, %lld failed, %lld late", q->id,
+                        sql_query_state_name(q->state), q->server ? " on " : "", q->server ?: "",
+                        q->lag < 0 ? "unknown" : arena_printf(a, "%lld", (long long)q->lag),
+                        (long long)q->counts.skipped, (long long)q->counts.failed, (long long)q->counts.late);
+}
+
+void sql_queries_print(struct tool *t, const struct sql_reports *reports)
+{
+    struct rows *r = &t->rows;
+
+    if (reports->n == 0)
+        return;
+    rows_begin(r, "sqlQueries", NULL);
+    for (int i = 0; i < reports->n; i++) {
+        const struct sql_report *q = &reports->v[i];
+
+        row_begin(r, NULL);
+        row_str(r, "id", q->id);
+        row_str(r, "stateTopic", q->state_topic);
+        row_str(r, "state", sql_query_state_name(q->state));
+        row_str(r, "server", q->server);
+        row_optional(r, "lag", q->lag >= 0, q->lag);
+        row_int(r, "skipped", q->counts.skipped);
+        row_int(r, "failed", q->counts.failed);
+        row_int(r, "late", q->counts.late);
+        row_str(r, "lastError", q->error);
+        row_end(r);
+        if (i < QUERIES_SHOWN)
+            screen_print_labeled(t, "", 0, describe_query(session_arena(t), q));
+    }
+    rows_end(r);
+    if (reports->n > QUERIES_SHOWN)
+        rows_printf(r, "--json shows all %d SQL queries\n", reports->n);
+}

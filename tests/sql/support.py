@@ -55,6 +55,11 @@ def error_of(brokers, sql, *flags):
     return brokers.weir("sql", *flags, input=sql, code=1).stderr
 
 
+def sql_status(brokers):
+    """What `weir status` says about each persistent query."""
+    return json.loads(brokers.weir("status", "--json", code=None).stdout).get("sqlQueries", [])
+
+
 class RunningQuery(Process):
     """`weir sql --json WORDS` in the background. Call start()."""
 

@@ -10,12 +10,13 @@ from harness import clients
 from harness.cluster import Cluster
 from harness.node import WEIR, Node
 from harness.process import Process
+from sql.support import RunningQuery, create_topic, query, sql_status
 
 PARTITIONS = 3
 FEW_PARTITIONS = ["transaction.state.log.num.partitions=3"]
 QUERIES = """
-CREATE STREAM big AS SELECT * FROM orders WHERE total >= 50;
-CREATE TABLE totals AS SELECT customer, count(*) AS n, sum(total) AS sum FROM big GROUP BY customer;
+CREATE STREAM `big` AS SELECT * FROM orders WHERE total >= 50;
+CREATE TABLE `totals` WITH (KEY_FORMAT = 'JSON') AS SELECT customer, count(*) AS `n`, sum(total) AS `sum` FROM `big` GROUP BY customer;
 """
 
 
@@ -33,7 +34,7 @@ class Shop:
 
     def start_queries(self, name):
         process = Process(self.dir / name, [WEIR, "sql", "--bootstrap-server", self.bootstrap, "--file", self.dir / "shop.sql",
-                                            "--state-dir", self.dir / "state"]).start().wait_for_output("totals: running")
+                                            "--state-dir", self.dir / "state"]).start().wait_for_output("the topic totals")
         if not self.consumer:
             self.consumer = clients.consumer(self, {"enable.partition.eof": False})
             self.consumer.assign([TopicPartition(topic, i, OFFSET_BEGINNING) for topic in ("big", "totals") for i in range(PARTITIONS)])
@@ -67,7 +68,7 @@ class Shop:
         self.order(20)
         big, totals = [order for order in self.orders if order["total"] >= 50], {}
         for order in big:
-            row = totals.setdefault(order["customer"], {"customer": order["customer"], "n": 0, "sum": 0})
+            row = totals.setdefault(order["customer"], {"n": 0, "sum": 0})
             row.update(n=row["n"] + 1, sum=row["sum"] + order["total"])
         process.wait_until("it has processed all orders", is_complete)
         assert sorted(self.big, key=lambda order: order["id"]) == big
@@ -106,6 +107,21 @@ def test_second_process_fences_the_first(node, tmp_path):
     second.stop()
 
 
+def test_status_shows_the_lag_of_a_stopped_file(node, tmp_path):
+    shop = Shop(node, tmp_path)
+    process = shop.start_queries("queries")
+    shop.check_results(process)
+    process.wait_until("it reports", lambda: [(q["state"], q["lag"]) for q in sql_status(node)] == [("RUNNING", 0)] * 2)
+    process.stop()
+    shop.order(7)
+    shop.producer.flush()
+    status = node.weir("status", code=1).stdout
+    assert "no process runs the SQL quer" in status and "WAITING; lag 7;" in status
+    for topic in ("_weir-sql-big", "_weir-sql-totals"):
+        node.weir("topics --delete --topic", topic)
+    node.wait_until("the queries are forgotten", lambda: not sql_status(node))
+
+
 @pytest.mark.soak
 def test_queries_continue_after_a_long_outage(node, tmp_path):
     shop = Shop(node, tmp_path)
@@ -126,6 +142,7 @@ def test_documented_acls_are_enough(tmp_path):
     node.start()
     for acl in ["--topic orders --operation Read --operation Write",
                 "--topic big --topic totals --operation Create --operation Write --operation Read",
+                "--topic default_ksql_processing_log --operation Create --operation Write",
                 "--resource-pattern-type prefixed --topic _weir-sql- --operation Create --operation Write --operation Read",
                 "--resource-pattern-type prefixed --transactional-id _weir-sql- --operation Write",
                 "--cluster --operation ClusterAction"]:  # for the node itself
@@ -141,8 +158,10 @@ def test_documented_acls_are_enough(tmp_path):
 @pytest.mark.asan
 def test_insert_writes_each_part_of_a_record(node):
     clients.create_topic(node, "t", 2)
-    node.weir("sql", """INSERT INTO t (partition, timestamp, key, value, headers)
-                        VALUES (1, 5, 'k', x'00ff', '{"a": "b", "c": null}'), (1, 6, '', NULL, NULL)""")
+    node.weir("sql", """INSERT INTO t (ROWPARTITION, ROWTIME, ROWKEY, ROWVAL, ROWHEADERS) VALUES
+                        (1, 5, 'k', TO_BYTES('00ff', 'hex'),
+                         ARRAY[STRUCT(KEY := 'a', VALUE := TO_BYTES('b', 'utf8')), STRUCT(KEY := 'c', VALUE := CAST(NULL AS BYTES))]),
+                        (1, 6, '', NULL, NULL)""")
     consumer = clients.consumer(node)
     consumer.assign([TopicPartition("t", 1, 0)])
     assert [(r.timestamp()[1], r.key(), r.value(), r.headers()) for r in consumer.consume(2, 120)] == [
@@ -150,8 +169,14 @@ def test_insert_writes_each_part_of_a_record(node):
 
 
 @pytest.mark.asan
-@pytest.mark.parametrize("statement", ["INSERT INTO t (value) VALUES (zeroblob(2000000))",
-                                       "CREATE STREAM wide AS SELECT zeroblob(2000000) AS value FROM t"], ids=["insert", "query"])
-def test_error_for_a_large_record_names_the_setting(node, tmp_path, statement):
-    node.weir("produce --topic t", input="{}\n")
-    assert "max.message.bytes" in node.weir("sql", "--state-dir", tmp_path, statement, code=1).stderr
+def test_result_that_is_too_large_goes_to_the_log(node, tmp_path):
+    """The others are written, though together they are too large as well. INSERT fails instead."""
+    create_topic(node, "t", [{"n": n} for n in [2_000_000, 5000] + [1000] * 50], partitions=1)
+    node.weir("topics --create --topic WIDE --config max.message.bytes=4000")
+    (tmp_path / "wide.sql").write_text("CREATE STREAM wide AS SELECT LPAD('', CAST(n AS INT), 'x') AS text FROM t;")
+    process = RunningQuery(tmp_path / "query", node, "--file", tmp_path / "wide.sql").start()
+    process.wait_until("it has written the others", lambda: query(node, "SELECT count(*) AS n FROM wide") == [{"N": 50}])
+    log = "SELECT source_offset AS o FROM ksql_processing_log WHERE reason LIKE '%max.message.bytes%'"
+    process.wait_until("it has logged two", lambda: query(node, log) == [{"O": 0}, {"O": 1}])
+    process.stop()
+    assert "max.message.bytes" in node.weir("sql", "INSERT INTO wide (ROWVAL) VALUES (LPAD('', 5000, 'x'))", code=1).stderr

@@ -215,7 +215,7 @@ TEST(sql_service, assignment_is_even_and_fixed)
 
         for (int i = 0; i < 7; i++)
             names[i] = servers[first + owners[i]].name[0];
-        CHECK_STR(names, "GOLD3");
+        CHECK_STR(names, "caaccbb");
     }
     arena_drop(&a);
     heap_drop(heap);

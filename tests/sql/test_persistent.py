@@ -118,7 +118,7 @@ def test_status_shows_the_lag_of_a_stopped_file(node, tmp_path):
     status = node.weir("status", code=1).stdout
     assert "no process runs the SQL quer" in status and "WAITING; lag 7;" in status
     for topic in ("_weir-sql-big", "_weir-sql-totals"):
-        node.weir("topics --delete --topic", topic)
+        node.weir(f"topics --delete --topic {topic}")
     node.wait_until("the queries are forgotten", lambda: not sql_status(node))
 
 

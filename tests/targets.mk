@@ -89,7 +89,7 @@ fuzz-build:
 
 $(B)/schema_probe: $(call obj,tests/schemas/probe.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
-$(B)/sql_probe: $(call obj,tests/sql/probe.c $(wildcard tests/unit/tools/sql/memory_*.c)) $(LIB)
+$(B)/sql_probe: $(call obj,tests/sql/probe.c $(wildcard tests/unit/tools/sql/memory_*.c) $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(SQL_LIBS) $(LIBS)
 $(B)/wire_gen: $(call obj,tests/interop/wire/wire_gen.c tests/wire/random.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)

@@ -57,10 +57,10 @@ def create(probe, case):
                 ids[topic.get(part + "SchemaId")] = probe.ask("schema", subject=f"{topic['name']}-{part}", schema=to_text(topic[part + "Schema"]),
                                                               type=SCHEMA_TYPES[topic[part + "Format"].upper()])["schema"][0][0]
     for name, value in case.get("properties", {}).items():
-        if "__" not in name:  # such a setting only makes Kafka Streams' test driver emit at once
+        if name.startswith("ksql.") and "__" not in name:  # the others are for ksqlDB's runner
             probe.sql(f"SET '{name}' = '{to_text(value)}'")
     for statement in case["statements"]:
-        if not re.search(r"\bSELECT\b|\bPARTITIONS\s*=", statement, re.I):
+        if not re.search(r"\sSELECT\s|\bPARTITIONS\s*=", statement, re.I):
             for topic in re.findall(r"kafka_topic\s*=\s*'([^']*)'", statement, re.I):
                 probe.create_topic(topic)
         probe.sql(re.sub(r"(_SCHEMA_ID\s*=\s*'?)(\d+)", lambda m: m[1] + str(ids.get(int(m[2]), m[2])), statement, flags=re.I))

@@ -87,7 +87,7 @@ static struct once_bounds compare(int slot, const struct sql_scope *scope, const
         return NO_VALUE;
     if (how == SQL_NODE_EQUAL && cast_finds_equal(a, type, column->field.type))
         b.has_list = sql_value_cast(a, constant, type, column->field.type, vector_add(a, &b.list), &ignored);
-    if (!round_constant(constant, &down, &up))
+    if ((constant->kind == SQL_STRING && !column->is_time) || !round_constant(constant, &down, &up))
         return b;
     if (how != SQL_NODE_LESS && how != SQL_NODE_LESS_EQUAL)
         b.min = how == SQL_NODE_GREATER ? down + 1 : up;

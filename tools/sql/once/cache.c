@@ -1,6 +1,7 @@
 /* Once a second, the thread of a copy asks where its topic ends. When it has read that far, the copy is known to be as new as the
  * question. The thread ends at its first error, and the next query makes a new copy. */
 #include "tools/sql/once/cache.h"
+#include "base/map.h"
 #include "tools/sql/once/latest.h"
 #include "tools/sql/once/topic.h"
 #include <pthread.h>
@@ -10,6 +11,7 @@ enum {
     COPIES_MAX = 32,
     COPY_MEMORY_KIB = 4 << 10,
     CHECK_INTERVAL_MS = 1000,
+    REREAD_INTERVAL_MS = 10000,
     AGE_MAX_MS = 5000,
     UNUSED_MAX_MS = 60 * 60 * 1000,
     FOLLOWER_WAIT_MS = 100,
@@ -57,6 +59,11 @@ struct follower {
     struct once_ranges unread, checked;
     int64_t checked_ms;
     int n_behind; /* partitions that haven't reached the ends of `checked` */
+    struct fingerprint {
+        struct sql_range at; /* empty: there is none yet */
+        uint64_t hash;
+    } newest, to_reread;
+    int64_t reread_ms;
     struct sql_error error;
 };
 
@@ -69,7 +76,7 @@ static bool open_follower(struct follower *f)
     memset(is_used, true, (size_t)c->source->columns.n + ONCE_COPIED_PSEUDO_COLUMNS);
     f->decoder = sql_decoder_new(c->arena.heap, c->cluster, c->source, is_used);
     f->row = arena_alloc(&f->arena, n_slots * sizeof(*f->row));
-    f->checked_ms = sql_cluster_monotonic_ms(c->cluster);
+    f->checked_ms = f->reread_ms = sql_cluster_monotonic_ms(c->cluster);
     if (!once_ranges_find(c->cluster, &f->arena, c->source->topic, &f->checked, &f->error))
         return false;
     c->total = once_ranges_size(&f->checked);
@@ -80,6 +87,32 @@ static bool open_follower(struct follower *f)
     }
     f->reader = sql_reader_open(c->cluster, c->source->topic, f->unread.v, f->unread.n, &f->error);
     return f->reader;
+}
+
+static struct fingerprint take_fingerprint(const struct sql_record *r)
+{
+    return (struct fingerprint){{r->partition, r->offset, r->offset + 1},
+                                map_hash(map_hash((uint64_t)r->timestamp, r->key), r->value)};
+}
+
+/* A topic may be created again and grow beyond its old end between two fetches, and the client has no topic ids. So this checks that a
+ * record is still the same, unless it is gone. */
+static bool reread_record(struct follower *f)
+{
+    struct sql_cluster *cluster = f->copy->cluster;
+    struct fingerprint old = f->to_reread;
+    struct sql_record record;
+
+    f->reread_ms = f->checked_ms;
+    f->to_reread = f->newest;
+    if (old.at.end <= f->checked.v[old.at.partition].start)
+        return true;
+    struct sql_reader *reader = sql_reader_open(cluster, f->copy->source->topic, &old.at, 1, &f->error);
+    enum sql_read read = reader ? sql_read_record(cluster, reader, &record, &f->error) : SQL_READ_FAILED;
+    bool is_same =
+        read == SQL_READ_END || (read == SQL_READ_RECORD && take_fingerprint(&record).hash == old.hash);
+    sql_reader_close(reader);
+    return is_same;
 }
 
 /* False also if the topic isn't the one that was copied. */
@@ -103,7 +136,7 @@ static bool check_topic(struct follower *f)
         f->checked.v[i] = now.v[i];
         f->n_behind += f->unread.v[i].start < now.v[i].end;
     }
-    return true;
+    return f->checked_ms - f->reread_ms < REREAD_INTERVAL_MS || reread_record(f);
 }
 
 static bool apply_record(struct follower *f, const struct sql_record *record)
@@ -124,7 +157,9 @@ static bool apply_record(struct follower *f, const struct sql_record *record)
     }
     bool ok = decoded != ONCE_FAILED && !c->database.has_failed;
     pthread_mutex_unlock(&c->lock);
-    c->records++;
+    f->newest = take_fingerprint(record);
+    if (c->records++ == 0 || c->complete_ms == NEVER)
+        f->to_reread = f->newest;
     return ok;
 }
 

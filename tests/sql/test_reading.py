@@ -20,7 +20,7 @@ def config(directory, *lines):
 
 
 def values(brokers, source, *flags):
-    return [row["value"] for row in query(brokers, f"SELECT value FROM {source}", *flags)]
+    return [row["ROWVAL"] for row in query(brokers, f"SELECT ROWVAL FROM {source}", *flags)]
 
 
 def begin_transaction(brokers, topic, value):
@@ -35,7 +35,7 @@ def begin_transaction(brokers, topic, value):
 
 def follow(directory, brokers, topic):
     """Returns a continuous query that has printed its first row."""
-    running = RunningQuery(directory / "query", brokers, f"SELECT value FROM {topic} EMIT CHANGES")
+    running = RunningQuery(directory / "query", brokers, f"SELECT ROWVAL FROM {topic} EMIT CHANGES")
     running.start()
     running.wait_for_rows(1)
     return running
@@ -63,8 +63,9 @@ def test_a_query_creates_no_topic(broker, topic, tmp_path):
 def test_empty_null_and_large_parts_of_records_arrive_as_they_are(broker, topic):
     """The last record is larger than a fetch."""
     create_topic(broker, topic, [Record("", "", headers=[("a", b""), ("a", None)]), Record(None), Record("x" * 900_000)])
-    rows = query(broker, f"SELECT length(key), length(value), 'h' || headers FROM {topic}")
-    assert [list(row.values()) for row in rows] == [[0, 0, 'h{"a":"","a":null}'], [None, None, "h{}"], [None, 900_000, "h{}"]]
+    rows = query(broker, f"SELECT LEN(ROWKEY_BYTES), LEN(ROWVALUE_BYTES), ROWHEADERS FROM RECORDS('{topic}')")
+    headers = [{"KEY": "a", "VALUE": ""}, {"KEY": "a", "VALUE": None}]
+    assert [list(row.values()) for row in rows] == [[0, 0, headers], [None, None, []], [None, 900_000, []]]
 
 
 def test_a_range_may_begin_and_end_in_a_gap_of_compaction(tmp_path):
@@ -74,11 +75,11 @@ def test_a_range_may_begin_and_end_in_a_gap_of_compaction(tmp_path):
 
     def is_compacted():
         produce(node, "t", [Record("begins a segment", "c")])
-        return values(node, "t WHERE offset < 5") == ["v", "z"]
+        return values(node, "RECORDS('t') WHERE ROWOFFSET < 5") == ["v", "z"]
 
     until("the topic is compacted", is_compacted)
-    assert values(node, "t WHERE offset < 3") == ["v"]
-    assert values(node, "t WHERE offset BETWEEN 1 AND 2") == []
+    assert values(node, "RECORDS('t') WHERE ROWOFFSET < 3") == ["v"]
+    assert values(node, "RECORDS('t') WHERE ROWOFFSET BETWEEN 1 AND 2") == []
     node.stop()
 
 
@@ -86,7 +87,7 @@ def test_a_damaged_record_fails_the_query(node):
     create_topic(node, "t", ["some text"])
     with open(next(node.data.rglob("t-0/*.log")), "r+b") as segment:
         flip_bit(segment, segment.read().index(b"some text"))
-    assert "t-0 has damaged records" in error_of(node, "SELECT value FROM t")
+    assert "t-0 has damaged records" in error_of(node, "SELECT ROWVAL FROM t")
 
 
 @pytest.mark.asan
@@ -102,7 +103,7 @@ def test_a_continuous_query_follows_a_new_leader(cluster, tmp_path):
     running = follow(tmp_path, cluster, "t")
     clients.leader_of(cluster, "t", 0).kill()
     cluster.weir("produce --topic t", input="after\n")
-    assert running.wait_for_rows(2) == [{"value": "before"}, {"value": "after"}]
+    assert running.wait_for_rows(2) == [{"ROWVAL": "before"}, {"ROWVAL": "after"}]
     running.stop()
 
 
@@ -119,7 +120,7 @@ def test_a_continuous_query_outlasts_a_restart_and_can_be_ended_while_its_broker
     node.stop()
     node.start()
     produce(node, "t", ["after"])
-    assert running.wait_for_rows(2) == [{"value": "before"}, {"value": "after"}]
+    assert running.wait_for_rows(2) == [{"ROWVAL": "before"}, {"ROWVAL": "after"}]
     node.pause()
     running.stop()
     node.resume()
@@ -128,7 +129,7 @@ def test_a_continuous_query_outlasts_a_restart_and_can_be_ended_while_its_broker
 def stalled_scan(node, *flags):
     """Returns a one-time query that waits for its pipe, with more records left than it can have fetched."""
     create_topic(node, "t", ["x" * 50] * 50_000)
-    scan = subprocess.Popen([WEIR, "sql", "-b", node.bootstrap, "--json", *flags, "SELECT value FROM t"], text=True,
+    scan = subprocess.Popen([WEIR, "sql", "-b", node.bootstrap, "--json", *flags, "SELECT ROWVAL FROM t"], text=True,
                             stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     at_end(scan.kill)
     assert scan.stdout.readline()
@@ -154,7 +155,7 @@ def test_a_bootstrap_server_whose_lookup_hangs_doesnt_hold_up_a_query(broker, to
     """The resolver first reads HOSTALIASES, which is a pipe."""
     create_topic(broker, topic, ["a record"])
     os.mkfifo(tmp_path / "aliases")
-    done = weir("sql", "--json", "-b", f"hanging:9092,{broker.bootstrap}", f"SELECT value FROM {topic};" * 8,
+    done = weir("sql", "--json", "-b", f"hanging:9092,{broker.bootstrap}", f"SELECT ROWVAL FROM {topic};" * 8,
                 env={**os.environ, "HOSTALIASES": str(tmp_path / "aliases")})
     assert done.stdout.count("a record") == 8
 
@@ -176,7 +177,7 @@ def test_a_user_with_sasl_and_tls_needs_only_an_acl_to_read_the_topic(tmp_path):
     assert values(node, "readable", *user) == values(node, "readable EMIT CHANGES LIMIT 1", *user) == ["a record"]
     assert "hidden" not in json.dumps(query(node, "SHOW TOPICS", *user))
     for topic in ("visible", "hidden"):
-        assert "no ACL lets this user" in error_of(node, f"SELECT value FROM {topic}", *user)
+        assert "no ACL lets this user" in error_of(node, f"SELECT ROWVAL FROM {topic}", *user)
     assert "Authentication failed" in error_of(node, "SHOW TOPICS", *login("WRONG"))
     node.stop()
 
@@ -190,9 +191,9 @@ def test_memory_doesnt_grow_with_partitions_or_compressed_records(node, tmp_path
     for i in range(100_000):
         producer.produce("t", os.urandom(30).hex().ljust(4000), partition=i // 100)
     assert producer.flush(LIMIT) == 0
-    running = RunningQuery(tmp_path / "query", node, "SELECT count(hex(value)) AS n FROM t EMIT CHANGES")
+    running = RunningQuery(tmp_path / "query", node, "SELECT COUNT(FROM_BYTES(ROWVALUE_BYTES, 'hex')) AS n FROM t GROUP BY 1 EMIT CHANGES")
     running.start()
-    running.wait_until("it has counted all records", lambda: {"n": 100_000} in running.rows())
+    running.wait_until("it has counted all records", lambda: {"N": 100_000} in running.rows())
     assert running.memory("VmHWM") < 150 << 20
     running.stop()
 
@@ -203,16 +204,17 @@ def test_memory_doesnt_grow_with_partitions_or_compressed_records(node, tmp_path
 def test_all_three_kinds_of_query_work_with_apache_kafka(tmp_path):
     node = kafka.program.node(tmp_path / "kafka").start()
     orders = [{"status": "paid" if i % 3 else "failed", "total": i} for i in range(9)]
-    totals = "SELECT status, sum(total) AS total FROM orders WHERE timestamp > ago('1 hour') GROUP BY status"
+    totals = "SELECT status, sum(total) AS total FROM orders WHERE ROWTIME > 1000 GROUP BY status"
 
     def by_status(rows):
-        return {row["status"]: row["total"] for row in rows}
+        return {row["status"]: row["TOTAL"] for row in rows}
 
     create_topic(node, "orders", orders, partitions=3)
     begin_transaction(node, "orders", json.dumps(orders[1])).abort_transaction(LIMIT)
     assert by_status(query(node, totals)) == {"paid": 27, "failed": 9}
     continuous = RunningQuery(tmp_path / "continuous", node, f"{totals} EMIT CHANGES")
-    persistent = RunningQuery(tmp_path / "persistent", node, f"CREATE TABLE totals AS {totals}")
+    (tmp_path / "totals.sql").write_text(f"CREATE TABLE `totals` AS {totals}")
+    persistent = RunningQuery(tmp_path / "persistent", node, "--file", tmp_path / "totals.sql")
     continuous.start()
     for copies in (2, 3):
         expected = {"paid": 27 * copies, "failed": 9 * copies}
@@ -220,7 +222,7 @@ def test_all_three_kinds_of_query_work_with_apache_kafka(tmp_path):
         produce(node, "orders", orders)
         continuous.wait_until("it prints the totals", lambda: by_status(continuous.rows()) == expected)
         persistent.wait_until("it creates its topic", lambda: "totals" in clients.topics(node))
-        persistent.wait_until("it writes the totals", lambda: by_status(query(node, "SELECT * FROM latest('totals')")) == expected)
+        persistent.wait_until("it writes the totals", lambda: by_status(query(node, "SELECT ROWKEY AS `status`, total FROM totals")) == expected)
         persistent.kill()
     continuous.stop()
     node.kill()

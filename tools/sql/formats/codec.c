@@ -20,7 +20,7 @@ struct part {
 
 struct codec {
     struct sql_cluster *cluster;
-    const struct sql_source *source;
+    const struct sql_source *source, *late_sample;
     struct arena arena;
     struct part key, value;
     int time_slot; /* -1: the source has no TIMESTAMP */
@@ -276,10 +276,26 @@ static struct sql_value read_headers(struct part *p, const struct sql_record *r,
     return SQL_ITEMS_VALUE(SQL_ARRAY, all, r->n_headers);
 }
 
+/* A query of pseudo columns has taken no sample. It needs the formats only once a record may have a schema. */
+static bool sample_late(struct codec *c, struct slice data, struct sql_error *e)
+{
+    if (c->source->columns.n > 0 || c->late_sample || schema_frame_id(data) <= 0)
+        return true;
+    if (!(c->late_sample = sql_source_infer(c->cluster, &c->arena, c->source->topic, e))) {
+        e->retriable = !e->interrupted;
+        return false;
+    }
+    c->key.format = sql_format_of(c->late_sample->key.kind);
+    c->value.format = sql_format_of(c->late_sample->value.kind);
+    return true;
+}
+
 /* Fails only if the registry does, and the source's format needs it. */
 static bool read_text(struct codec *c, struct part *p, struct slice data, struct arena *a,
                       struct sql_value *out, struct sql_error *e)
 {
+    if (!sample_late(c, data, e))
+        return false;
     struct sql_coding coding = sql_coding_begin(a, p->serde, &p->bytes);
     const bool may_be_integer =
         p->which == SQL_IN_KEY && (data.len == sizeof(int32_t) || data.len == sizeof(int64_t));

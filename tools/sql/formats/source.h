@@ -79,6 +79,7 @@ struct sql_source {
 struct sql_resolver {
     const struct sql_source *(*resolve)(struct sql_resolver *r, const struct sql_from *from,
                                         struct sql_error *e);
+    bool needs_no_sample; /* the caller may set it for one call: it reads only pseudo columns */
 };
 
 /* These three change nothing in the cluster. `settings` are those of SET. */

@@ -20,11 +20,6 @@ struct group {
     int64_t first_time, last_time, sequence;
 };
 
-static bool fail_aggregate(struct group *g, const struct aggregate *a, const struct sql_error *e)
-{
-    return once_fail(g->step.query, a->call.place, e->message);
-}
-
 static bool is_first_occurrence(struct group *g, const struct aggregate *a)
 {
     struct once_query *q = g->step.query;
@@ -62,6 +57,7 @@ static void add_row(struct group *g, int64_t time)
 {
     struct once_query *q = g->step.query;
     struct sql_error e;
+    size_t bytes = 0;
 
     g->last_time = time;
     g->sequence++;
@@ -72,7 +68,9 @@ static void add_row(struct group *g, int64_t time)
             once_evaluate(q, &a->call.arguments.v[k], &g->step.values, &a->arguments[k]);
         if ((!a->call.is_distinct || is_first_occurrence(g, a)) &&
             !sql_aggregate_add(a->call.bound, &a->state, a->arguments, g->sequence, &e))
-            fail_aggregate(g, a, &e);
+            once_fail(q, a->call.place, e.message);
+        bytes += a->state.capacity;
+        once_check_size(q, bytes);
         if (q->context.scratch.used > 0)
             arena_reset(&q->context.scratch);
     }
@@ -89,7 +87,7 @@ static struct slice close_group(struct group *g)
         struct aggregate *a = &g->aggregates.v[i];
 
         if (!sql_aggregate_result(a->call.bound, bytes_slice(&a->state), &q->row[a->slot], &e))
-            fail_aggregate(g, a, &e);
+            once_fail(q, a->call.place, e.message);
     }
     arena_take(&s->values, &q->context.scratch);
     if (g->gap_ms > 0) {
@@ -129,7 +127,7 @@ static bool next_group(struct once_step *s)
         arena_reset(&s->values);
     }
     g->is_finished = true;
-    return g->is_open && once_unpack_slots(s, &g->keys, close_group(g));
+    return g->is_open && once_goes_on(s->query) && once_unpack_slots(s, &g->keys, close_group(g));
 }
 
 static void stop_group(struct once_step *s)

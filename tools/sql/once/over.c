@@ -138,7 +138,7 @@ static bool load_arguments(struct over *o, int64_t position)
     struct slice rest = once_column(o->find, 0);
     for (int i = 0; i < o->call.arguments.n; i++)
         once_unpack(q, &o->step.values, &rest, once_term_type(&o->call.arguments.v[i]), &o->arguments[i]);
-    return !q->database.has_failed;
+    return once_check_size(q, o->state.len) && once_goes_on(q);
 }
 
 /* Only exact numbers are retracted: the errors of doubles would add up. */

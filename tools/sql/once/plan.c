@@ -6,7 +6,7 @@
 enum {
     STEPS_MAX = 1000,
     SLOTS_MAX = 20000,
-    DEPTH_MAX = 64,
+    DEPTH_MAX = 3 * SQL_DEPTH_MAX,
     PLAN_BYTES_MAX = 128 << 20,
     WINDOWS_PER_ROW_MAX = 10000
 };
@@ -287,7 +287,6 @@ bool once_plan(struct once_setting at, const struct sql_select *select, struct o
     struct once_terms order = {0};
 
     *out = (struct once_relation){0};
-    b.at.depth++;
     if (select->emit != SQL_EMIT_NONE)
         return sql_fail_at(at.error, select->place, "a subquery can't have EMIT");
     if (select->partition_by.n > 0)

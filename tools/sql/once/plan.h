@@ -14,7 +14,7 @@ struct once_setting {
     const struct once_with *with;   /* the last query of WITH that it sees */
     struct once_subquery *subquery; /* the innermost one in an expression around it */
     int outer_slots;                /* how many slots there were before that */
-    int depth;
+    int depth;                      /* of the trees of WITH that it is in */
 };
 
 struct once_with {

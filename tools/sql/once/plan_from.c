@@ -124,6 +124,37 @@ static void place_condition(struct once_step **at, const struct condition *c)
 
 /* ---- sources ---- */
 
+/* `lambda` is the innermost one around the node, or NULL. */
+static bool may_read_fields(const struct sql_node *node, const struct sql_node *lambda)
+{
+    if (!node)
+        return false;
+    bool may = node->kind == SQL_NODE_COLUMN || node->kind == SQL_NODE_STAR || node->query || node->over;
+
+    if (node->kind == SQL_NODE_COLUMN) {
+        for (int i = 0; i < SQL_PSEUDO_COLUMNS; i++)
+            may &= strcmp(node->name.text, sql_pseudo_field(i)->name) != 0;
+        for (int i = 0; lambda && !node->qualifier.text && i < lambda->names.n; i++)
+            may &= strcmp(node->name.text, lambda->names.v[i].text) != 0;
+    }
+    for (int i = 0; !may && i < node->operands.n; i++)
+        may = may_read_fields(node->operands.v[i], node->kind == SQL_NODE_LAMBDA ? node : lambda);
+    return may;
+}
+
+static bool needs_sample(const struct sql_select *s)
+{
+    bool needs = s->from.n > 1 || may_read_fields(s->where, NULL) || may_read_fields(s->having, NULL);
+
+    for (int i = 0; !needs && i < s->items.n; i++)
+        needs = may_read_fields(s->items.v[i].value, NULL);
+    for (int i = 0; !needs && i < s->group_by.n; i++)
+        needs = may_read_fields(s->group_by.v[i], NULL);
+    for (int i = 0; !needs && i < s->order_by.n; i++)
+        needs = may_read_fields(s->order_by.v[i].value, NULL);
+    return needs;
+}
+
 static bool add_query(struct once_block *b, struct once_setting at, const struct sql_select *select,
                       struct member *m)
 {
@@ -163,10 +194,13 @@ static bool add_member(struct once_block *b, const struct sql_from *from, struct
 
         at.outer = with->outer;
         at.with = with->previous;
+        at.depth += with->named->query->depth;
         if (strcmp(with->named->name.text, from->name.text) == 0)
             return add_query(b, at, with->named->query, m);
     }
+    q->o->resolver->needs_no_sample = !needs_sample(b->select);
     const struct sql_source *source = q->o->resolver->resolve(q->o->resolver, from, b->at.error);
+    q->o->resolver->needs_no_sample = false;
     if (!source)
         return false;
     m->step = once_scan_new(q, source, m->qualifier, &b->scope);

@@ -68,7 +68,7 @@ static void send_rows(struct once_query *q, const struct once_relation *plan, co
     q->row = arena_alloc(q->arena, (size_t)q->slots.n * sizeof(*q->row));
     output->begin(output, result);
     once_start(plan->step);
-    while (once_next(plan->step) && (!sql_cluster_is_interrupted(q->o->cluster) || once_tick(q))) {
+    while (once_next(plan->step) && once_goes_on(q)) {
         for (int i = 0; i < plan->columns.n; i++)
             values[i] = q->row[plan->columns.v[i].slot];
         output->row(output, &(struct sql_row){.values = values});

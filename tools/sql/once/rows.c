@@ -79,6 +79,8 @@ static struct sql_value call_table_function(struct explode *x, const struct once
 
     for (int i = 0; i < call->arguments.n; i++)
         once_evaluate(q, &call->arguments.v[i], &x->arena, &arguments[i]);
+    if (!once_check_size(q, x->arena.used))
+        return SQL_ITEMS_VALUE(SQL_ARRAY, NULL, 0);
     bool ok = sql_call_run(call->bound, arguments, &array, &e);
     arena_take(&x->arena, &q->context.scratch);
     if (!ok)

@@ -5,8 +5,8 @@ enum {
     PROGRESS_INTERVAL_MS = 100,
     CALLS_PER_TICK = 256,
     INSTRUCTIONS_PER_TICK = 10000,
-    SORTS_KIB = 16 << 10, /* for all sorts of a query */
-    ROW_BYTES_MAX = 4 * SQL_VALUE_BYTES_MAX,
+    SORTS_KIB = 16 << 10,       /* for all sorts of a query */
+    ROWS_BYTES_MAX = 512 << 20, /* for the current rows of all steps */
 };
 
 /* ---- building ---- */
@@ -164,20 +164,25 @@ void once_stop(struct once_step *s)
     once_stop(s->right.step);
 }
 
+bool once_goes_on(struct once_query *q)
+{
+    if (!q->database.has_failed && sql_cluster_is_interrupted(q->o->cluster)) {
+        sql_fail_interrupted(&q->database.error);
+        q->database.has_failed = true;
+    }
+    return !q->database.has_failed;
+}
+
 bool once_tick(struct once_query *q)
 {
     int64_t now_ms = sql_cluster_monotonic_ms(q->o->cluster);
-    struct sql_error e;
 
     if (now_ms >= q->progress_due_ms) {
         if (q->progress_due_ms > 0)
             q->o->output->progress(q->o->output, &q->progress);
         q->progress_due_ms = now_ms + PROGRESS_INTERVAL_MS;
     }
-    if (!sql_cluster_is_interrupted(q->o->cluster))
-        return !q->database.has_failed;
-    sql_fail_interrupted(&e);
-    return once_database_fail(&q->database, &e);
+    return once_goes_on(q);
 }
 
 bool once_fail(struct once_query *q, struct slice place, const char *message)
@@ -213,9 +218,10 @@ struct once_database *once_database(struct once_query *q)
 
 /* ---- values ---- */
 
-static bool check_size(struct once_query *q, size_t bytes)
+bool once_check_size(struct once_query *q, size_t bytes)
 {
-    return bytes <= ROW_BYTES_MAX || once_fail(q, SLICE_NULL, "a row of this query needs more than 128 MiB");
+    return bytes * (size_t)q->steps.n <= ROWS_BYTES_MAX ||
+           once_fail(q, SLICE_NULL, "a row of this query is too large; select fewer or smaller values");
 }
 
 bool once_evaluate(struct once_query *q, const struct once_term *term, struct arena *a, struct sql_value *out)
@@ -229,7 +235,7 @@ bool once_evaluate(struct once_query *q, const struct once_term *term, struct ar
     for (int i = 0; i < term->subqueries.n; i++)
         once_subquery_run(term->subqueries.v[i], a);
     *out = SQL_NULL_VALUE;
-    if (q->database.has_failed)
+    if (!once_goes_on(q))
         return false;
 
     struct arena scratch = q->context.scratch;
@@ -239,7 +245,7 @@ bool once_evaluate(struct once_query *q, const struct once_term *term, struct ar
     q->context.scratch = scratch;
     if (ok &&
         (!term->cast || sql_value_cast(a, out, sql_expression_type(term->expression), term->cast, out, &e)))
-        return check_size(q, a->used);
+        return once_check_size(q, a->used);
     *out = SQL_NULL_VALUE;
     once_count_misfit(&q->failed_terms, &e);
     return false;
@@ -275,12 +281,13 @@ bool once_pack_key(struct once_step *s, const struct once_terms *keys)
         struct sql_value value;
         bool ok = once_evaluate(s->query, term, &s->values, &value);
 
-        if ((!ok && term->rejects_failure) || (value.kind == SQL_NULL && term->rejects_null) ||
-            !check_size(s->query, start))
+        if ((!ok && term->rejects_failure) || (value.kind == SQL_NULL && term->rejects_null))
             return false;
         if (term->null_is_largest)
             *bytes_more(&s->key, 1) = value.kind == SQL_NULL;
         sql_value_pack(&s->key, &value);
+        if (!once_check_size(s->query, s->key.len))
+            return false;
         for (size_t at = start; term->is_descending && at < s->key.len; at++)
             s->key.p[at] ^= 0xff;
     }
@@ -290,8 +297,10 @@ bool once_pack_key(struct once_step *s, const struct once_terms *keys)
 struct slice once_pack_slots(struct once_query *q, const struct once_slots *slots)
 {
     q->packed.len = 0;
-    for (int i = 0; i < slots->n && check_size(q, q->packed.len); i++)
+    for (int i = 0; i < slots->n && !q->database.has_failed; i++) {
         sql_value_pack(&q->packed, &q->row[slots->v[i]]);
+        once_check_size(q, q->packed.len);
+    }
     return slots->n > 0 ? bytes_slice(&q->packed) : SLICE("");
 }
 

@@ -128,8 +128,9 @@ void once_start(struct once_step *s);
 bool once_next(struct once_step *s);
 void once_stop(struct once_step *s); /* with its inputs; NULL is fine */
 
-bool once_tick(
-    struct once_query *q); /* reports the progress; false: the query is interrupted, or has failed */
+bool once_goes_on(struct once_query *q);                  /* false: it is interrupted, or has failed */
+bool once_tick(struct once_query *q);                     /* the same, and it reports the progress */
+bool once_check_size(struct once_query *q, size_t bytes); /* of what one step holds for one row */
 bool once_fail(struct once_query *q, struct slice place, const char *message);
 void once_count_misfit(struct once_misfits *m, const struct sql_error *why);
 struct once_database *once_database(struct once_query *q); /* opens it at the first use */

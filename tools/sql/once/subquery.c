@@ -83,7 +83,7 @@ static struct sql_value run(struct once_subquery *s, const struct sql_value *sou
         result = BOOLEAN(once_next(s->step));
     } else if (s->node->kind == SQL_NODE_IN_QUERY) {
         result = BOOLEAN(find_value(s, sought));
-    } else if (next_value(s, &result)) {
+    } else if (next_value(s, &result) && once_check_size(s->step->query, sql_value_size(&result))) {
         result = sql_value_copy(a, &result);
         if (once_next(s->step))
             once_fail(s->step->query, s->node->place,

@@ -159,6 +159,16 @@ static bool choose_kind(struct sql_run *r, const struct sql_from *from, struct s
     return true;
 }
 
+static struct sql_source *source_without_columns(struct arena *a, const char *topic)
+{
+    const struct sql_serde unknown = {SQL_SERDE_JSON, .is_sampled = true};
+    struct sql_source *source = arena_alloc(a, sizeof(*source));
+
+    *source = (struct sql_source){
+        .name = topic, .topic = topic, .is_undeclared = true, .key = unknown, .value = unknown};
+    return source;
+}
+
 static const struct sql_source *resolve_topic(struct sql_run *r, const struct sql_from *from)
 {
     const char *topic = sql_find_topic(r, from->name);
@@ -174,7 +184,9 @@ static const struct sql_source *resolve_topic(struct sql_run *r, const struct sq
             return old;
     }
 
-    struct sql_source *source = sql_source_infer(r->cluster, r->arena, topic, r->e);
+    struct sql_source *source = r->resolver.needs_no_sample
+                                    ? source_without_columns(r->arena, topic)
+                                    : sql_source_infer(r->cluster, r->arena, topic, r->e);
 
     return source && choose_kind(r, from, source) ? source : NULL;
 }
@@ -217,7 +229,8 @@ const struct sql_source *sql_resolve(struct sql_resolver *resolver, const struct
         const struct sql_from *seen = &r->resolved.v[i].from;
 
         if (seen->kind == from->kind && strcmp(seen->name.text, from->name.text) == 0 &&
-            strcmp(as_written(seen->name), as_written(from->name)) == 0)
+            strcmp(as_written(seen->name), as_written(from->name)) == 0 &&
+            (resolver->needs_no_sample || r->resolved.v[i].source->columns.n > 0))
             return r->resolved.v[i].source;
     }
     if (r->resolved.n == SOURCES_MAX)

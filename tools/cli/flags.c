@@ -100,6 +100,15 @@ static bool is_flag(const char *word)
     return word[0] == '-' && word[1] && !(word[1] >= '0' && word[1] <= '9');
 }
 
+/* A setting's name is one word. So a statement after `--define a=b` is the command's argument. */
+static bool ends_settings(const struct flag *row, const char *text)
+{
+    const char *rest = text + strcspn(text, " \t\n=");
+
+    return row->value && strcmp(row->value, "NAME=VALUE") == 0 && rest[0] &&
+           rest[strspn(rest, " \t\n")] != '=';
+}
+
 /* Consumes the arguments after argv[*at] that are the flag's value, and advances *at to the last of them. */
 static bool value_consume(const struct flag *row, struct flag_value *v, const char *joined, int argc,
                           char **argv, int *at, struct bytes *why)
@@ -126,7 +135,7 @@ static bool value_consume(const struct flag *row, struct flag_value *v, const ch
     if (row->kind == FLAG_LIST) {
         do
             v->list[v->n++] = argv[++*at];
-        while (*at + 1 < argc && !is_flag(argv[*at + 1]));
+        while (*at + 1 < argc && !is_flag(argv[*at + 1]) && !ends_settings(row, argv[*at + 1]));
         return true;
     }
     return value_set(row, v, argv[++*at], why);

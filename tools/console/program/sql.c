@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+enum { COORDINATOR_WAIT_MS = 3000, BACK_OFF_MS = 50 };
+
 struct command {
     struct sql_shell shell;
     struct sql_cluster *cluster;
@@ -44,16 +46,24 @@ const char *sql_state_path(struct arena *a, const char *name)
 
 /* ---- queries without a server ---- */
 
+/* False also if that is unknown. In a new cluster, the first request about a group only begins to set up its coordinator. */
 static bool lacks_server(struct command *command)
 {
+    struct sql_cluster *cluster = command->cluster;
+    const int64_t deadline_ms = sql_cluster_monotonic_ms(cluster) + COORDINATOR_WAIT_MS;
     struct sql_servers servers = {0};
-    struct sql_error ignored; /* this is only for advice */
-    bool lacks = sql_status_list_servers(command->cluster, &command->shell.console->arena,
-                                         command->options.service_id, &servers, &ignored);
+    struct sql_error e;
 
+    while (!sql_status_list_servers(cluster, &command->shell.console->arena, command->options.service_id,
+                                    &servers, &e)) {
+        if (!e.retriable || sql_cluster_monotonic_ms(cluster) > deadline_ms)
+            return false;
+        sql_cluster_wait(cluster, BACK_OFF_MS);
+    }
     for (int i = 0; i < servers.n; i++)
-        lacks &= servers.v[i].is_prompt;
-    return lacks;
+        if (!servers.v[i].is_prompt)
+            return false;
+    return true;
 }
 
 static void advise_server(void *user, struct sql_output *output)

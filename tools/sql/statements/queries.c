@@ -5,6 +5,7 @@
 #include "tools/sql/running/run.h"
 #include "tools/sql/service/service.h"
 #include "tools/sql/statements/statements.h"
+#include "tools/sql/syntax/parse.h"
 #include <ctype.h>
 
 enum { ID_LENGTH_MAX = 100 };
@@ -262,7 +263,8 @@ static bool begin_definition(struct sql_run *r, struct sql_definition *d)
     d->text = arena_str(r->arena, r->statement->text);
     d->creator = sql_principal(r);
     d->creator_host = session->caller ? session->caller->host : NULL;
-    d->types = sql_types_in(session, r->arena, r->statement->text);
+    if (!sql_parse(r->arena, r->statement->text, NULL, r->e)) /* it needs them */
+        d->types = sql_types_in(session, r->arena, r->statement->text);
     d->settings = r->settings;
     d->state_topic = arena_printf(r->arena, SQL_INTERNAL_PREFIX "%s-%s-%08x", session->options.service_id,
                                   d->id, (unsigned)sql_cluster_random(r->cluster));

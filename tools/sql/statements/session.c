@@ -3,6 +3,8 @@
 #include "base/text.h"
 #include "metadata/topic_name.h"
 #include "tools/sql/running/processing_log.h"
+#include "tools/sql/syntax/token.h"
+#include <ctype.h>
 
 enum { FRESH_MS = 200 };
 
@@ -105,15 +107,23 @@ bool sql_refresh(struct sql_run *r)
 struct sql_fields sql_types_in(const struct sql_session *session, struct arena *a, struct slice text)
 {
     const struct sql_catalog_image *image = sql_catalog_image(session->catalog);
-    const char *words = image->types.n > 0 ? arena_str(a, text) : NULL;
+    bool *is_taken = arena_alloc(a, image->types.n + 1);
     struct sql_fields types = {0};
 
-    for (int i = 0; i < image->types.n; i++) {
-        const struct sql_field *type = &image->types.v[i].field;
+    for (struct sql_token t; image->types.n > 0 && (t = sql_token_next(&text)).kind != SQL_TOKEN_END;) {
+        if (!sql_token_is_name(t))
+            continue;
+        char *name = sql_token_value(a, t);
+        for (char *c = name; t.kind == SQL_TOKEN_WORD && *c; c++)
+            *c = (char)toupper((uint8_t)*c);
 
-        if (strcasestr(words, type->name) || strpbrk(type->name, "`\""))
-            *vector_add(a, &types) = (struct sql_field){.name = arena_str(a, SLICE(type->name)),
-                                                        .type = sql_type_copy(a, type->type)};
+        const struct sql_stored_type *type = sql_catalog_find_type(session->catalog, name);
+
+        if (type && !is_taken[type - image->types.v]) {
+            is_taken[type - image->types.v] = true;
+            *vector_add(a, &types) =
+                (struct sql_field){.name = name, .type = sql_type_copy(a, type->field.type)};
+        }
     }
     return types;
 }

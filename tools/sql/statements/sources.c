@@ -150,12 +150,32 @@ static bool register_schemas(struct sql_run *r, const struct sql_source *source)
             (r->e->is_denied && !r->statement->query));
 }
 
+/* A name hides the topic of that name from everybody's statements. So a caller needs the right to put records there anyway. */
+static bool check_hidden_topics(struct sql_run *r, const struct sql_source *source)
+{
+    struct sql_topics all = {0};
+
+    if (!sql_cluster_list_topics(r->cluster, r->arena, &all, r->e))
+        return false;
+    for (int i = 0; i < all.n; i++) {
+        const char *topic = all.v[i].name;
+
+        if (strcasecmp(topic, source->name) != 0 || strcmp(topic, source->topic) == 0)
+            continue;
+        if (r->session->caller && !sql_check_right(r, SQL_RIGHT_WRITE, topic))
+            return false;
+        sql_notice(r, "the name %s hides the topic %s; RECORDS('%s') still reads that", source->name, topic,
+                   topic);
+    }
+    return true;
+}
+
 bool sql_add_source(struct sql_run *r, const struct sql_source *source, const struct sql_source *input)
 {
     sql_add_edit(r, (struct sql_edit){SQL_EDIT_SOURCE, source->name, .source = source,
                                       .text = arena_str(r->arena, r->statement->text),
                                       .creator = sql_principal(r)});
-    return ensure_topic(r, source, input) && register_schemas(r, source);
+    return check_hidden_topics(r, source) && ensure_topic(r, source, input) && register_schemas(r, source);
 }
 
 /* To its own CREATE and DROP, a file sees only what it has declared. */

@@ -162,7 +162,10 @@ static void offer_operands(struct sql_completer *c, struct search *search, struc
     }
     if (qualifier || search->prefix.len == 0)
         return;
+    const int n_names = search->words.n;
     offer_keywords(search, KEYWORDS);
+    if (search->words.n > n_names) /* FROM_DAYS must not be in the way of FROM */
+        return;
     for (int i = 0; i < c->functions.n; i++)
         offer_keywords(search, arena_printf(c->arena, "%s(", c->functions.v[i]));
 }

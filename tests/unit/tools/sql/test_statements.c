@@ -200,6 +200,16 @@ TEST(sql_statements, state_outlives_a_replacement_but_not_a_termination)
     CHECK(state->is_deleted);
 }
 
+TEST(sql_statements, query_keeps_its_types_and_only_settings_with_an_effect)
+{
+    WORLD(w);
+
+    RUN(w, STREAM "CREATE TYPE money AS DECIMAL(9, 2); SET 'linger.ms' = 'secret';"
+                  "CREATE STREAM c AS SELECT k, CAST(n AS Money) AS m FROM s; DROP TYPE money");
+    CHECK_EQ(image_of(w)->queries.v[0].definition->settings.n, 1);
+    check_has(sql_world_run(w, "EXPLAIN csas_c_2"), "M|DECIMAL(9, 2)");
+}
+
 /* ---- faults and races ---- */
 
 TEST(sql_statements, source_and_query_are_created_together_whichever_call_fails)
@@ -280,6 +290,7 @@ static const struct {
     {"INSERT INTO c SELECT * FROM s", SQL_RIGHT_WRITE, "C"},
     {"INSERT INTO s VALUES ('a', 1)", SQL_RIGHT_WRITE, "orders"},
     {"INSERT INTO empty (n) VALUES (1)", SQL_RIGHT_WRITE, "empty"},
+    {"CREATE STREAM empty (n INT)" ON_ORDERS, SQL_RIGHT_WRITE, "empty"},
     {"DESCRIBE s", SQL_RIGHT_DESCRIBE, "orders"},
     {"DROP STREAM c DELETE TOPIC", SQL_RIGHT_DELETE, "C"},
     {"DROP STREAM c", SQL_RIGHT_ADMIN, NULL},
@@ -386,6 +397,17 @@ TEST(sql_statements, processing_log_is_a_stream)
     RUN(w, STREAM COPY);
     CHECK_STR(sql_world_run(w, "SELECT message->deserializationError->`topic` FROM ksql_processing_log"),
               "orders");
+}
+
+TEST(sql_statements, query_on_the_processing_log_does_not_feed_itself)
+{
+    WORLD(w);
+    const struct memory_topic *log = memory_create_topic(w->cluster, "default_ksql_processing_log", 1);
+
+    memory_append(w->cluster, log->name, 0, -1, NULL, "{\"level\":\"ERROR\"}");
+    sql_world_restart(w, &(struct sql_options){.is_headless = true});
+    RUN(w, "CREATE STREAM c AS SELECT CAST(level AS INT) AS n FROM ksql_processing_log");
+    CHECK_EQ(log->partitions.v[0].n, 1);
 }
 
 TEST(sql_statements, pull_query_of_a_server_reads_the_catalog_only_when_it_is_old_or_lacks_a_name)

@@ -1,7 +1,8 @@
 """Confluent's serializers, for the tests of the tools. oracles.ask() runs it, with the URL of a registry as its argument.
 
 The question is a list of {topic, type, schema, value} to serialize, or with `hex` instead of `value` to deserialize. Protobuf's schema is
-a mapping of file names to texts, of which the last has the message Order."""
+a mapping of file names to texts, of which the last has the message Order, or a descriptor in base64."""
+import base64
 import datetime
 import decimal
 import importlib
@@ -13,13 +14,19 @@ from pathlib import Path
 import grpc_tools.protoc
 from confluent_kafka.schema_registry import SchemaRegistryClient, avro, json_schema, protobuf
 from confluent_kafka.serialization import SerializationContext
-from google.protobuf import json_format
+from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 
 LOGICAL = {"price": decimal.Decimal, "day": datetime.date.fromisoformat}
 client = SchemaRegistryClient({"url": sys.argv[1]})
 
 
 def compile_order(files):
+    if isinstance(files, str):
+        file = descriptor_pb2.FileDescriptorProto.FromString(base64.b64decode(files))
+        pool = descriptor_pool.DescriptorPool()
+        protobuf._init_pool(pool)  # the files that every registry knows
+        pool.Add(file)
+        return message_factory.GetMessageClass(pool.FindMessageTypeByName(file.message_type[0].name))
     with tempfile.TemporaryDirectory() as directory:
         for name, text in files.items():
             Path(directory, name).write_text(text)

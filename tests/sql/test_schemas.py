@@ -1,4 +1,5 @@
 """Queries on records with schemas. tests/tools/test_schema_records.py has the formats."""
+import base64
 import struct
 
 import pytest
@@ -14,53 +15,43 @@ DOWN = 503, {"message": "it is down"}
 
 def wait_for_results(command, broker, topic, count):
     command.wait_until(f"{topic} has {count} records",
-                       lambda: clients.partitions(broker, topic) and len(query(broker, f"SELECT offset FROM {topic}")) >= count)
+                       lambda: clients.partitions(broker, topic) and len(query(broker, f"SELECT ROWOFFSET FROM {topic}")) >= count)
 
 
-def test_decoded_records_look_like_json_records(broker, topic):
-    """Fields of all versions are columns, and keys are plain text: in scans, joins and continuous queries."""
+def test_the_fields_of_all_versions_are_columns(broker, topic):
+    """In scans, joins and push queries."""
     old, new, text = register(broker, topic, user(NAME)), register(broker, topic, user(NAME, AGE)), register(broker, "text", "string")
-    create_topic(broker, topic, [Record(framed(old, b"\2A"), struct.pack(">i", 2)), Record(framed(new, b"\2B\4"), framed(text, b"\2A"))])
-    rows = [{"key": "2", "name": "A", "age": None}, {"key": "A", "name": "B", "age": 2}]
-    assert query(broker, f"SELECT key, name, age FROM {topic}") == rows
-    assert query(broker, f"SELECT key, name, age FROM {topic} EMIT CHANGES LIMIT 2") == rows
-    for field, name in (("age", "A"), ("name", "B")):
-        assert query(broker, f"SELECT b.name FROM {topic} a JOIN latest('{topic}') b ON b.key = a.{field}") == [{"name": name}]
+    create_topic(broker, topic, [Record(framed(old, b"\2A"), framed(text, b"\2B")), Record(framed(new, b"\2B\4"), framed(text, b"\2C"))])
+    rows = [{"ROWKEY": "B", "name": "A", "age": None}, {"ROWKEY": "C", "name": "B", "age": 2}]
+    for ending in "", "EMIT CHANGES LIMIT 2":
+        assert query(broker, f"SELECT * FROM {topic} {ending}") == rows
+    assert query(broker, f"SELECT b.name AS n FROM {topic} a JOIN LATEST('{topic}') b ON b.ROWKEY = a.name") == [{"N": "A"}]
 
 
-def test_a_query_says_why_records_stay_bytes(broker, topic):
-    """So does the error about a column that is missing for that reason."""
+def test_only_a_topic_with_schemas_needs_the_registry(broker, topic):
+    """A single record with an id doesn't make it one."""
     registry = FakeRegistry(lambda path: DOWN)
     create_topic(broker, topic, [framed(1, b"\xff")])
-    result = broker.weir("sql --json", f"SELECT value FROM {topic}", registry.flag)
-    assert "0000000001ff" in result.stdout and "can't be decoded: schema 1: it is down" in result.stderr
     assert "it is down" in error_of(broker, f"SELECT name FROM {topic}", registry.flag)
+    produce(broker, topic, ["a", "b"])
+    assert query(broker, f"SELECT COUNT(ROWVALUE_TEXT) AS n FROM {topic}", registry.flag) == [{"N": 2}]
 
 
 def test_a_persistent_query_waits_for_the_registry(broker, topic, tmp_path):
-    """It skips no record meanwhile, and its copies keep their bytes."""
-    records = [Record(framed(register(broker, topic, user(NAME)), b"\2A"), b"\0\0\0\1"),
-               Record(framed(register(broker, topic, user(NAME, AGE)), b"\2A\4"), b"\0\0\0\2")]
-    registry = FakeRegistry(lambda path: DOWN if len(registry.paths) == 2 else (200, rest(broker, path)))
+    """It skips no record meanwhile, and the keys keep their bytes."""
+    old, new = register(broker, topic, user(NAME)), register(broker, topic, user(NAME, AGE))
+    records = [Record(framed(old, b"\2A"), struct.pack(">i", 1)), Record(framed(new, b"\2A\4"), struct.pack(">i", -2))]
+    late = f"/schemas/ids/{new}"
+    registry = FakeRegistry(lambda path: DOWN if path == late and registry.paths.count(late) == 1 else (200, rest(broker, path)))
     create_topic(broker, topic, records[:1])
-    command = RunningQuery(tmp_path, broker, f"CREATE STREAM {topic}_a AS SELECT * FROM {topic} WHERE name = 'A'", registry.flag).start()
+    (tmp_path / "q.sql").write_text(f"CREATE STREAM `{topic}_a` WITH (VALUE_FORMAT='JSON') AS SELECT name FROM {topic}")
+    command = RunningQuery(tmp_path, broker, "--file", tmp_path / "q.sql", registry.flag).start()
     wait_for_results(command, broker, f"{topic}_a", 1)
     produce(broker, topic, records)
     wait_for_results(command, broker, f"{topic}_a", 3)
     command.stop()
-    assert len(registry.paths) == 3
-    assert query(broker, f"SELECT key, value FROM {topic}_a", "--raw") == query(broker, f"SELECT key, value FROM {topic}", "--raw")
-
-
-def test_a_persistent_query_that_began_raw_stays_raw(broker, topic, tmp_path):
-    """Its fields would otherwise become NULL."""
-    create_topic(broker, topic)
-    for count, flags in ((1, ["--raw"]), (2, [])):
-        produce(broker, topic, [{"schema": None, "payload": {"n": count}}])
-        command = RunningQuery(tmp_path, broker, f"CREATE STREAM {topic}_n AS SELECT payload ->> 'n' AS n FROM {topic}", *flags).start()
-        wait_for_results(command, broker, f"{topic}_n", count)
-        command.stop()
-    assert query(broker, f"SELECT n FROM {topic}_n") == [{"n": 1}, {"n": 2}]
+    assert registry.paths.count(late) == 2
+    assert query(broker, f"SELECT ROWKEY_BYTES, name FROM {topic}_a") == query(broker, f"SELECT ROWKEY_BYTES, name FROM {topic}")
 
 
 def produce_protobuf(broker, topic, text, *lines):
@@ -105,8 +96,7 @@ def test_eight_bytes_need_a_schema_of_their_own_topic(broker, topic):
     """Otherwise they may be one of Java's longs."""
     data = framed(register(broker, f"{topic}_other-key", "int"), b"\x80\x80\1")
     create_topic(broker, topic, [Record(data, data)])
-    assert query(broker, f"SELECT key, hex(value) AS v FROM {topic}") == [{"key": str(int.from_bytes(data, "big")), "v": data.hex().upper()}]
+    assert query(broker, f"SELECT * FROM {topic}") == [{"ROWKEY": int.from_bytes(data, "big"), "ROWVAL": base64.b64encode(data).decode()}]
     for part in "key", "value":
         register(broker, f"{topic}-{part}", "int")
-    rest(broker, f"/subjects/{topic}-key", method="DELETE")
-    assert query(broker, f"SELECT key, value + 0 AS v FROM {topic}") == [{"key": "8192", "v": 8192}]
+    assert query(broker, f"SELECT * FROM {topic}") == [{"ROWKEY": 8192, "ROWVAL": 8192}]

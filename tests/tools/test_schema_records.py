@@ -9,7 +9,7 @@ from harness.ports import free_port
 from harness.process import run
 from schemas import oracles
 from sql.support import Record, create_topic, parse_rows, produce, query
-from tools.registries import AGE, NAME, FakeRegistry, framed, register, user
+from tools.registries import AGE, NAME, FakeRegistry, framed, register, rest, user
 from tools.support import in_background, on_terminal
 
 pytestmark = pytest.mark.asan
@@ -22,7 +22,7 @@ PROTO = {"user.proto": 'syntax = "proto3"; message User { string name = 1; }',
 SAMPLES = [dict(topic=kind.lower(), type=kind, schema=schema, value={"buyer": {"name": "Zoë"}, **more}) for kind, schema, more in [
     ("AVRO", user(*ORDER, name="Order"), {"note": "soon", "day": "2026-12-24", "price": -12.25}),
     ("PROTOBUF", PROTO, {"n": [1, -2]}),
-    ("JSON", {"title": "Order", "type": "object", "properties": {"buyer": {"type": "object"}}}, {})]]
+    ("JSON", {"title": "Order", "type": "object", "properties": {"buyer": {"type": "object", "properties": {"name": {"type": "string"}}}}}, {})]]
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def decoded(node, topic, *flags):
 
 
 def stored(node, topic):
-    return [bytes.fromhex(row["v"]) for row in query(node, f"SELECT hex(value) AS v FROM {topic}", "--raw")]
+    return [bytes.fromhex(row["v"]) for row in query(node, f"SELECT FROM_BYTES(ROWVALUE_BYTES, 'hex') AS `v` FROM {topic}")]
 
 
 def test_weir_and_confluents_serializers_read_each_others_records(node):
@@ -46,10 +46,25 @@ def test_weir_and_confluents_serializers_read_each_others_records(node):
         topic = sample["topic"]
         create_topic(node, topic, [bytes.fromhex(data)])
         assert decoded(node, topic)[0]["value"] == sample["value"]
-        assert query(node, f"SELECT buyer ->> 'name' AS name FROM {topic}") == [{"name": "Zoë"}]
+        assert query(node, f"SELECT buyer->name AS `name` FROM {topic}") == [{"name": "Zoë"}]
         node.weir("produce", topic, *["--value-message=Order"] * (topic == "protobuf"), input=json.dumps(sample["value"]))
     ours = [sample | {"hex": stored(node, sample["topic"])[1].hex()} for sample in SAMPLES]
     assert oracles.ask("serializers_oracle.py", ours, node.registry) == [sample["value"] for sample in SAMPLES]
+
+
+def test_confluents_deserializers_read_what_sql_writes(node):
+    """With the schemas that SQL has made from its columns."""
+    columns = "`n` BIGINT, `price` DECIMAL(6, 2), `day` DATE, `m` MAP<STRING, ARRAY<INT>>, `s` STRUCT<`x` DOUBLE, `no` STRING>"
+    values = "-5, -12.25, '2026-12-24', MAP('k' := ARRAY[0, -1]), STRUCT(`x` := 1e-1, `no` := CAST(NULL AS STRING))"
+    written = []
+    for kind in "AVRO", "JSON_SR", "PROTOBUF":
+        query(node, f"CREATE STREAM {kind} ({columns}) WITH (VALUE_FORMAT='{kind}', PARTITIONS=1); INSERT INTO {kind} VALUES ({values})")
+        text = rest(node, f"/subjects/{kind}-value/versions/latest" + "?format=serialized" * (kind == "PROTOBUF"))["schema"]
+        written.append(dict(topic=kind, type=kind.removesuffix("_SR"), hex=stored(node, kind)[0].hex(),
+                            schema=text if kind == "PROTOBUF" else json.loads(text)))
+    row = {"n": -5, "price": -12.25, "day": "2026-12-24", "m": [{"key": "k", "value": [0, -1]}], "s": {"x": 0.1, "no": None}}
+    assert oracles.ask("serializers_oracle.py", written, node.registry) == [row, row | {"day": 20811}, row | {
+        "n": "-5", "price": {"value": "+zc=", "precision": 4, "scale": 2}, "day": {"year": 2026, "month": 12, "day": 24}, "s": {"x": 0.1}}]
 
 
 def test_consume_decodes_only_at_a_terminal_or_on_request(node, tmp_path, monkeypatch):

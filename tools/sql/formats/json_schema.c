@@ -4,6 +4,7 @@
 #include "schema/json/model.h"
 #include "schema/json/validate.h"
 #include "tools/sql/formats/format.h"
+#include "tools/sql/types/json_text.h"
 #include <stdlib.h>
 
 #define CONNECT_TYPE(name) ",\"title\":\"org.apache.kafka.connect.data." name "\",\"connect.version\":1"
@@ -262,6 +263,11 @@ static bool write_value(struct sql_coding *c, const struct js_node *node, const 
                         const struct sql_shape *shape)
 {
     node = resolve(c, node);
+    if (v->kind == SQL_STRING && node->types != JS_STRING && sql_json_check(v->bytes).p &&
+        !is_valid(c, node, &(struct doc){DOC_STRING, .text = SLICE(arena_str(c->work.arena, v->bytes))})) {
+        bytes_add(c->out, v->bytes.p, v->bytes.len); /* the column has JSON, for lack of a better type */
+        return true;
+    }
     if (v->kind < SQL_ARRAY)
         return sql_json_format.write(c, v, shape);
     const bool is_array = v->kind == SQL_ARRAY || (v->kind == SQL_MAP && !(node->types & JS_OBJECT));

@@ -7,6 +7,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.TopologyTestDriver;
 import org.apache.kafka.streams.kstream.*;
+import org.apache.kafka.streams.processor.StateStore;
 
 /** Kafka Streams: reads lines "TOPIC KEY VALUE TIME", and prints each result of the queries of test_late_records.py after their name. */
 class LateRecords {
@@ -18,6 +19,11 @@ class LateRecords {
         pairs.foreach((key, pair) -> System.out.println(name + " " + key + " " + pair));
     }
 
+    /** With its default retention, Kafka Streams forgets some windows before it has emitted them, and a session 1 ms before it closes. */
+    static <S extends StateStore> Materialized<String, Long, S> retained(long ms) {
+        return Materialized.<String, Long, S>with(Serdes.String(), Serdes.Long()).withRetention(ofMillis(ms));
+    }
+
     public static void main(String[] args) {
         StreamsBuilder builder = new StreamsBuilder();
         KStream<String, String> a = builder.stream("a"), b = builder.stream("b");
@@ -25,9 +31,9 @@ class LateRecords {
         SessionWindows session = SessionWindows.ofInactivityGapAndGrace(ofMillis(40), ofMillis(50));
         for (String emit : new String[] {"CHANGES", "FINAL"}) {
             EmitStrategy strategy = emit.equals("FINAL") ? EmitStrategy.onWindowClose() : EmitStrategy.onWindowUpdate();
-            print("TUMBLING_" + emit, a.groupByKey().windowedBy(tumbling).emitStrategy(strategy).count());
-            print("HOPPING_" + emit, a.groupByKey().windowedBy(tumbling.advanceBy(ofMillis(30))).emitStrategy(strategy).count());
-            print("SESSION_" + emit, a.groupByKey().windowedBy(session).emitStrategy(strategy).count());
+            print("TUMBLING_" + emit, a.groupByKey().windowedBy(tumbling).emitStrategy(strategy).count(retained(60_000)));
+            print("HOPPING_" + emit, a.groupByKey().windowedBy(tumbling.advanceBy(ofMillis(30))).emitStrategy(strategy).count(retained(60_000)));
+            print("SESSION_" + emit, a.groupByKey().windowedBy(session).emitStrategy(strategy).count(retained(40 + 50 + 1)));
         }
         JoinWindows within = JoinWindows.ofTimeDifferenceAndGrace(ofMillis(40), ofMillis(50));
         ValueJoiner<String, String, String> pair = (x, y) -> x + " " + y;

@@ -70,11 +70,8 @@ static void add_type(struct description *d, const struct sql_type *type)
 
 static void add_slot(struct description *d, int slot)
 {
-    int input = d->plan->inputs.n - 1;
-
-    while (d->plan->steps->first_slots[input] > slot)
-        input--;
-    bytes_printf(&d->text, " %d.`%s`", input + 1, d->plan->steps->slots.v[slot].name);
+    bytes_printf(&d->text, " %d.`%s`", sql_plan_input_of(d->plan, slot) + 1,
+                 d->plan->steps->slots.v[slot].name);
 }
 
 static void add_slots(struct description *d, const char *title, const struct sql_slots *slots)

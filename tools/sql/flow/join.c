@@ -172,13 +172,15 @@ static void change_referred_row(struct sql_flow *f, const struct sql_join *j, st
 
 /* ---- two streams ---- */
 
-/* The timestamp of the oldest row that a side keeps. */
+/* The timestamp of the oldest row that a side keeps. Kafka Streams leaves out the first millisecond, which only a one-sided window
+ * still needs. */
 static int64_t kept_from(const struct sql_flow *f, const struct sql_join *j, int side)
 {
     const struct sql_clock *clock = &f->joins[j->number].clock;
+    int64_t before = j->sides[SQL_RIGHT].reach_ms, after = j->sides[SQL_LEFT].reach_ms;
 
-    return MIN(clock->closed_ms, clock->newest_ms[side]) - j->sides[SQL_LEFT].reach_ms -
-           j->sides[SQL_RIGHT].reach_ms - j->grace_ms;
+    return MIN(clock->closed_ms, clock->newest_ms[side]) - before - after - j->grace_ms +
+           (before > 0 && after > 0);
 }
 
 static void emit_unmatched(struct sql_flow *f, int join, const struct sql_state_scan *row, struct slice key)

@@ -65,6 +65,15 @@ int sql_planner_find(const struct sql_planner *p, const struct sql_nodes *nodes,
     return -1;
 }
 
+int sql_plan_input_of(const struct sql_plan *plan, int slot)
+{
+    int input = plan->inputs.n - 1;
+
+    while (plan->steps->first_slots[input] > slot)
+        input--;
+    return input;
+}
+
 int64_t sql_default_grace_ms(int64_t window_ms)
 {
     return MAX(DAY_MS - window_ms, 0);

@@ -118,32 +118,35 @@ static void add_bounds(struct sql_planner *p)
     }
 }
 
-static void move_column(struct sql_planner *p, int slot, int to)
+/* Where a star has this column after PARTITION BY: the new key comes first, and each input ends with its old key. After a join, ksqlDB
+ * also shows the first three pseudo columns. */
+static int rank_in_star(const struct sql_planner *p, struct sql_scope_column *column)
 {
-    for (int i = 0; i < p->results.columns.n; i++) {
-        struct sql_scope_column column = p->results.columns.v[i];
-        if (column.slot == slot) {
-            vector_remove(&p->results.columns, i, 1);
-            *vector_insert(p->arena, &p->results.columns, to) = column;
-            return;
-        }
-    }
+    const struct sql_steps *s = p->steps;
+    int input = sql_plan_input_of(p->plan, column->slot);
+    const struct sql_columns *own = &p->plan->inputs.v[input].source->columns;
+    int at = column->slot - s->first_slots[input];
+    bool is_old_key = at < own->n ? own->v[at].part == SQL_IN_KEY : !column->qualifier;
+
+    if (s->joins.n && at >= own->n && at <= own->n + SQL_ROWOFFSET)
+        column->is_hidden = false;
+    for (int i = 0; i < s->partition_by.n; i++)
+        if (sql_expression_as_slot(s->partition_by.v[i].value) == column->slot)
+            return i;
+    return s->partition_by.n + 2 * input + is_old_key;
 }
 
 static void make_scope(struct sql_planner *p)
 {
-    const struct sql_steps *s = p->steps;
-
     p->results = (struct sql_scope){.context = p->plan->context, .supply = supply};
-    for (int i = 0; i < p->inputs.columns.n; i++)
-        *vector_add(p->arena, &p->results.columns) = p->inputs.columns.v[i];
-    if (s->window.kind != SQL_WINDOW_NONE)
+    for (int rank = 0; p->results.columns.n < p->inputs.columns.n; rank++)
+        for (int i = 0; i < p->inputs.columns.n; i++) {
+            struct sql_scope_column column = p->inputs.columns.v[i];
+            if (!p->select->partition_by.n || rank_in_star(p, &column) == rank)
+                *vector_add(p->arena, &p->results.columns) = column;
+        }
+    if (p->steps->window.kind != SQL_WINDOW_NONE)
         add_bounds(p);
-    /* After PARTITION BY, a star begins with the new key and ends with the old one. */
-    for (int i = 0; i < s->input_key.n && p->select->partition_by.n; i++)
-        move_column(p, s->input_key.v[i], p->results.columns.n - 1);
-    for (int i = s->partition_by.n - 1; i >= 0; i--)
-        move_column(p, sql_expression_as_slot(s->partition_by.v[i].value), 0);
 }
 
 /* Returns the first of the items from `from` on that is this expression, or -1. */

@@ -33,6 +33,7 @@ const struct sql_node *sql_planner_column(const struct sql_planner *p, const cha
                                           const char *name);
 int sql_planner_find(const struct sql_planner *p, const struct sql_nodes *nodes,
                      const struct sql_node *node); /* or -1 */
+int sql_plan_input_of(const struct sql_plan *plan, int slot);
 int64_t sql_default_grace_ms(int64_t window_ms);
 
 bool sql_plan_from(struct sql_planner *p, struct sql_resolver *resolver); /* plan_from.c */

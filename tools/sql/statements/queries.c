@@ -141,14 +141,22 @@ static const char *list_columns(struct arena *a, const struct sql_columns *colum
     return list;
 }
 
+/* As in ksqlDB, any DECIMAL takes an integer. One that is too large goes to the processing log. */
+static bool type_fits(struct arena *a, const struct sql_type *given, const struct sql_type *wanted)
+{
+    const struct sql_type *common = sql_type_common(a, given, wanted);
+
+    return (common && sql_type_equal(common, wanted)) ||
+           (wanted->kind == SQL_DECIMAL && (given->kind == SQL_INTEGER || given->kind == SQL_BIGINT));
+}
+
 static bool column_fits(struct arena *a, const struct sql_column *given, const struct sql_column *wanted)
 {
-    const struct sql_type *common = sql_type_common(a, given->field.type, wanted->field.type);
     const bool ignores_case = given->field.keeps_case || wanted->field.keeps_case;
 
     return given->part == wanted->part &&
-           (ignores_case ? strcasecmp : strcmp)(given->field.name, wanted->field.name) == 0 && common &&
-           sql_type_equal(common, wanted->field.type);
+           (ignores_case ? strcasecmp : strcmp)(given->field.name, wanted->field.name) == 0 &&
+           type_fits(a, given->field.type, wanted->field.type);
 }
 
 /* Gives the target of an INSERT the order of the result, which has the key first. */

@@ -410,6 +410,16 @@ TEST(sql_statements, query_on_the_processing_log_does_not_feed_itself)
     CHECK_EQ(log->partitions.v[0].n, 1);
 }
 
+TEST(sql_statements, integer_that_is_too_large_for_the_target_is_logged)
+{
+    WORLD(w);
+
+    sql_world_restart(w, &(struct sql_options){.is_headless = true});
+    RUN(w, STREAM
+        "CREATE STREAM empty (k STRING KEY, n DECIMAL(2, 1)); INSERT INTO empty SELECT k, 9 * n AS n FROM s");
+    CHECK_STR(sql_world_run(w, "SELECT n FROM empty; SELECT COUNT(*) FROM ksql_processing_log"), "9.0; 1");
+}
+
 TEST(sql_statements, pull_query_of_a_server_reads_the_catalog_only_when_it_is_old_or_lacks_a_name)
 {
     WORLD(w);

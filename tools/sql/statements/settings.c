@@ -40,7 +40,7 @@ static const char *const without_effect[][2] = {
     {"ksql.windowed.session.key.legacy", "false"},
     {"*isolation.level", "read_committed"},
     {"ksql.internal.topic.*"},
-    {"ksql.new.query.planner.enabled"},
+    {"ksql.new.query.planner.enabled", "false"},
     {"ksql.query.*"},
     {"ksql.runtime.*"},
     {"ksql.sink.window.*"},

@@ -37,7 +37,7 @@ const struct sql_plan *sql_definition_plan(const struct sql_definition *d, struc
     const struct sql_plan *plan = NULL;
 
     if (statement && statement->query && statement->query->from.n == d->inputs.n) {
-        struct own_sources own = {{resolve_own}, d, &statement->query->from};
+        struct own_sources own = {{.resolve = resolve_own}, d, &statement->query->from};
 
         plan = sql_plan_query(context, statement->query, &own.resolver, SQL_FOR_TOPIC, e);
     } else if (statement) {

@@ -140,7 +140,8 @@ READERS = "reader writer deleter"
 LISTS = ["GET /schemas", "GET /subjects", "GET /schemas/ids/{id}/subjects", "GET /schemas/ids/{id}/versions"]
 VERSION = "/subjects/{subject}/versions/{version}"
 RIGHTS = {
-    " ".join(USERS): [*LISTS, "GET /", "GET /config", "GET /mode", "GET /schemas/types", "GET /contexts", "GET /v1/metadata/id"],
+    " ".join(USERS): [*LISTS, "GET /", "GET /config", "GET /mode", "GET /schemas/types", "GET /contexts", "GET /v1/metadata/id",
+                      "GET /associations/resources/{namespace}/{topic}"],
     READERS: ["GET /schemas/ids/{id}", "GET /schemas/ids/{id}/schema", "GET /subjects/{subject}/versions", f"GET {VERSION}",
               f"GET {VERSION}/schema", f"GET {VERSION}/referencedby", "POST /subjects/{subject}", f"POST /compatibility{VERSION}",
               "POST /compatibility/subjects/{subject}/versions", "GET /config/{subject}", "GET /mode/{subject}"],
@@ -162,7 +163,7 @@ def test_each_route_needs_its_right(secured):
     first, _ = [secured.root.register("t-value", schema(name)) for name in ("first", "second")]
     for allowed, routes in RIGHTS.items():
         for route in routes:
-            method, path = route.format(subject="t-value", version=1, id=first).split()
+            method, path = route.format(subject="t-value", version=1, id=first, namespace="-", topic="t").split()
             body = {"POST": schema("first"), "PUT": mode if "mode" in path else level}.get(method)
             for name, user in users.items():
                 code, response = user.call(method, path, body)

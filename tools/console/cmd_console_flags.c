@@ -75,6 +75,7 @@ const struct flag flags_sql[] = {
     {"interactive", 'i', FLAG_BOOL, NULL, NULL, NULL, "open the prompt after the file and the argument have run"},
     {"csv", 0, FLAG_BOOL, NULL, NULL, NULL, "print comma-separated values"},
     {"vertical", 0, FLAG_BOOL, NULL, NULL, NULL, "print each value whole, on a line of its own"},
+    {"flink", 0, FLAG_BOOL, NULL, NULL, NULL, "print the last statement as Flink SQL, and change nothing; it is a query, or EXPLAIN with a query's id"},
     {"events", 0, FLAG_BOOL, NULL, NULL, NULL, NULL}, /* for `weir ui` */
     {"read-only", 0, FLAG_BOOL, NULL, NULL, NULL, "refuse statements that change the cluster"},
     {"state-dir", 0, FLAG_TEXT, "DIR", NULL, NULL, "where persistent queries cache their state; by default ~/.local/state/weir/sql"},

@@ -339,3 +339,25 @@ bool sql_engine_stopped_normally(const struct sql_engine *engine)
 {
     return engine->last.was_interrupted && engine->last.has_endless_query && !engine->last.has_undone_work;
 }
+
+const char *sql_engine_export(struct sql_engine *engine, struct arena *a, struct slice text,
+                              struct sql_output *output, struct sql_error *e)
+{
+    struct slice last = text;
+    struct sql_outcome outcome;
+
+    for (struct slice next, rest = text; (next = sql_take_statement(&rest)).p;)
+        last = next;
+    if (!run_text(engine, slice_of(text.p, (size_t)(last.p - text.p)), output, e))
+        return NULL;
+
+    const struct sql_statement *s = sql_engine_parse(engine, a, last, e);
+    const struct sql_statement explain = {.kind = SQL_STATEMENT_EXPLAIN, .text = last, .explained = s};
+
+    if (s &&
+        sql_engine_execute(engine, a, s->kind == SQL_STATEMENT_EXPLAIN ? s : &explain, output, &outcome, e))
+        return outcome.explanation.steps;
+    if (e->place.p && !is_inside(e->place, text))
+        e->place = last;
+    return NULL;
+}

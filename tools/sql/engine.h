@@ -18,6 +18,10 @@ bool sql_engine_run(struct sql_engine *engine, struct slice text, struct sql_out
 bool sql_engine_stopped_normally(const struct sql_engine *engine);
 struct sql_catalog *sql_engine_catalog(struct sql_engine *engine);
 
+/* With `flink_brokers`: runs all statements but the last, and returns that one as Flink SQL. */
+const char *sql_engine_export(struct sql_engine *engine, struct arena *a, struct slice text,
+                              struct sql_output *output, struct sql_error *e);
+
 /* As SET and DEFINE. A value of NULL removes the name. */
 bool sql_engine_set(struct sql_engine *engine, const char *name, const char *value, struct sql_error *e);
 bool sql_engine_define(struct sql_engine *engine, const char *name, const char *value, struct sql_error *e);

@@ -141,12 +141,13 @@ static int run_statements(struct sql_shell *shell)
 int console_sql(struct console *c)
 {
     const char *state_dir = flag_text(&c->flags, "state-dir");
-    struct command command = {.shell.console = c};
+    struct command command = {.shell = {.console = c, .is_for_flink = flag_given(&c->flags, "flink")}};
     struct sql_error e;
 
     command.options = (struct sql_options){
         .service_id = flag_text(&c->flags, "service-id"),
-        .read_only = flag_given(&c->flags, "read-only"),
+        .read_only = flag_given(&c->flags, "read-only") || command.shell.is_for_flink,
+        .flink_brokers = command.shell.is_for_flink ? flag_text(&c->flags, "bootstrap-server") : NULL,
         .is_headless = flag_given(&c->flags, "file"),
         .state_dir = state_dir ? state_dir : sql_state_path(&c->arena, "sql"),
         .read_script =
@@ -156,6 +157,10 @@ int console_sql(struct console *c)
     };
     if (!sql_check_service_id(command.options.service_id, &e)) {
         console_usage(c, "%s", e.message);
+        return c->exit;
+    }
+    if (command.options.flink_brokers && flag_given(&c->flags, "server")) {
+        console_usage(c, "--flink can't be used with --server");
         return c->exit;
     }
     if (!choose_format(c, &command.shell.format) || !console_conf_begin(c) ||

@@ -161,9 +161,23 @@ static void print_error(struct heap *heap, const struct sql_error *e, struct sli
     bytes_drop(&message);
 }
 
+static bool print_for_flink(struct sql_shell *shell, struct slice text, struct sql_output *output,
+                            struct sql_error *e)
+{
+    struct console *c = shell->console;
+    const char *exported = sql_engine_export(shell->engine, &c->arena, text, output, e);
+
+    if (exported)
+        bytes_printf(&c->out, "%s", exported);
+    console_flush(c);
+    return exported;
+}
+
 bool sql_shell_execute(struct sql_shell *shell, struct slice text, struct sql_output *output,
                        struct sql_error *e)
 {
+    if (shell->is_for_flink)
+        return print_for_flink(shell, text, output, e);
     return shell->remote ? sql_remote_run(shell->remote, text, output, e)
                          : sql_engine_run(shell->engine, text, output, e);
 }

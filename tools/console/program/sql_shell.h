@@ -9,6 +9,7 @@ struct sql_shell {
     struct console *console;
     struct sql_engine *engine;
     struct sql_remote *remote; /* with --server, in place of the engine */
+    bool is_for_flink;
     enum sql_format format;
     bool at_prompt;
 };

@@ -31,11 +31,6 @@ bool sql_fail_at(struct sql_error *e, struct slice place, const char *fmt, ...)
     return false;
 }
 
-bool sql_fail_unsupported(struct sql_error *e, struct slice place, const char *feature)
-{
-    return sql_fail_at(e, place, "weir sql doesn't support %s; see \"Flink\" in docs/sql.md", feature);
-}
-
 bool sql_fail_interrupted(struct sql_error *e)
 {
     sql_fail(e, "the query was interrupted");

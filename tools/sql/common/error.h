@@ -14,6 +14,4 @@ struct sql_error {
 bool sql_fail(struct sql_error *e, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 bool sql_fail_at(struct sql_error *e, struct slice place, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* Says that `feature`, such as "session windows", isn't supported, and points to the manual's page on Flink. */
-bool sql_fail_unsupported(struct sql_error *e, struct slice place, const char *feature);
 bool sql_fail_interrupted(struct sql_error *e);

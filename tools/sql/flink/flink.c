@@ -286,7 +286,7 @@ const char *sql_flink_print(struct sql_cluster *cluster, const struct sql_flink_
                             struct sql_error *e)
 {
     const struct sql_plan *plan = query->plan;
-    const struct sql_select *s = query->select;
+    const struct sql_select *s = plan->select;
     struct printer *p = &(struct printer){.query = query,
                                           .select = s,
                                           .arena = plan->context->arena,

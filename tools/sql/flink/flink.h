@@ -5,7 +5,6 @@
 #include "tools/sql/flow/plan.h"
 
 struct sql_flink_query {
-    const struct sql_select *select;
     const struct sql_plan *plan;
     const char *brokers;
     const char *sink_topic; /* NULL: the rows go to the client */

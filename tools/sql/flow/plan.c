@@ -304,7 +304,7 @@ const struct sql_plan *sql_plan_query(struct sql_context *context, const struct 
     p.steps = arena_alloc(p.arena, sizeof *p.steps);
     *p.steps = (struct sql_steps){.select = select, .purpose = purpose};
     p.plan = arena_alloc(p.arena, sizeof *p.plan);
-    *p.plan = (struct sql_plan){.context = context, .steps = p.steps};
+    *p.plan = (struct sql_plan){.context = context, .select = select, .steps = p.steps};
     if (!check_clauses(select, purpose, e) || !sql_plan_from(&p, resolver) || !plan_where(&p) ||
         !plan_group_by(&p) || !plan_window(&p) || !plan_partition_by(&p) || !sql_plan_columns(&p))
         return NULL;

@@ -13,6 +13,7 @@ struct sql_input {
 };
 struct sql_plan {
     struct sql_context *context;
+    const struct sql_select *select;
     VECTOR(struct sql_input) inputs; /* in the order of FROM */
     /* As sql_source_derive() takes it. For a topic the key's columns come first; for a client the order is that of SELECT. */
     struct sql_source result;

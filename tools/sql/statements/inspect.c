@@ -1,4 +1,5 @@
 /* SHOW, DESCRIBE and EXPLAIN. They fill the outcome with what the caller may see. */
+#include "tools/sql/flink/flink.h"
 #include "tools/sql/statements/settings.h"
 #include "tools/sql/statements/statements.h"
 
@@ -126,7 +127,7 @@ bool sql_run_describe_function(struct sql_run *r)
 
 /* ---- EXPLAIN ---- */
 
-void sql_explain_plan(struct sql_run *r, const struct sql_plan *plan, const struct sql_source *sink)
+bool sql_explain_plan(struct sql_run *r, const struct sql_plan *plan, const struct sql_source *sink)
 {
     struct sql_explanation *x = &r->outcome->explanation;
 
@@ -134,6 +135,10 @@ void sql_explain_plan(struct sql_run *r, const struct sql_plan *plan, const stru
         .steps = sql_plan_explain(r->arena, plan), .columns = plan->result.columns, .sink = sink};
     for (int i = 0; i < plan->inputs.n; i++)
         *vector_add(r->arena, &x->inputs) = plan->inputs.v[i].source;
+
+    const struct sql_flink_query query = {plan, r->session->options.flink_brokers, sink ? sink->topic : NULL};
+
+    return !query.brokers || (x->steps = sql_flink_print(r->cluster, &query, r->e));
 }
 
 static bool explain_once(struct sql_run *r, const struct sql_select *select)
@@ -163,11 +168,10 @@ static bool explain_continuous(struct sql_run *r, const struct sql_definition *d
     const struct sql_plan *plan =
         d ? sql_definition_plan(d, &context, r->e)
           : sql_plan_query(&context, r->statement->explained->query, &r->resolver, SQL_FOR_CLIENT, r->e);
+    const bool ok = plan && sql_explain_plan(r, plan, d ? d->sink : NULL);
 
-    if (plan)
-        sql_explain_plan(r, plan, d ? d->sink : NULL);
     sql_context_drop(&context);
-    return plan;
+    return ok;
 }
 
 bool sql_run_explain(struct sql_run *r)
@@ -183,7 +187,8 @@ bool sql_run_explain(struct sql_run *r)
     if (!s->query)
         return sql_fail_at(r->e, s->text, "EXPLAIN takes a statement with a SELECT, or the id of a query");
     if (s->kind == SQL_STATEMENT_QUERY)
-        return s->query->emit ? explain_continuous(r, NULL) : explain_once(r, s->query);
+        return s->query->emit || r->session->options.flink_brokers ? explain_continuous(r, NULL)
+                                                                   : explain_once(r, s->query);
 
     struct sql_run inner = *r;
 

@@ -197,12 +197,10 @@ static bool plan_definition(struct sql_run *r, const struct sql_source *target, 
     const struct sql_plan *plan =
         sql_plan_query(&context, r->statement->query, &r->resolver, SQL_FOR_TOPIC, r->e);
     const bool ok = plan && (d->sink = sink ? sink : derive_sink(r, &plan->result)) &&
-                    (!sink || fit_sink(r, &plan->result, sink));
+                    (!sink || fit_sink(r, &plan->result, sink)) && sql_explain_plan(r, plan, d->sink);
 
     for (int i = 0; ok && i < plan->inputs.n; i++)
         *vector_add(r->arena, &d->inputs) = plan->inputs.v[i].source;
-    if (ok)
-        sql_explain_plan(r, plan, d->sink);
     sql_context_drop(&context);
     if (ok || !r->first_run || r->e->retriable || r->e->interrupted)
         return ok;

@@ -146,6 +146,12 @@ def test_sql_service_runs_its_file_and_is_restarted_after_a_kill(machine):
     until("the wrong file has stopped the service", lambda: machine.sh("systemctl show -P ActiveState weir-sql@shop") == "failed")
 
 
+def test_sql_server_service_runs_statements(machine):
+    machine.sh("systemctl start weir-sql-server && systemd-analyze security --no-pager --threshold=20 weir-sql-server.service")
+    until("it responds", lambda: "hello" in machine.sh("weir sql --server http://127.0.0.1:8088 'SHOW TOPICS' 2>&1 || true"))
+    machine.sh("systemctl stop weir-sql-server")
+
+
 def test_records_survive_removing_the_package(machine):
     machine.sh("dpkg -r weir")
     machine.install(machine.package)

@@ -116,7 +116,7 @@ static struct slice covered_name(const struct sql_rights *r, struct arena *a,
     return SLICE_NULL;
 }
 
-/* An admin is trusted, because it could give itself any right. */
+/* An admin is trusted, because it could give itself any right. User:* may be one only from some hosts. */
 static bool check_grant(const struct sql_rights *r, const struct snapshot *s, struct arena *a,
                         const struct AccessControlEntryRecord *acl, struct sql_error *e)
 {
@@ -125,7 +125,7 @@ static bool check_grant(const struct sql_rights *r, const struct snapshot *s, st
         .who = principal_split(acl->principal), .type = RES_TOPIC, .name = covered_name(r, a, acl)};
 
     if (acl->resource_type != RES_TOPIC || !q.name.p || principal_is_listed(r->servers, &q.who) ||
-        allows_on_cluster(s, q, OP_ALTER))
+        (!slice_is(q.who.name, "*") && allows_on_cluster(s, q, OP_ALTER)))
         return true;
     for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++) {
         q.operation = changes[i];

@@ -19,7 +19,8 @@ ENDLESS = "SELECT COUNT(*) FROM numbers a CROSS JOIN numbers b CROSS JOIN number
 
 @pytest.fixture(scope="module")
 def server(broker, tmp_path_factory):
-    create_topic(broker, "orders", [Record({"total": total}, shop, timestamp=1700000000123) for shop, total in [("a", 1), ("b", 2), ("a", 3)]])
+    create_topic(broker, "orders", [Record({"total": total}, shop, timestamp=1700000000123) for shop, total in [("a", 1), ("b", 2), ("a", 3)]],
+                 config={"retention.ms": "-1"})
     create_topic(broker, "numbers", [{"n": n} for n in range(5000)])
     server = Server(tmp_path_factory.mktemp("server"), broker)
     Caller(server).ksql("CREATE STREAM orders (shop STRING KEY, total INT) WITH (kafka_topic='orders', value_format='JSON');")
@@ -189,7 +190,7 @@ def test_it_listens_beyond_loopback_only_if_told_so(broker, tmp_path):
     assert "--allow-anonymous" in broker.weir("sql server --host 0.0.0.0 --port 0", code=2).stderr
     server = Server(tmp_path, broker, "--service-id", "open", "--host", "0.0.0.0", "--allow-anonymous")
     by_name = Caller(server, "-H", "Host: ksqldb-server")
-    assert by_name.call("/info").status == 200 and by_name.call("/info", None, "-A", "Mozilla/5.0").status == 403
+    assert by_name.call("/metrics").status == 200 and by_name.call("/metrics", None, "-A", "Mozilla/5.0").status == 403
     server.stop()
 
 
@@ -212,7 +213,7 @@ def test_a_headless_server_runs_its_file_and_takes_no_statements(broker, server,
 
 def test_a_client_from_pypi_works(server):
     def install(directory):
-        run(sys.executable, "-m", "venv", directory)
+        run(sys.executable, "-m", "venv", directory, timeout=800)
         run(directory / "bin/pip", "install", "-q", "--disable-pip-version-check", "--no-compile", *PYPI, timeout=800)
 
     run(cached("ksql-client", PYPI, install) / "bin/python", "-", server.url, env={}, input="""if True:

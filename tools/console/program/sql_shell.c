@@ -194,7 +194,7 @@ static int run_text(struct sql_shell *shell, struct slice text, const char *path
         .began_us = console_now_us(),
     };
 
-    if (flag_given(&shell->console->flags, "events"))
+    if (flag_is_present(&shell->console->flags, "events"))
         return sql_events_run(shell, text);
     bytes_init(&p.notices, shell->console->heap);
     bool ok = sql_shell_execute(shell, text, &p.output, &e);

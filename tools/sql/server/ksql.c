@@ -44,8 +44,10 @@ static void add_warning(struct sql_output *o, const char *text)
     *vector_add(&s->job->arena, &s->warnings) = arena_str(&s->arena, SLICE(text));
 }
 
-static void ignore_progress(struct sql_output *o, const struct sql_progress *progress)
+/* An INSERT may have a long query. Nothing is sent yet. */
+static void on_progress(struct sql_output *o, const struct sql_progress *progress)
 {
+    sql_job_flush(container_of(o, struct script, output)->job);
 }
 
 static void write_change(struct sql_job *job, const struct sql_entity *x)
@@ -130,9 +132,8 @@ static bool run_statement(struct script *s, struct slice text, struct sql_error 
 void sql_rest_ksql(struct sql_job *job)
 {
     struct bytes entities = {.heap = job->shared->heap};
-    struct script s = {.output = {.progress = ignore_progress, .notice = add_warning},
-                       .job = job,
-                       .entities.out = &entities};
+    struct script s = {
+        .output = {.progress = on_progress, .notice = add_warning}, .job = job, .entities.out = &entities};
     struct sql_rest_arguments arguments;
     struct slice text;
     struct sql_error e;

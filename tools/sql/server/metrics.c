@@ -35,7 +35,7 @@ static void write_line(struct sql_job *job, const struct metric *m, const char *
     prometheus_write_label(&job->out, "query", SLICE(query));
     if (state_name)
         prometheus_write_label(&job->out, "state", SLICE(state_name));
-    bytes_printf(&job->out, "} ");
+    bytes_printf(&job->out, "}");
     prometheus_write_value(&job->out, (double)value);
 }
 

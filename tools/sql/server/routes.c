@@ -109,14 +109,17 @@ static bool is_from_web_page(const struct http_request *r)
     return http_header(r, "Origin").p || (site.p && !slice_is(site, "none"));
 }
 
-/* A site can point its own name at this server, but then has no login for it. Beyond loopback, programs use names that we can't know. */
+/* A site can point its own name at this server, but then has no login for it. Beyond loopback, programs use names that we can't know,
+ * and some look like browsers. So there only the GETs that name queries are kept from browsers. */
 static bool is_allowed_host(const struct sql_routes *routes, const struct http_request *r)
 {
     const struct slice host = http_host(r);
+    const bool names_queries =
+        slice_starts_with(r->path, "/metrics") || slice_starts_with(r->path, "/status");
     uint8_t ip[IP_BYTES];
 
     return routes->logins || !host.p || ip_parse(host, ip) || slice_is_caseless(host, "localhost") ||
-           (!routes->is_on_loopback && !http_is_from_browser(r));
+           (!routes->is_on_loopback && !(names_queries && http_is_from_browser(r)));
 }
 
 /* Only routes with a worker have a body, so their turns limit the connections that are busy. */

@@ -1,7 +1,7 @@
 /* Decides what a request to `weir sql server` gets.
  *
  * Loop:   the server's.
- * Always: 1. no page in a browser can send a statement or read a response
+ * Always: 1. no page in a browser can send a statement or learn of topics and queries
  *         2. with logins, a request without one gets only /healthcheck, and no memory for a body */
 #pragma once
 #include "tools/sql/server/logins.h"

@@ -44,6 +44,7 @@ struct job {
     const struct sql_handler *handler;
     struct worker *worker;        /* NULL: the handler doesn't run */
     struct http_request *request; /* NULL: it has ended */
+    atomic_bool has_lost_client;
     /* The loop's. */
     struct http_turn *turn; /* NULL: it is given back */
     bool is_endless, has_piece;
@@ -78,11 +79,13 @@ static void free_job(struct job *j)
     heap_free(j->public.shared->heap, j);
 }
 
-static void interrupt_job(struct http_request *r)
+static void on_client_gone(struct http_request *r)
 {
-    const struct job *j = r->state;
+    struct job *j = r->state;
 
-    sql_cluster_set_interrupted(j->worker->cluster, true);
+    j->has_lost_client = true;
+    if (j->handler->ends_with_client)
+        sql_cluster_set_interrupted(j->worker->cluster, true);
 }
 
 static void on_request_ended(struct http_request *r)
@@ -96,7 +99,7 @@ static void on_request_ended(struct http_request *r)
         free_job(j);
         return;
     }
-    interrupt_job(r);
+    on_client_gone(r);
     if (j->has_piece)
         wake_worker(j->worker);
 }
@@ -263,6 +266,8 @@ void sql_job_flush(struct sql_job *job)
         job->out.len = 0;
         job->has_flushed = true;
     }
+    if (j->has_lost_client)
+        sql_cluster_set_interrupted(job->cluster, true);
     for (int i = 0; i < j->read_topics.n; i++)
         if (!sql_job_has_right(job, SQL_RIGHT_READ, j->read_topics.v[i], &j->lost_right))
             sql_cluster_set_interrupted(job->cluster, true);
@@ -369,8 +374,7 @@ void sql_workers_serve(struct http_request *r)
     w->job = j;
     list_add(&j->all->busy, &w->link);
     sql_cluster_set_interrupted(w->cluster, false);
-    if (j->handler->ends_with_client)
-        http_watch_client(r, interrupt_job);
+    http_watch_client(r, on_client_gone);
     wake_worker(w);
 }
 

@@ -44,7 +44,7 @@ struct sql_job {
 /* The `data` of a route. */
 struct sql_handler {
     void (*run)(struct sql_job *job);
-    bool ends_with_client; /* else it finishes its work, even if nobody waits for the response */
+    bool ends_with_client; /* else only a flush notices that the client has gone, so short work is finished */
 };
 
 void sql_job_flush(

@@ -53,9 +53,10 @@ def create(probe, case):
     for topic in case.get("topics", []):
         probe.create_topic(topic["name"], topic.get("partitions", 1))
         for part in "key", "value":
-            if topic.get(part + "Schema") and topic.get(part + "Format", "").upper() in SCHEMA_TYPES:
+            kind = (SCHEMA_TYPES | {"JSON": "JSON"}).get(topic.get(part + "Format", "").upper())
+            if topic.get(part + "Schema") and kind:
                 ids[topic.get(part + "SchemaId")] = probe.ask("schema", subject=f"{topic['name']}-{part}", schema=to_text(topic[part + "Schema"]),
-                                                              type=SCHEMA_TYPES[topic[part + "Format"].upper()])["schema"][0][0]
+                                                              type=kind)["schema"][0][0]
     for name, value in case.get("properties", {}).items():
         if name.startswith("ksql.") and "__" not in name:  # the others are for ksqlDB's runner
             probe.sql(f"SET '{name}' = '{to_text(value)}'")

@@ -7,9 +7,10 @@
 /* That of the key follows that of the value, so VALUE_FORMAT + SQL_IN_KEY is KEY_FORMAT. */
 #define PROPERTIES(X)                                                                                        \
     X(KAFKA_TOPIC)                                                                                           \
-    X(PARTITIONS) X(REPLICAS) X(RETENTION_MS) X(TIMESTAMP) X(TIMESTAMP_FORMAT) X(FORMAT)                     \
-        X(WRAP_SINGLE_VALUE) X(VALUE_FORMAT) X(KEY_FORMAT) X(VALUE_DELIMITER) X(KEY_DELIMITER)               \
-            X(VALUE_SCHEMA_ID) X(KEY_SCHEMA_ID) X(VALUE_SCHEMA_FULL_NAME) X(KEY_SCHEMA_FULL_NAME)            \
+    X(PARTITIONS)                                                                                            \
+    X(REPLICAS) X(RETENTION_MS) X(TIMESTAMP) X(TIMESTAMP_FORMAT) X(FORMAT) X(WRAP_SINGLE_VALUE)              \
+        X(VALUE_FORMAT) X(KEY_FORMAT) X(VALUE_DELIMITER) X(KEY_DELIMITER) X(VALUE_SCHEMA_ID)                 \
+            X(KEY_SCHEMA_ID) X(VALUE_SCHEMA_FULL_NAME) X(KEY_SCHEMA_FULL_NAME)                               \
                 X(VALUE_AVRO_SCHEMA_FULL_NAME) X(VALUE_PROTOBUF_NULLABLE_REPRESENTATION)                     \
                     X(KEY_PROTOBUF_NULLABLE_REPRESENTATION) X(WINDOW_TYPE) X(WINDOW_SIZE) X(CLEANUP_POLICY)
 #define AS_CONSTANT(name) name,
@@ -208,7 +209,7 @@ static const char *name_avro_key(struct arena *a, const char *source_name)
     return arena_printf(a, "io.confluent.ksql.avro_schemas.%.*sKey", (int)(to - name), name);
 }
 
-/* What the properties don't name stays as it is, unless the format changes. */
+/* If the format stays, it inherits what it does in ksqlDB: DELIMITED its delimiter, PROTOBUF its name, and PROTOBUF_NOSR its nullables. */
 static bool read_serde(struct declaration *d, enum sql_column_part part, const char *default_format)
 {
     const struct sql_property *const *with = d->with + part, *format = with[VALUE_FORMAT],
@@ -235,10 +236,14 @@ static bool read_serde(struct declaration *d, enum sql_column_part part, const c
     if (!read_number(d, with[VALUE_SCHEMA_ID], 1, INT32_MAX, &id))
         return false;
     serde->schema_id = (int32_t)id;
-    serde->schema_name = name ? arena_str(d->arena, slice_trim(SLICE(name->value)))
-                         : kind == SQL_SERDE_AVRO && part == SQL_IN_KEY
-                             ? name_avro_key(d->arena, d->source.name)
-                             : NULL;
+    if (name)
+        serde->schema_name = arena_str(d->arena, slice_trim(SLICE(name->value)));
+    else if (kind == SQL_SERDE_AVRO && part == SQL_IN_KEY)
+        serde->schema_name = name_avro_key(d->arena, d->source.name);
+    else if (kind != SQL_SERDE_PROTOBUF || id)
+        serde->schema_name = NULL;
+    if (kind == SQL_SERDE_PROTOBUF)
+        serde->nullables = SQL_NULL_AS_ZERO;
     return read_delimiter(d, with[VALUE_DELIMITER], serde) &&
            read_choice(d, nullables, "OPTIONAL, WRAPPER", &serde->nullables);
 }
@@ -271,7 +276,7 @@ static bool choose_wrapping(struct declaration *d, enum sql_column_part part)
 
 static const struct sql_type *fetch_type(struct declaration *d, enum sql_column_part part)
 {
-    const struct sql_serde *serde = serde_of(d, part);
+    struct sql_serde *serde = serde_of(d, part);
     const char *which = serde->schema_id ? arena_printf(d->arena, "with the id %d", serde->schema_id)
                                          : arena_printf(d->arena, "in the subject %s",
                                                         sql_part_subject(d->arena, &d->source, part));
@@ -432,19 +437,39 @@ static bool has_room_for(enum sql_serde_kind kind, struct sql_fields fields)
     return kind != SQL_SERDE_KAFKA || fields.n <= 1;
 }
 
+/* Whether a result has a sampled key or value as it was. Such a column has the type of its schema, or else its name. */
+static bool check_kept(struct declaration *d, enum sql_column_part part, bool *is_kept)
+{
+    const struct sql_serde *serde = serde_of(d, part);
+    const struct sql_fields fields = fields_of(d, part);
+    const bool is_chosen = d->with[VALUE_FORMAT + part] || d->with[VALUE_SCHEMA_ID + part] ||
+                           (part == SQL_IN_VALUE && d->with[WRAP_SINGLE_VALUE]);
+    const struct sql_type *type = NULL;
+
+    *is_kept = false;
+    if (is_chosen || !serde->is_sampled || !serde->is_unwrapped || fields.n != 1 ||
+        !has_room_for(serde->kind, fields))
+        return true;
+    if (serde->schema_id && !(type = fetch_type(d, part)))
+        return false;
+    *is_kept = type ? sql_type_equal(type, fields.v[0].type)
+                    : strstr(fields.v[0].name, part == SQL_IN_KEY ? "ROWKEY" : "ROWVAL") != NULL;
+    return true;
+}
+
 /* The user hasn't chosen a sampled format, so it gives way to one that has room for the columns. */
 static bool derive_part(struct declaration *d, enum sql_column_part part)
 {
     struct sql_serde *serde = serde_of(d, part);
     const struct sql_fields fields = fields_of(d, part);
     const bool is_key = part == SQL_IN_KEY;
-    const bool is_kept = fields.n == 1 && strstr(fields.v[0].name, is_key ? "ROWKEY" : "ROWVAL") &&
-                         has_room_for(serde->kind, fields);
     const char *format = sql_serde_name(serde->kind);
+    bool is_kept;
 
-    if (serde->is_sampled && is_kept && serde->is_unwrapped && !d->with[VALUE_FORMAT + part] &&
-        !d->with[VALUE_SCHEMA_ID + part] && (is_key || !d->with[WRAP_SINGLE_VALUE]))
-        return check_given_schema(d, part);
+    if (!check_kept(d, part, &is_kept))
+        return false;
+    if (is_kept)
+        return true;
     if (serde->is_sampled && is_key)
         format = has_room_for(SQL_SERDE_KAFKA, fields) ? "KAFKA" : "JSON";
     else if (serde->is_sampled && serde->kind == SQL_SERDE_KAFKA)

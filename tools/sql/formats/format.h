@@ -32,6 +32,7 @@ struct sql_coding {
     const struct schema *schema; /* the writer's */
     struct bytes *out;           /* when reading: room for a text */
     bool keeps_case;             /* type_of() leaves names as they are */
+    const char *message_name;    /* type_of() sets it to the message of a .proto file that it has taken */
     const char *why;
     const struct sql_member *member; /* the outermost one that has failed */
 };
@@ -40,7 +41,6 @@ struct sql_format {
     const char *name;
     bool can_wrap, can_unwrap; /* the values that WRAP_SINGLE_VALUE may have */
     unsigned refused_kinds;    /* a bit for each */
-    bool allows_any_map_key;
     bool uses_registry;
     enum schema_type schema_type;
     /* The data lacks the registry's frame, and isn't null. `out` is NULL at first. */
@@ -130,8 +130,9 @@ int sql_source_find(const struct sql_source *source, const char *name); /* -1: i
 /* The schema of the part's id, or else the newest of its subject. */
 bool sql_schema_find(struct sql_cluster *c, struct arena *a, const struct sql_source *source,
                      enum sql_column_part part, struct sql_schema *out, struct sql_error *e);
+/* If `data` says which message of a .proto file is meant, that becomes the serde's `schema_name`. */
 const struct sql_type *sql_schema_type(struct arena *a, const struct sql_schema *schema,
-                                       const struct sql_serde *serde, struct slice data, struct sql_error *e);
+                                       struct sql_serde *serde, struct slice data, struct sql_error *e);
 /* Makes a schema from the part's columns. */
 const struct schema *sql_schema_make(struct arena *a, const struct sql_source *source,
                                      enum sql_column_part part, struct sql_error *e);

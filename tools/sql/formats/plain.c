@@ -1,5 +1,6 @@
 /* The formats without names: NONE, KAFKA (the serializers of Java's client) and DELIMITED (a line of CSV). */
 #include "tools/sql/formats/format.h"
+#include <ctype.h>
 
 enum { NESTED_KINDS = 1 << SQL_ARRAY | 1 << SQL_MAP | 1 << SQL_STRUCT };
 
@@ -102,7 +103,7 @@ static bool needs_quotes(const struct sql_coding *c, struct slice text, bool is_
     for (size_t i = 0; i < text.len; i++)
         if (text.p[i] == '"' || ends_field(c, text.p[i]))
             return true;
-    return text.p[0] <= '#' || text.p[text.len - 1] <= ' ';
+    return (is_first ? !isalnum(text.p[0]) : text.p[0] <= '#') || text.p[text.len - 1] <= ' ';
 }
 
 static bool write_delimited(struct sql_coding *c, const struct sql_value *value,

@@ -194,6 +194,7 @@ static const struct sql_type *type_of(struct sql_coding *c, struct slice data)
 {
     const struct pb_node *message = find_message(c, &data);
 
+    c->message_name = message ? message->full_name + 1 : NULL;
     return message ? message_type(c, message, NULL) : NULL;
 }
 
@@ -606,7 +607,7 @@ static bool write_protobuf(struct sql_coding *c, const struct sql_value *value, 
 }
 
 #define BOTH_FORMATS                                                                                         \
-    .can_wrap = true, .allows_any_map_key = true, .schema_type = SCHEMA_PROTOBUF, .read = read_protobuf,     \
-    .write = write_protobuf, .type_of = type_of, .print_schema = print_schema
+    .can_wrap = true, .schema_type = SCHEMA_PROTOBUF, .read = read_protobuf, .write = write_protobuf,        \
+    .type_of = type_of, .print_schema = print_schema
 const struct sql_format sql_protobuf_format = {"PROTOBUF", .uses_registry = true, BOTH_FORMATS};
 const struct sql_format sql_protobuf_nosr_format = {"PROTOBUF_NOSR", .can_unwrap = true, BOTH_FORMATS};

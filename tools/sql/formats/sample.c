@@ -239,15 +239,15 @@ static bool type_from_schemas(struct sample *s, struct census *c, struct sql_ser
                 continue;
             return !e->interrupted && (2 * clear <= c->total || !(e->retriable || e->is_denied));
         }
+        struct sql_serde own = {sql_serde_for_schema(schema.type), .is_unwrapped = true, .is_sampled = true,
+                                .schema_id = c->part == SQL_IN_KEY ? schema.id : 0};
         const struct sql_type *found =
-            schema.parsed ? sql_schema_type(s->arena, &schema, serde, c->schemas.v[i].example, e) : NULL;
+            schema.parsed ? sql_schema_type(s->arena, &schema, &own, c->schemas.v[i].example, e) : NULL;
 
         if (!found || (may_be_longs && found->kind != SQL_STRUCT))
             continue;
-        if (!*type) {
-            serde->kind = sql_serde_for_schema(schema.type);
-            serde->schema_id = c->part == SQL_IN_KEY ? schema.id : 0;
-        }
+        if (!*type)
+            *serde = own;
         *type = *type && c->part == SQL_IN_KEY ? *type : merge_types(s->arena, *type, found);
         c->with_schema += c->schemas.v[i].count;
     }
@@ -268,7 +268,10 @@ static const struct sql_type *choose_plain(const struct census *c, struct sql_se
         return sql_type_of(SQL_STRING);
     if (c->part == SQL_IN_KEY && sql_is_great_majority(MAX(c->ints, c->longs), c->total))
         return sql_type_of(c->ints > c->longs ? SQL_INTEGER : SQL_BIGINT);
-    return sql_type_of(c->in_utf8 == c->total && c->schemas.n == 0 ? SQL_STRING : SQL_BYTES);
+    const bool is_binary =
+        c->in_utf8 < c->total || c->schemas.n > 0 || (c->part == SQL_IN_KEY && 2 * c->texts < c->total);
+
+    return sql_type_of(is_binary ? SQL_BYTES : SQL_STRING);
 }
 
 static const struct sql_type *choose_key(struct sample *s, const struct census *c,

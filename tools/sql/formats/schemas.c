@@ -11,7 +11,7 @@ bool sql_schema_find(struct sql_cluster *c, struct arena *a, const struct sql_so
 }
 
 const struct sql_type *sql_schema_type(struct arena *a, const struct sql_schema *schema,
-                                       const struct sql_serde *serde, struct slice data, struct sql_error *e)
+                                       struct sql_serde *serde, struct slice data, struct sql_error *e)
 {
     struct sql_coding c = sql_coding_begin(a, serde, NULL);
 
@@ -19,6 +19,8 @@ const struct sql_type *sql_schema_type(struct arena *a, const struct sql_schema 
     c.keeps_case = serde->is_sampled || serde->schema_id;
     const struct sql_type *type = sql_format_of(sql_serde_for_schema(schema->type))->type_of(&c, data);
 
+    if (data.p && c.message_name)
+        serde->schema_name = arena_str(a, SLICE(c.message_name));
     if (type && !c.work.exceeded)
         return type;
     sql_coding_fail(&c, arena_printf(a, "the schema with the id %d", schema->id), e);

@@ -169,10 +169,9 @@ static bool check_type(struct type_check *c, const struct sql_type *t, int depth
     if (t->key && is_key && !c->serde->is_sampled)
         return sql_fail(e, "the key column %s can't have a MAP, because equal maps may have different bytes",
                         name);
-    if (t->key && t->key->kind != SQL_STRING && !format->allows_any_map_key)
-        return sql_fail(e,
-                        "in the format %s, the keys of the MAP in the column %s must be of the type STRING",
-                        format->name, name);
+    if (t->key && t->key->kind != SQL_STRING)
+        return sql_fail(e, "in a topic, the keys of the MAP in the column %s must be of the type STRING",
+                        name);
     for (int i = 0; i < t->fields.n; i++)
         if (!check_type(c, t->fields.v[i].type, depth + 1, e))
             return false;

@@ -155,6 +155,7 @@ static const struct {
      "1.50|NaN|YQ==|1970-01-02"},
     {"(a STRING, b INT, c STRING) WITH (value_format='delimited', value_delimiter=';')", NULL, "'a;''b';;c,d",
      "a;'b|null|c,d"},
+    {"(a INT, b INT) WITH (value_format='delimited')", NULL, "'-1',-2", "-1|-2"},
     {"(k INT KEY, v STRING) WITH (format='avro')", FRAME(1) "%01", FRAME(2) "%02%02a", "-1|a"},
     {"(k INT KEY, v ARRAY<INT>, z INT) WITH (format='protobuf')", FRAME(1) "%00%08%01",
      FRAME(2) "%00%0a%02%00%02", "1|[0, 2]|0"},
@@ -517,6 +518,7 @@ static const struct {
     {"%00%00%00%00%01%00%00%00", "16777216|v"},
     {"%ff", "/w==|v"},
     {FRAME(1) "%02", "Struct{id=1}|v"},
+    {FRAME(2) "%04%02%00%08%01", "Struct{id=1}|v"},
     {"{'schema':{'type':'struct'},'payload':{'id':1}}", "Struct{id=1}|v"},
 };
 
@@ -525,6 +527,8 @@ TEST_EACH(sql_sources, a_kept_key_keeps_its_bytes, keys)
 {
     begin();
     add_schema("other", SCHEMA_AVRO, RECORD(FIELD("id", "'int'")));
+    add_schema("third", SCHEMA_PROTOBUF,
+               "syntax='proto3'; package p; message A {} message B { message K { int32 id = 1; } }");
     append(row->key, "v");
     CHECK_STR(read_row(infer(), row->key, "v"), row->row);
     CHECK_STR(text_of(write_row(derive(infer(), "")).key), row->key);

@@ -3,6 +3,7 @@
 #include "tools/console/program/sql_cluster.h"
 #include "base/check.h"
 #include "metadata/topic_name.h"
+#include "tools/sql/running/store.h"
 #include <errno.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -25,6 +26,7 @@ struct sql_cluster *sql_cluster_open(struct console *console)
 {
     struct sql_cluster *c = arena_alloc(&console->arena, sizeof(*c));
 
+    sql_configure_sqlite();
     c->console = console;
     bytes_init(&c->brokers, console->heap);
     c->timeout_us = (console->api_timeout_ms ? console->api_timeout_ms : TIMEOUT_MS) * 1000;

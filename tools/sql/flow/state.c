@@ -6,8 +6,10 @@ enum { CACHE_BYTES = 8 << 20 };
 
 static void fail_in_sqlite(struct sql_state *s, sqlite3 *db)
 {
-    if (!s->has_failed)
-        sql_fail(&s->error, "the file with the query's state has failed: %s", sqlite3_errmsg(db));
+    if (s->has_failed)
+        return;
+    sql_fail(&s->error, "the file with the query's state has failed: %s", sqlite3_errmsg(db));
+    s->error.retriable = true; /* a full disk may get room again */
     s->has_failed = true;
 }
 

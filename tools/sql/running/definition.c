@@ -7,6 +7,7 @@
 #include "metadata/topic_name.h"
 #include "tools/sql/common/report.h"
 #include "tools/sql/syntax/parse.h"
+#include "tools/sql/syntax/token.h"
 
 enum { VERSION = 1 };
 
@@ -61,6 +62,11 @@ bool sql_definition_find_starts(struct sql_cluster *c, struct arena *a, struct s
             *vector_add(a, &d->starts) = (struct sql_start){i, {k, ends.v[k]}};
     }
     return true;
+}
+
+bool sql_is_insert_query(const struct sql_definition *d)
+{
+    return sql_token_is(sql_token_peek(SLICE(d->text)), "INSERT");
 }
 
 bool sql_definition_feeds(const struct sql_definition *writer, const struct sql_definition *reader)

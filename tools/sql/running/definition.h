@@ -27,6 +27,7 @@ const struct sql_plan *sql_definition_plan(const struct sql_definition *d, struc
 /* Fails with the reason unless `later` can continue the state and the results of `earlier`: for CREATE OR REPLACE, or an edited file. */
 bool sql_definition_may_replace(struct heap *heap, const struct sql_definition *earlier,
                                 const struct sql_definition *later, struct sql_error *e);
+bool sql_is_insert_query(const struct sql_definition *d);
 bool sql_definition_feeds(const struct sql_definition *writer, const struct sql_definition *reader);
 bool sql_starts_at_end(const struct properties *settings);
 /* Fills `starts` from its inputs, if its settings have 'auto.offset.reset' = 'latest'. */

@@ -4,7 +4,7 @@
 
 #define STATE_PAGES_MAX "2097152" /* 8 GiB */
 
-enum { WAIT_MS = 100, PACE_MS = 20, FLUSH_MS = 250, RETRY_MS = 500, NOTICE_MS = 10000 };
+enum { WAIT_MS = 100, PACE_MS = 2, FLUSH_MS = 250, RETRY_MS = 500, NOTICE_MS = 10000 };
 
 struct push {
     struct sql_driver driver;

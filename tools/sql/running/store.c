@@ -129,6 +129,11 @@ static bool commit_with_record(struct sql_store *s, const char *key, const char 
 
 /* ---- SQLite ---- */
 
+void sql_configure_sqlite(void)
+{
+    (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+}
+
 static bool fail_file(struct sql_store *s, struct sql_error *e)
 {
     sql_fail(e, "can't keep the state in %s: %s", s->directory ? s->directory : "a temporary file",
@@ -170,39 +175,47 @@ static struct slice get_column(sqlite3_stmt *statement, int index)
     return get_bytes(sqlite3_column_value(statement, index));
 }
 
-/* `columns` are key and value. The shift keeps the sum from staying the same if two rows swap their values. */
-static uint64_t hash_row(sqlite3_value **columns)
+/* The shift keeps the sum from staying the same if two rows swap their values. NULL as the value means that there is no row. */
+static uint64_t hash_row(sqlite3_value *key, sqlite3_value *value)
 {
     uint64_t hash = 0;
 
-    for (int i = 0; i < 2; i++) {
-        hash = (hash ^ xxh3_64(get_bytes(columns[i]))) * 0x9e3779b97f4a7c15u;
+    for (int i = 0; i < 2 && sqlite3_value_type(value) != SQLITE_NULL; i++) {
+        hash = (hash ^ xxh3_64(get_bytes(i == 0 ? key : value))) * 0x9e3779b97f4a7c15u;
         hash ^= hash >> 32;
     }
     return hash;
 }
 
-/* add_to_checksum(1 or -1, key, value) */
+/* add_to_checksum(key, value) */
 static void add_to_checksum(sqlite3_context *context, int n, sqlite3_value **arguments)
 {
     struct sql_store *s = sqlite3_user_data(context);
 
-    s->checksum += (uint64_t)sqlite3_value_int64(arguments[0]) * hash_row(arguments + 1);
-    s->has_changes = true;
+    s->checksum += hash_row(arguments[0], arguments[1]);
 }
 
-#define TRACK(sign, row)                                                                                     \
-    "SELECT add_to_checksum(" sign ", " row ".key, " row ".value);"                                          \
-    "INSERT INTO changed VALUES (" row ".key) ON CONFLICT DO NOTHING;"
-#define TRACK_OLD TRACK("-1", "old")
-#define TRACK_NEW TRACK("1", "new")
+/* send_change(key, old value, new value). A flow caches its rows, so it seldom writes one twice in a transaction. */
+static void send_change(sqlite3_context *context, int n, sqlite3_value **arguments)
+{
+    struct sql_store *s = sqlite3_user_data(context);
+    const bool is_deleted = sqlite3_value_type(arguments[2]) == SQLITE_NULL;
+
+    s->checksum += hash_row(arguments[0], arguments[2]) - hash_row(arguments[0], arguments[1]);
+    s->has_changes = true;
+    s->has_failed =
+        s->has_failed || !send_record(s, get_bytes(arguments[0]),
+                                      is_deleted ? SLICE_NULL : get_bytes(arguments[2]), &s->failure);
+}
 
 static const char track_changes[] =
     "PRAGMA recursive_triggers = ON;" /* so that REPLACE counts as a deletion, too */
-    "CREATE TEMP TABLE changed(key BLOB PRIMARY KEY) WITHOUT ROWID;"
-    "CREATE TEMP TRIGGER inserted AFTER INSERT ON state BEGIN " TRACK_NEW " END;"
-    "CREATE TEMP TRIGGER updated AFTER UPDATE ON state BEGIN " TRACK_OLD TRACK_NEW " END;"
-    "CREATE TEMP TRIGGER deleted AFTER DELETE ON state BEGIN " TRACK_OLD " END;";
+    "CREATE TEMP TRIGGER inserted AFTER INSERT ON state BEGIN SELECT send_change(new.key, NULL, new.value); "
+    "END;"
+    "CREATE TEMP TRIGGER updated AFTER UPDATE ON state BEGIN SELECT send_change(new.key, old.value, "
+    "new.value); END;"
+    "CREATE TEMP TRIGGER deleted AFTER DELETE ON state BEGIN SELECT send_change(old.key, old.value, NULL); "
+    "END;";
 
 static void close_file(struct sql_store *s)
 {
@@ -216,7 +229,8 @@ static bool open_file(struct sql_store *s, const char *path, struct sql_error *e
     close_file(s);
     if (sqlite3_open_v2(path, &s->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, NULL))
         return fail_file(s, e);
-    sqlite3_create_function(s->db, "add_to_checksum", 3, SQLITE_UTF8, s, add_to_checksum, NULL, NULL);
+    sqlite3_create_function(s->db, "add_to_checksum", 2, SQLITE_UTF8, s, add_to_checksum, NULL, NULL);
+    sqlite3_create_function(s->db, "send_change", 3, SQLITE_UTF8, s, send_change, NULL, NULL);
     return execute(s,
                    "PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL;"
                    "PRAGMA journal_size_limit = 16000000; PRAGMA cache_size = -4000; BEGIN EXCLUSIVE",
@@ -227,8 +241,7 @@ static bool commit_file(struct sql_store *s, int64_t checkpoint_offset, struct s
 {
     char sql[128];
 
-    snprintf(sql, sizeof(sql),
-             "UPDATE checkpoint SET offset = %" PRId64 "; DELETE FROM changed; COMMIT; BEGIN",
+    snprintf(sql, sizeof(sql), "UPDATE checkpoint SET offset = %" PRId64 "; COMMIT; BEGIN",
              checkpoint_offset);
     s->has_changes = false;
     return execute(s, sql, e);
@@ -250,7 +263,7 @@ bool sql_store_put(struct sql_store *s, const char *key, const char *value, stru
 {
     sqlite3_stmt *replace;
 
-    if (!prepare(s, "REPLACE INTO state VALUES (?, ?)", &replace, e))
+    if (!prepare(s, "INSERT INTO state VALUES (?1, ?2) ON CONFLICT DO UPDATE SET value = ?2", &replace, e))
         return false;
     bind_bytes(replace, 1, SLICE(key));
     bind_bytes(replace, 2, SLICE(value));
@@ -265,26 +278,14 @@ bool sql_store_has_changes(const struct sql_store *s)
     return s->has_changes;
 }
 
-static bool send_changes(struct sql_store *s, struct sql_error *e)
-{
-    sqlite3_stmt *rows;
-    bool ok =
-        prepare(s, "SELECT key, value, state.key IS NULL FROM changed LEFT JOIN state USING (key)", &rows, e);
-
-    while (ok && sqlite3_step(rows) == SQLITE_ROW) {
-        const bool is_deleted = sqlite3_column_int(rows, 2);
-
-        ok = send_record(s, get_column(rows, 0), is_deleted ? SLICE_NULL : get_column(rows, 1), e);
-    }
-    return finalize(s, rows, e) && ok;
-}
-
 bool sql_store_commit(struct sql_store *s, struct sql_error *e)
 {
     const struct checkpoint checkpoint = format_checkpoint(s->checksum);
     int64_t offset;
 
-    return send_changes(s, e) && commit_with_record(s, CHECKPOINT_KEY, checkpoint.text, &offset, e) &&
+    if (s->has_failed)
+        *e = s->failure;
+    return !s->has_failed && commit_with_record(s, CHECKPOINT_KEY, checkpoint.text, &offset, e) &&
            commit_file(s, offset, e);
 }
 
@@ -424,7 +425,7 @@ static bool apply_records(struct restore *r, int64_t start, struct sql_error *e)
     if (ok && record.offset > r->owner_offset) /* compaction has replaced our owner record */
         return fail_contested(s, e);
     s->checksum = 0;
-    ok = ok && execute(s, "SELECT add_to_checksum(1, key, value) FROM state", e);
+    ok = ok && execute(s, "SELECT add_to_checksum(key, value) FROM state", e);
     r->agrees = strcmp(r->checkpoint.text, format_checkpoint(s->checksum).text) == 0;
     return ok;
 }
@@ -467,7 +468,7 @@ static int64_t open_cache(struct restore *r)
     if (prepare(s,
                 "SELECT offset, (SELECT key || value FROM state)" /* fails if a column is missing */
                 " FROM checkpoint, pragma_integrity_check WHERE integrity_check = 'ok' AND NOT EXISTS"
-                " (SELECT 1 FROM state WHERE typeof(key) != 'blob')",
+                " (SELECT 1 FROM state WHERE typeof(key) != 'blob' OR value IS NULL)",
                 &select, &ignored) &&
         sqlite3_step(select) == SQLITE_ROW)
         offset = sqlite3_column_int64(select, 0);
@@ -514,4 +515,5 @@ void sql_store_close(struct sql_store *s)
     close_file(s);
     sql_writer_close(s->writer);
     s->writer = NULL;
+    s->has_failed = false;
 }

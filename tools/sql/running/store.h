@@ -16,6 +16,9 @@
 #include "tools/sql/types/output.h"
 #include <sqlite3.h>
 
+/* Call it before the process first uses SQLite. Otherwise each of its allocations takes a lock that all threads share. */
+void sql_configure_sqlite(void);
+
 /* Names a process. */
 struct sql_owner {
     char text[40];
@@ -42,6 +45,8 @@ struct sql_store {
     /* ---- store.c's own ---- */
     uint64_t checksum;
     bool has_changes;
+    bool has_failed; /* to send a change; the next commit says so */
+    struct sql_error failure;
     int64_t first_owner_offset; /* of this process's first owner record */
     int64_t unseen_offset;      /* another owner record can only be here or later */
 };

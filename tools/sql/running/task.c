@@ -10,7 +10,6 @@
 #include "tools/sql/running/positions.h"
 #include "tools/sql/running/processing_log.h"
 #include "tools/sql/running/sink.h"
-#include "tools/sql/syntax/token.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -228,6 +227,11 @@ static bool settle_row(struct sql_task *t, const char *key, const char **value, 
     return stored || sql_store_put(&t->store, key, *value, e);
 }
 
+static bool commit_rows(struct sql_task *t, struct sql_error *e)
+{
+    return !sql_store_has_changes(&t->store) || sql_store_commit(&t->store, e);
+}
+
 /* Sets *first to the definition of the first run. */
 static bool settle_definition(struct sql_task *t, const struct sql_definition **first, struct sql_error *e)
 {
@@ -235,8 +239,7 @@ static bool settle_definition(struct sql_task *t, const struct sql_definition **
     const char *layout = t->run->driver.plan->state_layout;
     const struct sql_definition *last;
 
-    if (!settle_row(t, FIRST_KEY, &first_text, e) ||
-        (sql_store_has_changes(&t->store) && !sql_store_commit(&t->store, e)) ||
+    if (!settle_row(t, FIRST_KEY, &first_text, e) || !commit_rows(t, e) ||
         !(*first = parse_definition(&t->scratch, first_text, e)) ||
         !sql_store_get(&t->store, &t->scratch, CURRENT_KEY, &last_text, e))
         return false;
@@ -276,14 +279,12 @@ static bool check_results(struct sql_task *t, struct sql_error *e)
 {
     const char *topic = t->definition->sink->topic, *first;
     struct sql_offsets starts, ends;
-    struct slice text = SLICE(t->definition->text);
 
     if (!sql_store_get(&t->store, &t->scratch, FIRST_KEY, &first, e) ||
         !sql_cluster_list_offsets(t->runner.cluster, &t->scratch, topic, SQL_LOG_START, &starts, e) ||
         !sql_cluster_list_offsets(t->runner.cluster, &t->scratch, topic, SQL_LAST_STABLE, &ends, e))
         return false;
-    if (!first && t->options.needs_empty_sink && ends.sum > starts.sum &&
-        !sql_token_is(sql_token_next(&text), "INSERT"))
+    if (!first && t->options.needs_empty_sink && ends.sum > starts.sum && !sql_is_insert_query(t->definition))
         return sql_fail(e,
                         "the topic %s has records already, and %s has no state that belongs to them. Write "
                         "to another topic, or delete both to start over",
@@ -366,7 +367,8 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
                                ? (int32_t)run->sink.batch_bytes_max ?: 1
                                : SQL_BATCH_BYTES;
     if (!sql_store_open(&t->store, e) || !load_counts(t, e) || !check_results(t, e) ||
-        !settle_definition(t, &first, e) || !settle_partitions(t, e) || !open_inputs(t, first, e))
+        !settle_definition(t, &first, e) || !settle_partitions(t, e) || !commit_rows(t, e) ||
+        !open_inputs(t, first, e))
         return false;
     note_progress(t);
     run->watched_ms = now_ms(t);

@@ -22,11 +22,6 @@ static bool is_id_of_create(const char *id)
     return slice_starts_with(SLICE(id), "CSAS_") || slice_starts_with(SLICE(id), "CTAS_");
 }
 
-bool sql_is_insert_query(const struct sql_definition *d)
-{
-    return !is_id_of_create(d->id);
-}
-
 /* An id needs no quotes, and can be part of a topic's name. */
 static const char *make_id(struct arena *a, const char *text)
 {

@@ -29,7 +29,6 @@ bool sql_run_control(struct sql_run *r); /* PAUSE, RESUME and TERMINATE */
 bool sql_explain_persistent(struct sql_run *r);
 bool sql_explain_plan(struct sql_run *r, const struct sql_plan *plan, const struct sql_source *sink);
 const struct sql_stored_query *sql_find_query(struct sql_run *r); /* the one that the statement names */
-bool sql_is_insert_query(const struct sql_definition *d);
 /* As sql_commit(), and then deletes the state of the queries that the edits remove. */
 bool sql_commit_removals(struct sql_run *r, const char *message);
 

@@ -623,6 +623,23 @@ TEST(sql_persistent, key_of_a_table_keeps_its_partition_when_the_topic_grows)
     world_drop(w);
 }
 
+/* A result without a key also stays in the partition of its record. */
+TEST(sql_persistent, result_keeps_the_time_and_headers_of_its_record)
+{
+    const struct sql_header header = {SLICE("trace"), SLICE("7")};
+    struct world *w = world_new(1, 0);
+
+    memory_append_record(w->cluster, "orders",
+                         &(struct sql_record){.partition = 1,
+                                              .timestamp = 5,
+                                              .value = SLICE("{\"id\":1}"),
+                                              .headers = &header,
+                                              .n_headers = 1});
+    CHECK_STR(run(w, "CREATE STREAM a AS SELECT id FROM orders"), "");
+    CHECK_STR(run(w, "SELECT rowpartition, rowtime, rowheaders[1]->key FROM a"), "1|5|trace");
+    world_drop(w);
+}
+
 static void add_partition(struct world *w)
 {
     memory_create_topic(w->cluster, "orders", 3);

@@ -255,6 +255,7 @@ bool sql_flow_push(struct sql_flow *f, const struct sql_arrival *arrival, struct
                sql_source_slots(source) * sizeof *row);
         c.values = row;
     }
+    f->fan_out = 0;
     f->partition = (int32_t)pseudo[SQL_ROWPARTITION].integer;
     if (source->is_table && c.has_no_key)
         sql_flow_report(f, SLICE_NULL, "the record is left out of the table, because it has no key");

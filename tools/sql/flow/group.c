@@ -12,7 +12,7 @@ struct group {
     struct slice states; /* empty: the group is new */
 };
 
-static struct group read_group(struct sql_flow *f, struct slice stored)
+static inline struct group read_group(struct sql_flow *f, struct slice stored)
 {
     struct group g = {.timestamp = INT64_MIN};
 
@@ -24,7 +24,7 @@ static struct group read_group(struct sql_flow *f, struct slice stored)
     return g;
 }
 
-static struct slice take_state(struct sql_flow *f, struct group *g)
+static inline struct slice take_state(struct sql_flow *f, struct group *g)
 {
     if (!g->states.len)
         return SLICE_NULL;
@@ -272,6 +272,7 @@ static void add_to_windows(struct sql_flow *f, int64_t timestamp, int64_t stream
         sql_number_add(&f->key, start);
         bytes_add(&f->key, f->terms.p, f->terms.len);
         add_row(f, timestamp);
+        f->fan_out++;
         f->windows.first_ms = MIN(f->windows.first_ms, start);
     }
 }

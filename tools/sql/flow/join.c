@@ -4,6 +4,8 @@
 #include "tools/sql/flow/operators.h"
 #include <sys/param.h>
 
+enum { FAN_OUT_MAX = 1000 * 1000 }; /* the matches of several joins multiply */
+
 static const enum sql_space ROWS[SQL_SIDES] = {SQL_SPACE_LEFT, SQL_SPACE_RIGHT};
 
 /* Begins f->key with the row's value of ON. */
@@ -187,8 +189,11 @@ static void emit_unmatched(struct sql_flow *f, int join, const struct sql_state_
 {
     const struct sql_join *j = &f->steps->joins.v[join];
     int side = key.len && key.p[0] == SQL_SPACE_LEFT ? SQL_LEFT : SQL_RIGHT;
+    int64_t fan_out = f->fan_out;
 
+    f->fan_out = 0; /* this is another row */
     forward(f, j, unpack_row(f, j, side, sql_state_copy(&f->state, key), NULL));
+    f->fan_out = fan_out;
 }
 
 static void delete_row(struct sql_flow *f, int join, const struct sql_state_scan *row, struct slice key)
@@ -221,11 +226,16 @@ static bool emit_matches(struct sql_flow *f, const struct sql_join *j, int side,
         int64_t timestamp = sql_state_take_time(&f->state, &value);
         if (timestamp > c->timestamp + j->sides[side].reach_ms)
             break;
+        is_matched = true;
+        if (++f->fan_out > FAN_OUT_MAX) {
+            sql_flow_report(f, other->on.node->place,
+                            "the row gives more than a million results, so its further matches are left out");
+            break;
+        }
         if (other->is_outer && j->awaits_partner)
             sql_timeline_put(f, &f->joins[j->number].unmatched, timestamp + other->reach_ms, scan.key,
                              SLICE_NULL);
         forward(f, j, combine(f, j, side, c, scan.value));
-        is_matched = true;
     }
     sql_state_scan_end(&scan);
     return is_matched;

@@ -27,6 +27,7 @@ struct sql_flow {
     struct sql_state state; /* its error is the flow's */
     int32_t partition;      /* of the last arrival */
     int64_t sequence, saved_sequence;
+    int64_t fan_out; /* the matches and changes of windows that the current row has caused */
 
     struct sql_join_times joins[SQL_INPUTS_MAX];
     struct sql_clock clock; /* of the grouping */

@@ -1,5 +1,6 @@
 /* The cache lies in one arena. When that is full, all changes are written and it starts empty. */
 #include "tools/sql/flow/state.h"
+#include <stdlib.h>
 #include <sys/param.h>
 
 enum { CACHE_BYTES = 8 << 20 };
@@ -84,18 +85,30 @@ static int space_of(const uint8_t *key)
     return (unsigned)(key[0] - 'a') % SQL_SPACES;
 }
 
+static int compare_entries(const void *a, const void *b)
+{
+    const struct sql_entry *x = *(struct sql_entry *const *)a, *y = *(struct sql_entry *const *)b;
+
+    return slice_cmp(slice_of(x->key, x->key_len), slice_of(y->key, y->key_len));
+}
+
 static void write_space(struct sql_state *s, int space)
 {
-    for (int i = 0; i < s->dirty[space].n && !s->has_failed; i++) {
-        struct sql_entry *entry = s->dirty[space].v[i];
-        sqlite3_stmt *statement = entry->len ? s->replace : s->remove;
-        if (entry->len && entry->is_pending)
-            s->before_write(s, entry);
-        if (entry->len)
-            sqlite3_bind_blob64(statement, 2, entry->value, entry->len, SQLITE_STATIC);
-        run(s, statement, slice_of(entry->key, entry->key_len));
+    struct sql_entry **dirty = s->dirty[space].v;
+    int n = s->dirty[space].n;
+
+    for (int i = 0; i < n; i++)
+        if (dirty[i]->len && dirty[i]->is_pending)
+            s->before_write(s, dirty[i]);
+    if (n > 1)
+        qsort(dirty, n, sizeof *dirty, compare_entries); /* SQLite then visits each page once */
+    for (int i = 0; i < n && !s->has_failed; i++) {
+        sqlite3_stmt *statement = dirty[i]->len ? s->replace : s->remove;
+        if (dirty[i]->len)
+            sqlite3_bind_blob64(statement, 2, dirty[i]->value, dirty[i]->len, SQLITE_STATIC);
+        run(s, statement, slice_of(dirty[i]->key, dirty[i]->key_len));
         sqlite3_reset(statement);
-        entry->is_dirty = entry->is_pending = false;
+        dirty[i]->is_dirty = dirty[i]->is_pending = false;
     }
     s->dirty[space].n = 0;
 }
@@ -222,25 +235,6 @@ void sql_state_scan_end(struct sql_state_scan *scan)
 }
 
 /* ---- reading stored bytes ---- */
-
-struct slice sql_state_take(struct sql_state *s, struct slice *rest, size_t len)
-{
-    if (!sql_state_check(s, len <= rest->len))
-        return *rest = SLICE_NULL;
-    struct slice taken = slice_of(rest->p, len);
-    *rest = slice_of(rest->p + len, rest->len - len);
-    return taken;
-}
-
-int64_t sql_state_take_number(struct sql_state *s, struct slice *rest)
-{
-    uint64_t stored = 0;
-    struct slice taken = sql_state_take(s, rest, sizeof stored);
-
-    if (taken.len)
-        memcpy(&stored, taken.p, sizeof stored);
-    return (int64_t)be64toh(stored);
-}
 
 int64_t sql_state_take_time(struct sql_state *s, struct slice *rest)
 {

@@ -96,8 +96,27 @@ static inline void sql_number_add(struct bytes *out, int64_t number)
 }
 
 /* These functions take from the front of a stored key or value. If that is damaged, they fail and give nothing, 0 or NULL. */
-struct slice sql_state_take(struct sql_state *s, struct slice *rest, size_t len);
-int64_t sql_state_take_number(struct sql_state *s, struct slice *rest);
+static inline struct slice sql_state_take(struct sql_state *s, struct slice *rest, size_t len)
+{
+    if (len > rest->len) {
+        sql_state_check(s, false);
+        return *rest = SLICE_NULL;
+    }
+    struct slice taken = slice_of(rest->p, len);
+    *rest = slice_of(rest->p + len, rest->len - len);
+    return taken;
+}
+
+static inline int64_t sql_state_take_number(struct sql_state *s, struct slice *rest)
+{
+    uint64_t stored = 0;
+    struct slice taken = sql_state_take(s, rest, sizeof stored);
+
+    if (taken.len)
+        memcpy(&stored, taken.p, sizeof stored);
+    return (int64_t)be64toh(stored);
+}
+
 int64_t sql_state_take_time(struct sql_state *s,
                             struct slice *rest); /* a number to which durations can be added */
 struct sql_value sql_state_take_value(struct sql_state *s, struct slice *rest, const struct sql_type *type);

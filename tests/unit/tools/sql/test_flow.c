@@ -77,7 +77,7 @@ static struct world *world_new(void)
     struct world *w = heap_alloc(heap, sizeof *w);
 
     *w = (struct world){
-        .heap = heap, .resolver = {resolve}, .output = {see_change, see_problem, see_late, true}};
+        .heap = heap, .resolver.resolve = resolve, .output = {see_change, see_problem, see_late, true}};
     arena_init(&w->arena, heap, SIZE_MAX);
     bytes_init(&w->seen, heap);
     sql_context_init(&w->context, &w->arena, NOW_MS, 1);
@@ -407,6 +407,18 @@ TEST_EACH(sql_flow, leaves_out_a_huge_row, OVERSIZED)
 
     CHECK_STR(play(w, arena_printf(&w->arena, "S:1,0,y%0*d@1", SQL_STATE_BYTES_MAX, 0)), "problem");
     CHECK_STR(play(w, row->script), row->expected);
+    world_drop(w);
+}
+
+/* The matches of one row are bounded, together with the windows that they change. */
+TEST(sql_flow, bounds_the_results_of_a_row)
+{
+    struct world *w = start("SELECT COUNT(*) FROM s JOIN r WITHIN 1 DAY ON s.k = r.k WINDOW HOPPING (SIZE 2 "
+                            "SECONDS, ADVANCE BY 1 MILLISECOND) EMIT FINAL");
+
+    for (int i = 0; i < 600; i++)
+        CHECK(push(w, SLICE("R:1,0@9000")));
+    CHECK_STR(play(w, "S:1,0@9000"), "problem");
     world_drop(w);
 }
 

@@ -122,7 +122,9 @@ bool sql_convert(struct sql_compiler *c, const struct sql_expression **x, const 
 bool sql_require(struct sql_compiler *c, const struct sql_expression **x, enum sql_kind kind);
 /* The same, by the rules of sql_compile_as(). */
 bool sql_assign(struct sql_compiler *c, const struct sql_expression **x, const struct sql_type *type);
-/* Like sql_type_common(), but the literals in x adapt to `type`: '1' to a number, 1 to a STRING. */
+/* sql_type_common(), until the query has spent too much time on that. */
+const struct sql_type *sql_unite(struct sql_compiler *c, const struct sql_type *x, const struct sql_type *y);
+/* The same, but the literals in x adapt to `type`: '1' to a number, 1 to a STRING. */
 const struct sql_type *sql_widen(struct sql_compiler *c, const struct sql_type *type,
                                  const struct sql_expression *x);
 /* Says that x doesn't go with `type`, and what to do. */

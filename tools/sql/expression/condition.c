@@ -69,8 +69,7 @@ static const struct sql_type *widen_for_comparison(struct sql_compiler *c, const
         return x->type;
     if (is_calendar(type->kind) && x->type->kind == SQL_STRING)
         return type;
-    return adapts_literals && !x->is_conversion ? sql_widen(c, type, x)
-                                                : sql_type_common(c->arena, type, x->type);
+    return adapts_literals && !x->is_conversion ? sql_widen(c, type, x) : sql_unite(c, type, x->type);
 }
 
 static bool make_comparable(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
@@ -244,7 +243,7 @@ bool sql_rule_case(struct sql_compiler *c, const struct sql_node *node, struct s
     x->evaluate = evaluate_case;
     x->type = sql_type_of(SQL_NULL);
     for (int i = 0; i < x->n_operands; i++, x->type = wider) {
-        wider = is_result(x, i) ? sql_type_common(c->arena, x->type, x->operands[i]->type) : x->type;
+        wider = is_result(x, i) ? sql_unite(c, x->type, x->operands[i]->type) : x->type;
         if (!wider)
             return sql_fail_mixed(c, x->type, x->operands[i]);
     }

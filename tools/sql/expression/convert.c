@@ -4,6 +4,9 @@
 #include "tools/sql/types/decimal.h"
 #include <sys/param.h>
 
+/* Matching the fields of two STRUCTs takes quadratic time, and a list can make its common type grow with each element. */
+enum { TYPING_WORK_MAX = 1 << 27, FIELD_WORK = 128 };
+
 /* Returns the narrowest type that holds the number exactly. NULL: there is none. */
 static const struct sql_type *parse_exact_number(struct arena *a, struct slice text, struct sql_value *out)
 {
@@ -119,8 +122,29 @@ static const char *advise(struct sql_compiler *c, const struct sql_type *type, c
 
 bool sql_fail_mixed(struct sql_compiler *c, const struct sql_type *type, const struct sql_expression *x)
 {
+    if (c->scope->context->typing_work > TYPING_WORK_MAX)
+        return sql_fail_at(c->e, x->place, "the expression combines too many different STRUCTs");
     return sql_fail_at(c->e, x->place, "expected %s, but this is %s%s", sql_type_text(c->arena, type),
                        sql_type_text(c->arena, x->type), advise(c, type, x));
+}
+
+static size_t count_fields(const struct sql_type *type)
+{
+    size_t n = type ? count_fields(type->key) + count_fields(type->element) : 0;
+
+    for (int i = 0; type && i < type->fields.n; i++)
+        n += 1 + count_fields(type->fields.v[i].type);
+    return n;
+}
+
+const struct sql_type *sql_unite(struct sql_compiler *c, const struct sql_type *x, const struct sql_type *y)
+{
+    if (!sql_type_equal(x, y)) {
+        const size_t m = count_fields(x), n = count_fields(y);
+
+        c->scope->context->typing_work += m * n + (m + n) * FIELD_WORK;
+    }
+    return c->scope->context->typing_work <= TYPING_WORK_MAX ? sql_type_common(c->arena, x, y) : NULL;
 }
 
 static bool widens_to(struct arena *a, const struct sql_type *from, const struct sql_type *to)
@@ -162,7 +186,7 @@ static const struct sql_type *widen_by_struct(struct sql_compiler *c, const stru
             return NULL;
         *vector_add(c->arena, &fields) = field;
     }
-    return sql_type_common(c->arena, sql_type_struct(c->arena, fields), type);
+    return sql_unite(c, sql_type_struct(c->arena, fields), type);
 }
 
 static const struct sql_type *widen_by_collection(struct sql_compiler *c, const struct sql_type *type,
@@ -191,7 +215,7 @@ const struct sql_type *sql_widen(struct sql_compiler *c, const struct sql_type *
     if (x->kind <= SQL_NODE_NUMBER && type->kind == SQL_STRING)
         return type;
     if (x->kind < SQL_NODE_ARRAY || x->kind > SQL_NODE_STRUCT || x->type->kind != type->kind)
-        return sql_type_common(c->arena, type, x->type);
+        return sql_unite(c, type, x->type);
     return type->kind == SQL_STRUCT ? widen_by_struct(c, type, x) : widen_by_collection(c, type, x);
 }
 

@@ -16,8 +16,8 @@ struct sql_context {
     struct sql_function_cache *cache; /* compiled patterns and time zones */
     /* If it is set, a CAST, an argument or an item that fails inside an expression is reported here and gives NULL, as in ksqlDB. */
     void (*report)(struct sql_context *c, const struct sql_error *e);
-    void *reporter;      /* for `report` */
-    size_t folding_work; /* spent on constant expressions while compiling */
+    void *reporter;                   /* for `report` */
+    size_t folding_work, typing_work; /* spent on constants and on common types while compiling */
 };
 void sql_context_init(struct sql_context *c, struct arena *a, int64_t now_ms, uint64_t seed);
 void sql_context_drop(struct sql_context *c);

@@ -401,6 +401,16 @@ TEST(sql_expression, time_and_memory_are_limited)
                  "more than 32 MiB"));
 }
 
+/* A list whose common type grows with each element is refused before it takes quadratic memory. */
+TEST(sql_expression, common_types_are_limited)
+{
+    set_up();
+    for (int i = 0; i < 5000; i++)
+        bytes_printf(&text, "%sSTRUCT(f%d := 1)", i ? ", " : "ARRAY[", i);
+    bytes_printf(&text, "]");
+    CHECK(strstr(outcome(compile(arena_str(&arena, bytes_slice(&text)))), "too many different STRUCTs"));
+}
+
 static int n_reports;
 
 static void count_report(struct sql_context *c, const struct sql_error *e)

@@ -7,6 +7,7 @@
 Each of these marks is a difference of spelling or of meaning. The following ones can't be bridged, so they aren't generated:
 - Overflow is NULL and a notice in weir, and fails the query in DuckDB. The numbers are small, and such a query isn't compared.
 - The text of a DOUBLE, a TIMESTAMP or a collection is Java's in weir, and the scale of a DECIMAL follows ksqlDB's rules.
+- DuckDB rounds the default of LEAD to the type of its first argument, where weir widens both.
 - The order of additions is open. So the type `real` has only fractions that a DOUBLE holds exactly, and nothing is computed from `inexact`.
 """
 import random
@@ -101,7 +102,7 @@ RULES = {
 AGGREGATES = {
     "int": ["COUNT(*)$", "COUNT({any})$", "«¦ksql_ZERO»(SUM({int})$)«¦::BIGINT»"],
     "real": ["«¦ksql_ZERO»(SUM({real})$)"],
-    "decimal": ["«¦ksql_ZERO»(SUM({decimal})$)"],
+    "decimal": ["«¦ksql_ZERO»(SUM(CAST({decimal} AS DECIMAL(18, 4)))$)"],  # ksqlDB's sum has no more digits than its argument
     "inexact": ["«¦ksql_ZERO»(AVG({int})$)", "«¦ksql_ZERO»(AVG({decimal})$)", "«¦ksql_ZERO»(STDDEV_SAMP«LE¦»({real})$)"],
 }
 # The conditions that let weir skip records.
@@ -205,7 +206,7 @@ class Grammar:
         partition = self.pick(["", "PARTITION BY t.g", f"PARTITION BY {self.term(self.pick(SCALARS))}"])
         ties = f"{partition} ORDER BY {self.term(self.pick(SCALARS))} {{direction}}"
         calls = [f"{name}() OVER ({ties})" for name in ("RANK", "DENSE_RANK")]
-        calls += [f"{call} OVER ({ties}, t.id)" for call in ("ROW_NUMBER()", "NTILE({n})", "LAG({any})", "LEAD({any}, {n}, {any})")]
+        calls += [f"{call} OVER ({ties}, t.id)" for call in ("ROW_NUMBER()", "NTILE({n})", "LAG({any})", "LEAD({text}, {n}, {text})")]
         calls += [f"{end}_VALUE({{any}}) OVER ({ties}, t.id {{frame}})" for end in ("FIRST", "LAST")]
         calls += [self.aggregate(over=f" OVER ({over})") for over in (partition, ties, f"{ties}, t.id {{frame}}", f"{partition} ORDER BY t.i {{direction}} {{peers}}")]
         return self.fill(f"SELECT t.id, {', '.join(self.rng.sample(calls, 3))} {self.rows()}", columns_of("t"))

@@ -372,11 +372,16 @@ void regex_scan_begin(struct regex_matcher *m, const struct regex *r, struct sli
     m->name = text.p ? text : SLICE("");
 }
 
-bool regex_scan(struct regex_matcher *m, size_t from)
+bool regex_scan(struct regex_matcher *m, size_t from, size_t *work)
 {
+    const int64_t granted = m->work_left;
+    bool found;
+
     /* PCRE2 may search the rest of the text for a first letter in its other case, without calling back. */
     m->work_left -= (int64_t)(m->name.len - from) / SEARCHED_BYTES_PER_WORK;
-    return match_from(m, from, PCRE2_NO_UTF_CHECK);
+    found = match_from(m, from, PCRE2_NO_UTF_CHECK);
+    *work += granted > m->work_left ? (size_t)(granted - m->work_left) : 0;
+    return found;
 }
 
 bool regex_matches(struct regex_matcher *m, const struct regex *r, struct slice name)

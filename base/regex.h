@@ -38,9 +38,9 @@ bool regex_find(struct regex_matcher *m, const struct regex *r, struct slice nam
 struct slice regex_group(const struct regex_matcher *m, unsigned group);
 bool regex_group_has_matched(const struct regex_matcher *m, unsigned group);
 /* For tools that look for all matches in a long text, which must be valid UTF-8. Each scan may take a few tenths of a second in all,
- * whatever the matcher has done before. `from` must be the start of a character. */
+ * whatever the matcher has done before. `from` must be the start of a character. The nanoseconds, roughly, are added to *work. */
 void regex_scan_begin(struct regex_matcher *m, const struct regex *r, struct slice text);
-bool regex_scan(struct regex_matcher *m, size_t from);
+bool regex_scan(struct regex_matcher *m, size_t from, size_t *work);
 /* True if matching took too much work. Every match fails from then on, so the caller must not use the result. */
 bool regex_gave_up(const struct regex_matcher *m);
 /* True if a few milliseconds of work were done since it last returned true. The caller should then let its loop do other work.

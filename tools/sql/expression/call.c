@@ -69,11 +69,11 @@ static bool evaluate_call(const struct sql_expression *x, struct sql_evaluation 
         if (!sql_compute_operand(x, run, i) &&
             (x->operands[i]->kind != SQL_NODE_CALL || !sql_recover(run, &x->values[i])))
             return false;
-    if (sql_call_run(x->call, x->values, out, run->e))
-        return sql_spend_on_value(x, run, sql_value_size(out)) && sql_spend(x, run, CALL_WORK);
-    if (!run->e->place.p)
-        run->e->place = x->place;
-    return false;
+
+    const bool ok = sql_call_run(x->call, x->values, out, run->e);
+
+    return sql_spend(x, run, CALL_WORK + sql_call_work(run->context)) && ok &&
+           sql_spend_on_value(x, run, sql_value_size(out));
 }
 
 static const struct sql_compiled_call *bind_call(struct sql_compiler *c, const struct sql_function *function,

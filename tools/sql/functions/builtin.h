@@ -10,7 +10,10 @@
 #include "tools/sql/types/decimal.h"
 #include <locale.h>
 
-enum { SQL_ITEMS_MAX = SQL_VALUE_BYTES_MAX / sizeof(struct sql_value) };
+enum {
+    SQL_ITEMS_MAX = SQL_VALUE_BYTES_MAX / sizeof(struct sql_value),
+    SQL_STEP_WORK = 16, /* of adding a piece of text, or comparing two values */
+};
 
 /* One call of a function, for one row. */
 struct sql_computation {
@@ -123,6 +126,7 @@ struct sql_function_cache {
     struct regex_matcher *matcher; /* NULL: not needed yet */
     locale_t unicode;              /* likewise */
     uint64_t n_random;
+    size_t work; /* for sql_call_work() */
 };
 
 /* Sets the types of the arguments and of the result, and the parameters. */

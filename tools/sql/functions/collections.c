@@ -166,6 +166,8 @@ struct sql_value sql_scalar_array_remove(struct sql_computation *c)
 
 static void sort_items(struct sql_computation *c, int direction)
 {
+    for (int n = c->items.n; n > 1; n /= 2)
+        c->cache->work += (size_t)c->items.n * SQL_STEP_WORK;
     if (c->items.n > 1)
         qsort_r(c->items.v, (size_t)c->items.n, sizeof(*c->items.v), compare_in_direction, &direction);
 }

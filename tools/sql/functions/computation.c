@@ -35,6 +35,7 @@ bool sql_check_size(struct sql_computation *c, size_t bytes)
 
 void sql_add_bytes(struct sql_computation *c, struct slice text)
 {
+    c->cache->work += SQL_STEP_WORK;
     if (sql_check_size(c, c->text->len + text.len))
         bytes_add(c->text, text.p, text.len);
 }

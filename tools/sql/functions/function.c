@@ -74,7 +74,7 @@ static struct sql_computation begin_computation(const struct sql_call *call,
     struct sql_function_cache *cache = call->context->cache;
     struct sql_bound *bound = call->bound;
 
-    cache->text.len = 0;
+    cache->text.len = cache->work = 0;
     return (struct sql_computation){.call = call,
                                     .bound = bound,
                                     .cache = cache,
@@ -147,6 +147,11 @@ bool sql_call_run(const struct sql_call *call, const struct sql_value *arguments
 
     *out = c.failed ? SQL_NULL_VALUE : result;
     return !c.failed;
+}
+
+size_t sql_call_work(const struct sql_context *c)
+{
+    return c->cache->work + c->cache->text.len;
 }
 
 bool sql_aggregate_add(const struct sql_call *call, struct bytes *state, const struct sql_value *arguments,

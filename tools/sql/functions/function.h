@@ -63,6 +63,9 @@ bool sql_call_bind(struct sql_call *call, struct sql_error *e);
 bool sql_call_run(const struct sql_call *call, const struct sql_value *arguments, struct sql_value *out,
                   struct sql_error *e);
 
+/* Roughly the nanoseconds that the context's latest call took, even if it failed, besides reading its arguments once. */
+size_t sql_call_work(const struct sql_context *c);
+
 /* The state of an aggregate is bytes without pointers, which can be stored as they are. It begins empty. A call that fails leaves it
  * unchanged. Bytes that aren't such a state give an error. */
 enum { SQL_STATE_BYTES_MAX = 900 * 1000 }; /* a stored row must fit into a record */

@@ -5,10 +5,11 @@
 
 enum { PATH_STEPS_MAX = 50 }; /* each step may read the whole text again */
 
-/* Null: the text is empty, or no JSON. */
+/* Null: the text is empty, or no JSON. As in ksqlDB, anything may follow an object or an array. */
 static struct slice read_json(struct sql_computation *c, struct slice text)
 {
-    const struct slice json = sql_json_check(text);
+    const struct slice first = sql_json_first(text);
+    const struct slice json = first.p && strchr("[{", first.p[0]) ? first : sql_json_check(text);
 
     if (!json.p && slice_trim(text).len)
         sql_give_error(c, "the text isn't JSON");
@@ -85,6 +86,7 @@ struct sql_value sql_scalar_json_extract(struct sql_computation *c)
         if (i == PATH_STEPS_MAX || !take_step(c, &path, &step))
             return sql_give_error(c, "a path has at most %d steps, each like .name, [0] or [\"any name\"]",
                                   PATH_STEPS_MAX);
+        c->cache->work += json.len;
         json = follow_step(c, json, step);
     }
     return json.p ? as_text(c, json) : SQL_NULL_VALUE;

@@ -4,6 +4,8 @@
 #include "tools/sql/functions/builtin.h"
 #include <ctype.h>
 
+enum { COMPILING_WORK = 256 /* for each byte */ };
+
 struct scan {
     struct slice text;
     struct slice before, match, after; /* `before` begins where the previous match has ended */
@@ -16,6 +18,7 @@ bool sql_read_regex(struct sql_computation *c, struct slice text)
 
     if (bound->regex && slice_eq(text, bound->source))
         return true;
+    c->cache->work += text.len * COMPILING_WORK;
     regex_drop(bound->regex);
     arena_reset(&bound->compiled);
     if (regex_new(c->arena->heap, text, REGEX_JAVA, &bound->regex))
@@ -40,7 +43,7 @@ static struct scan begin_scan(struct sql_computation *c, struct slice regex, str
 
 static bool next_match(struct sql_computation *c, struct scan *s)
 {
-    if (c->failed || s->from > s->text.len || !regex_scan(c->cache->matcher, s->from)) {
+    if (c->failed || s->from > s->text.len || !regex_scan(c->cache->matcher, s->from, &c->cache->work)) {
         if (regex_gave_up(c->cache->matcher))
             sql_give_error(c, "the regular expression takes too much work for this text");
         return false;

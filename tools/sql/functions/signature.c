@@ -29,7 +29,9 @@ static const unsigned also_accepted[SQL_KINDS] = {
     [SQL_INTEGER] = KIND(BIGINT),
     [SQL_BIGINT] = KIND(INTEGER),
     [SQL_DOUBLE] = KIND(INTEGER) | KIND(BIGINT) | KIND(DECIMAL),
-    [SQL_TIMESTAMP] = KIND(DATE),
+    [SQL_DATE] = KIND(STRING),
+    [SQL_TIME] = KIND(STRING),
+    [SQL_TIMESTAMP] = KIND(STRING) | KIND(DATE),
 };
 
 struct form {
@@ -126,12 +128,14 @@ static bool type_fits(struct form *form, const char *at, const struct sql_type *
     if (variable >= 0) {
         const struct sql_type **common = &form->variables[variable];
 
+        if (*common && is_constant && given->kind == SQL_STRING &&
+            also_accepted[(*common)->kind] & KIND(STRING))
+            return true;
         *common = *common ? sql_type_common(form->arena, *common, given) : given;
         return *common && (variables[variable].kinds >> given->kind & 1);
     }
     if (kind != given->kind)
-        return (also_accepted[kind] >> given->kind & 1) ||
-               (is_constant && given->kind == SQL_STRING && kind >= SQL_DATE && kind <= SQL_TIMESTAMP);
+        return also_accepted[kind] >> given->kind & 1;
     if (kind == SQL_MAP)
         return type_fits(form, at + 1, given->key, false) &&
                type_fits(form, strchr(at, ' ') + 1, given->element, false);

@@ -184,10 +184,11 @@ static int64_t find_occurrence(struct sql_computation *c, struct slice text, str
 
     if (part.len == 0)
         return n > 0 ? 0 : -1;
-    for (size_t i = 0; (int64_t)i < n; i++) {
+    while (n-- > 0) {
         struct slice rest = sql_slice_from(text, (size_t)(offset + 1)), before;
 
-        if (i * part.len > SQL_VALUE_BYTES_MAX)
+        c->cache->work += SQL_STEP_WORK + part.len;
+        if (c->cache->work > SQL_VALUE_BYTES_MAX)
             sql_give_error(c, "the search takes too long");
         if (c->failed || !cut_at(&rest, part, &before))
             return -1;

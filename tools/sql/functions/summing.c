@@ -208,7 +208,7 @@ static void moments_change(struct sql_computation *c, struct bytes *state, struc
 {
     const struct moments a = moments_load(c, bytes_slice(state));
     const double count = a.count + b.count, divisor = a.count * b.count * count ?: 1;
-    const double dx = b.x * a.count - a.x * b.count, dy = b.y * a.count - a.y * b.count;
+    const double dx = b.x * count - (a.x + b.x) * b.count, dy = b.y * count - (a.y + b.y) * b.count;
     struct moments both = {0};
 
     if (count > 0)

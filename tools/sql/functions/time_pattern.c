@@ -9,6 +9,7 @@
 enum {
     PATTERN_BYTES_MAX = 1000,
     BRACKETS_MAX = 20,
+    ZONES_MAX = 4,
     DIGITS_MAX = 18,
     YEAR_MAX = 200000000,
     NANOS_PER_MS = 1000000,
@@ -164,7 +165,7 @@ static bool read_items(struct arena *a, struct slice text, struct sql_time_patte
                        struct sql_error *e)
 {
     bool is_quoted = false;
-    int depth = 0;
+    int depth = 0, n_zones = 0;
 
     if (text.len > PATTERN_BYTES_MAX)
         return sql_fail(e, "a time pattern has at most %d bytes", PATTERN_BYTES_MAX);
@@ -187,6 +188,8 @@ static bool read_items(struct arena *a, struct slice text, struct sql_time_patte
             if (!find_meaning(&item, e))
                 return false;
         }
+        if (item.style == ZONE && ++n_zones > ZONES_MAX) /* each may look for a file */
+            return sql_fail(e, "a time pattern has at most %d zones", ZONES_MAX);
         *vector_add(a, pattern) = item;
     }
     return !is_quoted || sql_fail(e, "the time pattern lacks a closing quote");

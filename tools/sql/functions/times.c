@@ -149,6 +149,7 @@ const struct sql_time_zone *sql_read_zone(struct sql_computation *c, struct slic
 /* ksqlDB's default zone prints as GMT. */
 static const struct sql_time_zone *read_pattern_and_zone(struct sql_computation *c)
 {
+    c->cache->work += c->v[1].bytes.len * SQL_STEP_WORK;
     sql_read_pattern(c, c->v[1].bytes);
     return sql_read_zone(c, c->n == 3 ? c->v[2].bytes : SLICE("GMT"));
 }

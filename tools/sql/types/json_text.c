@@ -50,12 +50,20 @@ struct slice sql_json_compact(struct arena *a, struct slice text)
     return out;
 }
 
-struct slice sql_json_check(struct slice text)
+struct slice sql_json_first(struct slice text)
 {
     const uint8_t *end = text.p + text.len, *start = skip_space(text.p, end);
     const uint8_t *after = start < end ? skip_value(start, end) : NULL;
 
-    return after && skip_space(after, end) == end ? slice_of(start, (size_t)(after - start)) : SLICE_NULL;
+    return after ? slice_of(start, (size_t)(after - start)) : SLICE_NULL;
+}
+
+struct slice sql_json_check(struct slice text)
+{
+    const struct slice first = sql_json_first(text);
+    const uint8_t *end = text.p + text.len;
+
+    return first.p && skip_space(first.p + first.len, end) == end ? first : SLICE_NULL;
 }
 
 bool sql_json_next(struct arena *a, struct slice *rest, struct slice *name, struct slice *value)

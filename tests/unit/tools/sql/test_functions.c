@@ -105,6 +105,7 @@ TEST(sql_functions, signatures)
         {"SUBSTRING('weir', CAST(2 AS BIGINT))", "eir"},
         {"ARRAY_CONTAINS(ARRAY[1], 'a')", "refused"},
         {"UNIX_DATE('1970-01-03')", "2"},
+        {"LEAST(FROM_DAYS(9), '1970-01-03')", "1970-01-03"},
         {"TOPK(1, 0)", "refused"},
         {"TOPK(1, SIGN(RANDOM()))", "refused"},
     };
@@ -255,6 +256,7 @@ TEST(sql_functions, json)
         {"EXTRACTJSONFIELD('{\"a\": 1}', '$.b.c')", "null"},
         {"EXTRACTJSONFIELD('[1]', '$[*]')", "fails"},
         {"EXTRACTJSONFIELD('{', '$')", "fails"},
+        {"EXTRACTJSONFIELD('[5] and more', '$[0]')", "5"},
         {"IS_JSON_STRING('[1,]')", "false"},
         {"JSON_ARRAY_CONTAINS('[[2], \"2\"]', 2)", "false"},
         {"JSON_ARRAY_CONTAINS('[2.50]', 2.5)", "true"},
@@ -348,6 +350,18 @@ TEST(sql_functions, limits)
     };
 
     check_examples(examples, LENGTH(examples));
+}
+
+/* The work inside of calls counts towards the limit of an expression, so a lambda can't repeat it for hours. */
+TEST(sql_functions, work_of_calls_is_limited)
+{
+    const char *slow = "TRANSFORM(GENERATE_SERIES(1, 9999), x => REGEXP_EXTRACT('x[yz]{2}', CONCAT(LPAD('', "
+                       "3000, 'x'), CHR(x))))";
+    struct sql_value value;
+
+    set_up();
+    CHECK(!sql_evaluate(sql_compile(&scope, parse(slow), &error), NULL, &value, &error));
+    CHECK(!strstr(error.message, "regular expression"));
 }
 
 /* The clock is a constant only in a one-time query, and a random number never is. */

@@ -128,8 +128,7 @@ bool sql_sink_write(struct sql_sink *s, struct sql_writer *writer, const struct 
         sql_driver_add_problem(s->driver, SQL_PROBLEM_ENCODING, e->message);
         return true;
     }
-    if (cause &&
-        (!s->source->is_table || s->driver->plan->keeps_key)) { /* a group's row comes from many records */
+    if (cause && !s->source->is_table) { /* a group's row comes from many records */
         record.headers = cause->record->headers;
         record.n_headers = cause->record->n_headers;
     }

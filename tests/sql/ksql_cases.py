@@ -53,7 +53,7 @@ def create(probe, case):
     for topic in case.get("topics", []):
         probe.create_topic(topic["name"], topic.get("partitions", 1))
         for part in "key", "value":
-            kind = (SCHEMA_TYPES | {"JSON": "JSON"}).get(topic.get(part + "Format", "").upper())
+            kind = (SCHEMA_TYPES | {"JSON": SCHEMA_TYPES["JSON_SR"]}).get(topic.get(part + "Format", "").upper())
             if topic.get(part + "Schema") and kind:
                 ids[topic.get(part + "SchemaId")] = probe.ask("schema", subject=f"{topic['name']}-{part}", schema=to_text(topic[part + "Schema"]),
                                                               type=kind)["schema"][0][0]

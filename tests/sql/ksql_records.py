@@ -86,15 +86,18 @@ def to_avro(value, schema, names):
             "boolean": lambda v: v in (True, "true")}.get(kind, to_text)(value)
 
 
-def describe_message(message, type):
+def describe_message(message, type, nullables):
     """PROTOBUF_NOSR has no schema but its columns."""
     known = {"DECIMAL": ".confluent.type.Decimal", "DATE": ".google.type.Date", "TIME": ".google.type.TimeOfDay", "TIMESTAMP": ".google.protobuf.Timestamp"}
+    if nullables == "WRAPPER":
+        known |= {kind: f".google.protobuf.{name}Value" for kind, name in
+                  dict(BOOLEAN="Bool", INTEGER="Int32", BIGINT="Int64", DOUBLE="Double", STRING="String", BYTES="Bytes").items()}
     for number, (name, part) in enumerate(type[1:], 1):
         field = message.field.add(name=name, number=number, label=Field.LABEL_REPEATED if part[0] in ("ARRAY", "MAP") else Field.LABEL_OPTIONAL)
         part = part[1] if part[0] == "ARRAY" else part
         part = ("STRUCT", ("key", part[1]), ("value", part[2])) if part[0] == "MAP" else part
         if part[0] == "STRUCT":
-            describe_message(message.nested_type.add(name=f"Part{number}"), part)
+            describe_message(message.nested_type.add(name=f"Part{number}"), part, nullables)
         if part[0] in (*known, "STRUCT"):
             field.type, field.type_name = Field.TYPE_MESSAGE, known.get(part[0], f"Part{number}")
         else:
@@ -129,6 +132,10 @@ def to_message(value, descriptor):
             for field in descriptor.fields if member(value, field.name) is not None}
 
 
+class AbsentBytes(bytes):
+    """Without presence, protobuf writes the same for NULL and for no bytes."""
+
+
 def from_message(m):
     if not hasattr(m, "DESCRIPTOR"):
         return m
@@ -141,7 +148,8 @@ def from_message(m):
     if m.DESCRIPTOR.file.name == "google/protobuf/wrappers.proto":
         return m.value
     return {f.name: list(map(from_message, getattr(m, f.name))) if f.is_repeated else
-            None if f.has_presence and not m.HasField(f.name) else from_message(getattr(m, f.name)) for f in m.DESCRIPTOR.fields}
+            None if f.has_presence and not m.HasField(f.name) else
+            AbsentBytes() if not f.has_presence and getattr(m, f.name) == b"" else from_message(getattr(m, f.name)) for f in m.DESCRIPTOR.fields}
 
 
 def message_class(file, index):
@@ -162,7 +170,7 @@ class Serde:
 
     def __init__(self, probe, source, part):
         self.probe, self.subject, self.format = probe, f"{source['topic']}-{part}", source[part]["format"]
-        self.schema_name = source[part]["schema_name"]
+        self.schema_name, self.nullables = source[part]["schema_name"], (None, "OPTIONAL", "WRAPPER")[source[part]["nullables"]]
         self.type = parse_columns("x " + source[part]["type"])[0][1]
         self.columns = list(self.type[1:])
         if not self.columns or self.format == "DELIMITED":
@@ -171,9 +179,10 @@ class Serde:
             self.type = self.columns[0][1]
 
     def class_of_columns(self):
-        file = descriptor_pb2.FileDescriptorProto(syntax="proto3", dependency=[
+        file = descriptor_pb2.FileDescriptorProto(syntax="proto2" if self.nullables == "OPTIONAL" else "proto3", dependency=[
+            "google/protobuf/wrappers.proto",
             "confluent/type/decimal.proto", "google/type/date.proto", "google/type/timeofday.proto", "google/protobuf/timestamp.proto"])
-        describe_message(file.message_type.add(name="Row"), self.type)
+        describe_message(file.message_type.add(name="Row"), self.type, self.nullables)
         return message_class(file, 0)
 
     def write(self, value):
@@ -223,7 +232,7 @@ class Serde:
 def matches(got, expected, type):
     """Like ksqlDB's own runner, this lets a DOUBLE differ by a millionth, and a field's name be in upper case."""
     if got is None or expected is None:
-        return got is expected
+        return got is expected or isinstance(got, AbsentBytes)
     if type[0] == "MAP":
         got, expected = ({to_text(e["key"]): e["value"] for e in side} if isinstance(side, list) else side for side in (got, expected))
         return got.keys() == expected.keys() and all(matches(got[k], expected[k], type[2]) for k in got)

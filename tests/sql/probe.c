@@ -210,6 +210,7 @@ static void add_part(struct probe *p, const char *name, const struct sql_source 
     json_str(&p->response, "type", sql_type_text(&p->scratch, sql_type_struct(&p->scratch, fields)));
     json_str(&p->response, "format", sql_serde_name(serde->kind));
     json_bool(&p->response, "is_unwrapped", serde->is_unwrapped);
+    json_int(&p->response, "nullables", serde->nullables);
     json_str(&p->response, "schema_name", serde->schema_name ? serde->schema_name : "");
     json_close(&p->response, '}');
 }

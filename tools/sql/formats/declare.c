@@ -5,18 +5,56 @@
 #include <ctype.h>
 
 /* That of the key follows that of the value, so VALUE_FORMAT + SQL_IN_KEY is KEY_FORMAT. */
-#define PROPERTIES(X)                                                                                        \
-    X(KAFKA_TOPIC)                                                                                           \
-    X(PARTITIONS)                                                                                            \
-    X(REPLICAS) X(RETENTION_MS) X(TIMESTAMP) X(TIMESTAMP_FORMAT) X(FORMAT) X(WRAP_SINGLE_VALUE)              \
-        X(VALUE_FORMAT) X(KEY_FORMAT) X(VALUE_DELIMITER) X(KEY_DELIMITER) X(VALUE_SCHEMA_ID)                 \
-            X(KEY_SCHEMA_ID) X(VALUE_SCHEMA_FULL_NAME) X(KEY_SCHEMA_FULL_NAME)                               \
-                X(VALUE_AVRO_SCHEMA_FULL_NAME) X(VALUE_PROTOBUF_NULLABLE_REPRESENTATION)                     \
-                    X(KEY_PROTOBUF_NULLABLE_REPRESENTATION) X(WINDOW_TYPE) X(WINDOW_SIZE) X(CLEANUP_POLICY)
-#define AS_CONSTANT(name) name,
-#define AS_TEXT(name)     #name,
-enum { PROPERTIES(AS_CONSTANT) N_PROPERTIES };
-static const char *const property_names[] = {PROPERTIES(AS_TEXT)};
+enum {
+    KAFKA_TOPIC,
+    PARTITIONS,
+    REPLICAS,
+    RETENTION_MS,
+    TIMESTAMP,
+    TIMESTAMP_FORMAT,
+    FORMAT,
+    WRAP_SINGLE_VALUE,
+    VALUE_FORMAT,
+    KEY_FORMAT,
+    VALUE_DELIMITER,
+    KEY_DELIMITER,
+    VALUE_SCHEMA_ID,
+    KEY_SCHEMA_ID,
+    VALUE_SCHEMA_FULL_NAME,
+    KEY_SCHEMA_FULL_NAME,
+    VALUE_AVRO_SCHEMA_FULL_NAME,
+    VALUE_PROTOBUF_NULLABLE_REPRESENTATION,
+    KEY_PROTOBUF_NULLABLE_REPRESENTATION,
+    WINDOW_TYPE,
+    WINDOW_SIZE,
+    CLEANUP_POLICY,
+    N_PROPERTIES
+};
+#define NAMED(property) [property] = #property
+static const char *const property_names[N_PROPERTIES] = {
+    NAMED(KAFKA_TOPIC),
+    NAMED(PARTITIONS),
+    NAMED(REPLICAS),
+    NAMED(RETENTION_MS),
+    NAMED(TIMESTAMP),
+    NAMED(TIMESTAMP_FORMAT),
+    NAMED(FORMAT),
+    NAMED(WRAP_SINGLE_VALUE),
+    NAMED(VALUE_FORMAT),
+    NAMED(KEY_FORMAT),
+    NAMED(VALUE_DELIMITER),
+    NAMED(KEY_DELIMITER),
+    NAMED(VALUE_SCHEMA_ID),
+    NAMED(KEY_SCHEMA_ID),
+    NAMED(VALUE_SCHEMA_FULL_NAME),
+    NAMED(KEY_SCHEMA_FULL_NAME),
+    NAMED(VALUE_AVRO_SCHEMA_FULL_NAME),
+    NAMED(VALUE_PROTOBUF_NULLABLE_REPRESENTATION),
+    NAMED(KEY_PROTOBUF_NULLABLE_REPRESENTATION),
+    NAMED(WINDOW_TYPE),
+    NAMED(WINDOW_SIZE),
+    NAMED(CLEANUP_POLICY),
+};
 
 struct declaration {
     struct sql_cluster *cluster;

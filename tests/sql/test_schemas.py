@@ -5,6 +5,7 @@ import struct
 import pytest
 
 from harness import clients
+from sql.rest import Caller, Server
 from sql.support import Record, RunningQuery, create_topic, error_of, produce, query
 from tools.registries import AGE, NAME, FakeRegistry, framed, register, rest, user
 
@@ -52,6 +53,20 @@ def test_a_persistent_query_waits_for_the_registry(broker, topic, tmp_path):
     command.stop()
     assert registry.paths.count(late) == 2
     assert query(broker, f"SELECT ROWKEY_BYTES, name FROM {topic}_a") == query(broker, f"SELECT ROWKEY_BYTES, name FROM {topic}")
+
+
+def test_the_threads_of_a_server_use_the_registry(broker, topic, tmp_path):
+    """They register, fetch and delete schemas. A result's schema may be given by its id."""
+    server = Server(tmp_path / "server", broker)
+    given = register(broker, topic, user(NAME))
+    Caller(server).ksql(f"""CREATE STREAM a (`name` STRING) WITH (KAFKA_TOPIC='{topic}', VALUE_FORMAT='PROTOBUF', PARTITIONS=1);
+        CREATE STREAM b WITH (KAFKA_TOPIC='{topic}_b', VALUE_FORMAT='AVRO', VALUE_SCHEMA_ID={given}) AS SELECT * FROM a;
+        INSERT INTO a VALUES ('A');""")
+    assert Caller(server).rows("SELECT * FROM b EMIT CHANGES LIMIT 1;") == [["A"]]
+    assert rest(broker, f"/subjects/{topic}_b-value/versions/latest")["id"] == given
+    Caller(server).ksql("DROP STREAM b DELETE TOPIC;")
+    assert f"{topic}_b-value" not in rest(broker, "/subjects")
+    server.stop()
 
 
 def produce_protobuf(broker, topic, text, *lines):

@@ -1,7 +1,7 @@
 /* Sends requests to a schema registry, and waits for the responses. The registry is that of --schema-registry, or else of the setting
  * schema.registry.url, or else the one that a broker names. The first request looks for it.
  *
- * Loop:   the main thread.
+ * Loop:   one thread at a time, which is no loop.
  * Memory: a response lies in the caller's arena.
  * Errors: NULL or false, and `status` and `why` say why. Only invalid settings of Kafka's client are printed.
  * Always: 1. Kafka's login and certificate go only to a registry that a broker has named.

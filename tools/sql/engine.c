@@ -101,6 +101,8 @@ static bool run_query(struct sql_run *r)
         return sql_fail_at(r->e, select->place,
                            "the persistent queries of a file start after its last statement, so run this "
                            "query in another process");
+    r->resolver.needs_no_sample =
+        select->from.n == 1 && select->from.v[0].kind == SQL_FROM_RECORDS && !sql_select_needs_sample(select);
     return sql_push_run(&runner, select, &r->resolver, &r->settings, r->e);
 }
 
@@ -270,7 +272,8 @@ static bool run_statement(struct sql_engine *engine, struct arena *a, struct sli
         note_unfinished(engine, s);
         return false;
     }
-    if (!engine->session.is_private && (outcome.query_id || s->kind == SQL_STATEMENT_RESUME) &&
+    if (!engine->session.is_private &&
+        (outcome.query_id || outcome.queries.n > 0 || s->kind == SQL_STATEMENT_RESUME) &&
         engine->session.options.on_query)
         engine->session.options.on_query(engine->session.options.user, output);
     return true;

@@ -10,6 +10,7 @@ const struct flag flags_ui[] = {
     {"host", 0, FLAG_TEXT, "ADDRESS", UI_DEFAULT_HOST, NULL, "the IP address to listen on; in a container, use 0.0.0.0"},
     {"port", 0, FLAG_NUMBER, "PORT", NULL, NULL, "the port of the page; the default is any free port"},
     {"read-only", 0, FLAG_BOOL, NULL, NULL, NULL, "refuse everything that changes the cluster"},
+    {"service-id", 0, FLAG_TEXT, "ID", "default_", NULL, "names the catalog of streams, tables and queries"},
     {"sql-server", 0, FLAG_TEXT, "URL", NULL, NULL, "let this `weir sql server` run the page's SQL"},
     FLAG_REGISTRY,
     FLAGS_CLIENT,
@@ -62,6 +63,7 @@ static void serve(struct tool *t, const char *host, struct addr at)
                                        .bootstrap = t->options.bootstrap,
                                        .command_config = flag_text(&t->flags, "command-config"),
                                        .registry = flag_text(&t->flags, "schema-registry"),
+                                       .service_id = flag_text(&t->flags, "service-id"),
                                        .sql_server = flag_text(&t->flags, "sql-server"),
                                        .read_only = flag_given(&t->flags, "read-only")};
     struct ui_server *server;
@@ -90,6 +92,8 @@ void cmd_ui(struct tool *t)
         tool_usage(t, "--port takes a number up to %d, not %" PRId64, UINT16_MAX, port);
     else if (!ip_parse(SLICE(host), at.ip))
         tool_usage(t, "--host takes an IP address, such as 0.0.0.0, not \"%s\"", host);
+    else if (flag_given(&t->flags, "service-id") && flag_given(&t->flags, "sql-server"))
+        tool_usage(t, "give only one of --service-id and --sql-server: a server has its own service id");
     else if (check_cluster(t))
         serve(t, host, at);
 }

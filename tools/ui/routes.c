@@ -128,6 +128,8 @@ static void serve_command(struct http_request *r)
         *vector_add(a, &argv) = arena_printf(a, "--schema-registry=%s", options->registry);
     if (options->sql_server && strcmp(argv.v[1], "sql") == 0)
         *vector_add(a, &argv) = arena_printf(a, "--server=%s", options->sql_server);
+    else if (options->service_id && strcmp(argv.v[1], "sql") == 0)
+        *vector_add(a, &argv) = arena_printf(a, "--service-id=%s", options->service_id);
     *vector_add(a, &argv) = NULL;
     options->run_command(r, argv.v);
 }
@@ -185,8 +187,7 @@ static const struct http_route routes[] = {
       {"to-offset", .kind = TEXT}, {"shift-by", .kind = TEXT}, {"to-datetime", .kind = TEXT}}),
     COMMAND("/api/reset", "consumer-groups --json --reset-offsets --execute --from-file=/proc/self/fd/0", WRITES,
      {{"group", .is_required = true}}),
-    COMMAND("/api/sql", "sql --events", TAKES_READ_ONLY_FLAG,
-     {{"service-id", .kind = TEXT}}, .uses_registry = true),
+    COMMAND("/api/sql", "sql --events", TAKES_READ_ONLY_FLAG, .uses_registry = true),
     COMMAND("/api/subjects", "schemas list --json", READS,
      {{"subject", .kind = TEXT}}, .uses_registry = true),
     COMMAND("/api/schema", "schemas show --json", READS,

@@ -19,6 +19,7 @@ struct ui_options {
     const char *command_config; /* a path; NULL: none */
     const char *registry;       /* a URL; NULL: the commands find it */
     const char *sql_server;     /* a URL; NULL: `weir sql` runs the statements itself */
+    const char *service_id;     /* counts only without `sql_server`; NULL: the default */
     bool read_only;
     int (*count_commands)(struct ui_options *options); /* including those whose requests are still arriving */
     void (*run_command)(struct http_request *r, char *const *argv); /* responds */

@@ -276,7 +276,7 @@ static struct sql_value read_headers(struct part *p, const struct sql_record *r,
     return SQL_ITEMS_VALUE(SQL_ARRAY, all, r->n_headers);
 }
 
-/* A query of pseudo columns has taken no sample. It needs the formats only once a record may have a schema. */
+/* A query of pseudo columns has taken no sample. It needs the formats only for what may be a long or a frame, or if the registry fails. */
 static bool sample_late(struct codec *c, struct slice data, struct sql_error *e)
 {
     if (c->source->columns.n > 0 || c->late_sample || schema_frame_id(data) <= 0)
@@ -294,7 +294,7 @@ static bool sample_late(struct codec *c, struct slice data, struct sql_error *e)
 static bool read_text(struct codec *c, struct part *p, struct slice data, struct arena *a,
                       struct sql_value *out, struct sql_error *e)
 {
-    if (!sample_late(c, data, e))
+    if (data.len == sizeof(int64_t) && !sample_late(c, data, e))
         return false;
     struct sql_coding coding = sql_coding_begin(a, p->serde, &p->bytes);
     const bool may_be_integer =
@@ -306,7 +306,8 @@ static bool read_text(struct codec *c, struct part *p, struct slice data, struct
     p->bytes.len = 0;
     if (id > 0) {
         if (!sql_registry_by_id(c->cluster, id, &schema, e))
-            return !e->interrupted && !(e->retriable && p->format->uses_registry);
+            return !e->interrupted &&
+                   (!e->retriable || (sample_late(c, data, e) && !p->format->uses_registry));
         return !schema.parsed ||
                !schema.parsed->format->decode(&coding.work, schema.parsed, without_frame(data), &p->bytes) ||
                sql_take_output(&coding, out);

@@ -142,9 +142,10 @@ static bool may_read_fields(const struct sql_node *node, const struct sql_node *
     return may;
 }
 
-static bool needs_sample(const struct sql_select *s)
+bool sql_select_needs_sample(const struct sql_select *s)
 {
-    bool needs = s->from.n > 1 || may_read_fields(s->where, NULL) || may_read_fields(s->having, NULL);
+    bool needs = s->from.n > 1 || s->partition_by.n > 0 || may_read_fields(s->where, NULL) ||
+                 may_read_fields(s->having, NULL);
 
     for (int i = 0; !needs && i < s->items.n; i++)
         needs = may_read_fields(s->items.v[i].value, NULL);
@@ -198,7 +199,7 @@ static bool add_member(struct once_block *b, const struct sql_from *from, struct
         if (strcmp(with->named->name.text, from->name.text) == 0)
             return add_query(b, at, with->named->query, m);
     }
-    q->o->resolver->needs_no_sample = !needs_sample(b->select);
+    q->o->resolver->needs_no_sample = !sql_select_needs_sample(b->select);
     const struct sql_source *source = q->o->resolver->resolve(q->o->resolver, from, b->at.error);
     q->o->resolver->needs_no_sample = false;
     if (!source)

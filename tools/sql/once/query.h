@@ -20,6 +20,8 @@ struct sql_once {
     struct sql_table_cache *cache; /* NULL: none */
 };
 bool sql_once_run(const struct sql_once *o, const struct sql_select *select, struct sql_error *e);
+/* False if it reads only the pseudo columns of one source. */
+bool sql_select_needs_sample(const struct sql_select *s);
 /* Only checks the query. Returns its steps as lines of text. */
 const char *sql_once_explain(const struct sql_once *o, struct arena *a, const struct sql_select *select,
                              struct sql_result *result, struct sql_error *e);

@@ -392,6 +392,8 @@ bool sql_run_insert_values(struct sql_run *r)
 {
     struct sql_stored_source target;
 
+    if (r->statement->names_topic)
+        return insert(r, NULL);
     return sql_find_declared(r, r->statement->name.text, &target) && insert(r, target.source);
 }
 

@@ -16,7 +16,7 @@ struct sql_options {
         flink_brokers; /* EXPLAIN gives Flink SQL for these brokers, in place of its steps. NULL: it doesn't */
     /* Reads the file of RUN SCRIPT into the arena. NULL: that statement is refused. */
     bool (*read_script)(struct arena *a, const char *path, struct slice *text, struct sql_error *e);
-    /* sql_engine_run() calls it when it has created or resumed a query that a server must run. NULL: none. */
+    /* sql_engine_run() calls it when it has created, resumed or listed a query that a server must run. NULL: none. */
     void (*on_query)(void *user, struct sql_output *output);
     void *user;
 };

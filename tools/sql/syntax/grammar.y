@@ -128,6 +128,13 @@ statement ::= CREATE TYPE if_not_exists subject AS whole_type(T). { S->kind = SQ
 statement ::= DROP TYPE if_exists subject. { S->kind = SQL_STATEMENT_DROP_TYPE; }
 statement ::= INSERT INTO subject VALUES rows. { S->kind = SQL_STATEMENT_INSERT_VALUES; }
 statement ::= INSERT INTO subject OPEN names CLOSE VALUES rows. { S->kind = SQL_STATEMENT_INSERT_VALUES; }
+statement ::= INSERT INTO subject OPEN STRING(T) CLOSE OPEN names CLOSE VALUES rows. {
+    if (strcmp(S->name.text, "RECORDS") != 0)
+        PARSER_FAIL(p, S->name.place, "the only function after INSERT INTO is RECORDS");
+    S->kind = SQL_STATEMENT_INSERT_VALUES;
+    S->name = parser_name(p, T);
+    S->names_topic = true;
+}
 statement ::= INSERT INTO subject maybe_properties ordered(Q). { S->kind = SQL_STATEMENT_INSERT_QUERY; S->query = Q; }
 statement ::= SHOW|LIST list extended. { S->kind = SQL_STATEMENT_SHOW; }
 statement ::= DESCRIBE source_list extended. { S->kind = SQL_STATEMENT_SHOW; S->is_extended = true; }

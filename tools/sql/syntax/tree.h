@@ -251,6 +251,7 @@ struct sql_statement {
     struct sql_name name;
     bool is_table, replaces, is_source, deletes_topic, is_extended, from_beginning;
     bool is_conditional; /* IF [NOT] EXISTS */
+    bool names_topic;    /* INSERT INTO RECORDS('topic') */
     struct sql_definitions columns;
     struct sql_properties properties;
     const struct sql_select *query;

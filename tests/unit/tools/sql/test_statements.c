@@ -356,6 +356,18 @@ TEST_EACH(sql_statements, private_session_leaves_the_catalog_alone, private_sess
     CHECK_EQ(catalog->partitions.v[0].end, 1);
 }
 
+TEST(sql_statements, no_stream_hides_the_records_of_a_topic)
+{
+    WORLD(w);
+
+    RUN(w, "CREATE STREAM `orders` (n INT) WITH (KAFKA_TOPIC='other', PARTITIONS=1)");
+    RUN(w, "INSERT INTO RECORDS('orders') (ROWKEY, ROWVAL) VALUES ('new', 'text')");
+    CHECK_STR(
+        sql_world_run(
+            w, "SELECT ROWVALUE_TEXT FROM RECORDS('orders') WHERE ROWKEY_TEXT = 'new' EMIT CHANGES LIMIT 1"),
+        "text");
+}
+
 TEST(sql_statements, file_hides_the_catalog)
 {
     WORLD(w);

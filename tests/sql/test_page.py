@@ -13,7 +13,8 @@ from harness import clients
 from harness.node import Node
 from harness.wait import LIMIT
 from sql.page_driver import ENTER, Page
-from sql.support import Record, Ui, create_topic, produce, query
+from sql.rest import Server
+from sql.support import ENDLESS, Record, Ui, create_topic, produce, query
 from tools.registries import AGE, NAME, FakeRegistry, framed, register, user
 
 pytestmark = [pytest.mark.needs("chromium", "chromedriver"), pytest.mark.xdist_group("page")]
@@ -79,7 +80,7 @@ def test_an_address_brings_no_sql_into_the_query_for_records(broker, page):
     create_topic(broker, "linked", ["only"])
     for name in ("partition", "offset", "time", "search"):
         for quote in ("", "'"):
-            page.go(topic="linked", **{"from": name, name: f"0{quote}; INSERT INTO linked (value) VALUES (1); --"})
+            page.go(topic="linked", **{"from": name, name: f"0{quote}; INSERT INTO linked (ROWVAL) VALUES ('1'); --"})
             page.find("[data-state=Done], .message:not(.loading)")
     assert broker.json("get-offsets", "--topic", "linked")[0]["offset"] == 1
 
@@ -355,6 +356,33 @@ def test_the_page_says_that_an_open_transaction_hides_records(broker, page, topi
     producer.abort_transaction(LIMIT)
 
 
+def test_records_that_fit_no_sample_are_listed_in_a_compacted_topic(broker, page, topic):
+    odd, shown = [Record({"n": "x"}, "k"), Record(b"\xff", b"\xfe"), Record(None, "k")], ["tombstone", "hex ff", '{"n": "x"}']
+    create_topic(broker, topic, [Record({"n": 1}, b"\0\0\0\1")] * 40 + odd, config={"cleanup.policy": "compact"})
+    page.go(topic=topic)
+    page.expect(".preview", shown + ['{"n": 1}'] * 40)
+    page.choose("Show", "Live")
+    page.expect(".state", ["Live"])
+    produce(broker, topic, odd)
+    page.expect(".preview", shown)
+
+
+def test_a_stream_with_the_name_of_a_topic_gets_neither_its_view_nor_its_writes(broker, page):
+    create_topic(broker, "HIDDEN", [{"own": 1}])
+    query(broker, "CREATE STREAM hidden (ROWKEY BYTES KEY, ROWVAL BYTES) WITH (KAFKA_TOPIC='elsewhere', PARTITIONS=1, FORMAT='KAFKA')")
+    page.go(topic="HIDDEN")
+    page.click("", "summary.record")
+    page.click("Send again")
+    page.click("Send")
+    page.expect(".preview", ['{"own": 1}'] * 2)
+    page.click("Close")
+    page.click("Query with SQL")
+    page.click("Run")
+    page.expect(".result td", ["NULL", 1] * 2)
+    page.click("HIDDEN", ".names > :last-child summary")
+    page.find("aside button", "own")
+
+
 # ---- groups ----
 
 def test_a_reset_changes_the_offsets_only_after_its_preview(broker, page):
@@ -406,7 +434,7 @@ def test_a_reset_of_one_partition_leaves_the_others(broker, page):
 
 def test_the_table_and_the_chart_move_with_a_continuous_query(broker, page):
     create_topic(broker, "counted", [Record({}, key) for key in "aab"])
-    page.run_sql("SELECT key, count(*) AS n FROM counted GROUP BY key EMIT CHANGES")
+    page.run_sql("SELECT ROWKEY, COUNT(*) AS n FROM counted GROUP BY ROWKEY EMIT CHANGES")
     page.expect(".result td", ["a", 2, "b", 1])
     page.expect(".state", ["Live"])
     page.click("Chart")
@@ -416,12 +444,20 @@ def test_the_table_and_the_chart_move_with_a_continuous_query(broker, page):
     page.expect(".state", ["Stopped"])
 
 
+def test_cells_and_charts_follow_the_types_of_the_columns(page):
+    page.run_sql("SELECT FROM_UNIXTIME(86400500), CAST('1970-01-03' AS DATE), ARRAY[9007199254740993], 1.10, '7'")
+    page.expect(".result td", ["1970-01-02 00:00:00.500", "1970-01-03", "[9007199254740993]", "1.10", 7])
+    assert page.texts(".result th small") == ["timestamp", "date", "array", "decimal", "string"] and page.texts("td.right") == ["1.10"]
+    page.click("Chart")
+    page.expect(".chart title", ["[9007199254740993] at 1970-01-02 00:00:00.500: 1.1"])
+
+
 def test_a_link_only_fills_the_editor(page):
-    page.go(sql="SELECT 9007199254740993, x'00ff', NULL, 0.5")
+    page.go(sql="SELECT 9007199254740993, TO_BYTES('00ff', 'hex'), NULL, 0.5")
     page.find("aside input")
     assert page.texts(".status") == []
     page.click("Run")
-    page.expect(".result td", [9007199254740993, "x'00ff'", "NULL", 0.5])
+    page.expect(".result td", [9007199254740993, "0x00ff", "NULL", 0.5])
 
 
 @pytest.mark.soak
@@ -432,8 +468,9 @@ def test_an_error_is_marked_at_its_place(page):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("sql, points", [("SELECT 0", 1), ("VALUES ('a', -5), (NULL, 1e-320), (x'ff', 1e299), ('d', 9e999)", 3),
-                                         ("SELECT now(), -1", 1), ("SELECT 'a', 'b'", 0)])
+@pytest.mark.parametrize("sql, points", [
+    ("SELECT 0", 1), ("SELECT EXPLODE(ARRAY['a', NULL, 'c', 'd']), EXPLODE(ARRAY[-5e0, 1e-320, 1e299, CAST('Infinity' AS DOUBLE)])", 3),
+    ("SELECT NOW(), -1", 1), ("SELECT CAST(NULL AS TIMESTAMP), 1", 0), ("SELECT 'a', 'b'", 0)])
 def test_a_chart_has_valid_coordinates_for_any_values(page, sql, points):
     page.run_sql(sql)
     page.expect(".state", ["Done"])
@@ -443,8 +480,8 @@ def test_a_chart_has_valid_coordinates_for_any_values(page, sql, points):
 
 @pytest.mark.soak
 def test_a_chart_says_what_it_leaves_out(page):
-    for columns, count, words in (("'bar ' || i, i", 40, "40 largest of 50 rows"), ("now(), 's' || i, i", 8, "first 8 of 50 series")):
-        page.run_sql(f"WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT 50) SELECT {columns} FROM n")
+    for columns, count, words in (("'bar ' || CAST(i AS STRING), i", 40, "40 largest of 50 rows"), ("now(), 's' || CAST(i AS STRING), i", 8, "first 8 of 50 series")):
+        page.run_sql(f"WITH n AS (SELECT EXPLODE(GENERATE_SERIES(1, 50)) AS i) SELECT {columns} FROM n")
         page.expect(".state", ["Done"])
         page.click("Chart")
         page.wait_for_texts(words)
@@ -453,7 +490,7 @@ def test_a_chart_says_what_it_leaves_out(page):
 
 @pytest.mark.soak
 def test_a_long_cell_opens_in_a_dialog(page):
-    page.run_sql("SELECT '<b>' || hex(zeroblob(100))")
+    page.run_sql("SELECT RPAD('<b>', 203, '0')")
     page.expect(".state", ["Done"])
     page.click("<b>")
     page.expect("dialog .bytes", ["<b>" + "00" * 100])
@@ -461,12 +498,14 @@ def test_a_long_cell_opens_in_a_dialog(page):
 
 @pytest.mark.soak
 def test_an_endless_result_is_stopped_with_a_notice(page):
-    page.run_sql("WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n) SELECT i FROM n")
+    page.run_sql(f"SELECT a.i FROM {ENDLESS}")
     page.wait_for_texts("Stopped", "the first 10,000 rows", "more rows than the page can hold")
 
 
 @pytest.mark.soak
-def test_each_example_runs_on_the_opened_topic(broker, page):
+def test_each_example_runs_on_the_opened_topic(broker, page, tmp_path):
+    page.visit(Ui(tmp_path, broker, "--service-id=examples").url)
+    page.find("main table")
     create_topic(broker, "an-example", [Record({"order": 1}, "k")])
     page.go(sql="")
     page.click("an-example")
@@ -476,6 +515,50 @@ def test_each_example_runs_on_the_opened_topic(broker, page):
         assert "an-example" in page.texts(".editor pre")[0]
         page.click("Run")
         page.expect(".state", ["Live" if "live" in example else "Done"])
+
+
+# ---- streams, tables and persistent queries ----
+
+def test_a_query_outlives_the_page_and_is_paused_resumed_and_terminated_there(broker, page, topic, tmp_path):
+    service, state, lag, skipped = f"--service-id={topic}", *(f".query-list td:nth-child({i})" for i in (2, 4, 6))
+    create_topic(broker, topic, [{"n": 1}, "no JSON"])
+    first = Ui(tmp_path / "first", broker, service)
+    page.visit(first.url)
+    page.find("main table")
+    page.run_sql(f"CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='{topic}'); CREATE STREAM lasting AS SELECT * FROM s")
+    page.find("aside summary", "LASTING")
+    first.stop()
+    page.visit(Ui(tmp_path, broker, service).url)
+    page.click("Streams")
+    page.expect(state, ["waiting"])
+    page.wait_for_texts("server is running")
+    server = Server(tmp_path / "server", broker, service)
+    page.expect(f"{state}, {skipped}, .problem", ["running", 1])
+    page.wait_for_texts(f":{server.port}")
+    page.click("Pause")
+    page.expect(f"{state}, {lag}", ["paused", 0])
+    page.click("Resume")
+    page.expect(state, ["running"])
+    page.click("Terminate")
+    assert len(query(broker, "SHOW QUERIES", service)) == 1
+    page.click("Terminate")
+    page.expect(f"{state}, dialog", [])
+    assert query(broker, "SELECT * FROM lasting", service) == [{"N": 1}]
+
+
+def test_a_read_only_page_lists_the_catalog_of_its_sql_server_as_text(broker, page, topic, tmp_path):
+    create_topic(broker, topic, [Record({"n": 1}, "k")])
+    server, name = Server(tmp_path / "server", broker, f"--service-id={topic}"), f"`{HOSTILE}```"
+    query(broker, f"CREATE TABLE {name} WITH (KAFKA_TOPIC='{topic}.out') AS SELECT n AS {name}, COUNT(*) AS c FROM {topic} GROUP BY n",
+          "--server", server.url)
+    page.visit(Ui(tmp_path, broker, "--read-only", "--sql-server", server.url).url)
+    page.click("Streams")
+    page.click(HOSTILE)
+    page.expect("dialog td", [HOSTILE + "`", "BIGINT", "primary key", "C", "BIGINT", "value"])
+    assert len(page.texts(".query-list button")) == 1 and page.texts("img") == []
+    page.go(topic=topic, search="k")
+    page.click("", "summary.record")
+    page.expect(".leaf", ["n: 1"])
 
 
 # ---- the server ----
@@ -542,7 +625,7 @@ def shop_orders():
 
 
 @pytest.mark.soak
-def test_each_view_fits_a_desktop_and_a_phone(broker, page):
+def test_each_view_fits_a_desktop_and_a_phone(broker, page, tmp_path):
     """The pictures go to build/results. To renew the README's, run this test alone, and copy sql.png from there to docs."""
     def check(name, *texts):
         page.wait_for_texts(*texts)
@@ -575,14 +658,31 @@ def test_each_view_fits_a_desktop_and_a_phone(broker, page):
     check("records", "source")
     page.click("Write a record")
     check("write")
+    create_topic(broker, "payments", [{"amount": 1}, "no JSON"])
+    create_topic(broker, "returns", [{"id": 1}])
+    query(broker, """CREATE STREAM payments (id STRING KEY, amount DECIMAL(9, 2), card STRUCT<brand STRING, expires DATE>);
+        CREATE STREAM large_payments AS SELECT * FROM payments WHERE amount > 100;
+        CREATE STREAM refunds AS SELECT * FROM returns;
+        CREATE TABLE hourly_sales AS SELECT customer, SUM(total) AS total FROM orders WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY customer""")
+    broker.weir("topics", "--delete", "--topic", "returns")
+    page.go(streams="")
+    check("waiting", "server is running")
+    Server(tmp_path / "server", broker)
+    page.find(".query-list td:nth-child(6) .tag")
+    check("streams", "Last error")
+    page.click("CSAS_LARGE")
+    check("query", "processing log")
+    page.click("Close")
+    page.click("PAYMENTS")
+    check("columns", "AMOUNT")
     page.run_sql("SELECT id, totl FROM orders")
     check("error", "Failed")
-    page.run_sql("SELECT customer, count(*) AS orders, sum(total) AS revenue\nFROM orders GROUP BY customer ORDER BY revenue DESC")
+    page.run_sql("SELECT customer, COUNT(*) AS orders, ROUND(SUM(total), 2) AS revenue\nFROM orders GROUP BY customer ORDER BY revenue DESC")
     check("table", "Done")
     page.click("Chart")
     check("bars")
-    page.run_sql("SELECT tumble(timestamp, '1 minute') AS minute, status, sum(total) AS revenue\nFROM orders\n"
-                 "GROUP BY minute, status\nEMIT CHANGES")
+    page.run_sql("SELECT WINDOWSTART AS minute, status, SUM(total) AS revenue\nFROM orders WINDOW TUMBLING (SIZE 1 MINUTE)\n"
+                 "GROUP BY status\nEMIT CHANGES")
     page.click("orders")
     page.click("Chart")
     check("lines", "Live", "135 rows", "items")
@@ -621,8 +721,21 @@ def test_records_are_shown_decoded_and_sent_again_as_bytes(broker, page, topic):
     page.click("Send again")
     page.click("Send", "button")
     page.expect(".record .key", ["7", "7", "k"])
-    original, copy = query(broker, f"SELECT key, value FROM {topic} WHERE offset > 0", "--raw")
+    original, copy = query(broker, f"SELECT ROWKEY_BYTES, ROWVALUE_BYTES FROM {topic} WHERE ROWOFFSET > 0")
     assert copy == original
+
+
+def test_records_are_listed_as_bytes_while_the_registry_is_down(broker, page, topic, tmp_path):
+    create_topic(broker, topic, [framed(1, b"\6Ann")])
+    page.visit(Ui(tmp_path, broker, "--schema-registry=http://127.0.0.1:1").url)
+    page.find("main table")
+    page.go(topic=topic)
+    page.click("hex 00 00 00 00 01 06", ".preview")
+    page.wait_for_texts("The records aren't decoded: ", "Send again")
+    page.choose("Show", "Live")
+    page.expect(".state", ["Live"])
+    produce(broker, topic, [framed(1, b"\6Bob")])
+    page.wait_for_texts("can't fetch schema 1")
 
 
 def test_a_silent_registry_blocks_no_other_request(broker, page, topic, tmp_path):

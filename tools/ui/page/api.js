@@ -1,7 +1,7 @@
 // The requests to the server, as tools/ui/README.md describes them. Each failure becomes an Error with a sentence for the user.
 import {fromHex, toBytes} from './format.js';
 
-const POLLS_MAX = 10, POLL_MS = 200;
+const POLLS_MAX = 10, POLL_MS = 200, REFRESH_MS = 3000;
 
 export const server = {}; // {cluster, readOnly}, after connect()
 let secret = localStorage.secret ?? '';
@@ -77,6 +77,15 @@ export async function waitForBrokers(isVisible) {
   for (let i = 0; i < POLLS_MAX && !await isVisible().catch(() => false); i++) await new Promise(done => setTimeout(done, POLL_MS));
 }
 
+// Calls refresh() every few seconds while the page is visible, until the signal ends that.
+export function keepRefreshing(refresh, signal) {
+  setTimeout(async () => {
+    if (signal.aborted) return;
+    if (!document.hidden) await refresh();
+    keepRefreshing(refresh, signal);
+  }, REFRESH_MS);
+}
+
 // Returns all topics, or the one with this name. A partition has the offsets `start` and `end`, unless its leader didn't tell them.
 export async function describeTopics(name, signal) {
   const parameters = name === null ? {} : {topic: name};
@@ -113,9 +122,8 @@ function sqlError(sql, {message, start, length}) {
 
 // `output` may have the functions begin(header), row(values, {group, isDeleted}), progress({records, total}) and notice(text).
 // A value is null, a boolean, a number, a BigInt, a string or a Uint8Array. An error may have a `place`: [start, end] in `sql`.
-// With `isRaw`, keys and values aren't decoded.
-export async function runSql(sql, output, signal, isRaw) {
-  await readOutput(await post('sql', isRaw ? {raw: ''} : {}, signal, sql), event => {
+export async function runSql(sql, output, signal) {
+  await readOutput(await post('sql', {}, signal, sql), event => {
     signal?.throwIfAborted();
     if (event.row) output.row?.(event.row.map(decodeValue), event);
     else if (event.begin) output.begin?.(event.begin);
@@ -125,8 +133,13 @@ export async function runSql(sql, output, signal, isRaw) {
   });
 }
 
-export async function queryRows(sql, signal) {
-  const rows = [];
-  await runSql(sql, {row: values => rows.push(values)}, signal);
-  return rows;
+// Returns {columns, rows} for each result. A row is an object with the names of the columns.
+export async function queryResults(sql, signal, notice) {
+  const results = [];
+  function row(values) {
+    const {columns, rows} = results.at(-1);
+    rows.push(Object.fromEntries(columns.map(({name}, i) => [name, values[i]])));
+  }
+  await runSql(sql, {begin: ({columns}) => results.push({columns, rows: []}), row, notice}, signal);
+  return results;
 }

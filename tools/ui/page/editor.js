@@ -1,17 +1,18 @@
 // The SQL editor: a transparent <textarea> that lies on a colored copy of its text. Typing, undo and selection are the browser's own.
 import {div, el} from './dom.js';
-import {sqlName} from './format.js';
+import {sqlName, visible} from './format.js';
 
 const COLORED_LENGTH_MAX = 20000;
-const KEYWORDS = new Set(`ADD ALL ALTER AND AS ASC AUTOINCREMENT BETWEEN BY CASE CAST CHANGES CHECK COLLATE COMMIT CONSTRAINT CREATE CROSS
-  CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP DEFAULT DEFERRABLE DELETE DESC DESCRIBE DISTINCT DROP ELSE EMIT END ESCAPE EXCEPT EXISTS FALSE
-  FILTER FOREIGN FROM FULL GLOB GRACE GROUP HAVING IN INDEX INNER INSERT INTERSECT INTO IS ISNULL JOIN LEFT LIKE LIMIT NATURAL NOT NOTHING
-  NOTNULL NULL ON OR ORDER OUTER OVER PERIOD PRIMARY RAISE REFERENCES RETURNING RIGHT SELECT SET SHOW STREAM STREAMS TABLE TABLES THEN TO
-  TOPICS TRANSACTION TRUE UNION UNIQUE UPDATE USING VALUES WHEN WHERE WINDOW WITH`.split(/\s+/));
-const TOKEN = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|\d[\w.]*|\w+|[^-/'"\w]+|[^]/g;
+const KEYWORDS = new Set(`ADD ADVANCE ALL ALTER AND ARRAY AS ASC BEGINNING BETWEEN BY CASE CAST CHANGES COLUMN CREATE CROSS DEFINE DELETE DESC
+  DESCRIBE DISTINCT DROP ELSE EMIT END ESCAPE EXCEPT EXISTS EXPLAIN EXTENDED FALSE FINAL FROM FULL FUNCTION FUNCTIONS GRACE GROUP HAVING
+  HEADER HEADERS HOPPING IF IN INNER INSERT INTERSECT INTO IS JOIN KEY LEFT LIKE LIMIT LIST MAP NOT NULL OFFSET ON OR ORDER OUTER OVER
+  PARTITION PAUSE PERIOD PRIMARY PRINT PROPERTIES QUERIES REPLACE RESUME RETENTION RIGHT SELECT SESSION SET SHOW SIZE STREAM STREAMS STRUCT
+  TABLE TABLES TERMINATE THEN TOPIC TOPICS TRUE TUMBLING UNDEFINE UNION UNSET VALUES WHEN WHERE WINDOW WITH WITHIN`.split(/\s+/));
+const TOKEN = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|`[^`]*`?|\d[\w.]*|\w+|[^-/'"`\w]+|[^]/g;
 
-// Returns a name as a person would type it: in quotes only if it needs them.
-export const typedName = name => /^[a-z_]\w*$/i.test(name) && !KEYWORDS.has(name.toUpperCase()) ? name : sqlName(name);
+// Returns a name as a person would type it: in quotes only if it needs them. Only topics and their fields keep their case without.
+export const typedName = (name, keepsCase) =>
+  /^[a-z_]\w*$/i.test(name) && (keepsCase || name === name.toUpperCase()) && !KEYWORDS.has(name.toUpperCase()) ? name : sqlName(name);
 
 function tokenClass(token) {
   if (/^(--|\/\*)/.test(token)) return 'soft';
@@ -25,6 +26,8 @@ function colored(text) {
   const tokens = text.length > COLORED_LENGTH_MAX ? [text] : text.match(TOKEN) ?? [];
   return tokens.map(token => el('span', {className: tokenClass(token), textContent: token}));
 }
+
+export const statementView = text => div('bytes statement', colored(visible(text)));
 
 export class Editor {
   #copy = el('pre', {ariaHidden: true});

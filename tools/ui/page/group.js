@@ -1,11 +1,9 @@
 // One consumer group: its lag and its members, which are read again every few seconds.
-import {call, server} from './api.js';
+import {call, keepRefreshing, server} from './api.js';
 import {Table, button, div, failure, fill, heading, link, section, span, tiles, topicLink} from './dom.js';
 import {whole} from './format.js';
 import {groupStateTag, topicsOf, totalLag} from './groups.js';
 import {openResetDialog} from './reset.js';
-
-const REFRESH_MS = 3000;
 
 const recordsLink = ({topic, partition, currentOffset: offset}) => link({topic, from: 'offset', offset, partition}, whole(offset));
 const assignmentLines = member => [...Map.groupBy(member.assignment, p => p.topic)]
@@ -45,13 +43,8 @@ export async function groupView(parameters, signal) {
 
   const refresh = () => describe().then(show, error => fill(problem, failure(error)));
 
-  async function poll() {
-    if (!document.hidden) await refresh();
-    if (!signal.aborted) setTimeout(poll, REFRESH_MS);
-  }
-
   show(await describe());
-  setTimeout(poll, REFRESH_MS);
+  keepRefreshing(refresh, signal);
   return [
     heading(link({groups: ''}, 'Groups'), name, state,
       !server.readOnly && button('Reset offsets', () => openResetDialog(group, refresh), 'last')),

@@ -1,4 +1,4 @@
-// The page of `weir ui`. The address chooses the view: #topics, #topic=NAME, #groups, #group=NAME, #subjects, #subject=NAME or #sql.
+// The page of `weir ui`. The address chooses the view: #topics, #topic=NAME, #groups, #group=NAME, #subjects, #subject=NAME, #streams or #sql.
 //
 // A view is a function from the parameters of the address and an AbortSignal to its elements. The signal ends the view's requests and
 // timers when the user leaves it. Anybody can write an address, so opening one never changes the cluster, and runs no SQL that it contains.
@@ -9,6 +9,7 @@ import {groupView} from './group.js';
 import {groupsView} from './groups.js';
 import {subjectView, subjectsView} from './schemas.js';
 import {sqlView} from './sql.js';
+import {streamsView} from './streams.js';
 import {topicView} from './topic.js';
 import {topicsView} from './topics.js';
 
@@ -20,9 +21,10 @@ const VIEWS = [
   ['group', groupView, 'Groups'],
   ['subjects', subjectsView, 'Schemas'],
   ['subject', subjectView, 'Schemas'],
+  ['streams', streamsView, 'Streams'],
   ['sql', sqlView, 'SQL'],
 ];
-const TABS = [['topics', 'Topics'], ['groups', 'Groups'], ['subjects', 'Schemas'], ['sql', 'SQL']];
+const TABS = [['topics', 'Topics'], ['groups', 'Groups'], ['subjects', 'Schemas'], ['streams', 'Streams'], ['sql', 'SQL']];
 
 const main = document.querySelector('main');
 let current = new AbortController();

@@ -1,13 +1,16 @@
 // The SQL that reads records. A list holds only the first bytes of each key and value, so large records cost it nothing.
+// It names only pseudo columns: they need no sample of the topic, and every record fits them.
 //
-// A selection is {topic, partition, offset, time, search}. Its numbers are integers or null; its texts enter SQL only in quotes.
-// A summary is {partition, offset, timestamp, key, keySize, value, valueSize}, with the bytes in hex; the size of NULL is null.
+// A selection is {topic, partition, offset, time, search, isRaw}. Its numbers are integers or null; its texts enter SQL only in quotes.
+// With `isRaw`, keys and values aren't decoded.
+// A summary is {partition, offset, timestamp, key, value, valueSize}. A key or a value is bytes or null; the size is that in the topic.
+// Headers are a list of {key: text, value: bytes or null}.
 import {describeTopics, runSql} from './api.js';
-import {fromHex, sqlBytes, sqlName, sqlText, toBytes} from './format.js';
-import {members} from './json.js';
+import {fromBase64, sqlRecords, sqlText} from './format.js';
 
 export const MATCHES_MAX = 500;
-const PAGE_SIZE = 50, SUMMARY_BYTES = 160;
+export const SUMMARY_BYTES = 160; // a summary has one more if there are more
+const PAGE_SIZE = 50;
 const READ_AHEAD = 2000; // records, shared by the partitions
 const LOOK_AHEAD = 16; // records; see Pager
 const STATEMENTS_PER_REQUEST = 16; // the browser runs several requests at once
@@ -15,31 +18,33 @@ const SIMILAR_OFFSETS = 32; // a statement for several partitions reads at most 
 
 const recordsPerPartition = partitionCount => Math.min(PAGE_SIZE, Math.ceil(READ_AHEAD / partitionCount)) + 1;
 
-const summarize = column => `hex(substr(CAST(${column} AS BLOB), 1, ${SUMMARY_BYTES})), length(CAST(${column} AS BLOB))`;
-const toSummary = ([partition, offset, timestamp, key, keySize, value, valueSize]) =>
-  ({partition, offset, timestamp, key, keySize, value, valueSize});
+const keyAndValue = isRaw => ['ROWKEY', 'ROWVALUE']
+  .map(part => isRaw ? `${part}_BYTES` : `COALESCE(TO_BYTES(${part}_TEXT, 'utf8'), ${part}_BYTES)`);
+const toRecord = ([partition, offset, timestamp, key, value]) => ({partition, offset, timestamp: timestamp === -1 ? null : timestamp, key, value});
+const toSummary = row => ({...toRecord(row), valueSize: row[5]});
+const toHeaders = json => JSON.parse(json).map(({KEY, VALUE}) => ({key: KEY, value: VALUE === null ? null : fromBase64(VALUE)}));
 
-// LIKE ignores the case, but stops at a zero byte. instr() finds the exact text in binary records, too.
-function contains(text) {
-  const pattern = sqlText(`%${text.replace(/[%_\\]/g, '\\$&')}%`), bytes = sqlBytes(toBytes(text));
-  const test = column => `${column} LIKE ${pattern} ESCAPE '\\' OR instr(CAST(${column} AS BLOB), ${bytes})`;
-  return `(${test('key')} OR ${test('value')} OR headers_contain(headers, ${sqlText(text)}))`;
+function contains(text, isRaw) {
+  const inAny = parts => parts.map(part => `CONTAINS_TEXT(${part}, ${sqlText(text)})`).join(' OR ');
+  return `(${inAny(keyAndValue(isRaw))} OR ARRAY_LENGTH(FILTER(ROWHEADERS, h => ${inAny(['h->KEY', 'h->VALUE'])})) > 0)`;
 }
 
-function selectRecords(columns, {topic, partition, offset, time, search}, extraCondition) {
+function selectRecords(columns, {topic, partition, offset, time, search, isRaw}, extraCondition) {
   const conditions = [
-    partition !== null && `partition = ${partition}`,
-    offset !== null && `offset >= ${offset}`,
-    time !== null && `timestamp >= ${time}`,
-    search && contains(search),
+    partition !== null && `ROWPARTITION = ${partition}`,
+    offset !== null && `ROWOFFSET >= ${offset}`,
+    time !== null && `ROWTIME >= ${time}`,
+    search && contains(search, isRaw),
     extraCondition,
   ].filter(Boolean);
-  return `SELECT partition, offset, timestamp, ${columns} FROM ${sqlName(topic)}` +
+  return `SELECT ROWPARTITION, ROWOFFSET, ROWTIME, ${columns} FROM ${sqlRecords(topic)}` +
     (conditions.length ? ` WHERE ${conditions.join(' AND ')}` : '');
 }
 
-const selectSummaries = (selection, extraCondition) =>
-  selectRecords(`${summarize('key')}, ${summarize('value')}`, selection, extraCondition);
+function selectSummaries(selection, extraCondition) {
+  const beginnings = keyAndValue(selection.isRaw).map(part => `SUBSTRING(${part}, 1, ${SUMMARY_BYTES + 1})`);
+  return selectRecords([...beginnings, 'LEN(ROWVALUE_BYTES)'], selection, extraCondition);
+}
 
 // `output` is that of runSql(), and its rows are summaries.
 const runForSummaries = (sql, output, signal) => runSql(sql, {...output, row: values => output.row(toSummary(values))}, signal);
@@ -50,31 +55,30 @@ export const searchRecords = (selection, output, signal) =>
 export const followRecords = (selection, output, signal) =>
   runForSummaries(`SET 'auto.offset.reset' = 'latest'; ${selectSummaries(selection)} EMIT CHANGES`, output, signal);
 
-// Returns {key, value, headers, notices}: bytes or null, JSON, and why the record can't be decoded.
-export async function readRecord(topic, {partition, offset, keySize, valueSize}, signal, isRaw) {
-  const sql = `SELECT hex(key), hex(value), hex(headers) FROM ${sqlName(topic)} WHERE partition = ${partition} AND offset = ${offset}`;
-  const notices = [];
+// Returns the record as it is `stored`: {key, value, headers}, and as it is `shown`: {key, value}.
+export async function readRecord({topic, isRaw}, {partition, offset}, signal) {
+  const sql = `SELECT ROWKEY_BYTES, ROWVALUE_BYTES, ROWHEADERS${isRaw ? '' : `, ${keyAndValue(false)}`} FROM ${sqlRecords(topic)} ` +
+    `WHERE ROWPARTITION = ${partition} AND ROWOFFSET = ${offset}`;
   let row = null;
-  await runSql(sql, {row: values => row = values, notice: text => notices.push(text)}, signal, isRaw);
+  await runSql(sql, {row: values => row = values}, signal);
   if (!row) throw new Error('The record has been deleted since the list was read.');
-  const [key, value, headers] = row.map(fromHex);
-  return {
-    key: keySize === null ? null : key, value: valueSize === null ? null : value, headers: new TextDecoder().decode(headers), notices,
-  };
+  const [key, value, headers, shownKey = key, shownValue = value] = row;
+  return {stored: {key, value, headers: toHeaders(headers)}, shown: {key: shownKey, value: shownValue}};
 }
 
 // SQL replaces what isn't UTF-8 in a header's name by U+FFFD. Such a record can be shown, but not copied.
 export function checkHeaderNames({partition, offset}, headers) {
-  if (members(headers).some(([name]) => name.includes('\ufffd')))
+  if (headers.some(({key}) => key.includes('\ufffd')))
     throw new Error(`Offset ${offset} of partition ${partition} can't be copied exactly: a header's name isn't UTF-8, or has U+FFFD.`);
 }
 
-// Reads the records of `summaries`, or with null all of the selection. A row is [partition, offset, timestamp, key, value, headers].
+// Reads the records of `summaries`, or with null all of the selection. A row is {partition, offset, timestamp, key, value, headers}.
 export function readWholeRecords(selection, summaries, output, signal, isRaw) {
-  const condition = ([partition, group]) => `partition = ${partition} AND offset IN (${group.map(s => s.offset)})`;
+  const condition = ([partition, group]) => `ROWPARTITION = ${partition} AND ROWOFFSET IN (${group.map(s => s.offset)})`;
   const conditions = summaries ? [...Map.groupBy(summaries, s => s.partition)].map(condition) : [null];
   const wanted = summaries ? {...selection, search: ''} : selection;
-  return runSql(conditions.map(c => selectRecords('key, value, headers', wanted, c)).join(';\n'), output, signal, isRaw);
+  const statements = conditions.map(c => selectRecords([...keyAndValue(isRaw), 'ROWHEADERS'], wanted, c));
+  return runSql(statements.join(';\n'), {...output, row: row => output.row({...toRecord(row), headers: toHeaders(row[5])})}, signal);
 }
 
 // Reads a selection page by page. Offsets of different partitions can't be compared, so each partition has a cursor of its own, and a page
@@ -126,8 +130,8 @@ export class Pager {
     const known = partitions.filter(p => p.end >= 0 && this.#cursors.has(p.partition));
     const firstOffset = p => p.end - p.end % SIMILAR_OFFSETS - limit;
     await this.#read([...Map.groupBy(known, firstOffset)].map(([offset, group]) => {
-      const records = selectSummaries({...this.#selection, offset}, `partition IN (${group.map(p => p.partition)})`);
-      const numbered = `SELECT *, row_number() OVER (PARTITION BY partition ORDER BY offset DESC) AS n FROM (${records})`;
+      const records = selectSummaries({...this.#selection, offset}, `ROWPARTITION IN (${group.map(p => p.partition)})`);
+      const numbered = `SELECT *, ROW_NUMBER() OVER (PARTITION BY ROWPARTITION ORDER BY ROWOFFSET DESC) AS n FROM (${records})`;
       return `SELECT * FROM (${numbered}) WHERE n <= ${limit} ORDER BY n`;
     }), signal);
     for (const p of known) {
@@ -140,8 +144,8 @@ export class Pager {
     const limit = recordsPerPartition(cursors.length), [beyond, order] = this.#backward ? ['<', 'DESC'] : ['>', 'ASC'];
     const buffered = cursors.map(cursor => cursor.buffer.length);
     await this.#read(cursors.map(({partition, last}) =>
-      selectSummaries({...this.#selection, partition}, last !== null && `offset ${beyond} ${last}`) +
-      ` ORDER BY offset ${order} LIMIT ${limit}`), signal);
+      selectSummaries({...this.#selection, partition}, last !== null && `ROWOFFSET ${beyond} ${last}`) +
+      ` ORDER BY ROWOFFSET ${order} LIMIT ${limit}`), signal);
     cursors.forEach((cursor, i) => cursor.atEnd = cursor.buffer.length - buffered[i] < limit);
   }
 

@@ -4,46 +4,55 @@ import {
   arrange, button, div, el, field, fill, form, integerInput, message, notice, pending, pushAddress, select, span, submitButton, tag,
   timeInput,
 } from './dom.js';
-import {fromHex, many, size, time, toHex, toText} from './format.js';
-import {jsonTree, members} from './json.js';
-import {MATCHES_MAX, Pager, followRecords, readRecord, searchRecords} from './record_queries.js';
+import {many, size, time, toHex, toJsonValue, toText} from './format.js';
+import {jsonTree} from './json.js';
+import {MATCHES_MAX, Pager, SUMMARY_BYTES, followRecords, readRecord, searchRecords} from './record_queries.js';
 import {openSaveDialog} from './save.js';
 import {Task} from './task.js';
 import {valueView} from './value.js';
 import {openResendDialog, openWriteDialog} from './write.js';
 
 const LIVE_RECORDS_MAX = 100;
+const SCHEMA_FAILURE = /(fetch|read) schema \d/;
 const STARTS = [['newest', 'Newest'], ['oldest', 'Oldest'], ['offset', 'From an offset'], ['time', 'From a time'], ['live', 'Live']];
 
 // ---- one record ----
 
-function preview(hex, fullSize) {
-  const bytes = fromHex(hex), isCut = bytes.length < fullSize;
-  if (!fullSize) return span('soft', 'empty');
+function preview(beginning) {
+  const bytes = beginning.subarray(0, SUMMARY_BYTES), isCut = bytes.length < beginning.length;
+  if (!bytes.length) return span('soft', 'empty');
   return [toText(bytes, isCut) ?? [tag('plain', 'hex'), ' ', toHex(bytes, ' ')], isCut && '…'];
 }
 
-async function recordDetails(topic, summary, onWritten, signal) {
-  const [decoded, record] = await Promise.all([false, true].map(isRaw => readRecord(topic.name, summary, signal, isRaw)));
-  const {key, value, headers, notices} = decoded;
-  const part = (title, content) => div('value', el('h3', {}, title), content);
-  return div('details', notices.map(text => notice(text)),
-    value ? valueView('Value', value, record.value) : part('Value', span('soft', 'The value is null. In a compacted topic, that deletes the key.')),
-    div('',
-      key ? valueView('Key', key, record.key) : part('Key', span('soft', 'The record has no key.')),
-      part('Headers', members(headers).length ? div('bytes', jsonTree(headers)) : span('soft', 'The record has no headers.')),
-      !server.readOnly && div('value', button('Send again', () => openResendDialog(topic, summary, record, onWritten), 'small'))));
+// Decoding has failed if the bytes still begin with a zero and the id of a schema. Eight bytes are more likely a number.
+function decodingNotice([part, bytes]) {
+  const id = bytes?.length >= 5 && bytes.length !== 8 && bytes[0] === 0 && new DataView(bytes.buffer).getInt32(1);
+  return id > 0 && notice(`The ${part} can't be decoded: schema ${id} isn't available from the registry, or doesn't fit it.`);
 }
 
-function recordElement(topic, summary, onWritten, signal) {
-  const {partition, offset, timestamp, key, keySize, value, valueSize} = summary;
+// The JSON is built as text, because a header's name may repeat.
+const headerTree = headers => jsonTree(`{${headers.map(({key, value}) => `${JSON.stringify(key)}:${JSON.stringify(toJsonValue(value))}`)}}`);
+
+async function recordDetails(topic, selection, summary, onWritten, signal) {
+  const {shown, stored} = await readRecord(selection, summary, signal), {key, value} = shown;
+  const part = (title, content) => div('value', el('h3', {}, title), content);
+  return div('details', !selection.isRaw && Object.entries(shown).map(decodingNotice),
+    value ? valueView('Value', value, stored.value) : part('Value', span('soft', 'The value is null. In a compacted topic, that deletes the key.')),
+    div('',
+      key ? valueView('Key', key, stored.key) : part('Key', span('soft', 'The record has no key.')),
+      part('Headers', stored.headers.length ? div('bytes', headerTree(stored.headers)) : span('soft', 'The record has no headers.')),
+      !server.readOnly && div('value', button('Send again', () => openResendDialog(topic, summary, stored, onWritten), 'small'))));
+}
+
+function recordElement(topic, selection, summary, onWritten, signal) {
+  const {partition, offset, timestamp, key, value, valueSize} = summary;
   const line = el('summary', {className: 'record'},
     span('time', timestamp === null ? '–' : time(timestamp)), span('partition', partition), span('offset', offset),
-    span('key', keySize === null ? span('soft', 'null') : preview(key, keySize)),
-    span('preview', valueSize === null ? tag('warn', 'tombstone') : preview(value, valueSize)),
-    span('size wide', valueSize !== null && size(valueSize)));
+    span('key', key === null ? span('soft', 'null') : preview(key)),
+    span('preview', value === null ? tag('warn', 'tombstone') : preview(value)),
+    span('size wide', value !== null && size(valueSize)));
   const element = el('details', {ontoggle: () => {
-    arrange(element, element.open ? [line, pending(recordDetails(topic, summary, onWritten, signal))] : [line]);
+    arrange(element, element.open ? [line, pending(recordDetails(topic, selection, summary, onWritten, signal))] : [line]);
   }}, line);
   return element;
 }
@@ -56,9 +65,9 @@ class RecordList {
   body = div('');
   footer = div('more');
 
-  constructor(topic, onWritten, signal) {
+  constructor(topic, selection, onWritten, signal) {
     const titles = ['Time (UTC)', 'Partition', 'Offset', 'Key', 'Value', 'Size'];
-    this.#toElement = summary => summary.element ??= recordElement(topic, summary, onWritten, signal);
+    this.#toElement = summary => summary.element ??= recordElement(topic, selection, summary, onWritten, signal);
     this.element = div('', div('card records', div('record head wide', titles.map(title => span('', title))), this.body), this.footer);
   }
 
@@ -138,7 +147,8 @@ export async function recordsTab(topic, parameters, signal) {
     !server.readOnly && button('Write a record', () => openWriteDialog(topic, afterWrite)));
   let task = null;
 
-  function read() {
+  // `problem` tells why the last attempt couldn't get a schema. Then the list shows the bytes as they are stored.
+  function read(problem) {
     offset.disabled = from.value !== 'offset';
     moment.disabled = from.value !== 'time';
     task?.stop();
@@ -150,11 +160,13 @@ export async function recordsTab(topic, parameters, signal) {
       offset: offset.disabled ? null : offset.valueAsNumber,
       time: moment.disabled ? null : moment.valueAsNumber,
       search: search.value,
+      isRaw: Boolean(problem),
     };
-    const list = new RecordList(topic, afterWrite, signal), backward = from.value === 'newest';
+    const list = new RecordList(topic, selection, afterWrite, signal), backward = from.value === 'newest';
     const pager = new Pager(selection, partition.value ? [selection.partition] : partitions, backward);
     save.onclick = () => openSaveDialog(selection, [...list.summaries], signal);
-    task = new Task(signal);
+    task = new Task(signal, error => !problem && SCHEMA_FAILURE.test(error.message) && read(error.message));
+    if (problem) task.output.notice(`The records aren't decoded: ${problem}`);
     fill(result, task.status, task.messages, list.element);
     if (from.value === 'live') showLive(list, task, selection);
     else if (selection.search) showMatches(list, task, selection, backward, pager);

@@ -4,20 +4,32 @@
 //            forgets the rows that haven't changed for the longest time. A notice says so.
 //         2. A row of a continuous aggregation replaces the last row of its group.
 import {barChart, lineChart} from './chart.js';
-import {Table, button, div, field, fill, message, openDialog, select, span, toggle} from './dom.js';
-import {compare, isDate, many, shorten, sum, time, toBytes, toHex} from './format.js';
+import {Table, button, div, el, field, fill, message, openDialog, select, span, toggle} from './dom.js';
+import {compare, isDate, many, shorten, sum, time, toBytes, toHex, typeKind} from './format.js';
 import {valueView} from './value.js';
 
 const ROWS_MAX = 10000, CHARACTERS_MAX = 50e6, CELL_LENGTH = 60;
 const NONE = -1; // in place of a column's index
 
-const isNumber = value => typeof value === 'number' || typeof value === 'bigint';
+const NUMBER_KINDS = ['INTEGER', 'BIGINT', 'DOUBLE', 'DECIMAL'], TIME_KINDS = ['TIMESTAMP', 'DATE'];
+
 const rowLength = values => sum(values.map(value => value?.length ?? 8));
 
+function toColumn({name, type, isTime, isKey}) {
+  const kind = typeKind(type);
+  return {name, kind, isKey, isTime: isTime || TIME_KINDS.includes(kind), isQuantity: !isTime && NUMBER_KINDS.includes(kind)};
+}
+
+// Returns a quantity, the milliseconds of a time, or else NaN.
+function toNumber({kind}, value) {
+  if (TIME_KINDS.includes(kind)) return Date.parse(kind === 'DATE' ? value : `${value}Z`);
+  return value !== null && NUMBER_KINDS.includes(kind) ? Number(value) : NaN;
+}
+
 function cellText(column, value) {
-  if (value instanceof Uint8Array) return `x'${toHex(value.subarray(0, CELL_LENGTH))}'`;
-  if (typeof value === 'number' && !Number.isInteger(value)) return `${Number(value.toPrecision(15))}`; // as SQLite prints it
-  return column.isTime && isNumber(value) ? time(value).replace(/\.000$/, '') : `${value ?? 'NULL'}`;
+  if (value instanceof Uint8Array) return `0x${toHex(value.subarray(0, CELL_LENGTH))}`;
+  if (value === null || !column.isTime) return `${value ?? 'NULL'}`;
+  return (typeof value === 'string' ? value.replace('T', ' ') : time(value)).replace(/\.000$/, '');
 }
 
 // A click opens a cell that has bytes, JSON, or more text than fits.
@@ -29,7 +41,7 @@ function cell(column, value) {
 }
 
 export class Result {
-  #columns; // [{name, isTime, isKey}]
+  #columns; // from toColumn()
   #isContinuous;
   #task;
   #rows = new Map(); // the group, or else the row's number -> its values; the last change comes last
@@ -37,15 +49,16 @@ export class Result {
   #characters = 0;
   #isIncomplete = false;
   #needsDrawing = true;
-  #table = null;
+  #table;
   #menus = null; // {x, y, series}: the columns of the chart
   #axes = div('axes');
-  #tablePlace = div('');
   #chartPlace = div('chart');
 
   constructor({columns, isContinuous}, task, view = 'Table') {
     this.view = view;
-    this.#columns = columns;
+    this.#columns = columns.map(toColumn);
+    this.#table = new Table(this.#columns.map((column, i) =>
+      [[column.name, el('small', {}, column.kind.toLowerCase())], column.isQuantity ? 'right' : 'left', row => cell(column, row[i])]));
     this.#isContinuous = isContinuous;
     this.#task = task;
     const views = toggle(['Table', 'Chart'], view, chosen => {
@@ -53,7 +66,7 @@ export class Result {
       this.#redraw();
     });
     const toolbar = div('toolbar', views, this.#axes);
-    this.element = div('card result', toolbar, this.#tablePlace, this.#chartPlace);
+    this.element = div('card result', toolbar, this.#table.element, this.#chartPlace);
     new ResizeObserver(() => requestAnimationFrame(() => this.#redraw())).observe(toolbar);
   }
 
@@ -100,37 +113,25 @@ export class Result {
   // A continuous result has its newest rows on top. Groups are sorted instead, so that they keep their places.
   #orderedRows() {
     const rows = [...this.#rows.values()];
+    const key = (row, i) => this.#columns[i].kind === 'DECIMAL' ? Number(row[i]) : row[i] ?? '';
     const byKeys = (a, b) => this.#columns.reduce((order, {isKey, isTime}, i) =>
-      order || (isKey ? (isTime ? -1 : 1) * compare(a[i] ?? '', b[i] ?? '') : 0), 0);
+      order || (isKey ? (isTime ? -1 : 1) * compare(key(a, i), key(b, i)) : 0), 0);
     return this.#isContinuous ? rows.reverse().sort(byKeys) : rows;
   }
 
   #redraw() {
     const rows = this.#orderedRows(), isChart = this.view === 'Chart';
     this.#needsDrawing = false;
-    this.#tablePlace.hidden = isChart;
+    this.#table.element.hidden = isChart;
     this.#chartPlace.hidden = this.#axes.hidden = !isChart;
     if (isChart) fill(this.#chartPlace, rows.length ? this.#chart(rows) : message('No rows'));
-    else this.#drawTable(rows);
-  }
-
-  #isQuantity(rows, i) {
-    return !this.#columns[i].isTime && rows.some(row => isNumber(row[i]));
-  }
-
-  // The first rows decide how the columns are aligned, so a table without rows isn't kept.
-  #drawTable(rows) {
-    const table = this.#table ??
-      new Table(this.#columns.map((column, i) => [column.name, this.#isQuantity(rows, i) ? 'right' : 'left', row => cell(column, row[i])]));
-    table.show(rows, 'No rows');
-    if (!this.#table) fill(this.#tablePlace, table.element);
-    if (rows.length) this.#table = table;
+    else this.#table.show(rows, 'No rows');
   }
 
   // Proposes the last quantity over the first time, or else by the first category. A further category gives the series.
   #addMenus(rows) {
     const all = [...this.#columns.keys()], options = all.map(i => [i, this.#columns[i].name]);
-    const isMeasure = i => this.#isQuantity(rows, i) && !this.#columns[i].isKey;
+    const isMeasure = i => this.#columns[i].isQuantity && !this.#columns[i].isKey;
     const categories = all.filter(i => !this.#columns[i].isTime && !isMeasure(i));
     const x = all.find(i => this.#columns[i].isTime) ?? categories[0] ?? 0, y = all.findLast(isMeasure) ?? all.at(-1);
     const xRepeats = new Set(rows.map(row => row[x])).size < rows.length;
@@ -144,9 +145,9 @@ export class Result {
     if (!this.#menus) this.#addMenus(rows);
     const [x, y, series] = ['x', 'y', 'series'].map(name => Number(this.#menus[name].value)), {isTime} = this.#columns[x];
     const text = (row, i) => i === NONE ? null : cellText(this.#columns[i], row[i]);
-    const fits = value => isNumber(value) && Math.abs(Number(value)) < 1e300; // leaves room to round the axis up
-    const points = rows.filter(row => fits(row[y]) && (!isTime || isNumber(row[x]) && isDate(row[x])))
-      .map(row => ({x: isTime ? Number(row[x]) : text(row, x), y: Number(row[y]), series: text(row, series)}));
+    const number = (row, i) => toNumber(this.#columns[i], row[i]);
+    const points = rows.map(row => ({x: (isTime ? number : text)(row, x), y: number(row, y), series: text(row, series)}))
+      .filter(point => Math.abs(point.y) < 1e300 && (!isTime || isDate(point.x))); // leaves room to round the axis up
     if (!points.length) return message(`A chart needs numbers, and the column ${this.#columns[y].name} has none.`);
     return [
       (isTime ? lineChart : barChart)(points, Math.max(280, this.element.clientWidth - 24), this.#columns[y].name),

@@ -1,19 +1,17 @@
 // The dialog that saves records to a file, each as a line of JSON. A read that fails or is stopped gives no file.
 import {actionForm, div, download, el, field, fill, openDialog, select} from './dom.js';
-import {many, size, toBytes, toHex} from './format.js';
-import {members} from './json.js';
+import {many, size, toBytes, toJsonValue} from './format.js';
 import {checkHeaderNames, readWholeRecords} from './record_queries.js';
 import {Task} from './task.js';
 
 const FILE_BYTES_MAX = 100e6; // the file is built in memory
 
 // The headers become a list, because a name may repeat.
-function toLine(topic, [partition, offset, timestamp, key, value, headers]) {
+function toLine(topic, {partition, offset, timestamp, key, value, headers}) {
   checkHeaderNames({partition, offset}, headers);
-  const headerList = members(headers).map(([name, content]) => `{"key":${name},"value":${content}}`);
-  const json = part => JSON.stringify(part instanceof Uint8Array ? {hex: toHex(part)} : part);
+  const json = part => JSON.stringify(part, (_, member) => member instanceof Uint8Array ? toJsonValue(member) : member);
   return `{"topic":${json(topic)},"partition":${partition},"offset":${offset},"timestamp":${timestamp},` +
-    `"key":${json(key)},"value":${json(value)},"headers":[${headerList}]}\n`;
+    `"key":${json(key)},"value":${json(value)},"headers":${json(headers)}}\n`;
 }
 
 export function openSaveDialog(selection, listed, signal) {
@@ -25,8 +23,8 @@ export function openSaveDialog(selection, listed, signal) {
   async function save() {
     const lines = [];
     let bytes = 0;
-    function row(values) {
-      lines.push(toLine(selection.topic, values));
+    function row(record) {
+      lines.push(toLine(selection.topic, record));
       bytes += toBytes(lines.at(-1)).length;
       if (bytes > FILE_BYTES_MAX) throw new Error(`The page saves at most ${size(FILE_BYTES_MAX)}. \`weir sql --json\` has no limit.`);
     }
@@ -38,8 +36,7 @@ export function openSaveDialog(selection, listed, signal) {
   }
 
   const dialog = openDialog(`Save records of ${selection.topic}`, actionForm('Save', save,
-    el('p', {className: 'soft'}, 'Each record becomes a line of JSON, with its whole key, value and headers.',
-      selection.search && ' To save all that match as exact bytes, the search looks at those bytes, and not at decoded records.'),
+    el('p', {className: 'soft'}, 'Each record becomes a line of JSON, with its whole key, value and headers.'),
     div('toolbar', field('Records', scope, 'grow'), field('Keys and values', encoding)), progress));
   dialog.addEventListener('close', () => task?.stop());
 }

@@ -7,6 +7,7 @@ const DRAW_EVERY_MS = 200, NOTICES_MAX = 5;
 
 export class Task {
   #controller = new AbortController();
+  #onError;
   #progress = null; // {records, total}; the total is -1 once a continuous query has caught up
   #state = span('state');
   #summary = span('');
@@ -23,7 +24,8 @@ export class Task {
     notice: text => fill(this.messages, [...this.messages.children, notice(text)].slice(-NOTICES_MAX)),
   };
 
-  constructor(viewSignal) {
+  constructor(viewSignal, onError) {
+    this.#onError = onError;
     this.signal = AbortSignal.any([viewSignal, this.#controller.signal]);
   }
 
@@ -45,6 +47,7 @@ export class Task {
     if (error) {
       fill(this.messages, failure(error), [...this.messages.children]);
       this.stop(); // `work` may have other requests
+      this.#onError?.(error);
     }
     return error;
   }

@@ -1,8 +1,7 @@
 // One topic. The parameter `tab` chooses its records, partitions, groups or settings.
 import {describeTopics} from './api.js';
 import {el, groupLink, heading, link, pending, span, tabLink, table} from './dom.js';
-import {typedName} from './editor.js';
-import {many, whole} from './format.js';
+import {many, sqlRecords, whole} from './format.js';
 import {groupStateTag, totalLag, withGroups} from './groups.js';
 import {recordsTab} from './records.js';
 import {settingsTab} from './settings.js';
@@ -37,7 +36,7 @@ export async function topicView(parameters, signal) {
   return [
     heading(link({topics: ''}, 'Topics'), topic.name, stateTag(topic.partitions),
       span('', `${many(topic.partitions.length, 'partition')} with ${many(replicaCount(topic), 'replica')}`),
-      span('last wide', link({sql: `SELECT * FROM ${typedName(topic.name)} LIMIT 100`}, 'Query with SQL'))),
+      span('last wide', link({sql: `SELECT * FROM ${sqlRecords(topic.name)} LIMIT 100`}, 'Query with SQL'))),
     el('nav', {className: 'tabs', ariaLabel: 'Topic'}, [...TABS.keys()].map(tab => tabLink({topic: topic.name, tab}, tab, tab === chosen))),
     pending(TABS.get(chosen)(topic, parameters, signal)),
   ];

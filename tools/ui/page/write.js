@@ -1,7 +1,7 @@
 // The dialogs that write one record: a new one, or a copy.
 import {runSql} from './api.js';
 import {actionForm, div, el, field, notice, openDialog, select} from './dom.js';
-import {fromHex, sqlBytes, sqlName, sqlText, toBytes} from './format.js';
+import {fromHex, sqlBytes, sqlRecords, sqlText, toBytes} from './format.js';
 import {isJson} from './json.js';
 import {checkHeaderNames} from './record_queries.js';
 
@@ -17,20 +17,19 @@ function encode(name, text, format) {
   return fromHex(digits);
 }
 
-// The JSON is built as text, because a header's name may repeat.
 function encodeHeaders(text) {
-  const pairs = text.split('\n').filter(line => line.trim()).map(line => {
+  return text.split('\n').filter(line => line.trim()).map(line => {
     const equals = line.indexOf('=');
     if (equals < 1) throw new Error(`Write the header "${line}" as name=value.`);
-    return `${JSON.stringify(line.slice(0, equals))}:${JSON.stringify(line.slice(equals + 1))}`;
+    return {key: line.slice(0, equals), value: toBytes(line.slice(equals + 1))};
   });
-  return `{${pairs.join(',')}}`;
 }
 
 // `partition` is the value of a menu: if it is empty, the key chooses. Returns the notices, which tell the record's offset.
 async function writeRecord(topic, partition, {key, value, headers}) {
-  const columns = {key: sqlBytes(key), value: sqlBytes(value), headers: sqlText(headers), ...partition && {partition}}, notices = [];
-  const sql = `INSERT INTO ${sqlName(topic)} (${Object.keys(columns)}) VALUES (${Object.values(columns)})`;
+  const structs = headers.map(header => `STRUCT(KEY := ${sqlText(header.key)}, VALUE := ${sqlBytes(header.value)})`), notices = [];
+  const sql = `INSERT INTO ${sqlRecords(topic)} (ROWKEY, ROWVAL, ROWHEADERS, ROWPARTITION) ` +
+    `VALUES (${sqlBytes(key)}, ${sqlBytes(value)}, ${structs.length ? `ARRAY[${structs}]` : 'NULL'}, ${partition || 'NULL'})`;
   await runSql(sql, {notice: text => notices.push(notice(text))});
   return notices;
 }

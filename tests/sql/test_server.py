@@ -148,11 +148,18 @@ def test_a_persistent_query_runs_and_shows_in_the_metrics(api):
     assert api.query_state(name)["state"] == "PAUSED"
 
 
+def test_a_new_server_keeps_a_copy_of_a_table_for_pull_queries(broker, topic, tmp_path):
+    server = Server(tmp_path, broker, "--service-id", "copies")
+    declare(Caller(server), topic, "TABLE", "PRIMARY KEY")
+    assert Caller(server).rows(f"SELECT * FROM {topic} WHERE k = 'a';") == []
+    assert f"{tmp_path}/state/table-" in run("ls", "-l", f"/proc/{server.pid}/fd", code=None).stdout
+    server.stop()
+
+
 def test_a_long_result_arrives_whole(api):
     assert api.rows("SELECT n, LPAD('x', 100, 'x') FROM numbers;") == [[n, "x" * 100] for n in range(5000)]
 
 
-@pytest.mark.no_sanitizer
 def test_a_client_that_doesnt_read_holds_its_query_back(server, api):
     """The result has 2.5 TB."""
     def is_idle():

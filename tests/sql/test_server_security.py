@@ -156,11 +156,11 @@ def test_it_doesnt_start_unless_it_can_read_the_acls(s):
 def test_no_password_crosses_a_network_unencrypted(s):
     assert "--tls-config" in s.node.weir("sql server --port 0 --host 0.0.0.0", *s.login("sql"), code=2).stderr
     for url in ("http://192.0.2.1:8088", "http://127.0.0.1.example", "http://localhost:1@example"):
-        assert "https" in s.node.weir("sql --server", url, *s.login("alice"), code=2).stderr
+        assert "https" in s.node.weir("sql", "--server", url, *s.login("alice"), code=2).stderr
 
 
 def test_the_command_logs_in_with_its_settings(s, table):
-    command = "sql --csv --server", s.server.url, f"SELECT hidden FROM {table}"
+    command = "sql --csv", "--server", s.server.url, f"SELECT hidden FROM {table}"
     assert s.node.weir(*command, *s.login("alice")).stdout.split() == ["HIDDEN", "1"]
     assert "no ACL lets User:bob" in s.node.weir(*command, *s.login("bob"), code=1).stderr
     assert "password is wrong" in s.node.weir(*command, *s.login("nobody"), code=1).stderr

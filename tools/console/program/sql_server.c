@@ -5,6 +5,7 @@
 #include "net/client/client_security.h"
 #include "tools/console/program/sql_cluster.h"
 #include "tools/console/program/tool.h"
+#include "tools/sql/common/state_dir.h"
 #include "tools/sql/server/server.h"
 
 /* ---- the server ---- */
@@ -64,7 +65,8 @@ int console_sql_server(struct console *c)
                                          .log = log_line};
     struct sql_error e;
 
-    if (!sql_check_service_id(options.service_id, &e)) {
+    if (!sql_check_service_id(options.service_id, &e) ||
+        (options.state_dir && !sql_make_state_dir(options.state_dir, &e))) {
         console_usage(c, "%s", e.message);
         return c->exit;
     }

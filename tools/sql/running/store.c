@@ -9,6 +9,7 @@
 #include "tools/sql/running/store.h"
 #include "base/codec.h"
 #include "base/text.h"
+#include "tools/sql/common/state_dir.h"
 #include "tools/sql/flow/flow.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -436,12 +437,7 @@ static bool choose_path(struct restore *r, struct sql_error *e)
 
     if (snprintf(r->path, sizeof(r->path), "%s/%s.db", s->directory, s->topic) >= (int)sizeof(r->path))
         return sql_fail(e, "the path of the state directory is too long");
-    for (char *slash = r->path; (slash = strchr(slash + 1, '/')); *slash = '/') {
-        *slash = '\0';
-        if (mkdir(r->path, 0700) != 0 && errno != EEXIST)
-            return sql_fail(e, "can't create the state directory %s: %s", r->path, strerror(errno));
-    }
-    return true;
+    return sql_make_state_dir(s->directory, e);
 }
 
 /* Opens the file of an earlier run, and returns the offset of its checkpoint, or -1 if the file is of no use. */

@@ -45,10 +45,10 @@ struct slice sql_finish_text(struct sql_computation *c); /* moves what was added
 /* These return a value of the result's type. */
 struct sql_value sql_give_text(struct sql_computation *c);
 struct sql_value sql_give_items(struct sql_computation *c);
-struct sql_value sql_give_map(
-    struct sql_computation *c); /* of equal keys, the first position and the last value count */
-struct sql_value sql_give_exact(struct sql_computation *c,
-                                __int128 number); /* unscaled for a DECIMAL; fails if it doesn't fit */
+/* Of equal keys, the first position and the last value count. */
+struct sql_value sql_give_map(struct sql_computation *c);
+/* Unscaled for a DECIMAL; fails if it doesn't fit. */
+struct sql_value sql_give_exact(struct sql_computation *c, __int128 number);
 
 /* The arguments after the first as an ARRAY, which the caller may also have passed in their place. */
 struct sql_value sql_later_arguments(const struct sql_computation *c);

@@ -34,8 +34,8 @@ struct sql_function {
     const char *name;
     enum sql_function_kind kind;
     const char *category, *usage, *description;
-    bool
-        takes_unit; /* its first argument is a word such as DAYS, which it gets as a BIGINT of milliseconds */
+    /* Its first argument is a word such as DAYS, which it gets as a BIGINT of milliseconds. */
+    bool takes_unit;
 };
 const struct sql_function *sql_function_find(const char *name); /* in upper case; NULL: there is none */
 const struct sql_function *sql_function_at(int index);          /* NULL: past the last */

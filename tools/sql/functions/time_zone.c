@@ -32,8 +32,8 @@ struct sql_time_zone {
         struct sql_time_offset to;
     })
     changes;
-    struct sql_time_offset standard,
-        summer; /* after the last change. Without summer time, that has no abbreviation */
+    /* After the last change. Without summer time, that has no abbreviation. */
+    struct sql_time_offset standard, summer;
     struct yearly_change summer_start, summer_end;
 };
 

@@ -315,7 +315,7 @@ TEST(sql_functions, time_patterns)
     static const struct example examples[] = {
         {"FORMAT_TIMESTAMP(NOW(), 'EEEE, d MMM yy h:mm a ''at'' SS D')",
          "Thursday, 29 Feb 24 11:59 PM at 12 60"},
-        {"FORMAT_TIMESTAMP(NOW(), 'MM-dd z X XXX Z O', 'Europe/Berlin')", "03-01 CET +01 +01:00 +0100 GMT+1"},
+        {"FORMAT_TIMESTAMP(NOW(), 'MM-dd z X xxx Z O', 'Europe/Berlin')", "03-01 CET +01 +01:00 +0100 GMT+1"},
         {"FORMAT_DATE('2024-12-30', 'YYYY-ww')", "2025-01"},
         {"FORMAT_DATE('2024-12-30', 'HH')", "fails"},
         {"FORMAT_TIMESTAMP(0, 'yyyyT')", "refused"},

@@ -70,8 +70,8 @@ def test_each_window_is_written_once(cluster, tmp_path, rounds):
     until("the job has died before a commit", kill_job_after_checkpoint, seconds=800)
 
 
-SOURCES = "".join(f"CREATE {kind} {name} ({key}, g STRING, v INT, d DOUBLE, ok BOOLEAN) WITH (kafka_topic='{name}', value_format='JSON');"
-                  for kind, name, key in [("STREAM", "x", "k STRING KEY"), ("STREAM", "y", "k BIGINT KEY"), ("TABLE", "t", "k STRING PRIMARY KEY")])
+SOURCES = "".join(f"CREATE STREAM {name} (k {key} KEY, g STRING, v INT, d DOUBLE, ok BOOLEAN) WITH (kafka_topic='{name}', value_format='JSON');"
+                  for name, key in [("x", "STRING"), ("y", "BIGINT")])
 AGGREGATES = "WINDOWSTART AS since, WINDOWEND AS until, count(*) AS n, count(v), sum(v), min(d), max(v), avg(v)"
 EXPORTED = {
     "filtered": "STREAM AS SELECT *, v * 2 - 1 AS odd, d + v AS total, NOT v >= 3 AS small FROM y "
@@ -79,22 +79,21 @@ EXPORTED = {
     "tumbled": f"TABLE AS SELECT g, {AGGREGATES} FROM x WINDOW TUMBLING (SIZE 5 SECONDS, GRACE PERIOD 1 SECOND) GROUP BY g EMIT FINAL",
     "hopped": f"TABLE WITH (key_format='JSON') AS SELECT g, ok, {AGGREGATES} FROM x WINDOW HOPPING (SIZE 2 MINUTES, ADVANCE BY 30 SECONDS, "
               "GRACE PERIOD 1 SECOND) WHERE v > 0 GROUP BY g, ok HAVING count(*) > 1 EMIT FINAL",
-    **{f"streams_{join}": f"STREAM AS SELECT x.g, x.v, y.v FROM x {join} JOIN y WITHIN (2 SECONDS, 5 SECONDS) GRACE PERIOD 1 SECOND ON x.g = y.g"
-       for join in ("inner", "left")},
-    **{f"table_{join}": f"STREAM AS SELECT x.g, x.v, t.v FROM x {join} JOIN t ON x.g = t.k WHERE x.k <> 'end'" for join in ("inner", "left")}}
+    **{f"streams_{join}": f"STREAM AS SELECT x.g, x.k, x.v, y.v FROM x {join} JOIN y WITHIN (2 SECONDS, 5 SECONDS) GRACE PERIOD 1 SECOND ON x.g = y.g"
+       for join in ("inner", "left")}}
 
 
 def write_generated(node):
-    """Fields may be missing or null, and the table has tombstones. The last records close all windows."""
+    """Fields may be missing or null. The last records close all windows."""
     rng, producer, start = random.Random(1), clients.producer(node), 1798452000000
-    for topic in "xyt":
+    for topic in "xy":
         clients.create_topic(node, topic, config={"retention.ms": -1})
     for i in range(400):
-        topic, value = rng.choice("xxyyt"), {"g": rng.choice("abcd"), "v": rng.randrange(10), "d": rng.randrange(20) / 4, "ok": rng.random() < 0.5}
+        topic, value = rng.choice("xy"), {"g": rng.choice("abcd"), "v": rng.randrange(10), "d": rng.randrange(20) / 4, "ok": rng.random() < 0.5}
         value = json.dumps({name: rng.choice([field] * 9 + [None]) for name, field in value.items() if rng.random() < 0.95})
-        producer.produce(topic, None if topic == "t" and rng.random() < 0.2 else value, i.to_bytes(8) if topic == "y" else rng.choice("abc"),
+        producer.produce(topic, value, i.to_bytes(8) if topic == "y" else rng.choice("abc"),
                          timestamp=start + 500 * i)
-    for topic in "xyt":
+    for topic in "xy":
         producer.produce(topic, '{"g":"z","v":1,"ok":true}', bytes(8) if topic == "y" else "end", timestamp=start + 10**6)
     assert producer.flush(60) == 0
 

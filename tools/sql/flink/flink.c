@@ -138,8 +138,8 @@ static const char *expression(struct printer *p, const struct sql_node *node)
 static const char *create_table(struct printer *p, const char *topic, const char *columns,
                                 const char *options)
 {
-    return TEXT("CREATE TABLE %s (%s\n) WITH (\n  'topic' = %s,\n  'properties.bootstrap.servers' = %s,\n  "
-                "'value.format' = 'json',\n  %s\n);\n",
+    return TEXT("CREATE TABLE %s (%s\n) WITH (\n  'connector' = 'kafka',\n  'topic' = %s,\n"
+                "  'properties.bootstrap.servers' = %s,\n  'value.format' = 'json'%s\n);\n",
                 quoted_name(p, topic), columns, sql_quote_string(p->arena, SLICE(topic)),
                 sql_quote_string(p->arena, SLICE(p->query->brokers)), options);
 }
@@ -177,6 +177,8 @@ static const char *input_table(struct printer *p, int input, const struct sql_so
     const struct sql_source *source = p->query->plan->inputs.v[input].source;
     const char *columns = "", *key = "";
 
+    if (source->is_table) /* with tombstones, Flink's temporal join gave other rows than ours */
+        refuse(p, from->place, "a query that reads a table");
     if (source->value.kind != SQL_SERDE_JSON || source->value.is_unwrapped ||
         source->window.kind != SQL_WINDOW_NONE || source->timestamp_column || source->shows_tombstones)
         refuse(p, from->place,
@@ -192,20 +194,18 @@ static const char *input_table(struct printer *p, int input, const struct sql_so
 
         const char *name = is_key ? "ROWKEY" : spelling(p, sample, &c->field);
         p->slots[first_slot + i] = TEXT("%s.%s", aliases[input], name);
-        columns = TEXT("%s\n  %s %s%s,", columns, name, type_name(p, &c->field),
-                       is_key && source->is_table ? " PRIMARY KEY NOT ENFORCED" : "");
+        columns = TEXT("%s\n  %s %s,", columns, name, type_name(p, &c->field));
         if (is_key)
-            key = TEXT(",\n  'key.format' = 'raw',\n  'value.fields-include' = 'EXCEPT_KEY'%s",
-                       source->is_table ? "" : ",\n  'key.fields' = 'ROWKEY'");
+            key = ",\n  'key.format' = 'raw',\n  'key.fields' = 'ROWKEY',\n  'value.fields-include' = "
+                  "'EXCEPT_KEY'";
     }
     columns = TEXT(
         "%s\n  ROWTIME TIMESTAMP_LTZ(3) METADATA FROM 'timestamp',\n  WATERMARK FOR ROWTIME AS ROWTIME - %s",
         columns, watermark_delay(p));
-    return create_table(
-        p, source->topic, columns,
-        TEXT("'properties.isolation.level' = 'read_committed',\n  'connector' = %s%s",
-             source->is_table ? "'upsert-kafka'" : "'kafka',\n  'scan.startup.mode' = 'earliest-offset'",
-             key));
+    return create_table(p, source->topic, columns,
+                        TEXT(",\n  'properties.isolation.level' = 'read_committed',\n  'scan.startup.mode' = "
+                             "'earliest-offset'%s",
+                             key));
 }
 
 /* Flink can't write ksqlDB's keys. So it gets a topic of its own, whose values have all columns. */
@@ -219,8 +219,7 @@ static const char *insert_clause(struct printer *p, const struct sql_items *item
             if (strcmp(c->field.name, items->v[i].alias.text) == 0)
                 columns = TEXT("%s%s\n  %s %s", columns, i > 0 ? "," : "", quoted_name(p, c->field.name),
                                type_name(p, &c->field));
-    return TEXT("%sINSERT INTO %s\n", create_table(p, topic, columns, "'connector' = 'kafka'"),
-                quoted_name(p, topic));
+    return TEXT("%sINSERT INTO %s\n", create_table(p, topic, columns, ""), quoted_name(p, topic));
 }
 
 /* ---- the query ---- */
@@ -235,14 +234,9 @@ static const char *join_clause(struct printer *p)
         strcmp(right->topic, p->query->plan->inputs.v[0].source->topic) == 0)
         return refuse(p, from->place,
                       "a join other than INNER or LEFT, with one equality and another topic,");
-
-    const char *join =
-        TEXT("\n%s %s %sAS b ON %s = %s", from->join == SQL_JOIN_LEFT ? "LEFT JOIN" : "JOIN",
-             quoted_name(p, right->topic), right->is_table ? "FOR SYSTEM_TIME AS OF a.ROWTIME " : "",
-             column(p, from->on->operands.v[0]), column(p, from->on->operands.v[1]));
-    if (right->is_table)
-        return join;
-    return TEXT("%s\n  AND b.ROWTIME BETWEEN a.ROWTIME - %s AND a.ROWTIME + %s", join,
+    return TEXT("\n%s %s AS b ON %s = %s\n  AND b.ROWTIME BETWEEN a.ROWTIME - %s AND a.ROWTIME + %s",
+                from->join == SQL_JOIN_LEFT ? "LEFT JOIN" : "JOIN", quoted_name(p, right->topic),
+                column(p, from->on->operands.v[0]), column(p, from->on->operands.v[1]),
                 interval(p, within->before_ms, within->place), interval(p, within->after_ms, within->place));
 }
 
@@ -300,7 +294,7 @@ const char *sql_flink_print(struct sql_cluster *cluster, const struct sql_flink_
     if (s->from.n > 2 || s->partition_by.n > 0 || s->limit != SQL_UNSET)
         refuse(p, SLICE_NULL, "a query with PARTITION BY, LIMIT or several joins");
     if (plan->result.is_table && s->window.kind == SQL_WINDOW_NONE)
-        refuse(p, SLICE_NULL, "a table without windows");
+        refuse(p, SLICE_NULL, "a result that is a table without windows");
     p->slots = arena_alloc(
         p->arena,
         sizeof(*p->slots) * (size_t)(first_slots + sql_source_slots(plan->inputs.v[s->from.n - 1].source)));

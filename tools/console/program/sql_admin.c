@@ -178,22 +178,61 @@ static bool copy_members(const struct call *call, struct arena *a, struct sql_me
     return true;
 }
 
+/* Takes `conf`. */
+static rd_kafka_t *create_consumer(rd_kafka_conf_t *conf, struct sql_error *e)
+{
+    char why[512];
+    rd_kafka_t *consumer = rd_kafka_new(RD_KAFKA_CONSUMER, conf, why, sizeof(why));
+
+    if (!consumer) {
+        rd_kafka_conf_destroy(conf);
+        sql_fail(e, "the client for a group can't start: %s", why);
+    }
+    return consumer;
+}
+
+void sql_close_group_client(struct sql_cluster *c)
+{
+    if (c->group_client)
+        rd_kafka_destroy(c->group_client);
+    c->group_client = NULL;
+}
+
+/* librdkafka 2.0 goes on asking a broker that is no longer the group's coordinator. So this request has a client of its own, which is
+ * replaced after an error. It isn't interrupted, so that the client is idle then. */
+static bool describe_group(struct sql_cluster *c, const char *group, struct arena *a, struct sql_members *out,
+                           struct sql_error *e)
+{
+    if (!c->group_client && !(c->group_client = create_consumer(sql_cluster_copy_conf(c), e)))
+        return false;
+
+    rd_kafka_AdminOptions_t *options =
+        rd_kafka_AdminOptions_new(c->group_client, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
+    struct call call = {c, "describe the group", group, rd_kafka_queue_new(c->group_client), NULL};
+
+    rd_kafka_AdminOptions_set_request_timeout(options, GROUP_TIMEOUT_MS, NULL, 0);
+    rd_kafka_DescribeConsumerGroups(c->group_client, &group, 1, options, call.queue);
+    rd_kafka_AdminOptions_destroy(options);
+    while (!call.response)
+        call.response = rd_kafka_queue_poll(call.queue, SLICE_MS);
+
+    const bool ok =
+        check_code(&call, rd_kafka_event_error(call.response), NULL, e) && copy_members(&call, a, out, e);
+
+    end_call(&call);
+    if (!ok)
+        sql_close_group_client(c);
+    return ok;
+}
+
 bool sql_group_list_members(struct sql_cluster *c, const char *group, struct arena *a,
                             struct sql_members *out, struct sql_error *e)
 {
-    rd_kafka_AdminOptions_t *options =
-        rd_kafka_AdminOptions_new(c->console->rk, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
-    struct call call = begin_call(c, "describe the group", group);
+    const bool may_be_stale = c->group_client != NULL;
 
     *out = (struct sql_members){0};
-    rd_kafka_AdminOptions_set_request_timeout(options, GROUP_TIMEOUT_MS, NULL, 0);
-    rd_kafka_DescribeConsumerGroups(c->console->rk, &group, 1, options, call.queue);
-    rd_kafka_AdminOptions_destroy(options);
-
-    const bool ok = await_response(&call, e) && copy_members(&call, a, out, e);
-
-    end_call(&call);
-    return ok;
+    return describe_group(c, group, a, out, e) ||
+           (may_be_stale && e->retriable && describe_group(c, group, a, out, e));
 }
 
 struct sql_membership {
@@ -216,7 +255,6 @@ struct sql_membership *sql_group_join(struct sql_cluster *c, const char *group, 
                                       const char *name, struct sql_error *e)
 {
     rd_kafka_conf_t *conf = sql_cluster_copy_conf(c);
-    char why[512];
 
     sql_conf_set(conf, "group.id", group);
     sql_conf_set(conf, "group.instance.id", NULL);
@@ -227,13 +265,10 @@ struct sql_membership *sql_group_join(struct sql_cluster *c, const char *group, 
     sql_conf_set(conf, "heartbeat.interval.ms", "1000");
     rd_kafka_conf_set_rebalance_cb(conf, on_rebalance);
 
-    rd_kafka_t *consumer = rd_kafka_new(RD_KAFKA_CONSUMER, conf, why, sizeof(why));
+    rd_kafka_t *consumer = create_consumer(conf, e);
 
-    if (!consumer) {
-        rd_kafka_conf_destroy(conf);
-        sql_fail(e, "can't join the group %s: %s", group, why);
+    if (!consumer)
         return NULL;
-    }
 
     struct sql_membership *m = heap_alloc(c->console->heap, sizeof(*m));
     rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);

@@ -58,6 +58,7 @@ void sql_cluster_close(struct sql_cluster *c)
         return;
     sql_cluster_drop_schemas(c);
     rd_kafka_conf_destroy(c->conf);
+    sql_close_group_client(c);
     bytes_drop(&c->brokers);
     close(c->arrivals);
 }
@@ -78,6 +79,7 @@ void sql_cluster_close_fork(struct sql_cluster *fork)
     if (!fork)
         return;
     sql_cluster_drop_schemas(fork);
+    sql_close_group_client(fork);
     bytes_drop(&fork->brokers);
     close(fork->arrivals);
     heap_free(fork->console->heap, fork);

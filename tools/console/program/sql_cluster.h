@@ -18,6 +18,7 @@ struct sql_cluster {
     int arrivals;         /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
     bool is_fork; /* it shares `conf` and the console's client and heap, and changes nothing in the console */
     atomic_bool is_interrupted;
+    rd_kafka_t *group_client;         /* NULL: not needed yet */
     struct sql_schema_cache *schemas; /* NULL: it has none yet */
 };
 void sql_cluster_drop_schemas(struct sql_cluster *c);
@@ -32,5 +33,6 @@ bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fm
 /* Fails with "can't", the action, the name and the reason. The error is retriable unless it is known to last. `text` is the broker's, or NULL. */
 bool sql_fail_request(struct sql_cluster *c, struct sql_error *e, const char *action, const char *name,
                       rd_kafka_resp_err_t err, const char *text);
+void sql_close_group_client(struct sql_cluster *c);
 bool sql_is_denial(rd_kafka_resp_err_t err);
 bool sql_is_unknown_partition(rd_kafka_resp_err_t err); /* or an unknown topic */

@@ -407,10 +407,9 @@ static bool ensure_topic(struct sql_catalog *c, struct sql_error *e)
     struct properties actual = {0};
     struct arena arena;
 
-    if (!sql_cluster_create_topic(c->cluster, &(struct sql_topic){c->topic, 1, -1}, &settings, e))
-        return false;
     arena_init(&arena, c->heap, SIZE_MAX);
-    bool ok = sql_cluster_topic_settings(c->cluster, c->topic, &arena, &actual, e) || e->is_denied;
+    bool ok = sql_cluster_create_own_topic(c->cluster, &arena, c->topic, NULL, &settings, e) &&
+              (sql_cluster_topic_settings(c->cluster, c->topic, &arena, &actual, e) || e->is_denied);
     for (int i = 0; ok && i < settings.n; i++) {
         const char *value = properties_get(&actual, wanted[i].name);
 

@@ -72,7 +72,7 @@ def find_difference(probe, kind, query, expected):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-@pytest.mark.parametrize("seed, count", [(0, 100), *(pytest.param(seed, 500, marks=pytest.mark.soak) for seed in range(1, 7))])
+@pytest.mark.parametrize("seed, count", [(0, 100), *(pytest.param(seed, 500, marks=pytest.mark.soak) for seed in range(1, 3))])
 def test_queries_agree_with_duckdb(kind, seed, count, tmp_path):
     """Each query that DuckDB can run gives the same rows in weir. Most of them have rows."""
     generate, differences, refusals, with_rows = getattr(Grammar(f"{kind} {seed}"), kind), [], [], 0

@@ -102,7 +102,7 @@ bool sql_time_parse(struct slice text, int64_t *ms)
     return text.len == 0;
 }
 
-bool sql_offset_parse(struct slice text, int64_t *ms)
+static bool parse_offset(struct slice text, int64_t *ms)
 {
     const int sign = take_character(&text, '-') ? -1 : take_character(&text, '+');
     int hours = 0, minutes = 0;
@@ -124,7 +124,7 @@ bool sql_timestamp_parse(struct slice text, int64_t *ms)
 
     const int64_t time = take_time(&text);
 
-    if (text.len && !sql_offset_parse(text, &offset))
+    if (text.len && !parse_offset(text, &offset))
         return false;
     *ms = days * SQL_DAY_MS + time - offset;
     return true;

@@ -18,9 +18,7 @@ int64_t sql_timestamp_time(int64_t ms);                     /* its TIME */
 bool sql_date_parse(struct slice text, int64_t *days);
 /* 23:59, 23:59:58 or 23:59:58.123. Digits after the milliseconds are dropped. */
 bool sql_time_parse(struct slice text, int64_t *ms);
-/* Z, +02, +0200 or +02:00. */
-bool sql_offset_parse(struct slice text, int64_t *ms);
-/* A date. A whole one may go on with T or a blank, a time or just its hour, and an offset. */
+/* A date. A whole one may go on with T or a blank, a time or just its hour, and Z, +02, +0200 or +02:00. */
 bool sql_timestamp_parse(struct slice text, int64_t *ms);
 
 void sql_date_print(struct bytes *out, int64_t days); /* 2020-05-26 */

@@ -1,10 +1,11 @@
-"""Runs the commands of docs/sql.md as they are written. tests/applications/test_flink.py runs its query for Flink."""
+"""Runs the commands of docs/sql.md as they are written. Only their ports differ."""
 import os
 import re
 import signal
 
 from harness import ROOT, documents
 from harness.node import WEIR
+from harness.ports import free_port
 from harness.process import Process, run
 from harness.wait import until
 
@@ -33,17 +34,18 @@ def check_endless_command(process, shown):
 
 def test_the_commands_print_what_the_guide_shows(node, tmp_path):
     env = {**os.environ, "PATH": f"{WEIR.parent}:{os.environ['PATH']}", "WEIR_BOOTSTRAP_SERVERS": node.bootstrap}
-    job = None
+    job, port = None, free_port()
 
     def in_background(name, command):
         return Process(tmp_path / name, ["bash", "-c", f"cd ..; exec {command}"], env)
 
     def output_of(command):
-        return lines_of(run("bash", "-c", f"exec 2>&1; {command}", cwd=tmp_path, env=env, code=None).stdout)
+        return lines_of(run("bash", "-c", f"exec 2>&1; {command}", cwd=tmp_path, env=env, code=None).stdout.replace(node.bootstrap, "localhost:9092"))
 
     for name, content in documents.files(GUIDE).items():
         (tmp_path / name).write_text(content)
     for command, shown in examples():
+        command = command.replace(":8088", f":{port}").replace("sql server", f"sql server --port {port}")
         if command.endswith("&"):
             job = in_background("job", command[:-1]).start()
         elif command == "kill %%":

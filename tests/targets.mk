@@ -89,12 +89,13 @@ fuzz-build:
 
 $(B)/schema_probe: $(call obj,tests/schemas/probe.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
-$(B)/sql_probe: $(call obj,tests/sql/probe.c $(wildcard tests/unit/tools/sql/memory_*.c) $(UV_SRC)) $(LIB)
+MEMORY_CLUSTER_SRC := $(wildcard tests/unit/tools/sql/memory_*.c)
+$(B)/sql_probe: $(call obj,tests/sql/probe.c $(MEMORY_CLUSTER_SRC) $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(SQL_LIBS) $(LIBS)
 $(B)/wire_gen: $(call obj,tests/interop/wire/wire_gen.c tests/wire/random.c $(UV_SRC)) $(LIB)
 	$(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 
-FUZZ_WITH = $(call obj,$(SIM_SRC) tests/unit/tools/sql/memory_cluster.c tests/unit/broker/services/registry/registry_world.c) $(LIB)
+FUZZ_WITH = $(call obj,$(SIM_SRC) $(MEMORY_CLUSTER_SRC) tests/unit/broker/services/registry/registry_world.c) $(LIB)
 $(B)/fuzz_sql $(B)/canary_sql: LIBS += $(SQL_LIBS)
 COMPARISONS := $(foreach n,1 2 4 8,__sanitizer_cov_trace_cmp$(n) __sanitizer_cov_trace_const_cmp$(n)) __sanitizer_cov_trace_switch
 $(B)/fuzz_requests $(B)/canary_requests: private ALL_LDFLAGS += $(foreach f,$(COMPARISONS),-Wl,--defsym=$(f)=ignore_comparison)

@@ -13,7 +13,7 @@ from harness.wait import LIMIT, until
 from sql.rest import EARLIEST, Caller, Server
 from sql.support import Record, RunningQuery, Ui, create_topic, error_of, produce, query
 
-PYPI = ["ksql-python-ng==0.29.0.1", "httpx==0.28.1"]
+PYPI = ["ksql-python-ng==0.29.0.1", "httpx==0.27.2"]  # the client fails with later versions of httpx
 ENDLESS = "SELECT COUNT(*) FROM numbers a CROSS JOIN numbers b CROSS JOIN numbers c WHERE a.n + b.n + c.n < 0;"
 
 

@@ -15,11 +15,11 @@ struct command {
     bool has_advised;
 };
 
-static bool choose_format(struct console *c, enum sql_format *format)
+bool sql_choose_format(struct console *c, enum sql_format *format)
 {
     *format = SQL_FORMAT_TABLE;
     for (enum sql_format f = SQL_FORMAT_TABLE + 1; f < SQL_FORMAT_COUNT; f++) {
-        if (!flag_given(&c->flags, sql_format_names[f]))
+        if (!flag_is_present(&c->flags, sql_format_names[f]))
             continue;
         if (*format != SQL_FORMAT_TABLE) {
             console_usage(c, "give only one of --%s and --%s", sql_format_names[*format],
@@ -163,7 +163,7 @@ int console_sql(struct console *c)
         console_usage(c, "--flink can't be used with --server");
         return c->exit;
     }
-    if (!choose_format(c, &command.shell.format) || !console_conf_begin(c) ||
+    if (!sql_choose_format(c, &command.shell.format) || !console_conf_begin(c) ||
         !console_conf_end(c, "command-config", NULL, "command-property", NULL))
         return c->exit;
     if (flag_given(&c->flags, "server"))

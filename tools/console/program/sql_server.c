@@ -33,10 +33,8 @@ static int serve_file(struct console *c, struct sql_server_options options, cons
                                          .is_headless = true,
                                          .is_server = true,
                                          .read_script = sql_read_script};
-    struct sql_shell shell = {.console = c,
-                              .engine = sql_engine_new(c->heap, options.cluster, &headless),
-                              .format = flag_given(&c->flags, "json") ? SQL_FORMAT_JSON : SQL_FORMAT_TABLE};
-    int code = sql_shell_run_file(&shell, path);
+    struct sql_shell shell = {.console = c, .engine = sql_engine_new(c->heap, options.cluster, &headless)};
+    int code = sql_choose_format(c, &shell.format) ? sql_shell_run_file(&shell, path) : c->exit;
     const struct sql_stored_queries *queries = &sql_catalog_image(sql_engine_catalog(shell.engine))->queries;
     VECTOR(const struct sql_definition *) own = {0};
 

@@ -26,6 +26,8 @@ int sql_shell_run_file(struct sql_shell *shell, const char *path); /* NULL: stdi
 bool sql_read_script(struct arena *a, const char *path, struct slice *out,
                      struct sql_error *e); /* the same */
 
+/* By the flags. False after console_usage(). */
+bool sql_choose_format(struct console *c, enum sql_format *format);
 /* Returns a path in the directory that systemd gives a service, or else in the user's. NULL: there is neither. */
 const char *sql_state_path(struct arena *a, const char *name);
 

@@ -81,7 +81,7 @@ void console_tool_open(struct console *c, struct tool *t, bool is_silent)
         .write = discard_output, .env = get_variable, .interruptible = unblock_signals};
 
     tool_init(t, io_uv_new(), is_silent ? &silent : &printing);
-    rows_init(&t->rows, &t->out, flag_given(&c->flags, "json") ? ROWS_JSON : ROWS_PLAIN, 0);
+    rows_init(&t->rows, &t->out, c->rows.format, 0);
     t->flags = c->flags;
     t->timeout_ms = BROKER_TIMEOUT_MS;
     copy_settings(t, &c->settings);

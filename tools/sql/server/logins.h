@@ -11,8 +11,8 @@
 enum { SQL_LOGIN_CACHE_MS = 30000 };
 
 struct sql_logins;
-struct sql_logins *sql_logins_new(
-    const struct client_options *own);        /* the server's own client, which has a login */
+/* Takes the options of the server's own client, which has a login. */
+struct sql_logins *sql_logins_new(const struct client_options *own);
 void sql_logins_stop(struct sql_logins *all); /* refuses the requests that wait */
 void sql_logins_drop(struct sql_logins *all); /* after the last request */
 

@@ -26,8 +26,8 @@ struct sql_rest_error {
 /* Describes the failure of a statement, with the line and column if they are known. `text` may be null. */
 struct sql_rest_error sql_rest_describe_error(struct sql_job *job, struct sql_error *e, struct slice text);
 void sql_rest_write_error(struct json *j, const char *name, struct sql_rest_error error);
-bool sql_rest_fail(struct sql_job *job,
-                   struct sql_rest_error error); /* makes it the response; returns false */
+/* Makes it the response; returns false. */
+bool sql_rest_fail(struct sql_job *job, struct sql_rest_error error);
 
 struct sql_rest_arguments {
     struct slice text;

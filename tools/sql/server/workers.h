@@ -47,23 +47,23 @@ struct sql_handler {
     bool ends_with_client; /* else only a flush notices that the client has gone, so short work is finished */
 };
 
-void sql_job_flush(
-    struct sql_job *job); /* sends and empties `out`; call it several times a second, for rule 2 */
+/* Sends and empties `out`; call it several times a second, for rule 2. */
+void sql_job_flush(struct sql_job *job);
 /* Call it before a statement runs. A push query or PRINT fails here if too many are running. */
 bool sql_job_allow_statement(struct sql_job *job, const struct sql_statement *statement, struct sql_error *e);
 bool sql_job_has_right(struct sql_job *job, enum sql_right right, const char *topic, struct sql_error *e);
-bool sql_job_close_query(struct sql_job *job,
-                         const char *id); /* interrupts that job; false: the caller has none such */
+/* Interrupts that job; false: the caller has none such. */
+bool sql_job_close_query(struct sql_job *job, const char *id);
 /* Replaces an interruption by its reason, if the caller has lost a right. */
 void sql_job_explain_error(struct sql_job *job, struct sql_error *e);
 
 /* ---- on the server's loop ---- */
 
 struct sql_workers;
-struct sql_workers *sql_workers_new(struct io *io, struct loop *loop,
-                                    const struct sql_shared *shared); /* on any thread */
-void sql_workers_stop(struct sql_workers *all,
-                      struct msg *call);        /* interrupts all jobs; close the connections as well */
+/* On any thread. */
+struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const struct sql_shared *shared);
+/* Interrupts all jobs; close the connections as well. */
+void sql_workers_stop(struct sql_workers *all, struct msg *call);
 void sql_workers_drop(struct sql_workers *all); /* on any thread, after the last request */
 
 void sql_workers_admit(struct sql_workers *all, struct http_request *r, const char *principal);

@@ -115,6 +115,8 @@ def test_a_response_says_that_records_didnt_fit(api, broker, topic):
     declare(api, topic)
     produce(broker, topic, ["no JSON"])
     assert "1 record" in api.call("/query-stream", {"sql": f"SELECT * FROM {topic};"}).json["warning"]
+    produce(broker, topic, ["{}"] * 1000)  # the header has left before a long result ends
+    assert "1 record" in api.rows(f"SELECT LPAD('x', 100, 'x'), * FROM {topic};")[-1]["message"]
 
 
 def test_a_push_query_sends_new_rows_at_once_until_it_is_closed(api, topic):

@@ -172,6 +172,13 @@ static void finish(struct response *r, const struct sql_rest_error *error, bool 
     struct json j = {.out = &r->job->out};
 
     move_to_job(r);
+
+    /* After bare rows only an error can follow. A one-time result that lacks records mustn't look complete. */
+    const struct sql_rest_error incomplete = {SQL_REST_BAD_STATEMENT,
+                                              .message = arena_str(&r->job->arena, bytes_slice(&r->notices))};
+
+    if (!error && !layout->has_envelopes && !r->result.is_continuous && r->notices.len > 0)
+        error = &incomplete;
     if (!error && !(layout->has_envelopes && (r->result.is_continuous || r->notices.len > 0))) {
         bytes_printf(j.out, "%s", layout->last);
         return;

@@ -25,7 +25,7 @@ if sys.prefix == sys.base_prefix:
     from schemas.oracles import python
     os.execv(python(), [python(), *sys.argv])
 
-from sql.ksql_records import Serde, matches, parse_columns, to_json, to_text
+from sql.ksql_oracle import Serde, matches, parse_columns, to_json, to_text
 from sql.probe import Probe, Refused
 
 JAVA_UDFS = re.compile(r"\b(\w+_UDF|\w+_UD[AT]F|\w+_ARG|TOSTRUCT|WHENCONDITION|WHENRESULT)\s*\(", re.I)

@@ -48,9 +48,9 @@ def test_versions_of_clients_and_applications_are_those_that_are_tested():
 
 
 def test_make_test_installs_every_python_package_that_the_tests_import():
-    """It imports all tests, also those that it doesn't run. The programs in clients/python and the oracles of schemas/ have an environment of their own."""
+    """It imports all tests, also those that it doesn't run. The programs in clients/python and the oracles have an environment of their own."""
     files = [path for path in (ROOT / "tests").rglob("*.py") if path.parent != ROOT / "tests/clients/python"]
-    imported = {name for path in files if not path.match("schemas/*_oracle.py")
+    imported = {name for path in files if not path.match("*_oracle.py")
                 for name in re.findall(r"(?m)^(?:import|from) (\w+)", path.read_text())}
     ours = {name for path in files for name in (path.stem, *path.relative_to(ROOT).parts)}
     [installed] = re.findall(r"(?m)^TEST_PACKAGES :=((?:.*\\\n)*.*)", (ROOT / "tests/targets.mk").read_text())

@@ -7,7 +7,7 @@
 #include "tools/sql/formats/json.h"
 #include "tools/sql/functions/time_pattern.h"
 
-struct part {
+struct side {
     enum sql_column_part which;
     const struct sql_serde *serde;
     const struct sql_format *format;
@@ -22,7 +22,7 @@ struct codec {
     struct sql_cluster *cluster;
     const struct sql_source *source, *late_sample;
     struct arena arena;
-    struct part key, value;
+    struct side key, value;
     int time_slot; /* -1: the source has no TIMESTAMP */
     const struct sql_time_pattern *time_pattern;
     struct sql_time_zones zones;
@@ -50,7 +50,7 @@ static void codec_init(struct codec *c, struct heap *heap, struct sql_cluster *c
     c->time_slot = source->timestamp_column ? sql_source_find(source, source->timestamp_column) : -1;
 }
 
-static void part_init(struct codec *c, struct part *p, const bool *is_used)
+static void part_init(struct codec *c, struct side *p, const bool *is_used)
 {
     struct arena *a = &c->arena;
 
@@ -77,7 +77,7 @@ static void codec_drop(struct codec *c)
     heap_free(heap, c);
 }
 
-static bool fail_part(const struct codec *c, const struct part *p, struct sql_coding *coding,
+static bool fail_part(const struct codec *c, const struct side *p, struct sql_coding *coding,
                       struct sql_error *e)
 {
     const int at = p->serde->is_unwrapped ? 0 : coding->member ? coding->member->index : -1;
@@ -89,7 +89,7 @@ static bool fail_part(const struct codec *c, const struct part *p, struct sql_co
         coding, arena_printf(a, "the column %s", c->source->columns.v[p->slots.v[at]].field.name), e);
 }
 
-static bool use_own_schema(struct codec *c, struct part *p, struct sql_coding *coding, struct sql_error *e)
+static bool use_own_schema(struct codec *c, struct side *p, struct sql_coding *coding, struct sql_error *e)
 {
     if (!p->own_schema) {
         struct arena made;
@@ -105,7 +105,7 @@ static bool use_own_schema(struct codec *c, struct part *p, struct sql_coding *c
 
 /* Returns the schema's format. No record may be skipped for lack of a registry or a right, because both can be mended.
  * But a record with an id from somebody else's subject must not stop the query. */
-static const struct sql_format *use_schema(struct codec *c, const struct part *p, int32_t id,
+static const struct sql_format *use_schema(struct codec *c, const struct side *p, int32_t id,
                                            struct sql_coding *coding, struct sql_error *e)
 {
     struct sql_schema schema = {0};
@@ -198,7 +198,7 @@ static struct slice without_frame(struct slice data)
     return slice_of(data.p + SCHEMA_FRAME_BYTES, data.len - SCHEMA_FRAME_BYTES);
 }
 
-static bool read_part(struct codec *c, struct part *p, struct slice data, struct arena *a,
+static bool read_part(struct codec *c, struct side *p, struct slice data, struct arena *a,
                       struct sql_value *out, struct sql_error *e)
 {
     struct sql_coding coding = sql_coding_begin(a, p->serde, &p->bytes);
@@ -219,7 +219,7 @@ static bool read_part(struct codec *c, struct part *p, struct slice data, struct
     return format->read(&coding, data, p->shape, out) || fail_part(c, p, &coding, e);
 }
 
-static void fill_slots(const struct sql_decoder *d, const struct part *p, const struct sql_value *whole,
+static void fill_slots(const struct sql_decoder *d, const struct side *p, const struct sql_value *whole,
                        struct sql_value *row)
 {
     const bool has_fields = !p->serde->is_unwrapped && whole->kind != SQL_NULL;
@@ -254,7 +254,7 @@ static struct sql_value bytes_or_null(struct slice bytes)
 }
 
 /* The last header of that name, or else all. */
-static struct sql_value read_headers(struct part *p, const struct sql_record *r, const char *name,
+static struct sql_value read_headers(struct side *p, const struct sql_record *r, const char *name,
                                      struct arena *a)
 {
     for (int i = r->n_headers - 1; name && i >= 0; i--)
@@ -291,7 +291,7 @@ static bool sample_late(struct codec *c, struct slice data, struct sql_error *e)
 }
 
 /* Fails only if the registry does, and the source's format needs it. */
-static bool read_text(struct codec *c, struct part *p, struct slice data, struct arena *a,
+static bool read_text(struct codec *c, struct side *p, struct slice data, struct arena *a,
                       struct sql_value *out, struct sql_error *e)
 {
     if (data.len == sizeof(int64_t) && !sample_late(c, data, e))
@@ -391,7 +391,7 @@ void sql_encoder_drop(struct sql_encoder *w)
 }
 
 /* No row is to blame if there is no schema to write it with, so such an error is retriable. */
-static const struct sql_format *write_frame(struct codec *c, struct part *p, struct sql_coding *coding,
+static const struct sql_format *write_frame(struct codec *c, struct side *p, struct sql_coding *coding,
                                             struct sql_error *e)
 {
     const struct sql_format *format = NULL;
@@ -407,7 +407,7 @@ static const struct sql_format *write_frame(struct codec *c, struct part *p, str
     return format;
 }
 
-static bool write_part(struct sql_encoder *w, struct part *p, const struct sql_value *row, struct slice *out,
+static bool write_part(struct sql_encoder *w, struct side *p, const struct sql_value *row, struct slice *out,
                        struct sql_error *e)
 {
     struct sql_coding coding = sql_coding_begin(&w->scratch, p->serde, &p->bytes);

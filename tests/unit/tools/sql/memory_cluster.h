@@ -65,7 +65,7 @@ void memory_cluster_drop(struct sql_cluster *c);
 
 /* Declares `name` as the root of a handle, and holds its lock until the end of the block. */
 #define MEMORY_LOCK(name, handle)                                                                            \
-    struct sql_cluster *name __attribute__((cleanup(memory_unlock))) = memory_lock(handle)
+    struct sql_cluster *name __attribute__((unused, cleanup(memory_unlock))) = memory_lock(handle)
 struct sql_cluster *memory_lock(struct sql_cluster *handle);
 void memory_unlock(struct sql_cluster **root);
 /* Counts a call that can fail, and decides whether it does. */

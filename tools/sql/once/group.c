@@ -170,6 +170,7 @@ struct once_step *once_group_new(struct once_step *input, const struct once_term
         for (int i = 0; i < 2; i++)
             once_slot_new(q, &g->step, sql_type_of(SQL_BIGINT));
     }
+    once_need_slots(q, sort->slots);
     return &g->step;
 }
 

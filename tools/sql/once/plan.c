@@ -60,7 +60,7 @@ static bool plan_window(struct once_block *b)
         return sql_fail_at(b->at.error, window->place,
                            "a row would be in more than %d windows; use a larger ADVANCE BY",
                            WINDOWS_PER_ROW_MAX);
-    once_need_times(q, b->times);
+    once_need_slots(q, b->times);
     if (!is_session)
         b->step = once_windows_new(b->step, window, b->times);
     for (int i = 0; i < 2; i++)

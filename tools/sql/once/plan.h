@@ -57,8 +57,6 @@ struct once_block {
 
 bool once_check_limits(const struct once_setting *at, struct slice place);
 bool once_plan_from(struct once_block *b); /* and WHERE */
-/* Returns the slots of `times`, and marks them as needed. */
-struct once_slots once_need_times(struct once_query *q, struct once_slots times);
 
 bool once_supply(struct sql_scope *scope, const struct sql_node *node, const struct sql_expression **out,
                  struct sql_error *e);

@@ -212,13 +212,6 @@ static bool add_member(struct once_block *b, const struct sql_from *from, struct
 
 /* ---- joins ---- */
 
-struct once_slots once_need_times(struct once_query *q, struct once_slots times)
-{
-    for (int i = 0; i < times.n; i++)
-        q->slots.v[times.v[i]].is_needed = true;
-    return times;
-}
-
 static int find_connected(const struct once_step *joined, const struct members *waiting,
                           const struct conditions *conditions)
 {
@@ -258,8 +251,8 @@ static bool join_in_order(struct once_block *b, const struct sql_from *from, con
             return sql_fail_at(b->at.error, from->within.place,
                                "WITHIN needs on each side a stream, or a subquery that selects ROWTIME");
         pairing.within = from->within;
-        pairing.left_times = once_need_times(b->at.query, b->times);
-        pairing.right_times = once_need_times(b->at.query, m->times);
+        pairing.left_times = once_need_slots(b->at.query, b->times);
+        pairing.right_times = once_need_slots(b->at.query, m->times);
     }
     if (!split_conditions(b, from->on, &on))
         return false;

@@ -38,6 +38,13 @@ bool once_slots_have(const struct once_slots *slots, int slot)
     return false;
 }
 
+struct once_slots once_need_slots(struct once_query *q, struct once_slots slots)
+{
+    for (int i = 0; i < slots.n; i++)
+        q->slots.v[slots.v[i]].is_needed = true;
+    return slots;
+}
+
 struct once_term once_slot_term(struct once_query *q, int slot)
 {
     struct once_term term = {.expression = sql_expression_slot(&q->context, slot, q->slots.v[slot].type),
@@ -79,8 +86,7 @@ bool once_provides(const struct once_step *s, const struct once_term *term)
 
 static void need_term(struct once_query *q, const struct once_term *term)
 {
-    for (int i = 0; i < term->reads.n; i++)
-        q->slots.v[term->reads.v[i]].is_needed = true;
+    once_need_slots(q, term->reads);
     for (int i = 0; i < term->subqueries.n; i++) {
         struct once_subquery *subquery = term->subqueries.v[i];
 

@@ -114,6 +114,7 @@ struct once_call {
 void *once_step_new(struct once_query *q, const struct once_kind *kind, struct once_step *input);
 int once_slot_new(struct once_query *q, struct once_step *producer, const struct sql_type *type);
 bool once_slots_have(const struct once_slots *slots, int slot);
+struct once_slots once_need_slots(struct once_query *q, struct once_slots slots); /* returns them */
 struct once_term once_slot_term(struct once_query *q, int slot);
 const struct sql_type *once_term_type(const struct once_term *term);
 void once_add_term(struct once_step *s, struct once_terms *list, const struct once_term *term);

@@ -79,6 +79,8 @@ static const struct {
      "9007199254740993; 9007199254740992"},
     {"SELECT explode(ARRAY['a', '', 'ab', NULL]) ORDER BY 1 DESC", "ab; a; ; NULL"},
     {"SELECT explode(ARRAY[id, 7]) + 1, explode(ARRAY['a']) FROM orders WHERE id = 2", "3|a; 8|NULL"},
+    {"SELECT (SELECT sum(id + nr) FROM orders GROUP BY status ORDER BY 1 LIMIT 1) FROM customers LIMIT 2",
+     "0; 1"},
     {"SELECT explode(topk(id, 2)) FROM orders", "5; 4"},
     {"SELECT (SELECT sum(n) FROM (SELECT explode(ARRAY[id, 1]) n)) FROM orders WHERE id > 3 ORDER BY 1",
      "5; 6"},

@@ -1,5 +1,8 @@
 /* ORDER BY, DISTINCT, UNION and its kin. Each is one statement on the virtual table input(), which has the rows of an earlier step. */
+#include "base/map.h"
 #include "tools/sql/once/scan.h"
+
+enum { BUNDLES_BYTES_MAX = 4 << 20, BUNDLE_BYTES_MAX = 64 << 10, BUNDLE_OVERHEAD_BYTES = 128 };
 
 static const char POINTER_TYPE[] = "once_feed";
 
@@ -16,7 +19,76 @@ struct sorter {
     struct feed feeds[2];
     sqlite3_stmt *rows;
     struct once_step *sliced; /* a scan whose slices are sorted one after the other; NULL: none */
+
+    bool makes_bundles;
+    struct map bundles;
+    struct bytes carried;          /* of the bundle that SQLite reads */
+    struct slice sorted_key, rest; /* of the bundle that SQLite has returned */
 };
+
+/* ---- bundles ---- */
+
+/* Rows with the same key, which SQLite sorts as one. That makes GROUP BY cheap if there are few groups. */
+struct bundle {
+    struct slice key;
+    struct bytes rows; /* each is a zero byte, and its carried values */
+};
+
+static bool next_with_key(struct once_step *s, const struct once_input *input)
+{
+    do {
+        arena_reset(&s->values);
+        if (!once_next(input->step))
+            return false;
+    } while (!once_pack_key(s, &input->keys));
+    return true;
+}
+
+static size_t append_row(struct once_step *s, struct bytes *rows)
+{
+    struct slice packed = once_pack_slots(s->query, &s->left.carried);
+    uint8_t *to = bytes_more(rows, 1 + packed.len);
+
+    *to = 0;
+    return 1 + slice_copy_to(to + 1, packed).len;
+}
+
+/* False: the input has ended. */
+static bool fill_bundles(struct sorter *sorter)
+{
+    struct once_step *s = &sorter->step;
+    struct heap *heap = s->query->o->heap;
+    size_t bytes_max = BUNDLES_BYTES_MAX / (size_t)s->query->n_sorts, n_rows = 0;
+
+    for (size_t bytes = 0; bytes < bytes_max; n_rows++) {
+        if (!next_with_key(s, &s->left))
+            return false;
+        struct bundle *b = map_get(&sorter->bundles, bytes_slice(&s->key));
+        if (!b) {
+            b = heap_alloc(heap, sizeof(*b) + s->key.len);
+            b->key = slice_copy_to(b + 1, bytes_slice(&s->key));
+            bytes_init(&b->rows, heap);
+            map_put(&sorter->bundles, b->key, b);
+            bytes += BUNDLE_OVERHEAD_BYTES + s->key.len;
+        }
+        bytes += append_row(s, &b->rows);
+        if (b->rows.len > BUNDLE_BYTES_MAX) /* while SQLite merges, it holds a bundle of each run */
+            break;
+    }
+    sorter->makes_bundles = n_rows >= 2 * sorter->bundles.count;
+    return true;
+}
+
+static void take_bundle(struct sorter *sorter)
+{
+    struct bundle *b = map_next(&sorter->bundles, &(uint32_t){0});
+
+    sorter->step.key.len = 0;
+    bytes_add(&sorter->step.key, b->key.p, b->key.len);
+    bytes_drop(&sorter->carried);
+    sorter->carried = b->rows;
+    heap_free(b->rows.heap, map_remove(&sorter->bundles, b->key));
+}
 
 /* ---- the virtual table ---- */
 
@@ -25,7 +97,7 @@ enum { COLUMN_KEY, COLUMN_CARRIED, COLUMN_FEED };
 struct cursor {
     sqlite3_vtab_cursor base;
     const struct feed *feed;
-    bool has_row;
+    bool has_row, has_input;
 };
 
 static int connect_table(sqlite3 *db, void *unused, int argc, const char *const *argv, sqlite3_vtab **out,
@@ -73,10 +145,12 @@ static int advance_cursor(sqlite3_vtab_cursor *cursor)
     struct cursor *c = (struct cursor *)cursor;
     struct sorter *sorter = c->feed->sorter;
 
-    do {
-        arena_reset(&sorter->step.values);
-        c->has_row = once_next(c->feed->input->step);
-    } while (c->has_row && !once_pack_key(&sorter->step, &c->feed->input->keys));
+    if (sorter->makes_bundles && sorter->bundles.count == 0 && c->has_input)
+        c->has_input = fill_bundles(sorter);
+    sorter->carried.len = 0;
+    c->has_row = sorter->bundles.count > 0 || (c->has_input && next_with_key(&sorter->step, c->feed->input));
+    if (sorter->bundles.count > 0)
+        take_bundle(sorter);
     if (sorter->is_stable)
         once_pack_number(&sorter->step.key, sorter->sequence++);
     return sorter->step.query->database.has_failed ? SQLITE_ERROR : SQLITE_OK;
@@ -88,6 +162,7 @@ static int start_cursor(sqlite3_vtab_cursor *cursor, int index, const char *name
     struct cursor *c = (struct cursor *)cursor;
 
     c->feed = sqlite3_value_pointer(argv[0], POINTER_TYPE);
+    c->has_input = true;
     once_start(c->feed->input->step);
     return advance_cursor(cursor);
 }
@@ -100,12 +175,12 @@ static int is_at_end(sqlite3_vtab_cursor *cursor)
 /* SQLite compares text bytewise too, and sorts it faster than blobs. */
 static int get_column(sqlite3_vtab_cursor *cursor, sqlite3_context *context, int column)
 {
-    const struct feed *feed = ((struct cursor *)cursor)->feed;
-    struct once_step *s = &feed->sorter->step;
-    struct slice bytes =
-        column == COLUMN_KEY ? bytes_slice(&s->key) : once_pack_slots(s->query, &feed->input->carried);
+    struct sorter *sorter = ((struct cursor *)cursor)->feed->sorter;
+    const struct bytes *bytes = column == COLUMN_KEY ? &sorter->step.key : &sorter->carried;
 
-    sqlite3_result_text64(context, (char *)bytes.p, bytes.len, SQLITE_TRANSIENT, SQLITE_UTF8);
+    if (column == COLUMN_CARRIED && bytes->len == 0)
+        append_row(&sorter->step, &sorter->carried);
+    sqlite3_result_text64(context, (char *)bytes->p, bytes->len, SQLITE_TRANSIENT, SQLITE_UTF8);
     return SQLITE_OK;
 }
 
@@ -146,18 +221,48 @@ static void start_sorter(struct once_step *s)
 static bool next_sorted(struct once_step *s)
 {
     struct sorter *sorter = (struct sorter *)s;
+    struct once_query *q = s->query;
 
-    while (!once_fetch(&s->query->database, sorter->rows))
-        if (!sorter->sliced || !once_scan_has_slice(sorter->sliced) || !once_tick(s->query))
+    while (sorter->rest.len == 0) {
+        if (once_fetch(&q->database, sorter->rows)) {
+            sorter->sorted_key = once_column(sorter->rows, COLUMN_KEY);
+            sorter->rest = once_column(sorter->rows, COLUMN_CARRIED);
+        } else if (!sorter->sliced || !once_scan_has_slice(sorter->sliced) || !once_tick(q)) {
             return false;
-    return once_unpack_slots(s, &s->slots, once_column(sorter->rows, COLUMN_KEY)) &&
-           (s->left.carried.n == 0 || s->kind->hides_inputs ||
-            once_unpack_slots(s, &s->left.carried, once_column(sorter->rows, COLUMN_CARRIED)));
+        }
+    }
+    sorter->rest = slice_of(sorter->rest.p + 1, sorter->rest.len - 1);
+    for (int i = 0; i < s->left.carried.n; i++) {
+        int slot = s->left.carried.v[i];
+
+        once_unpack(q, &s->values, &sorter->rest, q->slots.v[slot].type, &q->row[slot]);
+    }
+    return once_unpack_slots(s, &s->slots, sorter->sorted_key);
+}
+
+static bool next_combined(struct once_step *s)
+{
+    sqlite3_stmt *rows = ((struct sorter *)s)->rows;
+
+    return once_fetch(&s->query->database, rows) &&
+           once_unpack_slots(s, &s->slots, once_column(rows, COLUMN_KEY));
+}
+
+static void stop_combination(struct once_step *s)
+{
+    sqlite3_reset(((struct sorter *)s)->rows);
 }
 
 static void stop_sorter(struct once_step *s)
 {
-    sqlite3_reset(((struct sorter *)s)->rows);
+    struct sorter *sorter = (struct sorter *)s;
+
+    sqlite3_reset(sorter->rows);
+    while (sorter->bundles.count > 0)
+        take_bundle(sorter);
+    map_drop(&sorter->bundles);
+    bytes_drop(&sorter->carried);
+    sorter->rest = SLICE_NULL;
 }
 
 /* Finds the scan of ORDER BY ROWOFFSET. Equal offsets are sorted by partition, so that the same query gives the same rows. */
@@ -186,6 +291,9 @@ struct once_step *once_sort_new(struct once_step *input, int64_t limit)
     struct sorter *sorter = once_step_new(input->query, &kind, input);
 
     sorter->is_stable = true;
+    sorter->makes_bundles = limit == SQL_UNSET;
+    map_init(&sorter->bundles, input->query->o->heap, input->query->context.seed);
+    bytes_init(&sorter->carried, input->query->o->heap);
     sorter->sql = "SELECT key, carried FROM input(?1) ORDER BY key";
     if (limit != SQL_UNSET)
         sorter->sql = arena_printf(input->query->arena, "%s LIMIT %lld", sorter->sql, (long long)limit);
@@ -197,8 +305,8 @@ struct once_step *once_combine_new(struct once_step *left, struct once_step *rig
 {
 #define KIND(name)                                                                                           \
     {                                                                                                        \
-        name, sizeof(struct sorter), .hides_inputs = true, .start = start_sorter, .next = next_sorted,       \
-                                     .stop = stop_sorter                                                     \
+        name, sizeof(struct sorter), .hides_inputs = true, .start = start_sorter, .next = next_combined,     \
+                                     .stop = stop_combination                                                \
     }
     static const struct once_kind kinds[] = {
         [SQL_SINGLE] = KIND("distinct"),     [SQL_UNION] = KIND("union"),

@@ -326,6 +326,19 @@ TEST_EACH(sql_query, is_not_quadratic, large_joins)
     test_check_linear(count_rows, 4000, 100);
 }
 
+/* The rows of a group keep their order, both while few keys repeat and after many new ones. */
+TEST(sql_query, large_groups_keep_their_order)
+{
+    struct sql_world *w = shop_new(0);
+
+    CHECK_ROWS(w,
+               "SELECT count(*), earliest_by_offset(n), latest_by_offset(n) FROM (SELECT "
+               "explode(generate_series(1, 120000)) n) "
+               "GROUP BY CASE WHEN n BETWEEN 50001 AND 110000 THEN n ELSE n % 2 END LIMIT 3",
+               "30000|2|120000; 30000|1|119999; 1|50001|50001");
+    shop_drop(w);
+}
+
 /* Rows of 60 MB are sorted, grouped and joined in files. */
 TEST(sql_query, keeps_large_results_in_files)
 {

@@ -230,7 +230,7 @@ static void free_copy(struct once_copy *c)
 }
 
 static struct once_copy *start_copy(struct sql_table_cache *cache, const struct sql_source *source,
-                                    struct slice saved)
+                                    struct slice saved, struct sql_error *e)
 {
     struct once_copy *c = heap_alloc(cache->heap, sizeof(*c));
 
@@ -245,6 +245,7 @@ static struct once_copy *start_copy(struct sql_table_cache *cache, const struct 
     once_latest_create(&c->latest, &c->database, 0, true);
     if (!c->database.has_failed && pthread_create(&c->thread, NULL, follow_topic, c) == 0)
         return c;
+    sql_fail(e, "%s", c->database.has_failed ? c->database.error.message : "no thread can be started");
     free_copy(c);
     return NULL;
 }
@@ -290,14 +291,16 @@ static struct once_copy *take_unused(struct sql_table_cache *cache, bool must_ha
 }
 
 static struct once_copy *use_copy(struct sql_table_cache *cache, const struct sql_source *source,
-                                  struct slice saved)
+                                  struct slice saved, struct sql_error *e)
 {
     pthread_mutex_lock(&cache->lock);
     struct once_copy *c = take_matching(cache, saved), *unused = take_unused(cache, true);
     if (cache->copies.n == COPIES_MAX)
         unused = take_unused(cache, false);
     if (!c && cache->copies.n < COPIES_MAX)
-        c = start_copy(cache, source, saved);
+        c = start_copy(cache, source, saved, e);
+    else if (!c)
+        sql_fail(e, "all %d copies are in use", COPIES_MAX);
     if (c) {
         c->users++;
         *vector_add(cache->heap, &cache->copies) = c;
@@ -330,7 +333,13 @@ struct once_copy *once_copy_acquire(struct once_query *q, const struct sql_sourc
     q->packed.len = 0;
     sql_source_save(&(struct json){.out = &q->packed}, NULL, source);
 
-    struct once_copy *c = use_copy(q->o->cache, source, bytes_slice(&q->packed));
+    struct sql_error e;
+    struct once_copy *c = use_copy(q->o->cache, source, bytes_slice(&q->packed), &e);
+    if (!c)
+        q->o->output->notice(
+            q->o->output,
+            arena_printf(q->arena, "the server can't keep a copy of %s, so it reads the whole topic: %s",
+                         source->name, e.message));
     if (!c || !wait_until_fresh(q, c)) {
         once_copy_release(c);
         return NULL;

@@ -117,6 +117,18 @@ TEST(sql_table_cache, serves_no_stale_rows)
     end();
 }
 
+/* If a copy can't be made, the query reads the topic and says why. */
+TEST(sql_table_cache, explains_a_missing_copy)
+{
+    begin();
+    sql_table_cache_drop(cache);
+    cache = sql_table_cache_new(w->rows.heap, w->cluster, "/dev/null");
+    sql_world_restart(w, &(struct sql_options){.table_cache = cache});
+    CHECK_ROWS(PULL, "1");
+    CHECK(strstr((char *)w->notices.p, "can't create a file in /dev/null"));
+    end();
+}
+
 static void append_window(const char *key, uint64_t start, const char *value)
 {
     uint8_t bytes[16];

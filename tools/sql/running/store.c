@@ -64,8 +64,8 @@ bool sql_store_create_topic(struct sql_cluster *cluster, struct arena *a, const 
 {
     /* The newest segment is never compacted, so its size adds to the time of a restore. */
     struct property settings[] = {{.name = "cleanup.policy", .value = "compact"},
-                                  {.name = "segment.bytes", .value = "52428800"},
-                                  {.name = "max.message.bytes", .value = "33554432"}};
+                                  {.name = "segment.bytes", .value = "8388608"},
+                                  {.name = "max.message.bytes", .value = "8388608"}};
 
     return sql_cluster_create_own_topic(cluster, a, topic, results_topic,
                                         &(struct properties){.v = settings, .n = 3}, e);

@@ -16,6 +16,7 @@ HOPS = f"SELECT g, w, w + 100, {AGGREGATES} FROM {GROUPED}, range(0, 9000, {{}})
 SESSIONS = f"""SELECT g, min(time), max(time), {AGGREGATES} FROM (
     SELECT *, count(*) FILTER (gap > 40) OVER (PARTITION BY g ORDER BY time) AS number FROM (
         SELECT *, time - lag(time) OVER (PARTITION BY g ORDER BY time) AS gap FROM {GROUPED})) GROUP BY g, number"""
+VERSIONS = "(SELECT *, lead(time, 1, 99999) OVER (PARTITION BY k ORDER BY time) AS replaced FROM t_records)"
 WINDOWS = {"TUMBLING (SIZE 100 MILLISECONDS": HOPS.format(100), "HOPPING (SIZE 100 MILLISECONDS, ADVANCE BY 30 MILLISECONDS": HOPS.format(30),
            "SESSION (40 MILLISECONDS": SESSIONS}
 
@@ -37,6 +38,9 @@ def queries():
         yield f"foreign-key-{join}", "TABLE", f"SELECT s.k, s.v, t.v FROM s {join} JOIN t ON s.g = t.k", None
         yield (f"look-up-{join}", "STREAM", f"SELECT a.k, a.v, t.v FROM a {join} JOIN t ON a.k = t.k",
                f"SELECT a.k, a.v, t.v FROM a ASOF LEFT JOIN t_records t ON a.k = t.k AND a.time >= t.time WHERE t.is_row OR {join == 'LEFT'}")
+        for name, term in ("column", "t.g"), ("expression", "t.k % 3 + t.g"):
+            yield (f"look-up-{name}-{join}", "STREAM", f"SELECT a.g, a.v, t.v FROM a {join} JOIN t ON a.g = {term}",
+                   f"SELECT a.g, a.v, t.v FROM a {join} JOIN {VERSIONS} t ON a.g = {term} AND a.time BETWEEN t.time AND t.replaced")
     yield "three-tables", "TABLE", "SELECT s.k, t.v, u.v FROM s JOIN t ON s.k = t.k LEFT JOIN s u ON s.k = u.k", None
 
 

@@ -156,6 +156,10 @@ static void add_join(struct description *d, const struct sql_join *j)
     if (j->method == SQL_STREAM_STREAM)
         bytes_printf(&d->text, ", from %" PRId64 " ms before to %" PRId64 " ms after, %sgrace %" PRId64 " ms",
                      right->reach_ms, left->reach_ms, j->awaits_partner ? "" : "default ", j->grace_ms);
+    if (j->indexed_key.n) {
+        bytes_printf(&d->text, ", by an index");
+        add_slots(d, "right key", &j->indexed_key);
+    }
     if (j->method != SQL_STREAM_TABLE)
         add_slots(d, "store left", &left->stored);
     add_slots(d, "store right", &right->stored);
@@ -167,7 +171,7 @@ static void add_window(struct description *d, const struct sql_window *w)
     if (w->kind == SQL_WINDOW_HOPPING)
         bytes_printf(&d->text, " every %" PRId64 " ms", w->advance_ms);
     bytes_printf(&d->text, ", grace %" PRId64 " ms%s", w->grace_ms,
-                 d->plan->steps->select->emit == SQL_EMIT_FINAL ? ", final" : "");
+                 d->plan->select->emit == SQL_EMIT_FINAL ? ", final" : "");
 }
 
 static const char *describe(struct arena *a, const struct sql_plan *plan, const struct sql_scope *scope)
@@ -189,7 +193,7 @@ static const char *describe(struct arena *a, const struct sql_plan *plan, const 
     if (s->reads_table)
         add_slots(&d, "key", &s->input_key);
     if (s->where && !scope)
-        add_step(&d, "keep rows where", s->select->where);
+        add_step(&d, "keep rows where", plan->select->where);
     if (s->drops_key)
         bytes_printf(&d.text, "\ndrop the key");
     add_terms(&d, "partition by", &s->partition_by);
@@ -200,7 +204,7 @@ static const char *describe(struct arena *a, const struct sql_plan *plan, const 
     if (!scope) {
         add_calls(&d, "make rows of", &s->table_functions);
         if (s->having)
-            add_step(&d, "keep groups where", s->select->having);
+            add_step(&d, "keep groups where", plan->select->having);
         for (int i = 0; i < plan->result.columns.n; i++)
             bytes_printf(&d.text, "%s %s", i ? "," : "\nselect", plan->result.columns.v[i].field.name);
     }

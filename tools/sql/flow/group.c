@@ -33,7 +33,7 @@ static inline struct slice take_state(struct sql_flow *f, struct group *g)
 
 static bool is_final(const struct sql_flow *f)
 {
-    return f->steps->select->emit == SQL_EMIT_FINAL;
+    return f->plan->select->emit == SQL_EMIT_FINAL;
 }
 
 /* ---- results ---- */

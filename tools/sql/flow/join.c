@@ -77,6 +77,16 @@ static void forward(struct sql_flow *f, const struct sql_join *j, struct sql_cha
     sql_flow_forward(f, j->number + 1, &c);
 }
 
+/* False: the current row has too many. */
+static bool count_match(struct sql_flow *f, const struct sql_join_side *partner)
+{
+    if (++f->fan_out <= FAN_OUT_MAX)
+        return true;
+    sql_flow_report(f, partner->on.node->place,
+                    "the row gives more than a million results, so its further matches are left out");
+    return false;
+}
+
 /* ---- tables ---- */
 
 /* Returns whether the table had a row with this key. */
@@ -120,7 +130,7 @@ static void join_tables(struct sql_flow *f, const struct sql_join *j, int side, 
         forward(f, j, c);
 }
 
-/* ---- foreign keys ---- */
+/* ---- tables with an index on their value of ON ---- */
 
 static void put_reference(struct sql_flow *f, const struct sql_join *j, const struct sql_change *c,
                           struct slice row_key, struct slice value)
@@ -132,44 +142,73 @@ static void put_reference(struct sql_flow *f, const struct sql_join *j, const st
     sql_state_put(&f->state, bytes_slice(&f->key), value);
 }
 
-static void change_referring_row(struct sql_flow *f, const struct sql_join *j, struct sql_change c)
+/* Returns whether the table had a row with this key. A tombstone gets the values of that row. */
+static bool update_indexed_table(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change *c)
 {
-    sql_key_begin(&f->key, SQL_SPACE_LEFT, j->number);
-    sql_flow_pack_slots(&f->key, &j->left_key, c.values);
+    sql_key_begin(&f->key, ROWS[side], j->number);
+    sql_flow_pack_slots(&f->key, side == SQL_LEFT ? &j->left_key : &j->indexed_key, c->values);
+    sql_flow_pack_window(f, &f->key, c);
     struct slice key = arena_copy(&f->context->scratch, bytes_slice(&f->key));
     struct slice stored = sql_state_copy(&f->state, key);
 
-    sql_state_put(&f->state, key, pack_row(f, j, SQL_LEFT, &c));
+    sql_state_put(&f->state, key, pack_row(f, j, side, c));
     if (stored.len) {
-        struct sql_change old = unpack_row(f, j, SQL_LEFT, stored, NULL);
+        struct sql_change old = unpack_row(f, j, side, stored, NULL);
         put_reference(f, j, &old, key, SLICE_NULL);
-        if (c.is_tombstone)
-            c.values = old.values;
+        if (c->is_tombstone)
+            c->values = old.values;
     }
-    put_reference(f, j, &c, key, SQL_MARK);
+    put_reference(f, j, c, key, SQL_MARK);
+    return stored.len > 0;
+}
 
+/* Joins a change with each row that the other side's index has for it. Returns whether there is one. */
+static bool emit_indexed_matches(struct sql_flow *f, const struct sql_join *j, int side,
+                                 const struct sql_change *c)
+{
+    struct slice prefix = begin_key(f, j, SQL_SPACE_REFERENCE, c);
+    struct sql_state_scan scan = sql_state_scan_begin(&f->state, prefix, prefix.len);
+    bool is_matched = false;
+
+    while (sql_state_scan_next(&scan)) {
+        is_matched = true;
+        if (j->method == SQL_STREAM_TABLE && !count_match(f, &j->sides[!side]))
+            break;
+        sql_state_take(&f->state, &scan.key, scan.prefix);
+        struct sql_change joined = combine(f, j, side, c, sql_state_copy(&f->state, scan.key));
+        joined.timestamp = c->timestamp;
+        forward(f, j, joined);
+    }
+    sql_state_scan_end(&scan);
+    return is_matched;
+}
+
+static void join_stream_indexed_table(struct sql_flow *f, const struct sql_join *j, int side,
+                                      struct sql_change c)
+{
+    if (side == SQL_RIGHT)
+        update_indexed_table(f, j, side, &c);
+    else if (!c.is_tombstone && !emit_indexed_matches(f, j, side, &c) && j->sides[side].is_outer)
+        forward(f, j, c);
+}
+
+static void change_referring_row(struct sql_flow *f, const struct sql_join *j, struct sql_change c)
+{
+    bool existed = update_indexed_table(f, j, SQL_LEFT, &c);
     struct slice partner = look_up(f, j, SQL_RIGHT, &c);
+
     if (partner.len)
         c = combine(f, j, SQL_LEFT, &c, partner);
     else if (!j->sides[SQL_LEFT].is_outer)
         c.is_tombstone = true;
-    if (stored.len || !c.is_tombstone)
+    if (existed || !c.is_tombstone)
         forward(f, j, c);
 }
 
 static void change_referred_row(struct sql_flow *f, const struct sql_join *j, struct sql_change c)
 {
     update_table(f, j, SQL_RIGHT, &c);
-    struct slice prefix = begin_key(f, j, SQL_SPACE_REFERENCE, &c);
-    struct sql_state_scan scan = sql_state_scan_begin(&f->state, prefix, prefix.len);
-
-    while (sql_state_scan_next(&scan)) {
-        sql_state_take(&f->state, &scan.key, scan.prefix);
-        struct sql_change joined = combine(f, j, SQL_RIGHT, &c, sql_state_copy(&f->state, scan.key));
-        joined.timestamp = c.timestamp;
-        forward(f, j, joined);
-    }
-    sql_state_scan_end(&scan);
+    emit_indexed_matches(f, j, SQL_RIGHT, &c);
 }
 
 /* ---- two streams ---- */
@@ -227,11 +266,8 @@ static bool emit_matches(struct sql_flow *f, const struct sql_join *j, int side,
         if (timestamp > c->timestamp + j->sides[side].reach_ms)
             break;
         is_matched = true;
-        if (++f->fan_out > FAN_OUT_MAX) {
-            sql_flow_report(f, other->on.node->place,
-                            "the row gives more than a million results, so its further matches are left out");
+        if (!count_match(f, other))
             break;
-        }
         if (other->is_outer && j->awaits_partner)
             sql_timeline_put(f, &f->joins[j->number].unmatched, timestamp + other->reach_ms, scan.key,
                              SLICE_NULL);
@@ -307,7 +343,9 @@ void sql_join_push(struct sql_flow *f, const struct sql_join *j, int side, const
     row[j->key_slot] = evaluate_on(f, j, side, c);
     keyed.values = row;
     keyed.has_no_key = c->has_no_key && !has_key(j, &keyed);
-    if (j->method == SQL_STREAM_TABLE)
+    if (j->indexed_key.n)
+        join_stream_indexed_table(f, j, side, keyed);
+    else if (j->method == SQL_STREAM_TABLE)
         join_stream_table(f, j, side, keyed);
     else if (j->method == SQL_STREAM_STREAM)
         join_streams(f, j, side, keyed);

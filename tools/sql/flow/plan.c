@@ -282,6 +282,7 @@ static void find_used_slots(struct sql_planner *p)
             mark_slots(&j->left_key, is_used);
         j->sides[SQL_LEFT].stored = marked_slots(p->arena, is_used, 0, s->first_slots[i + 1]);
         j->sides[SQL_RIGHT].stored = marked_slots(p->arena, is_used, s->first_slots[i + 1], j->key_slot);
+        mark_slots(&j->indexed_key, is_used);
         for (int side = 0; side < SQL_SIDES; side++)
             sql_expression_mark_slots(j->sides[side].on.value, is_used);
     }
@@ -302,7 +303,7 @@ const struct sql_plan *sql_plan_query(struct sql_context *context, const struct 
     struct sql_planner p = {.arena = context->arena, .error = e, .select = select, .inputs.context = context};
 
     p.steps = arena_alloc(p.arena, sizeof *p.steps);
-    *p.steps = (struct sql_steps){.select = select, .purpose = purpose};
+    *p.steps = (struct sql_steps){.purpose = purpose};
     p.plan = arena_alloc(p.arena, sizeof *p.plan);
     *p.plan = (struct sql_plan){.context = context, .select = select, .steps = p.steps};
     if (!check_clauses(select, purpose, e) || !sql_plan_from(&p, resolver) || !plan_where(&p) ||

@@ -34,15 +34,15 @@ static bool add_input(struct sql_planner *p, struct sql_resolver *resolver, int 
     return true;
 }
 
-static bool is_whole_key(const struct sql_planner *p, int input, const struct sql_term *term)
+static struct sql_slots key_of_input(const struct sql_planner *p, int input)
 {
     const struct sql_columns *columns = &p->plan->inputs.v[input].source->columns;
-    int column = sql_expression_as_slot(term->value) - p->steps->first_slots[input];
+    struct sql_slots key = {0};
 
     for (int i = 0; i < columns->n; i++)
-        if ((columns->v[i].part == SQL_IN_KEY) != (i == column))
-            return false;
-    return column >= 0 && column < columns->n;
+        if (columns->v[i].part == SQL_IN_KEY)
+            *vector_add(p->arena, &key) = p->steps->first_slots[input] + i;
+    return key;
 }
 
 /* Gives each operand of ON to the side whose columns it reads. */
@@ -92,10 +92,15 @@ static bool choose_method(struct sql_planner *p, struct sql_join *j, const struc
     if (from->within.place.p)
         return sql_fail_at(e, from->within.place,
                            "WITHIN is only for a join of two streams, and %s is a table", qualifier_of(from));
-    if (!is_whole_key(p, j->number + 1, right))
-        return sql_fail_at(e, right->node->place,
-                           "the table %s can be joined only on its primary key, which must be one column",
-                           qualifier_of(from));
+    struct sql_slots key = key_of_input(p, j->number + 1);
+    if (key.n != 1 || key.v[0] != sql_expression_as_slot(right->value)) {
+        if (p->steps->reads_table || !key.n)
+            return sql_fail_at(
+                e, right->node->place,
+                "here the table %s can be joined only on its primary key, which must be one column",
+                qualifier_of(from));
+        j->indexed_key = key;
+    }
     j->method = !p->steps->reads_table ? SQL_STREAM_TABLE : is_on_key ? SQL_TABLE_TABLE : SQL_FOREIGN_KEY;
     if (j->method != SQL_TABLE_TABLE && j->sides[SQL_RIGHT].is_outer)
         return sql_fail_at(e, from->place,

@@ -26,7 +26,7 @@ enum sql_space {
     SQL_SPACE_RIGHT_TIME = 'b', /* the same */
     SQL_SPACE_UNMATCHED =
         'u', /* the last timestamp that a row's partner could have, the row's whole key: a mark */
-    SQL_SPACE_REFERENCE = 'f', /* a foreign key, the whole key of a left row that has it: a mark */
+    SQL_SPACE_REFERENCE = 'f', /* a value of ON, the whole key of a table's row that has it: a mark */
 };
 enum { SQL_SPACES = 'z' - 'a' + 1, SQL_PREFIX_BYTES = 2, SQL_NUMBER_BYTES = 8 };
 #define SQL_MARK SLICE("\1")

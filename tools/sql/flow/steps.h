@@ -45,6 +45,8 @@ struct sql_join {
     } sides[SQL_SIDES];
     int key_slot;
     struct sql_slots left_key;
+    struct sql_slots
+        indexed_key; /* the key of a table that a stream joins on something else; otherwise empty */
     int64_t grace_ms;
     bool awaits_partner; /* an outer result comes only after the grace period */
 };
@@ -55,7 +57,6 @@ struct sql_projection {
 };
 
 struct sql_steps {
-    const struct sql_select *select;
     enum sql_purpose purpose;
     VECTOR(struct sql_field) slots;
     int first_slots[SQL_INPUTS_MAX];

@@ -159,10 +159,15 @@ struct slice sql_substitute(struct arena *a, struct slice text, const struct pro
 
     bytes_init(&out, a->heap);
     for (size_t i = 0; i < text.len && out.len <= SUBSTITUTED_BYTES_MAX; i++) {
-        const struct property *variable =
-            i < copied ? NULL : variable_at(slice_of(text.p + i, text.len - i), variables);
+        if (i < copied)
+            continue;
+        const struct slice rest = slice_of(text.p + i, text.len - i);
+        const struct property *variable = variable_at(rest, variables);
 
-        if (variable && variable->value) {
+        if (slice_starts_with(rest, "$${")) {
+            bytes_add(&out, text.p + copied, i + strlen("$") - copied);
+            copied = i + strlen("$$");
+        } else if (variable && variable->value) {
             bytes_add(&out, text.p + copied, i - copied);
             bytes_add(&out, variable->value, strlen(variable->value));
             copied = i + strlen("${}") + strlen(variable->name);

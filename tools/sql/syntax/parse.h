@@ -9,7 +9,8 @@
 
 /* Takes the next statement and its semicolon from `rest`, and returns it without that. Null: there is none. */
 struct slice sql_take_statement(struct slice *rest);
-/* Replaces each ${name} of a defined variable. It returns `text` itself if there is none, and null if the result would be huge. */
+/* Replaces each ${name} of a defined variable, and $${name} by the text ${name}. It returns `text` itself if there is neither,
+ * and null if the result would be huge. */
 struct slice sql_substitute(struct arena *a, struct slice text, const struct properties *variables);
 
 /* Parses one statement. `types` has those of CREATE TYPE, or is NULL. */

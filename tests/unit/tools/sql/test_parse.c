@@ -135,4 +135,6 @@ TEST(sql_parse, a_variable_is_replaced_once_and_in_any_case)
 
     CHECK_STR(arena_str(memory(), sql_substitute(memory(), SLICE("${a} '${B}' ${c} ${"), &variables)),
               "${b} '2' ${c} ${");
+    CHECK_STR(arena_str(memory(), sql_substitute(memory(), SLICE("$${b}${b} $${c} $$ $$${b}"), &variables)),
+              "${b}2 ${c} $$ $${b}");
 }

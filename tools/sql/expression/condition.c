@@ -1,6 +1,7 @@
 /* Comparisons, IN, logic and CASE.
  * As in ksqlDB, a comparison with NULL or NaN is false, so its NOT is true. NOT, AND and OR take a NULL as unknown. */
 #include "tools/sql/expression/compiled.h"
+#include "tools/sql/types/calendar.h"
 #include <math.h>
 #include <stdlib.h>
 
@@ -62,19 +63,45 @@ static bool convert_times(struct sql_compiler *c, const struct sql_node *node, s
     return true;
 }
 
+/* Texts of times sort wrongly if their separators or offsets differ. A declared STRING is only text, as in ksqlDB. */
+static bool orders_texts_of_times(const struct sql_expression *x)
+{
+    bool has_sampled = false, has_constant = false;
+
+    if (x->kind != SQL_NODE_BETWEEN && (x->kind < SQL_NODE_LESS || x->kind > SQL_NODE_GREATER_EQUAL))
+        return false;
+    for (int i = 0; i < x->n_operands; i++) {
+        const struct sql_expression *operand = x->operands[i];
+
+        if (operand->is_constant && operand->value->kind == SQL_STRING) {
+            if (!sql_timestamp_parse(slice_trim(operand->value->bytes), &(int64_t){0}))
+                return false;
+            has_constant = true;
+        }
+        has_sampled |= operand->type->holds_times;
+    }
+    return has_sampled && has_constant;
+}
+
+/* As a DATE, the string would lose its time of day. */
+static const struct sql_type *type_beside_string(const struct sql_type *calendar)
+{
+    return calendar->kind == SQL_DATE ? sql_type_of(SQL_TIMESTAMP) : calendar;
+}
+
 static const struct sql_type *widen_for_comparison(struct sql_compiler *c, const struct sql_type *type,
                                                    const struct sql_expression *x, bool adapts_literals)
 {
     if (type->kind == SQL_STRING && is_calendar(x->type->kind))
-        return x->type;
+        return type_beside_string(x->type);
     if (is_calendar(type->kind) && x->type->kind == SQL_STRING)
-        return type;
+        return type_beside_string(type);
     return adapts_literals && !x->is_conversion ? sql_widen(c, type, x) : sql_unite(c, type, x->type);
 }
 
 static bool make_comparable(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
 {
-    const struct sql_type *type = sql_type_of(SQL_NULL), *wider;
+    const struct sql_type *type = sql_type_of(orders_texts_of_times(x) ? SQL_TIMESTAMP : SQL_NULL), *wider;
 
     if (!convert_times(c, node, x))
         return false;

@@ -1,6 +1,7 @@
 /* Literals, CAST, and the conversions that need no CAST. */
 #include "base/text.h"
 #include "tools/sql/expression/compiled.h"
+#include "tools/sql/types/calendar.h"
 #include "tools/sql/types/decimal.h"
 #include <sys/param.h>
 
@@ -165,6 +166,9 @@ static const struct sql_type *widen_by_string(struct arena *a, const struct sql_
 {
     if (type->kind == SQL_BOOLEAN)
         return sql_boolean_parse(text, &(bool){0}) ? type : NULL;
+    if (type->kind == SQL_DATE && !sql_date_parse(text, &(int64_t){0}) &&
+        sql_timestamp_parse(text, &(int64_t){0}))
+        return sql_type_of(SQL_TIMESTAMP); /* only a CAST may drop the time of day */
     if (type->kind >= SQL_DOUBLE)
         return type->kind < SQL_ARRAY ? type : NULL;
 

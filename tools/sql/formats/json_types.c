@@ -4,6 +4,7 @@
 #include "base/utf8.h"
 #include "tools/sql/formats/format.h"
 #include "tools/sql/formats/json.h"
+#include "tools/sql/types/calendar.h"
 #include "tools/sql/types/decimal.h"
 #include <stdlib.h>
 
@@ -99,6 +100,23 @@ static enum json_class elect(const struct sql_examples *examples, struct votes v
         total += votes[k].count;
     }
     return sql_is_great_majority(votes[best].count, total) ? best : TEXT;
+}
+
+/* Whether at least half of the strings that aren't empty are whole dates or timestamps. */
+static bool are_times(const struct sql_examples *examples)
+{
+    struct votes times = {0}, others = {0};
+
+    for (int i = 0; i < examples->n; i++) {
+        const struct sql_example x = examples->v[i];
+        const struct slice text = *x.text.p == '"' ? slice_of(x.text.p + 1, x.text.len - 2) : SLICE_NULL;
+
+        if (text.len >= strlen("2020-05-26") && sql_timestamp_parse(text, &(int64_t){0}))
+            vote(&times, x.record);
+        else if (text.len > 0)
+            vote(&others, x.record);
+    }
+    return times.count > 0 && times.count >= others.count;
 }
 
 /* Returns the items of the examples that begin with the bracket. Those of objects alternate with their names if `with_names`. */
@@ -206,6 +224,8 @@ static const struct sql_type *infer(struct inference *in, const struct sql_examp
     if (elected == NUMBER)
         return votes[BEYOND_BIGINT].count ? sql_type_decimal(in->arena, SQL_DECIMAL_DIGITS, 0)
                                           : sql_type_of(SQL_BIGINT);
+    if (elected == TEXT && are_times(examples))
+        return sql_type_string_of_times();
     if (elected < ARRAY || in->depth == DEPTH_MAX)
         return sql_type_of(elected == BOOLEAN ? SQL_BOOLEAN : SQL_STRING);
     arena_init(&scratch, in->arena->heap, SIZE_MAX);

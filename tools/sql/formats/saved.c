@@ -4,7 +4,7 @@
  *   serde   {"format":"JSON", the attributes below}
  *   column  a field, with the attributes below
  *   field   a type, with "name" and "keeps_case"
- *   type    {"type":"DECIMAL", "precision", "scale", "key":type, "element":type, "fields":[field…]}
+ *   type    {"type":"DECIMAL", "precision", "scale", "holds_times", "key":type, "element":type, "fields":[field…]}
  *
  * The enums among the attributes are stored as their numbers. */
 #include "tools/sql/formats/format.h"
@@ -108,6 +108,8 @@ static void save_field(struct json *j, const char *name, struct sql_field field,
         save_attributes(j, column_attributes, column);
     json_str(j, "type", sql_kind_name(t->kind));
     save_attributes(j, decimal_attributes, t);
+    if (t->holds_times)
+        json_bool(j, "holds_times", true);
     if (t->key)
         save_field(j, "key", (struct sql_field){.type = t->key}, NULL);
     if (t->element)
@@ -190,6 +192,9 @@ static const struct sql_type *load_type(struct arena *a, const json_t *saved, in
         return load_attributes(a, saved, decimal_attributes, &t) && t.scale <= t.precision
                    ? sql_type_decimal(a, t.precision, t.scale)
                    : NULL;
+    case SQL_STRING:
+        return json_is_true(json_object_get(saved, "holds_times")) ? sql_type_string_of_times()
+                                                                   : sql_type_of(SQL_STRING);
     case SQL_ARRAY:
         t.element = load_type(a, json_object_get(saved, "element"), depth + 1);
         return t.element ? sql_type_array(a, t.element) : NULL;

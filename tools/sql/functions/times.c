@@ -114,8 +114,11 @@ struct sql_value sql_scalar_now(struct sql_computation *c)
 struct sql_value sql_scalar_tumble(struct sql_computation *c)
 {
     const int64_t step = sql_read_interval(c, c->v[1].bytes);
+    int64_t ms = c->v[0].integer;
 
-    return step ? give_time(c, round_down(c->v[0].integer, step))
+    if (c->v[0].kind == SQL_STRING && !sql_timestamp_parse(slice_trim(c->v[0].bytes), &ms))
+        return sql_give_error(c, "the STRING is no valid TIMESTAMP");
+    return step ? give_time(c, round_down(ms, step))
                 : sql_give_error(c, "the interval must be longer than 0");
 }
 

@@ -67,7 +67,10 @@ static bool cast_string(struct arena *a, struct slice text, const struct sql_typ
         out->bytes = text.len ? base64_read(a, text) : SLICE("");
         return out->bytes.p;
     case SQL_DATE:
-        return sql_date_parse(text, &out->integer);
+        if (!sql_timestamp_parse(text, &out->integer))
+            return false;
+        out->integer = sql_timestamp_days(out->integer);
+        return true;
     case SQL_TIME:
         return sql_time_parse(text, &out->integer);
     default:

@@ -29,6 +29,13 @@ const struct sql_type *sql_type_of(enum sql_kind kind)
     return &kinds[kind].type;
 }
 
+const struct sql_type *sql_type_string_of_times(void)
+{
+    static const struct sql_type type = {.kind = SQL_STRING, .holds_times = true};
+
+    return &type;
+}
+
 static const struct sql_type *new_type(struct arena *a, struct sql_type type)
 {
     return memcpy(arena_alloc(a, sizeof(type)), &type, sizeof(type));

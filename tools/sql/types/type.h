@@ -38,13 +38,15 @@ struct sql_fields {
 
 struct sql_type {
     enum sql_kind kind;
-    int precision, scale;           /* DECIMAL */
+    bool holds_times;     /* STRING: a sample has shown ISO timestamps. It still equals any other STRING */
+    int precision, scale; /* DECIMAL */
     const struct sql_type *key;     /* MAP */
     const struct sql_type *element; /* ARRAY, and the values of a MAP */
     struct sql_fields fields;       /* STRUCT */
 };
 
 const struct sql_type *sql_type_of(enum sql_kind kind); /* for a kind without parameters */
+const struct sql_type *sql_type_string_of_times(void);
 const struct sql_type *sql_type_decimal(struct arena *a, int precision, int scale);
 const struct sql_type *sql_type_array(struct arena *a, const struct sql_type *element);
 const struct sql_type *sql_type_map(struct arena *a, const struct sql_type *key,

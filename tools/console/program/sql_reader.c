@@ -192,7 +192,7 @@ static bool check_message(const struct sql_reader *r, const rd_kafka_message_t *
     return failure.retriable;
 }
 
-static enum sql_read return_record(struct sql_reader *r, struct sql_record *out, struct sql_error *e)
+static enum sql_read return_record(struct sql_reader *r, struct sql_record *out)
 {
     const rd_kafka_message_t *m = r->message;
     rd_kafka_headers_t *headers;
@@ -201,11 +201,6 @@ static enum sql_read return_record(struct sql_reader *r, struct sql_record *out,
     const void *value;
     size_t len;
 
-    if (err && err != RD_KAFKA_RESP_ERR__NOENT) {
-        sql_fail_kafka(e, err, "the headers of %s-%d at offset %" PRId64 " can't be read", r->name,
-                       m->partition, m->offset);
-        return SQL_READ_FAILED;
-    }
     r->headers.n = 0;
     while (!err && !rd_kafka_header_get_all(headers, (size_t)r->headers.n, &name, &value, &len))
         *vector_add(&r->arena, &r->headers) = (struct sql_header){SLICE(name), slice_of(value, len)};
@@ -217,6 +212,7 @@ static enum sql_read return_record(struct sql_reader *r, struct sql_record *out,
         .value = slice_of(m->payload, m->len),
         .headers = r->headers.v,
         .n_headers = r->headers.n,
+        .has_unreadable_headers = err && err != RD_KAFKA_RESP_ERR__NOENT,
     };
     return SQL_READ_RECORD;
 }
@@ -260,7 +256,7 @@ enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, stru
         if (p->next >= p->end)
             stop_cursor(r, m->partition);
         if (is_in_range)
-            return return_record(r, out, e);
+            return return_record(r, out);
         if (p->end == SQL_NO_END) {
             *out = (struct sql_record){.partition = m->partition, .offset = p->next};
             return SQL_READ_CAUGHT_UP;

@@ -74,6 +74,7 @@ struct sql_record {
     struct slice key, value;
     const struct sql_header *headers;
     int n_headers;
+    bool has_unreadable_headers; /* librdkafka parses at most 100,000; `n_headers` is then 0 */
 };
 
 #define SQL_NO_END INT64_MAX

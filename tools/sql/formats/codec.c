@@ -331,6 +331,8 @@ bool sql_decode(struct sql_decoder *d, const struct sql_record *record, struct a
     struct slice key_data = record->key;
     int64_t time_ms = record->timestamp;
 
+    if (record->has_unreadable_headers && d->header_slots.n > 0)
+        return sql_fail(e, "the record has more headers than can be read");
     if (key_data.p && s->window.kind && !take_window(&s->window, &key_data, bounds, e))
         return false;
     if ((key_data.p && c->key.slots.n > 0 && !read_part(c, &c->key, key_data, a, &key, e)) ||

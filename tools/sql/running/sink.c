@@ -131,6 +131,10 @@ bool sql_sink_write(struct sql_sink *s, struct sql_writer *writer, const struct 
     if (cause && !s->source->is_table) { /* a group's row comes from many records */
         record.headers = cause->record->headers;
         record.n_headers = cause->record->n_headers;
+        if (cause->record->has_unreadable_headers)
+            sql_driver_add_problem(
+                s->driver, SQL_PROBLEM_EXPRESSION,
+                "the record has more headers than can be read, so they are left out of its result");
     }
     if ((refusal = find_refusal(s, &record))) {
         sql_driver_add_problem(s->driver, SQL_PROBLEM_WRITING, refusal);

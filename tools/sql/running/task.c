@@ -141,7 +141,7 @@ static void on_problem(struct sql_driver *d, enum sql_problem problem, const cha
         return;
     run->problem_notice_due_ms = run->context.now_ms + NOTICE_MS;
     give_notice(run, arena_printf(&run->context.scratch, "%s: %s; the topic %s lists such errors",
-                                  problem == SQL_PROBLEM_EXPRESSION ? "an expression has failed"
+                                  problem == SQL_PROBLEM_EXPRESSION ? "a record was processed with an error"
                                                                     : "a record was skipped",
                                   reason, run->log.topic));
 }

@@ -36,16 +36,6 @@ def as_line(name, record):
     return " ".join([name, chr(record.key[0]), *start, *(field.strip('"') or "null" for field in (record.value or b"").decode().split(","))])
 
 
-def partner_was_too_late(line):
-    """For a result without a partner: did its first one come after the grace period? Kafka Streams then gives that result only at times."""
-    name, key, *values = line.split()
-    if "JOIN" not in name or "null" not in values:
-        return False
-    topic, _, _, time = RECORDS[int(min(values))]
-    partners = [i for i, other in enumerate(RECORDS) if other[0] != topic and other[1] == key and abs(other[3] - time) <= 40]
-    return partners and any(earlier[3] > time + 40 + 50 for earlier in RECORDS[:partners[0]])
-
-
 @pytest.mark.parametrize("name", QUERIES)
 def test_each_result_is_that_of_kafka_streams(streams_results, name):
     expected = Counter(line for line in streams_results if line.startswith(name))
@@ -57,5 +47,4 @@ def test_each_result_is_that_of_kafka_streams(streams_results, name):
             probe.append(*record)
             probe.run_queries(every_change=True)
         got = Counter(as_line(name, record) for record in probe.read("RESULT"))
-    extra = [line for line in got - expected if got[line] > 1 or not partner_was_too_late(line)]
-    assert expected and (extra, sorted(expected - got)) == ([], [])
+    assert expected and (sorted(got - expected), sorted(expected - got)) == ([], [])

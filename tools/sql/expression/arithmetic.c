@@ -158,8 +158,10 @@ bool sql_rule_arithmetic(struct sql_compiler *c, const struct sql_node *node, st
 
     x->evaluate = evaluate_arithmetic;
     x->type = sql_type_common(c->arena, (*left)->type, (*right)->type);
-    if (x->kind == SQL_NODE_ADD && x->type && x->type->kind == SQL_STRING)
+    if (x->kind == SQL_NODE_ADD && x->type && x->type->kind == SQL_STRING) {
+        x->type = sql_type_of(SQL_STRING); /* without `holds_times` */
         return true;
+    }
     if (!check_number(c, *left) || !check_number(c, *right))
         return false;
     if (x->type->kind == SQL_DECIMAL)

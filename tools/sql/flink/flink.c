@@ -103,12 +103,12 @@ static const char *column(struct printer *p, const struct sql_node *node)
     return found && p->slots[found->slot] ? p->slots[found->slot] : refuse(p, node->place, "this column");
 }
 
-static bool is_string(struct printer *p, const struct sql_node *node)
+static const struct sql_type *type_of(struct printer *p, const struct sql_node *node)
 {
     struct sql_error ignored;
     const struct sql_expression *compiled = sql_compile(&p->scope, node, &ignored);
 
-    return compiled && sql_expression_type(compiled)->kind == SQL_STRING;
+    return compiled ? sql_expression_type(compiled) : sql_type_of(SQL_NULL);
 }
 
 static const char *expression(struct printer *p, const struct sql_node *node)
@@ -119,8 +119,11 @@ static const char *expression(struct printer *p, const struct sql_node *node)
         return arena_str(p->arena, node->literal);
     if (node->kind == SQL_NODE_STRING)
         return sql_quote_string(p->arena, node->literal);
-    if (node->is_distinct || (node->kind == SQL_NODE_ADD && is_string(p, node)))
+    if (node->is_distinct || (node->kind == SQL_NODE_ADD && type_of(p, node)->kind == SQL_STRING))
         return refuse(p, node->place, "this expression");
+    if (node->kind >= SQL_NODE_LESS && node->kind <= SQL_NODE_GREATER_EQUAL &&
+        (type_of(p, node->operands.v[0])->holds_times || type_of(p, node->operands.v[1])->holds_times))
+        return refuse(p, node->place, "a comparison of times that are written as text");
     for (const struct form *f = forms; f < forms + sizeof(forms) / sizeof(forms[0]); f++) {
         if (f->kind != node->kind || (f->function && strcmp(f->function, node->name.text) != 0))
             continue;

@@ -574,7 +574,7 @@ static const struct outcome REFUSALS[] = {
     {"final", "SELECT * FROM s EMIT FINAL", "needs a WINDOW"},
     {"rekeyed_table", "SELECT * FROM t PARTITION BY v", "only on a stream"},
     {"no_within", "SELECT * FROM s JOIN r ON s.k = r.k", "WITHIN"},
-    {"not_the_key", "SELECT * FROM s JOIN t ON s.k = t.v", "primary key"},
+    {"not_the_key", "SELECT * FROM t x JOIN t ON x.k = t.v", "primary key"},
     {"one_side", "SELECT * FROM s JOIN t ON s.k = s.v", "one side of ON"},
     {"types", "SELECT * FROM s JOIN t ON s.w = t.k", "STRING and INTEGER"},
     {"windows", "SELECT * FROM w JOIN t ON w.k = t.k", "never match"},

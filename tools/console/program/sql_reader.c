@@ -72,6 +72,8 @@ static bool create_consumer(struct sql_reader *r, struct sql_error *e)
     sql_conf_set(conf, "queued.max.messages.kbytes", arena_printf(&r->arena, "%d", QUEUE_KIB));
     sql_conf_set(conf, "fetch.max.bytes", fetch_bytes);   /* a larger batch still arrives, alone */
     sql_conf_set(conf, "message.max.bytes", fetch_bytes); /* librdkafka refuses a higher value */
+    /* It also limits the buffer for zstd, which grows by tripling. Produce lets a batch unpack to 128 MiB. */
+    sql_conf_set(conf, "receive.message.max.bytes", arena_printf(&r->arena, "%d", 3 * (128 << 20)));
     sql_conf_set(conf, "fetch.min.bytes", "1");
     /* Only an empty response shows that a range ends in a marker. */
     sql_conf_set(conf, "fetch.wait.max.ms", r->is_endless ? "100" : "5");

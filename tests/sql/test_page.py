@@ -546,6 +546,7 @@ def test_a_query_outlives_the_page_and_is_paused_resumed_and_terminated_there(br
     assert query(broker, "SELECT * FROM lasting", service) == [{"N": 1}]
 
 
+@pytest.mark.soak
 def test_a_read_only_page_lists_the_catalog_of_its_sql_server_as_text(broker, page, topic, tmp_path):
     create_topic(broker, topic, [Record({"n": 1}, "k")])
     server, name = Server(tmp_path / "server", broker, f"--service-id={topic}"), f"`{HOSTILE}```"
@@ -725,6 +726,7 @@ def test_records_are_shown_decoded_and_sent_again_as_bytes(broker, page, topic):
     assert copy == original
 
 
+@pytest.mark.soak
 def test_records_are_listed_as_bytes_while_the_registry_is_down(broker, page, topic, tmp_path):
     create_topic(broker, topic, [framed(1, b"\6Ann")])
     page.visit(Ui(tmp_path, broker, "--schema-registry=http://127.0.0.1:1").url)

@@ -6,15 +6,17 @@ import {compare, sqlName, sqlRecords, typeKind} from './format.js';
 
 const NAMES_AT_ONCE = 100;
 
-// Returns [{kind, name, topic, from}], where `from` is how a query names it. A stream or table may hide the topic of its name.
+// Returns [{kind, name, topic, from}], where `from` is how a query names it. A stream or table may hide the topic of its name. If that is
+// its own topic, it stands for it.
 async function readSources(signal) {
   const [streams, tables, topics] = await queryResults('SHOW STREAMS; SHOW TABLES; SHOW TOPICS', signal);
   const toSources = (kind, {rows}) => rows.map(row => ({kind, name: row[kind], topic: row.topic, from: typedName(row[kind])}))
     .sort((a, b) => a.name.startsWith('_') - b.name.startsWith('_') || compare(a.name, b.name));
   const declared = [...toSources('stream', streams), ...toSources('table', tables)];
-  const taken = new Set(declared.map(source => source.name.toUpperCase()));
+  const taken = new Map(declared.map(source => [source.name.toUpperCase(), source.topic]));
   const topicFrom = name => taken.has(name.toUpperCase()) ? sqlRecords(name) : typedName(name, true);
-  return [...declared, ...toSources('topic', topics).map(source => ({...source, from: topicFrom(source.name)}))];
+  const others = toSources('topic', topics).filter(({name}) => taken.get(name.toUpperCase()) !== name);
+  return [...declared, ...others.map(source => ({...source, from: topicFrom(source.name)}))];
 }
 
 // Returns [{column, type}].
@@ -47,7 +49,7 @@ export async function nameList(editor, choice, signal) {
     const found = sources.filter(({name}) => name.toLowerCase().includes(box.value.trim().toLowerCase()));
     fill(list, found.length ? [...Map.groupBy(found, source => source.kind)].map(part) : 'No streams, tables or topics');
   }
-  choice.source ??= sources.find(source => source.kind === 'topic');
+  choice.source ??= sources.find(source => source.kind === 'topic') ?? sources[0];
   draw();
   return [box, list];
 }

@@ -6,7 +6,10 @@ import {
 import {statementView, typedName} from './editor.js';
 import {compare, sqlName, whole} from './format.js';
 
+const LISTS = 'SHOW QUERIES EXTENDED; SHOW STREAMS EXTENDED; SHOW TABLES EXTENDED';
 const STATE_COLORS = {RUNNING: 'good', WAITING: 'warn', ERROR: 'bad'};
+
+const toWarning = text => warning(text.split('`').map((part, i) => i % 2 ? el('code', {}, part) : part));
 
 // A table that replaces only the cells that have changed, so that the focus and a click survive while its figures move.
 class SteadyTable {
@@ -64,7 +67,7 @@ const queryTable = refresh => new SteadyTable('query', [
   ]],
   ['State', 'left', q => tag(STATE_COLORS[q.state] ?? 'plain', q.state?.toLowerCase() ?? 'unknown')],
   ['Server', 'wide left', q => q.server ?? '–'],
-  ['Lag', '', q => whole(q.lag)],
+  ['Lag', 'lag', q => whole(q.lag)],
   ['Written', 'wide', q => whole(q.written)],
   ['Skipped', 'wide', q => q.skipped ? tag('warn', whole(q.skipped)) : whole(q.skipped)],
   ...server.readOnly ? [] : [['', '', q => queryControls(q, refresh)]],
@@ -81,7 +84,7 @@ function openSource(name, statement, signal) {
 
 const sourceTable = (kind, signal) => new SteadyTable(kind, [
   ['Name', '', s => [
-    button(s[kind], () => openSource(s[kind], s.statement, signal), 'opens'), ' ', s.window && tag('plain', s.window.toLowerCase()),
+    button(s[kind], () => openSource(s[kind], s.statement, signal), 'opens'), ' ', s.window && tag('plain wide', s.window.toLowerCase()),
   ]],
   ['Topic', 'left', s => topicLink(s.topic)],
   ['Key and value', 'wide left quiet', s => `${s.key_format}, ${s.value_format}`],
@@ -89,14 +92,15 @@ const sourceTable = (kind, signal) => new SteadyTable(kind, [
 ]);
 
 export async function streamsView(parameters, signal) {
-  const problems = div('problems'), queries = queryTable(refresh), streams = sourceTable('stream', signal), tables = sourceTable('table', signal);
+  const problems = div('problems'), queries = queryTable(refresh);
+  const streams = sourceTable('stream', signal), tables = sourceTable('table', signal);
   let lastRead = 0;
 
   async function read() {
     const number = ++lastRead, notices = new Set();
-    const results = await queryResults('SHOW QUERIES EXTENDED; SHOW STREAMS EXTENDED; SHOW TABLES EXTENDED', signal, text => notices.add(text));
+    const results = await queryResults(LISTS, signal, text => notices.add(text));
     if (number !== lastRead) return;
-    const warnings = div('problems', [...notices].filter(text => !text.startsWith('nothing is declared')).map(warning));
+    const warnings = div('problems', [...notices].filter(text => !text.startsWith('nothing is declared')).map(toWarning));
     if (!warnings.isEqualNode(problems)) fill(problems, [...warnings.children]);
     queries.show(results[0].rows, ['There are none. ', el('code', {}, 'CREATE STREAM … AS SELECT'), ' makes one, and ',
       el('code', {}, 'weir sql server'), ' runs it.']);
@@ -110,5 +114,6 @@ export async function streamsView(parameters, signal) {
 
   await read();
   keepRefreshing(refresh, signal);
-  return [problems, section('Persistent queries', '', queries.element), section('Streams', '', streams.element), section('Tables', '', tables.element)];
+  return [problems, section('Persistent queries', '', queries.element),
+    section('Streams', '', streams.element), section('Tables', '', tables.element)];
 }

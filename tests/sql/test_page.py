@@ -556,7 +556,7 @@ def test_a_read_only_page_lists_the_catalog_of_its_sql_server_as_text(broker, pa
     page.click("Streams")
     page.click(HOSTILE)
     page.expect("dialog td", [HOSTILE + "`", "BIGINT", "primary key", "C", "BIGINT", "value"])
-    assert len(page.texts(".query-list button")) == 1 and page.texts("img") == []
+    assert len(page.texts(".query-list td button")) == 1 and page.texts("img") == []
     page.go(topic=topic, search="k")
     page.click("", "summary.record")
     page.expect(".leaf", ["n: 1"])

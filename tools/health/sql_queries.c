@@ -139,8 +139,8 @@ struct sql_reports sql_queries_survey(struct tool *t, struct view *v)
     for (int i = 0; i < topics.n; i++) {
         const struct sql_reports reports = read_reports(t, &topics.v[i], v->now_ms);
 
-        for (int k = 0; k < reports.n;
-             k++) /* a query is gone with its state, unless a server still tries to run it */
+        /* A query is gone with its state, unless a server still tries to run it. */
+        for (int k = 0; k < reports.n; k++)
             if (view_partition(v, SLICE(reports.v[k].state_topic), 0) ||
                 (reports.v[k].state == SQL_QUERY_ERROR && !reports.v[k].is_headless))
                 *vector_add(a, &all) = reports.v[k];
@@ -170,6 +170,7 @@ static const char *describe_query(struct arena *a, const struct sql_report *q)
 void sql_queries_print(struct tool *t, const struct sql_reports *reports)
 {
     struct rows *r = &t->rows;
+    bool has_hidden_one = false;
 
     if (reports->n == 0)
         return;
@@ -188,10 +189,12 @@ void sql_queries_print(struct tool *t, const struct sql_reports *reports)
         row_int(r, "late", q->counts.late);
         row_str(r, "lastError", q->error);
         row_end(r);
-        if (i < QUERIES_SHOWN)
+        if (i >= QUERIES_SHOWN && !q->counts.skipped && !q->counts.failed && !q->counts.late)
+            has_hidden_one = true;
+        else
             screen_print_labeled(t, "", 0, describe_query(session_arena(t), q));
     }
     rows_end(r);
-    if (reports->n > QUERIES_SHOWN)
+    if (has_hidden_one)
         rows_printf(r, "--json shows all %d SQL queries\n", reports->n);
 }

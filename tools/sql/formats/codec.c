@@ -15,6 +15,7 @@ struct side {
     VECTOR(int) slots;               /* of the columns that the shape has */
     const struct schema *own_schema; /* of PROTOBUF_NOSR */
     int32_t schema_id;               /* for writing; 0: it isn't chosen yet */
+    bool opens_envelopes;            /* Connect's, because no declared column names a part of them */
     struct bytes bytes;
 };
 
@@ -56,6 +57,10 @@ static void part_init(struct codec *c, struct side *p, const bool *is_used)
 
     p->serde = sql_part_serde(c->source, p->which);
     p->format = sql_format_of(p->serde->kind);
+    p->opens_envelopes = p->serde->kind == SQL_SERDE_JSON && !p->serde->is_unwrapped;
+    for (int i = 0; i < c->source->columns.n; i++)
+        p->opens_envelopes &= strcasecmp(c->source->columns.v[i].field.name, "payload") != 0 &&
+                              strcasecmp(c->source->columns.v[i].field.name, "schema") != 0;
     if (p->serde->kind == SQL_SERDE_DELIMITED) /* its fields have no names */
         is_used = NULL;
     p->shape = sql_shape_new(a, sql_part_type(a, p->serde, sql_part_fields(a, c->source, p->which, is_used)));
@@ -206,7 +211,7 @@ static bool read_part(struct codec *c, struct side *p, struct slice data, struct
     const bool shows_format = p->serde->is_sampled && p->serde->kind != SQL_SERDE_KAFKA;
 
     p->bytes.len = 0;
-    if (shows_format && schema_frame_id(data) <= 0) {
+    if (shows_format ? schema_frame_id(data) <= 0 : p->opens_envelopes) {
         format = &sql_json_format;
         data = sql_json_payload(a, data);
     } else if (shows_format || format->uses_registry) {

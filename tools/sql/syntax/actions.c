@@ -182,6 +182,9 @@ const struct sql_type *parser_named_type(struct parser *p, struct sql_name name)
     for (int i = 0; p->types && i < p->types->n; i++)
         if (strcmp(name.text, p->types->v[i].name) == 0)
             return p->types->v[i].type;
+    if (strcmp(name.text, "INTERVAL") == 0)
+        PARSER_FAIL(p, name.place,
+                    "there is no INTERVAL; write AGO('1 hour') or TIMESTAMPADD(HOURS, 1, time)");
     PARSER_FAIL(p, name.place,
                 "expected a type: BOOLEAN, INT, BIGINT, DOUBLE, DECIMAL(precision, scale), STRING, BYTES, "
                 "DATE, TIME, TIMESTAMP, "

@@ -77,6 +77,8 @@ static const struct {
     {"->>", "there is no ->>; write struct->field, map['key'] or EXTRACTJSONFIELD(text, '$.field')"},
     {"${", "this variable has no value; give it one with DEFINE name = 'value'"},
     {"USING NATURAL", "a join needs ON and a condition"},
+    {"ILIKE", "there is no ILIKE; write LCASE(text) LIKE 'pattern'"},
+    {"FILTER", "an aggregate has no FILTER; put CASE WHEN … THEN … END inside it"},
     {"RECURSIVE", "recursive queries aren't supported"},
 };
 

@@ -533,3 +533,12 @@ TEST_EACH(sql_sources, a_kept_key_keeps_its_bytes, keys)
     CHECK_STR(read_row(infer(), row->key, "v"), row->row);
     CHECK_STR(text_of(write_row(derive(infer(), "")).key), row->key);
 }
+
+TEST(sql_sources, declared_columns_are_found_in_connects_envelope)
+{
+    const char *value = "{'schema':{'type':'struct'},'payload':{'a':1}}";
+
+    begin();
+    CHECK_STR(read_row(declare("(a INT)"), NULL, value), "1");
+    CHECK_STR(read_row(declare("(payload STRUCT<a INT>)"), NULL, value), "Struct{A=1}");
+}

@@ -115,3 +115,9 @@ def test_eight_bytes_need_a_schema_of_their_own_topic(broker, topic):
     for part in "key", "value":
         register(broker, f"{topic}-{part}", "int")
     assert query(broker, f"SELECT * FROM {topic}") == [{"ROWKEY": 8192, "ROWVAL": 8192}]
+
+
+def test_a_record_with_the_id_of_a_forbidden_schema_stops_no_query(broker, topic):
+    registry = FakeRegistry(lambda path: (403, {"message": "no"}) if "/ids/" in path else (404, {"message": "none"}))
+    create_topic(broker, topic, ['{"n": 1}', framed(7, b"\xff"), '{"n": 2}', '{"n": 3}'])
+    assert query(broker, f"SELECT n FROM {topic} EMIT CHANGES LIMIT 2", registry.flag) == [{"n": 1}, {"n": 2}]

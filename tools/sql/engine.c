@@ -184,6 +184,8 @@ static bool execute(struct sql_session *session, struct sql_run *r)
     int attempts = 0;
     bool ok;
 
+    if (sql_cluster_is_interrupted(session->cluster)) /* a quick statement wouldn't notice it */
+        return sql_fail_interrupted(r->e);
     fresh.session = session;
     fresh.cluster = session->cluster;
     fresh.resolver.resolve = sql_resolve;

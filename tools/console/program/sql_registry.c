@@ -156,6 +156,10 @@ bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_
                         ? parse_version(&t, &v, out)
                         : t.client->status == 404;
 
+    /* Once the subject is allowed, old refusals would make its schemas look like those of somebody else. */
+    if (!out->parsed)
+        map_each (struct cached_schema, cached, &c->schemas->by_id)
+            cached->retry_ms = 0;
     return end_turn(&t, ok, arena_printf(t.arena, "can't fetch the schema of %s", subject), e);
 }
 

@@ -281,6 +281,22 @@ const struct sql_stored_query *sql_catalog_find_query(const struct sql_catalog *
     return entry ? &c->image.queries.v[entry->index] : NULL;
 }
 
+struct sql_catalog_share sql_catalog_share_of(const struct sql_catalog *c, const char *creator)
+{
+    struct sql_catalog_share share = {0};
+
+    for (int kind = 0; kind < NAMESPACES; kind++)
+        map_each (struct entry, entry, &c->shared.names[kind]) {
+            const struct sql_definition *d = entry->edit.definition;
+
+            if (strcmp((d ? d->creator : entry->edit.creator) ?: "", creator) == 0) {
+                share.memory += arena_size(&entry->arena);
+                share.inputs += d ? d->inputs.n : 0;
+            }
+        }
+    return share;
+}
+
 struct sql_catalog *sql_catalog_new(struct heap *heap, struct sql_cluster *cluster, const char *service_id)
 {
     struct sql_catalog *c = heap_alloc(heap, sizeof(*c));

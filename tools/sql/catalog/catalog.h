@@ -50,6 +50,12 @@ const struct sql_stored_source *sql_catalog_find_source(const struct sql_catalog
 const struct sql_stored_type *sql_catalog_find_type(const struct sql_catalog *c, const char *name);
 const struct sql_stored_query *sql_catalog_find_query(const struct sql_catalog *c, const char *id);
 
+struct sql_catalog_share {
+    size_t memory;
+    int inputs; /* of all its queries */
+};
+struct sql_catalog_share sql_catalog_share_of(const struct sql_catalog *c, const char *creator);
+
 /* ---- changes ---- */
 
 struct sql_edit {

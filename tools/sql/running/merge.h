@@ -18,10 +18,10 @@ struct sql_positions { /* by partition */
 };
 uint64_t sql_record_hash(const struct sql_record *record);
 
-/* True if an error of codec.h is about one record, and not about the registry. */
+/* True if an error of codec.h is about one record, and not about the registry. A record may name a schema that is denied. */
 static inline bool sql_is_misfit(const struct sql_error *e)
 {
-    return !e->retriable && !e->interrupted && !e->is_denied;
+    return !e->retriable && !e->interrupted;
 }
 
 struct sql_merge;

@@ -162,6 +162,13 @@ static const char *advise_deletion(struct arena *a, const char *state_topic, con
     return arena_printf(a, "To start over, delete the topics %s and %s", sink_topic, state_topic);
 }
 
+static const char *advise_restart(const struct sql_definition *d)
+{
+    return sql_is_insert_query(d)
+               ? "To start over, TERMINATE the query, and create it again; its old results stay"
+               : "To start over, DROP its stream or table with DELETE TOPIC, and create it again";
+}
+
 static const struct sql_definition *parse_definition(struct arena *a, const char *text, struct sql_error *e)
 {
     json_t *saved = json_loads(text, 0, NULL);
@@ -259,6 +266,8 @@ static bool on_change(struct sql_flow_output *o, const struct sql_change *change
 {
     struct run *run = (struct run *)o;
 
+    if (sql_cluster_is_interrupted(run->store->cluster)) /* one record may have a million results */
+        return sql_fail_interrupted(e);
     return sql_sink_write(&run->sink, run->store->writer, change, e);
 }
 
@@ -411,7 +420,7 @@ struct sql_task *sql_task_new(const struct sql_runner *r, const struct sql_defin
         .cluster = r->cluster,
         .output = r->output,
         .topic = d->state_topic,
-        .advice = options->is_in_catalog ? "To start over, TERMINATE the query, and create it again"
+        .advice = options->is_in_catalog ? advise_restart(d)
                                          : advise_deletion(&t->arena, d->state_topic, d->sink->topic),
         .directory = r->state_dir,
         .owner = options->owner,

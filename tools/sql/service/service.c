@@ -58,34 +58,38 @@ static bool *find_own_queries(struct sql_service *s, const struct sql_servers *m
     return is_own;
 }
 
-/* Clears the flags of the queries that keep their workers. All others are interrupted first, so that they end at the same time. */
+static void remove_worker(struct sql_service *s, int index, enum sql_farewell unless_gone)
+{
+    struct sql_worker *w = s->workers.v[index];
+
+    sql_worker_stop(w, find_query(get_image(s), SLICE(w->definition->state_topic)) < 0 ? SQL_QUERY_ENDS
+                                                                                       : unless_gone);
+    vector_remove(&s->workers, index, 1);
+    s->swept_version = -1;
+}
+
+/* Also clears the flags of the queries that still have workers. It waits for none, because one record may take very long. */
 static void stop_other_workers(struct sql_service *s, bool *is_own)
 {
     const struct sql_catalog_image *image = get_image(s);
 
-    for (int i = 0; i < s->workers.n; i++) {
+    for (int i = s->workers.n - 1; i >= 0; i--) {
         struct sql_worker *w = s->workers.v[i];
         const int at = find_query(image, SLICE(w->definition->state_topic));
 
         if (at >= 0 && is_own[at] && image->queries.v[at].version == w->version) {
             w->is_paused = image->queries.v[at].is_paused;
-            is_own[at] = false;
-        } else {
+        } else if (!sql_cluster_is_interrupted(w->cluster)) {
             sql_cluster_set_interrupted(w->cluster, true);
             sql_workplace_notice(&s->place, "%s: %s", w->definition->id,
                                  at < 0       ? "terminated"
                                  : is_own[at] ? "replaced"
                                               : "moves to another server");
         }
-    }
-    for (int i = s->workers.n - 1; i >= 0; i--) {
-        struct sql_worker *w = s->workers.v[i];
-
-        if (sql_cluster_is_interrupted(w->cluster)) {
-            sql_worker_stop(w, find_query(image, SLICE(w->definition->state_topic)) < 0 ? SQL_QUERY_ENDS
-                                                                                        : SQL_QUERY_MOVES);
-            vector_remove(&s->workers, i, 1);
-        }
+        if (w->has_ended)
+            remove_worker(s, i, SQL_QUERY_MOVES);
+        else if (at >= 0)
+            is_own[at] = false;
     }
 }
 
@@ -184,8 +188,8 @@ static void *run_service(void *arg)
 
     for (int i = 0; i < s->workers.n; i++)
         sql_cluster_set_interrupted(s->workers.v[i]->cluster, true);
-    for (int i = 0; i < s->workers.n; i++)
-        sql_worker_stop(s->workers.v[i], SQL_QUERY_STAYS);
+    while (s->workers.n > 0)
+        remove_worker(s, s->workers.n - 1, SQL_QUERY_STAYS);
     sql_group_leave(s->membership);
     return NULL;
 }

@@ -104,6 +104,7 @@ static void *run_worker(void *arg)
             back_off(w, delay_ms, &e);
         }
     } while (rest(w));
+    w->has_ended = true;
     return NULL;
 }
 

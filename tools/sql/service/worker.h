@@ -27,7 +27,7 @@ struct sql_worker {
     struct arena arena;
     const struct sql_definition *definition;
     int64_t version;
-    atomic_bool is_paused;
+    atomic_bool is_paused, has_ended;
     pthread_t thread;
 
     /* ---- the thread's own ---- */

@@ -3,12 +3,17 @@
 #include "tools/sql/statements/settings.h"
 #include "tools/sql/statements/statements.h"
 
+static bool is_creator(const struct sql_run *r, const char *creator)
+{
+    return creator && sql_principal(r) && strcmp(creator, sql_principal(r)) == 0;
+}
+
 /* The text of a query names its sources and its sink, so only its creator and those who may describe them all see it. */
 static bool add_query(struct sql_run *r, struct sql_stored_queries *list,
                       const struct sql_stored_query *query)
 {
     const struct sql_definition *d = query->definition;
-    const bool is_own = d->creator && sql_principal(r) && strcmp(d->creator, sql_principal(r)) == 0;
+    const bool is_own = is_creator(r, d->creator);
     bool is_visible = true;
 
     for (int i = 0; !is_own && is_visible && i <= d->inputs.n; i++)
@@ -18,6 +23,14 @@ static bool add_query(struct sql_run *r, struct sql_stored_queries *list,
     if (is_visible)
         *vector_add(r->arena, list) = *query;
     return true;
+}
+
+static bool has_creating_query(const struct sql_source_info *info)
+{
+    for (int i = 0; i < info->writers.n; i++)
+        if (!sql_is_insert_query(info->writers.v[i].definition))
+            return true;
+    return false;
 }
 
 static bool add_source(struct sql_run *r, const struct sql_stored_source *stored, bool has_details)
@@ -35,6 +48,9 @@ static bool add_source(struct sql_run *r, const struct sql_stored_source *stored
              !add_query(r, &info->writers, query)))
             return false;
     }
+    if (stored->source->is_derived && r->session->caller && !has_creating_query(info) &&
+        !is_creator(r, stored->creator))
+        info->stored.text = NULL; /* it is the text of that query */
     return !has_details || sql_describe_topic(r, stored->source->topic, &info->topic);
 }
 

@@ -355,7 +355,8 @@ bool sql_run_create_as(struct sql_run *r)
     const bool has_run = r->first_run;
 
     return plan_definition(r, NULL, &d) && sql_check_right(r, SQL_RIGHT_WRITE, d.sink->topic) &&
-           check_no_cycle(r, &d) && (!old || sql_check_upgrade(r, old, d.sink)) &&
+           sql_check_share(r, replaced ? 0 : d.inputs.n) && check_no_cycle(r, &d) &&
+           (!old || sql_check_upgrade(r, old, d.sink)) &&
            (!replaced || sql_definition_may_replace(r->session->heap, replaced, &d, r->e)) &&
            (has_run || warn_of_old_records(r, d.sink->topic)) && sql_add_source(r, d.sink, d.inputs.v[0]) &&
            commit_query(r, &d, !replaced);
@@ -372,7 +373,8 @@ bool sql_run_insert_query(struct sql_run *r)
         return sql_copy_to_topic(r);
     return sql_check_insertable(r, target.source) && name_insert(r, &d) && begin_definition(r, &d) &&
            (!r->session->is_private || recall_first_run(r, &d, target.source->topic)) &&
-           plan_definition(r, target.source, &d) && check_no_cycle(r, &d) && commit_query(r, &d, true);
+           plan_definition(r, target.source, &d) && check_no_cycle(r, &d) && sql_check_share(r, d.inputs.n) &&
+           commit_query(r, &d, true);
 }
 
 /* ---- PAUSE, RESUME and TERMINATE ---- */

@@ -6,7 +6,7 @@
 #include "tools/sql/syntax/token.h"
 #include <ctype.h>
 
-enum { FRESH_MS = 200 };
+enum { FRESH_MS = 200, SHARE_MIB = 4, SHARE_INPUTS = 100 };
 
 const struct sql_property *sql_find_property(const struct sql_statement *s, const char *name)
 {
@@ -82,6 +82,25 @@ bool sql_check_owner(struct sql_run *r, const char *name, const char *creator, b
         return true;
     return sql_ask_right(r, SQL_RIGHT_ADMIN, NULL, &is_admin) &&
            (is_admin || deny(r, "only its creator or an administrator may change %s", name));
+}
+
+bool sql_check_share(struct sql_run *r, int new_inputs)
+{
+    bool is_admin;
+
+    if (!sql_ask_right(r, SQL_RIGHT_ADMIN, NULL, &is_admin))
+        return false;
+    if (is_admin)
+        return true;
+    const struct sql_catalog_share share = sql_catalog_share_of(r->session->catalog, sql_principal(r));
+    if (share.memory > SHARE_MIB << 20)
+        return sql_fail_at_name(r, "one user may fill %d MiB of the catalog; DROP what you no longer need",
+                                SHARE_MIB);
+    return new_inputs == 0 || share.inputs + new_inputs <= SHARE_INPUTS ||
+           sql_fail_at_name(r,
+                            "the queries of one user may have %d inputs in all; TERMINATE some, or let an "
+                            "administrator create this one",
+                            SHARE_INPUTS);
 }
 
 /* ---- the catalog ---- */

@@ -64,6 +64,8 @@ bool sql_check_right(struct sql_run *r, enum sql_right right, const char *topic)
 bool sql_ask_right(struct sql_run *r, enum sql_right right, const char *topic, bool *is_allowed);
 /* For a change of something that the catalog has. */
 bool sql_check_owner(struct sql_run *r, const char *name, const char *creator, bool is_private);
+/* Before the catalog grows. Only an administrator may fill it, or take all threads of the servers with the inputs of queries. */
+bool sql_check_share(struct sql_run *r, int new_inputs);
 bool sql_is_internal_topic(const char *topic);
 
 /* ---- the catalog ---- */

@@ -4,7 +4,7 @@
 #include "metadata/topic_name.h"
 #include <fnmatch.h>
 
-enum { VARIABLES_MAX = 1000, VARIABLE_BYTES_MAX = 64 << 10 };
+enum { VARIABLES_MAX = 1000, NAME_BYTES_MAX = 255, ALL_VALUES_MIB = 1 };
 
 #define FORMATS "KAFKA, DELIMITED, JSON, JSON_SR, AVRO, PROTOBUF, PROTOBUF_NOSR"
 
@@ -142,9 +142,15 @@ bool sql_settings_put(struct heap *heap, struct properties *settings, const char
 bool sql_variables_put(struct heap *heap, struct properties *variables, const char *name, const char *value,
                        struct sql_error *e)
 {
-    if (value && (variables->n >= VARIABLES_MAX || strlen(name) + strlen(value) > VARIABLE_BYTES_MAX))
-        return sql_fail(e, "there may be at most %d variables, of %d bytes each", VARIABLES_MAX,
-                        VARIABLE_BYTES_MAX);
+    size_t bytes = strlen(value ?: "");
+
+    for (int i = 0; i < variables->n; i++)
+        bytes += strlen(variables->v[i].value);
+    if (value &&
+        (variables->n >= VARIABLES_MAX || strlen(name) > NAME_BYTES_MAX || bytes > ALL_VALUES_MIB << 20))
+        return sql_fail(e,
+                        "there may be at most %d variables, with names of %d bytes, and %d MiB in all values",
+                        VARIABLES_MAX, NAME_BYTES_MAX, ALL_VALUES_MIB);
     put(heap, variables, name, value ? SLICE(value) : SLICE_NULL);
     return true;
 }

@@ -150,7 +150,8 @@ static bool register_schemas(struct sql_run *r, const struct sql_source *source)
             (r->e->is_denied && !r->statement->query));
 }
 
-/* A name hides the topic of that name from everybody's statements. So a caller needs the right to put records there anyway. */
+/* A name hides the topic of that name from everybody's statements. Its creator could forge what they read and see what they insert, so it needs
+ * both rights anyway. */
 static bool check_hidden_topics(struct sql_run *r, const struct sql_source *source)
 {
     struct sql_topics all = {0};
@@ -162,7 +163,8 @@ static bool check_hidden_topics(struct sql_run *r, const struct sql_source *sour
 
         if (strcasecmp(topic, source->name) != 0 || strcmp(topic, source->topic) == 0)
             continue;
-        if (r->session->caller && !sql_check_right(r, SQL_RIGHT_WRITE, topic))
+        if (r->session->caller &&
+            (!sql_check_right(r, SQL_RIGHT_WRITE, topic) || !sql_check_right(r, SQL_RIGHT_READ, topic)))
             return false;
         sql_notice(r, "the name %s hides the topic %s; RECORDS('%s') still reads that", source->name, topic,
                    topic);
@@ -201,6 +203,8 @@ bool sql_begin_create(struct sql_run *r, const struct sql_source **old)
     if (stored && (!s->replaces || s->is_conditional))
         return sql_leave_unchanged(
             r, arena_printf(r->arena, "the %s %s already exists", sql_source_noun(*old), s->name.text));
+    if (!stored && strcmp(s->name.text, SQL_PROCESSING_LOG_STREAM) == 0)
+        return sql_check_owner(r, s->name.text, NULL, r->session->is_private);
     return !stored || sql_check_owner(r, s->name.text, stored->creator, stored->is_private);
 }
 
@@ -251,7 +255,8 @@ bool sql_run_create(struct sql_run *r)
         return false;
     if (old && (!check_not_a_result(r) || !sql_check_upgrade(r, old, source)))
         return false;
-    return sql_add_source(r, source, NULL) && sql_commit(r, s.is_table ? "Table created" : "Stream created");
+    return sql_check_share(r, 0) && sql_add_source(r, source, NULL) &&
+           sql_commit(r, s.is_table ? "Table created" : "Stream created");
 }
 
 /* For ALTER and DROP. *out is NULL if the statement is done. */
@@ -294,7 +299,7 @@ bool sql_run_alter(struct sql_run *r)
     }
     sql_add_edit(r, (struct sql_edit){SQL_EDIT_SOURCE, source->name, .source = source, .text = text,
                                       .creator = old->creator});
-    return sql_source_check(r->arena, source, r->e) && register_schemas(r, source) &&
+    return sql_check_share(r, 0) && sql_source_check(r->arena, source, r->e) && register_schemas(r, source) &&
            sql_commit(
                r, arena_printf(r->arena, "%s %s altered", s->is_table ? "Table" : "Stream", source->name));
 }
@@ -336,6 +341,9 @@ static bool check_deletion(struct sql_run *r, const struct sql_source *source)
     for (int i = 0; i < image->queries.n; i++) {
         const struct sql_definition *d = image->queries.v[i].definition;
 
+        if (image->queries.v[i].is_private != r->session->is_private &&
+            strcmp(d->sink->topic, source->topic) == 0)
+            user = d->id; /* a private name may hide its sink */
         for (int k = 0; k < d->inputs.n; k++)
             if (strcmp(d->inputs.v[k]->topic, source->topic) == 0)
                 user = d->id;
@@ -399,7 +407,7 @@ bool sql_run_create_type(struct sql_run *r)
         return sql_leave_unchanged(r, arena_printf(r->arena, "the type %s already exists", name));
     sql_add_edit(
         r, (struct sql_edit){SQL_EDIT_TYPE, name, .type = r->statement->type, .creator = sql_principal(r)});
-    return sql_commit(r, "Type created");
+    return sql_check_share(r, 0) && sql_commit(r, "Type created");
 }
 
 bool sql_run_drop_type(struct sql_run *r)

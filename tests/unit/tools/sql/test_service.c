@@ -11,6 +11,7 @@ struct world {
     struct sql_world *sql;
     struct sql_cluster *cluster;
     atomic_bool denies;
+    atomic_bool must_hang, hangs; /* the thread of the first query */
 };
 
 #define AWAIT(w, condition)                                                                                  \
@@ -53,7 +54,11 @@ static void world_drop(struct world *w)
 
 static bool check_rights(void *user, const struct sql_definition *d, struct sql_error *e)
 {
-    return !((struct world *)user)->denies || sql_fail(e, "no rights");
+    struct world *w = user;
+
+    while (strcmp(d->sink->name, "Q0") == 0 && (w->hangs = w->must_hang))
+        sched_yield();
+    return !w->denies || sql_fail(e, "no rights");
 }
 
 static struct sql_service *start(struct world *w, const char *name, const char *state_dir)
@@ -113,6 +118,21 @@ TEST(sql_service, queries_follow_the_members)
     sql_service_stop(prompt);
     CHECK_EQ(count(&w, SQL_QUERY_WAITING, "", 3, 0), QUERIES);
     check_results(&w, "1; 2; 3");
+    world_drop(&w);
+}
+
+TEST(sql_service, query_that_is_slow_to_end_delays_no_other)
+{
+    struct world w;
+
+    world_init(&w);
+    w.must_hang = true;
+    struct sql_service *a = start(&w, "a", NULL);
+    AWAIT(&w, w.hangs && count(&w, SQL_QUERY_RUNNING, "a", 1, 0) == QUERIES - 1);
+    run(&w, "DROP STREAM q0; CREATE STREAM later AS SELECT v FROM s");
+    AWAIT(&w, count(&w, SQL_QUERY_RUNNING, "a", 1, 0) == QUERIES);
+    w.must_hang = false;
+    sql_service_stop(a);
     world_drop(&w);
 }
 

@@ -291,6 +291,7 @@ static const struct {
     {"INSERT INTO s VALUES ('a', 1)", SQL_RIGHT_WRITE, "orders"},
     {"INSERT INTO empty (n) VALUES (1)", SQL_RIGHT_WRITE, "empty"},
     {"CREATE STREAM empty (n INT)" ON_ORDERS, SQL_RIGHT_WRITE, "empty"},
+    {"CREATE STREAM empty (n INT)" ON_ORDERS, SQL_RIGHT_READ, "empty"},
     {"DESCRIBE s", SQL_RIGHT_DESCRIBE, "orders"},
     {"DROP STREAM c DELETE TOPIC", SQL_RIGHT_DELETE, "C"},
     {"DROP STREAM c", SQL_RIGHT_ADMIN, NULL},
@@ -447,4 +448,75 @@ TEST(sql_statements, pull_query_of_a_server_reads_the_catalog_only_when_it_is_ol
     w->cluster->now_ms += 200;
     RUN(w, "SELECT * FROM t");
     CHECK_EQ(image_of(w)->version, 3);
+}
+
+/* ---- what one user can't do to others ---- */
+
+TEST(sql_statements, no_statement_begins_after_an_interruption)
+{
+    WORLD(w);
+
+    w->cluster->interrupted = true;
+    CHECK(!sql_engine_run(w->engine, SLICE("DEFINE a = 'b'"), &w->output, &w->error) && w->error.interrupted);
+    RUN(w, "SHOW VARIABLES");
+}
+
+TEST(sql_statements, caller_cannot_forge_the_processing_log)
+{
+    WORLD(w);
+    struct user user = {{"User:b", .check = check_user}, .right = SQL_RIGHT_ADMIN};
+
+    sql_engine_reset(w->engine, &user.caller);
+    check_has(sql_world_run(w, "CREATE STREAM ksql_processing_log (n INT)" ON_ORDERS), "administrator");
+}
+
+TEST(sql_statements, text_of_a_hidden_query_does_not_show_in_its_result)
+{
+    WORLD(w);
+    struct user user = {{"User:b", .check = check_user}, SQL_RIGHT_DESCRIBE, "orders"};
+
+    RUN(w, STREAM "CREATE STREAM c AS SELECT k, n + 4711 AS m FROM s");
+    check_has(sql_world_run(w, "DESCRIBE c EXTENDED"), "4711");
+    sql_engine_reset(w->engine, &user.caller);
+    CHECK(!strstr(sql_world_run(w, "DESCRIBE c EXTENDED; SHOW STREAMS EXTENDED"), "4711"));
+    CHECK_STR(w->error.message, "");
+}
+
+TEST(sql_statements, file_cannot_delete_the_results_of_a_query_whose_name_it_hides)
+{
+    WORLD(w);
+
+    RUN(w, STREAM COPY);
+    sql_world_restart(w, &(struct sql_options){.is_headless = true});
+    check_has(
+        sql_world_run(w, "CREATE STREAM c (n INT) WITH (value_format='JSON'); DROP STREAM c DELETE TOPIC"),
+        "CSAS_C_1 uses it");
+}
+
+/* Each statement has a number between its two parts. */
+static const struct {
+    const char *head, *tail, *message;
+} floods[] = {
+    {"CREATE STREAM c", " AS SELECT * FROM s", "TERMINATE"},
+    {"INSERT INTO u WITH (query_id='q", "') SELECT * FROM s", "TERMINATE"},
+    {"CREATE STREAM c", " ${blanks} (n INT)" ON_ORDERS, "DROP"},
+    {"DEFINE v", " = '${blanks}'", "variables"},
+};
+
+TEST_EACH(sql_statements, one_caller_gets_only_a_share, floods)
+{
+    WORLD(w);
+    struct user user = {{"User:a", .check = check_user}, .right = SQL_RIGHT_ADMIN};
+    char sql[60000];
+
+    sql_engine_reset(w->engine, &user.caller);
+    snprintf(sql, sizeof(sql), STREAM TARGET "DEFINE blanks = '%59000s'", "");
+    RUN(w, sql);
+    for (int i = 0; i <= 100 && !w->error.message[0]; i++) {
+        snprintf(sql, sizeof(sql), "%s%d%s", row->head, i, row->tail);
+        sql_world_run(w, sql);
+    }
+    check_has(w->error.message, row->message);
+    user.caller.principal = "User:b";
+    RUN(w, COPY);
 }

@@ -76,6 +76,22 @@ static bool evaluate_call(const struct sql_expression *x, struct sql_evaluation 
            sql_spend_on_value(x, run, sql_value_size(out));
 }
 
+/* Binding looks for the common type of the arguments without a limit, so that is tried here first. */
+static bool pay_for_common_type(struct sql_compiler *c, const struct sql_expression *x)
+{
+    const struct sql_type *common = sql_type_of(SQL_NULL);
+
+    for (int i = 0; x->n_operands > 1 && i < x->n_operands; i++) {
+        const struct sql_type *type = x->operands[i]->type;
+
+        if (type->kind >= SQL_ARRAY)
+            common = sql_unite(c, common, type) ?: type;
+        if (!sql_check_typing_work(c, x->operands[i]->place))
+            return false;
+    }
+    return true;
+}
+
 static const struct sql_compiled_call *bind_call(struct sql_compiler *c, const struct sql_function *function,
                                                  struct sql_expression *x)
 {
@@ -92,7 +108,7 @@ static const struct sql_compiled_call *bind_call(struct sql_compiler *c, const s
                                        .place = x->place,
                                        .arguments = arguments,
                                        .n_arguments = x->n_operands};
-    if (!sql_call_bind(&compiled->call, c->e))
+    if (!pay_for_common_type(c, x) || !sql_call_bind(&compiled->call, c->e))
         return NULL;
     for (int i = 0; i < x->n_operands; i++)
         if (!sql_convert(c, &x->operands[i], arguments[i].type))
@@ -100,7 +116,7 @@ static const struct sql_compiled_call *bind_call(struct sql_compiler *c, const s
     x->call = &compiled->call;
     x->type = compiled->call.type;
     x->evaluate = evaluate_call;
-    return compiled;
+    return sql_check_type_size(c, x) ? compiled : NULL;
 }
 
 bool sql_rule_call(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)

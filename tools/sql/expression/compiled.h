@@ -36,6 +36,7 @@ struct sql_expression {
     const struct sql_call *call;
     int field;          /* of -> */
     size_t lambda_work; /* of running a body once */
+    size_t item_work;   /* of a cast, to find the fields of STRUCTs */
 };
 
 static inline bool sql_compute(const struct sql_expression *x, struct sql_evaluation *run,
@@ -113,6 +114,7 @@ struct sql_expression *sql_expression_new(struct sql_context *c, enum sql_node_k
 void sql_set_constant(struct sql_expression *x, const struct sql_type *type,
                       struct sql_value value); /* copies it */
 const struct sql_expression *sql_compile_node(struct sql_compiler *c, const struct sql_node *node);
+bool sql_check_type_size(struct sql_compiler *c, const struct sql_expression *x);
 /* Makes x a constant if its operands are constants, and that is cheap. False: its evaluation fails. */
 bool sql_fold(struct sql_expression *x, struct sql_error *e);
 
@@ -124,7 +126,8 @@ bool sql_require(struct sql_compiler *c, const struct sql_expression **x, enum s
 bool sql_assign(struct sql_compiler *c, const struct sql_expression **x, const struct sql_type *type);
 /* sql_type_common(), until the query has spent too much time on that. */
 const struct sql_type *sql_unite(struct sql_compiler *c, const struct sql_type *x, const struct sql_type *y);
-/* The same, but the literals in x adapt to `type`: '1' to a number, 1 to a STRING. */
+bool sql_check_typing_work(struct sql_compiler *c, struct slice place); /* fails if it has */
+/* Like sql_unite(), but the literals in x adapt to `type`: '1' to a number, 1 to a STRING. */
 const struct sql_type *sql_widen(struct sql_compiler *c, const struct sql_type *type,
                                  const struct sql_expression *x);
 /* Says that x doesn't go with `type`, and what to do. */

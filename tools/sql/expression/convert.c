@@ -6,7 +6,7 @@
 #include <sys/param.h>
 
 /* Matching the fields of two STRUCTs takes quadratic time, and a list can make its common type grow with each element. */
-enum { TYPING_WORK_MAX = 1 << 27, FIELD_WORK = 128 };
+enum { TYPING_WORK_MAX = 1 << 27, FIELD_WORK = 128, NAME_WORK = 8 };
 
 /* Returns the narrowest type that holds the number exactly. NULL: there is none. */
 static const struct sql_type *parse_exact_number(struct arena *a, struct slice text, struct sql_value *out)
@@ -54,6 +54,8 @@ static bool evaluate_conversion(const struct sql_expression *x, struct sql_evalu
 {
     if (!sql_compute_operand(x, run, 0))
         return false;
+    if (x->item_work && !sql_spend(x, run, sql_value_size(x->values) / sizeof(*out) * x->item_work))
+        return false;
     if (sql_value_cast(&run->context->scratch, x->values, x->operands[0]->type, x->type, out, run->e))
         return true;
     run->e->place = x->place;
@@ -65,10 +67,30 @@ static bool evaluate_cast(const struct sql_expression *x, struct sql_evaluation 
     return evaluate_conversion(x, run, out) || sql_recover(run, out);
 }
 
-static bool check_cast(struct sql_compiler *c, const struct sql_expression *x)
+/* A field that isn't at the same position in both STRUCTs is searched for among all. */
+static size_t count_item_work(const struct sql_type *from, const struct sql_type *to)
+{
+    if (!from || !to)
+        return 0;
+    size_t own = 0, inner = count_item_work(from->key, to->key) + count_item_work(from->element, to->element);
+
+    for (int i = 0; i < to->fields.n; i++) {
+        const struct sql_field *field = &to->fields.v[i];
+        const int at = sql_fields_match(&from->fields, field, i);
+        const size_t work = at < 0 ? 0 : count_item_work(from->fields.v[at].type, field->type);
+
+        inner = work > inner ? work : inner;
+        if (at != i || strcmp(from->fields.v[i].name, field->name) != 0)
+            own += NAME_WORK + strlen(field->name) / NAME_WORK;
+    }
+    return own + inner;
+}
+
+static bool check_cast(struct sql_compiler *c, struct sql_expression *x)
 {
     const struct sql_type *from = x->operands[0]->type;
 
+    x->item_work = count_item_work(from, x->type);
     return sql_can_cast(from, x->type) ||
            sql_fail_at(c->e, x->place, "can't cast %s to %s%s", sql_type_text(c->arena, from),
                        sql_type_text(c->arena, x->type),
@@ -121,10 +143,16 @@ static const char *advise(struct sql_compiler *c, const struct sql_type *type, c
                : "";
 }
 
+bool sql_check_typing_work(struct sql_compiler *c, struct slice place)
+{
+    return c->scope->context->typing_work <= TYPING_WORK_MAX ||
+           sql_fail_at(c->e, place, "the expression combines too many different STRUCTs");
+}
+
 bool sql_fail_mixed(struct sql_compiler *c, const struct sql_type *type, const struct sql_expression *x)
 {
-    if (c->scope->context->typing_work > TYPING_WORK_MAX)
-        return sql_fail_at(c->e, x->place, "the expression combines too many different STRUCTs");
+    if (!sql_check_typing_work(c, x->place))
+        return false;
     return sql_fail_at(c->e, x->place, "expected %s, but this is %s%s", sql_type_text(c->arena, type),
                        sql_type_text(c->arena, x->type), advise(c, type, x));
 }

@@ -206,6 +206,12 @@ static const struct {
                                "a subquery isn't allowed here; only a query that runs once can have one"},
 };
 
+bool sql_check_type_size(struct sql_compiler *c, const struct sql_expression *x)
+{
+    return sql_type_is_within_limits(x->type) ||
+           sql_fail_at(c->e, x->place, "the type of this expression has too many levels, fields or digits");
+}
+
 static bool apply_rule(struct sql_compiler *c, const struct sql_node *node, struct sql_expression *x)
 {
     if (!rules[node->kind].apply)
@@ -215,9 +221,8 @@ static bool apply_rule(struct sql_compiler *c, const struct sql_node *node, stru
             return false;
     if (!rules[node->kind].apply(c, node, x))
         return false;
-    if (x->evaluate && !sql_type_is_within_limits(x->type))
-        return sql_fail_at(c->e, node->place,
-                           "the type of this expression has too many levels, fields or digits");
+    if (x->evaluate && !sql_check_type_size(c, x))
+        return false;
     /* A failure is left to the rows that reach it. */
     sql_fold(x, &(struct sql_error){0});
     return true;

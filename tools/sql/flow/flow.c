@@ -1,6 +1,9 @@
 /* Takes a row through the steps of its plan, and carries out the simple ones: WHERE, PARTITION BY, table functions and SELECT. */
 #include "tools/sql/flow/operators.h"
+#include "tools/sql/types/result_size.h"
 #include <sys/param.h>
+
+enum { TABLE_FUNCTION_BYTES_MAX = 256 << 20 };
 
 /* ---- for all operators ---- */
 
@@ -109,6 +112,8 @@ void sql_timeline_expire(struct sql_flow *f, struct sql_timeline *t, int64_t bef
 void sql_flow_emit(struct sql_flow *f, const struct sql_change *c)
 {
     struct sql_change result = *c;
+    struct sql_error why;
+    size_t size = 0;
 
     if (f->state.has_failed)
         return;
@@ -118,6 +123,10 @@ void sql_flow_emit(struct sql_flow *f, const struct sql_change *c)
             f->result[i] = SQL_NULL_VALUE;
         else
             sql_flow_evaluate(f, c->is_tombstone ? column->key : column->value, c->values, &f->result[i]);
+        if (!sql_row_size_add(&size, &f->result[i], sql_expression_type(column->value), &why)) {
+            f->output->problem(f->output, &why);
+            return;
+        }
     }
     result.values = f->result;
     f->state.has_failed = !f->output->change(f->output, &result, &f->state.error);
@@ -150,6 +159,11 @@ static void emit_table_functions(struct sql_flow *f, struct sql_change c)
     for (int i = 0; i < calls->n; i++) {
         lists[i] = run_table_function(f, calls->v[i].compiled, row);
         longest = MAX(longest, lists[i].items.n);
+        if (f->context->scratch.used > TABLE_FUNCTION_BYTES_MAX) {
+            sql_flow_report(f, calls->v[i].node->place,
+                            "the row is left out, because the results of its table functions are too large");
+            return;
+        }
     }
     c.values = row;
     struct arena outer = sql_scratch_enter(f->context);

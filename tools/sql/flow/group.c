@@ -1,10 +1,13 @@
-/* GROUP BY, windows and HAVING. A row counts in all aggregates of a group, or in none.
+/* GROUP BY, windows and HAVING. An aggregate that has no room for a row leaves it out and says so; the others still take it.
  *
  * A stored group has a byte that says whether the result has its row, its newest timestamp, and for each aggregate the length of its state
  * and that state. */
 #include "base/list.h"
 #include "tools/sql/flow/operators.h"
 #include <sys/param.h>
+
+/* A state that is large leaves some room to the others, such as those of MAX and COUNT_DISTINCT. */
+enum { LARGE_STATE_BYTES = 20 * 1000, LARGE_GROUP_BYTES_MAX = SQL_STATE_BYTES_MAX - 5 * LARGE_STATE_BYTES };
 
 struct group {
     bool is_shown;
@@ -112,33 +115,65 @@ struct update {
     int64_t timestamp;
     const struct sql_value *arguments; /* of all aggregates */
     struct group later;                /* MERGE */
+    struct slice refusals;             /* RETRACT: as they were when the row was added */
 };
 
-/* Puts the changed group into f->value, or reports why it can't change. */
+static bool take_refusal(struct sql_flow *f, struct slice *refusals, int aggregate)
+{
+    struct slice rest = *refusals;
+
+    if (!rest.len || sql_state_take_number(&f->state, &rest) != aggregate)
+        return false;
+    *refusals = rest;
+    return true;
+}
+
+/* Puts the changed state into f->aggregate, or reports why it can't change. The rest of the group has `other_bytes`. */
+static bool change_state(struct sql_flow *f, const struct sql_call *call, struct slice state,
+                         size_t other_bytes, struct update *u)
+{
+    struct bytes *changed = &f->aggregate;
+    struct sql_error why;
+
+    changed->len = 0;
+    bytes_add(changed, state.p, state.len);
+    bool ok = u->kind == ADD       ? sql_aggregate_add(call, changed, u->arguments, f->sequence, &why)
+              : u->kind == RETRACT ? sql_aggregate_retract(call, changed, u->arguments, &why)
+                                   : sql_aggregate_merge(call, changed, take_state(f, &u->later), &why);
+    size_t max = changed->len > LARGE_STATE_BYTES ? LARGE_GROUP_BYTES_MAX : SQL_STATE_BYTES_MAX;
+    if (ok && changed->len > state.len && other_bytes + changed->len > max)
+        ok = sql_fail_at(&why, call->place,
+                         "%s leaves values out, because their group would take more than %zu bytes",
+                         call->function->name, max);
+    if (!ok)
+        f->output->problem(f->output, &why);
+    return ok;
+}
+
+/* Puts the changed group into f->value and sets f->refusals, or reports why it can't change. It uses up `u`. */
 static bool compute(struct sql_flow *f, struct slice stored, struct update *u)
 {
     struct group g = read_group(f, stored);
-    struct sql_error why;
 
-    f->value.len = 0;
+    f->value.len = f->refusals.len = 0;
     *bytes_more(&f->value, 1) = g.is_shown;
     sql_number_add(&f->value, MAX(g.timestamp, u->timestamp));
-    for (int i = 0, first = 0; i < f->steps->aggregates.n && f->value.len <= SQL_STATE_BYTES_MAX; i++) {
+    for (int i = 0; i < f->steps->aggregates.n; i++) {
         const struct sql_call *call = &f->steps->aggregates.v[i].compiled->call;
         struct slice state = take_state(f, &g);
-        f->aggregate.len = 0;
-        bytes_add(&f->aggregate, state.p, state.len);
-        bool ok =
-            u->kind == ADD ? sql_aggregate_add(call, &f->aggregate, u->arguments + first, f->sequence, &why)
-            : u->kind == RETRACT ? sql_aggregate_retract(call, &f->aggregate, u->arguments + first, &why)
-                                 : sql_aggregate_merge(call, &f->aggregate, take_state(f, &u->later), &why);
-        if (!ok) {
-            f->output->problem(f->output, &why);
-            return false;
+        size_t other_bytes = f->key.len + f->value.len + SQL_NUMBER_BYTES + g.states.len;
+        if (!take_refusal(f, &u->refusals, i)) {
+            if (change_state(f, call, state, other_bytes, u))
+                state = bytes_slice(&f->aggregate);
+            else if (u->kind == RETRACT)
+                return false;
+            else
+                sql_number_add(&f->refusals, i);
         }
-        sql_number_add(&f->value, f->aggregate.len);
-        bytes_add(&f->value, f->aggregate.p, f->aggregate.len);
-        first += call->n_arguments;
+        sql_number_add(&f->value, state.len);
+        bytes_add(&f->value, state.p, state.len);
+        if (u->kind != MERGE)
+            u->arguments += call->n_arguments;
     }
     return sql_flow_check_size(f, f->key.len + f->value.len);
 }
@@ -197,7 +232,7 @@ static bool evaluate_row(struct sql_flow *f, const struct sql_value *row)
 
 /* ---- tables ---- */
 
-/* A contribution has the length of its terms, these, and the arguments. Null: it is too large. */
+/* A contribution has the length of its terms, these, the arguments, and the refusals, which are added later. Null: it is too large. */
 static struct slice pack_contribution(struct sql_flow *f, struct slice key)
 {
     f->value.len = 0;
@@ -205,7 +240,7 @@ static struct slice pack_contribution(struct sql_flow *f, struct slice key)
     bytes_add(&f->value, f->terms.p, f->terms.len);
     for (int i = 0; i < f->steps->n_arguments && f->value.len <= SQL_STATE_BYTES_MAX; i++)
         sql_value_pack(&f->value, &f->arguments[i]);
-    return sql_flow_check_size(f, key.len + f->value.len)
+    return sql_flow_check_size(f, key.len + f->value.len + (size_t)f->steps->aggregates.n * SQL_NUMBER_BYTES)
                ? arena_copy(&f->context->scratch, bytes_slice(&f->value))
                : SLICE_NULL;
 }
@@ -220,8 +255,10 @@ static bool retract_row(struct sql_flow *f, struct sql_entry *entry, struct slic
         for (int k = 0; k < call->n_arguments; k++)
             arguments[n++] = sql_state_take_value(&f->state, &packed, call->arguments[k].type);
     }
-    return update_group(f, entry,
-                        &(struct update){.kind = RETRACT, .timestamp = timestamp, .arguments = arguments});
+    return update_group(
+        f, entry,
+        &(struct update){
+            .kind = RETRACT, .timestamp = timestamp, .arguments = arguments, .refusals = packed});
 }
 
 static void replace_row(struct sql_flow *f, const struct sql_change *c)
@@ -251,8 +288,13 @@ static void replace_row(struct sql_flow *f, const struct sql_change *c)
         begin_group_key(f, bytes_slice(&f->terms));
         is_counted = add_row(f, c->timestamp);
     }
+    f->value.len = 0;
+    if (is_counted) {
+        bytes_add(&f->value, added.p, added.len);
+        bytes_add(&f->value, f->refusals.p, f->refusals.len);
+    }
     if (was_counted || is_counted)
-        sql_state_put(&f->state, key, is_counted ? added : SLICE_NULL);
+        sql_state_put(&f->state, key, bytes_slice(&f->value));
 }
 
 /* ---- windows ---- */
@@ -396,6 +438,7 @@ void sql_grouping_init(struct sql_flow *f)
 
     bytes_init(&f->terms, heap);
     bytes_init(&f->aggregate, heap);
+    bytes_init(&f->refusals, heap);
     arena_init(&f->group_scratch, heap, SIZE_MAX);
     f->group_row = heap_alloc(heap, (n_slots + s->n_arguments) * sizeof *f->group_row);
     f->arguments = f->group_row + n_slots;
@@ -410,6 +453,7 @@ void sql_grouping_drop(struct sql_flow *f)
     sql_clock_drop(&f->clock);
     bytes_drop(&f->terms);
     bytes_drop(&f->aggregate);
+    bytes_drop(&f->refusals);
     arena_drop(&f->group_scratch);
     heap_free(f->context->heap, f->group_row);
 }

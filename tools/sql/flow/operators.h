@@ -38,6 +38,7 @@ struct sql_flow {
     struct bytes terms, aggregate; /* the grouping's own, as are the following */
     struct sql_value *arguments, *group_row;
     struct arena group_scratch;
+    struct bytes refusals; /* the numbers of the aggregates that have left out the latest row */
 };
 
 /* flow.c */

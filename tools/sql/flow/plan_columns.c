@@ -1,6 +1,7 @@
 /* Plans SELECT and HAVING: collects their aggregates and table functions, and finds the columns that are the result's key. */
 #include "base/list.h"
 #include "tools/sql/flow/planner.h"
+#include "tools/sql/types/result_size.h"
 
 enum { CALLS_MAX = 1000 };
 
@@ -291,6 +292,10 @@ bool sql_plan_columns(struct sql_planner *p)
     int n_keys = s->columns.n;
     for (int i = 0; i < items.n; i++)
         if (!select_item(p, &items.v[i], keys[i]))
+            return false;
+    size_t size = 0;
+    for (int i = 0; i < s->columns.n; i++)
+        if (!sql_header_size_add(&size, sql_expression_type(s->columns.v[i].value), p->error))
             return false;
     if (s->columns.n == n_keys)
         return sql_fail_at(

@@ -1,5 +1,5 @@
 /* Finds a type for examples of JSON. Each record has one vote at each place, and the most common fields get the room first. So a single
- * record can widen a number, but can't otherwise change a type or crowd out a field. */
+ * record can't change a type, crowd out a field or take over its name. Only in a small sample it can widen a number. */
 #include "base/map.h"
 #include "base/utf8.h"
 #include "tools/sql/formats/format.h"
@@ -7,6 +7,7 @@
 #include "tools/sql/types/calendar.h"
 #include "tools/sql/types/decimal.h"
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
     DEPTH_MAX = 12, /* what lies deeper is a STRING with JSON */
@@ -18,6 +19,7 @@ enum {
     /* With more names than this, those of a single record are left out. If many records bring new ones, the names are data. */
     MANY_NAMES = 200,
     MANY_RECORDS = 10,
+    MANY_NUMBERS = 100,
 };
 
 /* A number also counts as one of the last three. */
@@ -183,6 +185,24 @@ static int compare_votes(const void *left, const void *right)
     return (*y)->votes.count - (*x)->votes.count ?: compare_orders(left, right);
 }
 
+/* A query may name a field in any case, but prefers its own spelling. So that of a single record must not stand beside a common one. */
+static void remove_rare_spellings(struct names *by_votes)
+{
+    for (int i = by_votes->n - 1; i > 0; i--) {
+        const struct name *rare = by_votes->v[i];
+
+        for (int k = 0; rare->votes.count == 1 && by_votes->v[k]->votes.count >= MANY_RECORDS; k++) {
+            const struct slice common = by_votes->v[k]->text;
+
+            if (common.len == rare->text.len &&
+                strncasecmp((char *)common.p, (char *)rare->text.p, common.len) == 0) {
+                vector_remove(by_votes, i, 1);
+                break;
+            }
+        }
+    }
+}
+
 static const struct sql_type *infer_object(struct inference *in, struct arena *scratch,
                                            const struct sql_examples *examples)
 {
@@ -199,9 +219,9 @@ static const struct sql_type *infer_object(struct inference *in, struct arena *s
     qsort(names.v, (size_t)names.n, sizeof(*names.v), compare_votes);
     const int votes_min = names.n > MANY_NAMES && names.v[0]->votes.count > 1 ? 2 : 1;
 
-    for (;
-         n < names.n && n < STRUCT_FIELDS_MAX && in->fields_left > 0 && names.v[n]->votes.count >= votes_min;
-         n++)
+    names.n = MIN(names.n, STRUCT_FIELDS_MAX);
+    remove_rare_spellings(&names);
+    for (; n < names.n && in->fields_left > 0 && names.v[n]->votes.count >= votes_min; n++)
         in->fields_left--;
     for (int i = 0; i < n; i++)
         names.v[i]->type = infer(in, &names.v[i]->examples);
@@ -216,14 +236,17 @@ static const struct sql_type *infer(struct inference *in, const struct sql_examp
 {
     struct votes votes[CLASSES] = {0};
     const enum json_class elected = elect(examples, votes);
+    const int widening_votes = votes[NUMBER].count < MANY_NUMBERS ? 1 : 2;
     const struct sql_type *type;
     struct arena scratch;
 
-    if (elected == NUMBER && votes[FRACTION].count > 0 && votes[FRACTION].count >= votes[BEYOND_DOUBLE].count)
+    if (elected == NUMBER && votes[FRACTION].count >= widening_votes &&
+        votes[FRACTION].count >= votes[BEYOND_DOUBLE].count)
         return sql_type_of(SQL_DOUBLE);
     if (elected == NUMBER)
-        return votes[BEYOND_BIGINT].count ? sql_type_decimal(in->arena, SQL_DECIMAL_DIGITS, 0)
-                                          : sql_type_of(SQL_BIGINT);
+        return votes[BEYOND_BIGINT].count >= widening_votes
+                   ? sql_type_decimal(in->arena, SQL_DECIMAL_DIGITS, 0)
+                   : sql_type_of(SQL_BIGINT);
     if (elected == TEXT && are_times(examples))
         return sql_type_string_of_times();
     if (elected < ARRAY || in->depth == DEPTH_MAX)

@@ -14,6 +14,7 @@ enum {
     SAMPLE_PARTITIONS = 8,
     SAMPLE_TOMBSTONES = 100000,
     SAMPLE_SCHEMAS = 32,
+    MANY_RECORDS = 10, /* beside so many, a single one of another format adds no columns */
     ENVELOPE_BYTES_MAX = 16 << 10,
 };
 
@@ -294,12 +295,13 @@ static const struct sql_type *choose_value(struct sample *s, const struct census
     struct sql_serde *serde = &s->source->value;
     const struct sql_type *type = NULL;
     const int structured = c->with_schema + c->objects.n;
+    const bool has_stranger = structured > MANY_RECORDS && MIN(c->with_schema, c->objects.n) == 1;
 
     if (of_schemas && c->with_schema >= c->objects.n && 3 * structured >= c->total) {
-        type = merge_types(s->arena, of_schemas, infer_json(s, &c->objects));
+        type = merge_types(s->arena, of_schemas, has_stranger ? NULL : infer_json(s, &c->objects));
     } else if (2 * structured >= c->total || (structured > 1 && 4 * structured >= c->total)) {
         serde->kind = SQL_SERDE_JSON;
-        type = merge_types(s->arena, infer_json(s, &c->objects), of_schemas);
+        type = merge_types(s->arena, infer_json(s, &c->objects), has_stranger ? NULL : of_schemas);
     } else if (sql_is_great_majority(c->json.n, c->total)) {
         serde->kind = SQL_SERDE_JSON;
         type = infer_json(s, &c->json);

@@ -77,6 +77,8 @@ struct sql_aggregator {
     struct sql_value (*result)(struct sql_computation *c, struct slice state);
 };
 
+struct sql_value sql_set_size(struct sql_computation *c, struct slice state); /* of COLLECT_SET */
+
 typedef struct sql_value sql_scalar(struct sql_computation *c);
 typedef bool sql_preparation(struct sql_call *call, struct sql_error *e);
 

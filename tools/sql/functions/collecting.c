@@ -219,13 +219,12 @@ static void set_merge(struct sql_computation *c, struct bytes *state, struct sli
     merge_entries(c, state, later, set_put);
 }
 
-static struct sql_value set_size(struct sql_computation *c, struct slice state)
+struct sql_value sql_set_size(struct sql_computation *c, struct slice state)
 {
     return sql_give_exact(c, count_entries(c, state));
 }
 
 const struct sql_aggregator sql_aggregator_set = {set_add, NULL, set_merge, list_result};
-const struct sql_aggregator sql_aggregator_set_size = {set_add, NULL, set_merge, set_size};
 
 /* ---- counts: a tag says how often its value occurs ---- */
 

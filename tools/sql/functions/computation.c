@@ -51,7 +51,7 @@ void sql_add_item(struct sql_computation *c, struct sql_value item)
 {
     if (c->failed)
         return;
-    c->items_size += sql_value_size(&item);
+    c->items_size += sizeof(item) + sql_value_size(&item);
     if (sql_check_size(c, c->items_size))
         *vector_add(c->arena, &c->items) = item;
 }

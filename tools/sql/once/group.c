@@ -34,7 +34,7 @@ static bool is_first_occurrence(struct group *g, const struct aggregate *a)
     }
     q->packed.len = 0;
     bytes_add(&q->packed, &a->slot, sizeof(a->slot));
-    for (int i = 0; i < a->call.arguments.n; i++)
+    for (int i = 0; i < a->call.arguments.n && once_check_size(q, q->packed.len); i++)
         sql_value_pack(&q->packed, &a->arguments[i]);
     once_bind(d, g->add_seen, 1, bytes_slice(&q->packed));
     once_fetch(d, g->add_seen);

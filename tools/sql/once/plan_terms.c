@@ -170,6 +170,11 @@ static bool bind_call(struct once_block *b, const struct sql_node *node, struct 
 
     plain.is_distinct = false;
     plain.over = NULL;
+    /* DISTINCT keeps its values in a file, so there may be any number of them. */
+    if (!node->over && node->operands.n == 1 && strcmp(node->name.text, "COUNT_DISTINCT") == 0) {
+        plain.name.text = "COUNT";
+        call->is_distinct = true;
+    }
     const struct sql_compiled_call *compiled = sql_compile_call(&b->scope, &plain, b->at.error);
     if (!compiled)
         return false;

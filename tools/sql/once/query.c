@@ -1,5 +1,6 @@
 #include "tools/sql/once/plan.h"
 #include "tools/sql/once/scan.h"
+#include "tools/sql/types/result_size.h"
 
 static void count_failure(struct sql_context *c, const struct sql_error *e)
 {
@@ -18,10 +19,13 @@ static bool open_query(struct once_query *q, const struct sql_select *select, st
         return false;
 
     struct sql_result_column *columns = arena_alloc(q->arena, (size_t)plan->columns.n * sizeof(*columns));
+    size_t size = 0;
     for (int i = 0; i < plan->columns.n; i++) {
         const struct sql_scope_column *column = &plan->columns.v[i];
         struct once_slot *slot = &q->slots.v[column->slot];
 
+        if (!sql_header_size_add(&size, column->field.type, e))
+            return false;
         columns[i] =
             (struct sql_result_column){column->field.name, column->field.type, column->is_time, slot->is_key};
         slot->is_needed = true;
@@ -60,6 +64,19 @@ static void report_failed_terms(struct once_query *q)
                          place.p ? arena_str(q->arena, place) : "", place.p ? ": " : "", m->first.message));
 }
 
+static bool gather_row(struct once_query *q, const struct once_relation *plan, struct sql_value *values)
+{
+    struct sql_error e;
+    size_t size = 0;
+
+    for (int i = 0; i < plan->columns.n; i++) {
+        values[i] = q->row[plan->columns.v[i].slot];
+        if (!sql_row_size_add(&size, &values[i], plan->columns.v[i].field.type, &e))
+            return once_database_fail(&q->database, &e);
+    }
+    return true;
+}
+
 static void send_rows(struct once_query *q, const struct once_relation *plan, const struct sql_result *result)
 {
     struct sql_value *values = arena_alloc(q->arena, (size_t)plan->columns.n * sizeof(*values));
@@ -68,11 +85,8 @@ static void send_rows(struct once_query *q, const struct once_relation *plan, co
     q->row = arena_alloc(q->arena, (size_t)q->slots.n * sizeof(*q->row));
     output->begin(output, result);
     once_start(plan->step);
-    while (once_next(plan->step) && once_goes_on(q)) {
-        for (int i = 0; i < plan->columns.n; i++)
-            values[i] = q->row[plan->columns.v[i].slot];
+    while (once_next(plan->step) && once_goes_on(q) && gather_row(q, plan, values))
         output->row(output, &(struct sql_row){.values = values});
-    }
     output->end(output);
     report_failed_terms(q);
 }

@@ -396,7 +396,7 @@ TEST(sql_flow, outgrows_its_cache)
 
 static const struct example OVERSIZED[] = {
     {"key", "SELECT w, COUNT(*) FROM s GROUP BY w", "S:1,0,x@2", "x,1@2"},
-    {"aggregate", "SELECT k, COUNT(*), MAX(w) FROM s GROUP BY k", "S:1,0,x@2", "1,1,x@2"},
+    {"aggregate", "SELECT k, COUNT(*), MAX(w) FROM s GROUP BY k HAVING COUNT(*) > 1", "S:1,0,x@2", "1,2,x@2"},
     {"join", "SELECT s.k, s.w FROM s JOIN r WITHIN 1 DAY ON s.k = r.k", "S:1,0,x@2 R:1,0@3", "1,x@3"},
 };
 

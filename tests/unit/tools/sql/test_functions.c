@@ -518,17 +518,32 @@ TEST_EACH(sql_functions, damaged_states_are_safe, aggregates)
     }
 }
 
-/* A set counts exactly until its state is full, and then refuses new values. */
+/* A set grows until its state is full, and then refuses new values. */
 TEST(sql_functions, full_state_is_an_error)
 {
     struct sql_value x = SQL_INTEGER_VALUE(SQL_BIGINT, 0);
 
-    set_up_aggregate("COUNT_DISTINCT(x)", "5000000000");
+    set_up_aggregate("COLLECT_SET(x)", "5000000000");
     for (; sql_aggregate_add(&aggregate->call, &state, &x, 0, &error); x.integer++)
         CHECK(sql_aggregate_add(&aggregate->call, &state, &SQL_INTEGER_VALUE(SQL_BIGINT, x.integer / 2), 0,
                                 &error));
     CHECK(x.integer > 40000 && state.len <= SQL_STATE_BYTES_MAX);
-    CHECK_EQ(atoi(result_of(&state)), x.integer);
+}
+
+/* COUNT_DISTINCT is exact up to 2,000 values, and then close in a small state, also if that is merged from parts. */
+TEST(sql_functions, distinct_values_are_estimated)
+{
+    static const int counts[] = {1000, 2000, 2001, 3000, 10000, 40000, 80000, 300000};
+
+    set_up_aggregate("COUNT_DISTINCT(x)", "5000000000");
+    for (size_t i = 0; i < LENGTH(counts); i++) {
+        later.len = 0;
+        for (int x = i ? counts[i - 1] - 500 : 0; x < counts[i]; x++)
+            CHECK(sql_aggregate_add(&aggregate->call, &later, &SQL_INTEGER_VALUE(SQL_BIGINT, x), 0, &error));
+        CHECK(sql_aggregate_merge(&aggregate->call, &state, bytes_slice(&later), &error));
+        CHECK(abs(atoi(result_of(&state)) - counts[i]) <= (counts[i] > 2000 ? counts[i] / 50 : 0));
+        CHECK(state.len < 17000);
+    }
 }
 
 static const struct {
@@ -538,6 +553,7 @@ static const struct {
     {"SUM(x)", "AQMAAAAAAAAA/f///////////////////w=="},
     {"STDDEV_SAMPLE(x)", "AQAAAAAAAAhAAAAAAAAACMAAAAAAAAAIwAAAAAAAADhAAAAAAAAAOEAAAAAAAAA4QA=="},
     {"COLLECT_SET(x)", "AQIAAAAAAAAAFAAAAAMAAAADgQEAAAAAAAAAAAMAAAADfvs="},
+    {"COUNT_DISTINCT(x)", "Ao9aKZ/LbhG53NJ3x5b9vKU="},
     {"ATTR(x)", "AQIAAAACAAAAAAAAAAMAAAADgQEBAAAAAAAAAAMAAAADfvs="},
     {"MAX(x)", "AQEAAAADAAAAAAAAAAMAAAADgQE="},
     {"LATEST_BY_OFFSET(x)", "AQEAAAACAAAAAAAAAAMAAAADgQE="},

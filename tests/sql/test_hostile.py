@@ -47,6 +47,7 @@ BOMBS = {
     "distinct": (f"SELECT TOPK(DISTINCT {repeat('x', 2000)}, 1) FROM (SELECT {HUGE} AS x)", "too large"),
     "table-functions": (f"SELECT {repeat('CUBE_EXPLODE(GENERATE_SERIES({0}, {0} + 14))[1]', 500)} FROM t EMIT CHANGES LIMIT 1", "too large"),
     "common-types": (f"SELECT COALESCE({repeat('x, y', 10000)}) FROM (SELECT {struct('a', 1999)} AS x, {struct('b', 1999)} AS y)", "different STRUCTs"),
+    "patterns": ("SELECT ARRAY[" + repeat("REGEXP_EXTRACT('(a{{9}}b|c){{900}}', ROWKEY)", 60000) + "] FROM t", "regular expressions"),
     "casts": (f"SELECT TRANSFORM(GENERATE_SERIES(1, 9000), i => CAST(x AS STRUCT<{repeat('b{} INT', 1999)}>)->b0) FROM (SELECT {struct('a', 1999)} AS x)",
               "too many steps"),
 }
@@ -73,6 +74,13 @@ def test_a_sampled_double_rounds_no_integer(probe):
     write(probe, [{"id": 0.5}, {"id": 2 ** 53 + 1}])
     result = probe.sql("SELECT id FROM t")
     assert result.rows == [[0.5]] and "didn't fit" in result.notices[0]
+
+
+@pytest.mark.parametrize("item, message", [("SUM(1e308)", "too large"), ("TRANSFORM(ARRAY[7], n => (SELECT n))", "lambda")])
+def test_a_result_that_would_be_wrong_is_refused(probe, item, message):
+    write(probe, [{"n": 1}, {"n": 2}])
+    with pytest.raises(Refused, match=message):
+        probe.sql(f"SELECT {item} FROM t")
 
 
 def test_a_full_list_leaves_the_other_aggregates_right(probe):

@@ -235,6 +235,11 @@ const struct sql_expression *sql_compile_node(struct sql_compiler *c, const stru
     const struct sql_expression *supplied = NULL;
 
     c->n_nodes++;
+    if (c->parameters && (node->query || node->over)) { /* they wouldn't see its parameters */
+        sql_fail_at(c->e, node->place,
+                    "a lambda can't have a subquery or OVER; compute that in a subquery of FROM");
+        return NULL;
+    }
     if (c->scope->supply && !uses_parameter(c, node) && !c->scope->supply(c->scope, node, &supplied, c->e))
         return NULL;
     if (!supplied)

@@ -15,11 +15,22 @@ void sql_flow_report(struct sql_flow *f, struct slice place, const char *problem
     f->output->problem(f->output, &why);
 }
 
+bool sql_flow_goes_on(struct sql_flow *f)
+{
+    if (!f->state.has_failed && f->output->goes_on)
+        f->state.has_failed = !f->output->goes_on(f->output, &f->state.error);
+    return !f->state.has_failed;
+}
+
 bool sql_flow_evaluate(struct sql_flow *f, const struct sql_expression *x, const struct sql_value *row,
                        struct sql_value *out)
 {
     struct sql_error why;
 
+    if (!sql_flow_goes_on(f)) {
+        *out = SQL_NULL_VALUE;
+        return false;
+    }
     if (sql_evaluate(x, row, out, &why))
         return true;
     *out = SQL_NULL_VALUE;
@@ -115,8 +126,6 @@ void sql_flow_emit(struct sql_flow *f, const struct sql_change *c)
     struct sql_error why;
     size_t size = 0;
 
-    if (f->state.has_failed)
-        return;
     for (int i = 0; i < f->steps->columns.n; i++) {
         const struct sql_projection *column = &f->steps->columns.v[i];
         if (c->is_tombstone && !column->key)
@@ -129,7 +138,8 @@ void sql_flow_emit(struct sql_flow *f, const struct sql_change *c)
         }
     }
     result.values = f->result;
-    f->state.has_failed = !f->output->change(f->output, &result, &f->state.error);
+    if (!f->state.has_failed)
+        f->state.has_failed = !f->output->change(f->output, &result, &f->state.error);
 }
 
 static struct sql_value run_table_function(struct sql_flow *f, const struct sql_compiled_call *compiled,

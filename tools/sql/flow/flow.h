@@ -16,6 +16,8 @@ struct sql_flow_output {
     void (*problem)(struct sql_flow_output *o, const struct sql_error *why);
     void (*late)(struct sql_flow_output *o); /* a row came after the grace period */
     bool wants_every_change; /* otherwise the changes of a group between two flushes may come as one */
+    /* Comes before each step that can be slow, because one row can cause millions of them. NULL: the flow always goes on. */
+    bool (*goes_on)(struct sql_flow_output *o, struct sql_error *e);
 };
 
 struct sql_flow;

@@ -307,7 +307,7 @@ static void add_to_windows(struct sql_flow *f, int64_t timestamp, int64_t stream
 
     if (first <= last_closed)
         f->output->late(f->output);
-    for (int64_t start = first; start <= timestamp && !f->state.has_failed; start += w->advance_ms) {
+    for (int64_t start = first; start <= timestamp && sql_flow_goes_on(f); start += w->advance_ms) {
         if (start <= last_closed)
             continue;
         sql_key_begin(&f->key, SQL_SPACE_GROUP, 0);

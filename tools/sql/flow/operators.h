@@ -45,6 +45,7 @@ struct sql_flow {
 void sql_flow_forward(struct sql_flow *f, int join,
                       const struct sql_change *c); /* to that join's left side, or past the last */
 void sql_flow_emit(struct sql_flow *f, const struct sql_change *c); /* through SELECT to the output */
+bool sql_flow_goes_on(struct sql_flow *f); /* false: it has failed, or is interrupted */
 void sql_flow_report(struct sql_flow *f, struct slice place, const char *problem);
 struct sql_value *sql_flow_new_row(struct sql_flow *f,
                                    const struct sql_value *from); /* a copy; NULL: a row of NULLs */

@@ -127,6 +127,7 @@ struct sql_function_cache {
     struct sql_time_zones zones;
     struct regex_matcher *matcher; /* NULL: not needed yet */
     locale_t unicode;              /* likewise */
+    int n_patterns;                /* of times, and regular expressions */
     uint64_t n_random;
     size_t work; /* for sql_call_work() */
 };

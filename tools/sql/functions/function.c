@@ -4,6 +4,8 @@
 #include "tools/sql/functions/builtin.h"
 #include <math.h>
 
+enum { PATTERNS_MAX = 2000 }; /* each call keeps its own compiled one */
+
 #define ROW(of_kind, of_category, of_name, of_signature, text, ...)                                          \
     {.function.name = of_name,                                                                               \
      .function.kind = SQL_FUNCTION_##of_kind,                                                                \
@@ -93,6 +95,9 @@ static bool check_constant(const struct sql_call *call, int i, struct sql_error 
     const struct sql_value *constant = call->arguments[i].constant;
     struct slice name = c.bound->parameters[i].name;
 
+    if ((slice_is(name, "regex") || slice_is(name, "pattern")) && ++c.cache->n_patterns > PATTERNS_MAX)
+        return sql_fail_at(e, call->place, "a query can have at most %d regular expressions and patterns",
+                           PATTERNS_MAX);
     if (!constant || constant->kind != SQL_STRING)
         return true;
     if (slice_is(name, "regex"))

@@ -123,6 +123,13 @@ static void add_exact(struct sql_computation *c, struct sum *sum, __int128 term)
     sum->high = (uint64_t)(term >> 64);
 }
 
+static double add_real(struct sql_computation *c, double sum, double term)
+{
+    if (isinf(sum + term) && isfinite(sum) && isfinite(term))
+        sql_give_error(c, "the sum is too large for a DOUBLE");
+    return sum + term;
+}
+
 static void sum_change(struct sql_computation *c, struct bytes *state, int weight)
 {
     const struct sql_value terms = c->v->kind == SQL_ARRAY ? *c->v : SQL_ITEMS_VALUE(SQL_ARRAY, c->v, 1);
@@ -135,12 +142,12 @@ static void sum_change(struct sql_computation *c, struct bytes *state, int weigh
         const struct sql_value *term = &terms.items.v[i];
 
         if (term->kind == SQL_DOUBLE)
-            real += term->real;
+            real = add_real(c, real, term->real);
         else if (term->kind != SQL_NULL)
             add_exact(c, &sum, weight * (term->kind == SQL_DECIMAL ? term->unscaled : term->integer));
     }
     if (term_type(c)->kind == SQL_DOUBLE) /* the last row takes the rounding errors with it */
-        sum.real = sum.count ? sum.real + weight * real : 0;
+        sum.real = sum.count ? add_real(c, sum.real, weight * real) : 0;
     store(c, state, &sum, sizeof(sum));
 }
 
@@ -162,7 +169,7 @@ static void sum_merge(struct sql_computation *c, struct bytes *state, struct sli
     load(c, later, &other, sizeof(other));
     sum.count += other.count;
     if (term_type(c)->kind == SQL_DOUBLE)
-        sum.real += other.real;
+        sum.real = add_real(c, sum.real, other.real);
     else
         add_exact(c, &sum, exact_total(other));
     store(c, state, &sum, sizeof(sum));

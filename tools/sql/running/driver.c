@@ -1,7 +1,7 @@
 /* Takes rows from a merge to a flow. */
 #include "tools/sql/running/driver.h"
 
-enum { STEP_MS = 20, CLOCK_RECORDS = 32, REFRESH_MS = 2000 };
+enum { STEP_MS = 20, CLOCK_RECORDS = 32, REFRESH_MS = 2000, FINISH_MS = 2000 };
 
 void sql_driver_add_problem(struct sql_driver *d, enum sql_problem problem, const char *reason)
 {
@@ -22,6 +22,21 @@ static void on_late(struct sql_flow_output *o)
     ((struct sql_driver *)o)->counts.late++;
 }
 
+/* An interrupted query gets a little time to finish its rows, so that it can commit them. */
+static bool goes_on(struct sql_flow_output *o, struct sql_error *e)
+{
+    struct sql_driver *d = (struct sql_driver *)o;
+
+    if (!sql_cluster_is_interrupted(d->runner->cluster)) {
+        d->finish_due_ms = 0;
+        return true;
+    }
+    const int64_t now_ms = sql_cluster_monotonic_ms(d->runner->cluster);
+
+    d->finish_due_ms = d->finish_due_ms ?: now_ms + FINISH_MS;
+    return now_ms < d->finish_due_ms || sql_fail_interrupted(e);
+}
+
 bool sql_driver_open(struct sql_driver *d, sqlite3 *db, const struct sql_positions *starts,
                      const struct properties *settings, struct sql_error *e)
 {
@@ -30,6 +45,7 @@ bool sql_driver_open(struct sql_driver *d, sqlite3 *db, const struct sql_positio
 
     d->output.problem = on_problem;
     d->output.late = on_late;
+    d->output.goes_on = goes_on;
     d->output.wants_every_change = d->runner->wants_every_change || (cache && strcmp(cache, "0") == 0);
     return (d->flow = sql_flow_new(d->plan, db, &d->output, e)) &&
            (d->merge = sql_merge_open(d->runner->cluster, d->plan, starts, e));

@@ -24,7 +24,8 @@ struct sql_driver {
     const struct sql_merged *current; /* the record that is in the flow; NULL: none */
     struct sql_counts counts;
     int64_t refresh_due_ms;
-    bool flow_has_failed; /* then even a retriable error is final */
+    int64_t finish_due_ms; /* 0: it has seen no interruption */
+    bool flow_has_failed;  /* then even a retriable error is final */
 };
 
 bool sql_driver_open(struct sql_driver *d, sqlite3 *db, const struct sql_positions *starts,

@@ -77,7 +77,7 @@ static struct world *world_new(void)
     struct world *w = heap_alloc(heap, sizeof *w);
 
     *w = (struct world){
-        .heap = heap, .resolver.resolve = resolve, .output = {see_change, see_problem, see_late, true}};
+        .heap = heap, .resolver.resolve = resolve, .output = {see_change, see_problem, see_late, true, NULL}};
     arena_init(&w->arena, heap, SIZE_MAX);
     bytes_init(&w->seen, heap);
     sql_context_init(&w->context, &w->arena, NOW_MS, 1);
@@ -419,6 +419,22 @@ TEST(sql_flow, bounds_the_results_of_a_row)
     for (int i = 0; i < 600; i++)
         CHECK(push(w, SLICE("R:1,0@9000")));
     CHECK_STR(play(w, "S:1,0@9000"), "problem");
+    world_drop(w);
+}
+
+static bool stop_after_a_problem(struct sql_flow_output *o, struct sql_error *e)
+{
+    return container_of(o, struct world, output)->seen.len == 0 || sql_fail(e, "stopped");
+}
+
+/* A flow can be stopped between two expressions of a row, and then gives no part of that row. */
+TEST(sql_flow, stops_within_a_row)
+{
+    struct world *w = start("SELECT k, 1 / v, 2 / v FROM s");
+
+    w->output.goes_on = stop_after_a_problem;
+    CHECK_STR(play(w, "S:1,0@1"), "stopped");
+    CHECK(slice_is(bytes_slice(&w->seen), " problem"));
     world_drop(w);
 }
 

@@ -678,11 +678,13 @@ TEST(sql_functions, extreme_arguments_are_safe)
         int calls = 0;
 
         arena_init(&own, arena.heap, SIZE_MAX);
-        sql_context_init(&context, &own, 0, 1);
-        for (int k = 0; k < 7000; k++)
-            calls += call_at_random(f, k % 7, pool);
+        for (int round = 0; round < 10; round++) { /* one context has too little room for all the patterns */
+            sql_context_init(&context, &own, 0, 1);
+            for (int k = 0; k < 700; k++)
+                calls += call_at_random(f, k % 7, pool);
+            sql_context_drop(&context);
+        }
         CHECK_EQ(calls > 0, f->kind <= SQL_FUNCTION_TABLE);
-        sql_context_drop(&context);
         arena_drop(&own);
     }
 }

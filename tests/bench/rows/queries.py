@@ -107,7 +107,7 @@ class CountingJob:
             site.create(topic, PARTITIONS, {"retention.bytes": str(200 * MIB), "segment.bytes": str(50 * MIB)})
         self.site, self.name, self.written, self.counts = site, name, 0, {}
         self.process = Process(systems.new_directory(name), command).start()
-        self.results = clients.consumer(site, {"isolation.level": "read_committed"})
+        self.results = clients.consumer(site, {"isolation.level": "read_committed", "enable.partition.eof": False})
         self.results.assign([TopicPartition(f"{name}-out", partition, OFFSET_BEGINNING) for partition in range(PARTITIONS)])
         self.write(1)
         self.wait()

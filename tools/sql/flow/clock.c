@@ -69,6 +69,7 @@ void sql_clock_advance(struct sql_clock *c)
 int64_t sql_clock_observe(struct sql_clock *c, int32_t partition, int side, int64_t timestamp)
 {
     int64_t now = c->state->context->now_ms;
+    int64_t reached = MIN(timestamp, now);
     int index = (uint32_t)partition % PARTITIONS_MAX;
 
     /* After a silence of all partitions, such as an outage, the first that is back mustn't run away from the others. */
@@ -77,9 +78,9 @@ int64_t sql_clock_observe(struct sql_clock *c, int32_t partition, int side, int6
     sql_clock_expect(c, index + 1);
     struct sql_partition_time *p = &c->partitions.v[index];
     c->arrival_ms = p->arrival_ms = now;
-    if (timestamp > MIN(p->newest_ms, c->newest_ms[side]) && timestamp - FUTURE_MS <= now) {
-        p->newest_ms = MAX(p->newest_ms, timestamp);
-        c->newest_ms[side] = MAX(c->newest_ms[side], timestamp);
+    if (reached > MIN(p->newest_ms, c->newest_ms[side]) && timestamp - FUTURE_MS <= now) {
+        p->newest_ms = MAX(p->newest_ms, reached);
+        c->newest_ms[side] = MAX(c->newest_ms[side], reached);
         c->has_changed = true;
         sql_clock_advance(c);
     }

@@ -4,7 +4,7 @@
  * 2. `closed_ms` is the time of the slowest partition. It closes windows and frees state, and never goes back.
  * 3. A partition that has had no row for SQL_IDLE_MS counts as only that far behind the real time. So it keeps nothing open for long,
  *    and yet a partition with dates in the future closes nothing for it.
- * 4. A timestamp that is more than a day ahead of the real time moves no time. */
+ * 4. No time passes the real time. A timestamp that is more than a day ahead of that moves no time at all. */
 #pragma once
 #include "tools/sql/flow/state.h"
 

@@ -8,6 +8,7 @@
 
 /* A state that is large leaves some room to the others, such as those of MAX and COUNT_DISTINCT. */
 enum { LARGE_STATE_BYTES = 20 * 1000, LARGE_GROUP_BYTES_MAX = SQL_STATE_BYTES_MAX - 5 * LARGE_STATE_BYTES };
+enum { COMBINED_MS = 100 }; /* the time between two commits of a query that has caught up */
 
 struct group {
     bool is_shown;
@@ -105,7 +106,19 @@ static void announce(struct sql_flow *f, struct sql_entry *entry)
     if (f->output->wants_every_change)
         emit_entry(&f->state, entry);
     else
-        entry->is_pending = true;
+        sql_state_defer(&f->state, entry);
+}
+
+/* History must give the versions that a live query would have written, because a stream may be joined with them. All groups are emitted
+ * together, which keeps their topic in the order of time. */
+static void limit_combining(struct sql_flow *f, int64_t timestamp)
+{
+    f->pending_from_ms = MIN(f->pending_from_ms, timestamp);
+    f->pending_to_ms = MAX(f->pending_to_ms, timestamp);
+    if (f->state.pending.n == 0 || (uint64_t)f->pending_to_ms - (uint64_t)f->pending_from_ms >= COMBINED_MS) {
+        sql_state_release(&f->state);
+        f->pending_from_ms = f->pending_to_ms = timestamp;
+    }
 }
 
 /* ---- changing a group ---- */
@@ -411,6 +424,8 @@ void sql_grouping_push(struct sql_flow *f, const struct sql_change *c)
 {
     enum sql_window_kind window = f->steps->window.kind;
 
+    if (window == SQL_WINDOW_NONE && f->steps->purpose == SQL_FOR_TOPIC)
+        limit_combining(f, c->timestamp);
     if (f->steps->reads_table) {
         replace_row(f, c);
         return;

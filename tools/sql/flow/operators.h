@@ -39,6 +39,7 @@ struct sql_flow {
     struct sql_value *arguments, *group_row;
     struct arena group_scratch;
     struct bytes refusals; /* the numbers of the aggregates that have left out the latest row */
+    int64_t pending_from_ms, pending_to_ms; /* the times of the rows whose changes are still to be emitted */
 };
 
 /* flow.c */

@@ -49,6 +49,7 @@ void sql_state_init(struct sql_state *s, struct sql_context *context, sqlite3 *d
 
 void sql_state_drop(struct sql_state *s)
 {
+    vector_drop(s->context->heap, &s->pending);
     sqlite3_finalize(s->select);
     sqlite3_finalize(s->seek);
     sqlite3_finalize(s->replace);
@@ -92,14 +93,30 @@ static int compare_entries(const void *a, const void *b)
     return slice_cmp(slice_of(x->key, x->key_len), slice_of(y->key, y->key_len));
 }
 
+void sql_state_defer(struct sql_state *s, struct sql_entry *entry)
+{
+    if (!entry->is_pending)
+        *vector_add(s->context->heap, &s->pending) = entry;
+    entry->is_pending = true;
+}
+
+void sql_state_release(struct sql_state *s)
+{
+    for (int i = 0; i < s->pending.n; i++) {
+        if (s->pending.v[i]->len)
+            s->before_write(s, s->pending.v[i]);
+        s->pending.v[i]->is_pending = false;
+    }
+    s->pending.n = 0;
+}
+
 static void write_space(struct sql_state *s, int space)
 {
     struct sql_entry **dirty = s->dirty[space].v;
     int n = s->dirty[space].n;
 
-    for (int i = 0; i < n; i++)
-        if (dirty[i]->len && dirty[i]->is_pending)
-            s->before_write(s, dirty[i]);
+    if (space == SQL_SPACE_GROUP - 'a')
+        sql_state_release(s);
     if (n > 1)
         qsort(dirty, n, sizeof *dirty, compare_entries); /* SQLite then visits each page once */
     for (int i = 0; i < n && !s->has_failed; i++) {
@@ -108,7 +125,7 @@ static void write_space(struct sql_state *s, int space)
             sqlite3_bind_blob64(statement, 2, dirty[i]->value, dirty[i]->len, SQLITE_STATIC);
         run(s, statement, slice_of(dirty[i]->key, dirty[i]->key_len));
         sqlite3_reset(statement);
-        dirty[i]->is_dirty = dirty[i]->is_pending = false;
+        dirty[i]->is_dirty = false;
     }
     s->dirty[space].n = 0;
 }

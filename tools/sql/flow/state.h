@@ -50,7 +50,7 @@ struct sql_state {
     sqlite3_stmt *select, *seek, *replace, *remove;
     struct arena arena; /* of the entries */
     struct map entries;
-    VECTOR(struct sql_entry *) dirty[SQL_SPACES];
+    VECTOR(struct sql_entry *) dirty[SQL_SPACES], pending;
 };
 
 void sql_state_init(struct sql_state *s, struct sql_context *context, sqlite3 *db);
@@ -61,6 +61,9 @@ bool sql_state_check(struct sql_state *s,
 
 struct sql_entry *sql_state_get(struct sql_state *s, struct slice key); /* never NULL */
 struct slice sql_state_copy(struct sql_state *s, struct slice key);     /* the value, in the scratch arena */
+/* Has `before_write` see a changed group: once, before it is written or at the next sql_state_release(). */
+void sql_state_defer(struct sql_state *s, struct sql_entry *entry);
+void sql_state_release(struct sql_state *s);
 /* An empty value deletes the row. */
 void sql_state_set(struct sql_state *s, struct sql_entry *entry, struct slice value);
 void sql_state_put(struct sql_state *s, struct slice key, struct slice value);

@@ -19,7 +19,10 @@ static void on_problem(struct sql_flow_output *o, const struct sql_error *why)
 
 static void on_late(struct sql_flow_output *o)
 {
-    ((struct sql_driver *)o)->counts.late++;
+    struct sql_driver *d = (struct sql_driver *)o;
+
+    d->counts.late++;
+    d->problem(d, SQL_PROBLEM_TIME, "a row came too late for a window whose grace period had ended");
 }
 
 /* An interrupted query gets a little time to finish its rows, so that it can commit them. */

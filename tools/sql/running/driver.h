@@ -3,13 +3,13 @@
 #include "tools/sql/running/merge.h"
 #include "tools/sql/running/run.h"
 
-/* The numbers are those of ksqlDB's processing log. */
+/* The first four numbers are those of ksqlDB's processing log. */
 enum sql_problem {
     SQL_PROBLEM_DECODING,
     SQL_PROBLEM_EXPRESSION,
     SQL_PROBLEM_WRITING,
     SQL_PROBLEM_ENCODING,
-    SQL_PROBLEMS
+    SQL_PROBLEM_TIME, /* a row is late, or a result's time was changed; it counts as neither skipped nor failed */
 };
 
 struct sql_driver {

@@ -14,8 +14,8 @@ const char *sql_processing_log_topic(struct arena *a, const char *service_id)
 static void add_line(struct sql_processing_log *log, const char *level, enum sql_problem problem,
                      const struct sql_merged *cause, const char *reason)
 {
-    static const char *const members[SQL_PROBLEMS] = {"deserializationError", "recordProcessingError",
-                                                      "productionError", "serializationError"};
+    static const char *const members[] = {"deserializationError", "recordProcessingError", "productionError",
+                                          "serializationError"};
     struct json j = {.out = &log->lines};
     char logger[300];
 
@@ -59,7 +59,10 @@ void sql_processing_log_add(struct sql_processing_log *log, enum sql_problem pro
     }
     if (log->n_in_period < SQL_LOG_LINES_MAX) {
         log->n_in_period++;
-        add_line(log, "ERROR", problem, cause, reason);
+        if (problem == SQL_PROBLEM_TIME)
+            add_line(log, "WARN", SQL_PROBLEM_EXPRESSION, cause, reason);
+        else
+            add_line(log, "ERROR", problem, cause, reason);
     } else {
         log->n_omitted++;
     }

@@ -43,7 +43,7 @@ static void on_problem(struct sql_driver *d, enum sql_problem problem, const cha
     struct push *p = (struct push *)d;
     struct sql_error *first = problem == SQL_PROBLEM_EXPRESSION ? &p->first_failure : &p->first_misfit;
 
-    if (first->message[0])
+    if (problem == SQL_PROBLEM_TIME || first->message[0])
         return;
     if (d->current)
         sql_fail(first, "the first at offset %" PRId64 " of %s-%d: %s", d->current->record->offset,

@@ -1,12 +1,14 @@
 /* Turns changes into records that their topic accepts. */
 #include "tools/sql/running/sink.h"
 #include "base/text.h"
+#include <sys/param.h>
 
 enum {
     DEFAULT_BATCH_BYTES = 1048588, /* Kafka's */
     WRITER_BYTES_MAX = 32 << 20,
     FRAMING_BYTES = 100, /* of a batch with one record, at most */
     HEADER_FRAMING_BYTES = 10,
+    DELIVERY_MS = 60000, /* a record ages on its way to the broker */
 };
 
 static int64_t get_limit(const struct properties *settings, const char *name, int64_t otherwise)
@@ -97,7 +99,6 @@ static bool encode_change(struct sql_sink *s, struct sql_change change, struct s
 /* NULL: the topic accepts it. */
 static const char *find_refusal(const struct sql_sink *s, const struct sql_record *r)
 {
-    const int64_t now_ms = s->driver->plan->context->now_ms;
     size_t bytes = FRAMING_BYTES + r->key.len + r->value.len;
 
     for (int i = 0; i < r->n_headers; i++)
@@ -106,13 +107,26 @@ static const char *find_refusal(const struct sql_sink *s, const struct sql_recor
         return "the result is too large for the max.message.bytes of its topic";
     if (s->needs_key && !r->key.p)
         return "the result has no key, and its topic is compacted";
-    if (r->timestamp < 0)
-        return "the result's time is before 1970";
-    if (now_ms - r->timestamp > s->before_ms_max)
-        return "the result's time is too early for the message.timestamp.before.max.ms of its topic";
-    if (r->timestamp - now_ms > s->after_ms_max)
-        return "the result's time is too late for the message.timestamp.after.max.ms of its topic";
     return NULL;
+}
+
+/* A group or a joined row keeps its newest time. So leaving a result out for its time would lose all later ones of its key, too. */
+static void fit_time(const struct sql_sink *s, struct sql_record *r)
+{
+    const int64_t now_ms = s->driver->plan->context->now_ms;
+    const int64_t oldest_ms = MAX(now_ms - s->before_ms_max + MIN(s->before_ms_max / 2, DELIVERY_MS), 0);
+
+    if (r->timestamp < oldest_ms) {
+        r->timestamp = oldest_ms;
+        s->driver->problem(
+            s->driver, SQL_PROBLEM_TIME,
+            "a result got a later time, to fit the message.timestamp.before.max.ms of its topic");
+    } else if (r->timestamp - now_ms > s->after_ms_max) {
+        r->timestamp = now_ms;
+        s->driver->problem(
+            s->driver, SQL_PROBLEM_TIME,
+            "a result got the present time, to fit the message.timestamp.after.max.ms of its topic");
+    }
 }
 
 bool sql_sink_write(struct sql_sink *s, struct sql_writer *writer, const struct sql_change *change,
@@ -140,6 +154,7 @@ bool sql_sink_write(struct sql_sink *s, struct sql_writer *writer, const struct 
         sql_driver_add_problem(s->driver, SQL_PROBLEM_WRITING, refusal);
         return true;
     }
+    fit_time(s, &record);
     if (record.key.p)
         record.partition = sql_partition_of_key(record.key, s->partitions);
     else

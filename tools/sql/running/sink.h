@@ -1,6 +1,7 @@
 /* Turns the changes of a persistent query into records of its topic.
  *
  * Always: a record that the topic would refuse isn't sent, because it would fail each transaction. It is a problem of the driver instead.
+ *         A time that the topic would refuse is changed, and costs no result.
  *         A key's partition is the one that Java's producer chooses. A result without a key follows its input's partition, and so its order. */
 #pragma once
 #include "tools/sql/running/driver.h"

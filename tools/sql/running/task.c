@@ -140,9 +140,10 @@ static void on_problem(struct sql_driver *d, enum sql_problem problem, const cha
     if (run->context.now_ms < run->problem_notice_due_ms)
         return;
     run->problem_notice_due_ms = run->context.now_ms + NOTICE_MS;
-    give_notice(run, arena_printf(&run->context.scratch, "%s: %s; the topic %s lists such errors",
-                                  problem == SQL_PROBLEM_EXPRESSION ? "a record was processed with an error"
-                                                                    : "a record was skipped",
+    give_notice(run, arena_printf(&run->context.scratch, "%s%s; the topic %s lists such errors",
+                                  problem == SQL_PROBLEM_EXPRESSION ? "a record was processed with an error: "
+                                  : problem == SQL_PROBLEM_TIME     ? ""
+                                                                    : "a record was skipped: ",
                                   reason, run->log.topic));
 }
 

@@ -324,6 +324,27 @@ TEST(sql_flow, combines_the_changes_of_a_group)
     world_drop(w);
 }
 
+/* Without a window, only changes within 100 ms are combined, and no group falls behind the others. */
+TEST(sql_flow, history_keeps_the_versions_of_a_group)
+{
+    struct world *w = start("SELECT k, COUNT(*) FROM s GROUP BY k");
+
+    w->output.wants_every_change = false;
+    CHECK_STR(play(w, "S:2,0@1 S:1,0@2 S:1,0@100 S:1,0@101 S:1,0@900"), "2,1@1 1,2@100 1,3@101 1,4@900");
+    world_drop(w);
+}
+
+/* A row that is two hours ahead doesn't make those of the present late. */
+TEST(sql_flow, time_never_passes_the_real_time)
+{
+    struct world *w = start(TUMBLING " EMIT FINAL");
+
+    CHECK_STR(play(w, "S:1,0@1007200000 S:1,0@1000000000"), "");
+    w->context.now_ms += 100;
+    CHECK_STR(play(w, "S:1,0@1000000100"), "1,1@1000000000[1000000000,1000000010]");
+    world_drop(w);
+}
+
 /* A partition that is ahead makes only its own records late. */
 TEST(sql_flow, each_partition_has_its_own_time)
 {

@@ -542,27 +542,24 @@ TEST(sql_persistent, latest_counts_only_once)
 
 static const struct {
     const char *key, *value;
-    int64_t ahead_ms;
     const char *type, *reason;
 } bad_records[] = {
-    {"k", "secret", 0, "0", "JSON"},
-    {"k", "{\"n\":\"secret\"}", 0, "0", "N"},
-    {"k", "{\"n\":0,\"text\":\"secret\"}", 0, "1", "zero"},
-    {"k", "{\"n\":2000,\"text\":\"secret\"}", 0, "2", "max.message.bytes"},
-    {NULL, "{\"n\":6,\"text\":\"secret\"}", 0, "2", "compacted"},
-    {"k", "{\"n\":6,\"text\":\"secret\"}", 7200000, "2", "message.timestamp.after.max.ms"},
+    {"k", "secret", "0", "JSON"},
+    {"k", "{\"n\":\"secret\"}", "0", "N"},
+    {"k", "{\"n\":0,\"text\":\"secret\"}", "1", "zero"},
+    {"k", "{\"n\":2000,\"text\":\"secret\"}", "2", "max.message.bytes"},
+    {NULL, "{\"n\":6,\"text\":\"secret\"}", "2", "compacted"},
 };
 
 /* The log has the record's place and the reason, once, and not its contents. The next record gives a result. */
 TEST_EACH(sql_persistent, bad_record_goes_to_the_log, bad_records)
 {
     struct property settings[] = {{.name = "cleanup.policy", .value = "compact"},
-                                  {.name = "max.message.bytes", .value = "1000"},
-                                  {.name = "message.timestamp.after.max.ms", .value = "3600000"}};
+                                  {.name = "max.message.bytes", .value = "1000"}};
     struct world *w = world_new(1, 0);
 
-    memory_create_topic(w->cluster, "A", 2)->settings = (struct properties){.v = settings, .n = 3};
-    memory_append(w->cluster, "orders", 1, w->cluster->now_ms + row->ahead_ms, row->key, row->value);
+    memory_create_topic(w->cluster, "A", 2)->settings = (struct properties){.v = settings, .n = 2};
+    memory_append(w->cluster, "orders", 1, -1, row->key, row->value);
     memory_append(w->cluster, "orders", 1, -1, "k", "{\"n\":4,\"text\":\"good\"}");
     CHECK_STR(run(w, PAD), "");
     CHECK_STR(run(w, PAD), "");
@@ -571,6 +568,40 @@ TEST_EACH(sql_persistent, bad_record_goes_to_the_log, bad_records)
                      "LIKE '%secret%' FROM ksql_processing_log"),
               arena_printf(&w->arena, "orders|1|0|%s|false", row->type));
     CHECK(strstr(run(w, "SELECT reason FROM ksql_processing_log"), row->reason));
+    world_drop(w);
+}
+
+static const int64_t wrong_times[] = {1, MEMORY_START_MS * 1000};
+
+/* It gets a time that its topic accepts, and the log says so. */
+TEST_EACH(sql_persistent, no_result_is_lost_for_its_time, wrong_times)
+{
+    struct property settings[] = {{.name = "cleanup.policy", .value = "compact"},
+                                  {.name = "message.timestamp.before.max.ms", .value = "3600000"},
+                                  {.name = "message.timestamp.after.max.ms", .value = "3600000"}};
+    struct world *w = world_new(1, 0);
+
+    memory_create_topic(w->cluster, "A", 2)->settings = (struct properties){.v = settings, .n = 3};
+    memory_append(w->cluster, "orders", 1, *row, "k", "{}");
+    memory_append(w->cluster, "orders", 1, -1, "k", "{}");
+    CHECK_STR(run(w, NOTES "CREATE TABLE a AS SELECT k, count(*) AS n FROM notes GROUP BY k"), "");
+    CHECK_STR(run(w, "SELECT n FROM records('A') WHERE abs(rowtime - unix_timestamp()) < 3600000"), "1; 2");
+    CHECK(strstr(run(w, "SELECT reason FROM ksql_processing_log"), "message.timestamp."));
+    world_drop(w);
+}
+
+/* The line has its place. */
+TEST(sql_persistent, late_row_goes_to_the_log)
+{
+    struct world *w = world_new(1, 0);
+
+    memory_append(w->cluster, "orders", 1, -1, "k", "{}");
+    memory_append(w->cluster, "orders", 1, 1, "k", "{}");
+    CHECK_STR(run(w, NOTES
+                  "CREATE TABLE a AS SELECT k, count(*) FROM notes WINDOW TUMBLING (SIZE 1 HOUR) GROUP BY k"),
+              "");
+    CHECK_STR(run(w, "SELECT level, source_topic, source_partition, source_offset FROM ksql_processing_log"),
+              "WARN|orders|1|1");
     world_drop(w);
 }
 

@@ -1,5 +1,5 @@
 /* What the process that runs a persistent query tells all others about it, in the compacted topic _weir-sql-<service id>-status.
- * `weir status` reads it too, so this module needs no cluster.h. Reports only inform people: no query depends on them. */
+ * `weir status` reads it too, so this module needs no cluster.h. A join waits by the reports of its feeders (service/feeders.h). */
 #pragma once
 #include "base/map.h"
 #include "base/vector.h"

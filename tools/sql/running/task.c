@@ -23,6 +23,7 @@ enum {
     WAIT_MS = 10,
     BUSY_COMMIT_MS = 1000,
     OWNER_CHECK_MS = 1000,
+    QUIET_HOLD_MS = 3000,
     PAUSE_MS = 3000,
     PROGRESS_REPORT_MS = 1000,
     NOTICE_MS = 60000,
@@ -42,6 +43,7 @@ struct run {
     struct sql_positions *saved; /* for each input */
     int64_t commit_due_ms, owner_due_ms, lag_notice_due_ms, problem_notice_due_ms;
     int64_t watched_ms; /* when check_inputs_after_pause() last ran */
+    int64_t stepped_ms; /* when it last read, or started */
 };
 
 struct sql_task {
@@ -110,6 +112,8 @@ void sql_task_report(struct sql_task *t, enum sql_query_state state, const char 
         return;
     if (!t->reported_ms && r->inputs.n == 0)
         inherit_progress(t);
+    if (state == SQL_QUERY_PAUSED || r->state == SQL_QUERY_PAUSED) /* the reason for a pause ends with it */
+        r->error = NULL;
     r->state = state;
     r->time_ms = sql_cluster_wall_ms(t->runner.cluster);
     r->lag = state == SQL_QUERY_RUNNING ? sql_merge_lag(t->run->driver.merge) : -1;
@@ -117,8 +121,6 @@ void sql_task_report(struct sql_task *t, enum sql_query_state state, const char 
         sql_fail(&t->last_error, "%s", error);
         r->error = t->last_error.message;
         r->error_ms = r->time_ms;
-    } else if (state == SQL_QUERY_PAUSED) {
-        r->error = NULL;
     }
     sql_reporter_send(t->options.reporter, r->state_topic, r);
     t->reported_ms = now_ms(t);
@@ -381,7 +383,7 @@ bool sql_task_start(struct sql_task *t, struct sql_error *e)
         !open_inputs(t, first, e))
         return false;
     note_progress(t);
-    run->watched_ms = now_ms(t);
+    run->watched_ms = run->stepped_ms = now_ms(t);
     run->commit_due_ms = now_ms(t) + SQL_TASK_PACE_MS;
     give_notice(run, arena_printf(&t->scratch, "running from %s; the results go to the topic %s",
                                   run->saved[0].n > 0   ? "where it had stopped"
@@ -522,6 +524,7 @@ enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e)
     const enum sql_read read = sql_driver_step(&run->driver, e);
 
     arena_reset(&t->scratch);
+    run->stepped_ms = now_ms(t);
     if (read == SQL_READ_FAILED)
         return SQL_STEP_FAILED;
     if (read == SQL_READ_CAUGHT_UP || now_ms(t) >= run->commit_due_ms) {
@@ -535,6 +538,21 @@ enum sql_step sql_task_step(struct sql_task *t, struct sql_error *e)
     if (now_ms(t) >= run->lag_notice_due_ms)
         notice_lag(t);
     return read == SQL_READ_CAUGHT_UP ? SQL_STEP_IDLE : SQL_STEP_BUSY;
+}
+
+enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_error *e)
+{
+    arena_reset(&t->scratch);
+    if (!commit(t, e))
+        return SQL_STEP_FAILED;
+    t->run->driver.refresh_due_ms = 0; /* the next step must know all that was written meanwhile */
+    t->run->commit_due_ms = now_ms(t) + BUSY_COMMIT_MS;
+    if (now_ms(t) - t->run->stepped_ms < QUIET_HOLD_MS)
+        sql_task_report(t, SQL_QUERY_RUNNING, NULL);
+    else
+        sql_task_report(t, SQL_QUERY_PAUSED,
+                        arena_printf(&t->scratch, "it waits for %s to catch up", awaited));
+    return SQL_STEP_IDLE;
 }
 
 /* Brokers may confirm a commit before readers can see its records, but they accept the next transaction only afterwards. */

@@ -68,6 +68,13 @@ static void remove_worker(struct sql_service *s, int index, enum sql_farewell un
     s->swept_version = -1;
 }
 
+static bool has_same_feeders(struct sql_service *s, const struct sql_worker *w)
+{
+    const struct sql_feeders feeders = sql_feeders_find(&s->scratch, get_image(s), w->definition);
+
+    return sql_feeders_equal(&feeders, &w->feeders);
+}
+
 /* Also clears the flags of the queries that still have workers. It waits for none, because one record may take very long. */
 static void stop_other_workers(struct sql_service *s, bool *is_own)
 {
@@ -77,14 +84,15 @@ static void stop_other_workers(struct sql_service *s, bool *is_own)
         struct sql_worker *w = s->workers.v[i];
         const int at = find_query(image, SLICE(w->definition->state_topic));
 
-        if (at >= 0 && is_own[at] && image->queries.v[at].version == w->version) {
+        if (at >= 0 && is_own[at] && image->queries.v[at].version == w->version && has_same_feeders(s, w)) {
             w->is_paused = image->queries.v[at].is_paused;
         } else if (!sql_cluster_is_interrupted(w->cluster)) {
             sql_cluster_set_interrupted(w->cluster, true);
             sql_workplace_notice(&s->place, "%s: %s", w->definition->id,
-                                 at < 0       ? "terminated"
-                                 : is_own[at] ? "replaced"
-                                              : "moves to another server");
+                                 at < 0 ? "terminated"
+                                 : is_own[at]
+                                     ? "starts again, because it or the queries that feed it have changed"
+                                     : "moves to another server");
         }
         if (w->has_ended)
             remove_worker(s, i, SQL_QUERY_MOVES);
@@ -101,7 +109,9 @@ static bool start_workers(struct sql_service *s, const bool *is_wanted, struct s
         if (!is_wanted[i])
             continue;
 
-        struct sql_worker *w = sql_worker_start(&s->place, &image->queries.v[i], e);
+        const struct sql_feeders feeders =
+            sql_feeders_find(&s->scratch, image, image->queries.v[i].definition);
+        struct sql_worker *w = sql_worker_start(&s->place, &image->queries.v[i], &feeders, e);
 
         if (!w)
             return false;

@@ -59,14 +59,26 @@ static bool may_run(struct sql_worker *w)
     return w->has_rights;
 }
 
-/* Succeeds when the query has to pause. */
+static enum sql_step take_step(struct sql_worker *w, struct sql_feeder_watch *watch, struct sql_error *e)
+{
+    const char *awaited;
+
+    if (!sql_feeder_watch_check(watch, &awaited, e))
+        return SQL_STEP_FAILED;
+    return awaited ? sql_task_hold(w->task, awaited, e) : sql_task_step(w->task, e);
+}
+
+/* Succeeds when the query has to pause or end. */
 static bool run_task(struct sql_worker *w, struct sql_error *e)
 {
+    struct sql_feeder_watch *watch =
+        sql_feeder_watch_new(w->place->heap, w->cluster, w->place->options.service_id, &w->feeders);
     enum sql_step step = sql_task_start(w->task, e) ? SQL_STEP_BUSY : SQL_STEP_FAILED;
 
     while (step != SQL_STEP_FAILED && may_run(w))
-        if ((step = sql_task_step(w->task, e)) == SQL_STEP_IDLE)
-            rest(w);
+        if ((step = take_step(w, watch, e)) == SQL_STEP_IDLE && !rest(w))
+            break;
+    sql_feeder_watch_drop(watch);
     sql_task_stop(w->task);
     return step != SQL_STEP_FAILED;
 }
@@ -126,7 +138,7 @@ static void free_worker(struct sql_worker *w)
 }
 
 struct sql_worker *sql_worker_start(struct sql_workplace *place, const struct sql_stored_query *query,
-                                    struct sql_error *e)
+                                    const struct sql_feeders *feeders, struct sql_error *e)
 {
     const struct sql_service_options *o = &place->options;
     struct sql_worker *w = heap_alloc(place->heap, sizeof(*w));
@@ -138,6 +150,8 @@ struct sql_worker *sql_worker_start(struct sql_workplace *place, const struct sq
                              .is_paused = query->is_paused};
     arena_init(&w->arena, place->heap, SIZE_MAX);
     w->definition = sql_definition_copy(&w->arena, query->definition);
+    for (int i = 0; i < feeders->n; i++)
+        *vector_add(&w->arena, &w->feeders) = sql_definition_copy(&w->arena, feeders->v[i]);
 
     const struct sql_runner runner = {.heap = place->heap,
                                       .cluster = w->cluster,

@@ -4,6 +4,7 @@
 #pragma once
 #include "tools/sql/catalog/catalog.h"
 #include "tools/sql/running/task.h"
+#include "tools/sql/service/feeders.h"
 #include "tools/sql/service/service.h"
 #include <pthread.h>
 
@@ -26,6 +27,7 @@ struct sql_worker {
     struct sql_cluster *cluster; /* interrupt it to end the thread */
     struct arena arena;
     const struct sql_definition *definition;
+    struct sql_feeders feeders;
     int64_t version;
     atomic_bool is_paused, has_ended;
     pthread_t thread;
@@ -37,9 +39,9 @@ struct sql_worker {
     int64_t rights_due_ms;
 };
 
-/* Copies the query. */
+/* Copies the query and its feeders. */
 struct sql_worker *sql_worker_start(struct sql_workplace *place, const struct sql_stored_query *query,
-                                    struct sql_error *e);
+                                    const struct sql_feeders *feeders, struct sql_error *e);
 
 enum sql_farewell {
     SQL_QUERY_MOVES, /* to another worker, which reports from now on */

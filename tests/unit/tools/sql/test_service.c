@@ -185,6 +185,89 @@ TEST(sql_service, failing_query_is_tried_again)
     world_drop(&w);
 }
 
+/* ---- chains ---- */
+
+/* Q0 feeds the join through a table. */
+static void add_chain(struct world *w)
+{
+    run(w, "CREATE TABLE t AS SELECT v, count(*) AS n FROM q0 GROUP BY v; CREATE STREAM j AS SELECT s.v, n "
+           "FROM s LEFT JOIN t ON s.v = t.v");
+}
+
+static const struct sql_report *join_report(struct world *w)
+{
+    struct sql_reports reports;
+
+    arena_reset(&w->arena);
+    CHECK(sql_status_read(w->cluster, &w->arena, SQL_DEFAULT_SERVICE_ID, &reports, &w->sql->error));
+    for (int i = 0; i < reports.n; i++)
+        if (reports.v[i].inputs.n == 2)
+            return &reports.v[i];
+    return sql_status_find(&reports, "");
+}
+
+static bool join_waits(struct world *w)
+{
+    return strstr(join_report(w)->error ?: "", "waits for CSAS_Q0_") != NULL;
+}
+
+/* It waits at its start and later, also for the feeder of a feeder, and says so. */
+TEST(sql_service, join_waits_for_its_feeders)
+{
+    struct world w;
+
+    world_init(&w);
+    add_chain(&w);
+    deny_first_sink(&w, true);
+    struct sql_service *a = start(&w, "a", NULL), *b = start(&w, "b", NULL);
+    AWAIT(&w, join_waits(&w));
+    deny_first_sink(&w, false);
+    AWAIT(&w, join_report(&w)->counts.written == 1 && !join_waits(&w));
+    deny_first_sink(&w, true);
+    run(&w, "INSERT INTO s VALUES (2)"); /* the join may take it before the feeder fails */
+    AWAIT(&w, join_waits(&w));
+    run(&w, "INSERT INTO s VALUES (3)");
+    deny_first_sink(&w, false);
+    AWAIT(&w, join_report(&w)->counts.written == 3);
+    sql_service_stop(a);
+    sql_service_stop(b);
+    sql_cluster_wait(w.cluster, 10);
+    CHECK_STR(sql_world_run(w.sql, "SELECT * FROM j WHERE s_v != 2"), "1|1; 3|1");
+    world_drop(&w);
+}
+
+/* The feeders needn't ever be at the end of their inputs. */
+TEST(sql_service, steady_input_starves_no_join)
+{
+    struct world w;
+
+    world_init(&w);
+    add_chain(&w);
+    struct sql_service *a = start(&w, "a", NULL);
+    AWAIT(&w,
+          memory_append(w.cluster, "s", 0, -1, NULL, "{\"V\":1}") > 0 && join_report(&w)->counts.written > 0);
+    sql_service_stop(a);
+    world_drop(&w);
+}
+
+/* A query that is gone holds nothing up. */
+TEST(sql_service, join_forgets_a_terminated_feeder)
+{
+    struct world w;
+
+    world_init(&w);
+    run(&w, "PAUSE ALL");
+    add_chain(&w);
+    struct sql_service *a = start(&w, "a", NULL);
+    AWAIT(&w, join_waits(&w));
+    run(&w, "TERMINATE CSAS_Q0_1");
+    AWAIT(&w, join_report(&w)->counts.written == 1);
+    sql_service_stop(a);
+    world_drop(&w);
+}
+
+/* ---- ending and sharing ---- */
+
 static size_t count_files(struct world *w, const char *directory)
 {
     glob_t files = {0};

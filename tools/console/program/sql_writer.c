@@ -152,7 +152,7 @@ static bool create_producer(struct sql_writer *w, int32_t batch_bytes, struct sq
     sql_conf_set(conf, "partitioner", "murmur2_random");
     sql_conf_set(conf, "message.max.bytes", "33554432"); /* the topic's limit decides */
     sql_conf_set(conf, "queue.buffering.max.kbytes", "32768");
-    sql_conf_set(conf, "queue.buffering.max.messages", "20000");
+    sql_conf_set(conf, "queue.buffering.max.messages", "10000");
     rd_kafka_conf_set_opaque(conf, w);
     rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     w->producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, why, sizeof(why));

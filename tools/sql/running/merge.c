@@ -3,7 +3,7 @@
 #include "base/codec.h"
 
 /* A pause discards what was fetched ahead, so a queue should hold a producer's largest batch. */
-enum { INPUT_BYTES = 64 << 20, QUEUE_BYTES = 4 << 20 };
+enum { INPUT_BYTES = 64 << 20, QUEUE_BYTES = 2 << 20 };
 
 struct queued {
     struct queued *next;

@@ -25,6 +25,7 @@
 #include <lz4.h>
 #include <lz4hc.h>
 #include <snappy-c.h>
+#define XXH_STATIC_LINKING_ONLY
 #include <xxhash.h>
 #include <zlib.h>
 #define ZSTD_STATIC_LINKING_ONLY
@@ -68,10 +69,13 @@ struct codec_stream {
     struct slice rest; /* decoded and not yet read, by codec_read() */
     enum err failed;
     bool begun, ended;
-    bool xerial;           /* snappy */
-    bool block_checksums;  /* lz4: a checksum follows each block */
-    bool content_checksum; /* lz4: a checksum follows the last block */
-    size_t block_max;      /* lz4 */
+    bool is_only_for_java;
+    bool xerial;                             /* snappy */
+    bool block_checksums;                    /* lz4: a checksum follows each block */
+    bool content_checksum;                   /* lz4: a checksum follows the last block */
+    size_t block_max;                        /* lz4 */
+    uint64_t announced_bytes, content_bytes; /* lz4; 0: its header has no size */
+    XXH32_state_t content_sum;               /* lz4 */
 };
 
 struct codec_cache {
@@ -398,6 +402,11 @@ struct codec_stream *codec_open(struct codec_cache *c, enum codec codec, struct 
     return &c->stream;
 }
 
+bool codec_is_portable(const struct codec_stream *s)
+{
+    return !s->is_only_for_java;
+}
+
 void codec_close(struct codec_stream *s)
 {
     struct codec_cache *c = (struct codec_cache *)((char *)s - offsetof(struct codec_cache, stream));
@@ -455,6 +464,7 @@ static enum err gzip_decompress_next(struct codec_cache *c, struct codec_stream 
     s->in = skip_bytes(s->in, (size_t)(z->next_in - s->in.p));
     if (z->block_state == ISAL_BLOCK_FINISH) {
         s->ended = s->in.len < 2 || s->in.p[0] != 0x1f || s->in.p[1] != 0x8b;
+        s->is_only_for_java |= s->in.len > 0;
         s->begun = false;
         return E_OK;
     }
@@ -485,13 +495,14 @@ static bool has_xerial_header(struct slice s)
 
 static enum err snappy_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
-    if (!s->begun)
-        s->xerial = has_xerial_header(s->in);
+    if (!s->begun && (s->xerial = has_xerial_header(s->in)))
+        s->in = skip_bytes(s->in, SNAPPY_HEAD_BYTES);
     s->begun = true;
     if (!s->xerial) {
         s->ended = true;
         return snappy_decompress_block(c, s->in, out);
     }
+    s->is_only_for_java |= has_xerial_header(s->in);
     while (has_xerial_header(s->in)) /* streams may be concatenated */
         s->in = skip_bytes(s->in, SNAPPY_HEAD_BYTES);
     s->ended = s->in.len == 0;
@@ -518,11 +529,26 @@ static enum err lz4_read_header(struct codec_stream *s)
     s->block_checksums = flags & LZ4_BLOCK_SUM;
     s->content_checksum = flags & LZ4_SUM;
     s->block_max = (size_t)LZ4_BLOCK_BYTES << (2 * (size_class - 4));
+    if (flags & LZ4_SIZE)
+        s->announced_bytes = get_le32(s->in.p + 6) | (uint64_t)get_le32(s->in.p + 10) << 32;
+    (void)XXH32_reset(&s->content_sum, 0);
     s->in = skip_bytes(s->in, 4 + head + 1);
     return E_OK;
 }
 
-/* Skips the content checksum, as Java does: the record batch has a stronger one. */
+/* Java ignores the content's size and checksum, and bytes after the frame. */
+static enum err lz4_read_end(struct codec_stream *s)
+{
+    size_t sum = s->content_checksum ? 4 : 0;
+
+    s->ended = true;
+    if (s->in.len < sum)
+        return E_CORRUPT_MESSAGE;
+    s->is_only_for_java = s->in.len > sum || (sum && get_le32(s->in.p) != XXH32_digest(&s->content_sum)) ||
+                          (s->announced_bytes && s->announced_bytes != s->content_bytes);
+    return E_OK;
+}
+
 static enum err lz4_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
     if (!s->begun && lz4_read_header(s))
@@ -532,10 +558,8 @@ static enum err lz4_decompress_next(struct codec_cache *c, struct codec_stream *
         return E_CORRUPT_MESSAGE;
     uint32_t word = get_le32(s->in.p), len = word & ~LZ4_STORED, sum = s->block_checksums ? 4 : 0;
     s->in = skip_bytes(s->in, 4);
-    if (word == 0) {
-        s->ended = true;
-        return s->content_checksum && s->in.len < 4 ? E_CORRUPT_MESSAGE : E_OK;
-    }
+    if (word == 0)
+        return lz4_read_end(s);
     if (len > s->block_max || len > s->in.len || sum > s->in.len - len)
         return E_CORRUPT_MESSAGE;
     struct slice block = slice_of(s->in.p, len);
@@ -543,12 +567,17 @@ static enum err lz4_decompress_next(struct codec_cache *c, struct codec_stream *
         return E_CORRUPT_MESSAGE;
     s->in = skip_bytes(s->in, len + sum);
     *out = block;
-    if (word & LZ4_STORED)
-        return E_OK;
-    uint8_t *to = reserve_block_buffer(c, s->block_max);
-    int n = LZ4_decompress_safe((const char *)block.p, (char *)to, (int)len, (int)s->block_max);
-    *out = slice_of(to, n > 0 ? (size_t)n : 0);
-    return n >= 0 ? E_OK : E_CORRUPT_MESSAGE;
+    if (!(word & LZ4_STORED)) {
+        uint8_t *to = reserve_block_buffer(c, s->block_max);
+        int n = LZ4_decompress_safe((const char *)block.p, (char *)to, (int)len, (int)s->block_max);
+        if (n < 0)
+            return E_CORRUPT_MESSAGE;
+        *out = slice_of(to, (size_t)n);
+    }
+    s->content_bytes += out->len;
+    if (s->content_checksum)
+        (void)XXH32_update(&s->content_sum, out->p, out->len);
+    return E_OK;
 }
 
 static enum err zstd_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)

@@ -43,4 +43,6 @@ struct codec_stream *codec_open(struct codec_cache *c, enum codec codec, struct 
 enum err codec_read(struct codec_stream *s, void *to, size_t len, size_t *got);
 /* Returns the next piece of decompressed bytes, valid until the next call; empty at the end. Cheaper than codec_read(). */
 enum err codec_next(struct codec_stream *s, struct slice *out);
+/* At the end of a stream: false if it had what only Java's readers accept, such as a second gzip member or a wrong lz4 checksum. */
+bool codec_is_portable(const struct codec_stream *s);
 void codec_close(struct codec_stream *s);

@@ -150,7 +150,7 @@ struct batch_checked {
     struct batch_view batch;
     const char *why; /* the response's error message; NULL if the error code is enough */
     int64_t max_timestamp;
-    bool recompress;  /* the topic requires another codec (recompress.h) */
+    bool recompress;  /* the topic requires another codec, or not every client could read it */
     int32_t faults_n; /* total count; the first BATCH_FAULTS_MAX are in `faults` */
     struct batch_fault faults[BATCH_FAULTS_MAX];
 };

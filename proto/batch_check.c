@@ -487,8 +487,10 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
         k.end = k.p;
     }
     err = records_check(rules, &k, out);
-    if (k.stream)
+    if (k.stream) {
+        out->recompress |= !codec_is_portable(k.stream);
         codec_close(k.stream);
+    }
     if (err == E_CORRUPT_MESSAGE && batch_codec(v) != CODEC_GZIP) {
         out->why = "the batch can't be decompressed";
         return E_UNKNOWN_SERVER_ERROR; /* as in Kafka; clients don't retry after this error */

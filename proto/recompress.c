@@ -52,8 +52,6 @@ enum err batch_recompress(struct codec_cache *cache, const struct batch_view *v,
 {
     size_t had = out->len;
 
-    if (batch_codec(v) == codec)
-        return E_OK;
     bytes_add(out, v->p, BATCH_HEAD);
     enum err err = transcode_records(cache, v, codec, level, max_bytes, out);
     if (err) {

@@ -1,12 +1,11 @@
-/* Compresses the records of a batch with another codec, as a topic's compression.type requires.
+/* Compresses the records of a batch again, when batch_check() asks for that.
  * Loop:   any; a codec cache belongs to one thread.
  * Memory: one uncompressed copy of the records (at most `max_bytes`), and the result.
  * Always: in the batch's header only length, codec and CRC change; offsets, timestamps and producer stay. */
 #pragma once
 #include "proto/batch.h"
 
-/* Adds the batch to `out`, compressed with the other codec. Adds nothing if the batch has that codec already: then
- * use the batch itself. As in Kafka, another level alone is no reason to compress again.
+/* Adds the batch to `out`, compressed with this codec, in the framing that every client reads.
  * E_MESSAGE_TOO_LARGE  more than `max_bytes` uncompressed
  * E_CORRUPT_MESSAGE    the batch can't be decompressed
  * E_TOO_SLOW               over the step's time limit (codec.h) */

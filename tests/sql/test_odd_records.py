@@ -1,4 +1,5 @@
-"""Records that Produce accepts and librdkafka stumbles over. A query goes on, or says why it can't."""
+"""Records that Produce accepts and librdkafka stumbles over. A query goes on."""
+import ctypes
 import os
 
 import pytest
@@ -6,7 +7,7 @@ import pytest
 from harness import wire
 from sql.support import RunningQuery, create_topic, produce, query, sql_status
 
-LZ4, ZSTD = 3, 4
+GZIP, SNAPPY, LZ4, ZSTD = 1, 2, 3, 4
 
 
 def write_batch(broker, topic, batch):
@@ -46,8 +47,23 @@ def test_a_batch_that_unpacks_to_100_mib_is_read(broker, topic):
     assert query(broker, f"SELECT count(ROWVALUE_BYTES) AS n FROM {topic}") == [{"N": 100}]
 
 
-def test_the_status_shows_a_query_that_cannot_unpack_a_batch(broker, topic, tmp_path):
+def snappy_stream(data):
+    block = wire.compress(SNAPPY, data)
+    return b"\x82SNAPPY\0" + 2 * (1).to_bytes(4) + len(block).to_bytes(4) + block
+
+
+def lz4_frame(header, data, end):
+    checksum = ctypes.CDLL("libxxhash.so.0").XXH32(header, ctypes.c_size_t(len(header)), 0) >> 8 & 0xff
+    return b"\x04\x22\x4d\x18" + header + bytes([checksum]) + (len(data) | 1 << 31).to_bytes(4, "little") + data + bytes(4) + end
+
+
+def test_batches_that_only_java_could_unpack_are_read(broker, topic):
+    """The broker compresses them again."""
+    first, second = wire.record(0, b"{}"), wire.record(1, b"{}")
+    batches = [(GZIP, wire.compress(GZIP, first) + wire.compress(GZIP, second)), (SNAPPY, snappy_stream(first) + snappy_stream(second)),
+               (LZ4, lz4_frame(b"\x60\x40", first + second, b"more")), (LZ4, lz4_frame(b"\x64\x40", first + second, b"sum?")),
+               (LZ4, lz4_frame(b"\x68\x40" + (99).to_bytes(8, "little"), first + second, b""))]
     create_topic(broker, topic, partitions=1)
-    write_batch(broker, topic, wire.batch(wire.compress(LZ4, wire.record(0, b"{}")) + b"more", LZ4))
-    assert start_copy(broker, topic, tmp_path).wait() == 1
-    assert f"{topic}-0 has damaged records" in str(sql_status(broker))
+    for codec, data in batches:
+        write_batch(broker, topic, wire.batch(data, codec, 2))
+    assert query(broker, f"SELECT count(*) AS n FROM {topic}") == [{"N": 2 * len(batches)}]

@@ -91,6 +91,10 @@ static enum err check_batch(struct request *r, struct codec_cache *codecs, struc
     if (err)
         return err == E_TOO_SLOW ? err : refuse_batch(r, batch, &checked, err);
     batch->bytes = slice_of(checked.batch.p, checked.batch.len);
+    if (!batch->rules.recompress) { /* the topic keeps the producer's codec */
+        batch->rules.codec = batch_codec(&checked.batch);
+        batch->level = INT32_MIN;
+    }
     batch->rules.recompress = checked.recompress;
     batch->checked = true;
     return E_OK;
@@ -194,8 +198,7 @@ static bool try_prepare_here(struct produce_batches *b)
     for (struct produce_batch *batch = b->first; batch && err != E_TOO_SLOW; batch = batch->next) {
         if (batch->err)
             continue;
-        err = prepare_batch(r, r->net->codecs, batch,
-                            !batch->rules.recompress || unpacker_has_capacity(unpacker));
+        err = prepare_batch(r, r->net->codecs, batch, unpacker_has_capacity(unpacker));
         batch->err = err == E_TOO_SLOW ? E_OK : err;
         if (batch->recompressed.p)
             unpacker_count_results(unpacker, (int64_t)batch->recompressed.len);

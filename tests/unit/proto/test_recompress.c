@@ -65,7 +65,7 @@ struct pair {
 static const struct pair pairs[] = {TO_ALL(CODEC_NONE), TO_ALL(CODEC_GZIP), TO_ALL(CODEC_SNAPPY),
                                     TO_ALL(CODEC_LZ4), TO_ALL(CODEC_ZSTD)};
 
-/* Recompressing a batch from any codec to any other and back restores it byte for byte. Recompressing to the same codec does nothing. */
+/* Recompressing a batch from any codec to any other and back restores it byte for byte. */
 TEST_EACH(recompress, every_codec_to_every_other_and_back, pairs)
 {
     struct fixture b;
@@ -74,11 +74,6 @@ TEST_EACH(recompress, every_codec_to_every_other_and_back, pairs)
     fixture_open(&b);
     in = make_batch(&b, row->from);
     CHECK_OK(batch_recompress(b.codecs, &in, row->to, INT_MIN, 1 << 20, &b.out));
-    if (row->from == row->to) {
-        CHECK_EQ(b.out.len, 0);
-        fixture_close(&b);
-        return;
-    }
     CHECK_OK(batch_view(bytes_slice(&b.out), &out));
     CHECK(batch_codec(&out) == row->to && batch_crc_ok(&out) && out.len == b.out.len);
     CHECK(out.attributes & BATCH_TRANSACTIONAL);
@@ -99,8 +94,7 @@ TEST_EACH(recompress, oversized_batch_is_rejected, pairs)
     fixture_open(&b);
     in = make_batch(&b, row->from);
     bytes_add(&b.out, "before", 6);
-    CHECK_EQ(batch_recompress(b.codecs, &in, row->to, INT_MIN, 1000, &b.out),
-             row->from == row->to ? E_OK : E_MESSAGE_TOO_LARGE);
+    CHECK_EQ(batch_recompress(b.codecs, &in, row->to, INT_MIN, 1000, &b.out), E_MESSAGE_TOO_LARGE);
     CHECK_EQ(b.out.len, 6);
     fixture_close(&b);
 }
@@ -114,7 +108,7 @@ TEST_EACH(recompress, damaged_data_is_refused, pairs)
     fixture_open(&b);
     in = make_batch(&b, row->from);
     memset(in.p + BATCH_HEAD, 0xee, in.len - BATCH_HEAD);
-    if (row->from != CODEC_NONE && row->from != row->to)
+    if (row->from != CODEC_NONE)
         CHECK_EQ(batch_recompress(b.codecs, &in, row->to, INT_MIN, 1 << 20, &b.out), E_CORRUPT_MESSAGE);
     CHECK_EQ(b.out.len, 0);
     fixture_close(&b);

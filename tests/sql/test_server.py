@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from harness.cache import cached
-from harness.process import run
+from harness.process import Process, run
 from harness.wait import LIMIT, until
 from sql.rest import EARLIEST, Caller, Server
 from sql.support import Record, RunningQuery, Ui, create_topic, error_of, produce, query
@@ -264,3 +264,18 @@ def test_the_page_can_use_a_server(broker, tmp_path):
     assert b'{"row":["ONLY_THERE"' in connection.getresponse().read()
     ui.stop()
     server.stop()
+
+
+@pytest.mark.soak
+def test_statements_that_need_too_much_memory_together_are_ended(api, topic):
+    """A small one goes on."""
+    declare(api, topic)
+    small = api.push(f"SELECT * FROM {topic} EMIT CHANGES;")
+    large = " AND ".join(f"CAST(ROWTIME AS STRING) <> LPAD('{i}', 1000000, 'x')" for i in range(60))
+    queries = []
+    while not any("1 GiB" in query.output() for query in queries):
+        assert len(queries) < 60
+        queries.append(Process(api.server.home / f"large-{len(queries)}", api.command(
+            "/query-stream", {"sql": f"SELECT * FROM {topic} WHERE {large} EMIT CHANGES;"}, "--no-buffer")).start().wait_for_output("{"))
+    api.ksql(f"INSERT INTO {topic} VALUES ('later', 1);")
+    small.wait_for_output("later")

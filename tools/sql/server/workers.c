@@ -14,6 +14,8 @@ enum {
     IDLE_MAX = 16,
     STACK_BYTES = 8 << 20,
     STALL_MS = 60000,
+    BUSY_BYTES_MAX = 1 << 30,
+    MEMORY_CHECK_MS = 20,
 };
 
 struct sql_workers {
@@ -24,6 +26,7 @@ struct sql_workers {
     struct list idle; /* the most recently used first, because its catalog is fresh */
     struct list busy;
     int n_workers, n_idle;
+    struct timer memory_check; /* while a worker is busy */
     struct msg *stopped;
 };
 
@@ -33,6 +36,7 @@ struct worker {
     pthread_t thread;
     sem_t wake;
     struct msg msg;
+    struct heap *heap; /* of its engine */
     struct sql_cluster *cluster;
     struct job *job; /* NULL when it is woken: the thread ends */
 };
@@ -44,7 +48,7 @@ struct job {
     const struct sql_handler *handler;
     struct worker *worker;        /* NULL: the handler doesn't run */
     struct http_request *request; /* NULL: it has ended */
-    atomic_bool has_lost_client;
+    atomic_bool has_lost_client, is_too_large;
     /* The loop's. */
     struct http_turn *turn; /* NULL: it is given back */
     bool is_endless, has_piece;
@@ -142,6 +146,39 @@ static void send_piece(struct job *j)
         http_respond_in_pieces(j->request, j->public.type, &j->body);
 }
 
+/* ---- memory, on the loop ---- */
+
+static size_t count_job_bytes(struct list *link)
+{
+    const struct worker *w = container_of(link, struct worker, link);
+
+    return w->job->is_too_large ? 0 : heap_used(w->heap);
+}
+
+/* Each statement is bounded, but many large ones are too much. Then those above the mean are ended. */
+static void on_memory_check(struct timer *timer)
+{
+    struct sql_workers *all = container_of(timer, struct sql_workers, memory_check);
+    size_t total = 0, n = 0;
+
+    list_each (it, &all->busy) {
+        total += count_job_bytes(it);
+        n++;
+    }
+    list_each (it, &all->busy) {
+        struct worker *w = container_of(it, struct worker, link);
+
+        if (total <= BUSY_BYTES_MAX || count_job_bytes(it) < total / n)
+            continue;
+        w->job->is_too_large = true;
+        sql_cluster_set_interrupted(w->cluster, true);
+        if (w->job->request)
+            on_stall(&w->job->stall);
+    }
+    if (n > 0)
+        timer_set(all->loop, timer, loop_now(all->loop) + MEMORY_CHECK_MS * NS_PER_MS);
+}
+
 /* ---- messages of a worker, on the loop ---- */
 
 static void on_flush(struct msg *msg)
@@ -217,6 +254,7 @@ static void on_thread_ended(struct msg *msg)
     struct sql_workers *all = w->all;
 
     ASSERT(pthread_join(w->thread, NULL) == 0);
+    heap_drop(w->heap);
     heap_free(all->shared->heap, w);
     if (--all->n_workers == 0 && all->stopped)
         loop_return(all->stopped);
@@ -302,13 +340,15 @@ void sql_job_explain_error(struct sql_job *job, struct sql_error *e)
 
     if (e->interrupted && j->lost_right.message[0])
         *e = j->lost_right;
+    else if (e->interrupted && j->is_too_large)
+        sql_fail(e, "the server's statements need more than 1 GiB together, and this is one of the largest");
 }
 
 static void *run_worker(void *worker)
 {
     struct worker *w = worker;
     const struct sql_shared *shared = w->all->shared;
-    struct sql_engine *engine = sql_engine_new(shared->heap, w->cluster, &shared->engine);
+    struct sql_engine *engine = sql_engine_new(w->heap, w->cluster, &shared->engine);
 
     for (wait_for_loop(w); w->job; call_loop(w, on_job_done)) {
         w->job->public.cluster = w->cluster;
@@ -331,13 +371,15 @@ static struct worker *start_worker(struct sql_workers *all)
     struct worker *w = heap_alloc(all->shared->heap, sizeof(*w));
     pthread_attr_t attributes;
 
-    *w = (struct worker){.all = all, .cluster = sql_cluster_fork(all->shared->cluster)};
+    *w = (struct worker){
+        .all = all, .heap = heap_part(all->shared->heap), .cluster = sql_cluster_fork(all->shared->cluster)};
     ASSERT(sem_init(&w->wake, 0, 0) == 0);
     ASSERT(pthread_attr_init(&attributes) == 0 && pthread_attr_setstacksize(&attributes, STACK_BYTES) == 0);
     const int error = pthread_create(&w->thread, &attributes, run_worker, w);
     pthread_attr_destroy(&attributes);
     if (error) {
         sql_cluster_close_fork(w->cluster);
+        heap_drop(w->heap);
         heap_free(all->shared->heap, w);
         return NULL;
     }
@@ -372,6 +414,8 @@ void sql_workers_serve(struct http_request *r)
     j->public.body = arena_copy(a, r->body);
     j->public.accept = arena_str(a, http_header(r, "Accept"));
     w->job = j;
+    if (list_empty(&j->all->busy))
+        timer_set(j->all->loop, &j->all->memory_check, loop_now(j->all->loop) + MEMORY_CHECK_MS * NS_PER_MS);
     list_add(&j->all->busy, &w->link);
     sql_cluster_set_interrupted(w->cluster, false);
     http_watch_client(r, on_client_gone);
@@ -415,7 +459,8 @@ struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const stru
 {
     struct sql_workers *all = heap_alloc(shared->heap, sizeof(*all));
 
-    *all = (struct sql_workers){.io = io, .loop = loop, .shared = shared};
+    *all =
+        (struct sql_workers){.io = io, .loop = loop, .shared = shared, .memory_check.fire = on_memory_check};
     http_queue_init(&all->turns, io, loop, SQL_TURNS, SQL_WAITING_MAX);
     list_init(&all->idle);
     list_init(&all->busy);
@@ -425,6 +470,7 @@ struct sql_workers *sql_workers_new(struct io *io, struct loop *loop, const stru
 void sql_workers_stop(struct sql_workers *all, struct msg *call)
 {
     all->stopped = call;
+    timer_stop(&all->memory_check);
     http_queue_stop(&all->turns);
     list_each (it, &all->busy)
         sql_cluster_set_interrupted(container_of(it, struct worker, link)->cluster, true);

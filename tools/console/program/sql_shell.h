@@ -23,8 +23,8 @@ bool sql_shell_execute(struct sql_shell *shell, struct slice text, struct sql_ou
 int sql_shell_run(struct sql_shell *shell, struct slice text);
 int sql_shell_run_file(struct sql_shell *shell, const char *path); /* NULL: stdin */
 
-bool sql_read_script(struct arena *a, const char *path, struct slice *out,
-                     struct sql_error *e); /* the same */
+/* The same. */
+bool sql_read_script(struct arena *a, const char *path, struct slice *out, struct sql_error *e);
 
 /* By the flags. False after console_usage(). */
 bool sql_choose_format(struct console *c, enum sql_format *format);

@@ -45,8 +45,8 @@ bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *top
 bool sql_cluster_create_own_topic(struct sql_cluster *c, struct arena *a, const char *name, const char *like,
                                   const struct properties *settings, struct sql_error *e);
 
-bool sql_cluster_delete_topic(struct sql_cluster *c, const char *topic,
-                              struct sql_error *e); /* it may be gone already */
+/* It may be gone already. */
+bool sql_cluster_delete_topic(struct sql_cluster *c, const char *topic, struct sql_error *e);
 bool sql_cluster_topic_settings(struct sql_cluster *c, const char *topic, struct arena *a,
                                 struct properties *out, struct sql_error *e);
 
@@ -144,8 +144,8 @@ void sql_writer_close(struct sql_writer *w); /* aborts an open transaction; NULL
 struct sql_membership;
 struct sql_membership *sql_group_join(struct sql_cluster *c, const char *group, const char *topic,
                                       const char *name, struct sql_error *e);
-bool sql_group_stay(struct sql_membership *m,
-                    struct sql_error *e);       /* call it every second; after an error, leave */
+/* Call it every second; after an error, leave. */
+bool sql_group_stay(struct sql_membership *m, struct sql_error *e);
 void sql_group_leave(struct sql_membership *m); /* NULL is fine */
 
 struct sql_members {

@@ -11,13 +11,13 @@ struct sql_schema {
     enum schema_type type;
     const struct schema *parsed; /* NULL: the registry has no such id or subject */
 };
-bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *out,
-                        struct sql_error *e); /* cached */
+/* Cached. */
+bool sql_registry_by_id(struct sql_cluster *c, int32_t id, struct sql_schema *out, struct sql_error *e);
 bool sql_registry_latest(struct sql_cluster *c, const char *subject, struct sql_schema *out,
                          struct sql_error *e);
 bool sql_registry_add(struct sql_cluster *c, const char *subject, enum schema_type type, struct slice text,
                       struct sql_schema *out, struct sql_error *e);
 /* Makes a schema that the registry has a version of this subject too, with its references. */
 bool sql_registry_add_id(struct sql_cluster *c, const char *subject, int32_t id, struct sql_error *e);
-bool sql_registry_delete(struct sql_cluster *c, const char *subject,
-                         struct sql_error *e); /* softly; it may be gone already */
+/* Softly; it may be gone already. */
+bool sql_registry_delete(struct sql_cluster *c, const char *subject, struct sql_error *e);

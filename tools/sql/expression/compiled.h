@@ -111,8 +111,8 @@ sql_rule sql_rule_lambda_call;                                                  
 
 struct sql_expression *sql_expression_new(struct sql_context *c, enum sql_node_kind kind, struct slice place,
                                           int n_operands);
-void sql_set_constant(struct sql_expression *x, const struct sql_type *type,
-                      struct sql_value value); /* copies it */
+/* Copies it. */
+void sql_set_constant(struct sql_expression *x, const struct sql_type *type, struct sql_value value);
 const struct sql_expression *sql_compile_node(struct sql_compiler *c, const struct sql_node *node);
 bool sql_check_type_size(struct sql_compiler *c, const struct sql_expression *x);
 /* Makes x a constant if its operands are constants, and that is cheap. False: its evaluation fails. */

@@ -19,8 +19,8 @@ struct sql_expression;
 struct sql_scope {
     struct sql_context *context;
     VECTOR(struct sql_scope_column) columns;
-    const struct sql_scope
-        *outer; /* has the names that this scope lacks, with slots of the same row; NULL: none */
+    /* Has the names that this scope lacks, with slots of the same row; NULL: none. */
+    const struct sql_scope *outer;
     /* Sees each node before its operands, except those that use a lambda's parameter. It may set *out, usually to a slot: so a query
      * supplies its aggregates, terms of GROUP BY, table functions and subqueries, which are errors otherwise. NULL: it supplies none. */
     bool (*supply)(struct sql_scope *scope, const struct sql_node *node, const struct sql_expression **out,

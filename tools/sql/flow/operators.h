@@ -43,23 +43,23 @@ struct sql_flow {
 };
 
 /* flow.c */
-void sql_flow_forward(struct sql_flow *f, int join,
-                      const struct sql_change *c); /* to that join's left side, or past the last */
+/* To that join's left side, or past the last. */
+void sql_flow_forward(struct sql_flow *f, int join, const struct sql_change *c);
 void sql_flow_emit(struct sql_flow *f, const struct sql_change *c); /* through SELECT to the output */
 bool sql_flow_goes_on(struct sql_flow *f); /* false: it has failed, or is interrupted */
 void sql_flow_report(struct sql_flow *f, struct slice place, const char *problem);
-struct sql_value *sql_flow_new_row(struct sql_flow *f,
-                                   const struct sql_value *from); /* a copy; NULL: a row of NULLs */
+/* A copy; NULL: a row of NULLs. */
+struct sql_value *sql_flow_new_row(struct sql_flow *f, const struct sql_value *from);
 void sql_flow_pack_slots(struct bytes *out, const struct sql_slots *slots, const struct sql_value *row);
-void sql_flow_pack_window(const struct sql_flow *f, struct bytes *out,
-                          const struct sql_change *c); /* as a part of a key */
+/* As a part of a key. */
+void sql_flow_pack_window(const struct sql_flow *f, struct bytes *out, const struct sql_change *c);
 /* These three report a problem when they return false. */
 bool sql_flow_evaluate(struct sql_flow *f, const struct sql_expression *x, const struct sql_value *row,
                        struct sql_value *out);
 bool sql_flow_check_size(struct sql_flow *f, size_t stored_bytes);
 bool sql_flow_check_time(struct sql_flow *f, int64_t timestamp);
-bool sql_flow_holds(struct sql_flow *f, const struct sql_expression *condition,
-                    const struct sql_value *row); /* NULL holds */
+/* NULL holds. */
+bool sql_flow_holds(struct sql_flow *f, const struct sql_expression *condition, const struct sql_value *row);
 
 void sql_timeline_put(struct sql_flow *f, struct sql_timeline *t, int64_t time, struct slice rest,
                       struct slice value);

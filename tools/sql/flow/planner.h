@@ -15,8 +15,8 @@ struct sql_planner {
     const struct sql_select *select;
     struct sql_plan *plan;
     struct sql_steps *steps;
-    struct sql_scope
-        inputs; /* of ON, WHERE, the new keys, and the arguments of aggregates and table functions */
+    /* Of ON, WHERE, the new keys, and the arguments of aggregates and table functions. */
+    struct sql_scope inputs;
     struct sql_scope results; /* of SELECT and HAVING */
     VECTOR(struct sql_key_column) key;
     struct sql_nodes joined_on; /* the expressions that the joins have made equal to the key */
@@ -27,12 +27,12 @@ int sql_planner_add_slot(struct sql_planner *p, const struct sql_type *type);
 void sql_planner_add_key(struct sql_planner *p, int slot, const struct sql_type *type,
                          const struct sql_node *name);
 struct sql_slots sql_planner_key_slots(const struct sql_planner *p);
-struct sql_slots sql_planner_slots_read(const struct sql_planner *p,
-                                        const struct sql_expression *x); /* in rising order */
+/* In rising order. */
+struct sql_slots sql_planner_slots_read(const struct sql_planner *p, const struct sql_expression *x);
 const struct sql_node *sql_planner_column(const struct sql_planner *p, const char *qualifier,
                                           const char *name);
-int sql_planner_find(const struct sql_planner *p, const struct sql_nodes *nodes,
-                     const struct sql_node *node); /* or -1 */
+/* Or -1. */
+int sql_planner_find(const struct sql_planner *p, const struct sql_nodes *nodes, const struct sql_node *node);
 int sql_plan_input_of(const struct sql_plan *plan, int slot);
 int64_t sql_default_grace_ms(int64_t window_ms);
 

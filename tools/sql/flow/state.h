@@ -42,8 +42,8 @@ struct sql_entry {
 
 struct sql_state {
     struct sql_context *context;
-    void (*before_write)(struct sql_state *s,
-                         struct sql_entry *entry); /* it may touch only the bytes of that entry */
+    /* It may touch only the bytes of that entry. */
+    void (*before_write)(struct sql_state *s, struct sql_entry *entry);
     bool has_failed;
     struct sql_error error;
 
@@ -56,8 +56,8 @@ struct sql_state {
 void sql_state_init(struct sql_state *s, struct sql_context *context, sqlite3 *db);
 void sql_state_drop(struct sql_state *s);
 void sql_state_flush(struct sql_state *s);
-bool sql_state_check(struct sql_state *s,
-                     bool is_intact); /* fails unless a row is intact; returns whether all is still well */
+/* Fails unless a row is intact; returns whether all is still well. */
+bool sql_state_check(struct sql_state *s, bool is_intact);
 
 struct sql_entry *sql_state_get(struct sql_state *s, struct slice key); /* never NULL */
 struct slice sql_state_copy(struct sql_state *s, struct slice key);     /* the value, in the scratch arena */
@@ -120,8 +120,8 @@ static inline int64_t sql_state_take_number(struct sql_state *s, struct slice *r
     return (int64_t)be64toh(stored);
 }
 
-int64_t sql_state_take_time(struct sql_state *s,
-                            struct slice *rest); /* a number to which durations can be added */
+/* A number to which durations can be added. */
+int64_t sql_state_take_time(struct sql_state *s, struct slice *rest);
 struct sql_value sql_state_take_value(struct sql_state *s, struct slice *rest, const struct sql_type *type);
 
 #define SQL_TIME_MAX (INT64_C(1) << 61) /* of a row in a window or a join of streams */

@@ -45,8 +45,8 @@ struct sql_join {
     } sides[SQL_SIDES];
     int key_slot;
     struct sql_slots left_key;
-    struct sql_slots
-        indexed_key; /* the key of a table that a stream joins on something else; otherwise empty */
+    /* The key of a table that a stream joins on something else; otherwise empty. */
+    struct sql_slots indexed_key;
     int64_t grace_ms;
     bool awaits_partner; /* an outer result comes only after the grace period */
 };

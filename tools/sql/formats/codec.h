@@ -23,8 +23,8 @@ struct sql_change {
     int64_t window_start, window_end;
     bool is_tombstone;
     bool has_no_key; /* which differs from a key whose columns are NULL */
-    struct slice
-        group; /* only for a client of a table: bytes that name the row, even if SELECT leaves its key out */
+    /* Only for a client of a table: bytes that name the row, even if SELECT leaves its key out. */
+    struct slice group;
 };
 
 struct sql_encoder;

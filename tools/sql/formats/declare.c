@@ -363,7 +363,7 @@ static bool add_declared_columns(struct declaration *d)
                 d->error, c->name.place,
                 "the key of a table is declared with PRIMARY KEY, and that of a stream with KEY");
         *vector_add(d->arena, &d->source.columns) =
-            (struct sql_column){.field = {c->name.text, c->type},
+            (struct sql_column){.field = {.name = c->name.text, .type = c->type},
                                 .part = is_key                       ? SQL_IN_KEY
                                         : c->constraint == SQL_PLAIN ? SQL_IN_VALUE
                                                                      : SQL_IN_HEADERS,

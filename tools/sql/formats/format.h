@@ -88,8 +88,8 @@ bool sql_take_unscaled(struct sql_coding *c, struct slice big_endian, int64_t sc
 bool sql_take_items(struct sql_coding *c, struct sql_item_list *items, const struct sql_shape *shape,
                     struct sql_value *out);
 bool sql_take_output(struct sql_coding *c, struct sql_value *out); /* a STRING; it empties c->out */
-struct sql_value *sql_take_struct(struct sql_coding *c, const struct sql_shape *shape,
-                                  struct sql_value *out); /* returns its fields */
+/* Returns its fields. */
+struct sql_value *sql_take_struct(struct sql_coding *c, const struct sql_shape *shape, struct sql_value *out);
 
 bool sql_kind_is_counted(enum sql_kind kind);                         /* records have it as an integer */
 void sql_add_text(struct bytes *out, const struct sql_value *scalar); /* the reverse of sql_take_text() */

@@ -15,16 +15,16 @@ static const struct sql_type header_type = {
 static const struct sql_type headers_type = {SQL_ARRAY, .element = &header_type};
 
 static const struct sql_field pseudo_fields[SQL_PSEUDO_COLUMNS] = {
-    [SQL_ROWTIME] = {"ROWTIME", &bigint_type},
-    [SQL_ROWPARTITION] = {"ROWPARTITION", &integer_type},
-    [SQL_ROWOFFSET] = {"ROWOFFSET", &bigint_type},
-    [SQL_WINDOWSTART] = {"WINDOWSTART", &bigint_type},
-    [SQL_WINDOWEND] = {"WINDOWEND", &bigint_type},
-    [SQL_ROWKEY_BYTES] = {"ROWKEY_BYTES", &bytes_type},
-    [SQL_ROWVALUE_BYTES] = {"ROWVALUE_BYTES", &bytes_type},
-    [SQL_ROWKEY_TEXT] = {"ROWKEY_TEXT", &string_type},
-    [SQL_ROWVALUE_TEXT] = {"ROWVALUE_TEXT", &string_type},
-    [SQL_ROWHEADERS] = {"ROWHEADERS", &headers_type},
+    [SQL_ROWTIME] = {.name = "ROWTIME", .type = &bigint_type},
+    [SQL_ROWPARTITION] = {.name = "ROWPARTITION", .type = &integer_type},
+    [SQL_ROWOFFSET] = {.name = "ROWOFFSET", .type = &bigint_type},
+    [SQL_WINDOWSTART] = {.name = "WINDOWSTART", .type = &bigint_type},
+    [SQL_WINDOWEND] = {.name = "WINDOWEND", .type = &bigint_type},
+    [SQL_ROWKEY_BYTES] = {.name = "ROWKEY_BYTES", .type = &bytes_type},
+    [SQL_ROWVALUE_BYTES] = {.name = "ROWVALUE_BYTES", .type = &bytes_type},
+    [SQL_ROWKEY_TEXT] = {.name = "ROWKEY_TEXT", .type = &string_type},
+    [SQL_ROWVALUE_TEXT] = {.name = "ROWVALUE_TEXT", .type = &string_type},
+    [SQL_ROWHEADERS] = {.name = "ROWHEADERS", .type = &headers_type},
 };
 
 const struct sql_field *sql_pseudo_field(enum sql_pseudo_column column)

@@ -29,8 +29,8 @@ struct sql_serde {
     } nullables; /* in protobuf */
     /* Nobody has declared it. So nothing is coerced with a loss, and each record shows whether it has a schema or Connect's envelope. */
     bool is_sampled;
-    const char
-        *envelope; /* of a sampled key: the text of Connect's envelope up to its payload; NULL: it has none */
+    /* Of a sampled key: the text of Connect's envelope up to its payload; NULL: it has none. */
+    const char *envelope;
 };
 const char *sql_serde_name(enum sql_serde_kind kind);
 

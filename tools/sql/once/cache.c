@@ -314,8 +314,9 @@ static struct once_copy *use_copy(struct sql_table_cache *cache, const struct sq
 /* False also if the copy is stuck. The query then reads the topic itself, and so gets either new rows or the reason. */
 static bool wait_until_fresh(struct once_query *q, struct once_copy *c)
 {
-    int64_t began_ms = c->used_ms = sql_cluster_monotonic_ms(q->o->cluster);
+    int64_t began_ms = sql_cluster_monotonic_ms(q->o->cluster);
 
+    c->used_ms = began_ms;
     while (!c->has_ended && began_ms - c->complete_ms > AGE_MAX_MS) {
         q->progress = (struct sql_progress){c->records, c->total};
         bool goes_on = once_tick(q) && sql_cluster_monotonic_ms(q->o->cluster) - c->active_ms <= AGE_MAX_MS;

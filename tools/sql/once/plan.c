@@ -65,7 +65,7 @@ static bool plan_window(struct once_block *b)
         b->step = once_windows_new(b->step, window, b->times);
     for (int i = 0; i < 2; i++)
         *vector_add(q->arena, &b->scope.columns) = (struct sql_scope_column){
-            .field = {i == 0 ? "WINDOWSTART" : "WINDOWEND", sql_type_of(SQL_BIGINT)},
+            .field = {.name = i == 0 ? "WINDOWSTART" : "WINDOWEND", .type = sql_type_of(SQL_BIGINT)},
             .slot = is_session ? once_slot_new(q, NULL, sql_type_of(SQL_BIGINT)) : b->step->slots.v[i],
             .is_time = true};
     return true;

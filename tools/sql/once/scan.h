@@ -17,8 +17,8 @@ bool once_scans_begin(struct once_query *q);
 /* Gives notice of the records that didn't fit. */
 void once_scans_end(struct once_query *q);
 
-int64_t once_scan_count_streamed(
-    const struct once_step *s); /* the offsets that it reads without storing them */
+/* The offsets that it reads without storing them. */
+int64_t once_scan_count_streamed(const struct once_step *s);
 /* From now on, each start reads only the highest or lowest of the offsets that are left. False: this scan can't do that. */
 bool once_scan_cut_slices(struct once_step *s, bool is_descending);
 bool once_scan_has_slice(const struct once_step *s);

@@ -141,11 +141,11 @@ bool once_evaluate(struct once_query *q, const struct once_term *term, struct ar
                    struct sql_value *out);
 bool once_terms_hold(struct once_step *s);
 void once_subquery_run(struct once_subquery *subquery, struct arena *a);
-int64_t once_row_time(const struct once_query *q,
-                      const struct once_slots *times); /* the latest; INT64_MIN: all are NULL */
+/* The latest; INT64_MIN: all are NULL. */
+int64_t once_row_time(const struct once_query *q, const struct once_slots *times);
 
-bool once_pack_key(struct once_step *s,
-                   const struct once_terms *keys); /* into s->key; false: a term rejects the row */
+/* Into s->key; false: a term rejects the row. */
+bool once_pack_key(struct once_step *s, const struct once_terms *keys);
 struct slice once_pack_slots(struct once_query *q, const struct once_slots *slots);
 bool once_unpack(struct once_query *q, struct arena *a, struct slice *rest, const struct sql_type *type,
                  struct sql_value *out);

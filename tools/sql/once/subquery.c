@@ -2,8 +2,8 @@
 #include "tools/sql/once/step.h"
 
 struct once_results {
-    struct sql_value
-        constant; /* without parameters: the result. For IN: that for a value which isn't in the table */
+    /* Without parameters: the result. For IN: that for a value which isn't in the table. */
+    struct sql_value constant;
     sqlite3_stmt *put, *get; /* of a table with the results by parameters, or with the values of IN */
 };
 

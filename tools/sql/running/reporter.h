@@ -11,7 +11,7 @@ bool sql_reports_read(struct sql_cluster *c, struct arena *a, const char *servic
 /* Several threads may share a reporter, if nothing else uses its handle. */
 struct sql_reporter;
 struct sql_reporter *sql_reporter_new(struct heap *heap, struct sql_cluster *c, const char *service_id);
-void sql_reporter_drop(
-    struct sql_reporter *r); /* waits for what was sent; only briefly if the handle is interrupted */
+/* Waits for what was sent; only briefly if the handle is interrupted. */
+void sql_reporter_drop(struct sql_reporter *r);
 /* Doesn't wait for the broker, and loses the report after an error. `report` NULL: the query is gone. */
 void sql_reporter_send(struct sql_reporter *r, const char *state_topic, const struct sql_report *report);

@@ -13,8 +13,8 @@ struct sql_task_options {
     struct sql_reporter *reporter; /* NULL: none */
     const char *server;            /* the member to which a group has assigned it; NULL: none */
     bool is_in_catalog;            /* then its state's topic exists */
-    bool
-        needs_empty_sink; /* unless it has state: otherwise a query whose state was deleted would write its results twice */
+    /* Unless it has state: otherwise a query whose state was deleted would write its results twice. */
+    bool needs_empty_sink;
 };
 
 /* Returns a stopped task. sql_task_close() frees it. */
@@ -29,8 +29,8 @@ enum sql_step sql_task_hold(struct sql_task *t, const char *awaited, struct sql_
 bool sql_task_publish(struct sql_task *t, struct sql_error *e);
 /* Reports the state if that is news, or due. A step does so itself. `error` may be NULL. */
 void sql_task_report(struct sql_task *t, enum sql_query_state state, const char *error);
-bool sql_task_has_successor(
-    const struct sql_task *t); /* it has failed because another process runs the query */
+/* It has failed because another process runs the query. */
+bool sql_task_has_successor(const struct sql_task *t);
 
 /* The back-off after an attempt that took `ran_ms`. `last_ms` is the one before it, or 0. */
 int sql_task_next_delay(int last_ms, int64_t ran_ms);

@@ -48,5 +48,5 @@ enum sql_farewell {
     SQL_QUERY_STAYS, /* but this process ends */
     SQL_QUERY_ENDS,
 };
-void sql_worker_stop(struct sql_worker *w,
-                     enum sql_farewell farewell); /* waits for the thread, and frees the worker */
+/* Waits for the thread, and frees the worker. */
+void sql_worker_stop(struct sql_worker *w, enum sql_farewell farewell);

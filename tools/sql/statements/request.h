@@ -12,8 +12,8 @@ struct sql_options {
     /* Queries begin at 'latest' unless SET says otherwise, and a catalog that is denied is an error. A one-time query may see a catalog
      * that is 200 ms old, if that has all its names. */
     bool is_server;
-    const char *
-        flink_brokers; /* EXPLAIN gives Flink SQL for these brokers, in place of its steps. NULL: it doesn't */
+    /* EXPLAIN gives Flink SQL for these brokers, in place of its steps. NULL: it doesn't. */
+    const char *flink_brokers;
     /* Reads the file of RUN SCRIPT into the arena. NULL: that statement is refused. */
     bool (*read_script)(struct arena *a, const char *path, struct slice *text, struct sql_error *e);
     /* sql_engine_run() calls it when it has created, resumed or listed a query that a server must run. NULL: none. */

@@ -86,8 +86,8 @@ bool sql_query_writes(const struct sql_definition *d, const char *source_name);
 /* ---- names (names.c) ---- */
 
 bool sql_list_topics(struct sql_run *r); /* fills r->topics with those that the caller may describe */
-bool sql_describe_topic(struct sql_run *r, const char *name,
-                        struct sql_topic *out); /* no partitions: there is none */
+/* No partitions: there is none. */
+bool sql_describe_topic(struct sql_run *r, const char *name, struct sql_topic *out);
 /* The topic as it is written, or else the only one that differs just in case. */
 const char *sql_find_topic(struct sql_run *r, struct sql_name name);
 /* A stream or table of the catalog, or the processing log. out->source is NULL if there is none. */

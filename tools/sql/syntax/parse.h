@@ -18,9 +18,9 @@ const struct sql_statement *sql_parse(struct arena *a, struct slice text, const 
                                       struct sql_error *e);
 const struct sql_type *sql_parse_type(struct arena *a, struct slice text, struct sql_error *e);
 
-int64_t sql_unit_ms(
-    struct slice unit); /* of MILLISECOND to DAY, with or without an S, in any case; 0: it is no unit */
+/* Of MILLISECOND to DAY, with or without an S, in any case; 0: it is no unit. */
+int64_t sql_unit_ms(struct slice unit);
 bool sql_is_plain_name(const char *name); /* one word, which isn't reserved */
-const char *sql_quote_name(struct arena *a,
-                           const char *name); /* in backticks, unless it means the same without them */
+/* In backticks, unless it means the same without them. */
+const char *sql_quote_name(struct arena *a, const char *name);
 const char *sql_quote_string(struct arena *a, struct slice text);

@@ -43,8 +43,8 @@ int64_t parser_count(struct parser *p, struct sql_token number);
 int64_t parser_duration(struct parser *p, int64_t count, struct sql_name unit);
 
 struct sql_node *parser_node(struct parser *p, enum sql_node_kind kind, struct slice first);
-struct sql_node *parser_add(struct parser *p, struct sql_node *node,
-                            const struct sql_node *operand); /* NULL adds nothing */
+/* NULL adds nothing. */
+struct sql_node *parser_add(struct parser *p, struct sql_node *node, const struct sql_node *operand);
 struct sql_node *parser_add_all(struct parser *p, struct sql_node *node, struct sql_nodes operands);
 struct sql_node *parser_add_query(struct parser *p, struct sql_node *node, const struct sql_select *query);
 struct sql_node *parser_add_over(struct parser *p, struct sql_node *call, const struct sql_over *over);

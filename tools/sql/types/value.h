@@ -40,8 +40,8 @@ struct sql_value {
 struct sql_value sql_value_copy(struct arena *a, const struct sql_value *value);
 /* About the bytes that a copy takes. It stops counting soon after SQL_VALUE_BYTES_MAX. */
 size_t sql_value_size(const struct sql_value *value);
-size_t sql_value_text_size(const struct sql_value *value,
-                           const struct sql_type *type); /* the same for its text */
+/* The same for its text. */
+size_t sql_value_text_size(const struct sql_value *value, const struct sql_type *type);
 /* Makes a MAP of `n` keys and values, in place. A key that comes again keeps its first place, and gets its last value. */
 struct sql_value sql_value_map(struct heap *heap, struct sql_value *items, int n);
 /* A total order of the values of one type. NULL comes first, NaN last, and the order of a MAP's entries doesn't count.

@@ -271,7 +271,7 @@ def test_statements_that_need_too_much_memory_together_are_ended(api, topic):
     """A small one goes on."""
     declare(api, topic)
     small = api.push(f"SELECT * FROM {topic} EMIT CHANGES;")
-    large = " AND ".join(f"CAST(ROWTIME AS STRING) <> LPAD('{i}', 1000000, 'x')" for i in range(60))
+    large = "k <> LPAD('', 30000000, 'x')"
     queries = []
     while not any("1 GiB" in query.output() for query in queries):
         assert len(queries) < 60

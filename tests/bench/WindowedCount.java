@@ -16,6 +16,7 @@ class WindowedCount {
         settings.put("bootstrap.servers", args[0]);
         settings.put("application.id", "windowed-count");
         settings.put("processing.guarantee", "exactly_once_v2");
+        settings.put("commit.interval.ms", "1000"); // as weir while it is behind; the default of 100 costs more
         settings.put("state.dir", "state");
         StreamsBuilder builder = new StreamsBuilder();
         builder.stream("streams-in", Consumed.with(Serdes.String(), Serdes.ByteArray())).groupByKey()

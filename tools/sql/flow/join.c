@@ -280,10 +280,13 @@ static bool emit_matches(struct sql_flow *f, const struct sql_join *j, int side,
 /* Stores the row for later partners, and returns its key. Null: it isn't stored. */
 static struct slice keep_row(struct sql_flow *f, const struct sql_join *j, int side, struct sql_change c)
 {
-    if (c.timestamp < kept_from(f, j, side)) {
+    const bool is_expired = c.timestamp < kept_from(f, j, side);
+    const bool may_lack_partners = MAX(c.timestamp - j->sides[!side].reach_ms, 0) < kept_from(f, j, !side);
+
+    if (is_expired || may_lack_partners)
         f->output->late(f->output);
+    if (is_expired)
         return SLICE_NULL;
-    }
     begin_key(f, j, ROWS[side], &c);
     sql_number_add(&f->key, c.timestamp);
     sql_number_add(&f->key, ++f->sequence);

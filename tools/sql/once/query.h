@@ -1,4 +1,4 @@
-/* One-time queries, which include ksqlDB's pull queries. SQLite joins, groups and sorts; every value comes from our expressions.
+/* One-time queries, which include ksqlDB's pull queries. SQLite stores, sorts and indexes; every value comes from our expressions.
  *
  * Always: a query sees the committed records that its topics had when it began. A notice says how many didn't fit. */
 #pragma once

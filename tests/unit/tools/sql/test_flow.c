@@ -345,6 +345,15 @@ TEST(sql_flow, time_never_passes_the_real_time)
     world_drop(w);
 }
 
+TEST(sql_flow, a_row_whose_partners_have_expired_is_late)
+{
+    struct world *w = start(
+        "SELECT s.k, s.v FROM s JOIN r WITHIN 10 MILLISECONDS GRACE PERIOD 5 MILLISECONDS ON s.k = r.k");
+
+    CHECK_STR(play(w, "S:1,0@100 S:2,0@500 R:1,0@100"), "late");
+    world_drop(w);
+}
+
 /* A partition that is ahead makes only its own records late. */
 TEST(sql_flow, each_partition_has_its_own_time)
 {

@@ -131,7 +131,7 @@ static bool run_statement(struct script *s, struct slice text, struct sql_error 
 
 void sql_rest_ksql(struct sql_job *job)
 {
-    struct bytes entities = {.heap = job->shared->heap};
+    struct bytes entities = {.heap = job->arena.heap};
     struct script s = {
         .output = {.progress = on_progress, .notice = add_warning}, .job = job, .entities.out = &entities};
     struct sql_rest_arguments arguments;

@@ -196,7 +196,7 @@ static void finish(struct response *r, const struct sql_rest_error *error, bool 
 
 static void run_query(struct sql_job *job, const struct sql_statement *statement, const struct layout *layout)
 {
-    struct heap *heap = job->shared->heap;
+    struct heap *heap = job->arena.heap;
     const bool is_print = statement->kind == SQL_STATEMENT_PRINT;
     struct response r = {.output = {on_begin, on_row, on_end, on_progress, on_notice},
                          .job = job,

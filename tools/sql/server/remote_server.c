@@ -187,14 +187,14 @@ void sql_remote_serve(struct sql_job *job)
 {
     struct sender s = {.output = {send_begin, send_row, send_end, send_progress, send_notice},
                        .job = job,
-                       .packed.heap = job->shared->heap};
+                       .packed.heap = job->arena.heap};
     struct sql_rest_arguments arguments;
     struct sql_error e;
 
     if (!sql_rest_read_arguments(job, &arguments))
         return;
     job->type = "application/x-ndjson";
-    arena_init(&s.arena, job->shared->heap, SIZE_MAX);
+    arena_init(&s.arena, job->arena.heap, SIZE_MAX);
     sql_engine_set_read_only(job->engine, arguments.read_only);
     if (!run_each(&s, arguments.kept, restore_setting, &e) ||
         !run_each(&s, arguments.text, run_statement, &e))

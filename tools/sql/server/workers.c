@@ -36,7 +36,7 @@ struct worker {
     pthread_t thread;
     sem_t wake;
     struct msg msg;
-    struct heap *heap; /* of its engine */
+    struct heap *heap; /* of its engine and its handler */
     struct sql_cluster *cluster;
     struct job *job; /* NULL when it is woken: the thread ends */
 };
@@ -344,6 +344,18 @@ void sql_job_explain_error(struct sql_job *job, struct sql_error *e)
         sql_fail(e, "the server's statements need more than 1 GiB together, and this is one of the largest");
 }
 
+/* The handler gets an arena in the worker's heap, so that the memory check sees its trees and plans. */
+static void run_handler(struct worker *w)
+{
+    struct sql_job *job = &w->job->public;
+    const struct arena of_request = job->arena;
+
+    arena_init(&job->arena, w->heap, SIZE_MAX);
+    w->job->handler->run(job);
+    arena_drop(&job->arena);
+    job->arena = of_request;
+}
+
 static void *run_worker(void *worker)
 {
     struct worker *w = worker;
@@ -355,7 +367,7 @@ static void *run_worker(void *worker)
         w->job->public.engine = engine;
         sql_engine_reset(engine,
                          shared->has_logins || sql_rights_have_acls(shared->rights) ? &w->job->caller : NULL);
-        w->job->handler->run(&w->job->public);
+        run_handler(w);
     }
     sql_engine_drop(engine);
     sql_cluster_close_fork(w->cluster);

@@ -30,7 +30,7 @@ struct sql_job {
     const struct sql_shared *shared;
     struct sql_cluster *cluster;
     struct sql_engine *engine; /* it has no settings yet, and checks the caller's rights */
-    struct arena arena;
+    struct arena arena;        /* until the handler returns; its heap counts for the limit on memory */
     const char *id, *principal;
     struct slice body;
     const char *accept;

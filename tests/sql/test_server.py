@@ -247,6 +247,7 @@ def test_the_command_prints_the_same_through_a_server(broker, server):
 
 def test_the_command_keeps_its_session_and_its_flags(broker, server, tmp_path):
     assert query(broker, "SELECT ${x} AS x", "--server", server.url, "-i", "DEFINE x = '7'") == [{"X": 7}]
+    assert query(broker, "SELECT '${y}' AS y", "--server", server.url, "-i", "DEFINE x = '7'; DEFINE y = '$${x}'") == [{"Y": "${x}"}]
     for sql in ("INSERT INTO orders VALUES ('c', 1)", "DROP STREAM orders", "CREATE TYPE t AS INT"):
         assert "--read-only" in error_of(broker, sql, "--server", server.url, "--read-only")
     push = RunningQuery(tmp_path / "push", broker, "--server", server.url, "SELECT * FROM orders EMIT CHANGES")

@@ -165,7 +165,7 @@ static bool run_statement(struct sender *s, const struct sql_statement *statemen
         !sql_engine_run(s->job->engine, text, &s->output, e))
         return false;
     if (is_setting(statement)) {
-        json_text(begin_line(s), "keep", statement->text);
+        json_text(begin_line(s), "keep", text);
         end_line(s);
     }
     sql_job_flush(s->job);

@@ -441,6 +441,8 @@ struct sql_source *sql_source_declare(struct sql_cluster *c, struct arena *a,
     if (d.source.value.kind == SQL_SERDE_JSON && fields_of(&d, SQL_IN_VALUE).n == 0 &&
         !add_sampled_columns(&d))
         return NULL;
+    if (fields_of(&d, SQL_IN_VALUE).n == 0 && d.source.value.kind == SQL_SERDE_JSON)
+        d.source.value.is_unwrapped = false; /* or each row would be a tombstone */
     if (d.source.columns.n > 0)
         return finish(&d);
     sql_fail_at(

@@ -144,13 +144,15 @@ struct slice sql_take_statement(struct slice *rest)
 /* The variable whose ${name} the text begins with. */
 static const struct property *variable_at(struct slice text, const struct properties *variables)
 {
-    for (int i = variables->n - 1; i >= 0 && slice_starts_with(text, "${"); i--) {
-        size_t len = strlen(variables->v[i].name);
+    size_t end = strlen("${");
 
-        if (text.len > len + 2 && text.p[len + 2] == '}' &&
-            slice_is_caseless(slice_of(text.p + 2, len), variables->v[i].name))
+    if (!slice_starts_with(text, "${"))
+        return NULL;
+    while (end < text.len && text.p[end] != '}' && text.p[end] != '$')
+        end++;
+    for (int i = variables->n - 1; i >= 0 && end < text.len && text.p[end] == '}'; i--)
+        if (slice_is_caseless(slice_of(text.p + 2, end - 2), variables->v[i].name))
             return &variables->v[i];
-    }
     return NULL;
 }
 

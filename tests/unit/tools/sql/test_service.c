@@ -56,8 +56,10 @@ static bool check_rights(void *user, const struct sql_definition *d, struct sql_
 {
     struct world *w = user;
 
-    while (strcmp(d->sink->name, "Q0") == 0 && (w->hangs = w->must_hang, atomic_load(&w->hangs)))
+    while (strcmp(d->sink->name, "Q0") == 0 && w->must_hang) {
+        w->hangs = true;
         sched_yield();
+    }
     return !w->denies || sql_fail(e, "no rights");
 }
 

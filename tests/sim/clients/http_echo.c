@@ -35,7 +35,8 @@ static void serve_pieces(struct http_request *r)
 {
     struct pieces *p = heap_alloc(r->arena.heap, sizeof(*p));
 
-    *p = (struct pieces){{write_piece, free_pieces, slice_is(r->path, "/live")}, .heap = r->arena.heap};
+    *p = (struct pieces){{.more = write_piece, .end = free_pieces, .is_live = slice_is(r->path, "/live")},
+                         .heap = r->arena.heap};
     http_respond_in_pieces(r, HTTP_TEXT, &p->body);
 }
 

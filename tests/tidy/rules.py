@@ -307,9 +307,9 @@ def check_dead(root, files):
 
 
 def product_objects(root, build):
-    """Path of the source without its ending -> object. Objects whose source is gone are left out."""
+    """Path of the source without its ending -> object. Objects whose source is gone are left out, and so is the grammar of tools/sql."""
     found = {str(o.relative_to(build))[:-2]: o for folder in (*PURE, "build/gen") for o in (build / folder).rglob("*.o")}
-    return {p: o for p, o in found.items() if (root / f"{p}.c").exists()}
+    return {p: o for p, o in found.items() if (root / f"{p}.c").exists() and p != "build/gen/grammar"}
 
 
 def symbols(objects):

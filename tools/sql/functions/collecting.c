@@ -151,12 +151,12 @@ static struct sql_value unpack_entries(struct sql_computation *c, struct slice s
 
 /* ---- lists: the tags are 0 ---- */
 
-static void list_add(struct sql_computation *c, struct bytes *state, int64_t sequence)
+static void collect_add(struct sql_computation *c, struct bytes *state, int64_t sequence)
 {
     append_entry(c, state, entry_of_row(c, 0));
 }
 
-static void list_retract(struct sql_computation *c, struct bytes *state)
+static void collect_retract(struct sql_computation *c, struct bytes *state)
 {
     struct entry row = entry_of_row(c, 0), last = {0};
 
@@ -167,17 +167,18 @@ static void list_retract(struct sql_computation *c, struct bytes *state)
         remove_entry(state, last);
 }
 
-static void list_merge(struct sql_computation *c, struct bytes *state, struct slice later)
+static void collect_merge(struct sql_computation *c, struct bytes *state, struct slice later)
 {
     merge_entries(c, state, later, append_entry);
 }
 
-static struct sql_value list_result(struct sql_computation *c, struct slice state)
+static struct sql_value collect_result(struct sql_computation *c, struct slice state)
 {
     return unpack_entries(c, state, 1);
 }
 
-const struct sql_aggregator sql_aggregator_list = {list_add, list_retract, list_merge, list_result};
+const struct sql_aggregator sql_aggregator_list = {collect_add, collect_retract, collect_merge,
+                                                   collect_result};
 
 /* ---- sets ----
  * The entries form a digital search tree: each half of a tag is the offset of a child or 0, and the bits of a value's hash choose the way
@@ -224,7 +225,7 @@ struct sql_value sql_set_size(struct sql_computation *c, struct slice state)
     return sql_give_exact(c, count_entries(c, state));
 }
 
-const struct sql_aggregator sql_aggregator_set = {set_add, NULL, set_merge, list_result};
+const struct sql_aggregator sql_aggregator_set = {set_add, NULL, set_merge, collect_result};
 
 /* ---- counts: a tag says how often its value occurs ---- */
 
@@ -379,7 +380,7 @@ static void by_offset_add(struct sql_computation *c, struct bytes *state, int64_
 /* The oldest value comes first. */
 static struct sql_value by_offset_result(struct sql_computation *c, struct slice state)
 {
-    struct sql_value result = c->bound->limit ? list_result(c, state) : only_value(c, state);
+    struct sql_value result = c->bound->limit ? collect_result(c, state) : only_value(c, state);
 
     for (int i = 0, k = c->items.n - 1; i < k && c->variant == SQL_LARGEST; i++, k--) {
         struct sql_value newer = c->items.v[i];

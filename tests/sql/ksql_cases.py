@@ -54,7 +54,7 @@ def create(probe, case):
         probe.create_topic(topic["name"], topic.get("partitions", 1))
         for part in "key", "value":
             kind = (SCHEMA_TYPES | {"JSON": SCHEMA_TYPES["JSON_SR"]}).get(topic.get(part + "Format", "").upper())
-            if topic.get(part + "Schema") and kind:
+            if topic.get(part + "Schema") and kind is not None:
                 ids[topic.get(part + "SchemaId")] = probe.ask("schema", subject=f"{topic['name']}-{part}", schema=to_text(topic[part + "Schema"]),
                                                               type=kind)["schema"][0][0]
     for name, value in case.get("properties", {}).items():

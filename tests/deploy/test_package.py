@@ -148,7 +148,11 @@ def test_sql_service_runs_its_file_and_is_restarted_after_a_kill(machine):
 
 def test_sql_server_service_runs_statements(machine):
     machine.sh("systemctl start weir-sql-server && systemd-analyze security --no-pager --threshold=20 weir-sql-server.service")
-    until("it responds", lambda: "hello" in machine.sh("weir sql --server http://127.0.0.1:8088 'SHOW TOPICS' 2>&1 || true"))
+    body = '{"ksql":"SHOW TOPICS;"}'  # the machine has neither curl nor libcurl
+    (machine.root / "etc/weir/request").write_text(
+        f"POST /ksql HTTP/1.1\r\nHost: localhost:8088\r\nConnection: close\r\nContent-Length: {len(body)}\r\n\r\n{body}")
+    wait_in_journal(machine, "The SQL server listens", "-u weir-sql-server")
+    assert "hello" in machine.sh("bash -c 'exec 3<>/dev/tcp/127.0.0.1/8088; cat /etc/weir/request >&3; cat <&3'")
     machine.sh("systemctl stop weir-sql-server")
 
 

@@ -222,6 +222,7 @@ def test_all_three_kinds_of_query_work_with_apache_kafka(tmp_path):
         produce(node, "orders", orders)
         continuous.wait_until("it prints the totals", lambda: by_status(continuous.rows()) == expected)
         persistent.wait_until("it creates its topic", lambda: "totals" in clients.topics(node))
+        persistent.wait_until("its topic has a record to sample", lambda: query(node, "SELECT ROWOFFSET FROM totals"))
         persistent.wait_until("it writes the totals", lambda: by_status(query(node, "SELECT ROWKEY AS `status`, total FROM totals")) == expected)
         persistent.kill()
     continuous.stop()

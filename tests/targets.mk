@@ -77,7 +77,7 @@ test-build:
 integration-build:
 	@$(call programs,$(V),wire_gen schema_probe sql_probe unit_uv)
 asan-build:
-	@$(call programs,asan,wire_gen schema_probe unit unit_uv sim)
+	@$(call programs,asan,wire_gen schema_probe sql_probe unit unit_uv sim)
 deploy-build: packages deb
 	cd tests && /usr/bin/python3 -m deploy.debian
 tsan-build:

@@ -18,7 +18,7 @@ struct ui_options {
     const char *bootstrap;
     const char *command_config; /* a path; NULL: none */
     const char *registry;       /* a URL; NULL: the commands find it */
-    const char *sql_server;     /* a URL; NULL: `weir sql` runs the statements itself */
+    const char *sql_server;     /* the URL of a `weir sql server`; NULL: statements run locally */
     const char *service_id;     /* counts only without `sql_server`; NULL: the default */
     bool read_only;
     int (*count_commands)(struct ui_options *options); /* including those whose requests are still arriving */

@@ -27,7 +27,7 @@ struct sql_scope {
                    struct sql_error *e);
 };
 
-/* For an SQL_NODE_COLUMN. The error suggests a similar name. */
+/* Finds the column that an SQL_NODE_COLUMN names. If there is none, the error suggests a similar name. */
 const struct sql_scope_column *sql_scope_find(const struct sql_scope *scope, const struct sql_node *column,
                                               struct sql_error *e);
 /* True for a column with `is_time`, also after MIN or MAX, or with milliseconds added or subtracted. */

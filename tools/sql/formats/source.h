@@ -82,17 +82,18 @@ struct sql_resolver {
     bool needs_no_sample; /* the caller may set it for one call: it reads only pseudo columns */
 };
 
-/* These three change nothing in the cluster. `settings` are those of SET. */
+/* The next three functions build a source. They create no topic and register no schema. `settings` has the values of the session's SET
+ * statements. */
 
-/* For CREATE STREAM and CREATE TABLE. It takes missing columns from the registry, or else from a sample. */
+/* Builds the source of a CREATE STREAM or CREATE TABLE. It takes missing columns from the registry, or else from a sample. */
 struct sql_source *sql_source_declare(struct sql_cluster *c, struct arena *a,
                                       const struct sql_statement *statement,
                                       const struct properties *settings, struct sql_error *e);
-/* For CREATE … AS SELECT. `result` has the query's columns, window and `is_table`, and the formats of its first input. */
+/* Builds the source that a CREATE … AS SELECT writes. `result` has the query's columns, window and `is_table`, and the formats of its first input. */
 struct sql_source *sql_source_derive(struct sql_cluster *c, struct arena *a,
                                      const struct sql_statement *statement, const struct sql_source *result,
                                      const struct properties *settings, struct sql_error *e);
-/* For a topic without a declaration. The result is a stream. */
+/* Builds the source for a topic without a declaration. The result is a stream. */
 struct sql_source *sql_source_infer(struct sql_cluster *c, struct arena *a, const char *topic,
                                     struct sql_error *e);
 

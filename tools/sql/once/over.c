@@ -88,7 +88,8 @@ static void bind_terms(struct over *o, int index, const struct once_terms *terms
     once_bind(&o->step.query->database, o->insert, index, bytes_slice(&o->step.key));
 }
 
-/* Binds a number that rises in the order of the rows. To SQLite, NULL is less than all numbers, and a blob is more. */
+/* Gives SQLite the row's ORDER BY value as a number that rises in the sort order. SQLite sorts NULL before all numbers, and a blob after
+ * them. */
 static void bind_measure(struct over *o, int index)
 {
     const struct once_term *term = &o->order.v[0];

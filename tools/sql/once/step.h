@@ -91,7 +91,7 @@ struct once_step {
     struct once_query *query;
     struct once_input {
         struct once_step *step;    /* NULL: none */
-        struct once_terms keys;    /* by which its rows are sorted, compared or found */
+        struct once_terms keys;    /* the expressions that sort or match this input's rows */
         struct once_slots carried; /* those of its slots that `terms` or later steps need */
     } left, right;
     struct once_terms terms;
@@ -168,7 +168,8 @@ struct once_step *once_limit_new(struct once_step *input, int64_t offset, int64_
 /* The slots of these two get the values of their first keys. The sort is stable. SQL_SINGLE means DISTINCT. */
 struct once_step *once_sort_new(struct once_step *input, int64_t limit);
 struct once_step *once_combine_new(struct once_step *left, struct once_step *right, enum sql_combination how);
-int once_register_inputs(sqlite3 *connection); /* the virtual table from which they read */
+/* Registers the virtual table through which SQLite reads the rows of a step's inputs. */
+int once_register_inputs(sqlite3 *connection);
 
 /* Pairs the rows whose keys are equal, and for which all terms hold. */
 extern const struct once_kind once_join;

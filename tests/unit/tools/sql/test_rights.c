@@ -93,7 +93,7 @@ static enum verdict ask(const struct question *q)
     return ok ? YES : e.is_denied ? NO : CLOSED;
 }
 
-/* A caller may do what a broker would let it do. */
+/* The SQL server grants a caller exactly what the cluster's ACLs would grant on a broker. */
 TEST_EACH(sql_rights, are_those_of_a_broker, rights)
 {
     CHECK_EQ(ask(row), row->verdict);

@@ -217,7 +217,7 @@ TEST_EACH(sql_sources, json_is_coerced_or_does_not_fit, coercions)
 static const char *const invalid_json[] = {"",         "{",           "{'v':[1,]}",  "{'v':[],}", "{'x':[1}}",
                                            "{'x':01}", "{'x':'%ff'}", "{'x':{1:2}}", "{} 1"};
 
-/* That also holds for the fields that are skipped. */
+/* Invalid JSON is refused even if the mistake is in a field that no column reads. */
 TEST_EACH(sql_sources, invalid_json_is_refused, invalid_json)
 {
     begin();

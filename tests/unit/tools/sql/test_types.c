@@ -112,7 +112,7 @@ TEST(sql_types, doubles_print_as_in_java)
         CHECK_STR(print(SQL_DOUBLE_VALUE(strtod(texts[i], NULL))), texts[i]);
 }
 
-/* The text of a double reads as the same double. */
+/* Printing a DOUBLE and parsing that text gives exactly the same number. */
 TEST(sql_types, doubles_survive_printing)
 {
     struct test_random random = {1};

@@ -37,9 +37,18 @@ static void pass_time(int64_t ms)
     c->now_ms += ms;
 }
 
+/* A query reads the topic itself while the copy is behind, and its rows then say nothing about the copy. */
+static bool copy_has_rows(const char *sql, const char *rows)
+{
+    const bool is_equal = strcmp(sql_world_run(w, sql), rows) == 0;
+    MEMORY_LOCK(c, w->cluster);
+
+    return is_equal && c->records_read == 0;
+}
+
 static void wait_for_rows(const char *sql, const char *rows)
 {
-    for (time_t limit = time(NULL) + 60; strcmp(sql_world_run(w, sql), rows) != 0 && time(NULL) < limit;)
+    for (time_t limit = time(NULL) + 60; !copy_has_rows(sql, rows) && time(NULL) < limit;)
         pass_time(100);
     CHECK_ROWS(sql, rows);
 }

@@ -63,7 +63,7 @@ SQL_LIBS := $(call pkg_config,--libs sqlite3)
 # Sources: what lies in a product folder is built; nothing else needs to know. A folder may be missing, because each step
 # of the Dockerfile has only those that it needs.
 sources = $(sort $(shell find $(1) -name '*.c' 2>/dev/null))
-LIB_SRC := $(call sources,base proto schema log metadata quorum config net cluster broker tools \
+LIB_SRC := $(call sources,base proto schema log metadata quorum config net cluster bucket broker tools \
 	! -path 'base/linux/io_uv*.c' ! -path tools/weir.c ! -path 'tools/console/program/*')
 UV_SRC := $(sort $(wildcard base/linux/io_uv*.c))
 SIM_SRC := $(call sources,tests/sim tests/wire ! -path tests/sim/main.c)

@@ -153,6 +153,8 @@ struct node {
     struct serving_loops *serving; /* NULL: not a broker, or the metadata isn't loaded yet */
     struct pool *pool;
     struct unpacker *unpacker; /* base/unpacker.h; NULL if `serving` is */
+    struct bucket *bucket;     /* bucket/store/bucket.h; NULL: not a broker, or bucket.url isn't set */
+    struct bucket_health *bucket_health; /* node/bucket_health.h; NULL if `bucket` is */
 
     /* shared by the control plane and the data plane */
     struct net_shared *net_shared;          /* request/net.h: listeners, limits and the table of APIs */

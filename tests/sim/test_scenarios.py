@@ -88,7 +88,7 @@ def test_everything_in_the_tally_happens(scenario):
 @pytest.mark.soak
 def test_every_coverage_mark_is_reached():
     """Some seed reaches each branch of the product that has a COVER() mark: one of 20,000 short seeds, or of 100 of each other scenario."""
-    sources = [path for folder in ("base", "proto", "log", "metadata", "quorum", "config", "net", "cluster", "broker")
+    sources = [path for folder in ("base", "proto", "log", "metadata", "quorum", "config", "net", "cluster", "bucket", "broker")
                for path in (ROOT / folder).rglob("*.c")]
     marks = [mark for path in sources for mark in re.findall(r"\bCOVER\((\w+)\)", path.read_text())]
     unreached = set(marks)

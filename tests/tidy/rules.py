@@ -9,13 +9,14 @@ FUNCTION_MAX, FILE_MAX, COLUMNS = 70, 1000, 110
 # The parts of each folder, from the lowest to the highest. A part includes only from itself and from those before it. Parts that are joined
 # by | stand side by side: neither includes the other. A dot stands for the files that lie directly in the folder.
 ORDER = {
-    "": "base proto schema|log|metadata quorum|config|net|cluster broker tools tests|deploy",
+    "": "base proto schema|log|metadata quorum|config|net|cluster bucket broker tools tests|deploy",
     "schema": ". avro|protobuf|json",
     "net": ". sasl client|http",
+    "bucket": "store format sweep|restore",
     "broker": "node security request peer control data services monitor api server",
     "broker/control": "voters liveness controller registration",
     "broker/data": "storage replica",
-    "broker/services": "step coordinator transaction|telemetry|registry group share",
+    "broker/services": "step coordinator transaction|telemetry|registry group share backup",
     "broker/services/share": "state leader|group",
     "broker/services/registry": "state calls rest|validation .",
     "tools": "cli client node admin groups reassign schemas sql health roll dump metadata migrate lab ui console .",
@@ -27,7 +28,7 @@ WALLS = [(r"broker/(data|services)/.*", r"broker/control/.*", "the data plane in
          (r"tools/(node|lab|migrate)/.*", r"broker/(?!server/).*", "a command includes only broker/server"),
          (r"(net|cluster)/.*", r"log/.*", "the network and the view of a cluster know no log"),
          (r"(cluster|schema)/.*", r"base/(io|call|pool|trace)\.h", "this folder is pure")]
-PURE = ("base", "proto", "schema", "log", "metadata", "quorum", "config", "net", "cluster", "broker")
+PURE = ("base", "proto", "schema", "log", "metadata", "quorum", "config", "net", "cluster", "bucket", "broker")
 PRODUCT = (*PURE, "tools")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 

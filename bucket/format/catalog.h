@@ -1,0 +1,43 @@
+/* A catalog lists the runs of one tiered partition. Older runs are in pages, so that an upload rewrites little. Every catalog has only
+ * committed records, even one that the controller has refused.
+ *
+ * Memory: all parts of a catalog are in the arena that is passed along.
+ * Always: the runs follow each other without a gap, from `start` or before it up to `end`. */
+#pragma once
+#include "bucket/format/pack.h"
+
+/* A page is an object that lists runs. This is their summary. */
+struct run_page {
+    struct object_ref ref;
+    int64_t first, end, max_timestamp, bytes;
+    int32_t n_runs;
+};
+enum { PAGE_RUNS_MAX = 32 << 10 };
+enum err page_write(struct bucket_call *c, struct object_stamp stamp, const struct run *v, int n,
+                    struct run_page *out);
+/* Adds to `out`. */
+enum err page_read(struct bucket_call *c, const struct run_page *page, struct arena *a, struct runs *out);
+
+struct tier_catalog {
+    struct uuid topic; /* for which it was written; a restored topic has another id */
+    int32_t partition;
+    int64_t start, end;
+    VECTOR(struct run_page) pages;
+    struct runs tail;
+    VECTOR(struct epoch_row) epochs; /* of all its records */
+    struct slice producers;          /* their snapshot at `end`, in Kafka's format; empty: there are none */
+};
+enum err tier_catalog_read(struct bucket_call *c, const struct object_ref *ref, struct arena *a,
+                           struct tier_catalog *out);
+/* First moves a long tail into pages. */
+enum err tier_catalog_write(struct bucket_call *c, struct object_stamp stamp, struct arena *a,
+                            struct tier_catalog *catalog, struct object_ref *out);
+/* Raises the start, and leaves out all runs and epochs below it. It may write the first page anew. */
+enum err tier_catalog_trim(struct bucket_call *c, struct object_stamp stamp, struct arena *a,
+                           struct tier_catalog *catalog, int64_t start);
+int64_t tier_catalog_bytes(const struct tier_catalog *catalog);
+
+typedef bool (*run_fn)(void *arg, const struct run *run); /* false: stop */
+/* Visits the runs that end after `offset`, in their order. It holds one page at a time. */
+enum err tier_catalog_walk(struct bucket_call *c, const struct tier_catalog *catalog, int64_t offset,
+                           run_fn each, void *arg);

@@ -1,0 +1,47 @@
+/* The objects of tiered storage and of the backup. Each is written once, under a new name, and never changed.
+ *
+ *     the metadata's record of a tiered partition ─► catalog ─► pages ─► runs in packs
+ *     a restore point ─► a snapshot of the metadata, which has such records
+ *                     └► pages ─► runs in packs
+ *
+ * Each arrow is a reference with the checksum of what it leads to. So damaged, misdirected and outdated bytes all look the same:
+ * E_CORRUPT_MESSAGE, after one more attempt to read them. Decoders also expect hostile bytes whose checksums hold.
+ *
+ * Loop:   functions with a bucket_call wait (store/bucket.h), and set its `why` on an error. The others are pure. */
+#pragma once
+#include "bucket/store/bucket.h"
+
+enum object_kind { OBJECT_PACK = 1, OBJECT_PAGE, OBJECT_CATALOG, OBJECT_SNAPSHOT, OBJECT_POINT };
+
+/* When an object was written, by the wall clock and by the writer's image of the metadata. */
+struct object_stamp {
+    int64_t ms;
+    int64_t metadata_offset;
+    int32_t metadata_epoch;
+};
+
+/* It is also the name. Names are relative to the cluster's folder, so references stay valid in a copy. */
+struct object_id {
+    uint8_t kind; /* 0: no object */
+    struct object_stamp stamp;
+    uint64_t random;
+};
+struct object_id object_id_new(struct io *io, enum object_kind kind, struct object_stamp stamp);
+bool object_id_eq(const struct object_id *a, const struct object_id *b);
+const char *object_name(const struct object_id *id, char name[BUCKET_NAME_MAX]);
+bool object_name_parse(const char *name, struct object_id *out);
+
+/* Some bytes of an object. */
+struct object_ref {
+    struct object_id id;
+    uint32_t at, len;
+    uint64_t checksum;
+};
+enum { OBJECT_REF_BYTES = 45 };
+void object_ref_encode(const struct object_ref *ref, uint8_t to[OBJECT_REF_BYTES]);
+bool object_ref_decode(struct slice bytes, struct object_ref *out);
+
+/* Writes a header, which has the version, and `content`. *out refers to the content. */
+enum err object_write(struct bucket_call *c, enum object_kind kind, struct object_stamp stamp,
+                      struct slice content, struct object_ref *out);
+enum err object_read(struct bucket_call *c, const struct object_ref *ref, struct bytes *to); /* replaces */

@@ -1,0 +1,47 @@
+/* A restore point is a whole cluster at one moment. It is written after all objects that it needs, and needs no other point.
+ * Nothing refers to it, so it has its own checksum.
+ *
+ * Memory: all parts of a point are in the arena that is passed along. */
+#pragma once
+#include "bucket/format/catalog.h"
+
+/* Its records are those of the catalog from `start` to `runs_from`, and then those of the runs of its series up to `end`. These follow
+ * each other without a gap, and the first may begin earlier. A new base begins a new series. */
+struct point_partition {
+    struct uuid topic;
+    int32_t index;
+    int64_t start, runs_from, end;
+    struct object_ref catalog; /* no object: it isn't tiered, and runs_from is `start` */
+    uint64_t series;           /* random */
+    int64_t base_ms;           /* when the series began */
+    int64_t bytes;             /* about those of its runs */
+    int32_t n_runs;
+    /* By these, the next point finds out whether the log still continues the series. */
+    int32_t leader_epoch; /* of the partition at the cut */
+    int32_t last_epoch;   /* of the last batch; -1: none */
+    uint32_t last_digest; /* log/digests.h */
+};
+
+struct restore_point {
+    struct object_id id;       /* its stamp is that of the cut */
+    struct object_id previous; /* the point that it continues, which may have expired */
+    struct slice cluster_id;
+    struct object_ref snapshot;                /* of the metadata (metadata/snapshot.h) */
+    VECTOR(struct point_partition) partitions; /* by topic id and index */
+    /* In no order. They may still list runs that no partition needs; the packs of those are kept too. */
+    VECTOR(struct run_page) pages;
+};
+enum err point_write(struct bucket_call *c, const struct restore_point *point);
+enum err point_read(struct bucket_call *c, const struct object_id *id, struct arena *a,
+                    struct restore_point *out);
+struct point_partition *point_find_partition(const struct restore_point *point, struct uuid topic,
+                                             int32_t index);
+
+struct point_ids {
+    VECTOR(struct object_id);
+};
+enum err points_list(struct bucket_call *c, struct arena *a, struct point_ids *out); /* the oldest first */
+
+/* Returns the runs of each partition in their order, as an array beside point->partitions. E_CORRUPT_MESSAGE also if they have a gap. */
+enum err point_read_runs(struct bucket_call *c, const struct restore_point *point, struct arena *a,
+                         struct runs **out);

@@ -1,0 +1,58 @@
+/* A folder of objects, on a server that speaks S3 or in a directory. Nothing here relies on conditional writes, or on the order of a list.
+ *
+ * Loop:   DISK loops and tools, because calls wait. Any number of threads may use one bucket at once.
+ * Names:  relative to the folder; letters, digits and "-_./" only.
+ * Always: 1. an object appears whole or not at all, and is durable when its call has succeeded
+ *         2. a call that has failed may have taken effect, or may take effect later
+ *         3. whatever is read may be damaged or hostile; bucket/format checks it
+ * Errors: E_NOENT (the bucket is there, and lacks the object), E_ACCESS, E_CANCELED, or E_IO. A call first retries a few times. */
+#pragma once
+#include "base/io.h"
+#include "config/config.h"
+
+enum { BUCKET_WHY_MAX = 512, BUCKET_NAME_MAX = 200 };
+
+struct bucket;
+
+/* What one job passes to all its calls. */
+struct bucket_call {
+    struct bucket *bucket;
+    struct heap *heap;
+    const atomic_bool *canceled; /* may be NULL */
+    char why[BUCKET_WHY_MAX];    /* after an error: a sentence for the operator, without secrets */
+};
+/* Sets c->why, and returns `err`. */
+enum err bucket_fail(struct bucket_call *c, enum err err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* Opens the folder of one cluster below bucket.url; "" is bucket.url itself. It sends no request. NULL: `why` says what is wrong. */
+struct bucket *bucket_open(struct io *io, const struct config *settings, const char *folder,
+                           char why[BUCKET_WHY_MAX]);
+void bucket_cancel(struct bucket *b); /* any loop: calls end soon with E_CANCELED, and later ones at once */
+void bucket_close(struct bucket *b);
+struct io *bucket_io(const struct bucket *b);
+const char *bucket_url(const struct bucket *b); /* with the folder */
+
+enum err bucket_put(struct bucket_call *c, const char *name, struct slice content);
+/* Replaces the content of `to`. It gets fewer than `len` bytes only at the object's end. */
+enum err bucket_get(struct bucket_call *c, const char *name, int64_t at, size_t len, struct bytes *to);
+enum err bucket_remove(struct bucket_call *c, const char *name); /* a missing object is no error */
+/* Copies an object into c->bucket, by the server itself where that is possible. */
+enum err bucket_copy(struct bucket_call *c, struct bucket *from, const char *name);
+
+/* Returns false to stop. A name may come twice. */
+typedef bool (*bucket_list_fn)(void *arg, const char *name, int64_t size);
+enum err bucket_list(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg);
+enum err bucket_list_folders(struct bucket_call *c, bucket_list_fn each, void *arg); /* one level */
+
+/* Writes, reads, lists and removes an object. */
+enum err bucket_check(struct bucket_call *c);
+
+/* Any loop. */
+struct bucket_counts {
+    uint64_t puts, gets, lists, removals, failures; /* requests */
+    uint64_t bytes_written, bytes_read;
+    int64_t failing_since_ms; /* wall clock; 0: the last write and the last read have succeeded */
+    char why[BUCKET_WHY_MAX];
+};
+void bucket_count(struct bucket *b, struct bucket_counts *out);

@@ -285,6 +285,13 @@ int64_t io_wall_ms(struct io *io)
     return (int64_t)ts.tv_sec * 1000 + ts.tv_nsec / NS_PER_MS;
 }
 
+const char *io_env(struct io *io, const char *name)
+{
+    const char *value = getenv(name);
+
+    return value && *value ? value : NULL;
+}
+
 void io_random(struct io *io, void *to, size_t len)
 {
     for (uint8_t *p = to; len > 0;) {

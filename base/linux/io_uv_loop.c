@@ -2,6 +2,7 @@
  * libuv. */
 #include "base/call.h"
 #include "base/linux/io_uv_internal.h"
+#include <errno.h>
 #include <linux/futex.h>
 #include <stdio.h>
 #include <sys/eventfd.h>
@@ -42,6 +43,20 @@ int64_t loop_now(const struct loop *loop)
 int64_t loop_clock(const struct loop *loop)
 {
     return clock_ns();
+}
+
+int64_t io_clock(struct io *io)
+{
+    return clock_ns();
+}
+
+void io_sleep(struct io *io, int64_t ns)
+{
+    struct timespec left = {.tv_sec = ns / NS_PER_S, .tv_nsec = ns % NS_PER_S};
+
+    ASSERT(!loop_current() || loop_current()->kind == LOOP_DISK);
+    while (nanosleep(&left, &left) != 0 && errno == EINTR)
+        continue;
 }
 
 static void futex_wake(_Atomic uint32_t *word)

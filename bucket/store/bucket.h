@@ -1,11 +1,11 @@
 /* A folder of objects, on a server that speaks S3 or in a directory. Nothing here relies on conditional writes, or on the order of a list.
  *
  * Loop:   DISK loops and tools, because calls wait. Any number of threads may use one bucket at once.
- * Names:  relative to the folder; letters, digits and "-_./" only.
+ * Names:  relative to the folder; letters, digits and "-_./" only, and no part begins with a dot. Lists leave out other names.
  * Always: 1. an object appears whole or not at all, and is durable when its call has succeeded
  *         2. a call that has failed may have taken effect, or may take effect later
  *         3. whatever is read may be damaged or hostile; bucket/format checks it
- * Errors: E_NOENT (the bucket is there, and lacks the object), E_ACCESS, E_CANCELED, or E_IO. A call first retries a few times. */
+ * Errors: E_NOENT (the bucket is there, and lacks the object), E_ACCESS, E_CANCELED, or E_IO. A server is asked a few times first. */
 #pragma once
 #include "base/io.h"
 #include "config/config.h"
@@ -24,6 +24,8 @@ struct bucket_call {
 /* Sets c->why, and returns `err`. */
 enum err bucket_fail(struct bucket_call *c, enum err err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Sleeps. E_CANCELED: the call or the bucket is canceled. With 0 ms it only checks that. */
+enum err bucket_wait(struct bucket_call *c, int64_t ms);
 
 /* Opens the folder of one cluster below bucket.url; "" is bucket.url itself. It sends no request. NULL: `why` says what is wrong. */
 struct bucket *bucket_open(struct io *io, const struct config *settings, const char *folder,
@@ -40,10 +42,11 @@ enum err bucket_remove(struct bucket_call *c, const char *name); /* a missing ob
 /* Copies an object into c->bucket, by the server itself where that is possible. */
 enum err bucket_copy(struct bucket_call *c, struct bucket *from, const char *name);
 
-/* Returns false to stop. A name may come twice. */
+/* Returns false to stop. A name includes the prefix, and may come twice. It may use the bucket. */
 typedef bool (*bucket_list_fn)(void *arg, const char *name, int64_t size);
 enum err bucket_list(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg);
-enum err bucket_list_folders(struct bucket_call *c, bucket_list_fn each, void *arg); /* one level */
+enum err bucket_list_folders(struct bucket_call *c, bucket_list_fn each,
+                             void *arg); /* one level; names have no slash */
 
 /* Writes, reads, lists and removes an object. */
 enum err bucket_check(struct bucket_call *c);
@@ -53,6 +56,7 @@ struct bucket_counts {
     uint64_t puts, gets, lists, removals, failures; /* requests */
     uint64_t bytes_written, bytes_read;
     int64_t failing_since_ms; /* wall clock; 0: the last write and the last read have succeeded */
+    int64_t last_failure_ms;  /* if it is long ago, nothing has been tried since */
     char why[BUCKET_WHY_MAX];
 };
 void bucket_count(struct bucket *b, struct bucket_counts *out);

@@ -77,6 +77,8 @@ class Member(Node):
     """A node of weir or Kafka that starts from a server.properties. Its directories are formatted before its first start.
     voters: node id -> "host:port"; the member's own entry says where it listens as a controller."""
 
+    cluster_id = CLUSTER_ID
+
     def __init__(self, directory, node_id, roles, voters, settings=(), program=None):
         super().__init__(directory, settings)
         self.id, self.roles, self.voters, self.program = node_id, roles, voters, program or weir_program
@@ -100,7 +102,7 @@ class Member(Node):
 
     def format(self):
         self.write_config()
-        self.program.format("-t", CLUSTER_ID, "-c", self.config, *self.format_flags)
+        self.program.format("-t", self.cluster_id, "-c", self.config, *self.format_flags)
         self.formatted = True
 
     def switch_to(self, program):

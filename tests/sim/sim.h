@@ -177,6 +177,12 @@ void sim_tap_set(struct sim *s, sim_tap tap, void *arg);
 /* Responds to each http_call(): sets the body and returns the status. 0: the server stays silent. */
 typedef int (*sim_web)(void *arg, const char *url, struct slice *body);
 void sim_web_set(struct sim *s, sim_web web, void *arg);
+/* Replaces http_call() for the calls that have a session. It runs on the caller's loop, and may sleep. */
+struct http_call;
+typedef bool (*sim_http)(void *arg, struct io *io, struct http_call *call, struct bytes *body);
+void sim_http_set(struct sim *s, sim_http http, void *arg);
+/* The environment of all nodes: "NAME=value", and NULL at the end. It isn't copied. */
+void sim_env_set(struct sim *s, const char *const *env);
 
 /* A callback for every line that any node logs. */
 typedef void (*sim_log_hook)(void *arg, int node, struct slice line);

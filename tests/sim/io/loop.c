@@ -309,6 +309,17 @@ int64_t loop_clock(const struct loop *l)
     return l->io->s->now;
 }
 
+int64_t io_clock(struct io *io)
+{
+    return io->s->now;
+}
+
+void io_sleep(struct io *io, int64_t ns)
+{
+    ASSERT(io->s->cur && io->s->cur->kind == LOOP_DISK);
+    loop_wait(io->s->cur, io->s->now + ns);
+}
+
 void timer_set(struct loop *l, struct timer *timer, int64_t due)
 {
     struct list *at = &l->timers;

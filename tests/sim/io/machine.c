@@ -330,6 +330,21 @@ int64_t io_wall_ms(struct io *io)
     return io->wall_base + io->s->now / 1000000;
 }
 
+void sim_env_set(struct sim *s, const char *const *env)
+{
+    s->env = env;
+}
+
+const char *io_env(struct io *io, const char *name)
+{
+    const size_t len = strlen(name);
+
+    for (const char *const *it = io->s->env; it && *it; it++)
+        if (strncmp(*it, name, len) == 0 && (*it)[len] == '=')
+            return *it + len + 1;
+    return NULL;
+}
+
 void io_random(struct io *io, void *to, size_t len)
 {
     struct host *h = host_of(io->s, io->node);

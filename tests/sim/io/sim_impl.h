@@ -87,6 +87,9 @@ struct sim {
     void *tap_arg;
     sim_web web;
     void *web_arg;
+    sim_http http;
+    void *http_arg;
+    const char *const *env;
     sim_log_hook log_hook;
     void *log_hook_arg;
     sim_path_hook path_hook;

@@ -200,3 +200,18 @@ bool topic_is_replica_throttled(const struct image *image, struct slice topic, c
 
     return list.p && (list_has(list, SLICE("*")) || list_has(list, slice_of(pair, (size_t)n)));
 }
+
+struct slice topic_defaults_text(const struct config *config, struct arena *a)
+{
+    struct log_config c;
+
+    config_fill_log_config(config, NULL, 0, &c);
+    const char *text = arena_printf(
+        a,
+        "cleanup.policy=%s%s%s\nretention.ms=%lld\nretention.bytes=%lld\ndelete.retention.ms=%lld\nmin."
+        "compaction.lag.ms=%lld\n",
+        c.cleanup_compact ? "compact" : "", c.cleanup_compact && c.cleanup_delete ? "," : "",
+        c.cleanup_delete ? "delete" : "", (long long)(c.retention_ms < 0 ? -1 : c.retention_ms),
+        (long long)c.retention_bytes, (long long)c.delete_retention_ms, (long long)c.min_compaction_lag_ms);
+    return SLICE(text);
+}

@@ -26,6 +26,8 @@ bool topic_is_replica_throttled(const struct image *image, struct slice topic, c
 /* All settings of a topic, as DescribeConfigs shows them. */
 struct config_described *topic_describe_settings(const struct config *config, const struct image *image,
                                                  struct slice topic, struct arena *a, int *n);
+/* Lines of NAME=VALUE: the defaults of those settings of topics that decide which records are kept. */
+struct slice topic_defaults_text(const struct config *config, struct arena *a);
 /* min.insync.replicas in force. */
 int64_t topic_min_isr(const struct config *config, const struct image *image, struct slice topic,
                       struct heap *heap);

@@ -461,7 +461,7 @@ static enum err validate_append(struct log *log, const struct log_append *a, str
     err = log_check_space(log, a->bytes.len, a->now_ms);
     if (err)
         return err;
-    if (a->origin == LOG_FROM_LEADER)
+    if (a->origin == LOG_FROM_LEADER || a->origin == LOG_FROM_BACKUP)
         return E_OK;
     for (int n = 0; !err && rest.len > 0; n++) {
         struct producer_batch b;
@@ -538,6 +538,8 @@ enum err log_append(struct log *log, struct log_append *a)
     }
     if (err == E_EOF)
         err = a->base_offset < 0 ? E_CORRUPT_MESSAGE : E_OK;
+    if (err == E_FULL && a->origin == LOG_FROM_BACKUP && a->base_offset >= 0)
+        err = E_OK;
     log->env->counters.appends++;
     a->flush_due = log_flush_due(log) || is_next_roll_held_up(log, a);
     log_assert_valid(log);

@@ -155,6 +155,7 @@ enum err log_restore_dir(struct log *log);
 enum log_origin {
     LOG_FROM_CLIENT,      /* one batch, checked by batch_check(); offsets are assigned, sequences checked */
     LOG_FROM_COORDINATOR, /* our own batches and transaction markers (marker.h); offsets are assigned */
+    LOG_FROM_BACKUP,      /* any whole batches, which no setting refuses; offsets are assigned */
     LOG_FROM_LEADER       /* any batches with their offsets: replicas and raft */
 };
 struct log_append {
@@ -181,7 +182,7 @@ struct log_append {
  * E_NOT_ENOUGH_REPLICAS a client's batch would open a transaction, and too many are open; producers try again
  * E_CORRUPT_MESSAGE     FROM_LEADER: an incomplete batch or a wrong CRC; earlier batches stay appended
  * E_OFFSET_OUT_OF_RANGE FROM_LEADER: begins before the log's end
- * E_FULL                nothing was appended; try again
+ * E_FULL                nothing was appended; try again. FROM_BACKUP, E_OK may stand for only the first batches
  * E_KAFKA_STORAGE_ERROR the log is offline */
 enum err log_append(struct log *log, struct log_append *a);
 

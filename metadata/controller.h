@@ -102,6 +102,7 @@ struct ctl_out {
     int cost;                          /* other work of this step, in units of one record */
     size_t reserved;                   /* memory for this step's records, which the tip doesn't have yet */
     bool no_memory;                    /* a change was refused for lack of memory */
+    bool is_restore;                   /* the decision may set restore.point */
     void *state;                       /* kept between the steps of a long decision, from `arena` */
     bool more;                         /* call the decision again */
     struct quota_spending *quota;      /* controller_mutation_rate of the client; NULL: there is no limit */
@@ -221,6 +222,7 @@ void decide_assign_replicas(const struct image *tip, const void *in, void *out, 
 void decide_elect_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_alter_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_alter_scram(const struct image *tip, const void *in, void *out, struct ctl_out *o);
+void decide_restore(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_list_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
 /* A registration with what the active controller knows of the broker from its connections; this isn't in the image. */

@@ -1,0 +1,17 @@
+/* The codes and limits of the APIs RestoreMetadata and RestoreRecords. */
+#pragma once
+#include <stdint.h>
+
+/* Set in the producer id of each restored batch. No cluster hands out such an id, so no live producer inherits a restored one's state. */
+#define RESTORED_PRODUCER (INT64_C(1) << 62)
+
+enum restore_action { RESTORE_DESCRIBE, RESTORE_CREATE, RESTORE_OPEN };
+
+/* How far the restore of a whole cluster has come. */
+enum restore_stage { RESTORE_NOT_BEGUN, RESTORE_CREATING, RESTORE_FILLING, RESTORE_FINISHED };
+
+enum {
+    RESTORE_ITEMS_MAX = 200,         /* in each list of a RestoreMetadata request */
+    RESTORE_PARTITIONS_MAX = 100000, /* that one such request creates */
+    RESTORE_POINT_MAX = 300          /* bytes of its Point */
+};

@@ -1,0 +1,21 @@
+# Brings partitions of topics with restore.point closer to having the offsets from StartOffset to EndOffset: see
+# broker/data/replica/restoring.h. Records may be empty. The response has the partitions in the same order.
+# All in-sync replicas have the records before NextOffset. Batches that don't continue the log are ignored.
+# A request without partitions gets TopicDefaults: this broker's topic_defaults_text().
+api RestoreRecords key=28690 versions=0 flexible=0+ listeners=broker
+
+request
+    Partitions       []Partition  0+
+        TopicId      uuid         0+
+        Index        int32        0+
+        StartOffset  int64        0+
+        EndOffset    int64        0+
+        Records      bytes        0+
+
+response
+    ErrorCode       int16        0+
+    TopicDefaults   string       0+
+    Partitions      []Partition  0+
+        ErrorCode   int16        0+
+        NextOffset  int64        0+
+        IsComplete  bool         0+

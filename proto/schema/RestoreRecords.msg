@@ -10,7 +10,7 @@ request
         Index        int32        0+
         StartOffset  int64        0+
         EndOffset    int64        0+
-        Records      bytes        0+
+        Records      records      0+
 
 response
     ErrorCode       int16        0+

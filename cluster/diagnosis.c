@@ -1,6 +1,7 @@
 #include "cluster/diagnosis.h"
 #include "base/account.h"
 #include "base/text.h"
+#include "base/units.h"
 #include "proto_gen.h"
 
 enum {
@@ -758,6 +759,87 @@ static void sql_queries_check(struct examination *x)
     add_cause(x, FINDING_SQL_QUERIES_WAIT, &waiting, NULL);
 }
 
+/* ---- the bucket ---- */
+
+/* If the bucket fails, a broker's other problems with it are only effects. */
+static struct slice bucket_problem(const struct NodeStatusResponse_BucketStatus *b, enum finding_id id)
+{
+    if (id == FINDING_BUCKET_FAILS)
+        return b->failure;
+    if (id == FINDING_REMOVAL_HELD)
+        return b->hold_reason;
+    if (b->failure.len > 0)
+        return SLICE_NULL;
+    if (id == FINDING_TIER_UNREADABLE)
+        return b->read_problem;
+    return id == FINDING_TIER_UPLOADS_STUCK ? b->upload_problem : b->sweep_problem;
+}
+
+/* Names the brokers with that problem, and gives one's reason. */
+static bool add_bucket_problem(struct examination *x, enum finding_id id)
+{
+    const struct view *v = x->view;
+    struct subjects s = {0};
+    const char *why = NULL;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->bucket && bucket_problem(b->bucket, id).len > 0) {
+            SUBJECT_PRINTF(x, &s, "%d", b->id);
+            why = why ? why : arena_str(x->arena, bucket_problem(b->bucket, id));
+        }
+    add_cause(x, id, &s, why);
+    return s.n > 0;
+}
+
+/* All brokers count, because followers too keep what their leaders can't upload. */
+static void add_disk_forecast(struct examination *x, enum finding_id cause)
+{
+    const struct view *v = x->view;
+    struct values values = {.n = 1};
+    enum finding_id id = FINDING_DISKS_LAST;
+    int64_t seconds = INT64_MAX;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
+        if (!b->bucket || b->bucket->seconds_until_full <= 0 || b->bucket->seconds_until_full >= seconds)
+            continue;
+        seconds = b->bucket->seconds_until_full;
+        id = seconds < finding_kinds[FINDING_DISKS_FILL_SOON].limit * 3600 ? FINDING_DISKS_FILL_SOON
+                                                                           : FINDING_DISKS_FILL;
+        values.names = arena_printf(x->arena, "%d", b->id);
+        values.detail = text_of_duration(x->arena, seconds);
+    }
+    add_finding(x, cause, id, values);
+}
+
+static void bucket_check(struct examination *x)
+{
+    const bool fails = add_bucket_problem(x, FINDING_BUCKET_FAILS);
+
+    if (add_bucket_problem(x, FINDING_TIER_UPLOADS_STUCK) || fails)
+        add_disk_forecast(x, fails ? FINDING_BUCKET_FAILS : FINDING_TIER_UPLOADS_STUCK);
+    (void)add_bucket_problem(x, FINDING_TIER_UNREADABLE);
+    (void)add_bucket_problem(x, FINDING_SWEEP_FAILS);
+    (void)add_bucket_problem(x, FINDING_REMOVAL_HELD);
+}
+
+static void backup_check(struct examination *x)
+{
+    const struct NodeStatusResponse_BucketStatus *b = view_backup(x->view);
+
+    if (!b)
+        return;
+    const enum finding_id cause = x->causes[FINDING_BUCKET_FAILS].what ? FINDING_BUCKET_FAILS : NO_FINDING;
+    const bool is_given_up = b->point_problem.len > 0;
+    const struct values values = {1, text_of_duration(x->arena, b->point_age_ms / 1000),
+                                  is_given_up ? arena_str(x->arena, b->point_problem)
+                                              : "records are still being uploaded"};
+
+    if (b->point_age_ms / finding_kinds[FINDING_RESTORE_POINT_OLD].limit > b->point_interval_ms)
+        add_finding(x, cause, FINDING_RESTORE_POINT_OLD, values);
+    else if (is_given_up)
+        add_finding(x, cause, FINDING_RESTORE_POINT_GIVEN_UP, values);
+}
+
 /* ---- all ---- */
 
 /* Causes are looked for before their effects. */
@@ -779,6 +861,8 @@ static void examine(struct examination *x)
     versions_check(x);
     orphans_check(x);
     throttles_check(x);
+    bucket_check(x);
+    backup_check(x);
     groups_check(x);
     share_groups_check(x);
     sql_queries_check(x);

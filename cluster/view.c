@@ -149,6 +149,7 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->stray_partitions = status->stray_partitions;
     b->limits_reached = status->limits_reached;
     b->state = status->state_memory.v;
+    b->bucket = (const void *)arena_copy(a, slice_of(&status->bucket, sizeof(status->bucket))).p;
     b->n_state = status->state_memory.n;
     b->full_dirs = (struct view_names){status->full_log_dirs.v, status->full_log_dirs.n};
     b->hanging_dirs = (struct view_names){status->hanging_log_dirs.v, status->hanging_log_dirs.n};
@@ -188,4 +189,12 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     for (int i = 0; i < status->lagging_groups.n; i++)
         *vector_add(a, &v->lagging) =
             (struct view_lagging_group){status->lagging_groups.v[i].group, status->lagging_groups.v[i].lag};
+}
+
+const struct NodeStatusResponse_BucketStatus *view_backup(const struct view *v)
+{
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (!b->fenced && b->bucket && b->bucket->point_interval_ms > 0)
+            return b->bucket;
+    return NULL;
 }

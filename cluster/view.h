@@ -10,6 +10,7 @@
 #include "metadata/record.h"
 
 struct NodeStatusResponse;
+struct NodeStatusResponse_BucketStatus;
 struct NodeStatusResponse_StateUse;
 
 struct view_dir {
@@ -44,6 +45,7 @@ struct view_broker {
     int32_t limits_reached;                   /* bits of enum node_limit */
     const struct NodeStatusResponse_StateUse *state;
     int n_state;
+    const struct NodeStatusResponse_BucketStatus *bucket; /* NULL: it hasn't reported */
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
     bool omits_logs; /* its status has no room for all logs without a leader */
@@ -146,3 +148,5 @@ int view_count_in_sync(const struct view_partition *p); /* the size of its ISR *
 /* Adds what a node has reported about itself. The view points into `status` afterwards. */
 void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                      const struct NodeStatusResponse *status);
+/* The report of the broker that writes the restore points. NULL: none does. */
+const struct NodeStatusResponse_BucketStatus *view_backup(const struct view *v);

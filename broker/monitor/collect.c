@@ -547,6 +547,7 @@ static void merge_shares(struct collection *c)
     if (control)
         merge_problems(n, &control->health);
     events_read(node, n);
+    n->bucket = bucket_numbers_read(node, n->image ? n->config : NULL, &c->arena);
     n->telemetry = telemetry_numbers(node->telemetry, loop_now(c->of->loop) / NS_PER_MS);
     state_use_read(node, n->image, &c->arena, n->state);
     n->heap_bytes = heap_used(node->heap);

@@ -10,6 +10,7 @@
 enum metric_type { COUNTER, GAUGE, HISTOGRAM };
 enum metric_scope {
     NODE,
+    BUCKET,
     BUILD,
     API,
     PHASE,
@@ -53,6 +54,7 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
 {
     const struct numbers *n = e->numbers;
     const int counts[] = {[NODE] = 1,
+                          [BUCKET] = n->bucket != NULL,
                           [BUILD] = 1,
                           [API] = n->n_apis,
                           [PHASE] = n->n_apis * REQUEST_PHASES,
@@ -175,6 +177,7 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
 
     switch (scope) {
     case NODE:
+    case BUCKET:
         break;
     case BUILD:
         prometheus_write_label(to, "version", SLICE(WEIR_VERSION_TEXT));

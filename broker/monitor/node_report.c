@@ -133,6 +133,14 @@ static void add_state_use(struct node_report *r, const struct state_use use[STOR
             .largest_bytes = (int64_t)use[kind].largest.bytes};
 }
 
+static void add_bucket(struct node_report *r, const struct node *node, const struct config *config)
+{
+    const struct bucket_numbers *bucket = bucket_numbers_read(node, config, &r->arena);
+
+    if (bucket)
+        bucket_numbers_report(bucket, &r->out);
+}
+
 void node_report_add_health(struct node_report *r, const struct node *node)
 {
     const struct health_summary health = health_reports_summary(node->health, &r->arena);
@@ -141,6 +149,7 @@ void node_report_add_health(struct node_report *r, const struct node *node)
 
     state_use_read(node, control_image(node->control), &r->arena, use);
     add_state_use(r, use);
+    add_bucket(r, node, control_config(node->control));
     add_problems(r, node, loop_now(control_loop(node->control)), &health);
     log_reports_describe(node->log_reports, control_image(node->control), &r->arena, &r->out);
     r->out.expected_voters = expected_voters(node, control_image(node->control));
@@ -223,6 +232,7 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
     add_quorum(r, &n->quorum, n->lacks_quorum);
     add_disks_and_threads(r, n);
     add_state_use(r, n->state);
+    add_bucket(r, net->node, n->image ? n->config : NULL);
     if (!offsets || offsets->leader != n->node_id) {
         add_json_and_finish(r, NULL, NULL);
         return;

@@ -3,6 +3,7 @@
 #pragma once
 #include "broker/control/registration/health_reports.h"
 #include "broker/monitor/backlog.h"
+#include "broker/monitor/bucket_numbers.h"
 #include "broker/monitor/certificates.h"
 #include "broker/monitor/damage.h"
 #include "broker/node/state_users.h"
@@ -162,6 +163,7 @@ struct numbers {
     struct backlog_numbers backlog;
     int64_t set_aside_bytes, set_aside_committed_bytes;
     struct health_summary health;
+    const struct bucket_numbers *bucket; /* NULL: it has none */
 
     struct group_numbers *groups;
     int n_groups;

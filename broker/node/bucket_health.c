@@ -28,7 +28,7 @@ void bucket_problem_set(struct node *node, enum bucket_task task, const char *te
         TRACE(node->io, bucket_problem_ended, TASK_NAMES[task]);
 }
 
-struct bucket_problem bucket_problem_get(struct node *node, enum bucket_task task)
+struct bucket_problem bucket_problem_get(const struct node *node, enum bucket_task task)
 {
     io_lock(node->io);
     struct bucket_problem problem = node->bucket_health->problems[task];

@@ -20,6 +20,7 @@ struct bucket_problem {
 struct bucket_health {
     _Atomic int64_t upload_lag_bytes; /* closed segments that this broker leads and hasn't tiered */
     _Atomic int64_t cache_bytes;
+    _Atomic int64_t seconds_until_full;    /* of the log directory that fills first; 0: none is filling */
     _Atomic int64_t points_owned_since_ms; /* 0: another broker writes the points, or none */
     _Atomic int64_t last_point_ms;         /* 0: there is none */
     _Atomic int64_t points_written, points_given_up;
@@ -29,4 +30,4 @@ struct bucket_health {
 struct node;
 /* Logs when a problem begins and ends. A NULL text ends it. */
 void bucket_problem_set(struct node *node, enum bucket_task task, const char *text);
-struct bucket_problem bucket_problem_get(struct node *node, enum bucket_task task);
+struct bucket_problem bucket_problem_get(const struct node *node, enum bucket_task task);

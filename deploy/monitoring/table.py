@@ -7,7 +7,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 TABLE = os.path.join(HERE, "../../broker/monitor/metrics.def")
 FINDINGS = os.path.join(HERE, "../../cluster/findings.def")
 STRINGS = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
-LABELS = {"NODE": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
+LABELS = {"NODE": "", "BUCKET": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
           "VOTER": "node", "FOLLOWER": "broker", "LEADER": "broker", "LOST": "topic, partition, offsets", "TOPIC": "topic",
           "STATE": "kind", "PHASE": "api, phase", "LISTENER": "listener",
           "GROUP": "group, topic", "SHARE_GROUP": "group, topic", "DELIVERY": "group, topic", "PARTITION": "topic, partition"}
@@ -41,6 +41,7 @@ LOST = {"names": "offsets {{ $labels.offsets }} of {{ $labels.topic }}-{{ $label
         "detail": "--topic {{ $labels.topic }} --partition {{ $labels.partition }} --skip {{ $labels.offsets }}"}
 TIME = {"names": NODE, "detail": "{{ $value | humanizeDuration }}"}
 DAYS_LEFT = "floor((weir_certificate_expiry_time_seconds - time()) / 86400) < LIMIT"
+SEE_STATUS = {"names": NODE, "detail": "weir status says why"}
 CERTIFICATE = {"names": "the listener {{ $labels.listener }} on " + NODE, "detail": VALUE}
 
 
@@ -76,6 +77,13 @@ ALERTS = [
     ("WeirRepairWaits", "REPLICAS_IN_REPAIR", "weir_replicas_in_repair > 0", "10m", {"n": VALUE, "names": f"on {NODE}"}),
     ("WeirDamageFound", "DISK_DAMAGES_DATA", "increase(weir_damage_found_total[LIMITm]) > 0", None, {"names": NODE}),
     ("WeirMetadataDamaged", "METADATA_DAMAGED", 'weir_events_total{event="metadata_log_damaged"} > 0', None, {"names": NODE}),
+    ("WeirBucketFails", "BUCKET_FAILS", "weir_bucket_failing == 1", "5m", SEE_STATUS),
+    ("WeirTieredRecordsUnreadable", "TIER_UNREADABLE", "weir_tier_reads_failing > weir_bucket_failing", "1m", SEE_STATUS),
+    ("WeirTieringStuck", "TIER_UPLOADS_STUCK", "weir_tier_uploads_failing > weir_bucket_failing", "15m", SEE_STATUS),
+    ("WeirRestorePointOld", "RESTORE_POINT_OLD", "weir_backup_point_age_seconds > LIMIT * weir_backup_interval_seconds", "1m",
+     {**SEE_STATUS, "names": "{{ $value | humanizeDuration }}"}),
+    ("WeirBucketSweepFails", "SWEEP_FAILS", "weir_bucket_sweep_failing > weir_bucket_failing", "15m", SEE_STATUS),
+    ("WeirBucketRemovalHeld", "REMOVAL_HELD", "weir_bucket_removal_held == 1", "15m", SEE_STATUS),
     ("WeirConsumersFallBehind", "CONSUMERS_BEHIND",
      "sum by (group) (weir_group_lag_records) > LIMIT and sum by (group) (deriv(weir_group_lag_records[15m])) > 0", "15m",
      {"names": "{{ $labels.group }}", "detail": VALUE}),

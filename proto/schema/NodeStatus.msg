@@ -80,3 +80,15 @@ response
     # Directories of partitions that the metadata doesn't know, and directories whose names end in -stray.
     UnknownPartitions   int32           0+  tag=23
     StrayPartitions     int32           0+  tag=24
+    # As struct bucket_numbers in broker/monitor/bucket_numbers.h. An empty text means that there is no such problem.
+    Bucket              BucketStatus    0+  tag=25
+        Failure           string        0+
+        UploadProblem     string        0+
+        ReadProblem       string        0+
+        PointProblem      string        0+
+        SweepProblem      string        0+
+        HoldReason        string        0+
+        SecondsUntilFull  int64         0+
+        PointIntervalMs   int64         0+
+        HasPoint          bool          0+
+        PointAgeMs        int64         0+

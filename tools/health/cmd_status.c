@@ -164,6 +164,20 @@ static void largest_user_print(struct tool *t, const struct view *v)
                                       stored_kind_name(most->kind), broker));
 }
 
+static void backup_print(struct tool *t, const struct view *v)
+{
+    const struct NodeStatusResponse_BucketStatus *b = view_backup(v);
+
+    if (!b)
+        return;
+    row_optional(&t->rows, "restorePointAgeMs", b->has_point, b->point_age_ms);
+    if (b->has_point)
+        rows_printf(&t->rows, "the last restore point is %s old\n",
+                    text_of_duration(session_arena(t), b->point_age_ms / 1000));
+    else
+        rows_printf(&t->rows, "no restore point is known yet\n");
+}
+
 /* The first line begins with the verdict and says the most important thing, because a monitoring system shows only that line. */
 static void findings_print(struct tool *t, struct view *v, const struct diagnosis *d,
                            const struct sql_reports *queries)
@@ -184,6 +198,7 @@ static void findings_print(struct tool *t, struct view *v, const struct diagnosi
     rows_end(r);
     if (worst == VERDICT_WARNING || worst == VERDICT_CRITICAL)
         screen_print_wrapped(t, summary);
+    backup_print(t, v);
     largest_user_print(t, v);
     programs_print(t, v);
     share_groups_print(t, v);

@@ -1,6 +1,8 @@
 #include "broker/data/storage/dir_watch.h"
 #include "base/trace.h"
+#include "broker/data/storage/space_forecast.h"
 #include "broker/data/storage/store.h"
+#include "broker/node/bucket_health.h"
 #include "broker/node/health_problem.h"
 #include "broker/node/reports.h"
 #include "log/dir/reserve.h"
@@ -44,7 +46,9 @@ struct watched_dir {
     struct pool_queue probe_queue;
     struct pool_job probe_job;
     struct timed_call probe;
-    bool has_room; /* the probe's result */
+    bool probe_writes;
+    int64_t room, disk_bytes; /* the probe's result */
+    struct space_forecast forecast;
 };
 
 struct watched_journal {
@@ -189,19 +193,36 @@ void dir_watch_note_full(struct dir_watch *w, const char *path)
 static void run_probe(struct pool_job *job)
 {
     struct watched_dir *d = container_of(job, struct watched_dir, probe_job);
-    int64_t disk_bytes, room = room_bytes(d, &disk_bytes);
 
-    d->has_room = room >= margin_bytes(disk_bytes);
-    log_reserve_touch(d->watch->node->io, d->dir->path);
+    d->room = room_bytes(d, &d->disk_bytes);
+    if (d->probe_writes)
+        log_reserve_touch(d->watch->node->io, d->dir->path);
+}
+
+static void update_forecast(struct watched_dir *d)
+{
+    const struct dir_watch *w = d->watch;
+    int64_t soonest = 0;
+
+    space_forecast_add(&d->forecast, (struct space_sample){loop_now(w->loop) / NS_PER_MS, d->room});
+    for (int i = 0; i < w->n; i++) {
+        int64_t seconds = space_forecast_seconds(&w->v[i].forecast);
+
+        if (seconds > 0 && (soonest == 0 || seconds < soonest))
+            soonest = seconds;
+    }
+    w->node->bucket_health->seconds_until_full = soonest;
 }
 
 static void on_probe_done(struct msg *call)
 {
     struct watched_dir *d = container_of(call, struct watched_dir, probe_job.call);
 
+    if (d->watch->node->bucket && d->disk_bytes > 0)
+        update_forecast(d);
     if (d->health[FULL].present)
-        observe_dir(d, FULL, !d->has_room);
-    if (d->health[HANGING].present)
+        observe_dir(d, FULL, d->room < margin_bytes(d->disk_bytes));
+    if (d->health[HANGING].present && d->probe_writes)
         observe_dir(d, HANGING, !timed_call_was_prompt(d->watch, &d->probe));
     timed_call_end(d->watch, &d->probe);
 }
@@ -230,7 +251,8 @@ static void check_dir(struct watched_dir *d, bool loop_stalled)
     }
     if ((d->probe.running && timed_call_is_overdue(w, &d->probe)) || d->reads_stalled_ms > w->timeout_ms)
         observe_dir(d, HANGING, true);
-    if (needs_probe && !d->probe.running) {
+    if ((needs_probe || w->node->bucket) && !d->probe.running) {
+        d->probe_writes = needs_probe;
         timed_call_begin(w, &d->probe);
         pool_call(w->loop, &d->probe_queue, &d->probe_job, run_probe, on_probe_done);
     }

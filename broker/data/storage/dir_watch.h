@@ -7,6 +7,7 @@
  *          the directory also hangs if none of them ends in that time.
  * Blocked: a serving loop hasn't run for that time, usually because it writes to a hanging directory. That stops its partitions in all
  *          directories. So does an epoch journal that has kept replicas waiting for that time, whether it hangs or fails.
+ * With a bucket, each check also notes the free space, to say how long the disks last without tiered storage.
  * Waits are counted in checks and not by the clock, so a pause of the whole process doesn't count.
  *
  * Loop:    the control loop. */

@@ -140,6 +140,32 @@ static void replicas_differ(struct world *w)
                     &(struct NodeStatusResponse){.replicas_differ = true});
 }
 
+#define REPORT_BUCKET(w, broker, ...)                                                                        \
+    view_add_status(&(w)->arena, &(w)->view, &(w)->brokers[broker],                                          \
+                    &(struct NodeStatusResponse){.bucket = {__VA_ARGS__}})
+static void bucket_fails(struct world *w)
+{
+    REPORT_BUCKET(w, 1, .failure = SLICE("why"), .read_problem = SLICE("an effect"),
+                  .seconds_until_full = 86400);
+}
+static void bucket_fails_and_a_follower_fills(struct world *w)
+{
+    bucket_fails(w);
+    REPORT_BUCKET(w, 2, .seconds_until_full = 3600);
+}
+static void object_missing(struct world *w)
+{
+    REPORT_BUCKET(w, 1, .read_problem = SLICE("why"));
+}
+static void point_recent(struct world *w)
+{
+    REPORT_BUCKET(w, 0, .point_interval_ms = 60000, .point_age_ms = 240000);
+}
+static void point_old(struct world *w)
+{
+    REPORT_BUCKET(w, 0, .point_interval_ms = 60000, .point_age_ms = 360000, .point_problem = SLICE("why"));
+}
+
 static void metadata_damaged(struct world *w)
 {
     w->brokers[1].metadata_damaged = true;
@@ -261,6 +287,12 @@ static const struct {
      "broker 2 has set aside possibly acknowledged records that their partitions no longer have (t-0 on "
      "broker 2)",
      "weir-set-aside.committed.*"},
+    {bucket_fails, VERDICT_WARNING, "broker 2 can't use the bucket: why", "bucket.* settings"},
+    {bucket_fails_and_a_follower_fills, VERDICT_CRITICAL, "broker 2 can't use the bucket",
+     "bucket.* settings"},
+    {object_missing, VERDICT_CRITICAL, "broker 2 can't read tiered records: why", "objects back"},
+    {point_recent, VERDICT_OK, NULL, NULL},
+    {point_old, VERDICT_WARNING, "no restore point for 6 min", "would lose"},
     {group_lags, VERDICT_WARNING, "consumer group billing falls further behind",
      "`weir consumer-groups --describe --group billing -b h:1`"},
     {share_group_rejects, VERDICT_OK, NULL, NULL},

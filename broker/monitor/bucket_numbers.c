@@ -1,0 +1,45 @@
+#include "broker/monitor/bucket_numbers.h"
+#include "broker/node/node.h"
+
+const struct bucket_numbers *bucket_numbers_read(const struct node *node, const struct config *config,
+                                                 struct arena *a)
+{
+    const struct bucket_health *health = node->bucket_health;
+
+    if (!config || !health)
+        return NULL;
+    struct bucket_numbers *b = arena_alloc(a, sizeof(*b));
+    bucket_count(node->bucket, &b->counts);
+    for (int task = 0; task < BUCKET_TASKS; task++)
+        b->problems[task] = bucket_problem_get(node, task);
+    b->upload_lag_bytes = health->upload_lag_bytes;
+    b->cache_bytes = health->cache_bytes;
+    b->seconds_until_full = health->seconds_until_full;
+    b->points_written = health->points_written;
+    b->points_given_up = health->points_given_up;
+
+    int64_t owned_since_ms = health->points_owned_since_ms, point_ms = health->last_point_ms;
+    if (owned_since_ms) {
+        int64_t now_ms = io_wall_ms(node->io), since_ms = point_ms ? point_ms : owned_since_ms;
+
+        b->point_interval_ms = config_int(config, C_backup_interval_ms);
+        b->has_point = point_ms != 0;
+        b->point_age_ms = now_ms > since_ms ? now_ms - since_ms : 0;
+    }
+    return b;
+}
+
+void bucket_numbers_report(const struct bucket_numbers *b, struct NodeStatusResponse *out)
+{
+    out->bucket = (struct NodeStatusResponse_BucketStatus){
+        .failure = SLICE(b->counts.failing_since_ms ? b->counts.why : ""),
+        .upload_problem = SLICE(b->problems[BUCKET_UPLOADS].text),
+        .read_problem = SLICE(b->problems[BUCKET_READS].text),
+        .point_problem = SLICE(b->problems[BUCKET_POINTS].text),
+        .sweep_problem = SLICE(b->problems[BUCKET_SWEEP].text),
+        .hold_reason = SLICE(b->problems[BUCKET_HOLD].text),
+        .seconds_until_full = b->seconds_until_full,
+        .point_interval_ms = b->point_interval_ms,
+        .has_point = b->has_point,
+        .point_age_ms = b->point_age_ms};
+}

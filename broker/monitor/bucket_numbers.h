@@ -1,0 +1,22 @@
+/* What a broker reports about its bucket, in the metrics and in NodeStatus. Loop: any. */
+#pragma once
+#include "broker/node/bucket_health.h"
+#include "bucket/store/bucket.h"
+
+struct NodeStatusResponse;
+
+struct bucket_numbers {
+    struct bucket_counts counts;
+    struct bucket_problem problems[BUCKET_TASKS];
+    int64_t upload_lag_bytes, cache_bytes, seconds_until_full;
+    int64_t points_written, points_given_up;
+    int64_t point_interval_ms; /* 0: this broker doesn't write the restore points */
+    bool has_point;
+    int64_t point_age_ms; /* without a point: how long this broker has tried to write one */
+};
+
+/* NULL: the node has no bucket. `config` is that of the newest image, or NULL. */
+const struct bucket_numbers *bucket_numbers_read(const struct node *node, const struct config *config,
+                                                 struct arena *a);
+/* `out` points into `b` afterwards. */
+void bucket_numbers_report(const struct bucket_numbers *b, struct NodeStatusResponse *out);

@@ -1,5 +1,6 @@
 /* Checks of changes to dynamic settings, with Kafka's rules and error codes. */
 #include "config/rows.h"
+#include "config/topic_config.h"
 #include "metadata/controller.h"
 #include "metadata/topic_name.h"
 #include <limits.h>
@@ -269,17 +270,77 @@ static enum err check_group(const struct config *c, const struct config_entry *n
     return E_OK;
 }
 
-static enum err check_topic(const struct config *c, const struct config_entry *now, int n, struct arena *a,
-                            char *why, size_t why_size)
+/* ---- tiered storage, in Kafka's words; metadata/decide/tiers.c has the rules that need the metadata ---- */
+
+/* `unit` ends the names of the three settings. */
+static enum err check_tier_limits(const char *unit, long long total, long long local, long long lag,
+                                  bool copy_disabled, char *why, size_t why_size)
+{
+    if (total >= 0 && local == -1)
+        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
+                                "Invalid value -1 for configuration local.retention.%s: Value must not be -1 "
+                                "as retention.%s value is set as %lld.",
+                                unit, unit, total);
+    if (total >= 0 && local > total)
+        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
+                                "Invalid value %lld for configuration local.retention.%s: Value must not be "
+                                "more than retention.%s property value: %lld",
+                                local, unit, unit, total);
+    if (local >= 0 && lag > local)
+        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
+                                "Invalid value %lld for configuration remote.copy.lag.%s: Value must not "
+                                "exceed local.retention.%s (effective value: %lld)",
+                                lag, unit, unit, local);
+    if (copy_disabled && local != total)
+        return fail_with_reason(
+            E_INVALID_CONFIG, why, why_size,
+            "When `remote.log.copy.disable` is set to true, the `local.retention.%s` and `retention.%s` must "
+            "be set to the identical value because there will be no more logs copied to the remote storage.",
+            unit, unit);
+    return E_OK;
+}
+
+static enum err check_tiered_topic(const struct config *c, struct slice topic, const struct log_config *s,
+                                   char *why, size_t why_size)
+{
+    enum err err;
+
+    if (!config_has_bucket(c))
+        return fail_with_reason(
+            E_INVALID_CONFIG, why, why_size,
+            "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote "
+            "log storage. Set bucket.url on all nodes, also on the controllers.");
+    if (topic_is_internal(topic) || slice_is(topic, REGISTRY_TOPIC))
+        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
+                                "An internal topic can't have tiered storage.");
+    if (s->cleanup_compact)
+        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
+                                "Remote log storage only supports topics with cleanup.policy=delete or "
+                                "cleanup.policy being an empty list.");
+    err = check_tier_limits("bytes", s->retention_bytes, s->local_retention_bytes, s->copy_lag_bytes,
+                            s->copy_disabled, why, why_size);
+    return err ? err
+               : check_tier_limits("ms", s->retention_ms, s->local_retention_ms, s->copy_lag_ms,
+                                   s->copy_disabled, why, why_size);
+}
+
+/* ---- all settings of a resource together ---- */
+
+static enum err check_topic(const struct config *c, struct slice topic, const struct config_entry *now, int n,
+                            struct arena *a, char *why, size_t why_size)
 {
     int64_t min = config_resource_value(c, now, n, T_min_compaction_lag_ms, a).i;
     int64_t max = config_resource_value(c, now, n, T_max_compaction_lag_ms, a).i;
+    struct log_config settings;
 
     if (min > max)
         return fail_with_reason(E_INVALID_CONFIG, why, why_size,
                                 "min.compaction.lag.ms (%lld) must not be above max.compaction.lag.ms (%lld)",
                                 (long long)min, (long long)max);
-    return E_OK;
+    if (!config_resource_value(c, now, n, T_remote_storage_enable, a).i)
+        return E_OK;
+    config_fill_log_config(c, now, n, &settings);
+    return check_tiered_topic(c, topic, &settings, why, why_size);
 }
 
 /* Checks the rules between all of the broker's settings after the change. */
@@ -309,7 +370,7 @@ enum err config_check_all(const struct config *c, enum config_resource type, str
     for (int i = 0; i < n; i++)
         now[i] = (struct config_entry){.name = names[i], .value = values[i]};
     if (type == CONFIG_TOPIC)
-        err = check_topic(c, now, n, &a, why, why_size);
+        err = check_topic(c, resource, now, n, &a, why, why_size);
     else if (type == CONFIG_GROUP)
         err = check_group(c, now, n, &a, why, why_size);
     else if (type == CONFIG_BROKER)

@@ -1,5 +1,6 @@
 /* Parses listeners, and checks the rules between settings. */
 #include "config/rows.h"
+#include "config/topic_config.h"
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -677,6 +678,11 @@ bool config_check_consistency(const struct config *c, char *why, size_t why_size
     if (bytes > 0 && bytes < config_int(c, C_socket_request_max_bytes))
         return fail_with_reason(why, why_size,
                                 "queued.max.request.bytes must be at least socket.request.max.bytes");
+    if (config_bool(c, C_remote_log_storage_system_enable) && !config_has_bucket(c))
+        return fail_with_reason(
+            why, why_size,
+            "remote.log.storage.system.enable: tiered storage needs bucket.url. weir can't read what Kafka's "
+            "plug-ins have stored, so those records would be lost");
     if (config_int(c, C_max_connections_per_ip) == 0 && !*config_str(c, C_max_connections_per_ip_overrides))
         return fail_with_reason(
             why, why_size,

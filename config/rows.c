@@ -59,8 +59,8 @@ enum config_id config_find(enum config_resource resource, struct slice name)
         enum config_resource of;
         int from, to;
     } parts[] = {
-        {CONFIG_BROKER, 0, T_cleanup_policy},
-        {CONFIG_TOPIC, T_cleanup_policy, G_consumer_assignment_interval_ms},
+        {CONFIG_BROKER, 0, T_backup_enable},
+        {CONFIG_TOPIC, T_backup_enable, G_consumer_assignment_interval_ms},
         {CONFIG_GROUP, G_consumer_assignment_interval_ms, M_interval_ms},
         {CONFIG_CLIENT_METRICS, M_interval_ms, CONFIG_COUNT},
     };

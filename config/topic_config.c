@@ -1,6 +1,7 @@
 #include "config/topic_config.h"
 #include "base/check.h"
 #include "config/rows.h"
+#include "metadata/kinds/tiers.h"
 #include <limits.h>
 #include <stdio.h>
 
@@ -43,6 +44,22 @@ static void fill_compression_settings(const struct config *c, const struct confi
     out->codec_level = (int)level;
 }
 
+static void fill_tiering_settings(const struct config *c, const struct config_entry *own, int n,
+                                  struct arena *a, struct log_config *out)
+{
+    const int64_t local_ms = config_resource_value(c, own, n, T_local_retention_ms, a).i;
+    const int64_t local_bytes = config_resource_value(c, own, n, T_local_retention_bytes, a).i;
+    const int64_t lag_ms = config_resource_value(c, own, n, T_remote_copy_lag_ms, a).i;
+    const int64_t lag_bytes = config_resource_value(c, own, n, T_remote_copy_lag_bytes, a).i;
+
+    out->tiered = config_resource_value(c, own, n, T_remote_storage_enable, a).i;
+    out->copy_disabled = config_resource_value(c, own, n, T_remote_log_copy_disable, a).i;
+    out->local_retention_ms = local_ms == -2 ? out->retention_ms : local_ms;
+    out->local_retention_bytes = local_bytes == -2 ? out->retention_bytes : local_bytes;
+    out->copy_lag_ms = lag_ms == -1 ? out->local_retention_ms : lag_ms;
+    out->copy_lag_bytes = lag_bytes == -1 ? out->local_retention_bytes : lag_bytes;
+}
+
 static int64_t clamp(int64_t v, int64_t min, int64_t max)
 {
     return v < min ? min : v > max ? max : v;
@@ -83,6 +100,7 @@ void config_fill_log_config(const struct config *c, const struct config_entry *o
             strcmp(config_resource_value(c, own, n, T_message_timestamp_type, &a).s, "LogAppendTime") == 0,
         .preallocate = TOPIC_INT(preallocate) != 0,
         .durable = TOPIC_INT(log_durable) != 0,
+        .restoring = config_resource_value(c, own, n, T_restore_point, &a).s[0] != 0,
     };
 #undef TOPIC_INT
     v = config_resource_value(c, own, n, T_internal_segment_bytes, &a);
@@ -94,6 +112,7 @@ void config_fill_log_config(const struct config *c, const struct config_entry *o
         out->cleanup_compact |= strcmp(policy.v[i], "compact") == 0;
     }
     fill_compression_settings(c, own, n, &a, out);
+    fill_tiering_settings(c, own, n, &a, out);
     arena_drop(&a);
 }
 
@@ -103,6 +122,13 @@ static void read_log_config(const struct config *config, const struct image *ima
     struct config_entry own[ENTRIES_MAX];
 
     config_fill_log_config(config, own, collect_dynamic_settings(image, CONFIG_TOPIC, topic, own), out);
+}
+
+bool config_has_bucket(const struct config *c)
+{
+    const char *url = config_str(c, C_bucket_url);
+
+    return url && *url;
 }
 
 bool registry_is_enabled(const struct config *c)
@@ -124,6 +150,8 @@ void topic_log_config(const struct config *config, const struct image *image, st
                       struct log_config *out)
 {
     read_log_config(config, image, topic, out);
+    out->tiered = topic_is_tiered(image, topic);
+    out->cleanup_compact &= !out->tiered; /* the controller can't see the default in this broker's file */
     if (slice_eq(topic, SLICE(REGISTRY_TOPIC)) && registry_is_enabled(config))
         out->cleanup_delete = false;
 }

@@ -9,6 +9,7 @@
 bool registry_is_enabled(const struct config *c);
 /* True if the topic's cleanup.policy says so. A broker with a registry doesn't obey that: no record can be decoded without its schema. */
 bool registry_topic_asks_for_deletion(const struct config *config, const struct image *image);
+bool config_has_bucket(const struct config *c);
 
 bool topic_has_settings(const struct image *image, struct slice topic);
 void topic_log_config(const struct config *config, const struct image *image, struct slice topic,

@@ -45,7 +45,13 @@ struct log_config {
     bool cleanup_compact;
     bool append_time; /* message.timestamp.type */
     bool preallocate;
-    bool durable; /* log.durable (weir only): sync before acknowledging */
+    bool durable;       /* log.durable (weir only): sync before acknowledging */
+    bool restoring;     /* restore.point is set (weir only) */
+    bool tiered;        /* remote.storage.enable; the rest counts only with it */
+    bool copy_disabled; /* remote.log.copy.disable */
+    /* The values in force; -1: no limit. */
+    int64_t local_retention_ms, local_retention_bytes;
+    int64_t copy_lag_ms, copy_lag_bytes;
 };
 void log_config_init(struct log_config *c); /* Kafka's defaults */
 

@@ -316,6 +316,7 @@ static void continue_decision(struct controller *c)
     struct ctl_request *r = c->current;
 
     arena_reset(&c->work);
+    c->out.epoch = c->epoch;
     c->out.base_offset = c->next_offset + c->open_batch.n;
     memset(&c->out.records, 0, sizeof(c->out.records));
     c->out.cost = 0;

@@ -95,6 +95,7 @@ struct ctl_out {
     struct arena *work;  /* for records and temporary data; emptied before each step */
     int64_t now_ms;      /* wall clock */
     int64_t base_offset; /* of the first record */
+    int32_t epoch;       /* of the quorum */
     int16_t version;     /* of the request */
     uint8_t seed[16];    /* random, new for each decision; for topic ids */
     uint64_t drawn;
@@ -218,6 +219,7 @@ void decide_unregister_broker(const struct image *tip, const void *in, void *out
 void decide_controller_registration(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_unregister_controller(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_alter_partition(const struct image *tip, const void *in, void *out, struct ctl_out *o);
+void decide_alter_tier(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_assign_replicas(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_elect_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_alter_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o);

@@ -5,6 +5,7 @@
  *     weir.version       ours, for what Kafka or an older weir can't read. Level 0 isn't written to the log. Kafka stops at any
  *                        other level, also at one that was lowered again, so there is no way back to 0
  *                        1: the cluster won't go back to 0.1.0, so it may have delegation tokens (token.h)
+ *                        2: topics may have tiered storage (kinds/tiers.h)
  *     kraft.version      whether voters can be added and removed. The quorum's own records hold it
  *                        (metadata/voters.h), and ctl_rules passes it to decisions. A FEATURE record asks for a
  *                        higher level; the leader of the quorum then raises it
@@ -40,8 +41,9 @@ enum {
     METADATA_VERSION_CORDONED = 30,    /* 4.3-IV0: brokers report their cordoned log directories */
     METADATA_VERSION_CIDR = 32,        /* 4.4-IV1: the host of an ACL may be a range of addresses */
     METADATA_VERSION_UNREGISTER = 33,  /* 4.4-IV2: controllers can be unregistered */
-    WEIR_VERSION = 1,
+    WEIR_VERSION = 2,
     WEIR_VERSION_TOKENS = 1,
+    WEIR_VERSION_TIERS = 2,
     ELR_VERSION = 1,
     GROUP_VERSION = 1,
     SHARE_VERSION = 2,

@@ -154,6 +154,8 @@ struct image_token {
 struct DelegationTokenRecord image_token_copy(const struct DelegationTokenRecord *r, struct arena *a);
 size_t image_token_bytes(const struct DelegationTokenRecord *r);
 
+struct image_tier; /* kinds/tiers.h */
+
 /* A quota; `quota.remove` is false. */
 struct image_quota {
     struct pval ref;

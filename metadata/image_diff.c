@@ -2,6 +2,7 @@
  * share cost nothing. Also lists an image as metadata records, and computes its hash from them. */
 #include "base/map.h"
 #include "metadata/kinds/kinds.h"
+#include "metadata/kinds/tiers.h"
 #include "proto/order.h"
 #include <stdlib.h>
 

@@ -345,6 +345,8 @@ int record_metadata_version(const struct meta_record *r)
     case RECORD_PRODUCER_IDS:
     case RECORD_ACL:
     case RECORD_REMOVE_ACL:
+    case RECORD_TIER:
+    case RECORD_REMOVE_TIER:
     case RECORD_NO_OP:
         break;
     }

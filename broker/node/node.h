@@ -168,7 +168,7 @@ struct node {
     struct state_memory state_memory;       /* node/state_memory.h */
     struct log_reports *log_reports;        /* the control loop's */
     struct report_inbox isr_inbox, directory_inbox, log_inbox; /* node/reports.h */
-    struct report_inbox health_inbox;                          /* node/reports.h */
+    struct report_inbox health_inbox, tier_inbox;              /* node/reports.h */
 
     struct control *control;       /* the control plane: controller/control.h */
     struct health_reports *health; /* this broker's health problems: registration/health_reports.h */

@@ -9,6 +9,12 @@ void report_isr_change(struct isr_change *change, msg_fn done)
     loop_call(change->sender->loop, inbox->loop, &change->report.call, inbox->receive, done);
 }
 
+void report_tier_changes(struct node *node, struct loop *here, struct tier_changes *changes, msg_fn done)
+{
+    changes->report.receiver = node->tier_inbox.receiver;
+    loop_call(here, node->tier_inbox.loop, &changes->report.call, node->tier_inbox.receive, done);
+}
+
 static void post_report(const struct report_inbox *inbox, struct report *report)
 {
     report->receiver = inbox->receiver;

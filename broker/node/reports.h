@@ -36,6 +36,19 @@ struct isr_change {
  * `change` is lent until then. */
 void report_isr_change(struct isr_change *change, msg_fn done);
 
+/* ---- a leader changes what partitions have in tiered storage ---- */
+
+struct tier_changes {
+    struct report report;
+    struct arena *arena;
+    struct AlterTierRequest in;
+    struct AlterTierResponse out;
+    enum err err; /* E_OK: `out` has a result for each change. After an error they may still be made */
+};
+
+/* `done` gets changes->report.call on `here`, when the controller has responded, after 30 s, or when this broker stops. */
+void report_tier_changes(struct node *node, struct loop *here, struct tier_changes *changes, msg_fn done);
+
 /* ---- log directories ---- */
 
 /* The step that a report of report_resignation() takes next (registration/directory_reports.h). */

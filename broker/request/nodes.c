@@ -34,6 +34,7 @@ static bool is_node_request(const struct request *r)
     case API_BrokerRegistration:
     case API_BrokerHeartbeat:
     case API_AlterPartition:
+    case API_AlterTier:
     case API_AssignReplicasToDirs:
     case API_AllocateProducerIds:
         return true;

@@ -10,6 +10,7 @@
 #include "base/version.h"
 #include "broker/api/handlers.h"
 #include "broker/api/transactions/init_producer_id.h"
+#include "broker/control/registration/tier_changes.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/dial.h"
 #include "broker/security/authorize.h"
@@ -576,6 +577,7 @@ struct node *server_start(struct io *io, const struct server_options *options)
         &(struct directory_reports_ops){.failed = on_dir_failed, .flushed = on_dirs_reported, .arg = s});
     n->lost_brokers = lost_brokers_new(n->heap);
     s->isr_changes = isr_changes_new(n, s->control_loop);
+    n->tier_inbox = tier_changes_inbox(n, s->control_loop);
     n->isr_inbox = isr_changes_inbox(s->isr_changes);
     n->directory_inbox = directory_reports_inbox(s->directory_reports);
     server_registration_new(s);

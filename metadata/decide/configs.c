@@ -7,6 +7,7 @@
 #include "metadata/decide/decide.h"
 #include "metadata/decide/walk.h"
 #include "metadata/election/witnesses.h"
+#include "metadata/kinds/tiers.h"
 #include "metadata/list_value.h"
 #include "metadata/mentions.h"
 #include "proto_gen.h"
@@ -114,6 +115,7 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
                                struct slice resource, const struct config_change *v, int n)
 {
     char why[512] = "";
+    struct api_error e;
 
     for (int i = 0; i < n; i++) {
         enum err err;
@@ -128,7 +130,8 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
         if (err)
             return rule_error(o, err, why);
     }
-    return o->rules->check_all ? check_resulting_settings(tip, o, type, resource, v, n) : API_OK;
+    e = o->rules->check_all ? check_resulting_settings(tip, o, type, resource, v, n) : API_OK;
+    return e.err ? e : check_tiering(tip, o, type, resource, v, n);
 }
 
 size_t configs_growth(const struct image *tip, struct slice owner, enum config_resource type,
@@ -192,8 +195,12 @@ static void empty_elr(const struct image *tip, struct ctl_out *o, const struct i
     ctl_emit(o, RECORD_PARTITION_CHANGE, false)->partition_change = change;
 }
 
+typedef void (*partition_fn)(const struct image *tip, struct ctl_out *o, const struct image_topic *t,
+                             const struct image_partition *p);
+
 /* Works in steps. true: all partitions of the target are done, and `w` is ready for the next one. */
-static bool empty_elrs(const struct image *tip, struct ctl_out *o, const struct target *t, struct walk *w)
+static bool visit_partitions(const struct image *tip, struct ctl_out *o, const struct target *t,
+                             struct walk *w, partition_fn each)
 {
     const bool is_one_topic = t->type == CONFIG_TOPIC;
     const struct image_partition *p;
@@ -202,7 +209,7 @@ static bool empty_elrs(const struct image *tip, struct ctl_out *o, const struct 
         w->name = t->name;
     walk_resume(w, tip, o);
     while ((p = walk_next(w)) && (!is_one_topic || slice_eq(w->topic->name, t->name)))
-        empty_elr(tip, o, w->topic, p);
+        each(tip, o, w->topic, p);
     if (!p && !w->over)
         return false;
     *w = (struct walk){0};
@@ -220,7 +227,7 @@ static bool changes_owner(const struct image *tip, const struct ctl_out *o, cons
 /* Writes a record if the value changes. For BROKER it always writes one, so that brokers load their certificates
  * again. false: call it again in the next step. */
 static bool emit_config(const struct image *tip, struct ctl_out *o, const struct target *t,
-                        const struct config_change *c, struct walk *elrs)
+                        const struct config_change *c, struct walk *walk)
 {
     struct slice now = image_config_slice(tip, t->type, t->name, c->name);
 
@@ -228,7 +235,10 @@ static bool emit_config(const struct image *tip, struct ctl_out *o, const struct
         !changes_owner(tip, o, t, c))
         return true;
     if (slice_eq(c->name, SLICE(SETTING_MIN_ISR)) && image_feature(tip, FEATURE_ELR) > 0 &&
-        !empty_elrs(tip, o, t, elrs))
+        !visit_partitions(tip, o, t, walk, empty_elr))
+        return false;
+    if (t->type == CONFIG_TOPIC && slice_is(c->name, SETTING_TIERED) && !setting_is_true(c->value) &&
+        topic_is_tiered(tip, t->name) && !visit_partitions(tip, o, t, walk, emit_tier_removal))
         return false;
     ctl_emit(o, RECORD_CONFIG, false)->config = (struct ConfigRecord){.resource_type = (int8_t)t->type,
                                                                       .resource_name = t->name,
@@ -306,7 +316,7 @@ struct alter_state {
     bool emits; /* it has passed the checks; its changes from `next` on must still be written */
     struct target target;
     int next;
-    struct walk elrs;
+    struct walk walk;
 };
 
 static struct alter_state *alter_state_new(struct ctl_out *o, int n)
@@ -358,7 +368,7 @@ static void finish_resource_check(struct alter_state *s, struct ctl_out *o, stru
 static bool emit_resource_changes(const struct image *tip, struct alter_state *s, struct ctl_out *o)
 {
     for (; s->emits && s->next < s->target.n; s->next++)
-        if (ctl_pause(o) || !emit_config(tip, o, &s->target, &s->target.v[s->next], &s->elrs))
+        if (ctl_pause(o) || !emit_config(tip, o, &s->target, &s->target.v[s->next], &s->walk))
             return false;
     s->at += s->emits;
     s->emits = false;

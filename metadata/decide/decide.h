@@ -54,6 +54,15 @@ size_t configs_growth(const struct image *tip, struct slice owner, enum config_r
 /* Writes the records that ELR needs before it is enabled: one min.insync.replicas for all brokers. */
 void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o);
 
+/* ---- tiers.c ---- */
+
+/* The part of check_configs() that is about tiered storage. */
+struct api_error check_tiering(const struct image *tip, struct ctl_out *o, enum config_resource type,
+                               struct slice resource, const struct config_change *v, int n);
+/* Call it for each partition before its topic's tiering is turned off. */
+void emit_tier_removal(const struct image *tip, struct ctl_out *o, const struct image_topic *t,
+                       const struct image_partition *p);
+
 /* ---- placement.c ---- */
 
 struct placer;

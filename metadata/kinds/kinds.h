@@ -55,6 +55,7 @@ static inline struct slice image_int_key(uint8_t to[4], int32_t n)
 void owner_add(struct image *i, struct free_list *fl, struct slice user, struct metadata_amount amount);
 void owner_subtract(struct image *i, struct free_list *fl, struct slice user, struct metadata_amount amount);
 void image_remove_config(struct image *i, struct free_list *fl, const struct image_config *c);
+void image_remove_tier(struct image *i, struct free_list *fl, struct uuid topic, int32_t index); /* if any */
 
 /* The ACL has one reference for each of its three maps. */
 struct image_acl *image_acl_make(struct free_list *fl, const struct AccessControlEntryRecord *r);

@@ -423,8 +423,10 @@ void replay_remove_topic(struct image *i, struct free_list *fl, const struct met
         prefix.len += t->name.len;
         ASSERT(pmap_remove(&i->collisions, fl, prefix));
     }
-    for (struct image_partitions w = image_partitions_from(t, 0); (p = image_partitions_next(&w));)
+    for (struct image_partitions w = image_partitions_from(t, 0); (p = image_partitions_next(&w));) {
         uncount_partition(i, fl, p);
+        image_remove_tier(i, fl, t->id, partition_index(p));
+    }
     owner_subtract(i, fl, t->owner, topics_amount(1, 0, t->owner));
     i->n_partitions -= t->partitions.count;
     ASSERT(pmap_remove(&i->names, fl, t->name));

@@ -97,6 +97,10 @@ bool meta_record_affects(const struct meta_target *t, const struct image *i, con
         return targets_partition(t, i, r->partition.topic, r->partition.index);
     case RECORD_PARTITION_CHANGE:
         return targets_partition(t, i, r->partition_change.topic, r->partition_change.index);
+    case RECORD_TIER:
+        return targets_partition(t, i, r->tier.topic_id, r->tier.partition_id);
+    case RECORD_REMOVE_TIER:
+        return targets_partition(t, i, r->remove_tier.topic_id, r->remove_tier.partition_id);
     case RECORD_CONFIG:
         return targets_config(t, &r->config);
     case RECORD_SCRAM:

@@ -1,5 +1,6 @@
 #include "tools/metadata/words.h"
 #include "config/config.h"
+#include "metadata/kinds/tiers.h"
 #include "metadata/states.h"
 #include "proto/wire.h"
 #include "tools/cli/lists.h"
@@ -281,6 +282,27 @@ static void report_topic_change(void *arg, const struct image_topic *before, con
     arena_reset(a);
 }
 
+static const char *tier_text(const struct image_tier *t, struct arena *a)
+{
+    return t ? arena_printf(a, "%" PRId64 " up to %" PRId64 " (%" PRId64 " bytes)", t->start, t->end,
+                            t->bytes)
+             : "none";
+}
+
+static void report_tier_change(void *arg, const struct image_tier *before, const struct image_tier *after)
+{
+    struct words *w = arg;
+    struct arena *a = &w->arena;
+    const struct image_tier *t = before ? before : after;
+    const struct image_topic *topic = image_topic_by_id(w->after, t->topic);
+    const char *was = tier_text(before, a), *is = tier_text(after, a);
+
+    if (topic && strcmp(was, is) != 0)
+        report_old_and_new(w, "partition", arena_printf(a, "%.*s-%d", TEXT(topic->name), t->index),
+                           "tiered offsets", was, is);
+    arena_reset(a);
+}
+
 static const char *leader_text(int32_t id, struct arena *a)
 {
     return id < 0 ? "none" : arena_printf(a, "%d", id);
@@ -468,6 +490,7 @@ void meta_report_changes(const struct image *before, const struct image *after, 
                                    .config = report_config_change,
                                    .scram = report_scram_change,
                                    .token = report_token_change,
+                                   .tier = report_tier_change,
                                    .acl = report_acl_change,
                                    .quota = report_quota_change,
                                    .arg = &w};

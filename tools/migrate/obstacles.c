@@ -3,6 +3,7 @@
 #include "cluster/roll.h"
 #include "config/rows.h"
 #include "metadata/features.h"
+#include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"
 #include "net/jaas.h"
 #include <ctype.h>
@@ -150,11 +151,16 @@ static void check_refused_setting(struct obstacles *o, const struct setting *s)
                      "Write its value into server.properties, restart Kafka, and remove it with `weir "
                      "configs --alter --delete-config`.",
                      "%s is set dynamically, but weir reads it only from server.properties", s->name);
+    else if ((row == config_row(T_remote_storage_enable) ||
+              row == config_row(C_remote_log_storage_system_enable)) &&
+             setting_is_true(s->value))
+        obstacle_add(
+            o, OBSTACLE_BLOCKER, s->owner, TIERED_ADVICE,
+            "%s: weir can't read Kafka's tiered storage, so the records that are only there would be lost",
+            s->name);
     else if (v.outcome == SETTING_REFUSED)
-        obstacle_add(o, OBSTACLE_BLOCKER, s->owner,
-                     slice_starts_with(SLICE(s->name), "remote.") ? TIERED_ADVICE
-                                                                  : removal_advice(o->arena, s),
-                     "%s: %s", s->name, row->refused);
+        obstacle_add(o, OBSTACLE_BLOCKER, s->owner, removal_advice(o->arena, s), "%s: %s", s->name,
+                     row->refused);
     else if (v.outcome == SETTING_INVALID && !config_has_reference(s->value))
         obstacle_add(o, OBSTACLE_BLOCKER, s->owner, removal_advice(o->arena, s),
                      "weir doesn't accept the value of %s: %s", s->name, v.why);

@@ -1,5 +1,5 @@
 /* Handles requests of brokers and controllers to the active controller: registrations, heartbeats, ISR changes, directory assignments,
- * producer ids, and the removal of registrations. The decisions are in metadata/decide/. For registrations and heartbeats,
+ * tiers, producer ids, and the removal of registrations. The decisions are in metadata/decide/. For registrations and heartbeats,
  * controller/controller_tasks.h adds the brokers' connections, sessions and metadata offsets to the input. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -22,6 +22,7 @@ FAILED(unregister_controller_failed, UnregisterControllerResponse)
 FAILED(controller_failed, ControllerRegistrationResponse)
 FAILED(producer_ids_failed, AllocateProducerIdsResponse)
 FAILED(alter_partition_failed, AlterPartitionResponse)
+FAILED(alter_tier_failed, AlterTierResponse)
 FAILED(assign_failed, AssignReplicasToDirsResponse)
 
 void unregister_broker(struct request *r)
@@ -47,6 +48,14 @@ void allocate_producer_ids(struct request *r)
 void alter_partition(struct request *r)
 {
     cluster_authorize_and_decide(r, OP_CLUSTER_ACTION, decide_alter_partition, alter_partition_failed);
+}
+
+void alter_tier(struct request *r)
+{
+    const struct AlterTierRequest *in = r->in;
+
+    cluster_authorize_and_decide(r, in->broker_id < 0 ? OP_ALTER : OP_CLUSTER_ACTION, decide_alter_tier,
+                                 alter_tier_failed);
 }
 
 void assign_replicas_to_dirs(struct request *r)

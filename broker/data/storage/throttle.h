@@ -30,6 +30,7 @@ struct throttles {
     struct throttle cleaner;     /* for compaction */
     struct throttle scrubber;    /* for the search for damage */
     struct throttle repairs;     /* for replacing damaged segments */
+    struct throttle uploads;     /* for tiered storage */
     struct fetch_reserve fetch_reserve;
 };
 

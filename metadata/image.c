@@ -73,6 +73,7 @@ void image_roll_back(struct image *draft, const struct image *base, struct free_
     draft->offset = was.offset;
     draft->epoch = was.epoch;
     draft->append_ms = was.append_ms;
+    draft->opening = was.opening;
     content_drop(&was, fl);
 }
 

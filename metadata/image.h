@@ -61,6 +61,11 @@ struct image {
     int64_t offset; /* of the last record in it; -1: none */
     int32_t epoch;
     int64_t append_ms;
+    /* The first batch of the last epoch that has begun since the snapshot; else zeros. It tells histories apart (bucket/sweep/history.h). */
+    struct epoch_opening {
+        int32_t epoch;
+        int64_t offset, ms;
+    } opening;
     struct image *before; /* the state before the open transaction; NULL: none is open */
     int64_t abort_end;    /* the offset after the last abort of a transaction; 0: none was replayed */
     int64_t next_producer_id;

@@ -60,6 +60,8 @@ enum err image_replay_batch_with(struct image *draft, struct free_list *fl, stru
                        err == E_UNSUPPORTED_VERSION ? "; a newer version may have written it" : "");
         return err;
     }
+    if (c.epoch != draft->epoch)
+        draft->opening = (struct epoch_opening){c.epoch, c.base_offset, c.append_ms};
     draft->epoch = c.epoch;
     draft->append_ms = c.append_ms;
     for (int i = 0; i < c.n && !c.is_control && !err; i++) {

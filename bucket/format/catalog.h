@@ -29,10 +29,13 @@ struct tier_catalog {
 };
 enum err tier_catalog_read(struct bucket_call *c, const struct object_ref *ref, struct arena *a,
                            struct tier_catalog *out);
+/* Reads one of its pages, and checks that it has no gap. Replaces `out`. */
+enum err tier_page_read(struct bucket_call *c, const struct run_page *page, struct arena *a,
+                        struct runs *out);
 /* First moves a long tail into pages. */
 enum err tier_catalog_write(struct bucket_call *c, struct object_stamp stamp, struct arena *a,
                             struct tier_catalog *catalog, struct object_ref *out);
-/* Raises the start, and leaves out all runs and epochs below it. It may write the first page anew. */
+/* Raises the start, and leaves out all runs and epochs below it. It may write the first page anew. A start beyond the end empties it. */
 enum err tier_catalog_trim(struct bucket_call *c, struct object_stamp stamp, struct arena *a,
                            struct tier_catalog *catalog, int64_t start);
 int64_t tier_catalog_bytes(const struct tier_catalog *catalog);

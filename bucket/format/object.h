@@ -6,19 +6,31 @@
  *
  * Each arrow is a reference with the checksum of what it leads to. So damaged, misdirected and outdated bytes all look the same:
  * E_CORRUPT_MESSAGE, after one more attempt to read them. Decoders also expect hostile bytes whose checksums hold.
+ * E_UNSUPPORTED_VERSION: a newer weir has written it. A writer refuses what no reader would take, with E_INVALID_REQUEST.
  *
  * Loop:   functions with a bucket_call wait (store/bucket.h), and set its `why` on an error. The others are pure. */
 #pragma once
 #include "bucket/store/bucket.h"
 
-enum object_kind { OBJECT_PACK = 1, OBJECT_PAGE, OBJECT_CATALOG, OBJECT_SNAPSHOT, OBJECT_POINT };
+enum object_kind {
+    OBJECT_PACK = 1,
+    OBJECT_PAGE,
+    OBJECT_CATALOG,
+    OBJECT_SNAPSHOT,
+    OBJECT_POINT,
+    OBJECT_DRAFT
+};
+enum { OBJECT_BYTES_MAX = 256 << 20 };
 
 /* When an object was written, by the wall clock and by the writer's image of the metadata. */
 struct object_stamp {
     int64_t ms;
     int64_t metadata_offset;
     int32_t metadata_epoch;
+    uint32_t epoch_mark; /* differs if the same epoch has begun twice; 0: unknown */
+    uint32_t cluster;    /* a hash of the id of the cluster whose metadata that is; 0: none */
 };
+struct object_stamp object_stamp_now(struct io *io, const char *cluster_id, const struct image *committed);
 
 /* It is also the name. Names are relative to the cluster's folder, so references stay valid in a copy. */
 struct object_id {
@@ -29,7 +41,8 @@ struct object_id {
 struct object_id object_id_new(struct io *io, enum object_kind kind, struct object_stamp stamp);
 bool object_id_eq(const struct object_id *a, const struct object_id *b);
 const char *object_name(const struct object_id *id, char name[BUCKET_NAME_MAX]);
-bool object_name_parse(const char *name, struct object_id *out);
+bool object_name_parse(const char *name, struct object_id *out); /* false: it is foreign, or damaged */
+const char *object_folder(enum object_kind kind);                /* with its slash */
 
 /* Some bytes of an object. */
 struct object_ref {
@@ -37,11 +50,13 @@ struct object_ref {
     uint32_t at, len;
     uint64_t checksum;
 };
-enum { OBJECT_REF_BYTES = 45 };
+enum { OBJECT_REF_BYTES = 53 };
 void object_ref_encode(const struct object_ref *ref, uint8_t to[OBJECT_REF_BYTES]);
-bool object_ref_decode(struct slice bytes, struct object_ref *out);
+bool object_ref_decode(struct slice bytes, struct object_ref *out); /* zeros are "no object" */
 
 /* Writes a header, which has the version, and `content`. *out refers to the content. */
 enum err object_write(struct bucket_call *c, enum object_kind kind, struct object_stamp stamp,
                       struct slice content, struct object_ref *out);
+/* Finds that reference again, by a checksum at the object's end. */
+enum err object_find_ref(struct bucket_call *c, const struct object_id *id, struct object_ref *out);
 enum err object_read(struct bucket_call *c, const struct object_ref *ref, struct bytes *to); /* replaces */

@@ -23,7 +23,7 @@ struct runs {
 void runs_encode(const struct run *v, int n, struct bytes *to);
 bool runs_decode(struct slice bytes, struct arena *a, struct runs *out); /* adds to `out` */
 
-/* Whole batches. */
+/* Whole batches. The blocks of a run cover its offsets without a gap, unless it has no batch. */
 struct run_block {
     int64_t first, end, max_timestamp;
     struct object_ref ref;
@@ -38,12 +38,16 @@ enum err run_read_index(struct bucket_call *c, const struct run *run, struct are
 /* Reads blocks that follow each other, with one request. `to` then has whole batches with valid CRCs, whose offsets rise within
  * those of their blocks. */
 enum err run_read_blocks(struct bucket_call *c, const struct run_block *v, int n, struct bytes *to);
+/* Reads whole runs of one pack into `to`, with one request for all bytes between them. batches[i] gets those of v[i], checked as above. */
+enum err runs_read(struct bucket_call *c, const struct run *v, int n, struct bytes *to,
+                   struct slice *batches);
 
 /* Builds a pack in memory. One thread at a time may use it. */
 struct pack_writer;
 struct pack_writer *pack_writer_new(struct heap *heap);
 void pack_writer_drop(struct pack_writer *w);
 size_t pack_size(const struct pack_writer *w);
+/* If the first batch begins before `first`, so does the run. */
 void pack_begin_run(struct pack_writer *w, struct uuid topic, int32_t partition, uint64_t series,
                     int64_t first);
 void pack_add_batches(struct pack_writer *w, struct slice batches);    /* whole, checked, and in order */

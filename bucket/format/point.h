@@ -26,11 +26,22 @@ struct restore_point {
     struct object_id id;       /* its stamp is that of the cut */
     struct object_id previous; /* the point that it continues, which may have expired */
     struct slice cluster_id;
+    struct slice topic_defaults;               /* config/topic_config.h */
+    int32_t generation;                        /* for the writer of the next point */
     struct object_ref snapshot;                /* of the metadata (metadata/snapshot.h) */
     VECTOR(struct point_partition) partitions; /* by topic id and index */
     /* In no order. They may still list runs that no partition needs; the packs of those are kept too. */
     VECTOR(struct run_page) pages;
 };
+/* Points are numbered, because clocks jump. Two may get the same number. `newest` may be NULL. */
+struct object_id point_id_after(struct io *io, struct object_stamp stamp, const struct object_id *newest);
+static inline uint32_t point_number(const struct object_id *id)
+{
+    return (uint32_t)(id->random >> 32);
+}
+
+/* With an id of the kind OBJECT_DRAFT it can't be restored, and any part may be missing. A draft keeps what it refers to for a grace
+ * period, and then goes by itself. */
 enum err point_write(struct bucket_call *c, const struct restore_point *point);
 enum err point_read(struct bucket_call *c, const struct object_id *id, struct arena *a,
                     struct restore_point *out);
@@ -41,7 +52,12 @@ struct point_ids {
     VECTOR(struct object_id);
 };
 enum err points_list(struct bucket_call *c, struct arena *a, struct point_ids *out); /* the oldest first */
+enum err drafts_list(struct bucket_call *c, struct arena *a, struct point_ids *out);
+int point_ids_compare(const void *a, const void *b); /* the order of points_list() */
 
 /* Returns the runs of each partition in their order, as an array beside point->partitions. E_CORRUPT_MESSAGE also if they have a gap. */
 enum err point_read_runs(struct bucket_call *c, const struct restore_point *point, struct arena *a,
                          struct runs **out);
+/* The same for runs that the caller has read, with their gaps. It reorders `all`, and the result points into it. */
+struct runs *point_assign_runs(const struct restore_point *point, struct runs all, struct arena *a);
+enum { POINT_RUNS_MAX = 1 << 25 }; /* in all its pages */

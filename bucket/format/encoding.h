@@ -1,0 +1,71 @@
+/* What the formats in a bucket share. Numbers are big-endian, and sizes are given in bytes.
+ *
+ *     object     "weir", version 2, kind 2, its content, and a seal. A pack has no seal
+ *     seal       the XXH3 (8) of all bytes before, xor that of the name
+ *     id         kind 1, ms 8, metadata offset 8, metadata epoch 4, epoch mark 4, cluster 4, random 8
+ *     ref        id, position 4, length 4, XXH3 8
+ *     list of x  count 4, then each x
+ *     document   version 1, codec 1 (0: none, 4: zstd), then its fields in that codec. Readers fetch no header, so it has its own version
+ *
+ * Both versions are 1. */
+#pragma once
+#include "bucket/format/catalog.h"
+
+enum { OBJECT_HEADER_BYTES = 8, OBJECT_ID_BYTES = 37, FORMAT_VERSION = 1, DOCUMENT_BYTES_MAX = 64 << 20 };
+enum { READ_ATTEMPTS = 2 };
+
+void encode_int(struct bytes *to, int size, uint64_t value);
+void encode_slice(struct bytes *to, struct slice s); /* as a list of bytes */
+void encode_header(struct bytes *to, int kind);
+void encode_id(struct bytes *to, const struct object_id *id);
+void encode_ref(struct bytes *to, const struct object_ref *ref);
+void encode_pages(struct bytes *to, const struct run_page *v, int n);
+
+/* After the first fault it yields zeros, so only the end needs a check. */
+struct decoder {
+    struct slice rest;
+    struct arena *arena;
+    bool failed;
+};
+static inline void decode_require(struct decoder *d, bool holds)
+{
+    d->failed |= !holds;
+}
+static inline bool decode_is_complete(const struct decoder *d)
+{
+    return !d->failed && d->rest.len == 0;
+}
+uint64_t decode_int(struct decoder *d, int size);
+int64_t decode_natural(struct decoder *d, int size);      /* not negative as a signed number of that size */
+int decode_count(struct decoder *d, size_t element_size); /* no more elements than the rest can have */
+struct slice decode_slice(struct decoder *d);             /* a copy */
+struct uuid decode_uuid(struct decoder *d);
+struct object_id decode_id(struct decoder *d);
+struct object_ref decode_ref(struct decoder *d);
+void decode_runs(struct decoder *d, struct runs *out);
+enum { PAGE_SUMMARY_BYTES = OBJECT_REF_BYTES + 36 };
+struct run_page decode_page_summary(struct decoder *d);
+
+/* Reads the count of a list, and gives an empty vector that many zeroed elements. */
+#define decode_vector(d, vec, element_size)                                                                  \
+    ((vec)->n = (vec)->capacity = decode_count(d, element_size),                                             \
+     (vec)->v = arena_alloc((d)->arena, (size_t)(vec)->n * sizeof(*(vec)->v)))
+
+/* Decodes and checks the fields of one kind of document. */
+typedef void (*decode_fn)(struct decoder *d, void *out);
+
+/* Fails unless a reader would take these fields. `scratch` is the decoder's `out`, and is useless afterwards. */
+enum err document_check(struct bucket_call *c, struct slice fields, decode_fn decode, void *scratch);
+void document_encode(struct slice fields, struct bytes *to);
+enum err document_decode(struct bucket_call *c, const char *name, struct decoder d, decode_fn decode,
+                         void *out);
+enum err document_write(struct bucket_call *c, enum object_kind kind, struct object_stamp stamp,
+                        struct slice fields, struct object_ref *out);
+enum err document_read(struct bucket_call *c, const struct object_ref *ref, struct arena *a, decode_fn decode,
+                       void *out);
+/* For documents to which nothing refers, so that only the seal checks them. */
+enum err sealed_write(struct bucket_call *c, const char *name, int kind, struct slice fields);
+enum err sealed_read(struct bucket_call *c, const char *name, struct arena *a, decode_fn decode, void *out);
+
+/* Returns E_CORRUPT_MESSAGE. */
+enum err object_fail_damaged(struct bucket_call *c, const struct object_id *id, const char *how);

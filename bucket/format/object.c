@@ -1,0 +1,135 @@
+/* Names, and checked reads. A name ends with the id (encoding.h) and its CRC32C in hex, so a damaged list invents no object:
+ *
+ *     packs/5f/01000001a6…                                  5f ends the random part; likewise pages, catalogs, snapshots and drafts
+ *     points/0000000042-2027-01-01T17-24-05Z-05000001a6…    the point's number, and its time in UTC */
+#include "base/calendar.h"
+#include "base/codec.h"
+#include "base/text.h"
+#include "bucket/format/encoding.h"
+#include "bucket/format/point.h"
+#include "proto/bigend.h"
+#include <stdio.h>
+
+enum { NAMED_BYTES = OBJECT_ID_BYTES + 4 };
+
+struct object_stamp object_stamp_now(struct io *io, const char *cluster_id, const struct image *committed)
+{
+    const struct epoch_opening *opening = &committed->opening;
+
+    return (struct object_stamp){.ms = io_wall_ms(io),
+                                 .metadata_offset = committed->offset,
+                                 .metadata_epoch = committed->epoch,
+                                 .epoch_mark = opening->epoch == committed->epoch ? (uint32_t)opening->ms : 0,
+                                 .cluster = (uint32_t)xxh3_64(SLICE(cluster_id)) | 1};
+}
+
+struct object_id object_id_new(struct io *io, enum object_kind kind, struct object_stamp stamp)
+{
+    struct object_id id = {.kind = (uint8_t)kind, .stamp = stamp};
+
+    io_random(io, &id.random, sizeof(id.random));
+    if (kind == OBJECT_POINT)
+        id.random &= UINT32_MAX; /* the rest is for its number */
+    return id;
+}
+
+static void put_id(const struct object_id *id, uint8_t to[OBJECT_ID_BYTES])
+{
+    to[0] = id->kind;
+    put_be64(to + 1, (uint64_t)id->stamp.ms);
+    put_be64(to + 9, (uint64_t)id->stamp.metadata_offset);
+    put_be32(to + 17, (uint32_t)id->stamp.metadata_epoch);
+    put_be32(to + 21, id->stamp.epoch_mark);
+    put_be32(to + 25, id->stamp.cluster);
+    put_be64(to + 29, id->random);
+}
+
+bool object_id_eq(const struct object_id *a, const struct object_id *b)
+{
+    uint8_t x[OBJECT_ID_BYTES], y[OBJECT_ID_BYTES];
+
+    put_id(a, x);
+    put_id(b, y);
+    return memcmp(x, y, sizeof(x)) == 0;
+}
+
+const char *object_folder(enum object_kind kind)
+{
+    static const char *const FOLDERS[] = {"none/",      "packs/",  "pages/", "catalogs/",
+                                          "snapshots/", "points/", "drafts/"};
+
+    return FOLDERS[kind];
+}
+
+static int print_point_prefix(const struct object_id *id, char name[BUCKET_NAME_MAX])
+{
+    const int second = (int)(id->stamp.ms / 1000 % 86400);
+    int year, month, day;
+
+    days_to_date(id->stamp.ms / 1000 / 86400, &year, &month, &day);
+    return snprintf(name, BUCKET_NAME_MAX, "%s%010u-%04d-%02d-%02dT%02d-%02d-%02dZ-",
+                    object_folder(OBJECT_POINT), point_number(id), year, month, day, second / 3600,
+                    second / 60 % 60, second % 60);
+}
+
+const char *object_name(const struct object_id *id, char name[BUCKET_NAME_MAX])
+{
+    static const char DIGITS[] = "0123456789abcdef";
+    uint8_t bytes[NAMED_BYTES];
+    int len = id->kind == OBJECT_POINT
+                  ? print_point_prefix(id, name)
+                  : snprintf(name, BUCKET_NAME_MAX, "%s%02x/", object_folder(id->kind), (uint8_t)id->random);
+
+    put_id(id, bytes);
+    put_be32(bytes + OBJECT_ID_BYTES, crc32c(0, bytes, OBJECT_ID_BYTES));
+    for (int i = 0; i < NAMED_BYTES; i++) {
+        name[len++] = DIGITS[bytes[i] >> 4];
+        name[len++] = DIGITS[bytes[i] & 15];
+    }
+    name[len] = '\0';
+    return name;
+}
+
+bool object_name_parse(const char *name, struct object_id *out)
+{
+    const size_t len = strlen(name);
+    uint8_t bytes[OBJECT_ID_BYTES];
+    char expected[BUCKET_NAME_MAX];
+
+    if (len < 2 * NAMED_BYTES)
+        return false;
+    const uint8_t *hex = (const uint8_t *)name + len - 2 * NAMED_BYTES;
+    for (int i = 0; i < OBJECT_ID_BYTES; i++)
+        bytes[i] = (uint8_t)(hex_digit(hex[2 * i]) * 16 + hex_digit(hex[2 * i + 1]));
+    *out = decode_id(&(struct decoder){.rest = slice_of(bytes, sizeof(bytes))});
+    return out->kind && strcmp(name, object_name(out, expected)) == 0;
+}
+
+void object_ref_encode(const struct object_ref *ref, uint8_t to[OBJECT_REF_BYTES])
+{
+    put_id(&ref->id, to);
+    put_be32(to + OBJECT_ID_BYTES, ref->at);
+    put_be32(to + OBJECT_ID_BYTES + 4, ref->len);
+    put_be64(to + OBJECT_ID_BYTES + 8, ref->checksum);
+}
+
+bool object_ref_decode(struct slice bytes, struct object_ref *out)
+{
+    struct decoder d = {.rest = bytes};
+
+    *out = decode_ref(&d);
+    return decode_is_complete(&d);
+}
+
+enum err object_read(struct bucket_call *c, const struct object_ref *ref, struct bytes *to)
+{
+    char name[BUCKET_NAME_MAX];
+
+    for (int i = 0; i < READ_ATTEMPTS; i++) {
+        const enum err err = bucket_get(c, object_name(&ref->id, name), ref->at, ref->len, to);
+
+        if (err || (to->len == ref->len && xxh3_64(bytes_slice(to)) == ref->checksum))
+            return err;
+    }
+    return object_fail_damaged(c, &ref->id, to->len < ref->len ? "it is too short" : "its checksum is wrong");
+}

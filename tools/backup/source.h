@@ -1,0 +1,40 @@
+/* Finds a bucket, a cluster's folder in it, and a restore point, by the flags that all commands for a bucket share. No node has to run.
+ *
+ * Loop:   the main thread.
+ * Errors: a function that returns false has reported one. */
+#pragma once
+#include "bucket/format/point.h"
+#include "tools/cli/tool.h"
+
+#define PACKAGED_SETTINGS "/etc/weir/server.properties"
+
+/* clang-format off */
+#define FLAGS_BUCKET                                                                                           \
+    {"bucket", 0, FLAG_TEXT, "URL", NULL, NULL, "s3://BUCKET/PREFIX or file:///PATH; by default bucket.url of --config"}, \
+    {"config", 0, FLAG_TEXT, "FILE", NULL, NULL, "a file with the bucket.* settings; by default " PACKAGED_SETTINGS}, \
+    {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting, such as bucket.endpoint; AWS_* in the environment works too"}, \
+    {"cluster-id", 0, FLAG_TEXT, "ID", NULL, NULL, "the cluster that has written the objects, if the bucket has several"}
+#define FLAG_POINT                                                                                             \
+    {"point", 0, FLAG_TEXT, "NUMBER|TIME", NULL, NULL,                                                         \
+     "a restore point, or the last one before a time such as 2027-01-01T10:15Z or 15m (ago); by default the newest"}
+/* clang-format on */
+
+struct backup_source {
+    struct tool *t;
+    struct config *settings; /* only bucket.* and backup.* are the operator's */
+    const char *cluster_id;
+    struct bucket_call call; /* for that cluster's folder */
+};
+/* Without --cluster-id it takes the only folder. `unlikely` (may be NULL) is a cluster that counts only if there is no other. After a
+ * failure there is nothing to close. */
+bool backup_source_open_except(struct tool *t, const char *unlikely, struct backup_source *out);
+static inline bool backup_source_open(struct tool *t, struct backup_source *out)
+{
+    return backup_source_open_except(t, NULL, out);
+}
+void backup_source_close(struct backup_source *s);
+bool backup_source_check(struct backup_source *s,
+                         enum err err); /* the result of a function that got s->call */
+
+bool backup_source_find_point(struct backup_source *s, struct object_id *out);
+const char *backup_time_text(struct arena *a, int64_t ms); /* as --point takes it */

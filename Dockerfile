@@ -19,6 +19,7 @@ COPY config config
 COPY net net
 COPY cluster cluster
 COPY schema schema
+COPY bucket bucket
 COPY broker broker
 COPY tools tools
 RUN make -j"$(nproc)" install DESTDIR=/installed PREFIX=/usr LDFLAGS=-s

@@ -3,11 +3,12 @@
 #include "base/linux/io_uv_internal.h"
 #include <curl/curl.h>
 #include <dlfcn.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { HEAD_MAX = 64 << 10 };
+enum { HEAD_MAX = 64 << 10, IDLE_MAX = 32, SESSION_BUFFER_BYTES = 128 << 10, RESERVE_MAX = 128 << 20 };
 
 /* clang-format off */
 #define FUNCTIONS(X) \
@@ -64,6 +65,51 @@ bool http_check_url(const char *url, char why[HTTP_WHY_MAX])
     return is_valid || fail(why, "a URL of a web server must be http://HOST/PATH or https://HOST/PATH");
 }
 
+/* A multi handle has the connections and the authorities. Only one thread at a time may use it. */
+struct http_session {
+    CURLM *idle[IDLE_MAX]; /* under io_lock() */
+    int n_idle;
+};
+
+struct http_session *http_session_new(struct io *io)
+{
+    return heap_alloc(io->heap, sizeof(struct http_session));
+}
+
+void http_session_drop(struct io *io, struct http_session *session)
+{
+    for (int i = 0; i < session->n_idle; i++)
+        (void)lib.multi_cleanup(session->idle[i]);
+    heap_free(io->heap, session);
+}
+
+static CURLM *take_multi(struct io *io, struct http_session *session)
+{
+    CURLM *multi = NULL;
+
+    if (session) {
+        io_lock(io);
+        multi = session->n_idle > 0 ? session->idle[--session->n_idle] : NULL;
+        io_unlock(io);
+    }
+    return multi ?: lib.multi_init();
+}
+
+static void return_multi(struct io *io, struct http_session *session, CURLM *multi)
+{
+    bool is_kept = false;
+
+    if (session) {
+        io_lock(io);
+        is_kept = session->n_idle < IDLE_MAX;
+        if (is_kept)
+            session->idle[session->n_idle++] = multi;
+        io_unlock(io);
+    }
+    if (!is_kept)
+        (void)lib.multi_cleanup(multi);
+}
+
 struct transfer {
     struct http_call *call;
     struct bytes *body;
@@ -71,6 +117,8 @@ struct transfer {
     CURLcode result;
     struct curl_slist *headers;
     size_t head_bytes; /* of the response */
+    size_t skipped;    /* bytes of the response before the range */
+    bool is_beyond_range;
 };
 
 /* An option that this libcurl lacks fails the transfer, because it may be one that protects it. */
@@ -115,10 +163,51 @@ static void consume_body(struct transfer *t)
         t->call->consume(t->call, t->body);
 }
 
+static int status_of(const struct transfer *t)
+{
+    long status = 0;
+
+    (void)lib.easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &status);
+    return (int)status;
+}
+
+static size_t smaller(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+/* A body that grew step by step would be copied, and take half as much again. */
+static void reserve_range(struct transfer *t)
+{
+    curl_off_t announced = 0;
+
+    (void)lib.easy_getinfo(t->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &announced);
+    if (announced > 0)
+        bytes_more(t->body, smaller(smaller((size_t)announced, t->call->range.len), RESERVE_MAX));
+    t->body->len = 0;
+}
+
+/* Only the status 206 says that the server has understood the range. False: the rest isn't needed. */
+static bool add_to_range(struct transfer *t, const char *bytes, size_t len)
+{
+    const struct http_range *range = &t->call->range;
+    const size_t before = status_of(t) == 206 ? 0 : smaller(len, (size_t)range->at - t->skipped);
+    const size_t within = smaller(len - before, range->len - t->body->len);
+
+    if (t->body->len == 0)
+        reserve_range(t);
+    bytes_add(t->body, bytes + before, within);
+    t->skipped += before;
+    t->is_beyond_range = before + within < len;
+    return !t->is_beyond_range;
+}
+
 static size_t on_body(char *bytes, size_t one, size_t len, void *arg)
 {
     struct transfer *t = arg;
 
+    if (t->call->range.len && status_of(t) / 100 == 2)
+        return add_to_range(t, bytes, len) ? len : 0;
     if (t->body->len + len > t->call->body_max)
         return 0;
     bytes_add(t->body, bytes, len);
@@ -143,14 +232,44 @@ static void add_header(struct transfer *t, const char *name, const char *value)
     t->headers = lib.slist_append(t->headers, line);
 }
 
+static void set_range(struct transfer *t, struct http_range range)
+{
+    char text[64];
+
+    (void)snprintf(text, sizeof(text), "bytes=%" PRId64 "-%" PRIu64, range.at,
+                   (uint64_t)range.at + range.len - 1);
+    add_header(t, "Range", text);
+}
+
+/* These only save time, so a libcurl may lack them. */
+static void set_session_options(struct transfer *t)
+{
+    (void)lib.easy_setopt(t->easy, CURLOPT_BUFFERSIZE, (long)SESSION_BUFFER_BYTES);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+    char *bundle = NULL;
+
+    /* libcurl keeps the system's authorities only if they come from one file, without a directory. Reading them takes 50 ms. */
+    if (lib.easy_getinfo(t->easy, CURLINFO_CAINFO, &bundle) == CURLE_OK && bundle)
+        (void)lib.easy_setopt(t->easy, CURLOPT_CAPATH, NULL);
+    (void)lib.easy_setopt(t->easy, CURLOPT_QUICK_EXIT,
+                          1L); /* a canceled call doesn't wait for a name server */
+#endif
+}
+
 static void set_options(struct transfer *t)
 {
     _Static_assert(HTTP_WHY_MAX >= CURL_ERROR_SIZE, "libcurl writes its message there");
     struct http_call *call = t->call;
 
     add_header(t, "Accept", call->accept ? call->accept : "*/*");
-    if (call->content_type) {
-        add_header(t, "Content-Type", call->content_type);
+    for (int i = 0; i < call->n_headers; i++)
+        t->headers = lib.slist_append(t->headers, call->headers[i]);
+    if (call->range.len)
+        set_range(t, call->range);
+    if (call->session)
+        set_session_options(t);
+    if (call->content_type || (call->method && strcmp(call->method, "PUT") == 0)) {
+        add_header(t, "Content-Type", call->content_type ?: ""); /* an empty one suppresses libcurl's */
         SET(t, CURLOPT_POSTFIELDSIZE, (long)call->content.len);
         SET(t, CURLOPT_POSTFIELDS, call->content.p ? (const char *)call->content.p : "");
     }
@@ -164,7 +283,7 @@ static void set_options(struct transfer *t)
     SET(t, CURLOPT_HTTPHEADER, t->headers);
     SET(t, CURLOPT_USERNAME, call->user);
     SET(t, CURLOPT_PASSWORD, call->password);
-    SET(t, CURLOPT_PROXY, "");
+    SET(t, CURLOPT_PROXY, call->uses_proxy ? NULL : "");
     SET(t, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     SET(t, CURLOPT_NOSIGNAL, 1L);
     SET(t, CURLOPT_CONNECTTIMEOUT_MS, (long)call->timeout_ms);
@@ -180,13 +299,14 @@ static void set_options(struct transfer *t)
 }
 
 /* curl_easy_perform() would notice a cancellation only once a second. */
-static CURLcode perform(struct transfer *t)
+static CURLcode perform(struct io *io, struct transfer *t)
 {
-    CURLM *multi = lib.multi_init();
+    CURLM *multi = take_multi(io, t->call->session);
     CURLMcode error = lib.multi_add_handle(multi, t->easy);
     int running, left;
 
-    while (!error && lib.multi_perform(multi, &running) == CURLM_OK && running && !t->call->canceled) {
+    while (!error && lib.multi_perform(multi, &running) == CURLM_OK && running &&
+           !http_is_canceled(t->call)) {
         consume_body(t);
         error = lib.multi_poll(multi, NULL, 0, HTTP_CANCEL_MS, NULL);
     }
@@ -194,27 +314,27 @@ static CURLcode perform(struct transfer *t)
     const CURLcode result = done ? done->data.result : CURLE_ABORTED_BY_CALLBACK;
 
     (void)lib.multi_remove_handle(multi, t->easy);
-    (void)lib.multi_cleanup(multi);
-    return result;
+    return_multi(io, result == CURLE_OK ? t->call->session : NULL, multi);
+    return t->is_beyond_range ? CURLE_OK : result;
 }
 
 bool http_call(struct io *io, struct http_call *call, struct bytes *body)
 {
-    long status = 0;
-
     ASSERT(body->len == 0 && (!loop_current() || loop_current()->kind == LOOP_DISK));
     call->why[0] = 0;
     if (!http_check_url(call->url, call->why))
         return false;
     if (call->token && strpbrk(call->token, "\r\n"))
         return fail(call->why, "the token has a line break");
+    for (int i = 0; i < call->n_headers; i++)
+        if (strpbrk(call->headers[i], "\r\n"))
+            return fail(call->why, "a header of the request has a line break");
     struct transfer t = {.call = call, .body = body, .easy = lib.easy_init()};
 
     set_options(&t);
     if (t.result == CURLE_OK)
-        t.result = perform(&t);
-    (void)lib.easy_getinfo(t.easy, CURLINFO_RESPONSE_CODE, &status);
-    call->status = (int)status;
+        t.result = perform(io, &t);
+    call->status = status_of(&t);
     lib.easy_cleanup(t.easy);
     lib.slist_free_all(t.headers);
     if (t.result == CURLE_WRITE_ERROR)

@@ -18,6 +18,7 @@ struct server_options {
 /* Starts a node on `io`. It stops on io_on_stop(). If the start fails, `stopped` says why. */
 struct node *server_start(struct io *io, const struct server_options *options);
 
-/* Reads the directories and keys as the start does, but locks, recovers and writes nothing, so a node may be running. formats:
- * the start would format new directories first. Returns what is wrong, from the arena; NULL: nothing. It blocks. */
+/* Reads the directories and keys as the start does, but locks, recovers and writes nothing, so a node may be running. It also
+ * tries the bucket, with an object of its own.
+ * formats: the start would format new directories first. Returns what is wrong, from the arena; NULL: nothing. It blocks. */
 const char *server_check(struct io *io, const struct config *config, bool formats, struct arena *a);

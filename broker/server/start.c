@@ -11,11 +11,13 @@
 #include "broker/api/handlers.h"
 #include "broker/api/transactions/init_producer_id.h"
 #include "broker/control/registration/tier_changes.h"
+#include "broker/node/bucket_health.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/dial.h"
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
+#include "bucket/store/bucket.h"
 #include "net/client/client_security.h"
 #include <stdio.h>
 
@@ -305,6 +307,34 @@ static enum err credentials_read(struct server *s)
                : dial_load_credentials(&s->node, s->options.config, s->log_dirs.why, sizeof(s->log_dirs.why));
 }
 
+/* It sends no request, so a bucket that is down doesn't stop the start. */
+static enum err open_bucket(struct server *s, const char *folder)
+{
+    _Static_assert(sizeof(s->log_dirs.why) >= BUCKET_WHY_MAX, "bucket_open() writes its message there");
+    struct node *n = &s->node;
+    const char *url = config_str(n->config, C_bucket_url);
+
+    if (!url || !*url || !config_is_broker(n->config))
+        return E_OK;
+    n->bucket = bucket_open(n->io, n->config, folder, s->log_dirs.why);
+    if (!n->bucket)
+        return E_INVALID_CONFIG;
+    n->bucket_health = arena_alloc(&s->arena, sizeof(*n->bucket_health));
+    return E_OK;
+}
+
+/* It uses no cluster's folder, because a new node has none yet. */
+static enum err try_bucket(struct server *s)
+{
+    enum err err = open_bucket(s, "");
+    struct bucket_call call = {.bucket = s->node.bucket, .heap = s->node.heap};
+
+    if (call.bucket && (err = bucket_check(&call)) != E_OK)
+        snprintf(s->log_dirs.why, sizeof(s->log_dirs.why), "%s", call.why);
+    bucket_close(call.bucket);
+    return err;
+}
+
 /* Returns true if the start may go on. Whatever can stop it here, server_check() must find as well. */
 static bool prepare_start(struct server *s)
 {
@@ -320,6 +350,8 @@ static bool prepare_start(struct server *s)
     }
     if (!err)
         err = credentials_read(s);
+    if (!err)
+        err = open_bucket(s, s->log_dirs.metadata.meta.cluster_id);
     if (err)
         server_fail(s, err, s->log_dirs.why, NULL);
     return !err;
@@ -340,6 +372,8 @@ const char *server_check(struct io *io, const struct config *config, bool format
         err = initial_state_load(s);
     if (!err)
         err = credentials_read(s);
+    if (!err)
+        err = try_bucket(s);
     why = err ? arena_str(a, SLICE(s->log_dirs.why)) : NULL;
     for (int i = 0; i < s->n_listeners; i++)
         listener_security_unref(s->listeners[i].security);

@@ -6,6 +6,7 @@
 #include "base/pool.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
+#include "bucket/store/bucket.h"
 #include "metadata/election/witnesses.h"
 #include "net/client/client_security.h"
 #include <stdio.h>
@@ -205,6 +206,8 @@ void server_stop(struct server *s, const char *why)
         s->may_lack_records = server_may_lack_records(s);
     s->phase = STOPPING;
     service_notify_stopping(s);
+    if (s->node.bucket)
+        bucket_cancel(s->node.bucket);
     isr_changes_stop(s->isr_changes);
     directory_reports_stop(s->directory_reports);
     registration_stop(s->registration);
@@ -249,6 +252,7 @@ void server_free(struct server *s)
     registration_drop(s->registration);
     heap_free(heap, s->reloader);
     loops_free(s);
+    bucket_close(s->node.bucket);
     for (int i = 0; i < s->n_listeners; i++) /* NULL if the listener was opened and took it over */
         listener_security_unref(s->listeners[i].security);
     for (int i = 0; i < HTTP_LISTENERS; i++)

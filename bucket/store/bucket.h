@@ -30,8 +30,9 @@ enum err bucket_wait(struct bucket_call *c, int64_t ms);
 /* Opens the folder of one cluster below bucket.url; "" is bucket.url itself. It sends no request. NULL: `why` says what is wrong. */
 struct bucket *bucket_open(struct io *io, const struct config *settings, const char *folder,
                            char why[BUCKET_WHY_MAX]);
-void bucket_cancel(struct bucket *b); /* any loop: calls end soon with E_CANCELED, and later ones at once */
-void bucket_close(struct bucket *b);
+/* Any loop. Calls end soon with E_CANCELED, and later ones at once. But nothing interrupts a file system that hangs. */
+void bucket_cancel(struct bucket *b);
+void bucket_close(struct bucket *b); /* NULL is fine */
 struct io *bucket_io(const struct bucket *b);
 const char *bucket_url(const struct bucket *b); /* with the folder */
 
@@ -39,7 +40,7 @@ enum err bucket_put(struct bucket_call *c, const char *name, struct slice conten
 /* Replaces the content of `to`. It gets fewer than `len` bytes only at the object's end. */
 enum err bucket_get(struct bucket_call *c, const char *name, int64_t at, size_t len, struct bytes *to);
 enum err bucket_remove(struct bucket_call *c, const char *name); /* a missing object is no error */
-/* Copies an object into c->bucket, by the server itself where that is possible. */
+/* Copies an object into c->bucket, by the server itself where that is possible. Nothing checks the bytes. */
 enum err bucket_copy(struct bucket_call *c, struct bucket *from, const char *name);
 
 /* Returns false to stop. A name includes the prefix, and may come twice. It may use the bucket. */
@@ -53,7 +54,8 @@ enum err bucket_check(struct bucket_call *c);
 
 /* Any loop. */
 struct bucket_counts {
-    uint64_t puts, gets, lists, removals, failures; /* requests */
+    uint64_t puts, gets, lists, removals; /* requests */
+    uint64_t failures;                    /* calls, after their retries */
     uint64_t bytes_written, bytes_read;
     int64_t failing_since_ms; /* wall clock; 0: the last write and the last read have succeeded */
     int64_t last_failure_ms;  /* if it is long ago, nothing has been tried since */

@@ -21,7 +21,7 @@ const struct flag flags_server[] = {
     {"node-id", 0, FLAG_NUMBER, "N", NULL, NULL, "the id of this node; with --cluster only needed if the machine isn't found in the list by its name or addresses"},
     {"secure", 0, FLAG_BOOL, NULL, NULL, NULL, "let in only clients that log in over TLS; the first start makes the certificates and the user admin"},
     {"format", 0, FLAG_BOOL, NULL, NULL, NULL, "with --config: first format log directories that are new; the cluster id comes from the other controllers"},
-    {"check", 0, FLAG_BOOL, NULL, NULL, NULL, "check the settings, keys and log directories, but start and change nothing; run it as the node's user"},
+    {"check", 0, FLAG_BOOL, NULL, NULL, NULL, "check the settings, keys, log directories and the bucket, but start and change nothing; run it as the node's user"},
     {"data", 0, FLAG_TEXT, "DIR", "./data", NULL, "without --config: the directory for all data"},
     {"port", 0, FLAG_NUMBER, "N", "9092", NULL, "without --config: the port for clients; 0: any free port, and another one for a schema registry"},
     {"with-registry", 0, FLAG_BOOL, NULL, NULL, NULL, "serve a schema registry on 127.0.0.1: at port 8081, or at any free port if that is taken"},
@@ -239,6 +239,7 @@ static void format_and_start(struct server *s)
 static void check_start(struct tool *t, const struct config *c, bool formats)
 {
     const char *why = server_check(t->io, c, formats, &t->arena);
+    const char *bucket = config_str(c, C_bucket_url);
 
     if (why) {
         tool_fail(t, "%s", why);
@@ -252,6 +253,8 @@ static void check_start(struct tool *t, const struct config *c, bool formats)
         &t->rows,
         "The settings are valid. With the permissions of this user, a node can read its keys and write "
         "to its log directories.\n");
+    if (bucket && *bucket && config_is_broker(c))
+        rows_printf(&t->rows, "It can write, read, list and remove objects in %s.\n", bucket);
 }
 
 /* Translates --cluster, --join, --node-id, --secure and --with-registry into the settings that they stand for. */

@@ -1,0 +1,227 @@
+/* A bucket in a directory, which several machines may share: an object is the file ROOT/FOLDER/NAME.
+ *
+ * It is written as ROOT/FOLDER/.writing-TIME-RANDOM, synced and renamed. Each write removes such files that are an hour old. If a wrong
+ * clock removes one too early, its rename fails, and nothing worse.
+ * ROOT is never created. Without it every call fails, so a file system that isn't mounted doesn't look like an empty bucket. */
+#include "base/text.h"
+#include "base/whole_file.h"
+#include "bucket/store/internal.h"
+#include <inttypes.h>
+#include <stdio.h>
+
+#define TEMPORARY ".writing-"
+enum { ROOT_MAX = 500, PATH_BYTES = ROOT_MAX + 2 * BUCKET_NAME_MAX + 2, ABANDONED_MS = 3600 * 1000 };
+
+static enum err directory_open(struct bucket_call *c, const struct config *settings, const char *location)
+{
+    if (location[0] != '/' || strlen(location) > ROOT_MAX)
+        return bucket_fail(
+            c, E_INVALID_CONFIG,
+            "bucket.url needs an absolute path of at most %d bytes, as in file:///mnt/backup/weir", ROOT_MAX);
+    c->bucket->root = location;
+    return E_OK;
+}
+
+static char *path_of(const struct bucket *b, const char *name, char path[PATH_BYTES])
+{
+    snprintf(path, PATH_BYTES, "%s/%s%s", b->root, b->folder, name);
+    return path;
+}
+
+/* Turns the error of a file into that of a bucket. */
+static enum err explain(struct bucket_call *c, enum err err)
+{
+    const struct bucket *b = c->bucket;
+    int64_t bytes_free, bytes;
+
+    if (!err || err == E_CANCELED)
+        return err;
+    if (err == E_NOENT && path_space(b->io, b->root, &bytes_free, &bytes) != E_OK)
+        return bucket_fail(c, E_IO, "the directory %s is missing; create it, or mount its file system",
+                           b->root);
+    if (err == E_READ_ONLY)
+        return bucket_fail(c, E_ACCESS,
+                           "%s; for the service, run `systemctl edit weir` and add ReadWritePaths=%s",
+                           err_text(err), b->root);
+    return bucket_fail(c, err == E_NOENT || err == E_ACCESS ? err : E_IO, "%s", err_text(err));
+}
+
+/* ---- writing ---- */
+
+static void remove_if_abandoned(void *arg, const char *name, bool is_dir)
+{
+    const struct bucket *b = arg;
+    char path[PATH_BYTES];
+    int64_t began_ms;
+
+    if (!is_dir && sscanf(name, TEMPORARY "%18" SCNd64, &began_ms) == 1 &&
+        began_ms < io_wall_ms(b->io) - ABANDONED_MS)
+        (void)path_remove(b->io, path_of(b, name, path));
+}
+
+/* Calls act() for each directory on the path that ends at or after byte `from`. */
+static enum err each_parent(struct io *io, char *path, size_t from,
+                            enum err (*act)(struct io *, const char *))
+{
+    for (char *slash = strchr(path + from, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = 0;
+        const enum err err = act(io, path);
+        *slash = '/';
+        if (err && err != E_EXISTS)
+            return err;
+    }
+    return E_OK;
+}
+
+static enum err write_and_rename(const struct bucket *b, const char *path, struct slice content)
+{
+    char name[BUCKET_NAME_MAX], temporary[PATH_BYTES];
+    uint64_t random;
+
+    io_random(b->io, &random, sizeof(random));
+    snprintf(name, sizeof(name), TEMPORARY "%" PRId64 "-%016" PRIx64, io_wall_ms(b->io), random);
+    path_of(b, name, temporary);
+    const enum err err =
+        whole_file_write(b->io, temporary, content, true) ?: path_move(b->io, temporary, path);
+    if (err)
+        (void)path_remove(b->io, temporary);
+    return err;
+}
+
+static enum err directory_put(struct bucket_call *c, const char *name, struct slice content)
+{
+    struct bucket *b = c->bucket;
+    char path[PATH_BYTES];
+
+    b->puts++;
+    (void)dir_list(b->io, path_of(b, "", path), remove_if_abandoned, b);
+    enum err err = each_parent(b->io, path_of(b, name, path), strlen(b->root) + 1, dir_make);
+    if (!err)
+        err = write_and_rename(b, path, content);
+    if (!err) /* all of them, because whoever made one may not have synced it */
+        err = each_parent(b->io, path, strlen(b->root), dir_sync);
+    err = explain(c, err);
+    return err == E_NOENT ? E_IO : err;
+}
+
+/* The sync keeps a restore point from coming back after the objects that it needs have gone. */
+static enum err directory_remove(struct bucket_call *c, const char *name)
+{
+    struct bucket *b = c->bucket;
+    char path[PATH_BYTES];
+    const enum err err = path_remove(b->io, path_of(b, name, path));
+
+    b->removals++;
+    *strrchr(path, '/') = 0;
+    return explain(c, err && err != E_NOENT ? err : dir_sync(b->io, path));
+}
+
+/* ---- reading ---- */
+
+static enum err open_object(const struct bucket *b, const char *name, struct file **file, int64_t *size)
+{
+    char path[PATH_BYTES];
+    enum err err = file_open(b->io, path_of(b, name, path), 0, file);
+
+    if (!err && (err = file_size(*file, size)) != E_OK)
+        file_unref(*file);
+    return err;
+}
+
+static enum err directory_get(struct bucket_call *c, const char *name, int64_t at, size_t len,
+                              struct bytes *to)
+{
+    struct file *file;
+    int64_t size;
+    enum err err = open_object(c->bucket, name, &file, &size);
+
+    c->bucket->gets++;
+    if (err)
+        return explain(c, err);
+    if (at < size) {
+        len = (uint64_t)(size - at) < len ? (size_t)(size - at) : len;
+        err = file_read(file, at, bytes_more(to, len), len, &to->len);
+    }
+    file_unref(file);
+    return explain(c, err);
+}
+
+struct walk {
+    struct bucket_call *call;
+    const char *prefix; /* NULL: it lists folders */
+    bucket_list_fn each;
+    void *arg;
+    char name[BUCKET_NAME_MAX + 1]; /* of the current entry. One that is cut off here is invalid */
+    bool is_stopped;
+    enum err err;
+};
+
+static void visit_entry(void *arg, const char *entry, bool is_dir);
+
+/* A folder that nothing was written to has no directory, and others may remove objects meanwhile. So E_NOENT is no error. */
+static void note_error(struct walk *w, enum err err)
+{
+    err = explain(w->call, err);
+    if (err && err != E_NOENT)
+        w->err = err;
+}
+
+static void visit_directory(struct walk *w)
+{
+    const struct bucket *b = w->call->bucket;
+    const struct slice start = slice_head(SLICE(w->prefix ?: ""), strlen(w->name));
+    char path[PATH_BYTES];
+
+    if (slice_eq(start, slice_of(w->name, start.len)))
+        note_error(w, dir_list(b->io, path_of(b, w->name, path), visit_entry, w));
+}
+
+static void visit_file(struct walk *w)
+{
+    struct file *file;
+    int64_t size = 0;
+    const enum err err = bucket_wait(w->call, 0) ?: open_object(w->call->bucket, w->name, &file, &size);
+
+    note_error(w, err);
+    if (err)
+        return;
+    file_unref(file);
+    w->is_stopped = !w->each(w->arg, w->name, size);
+}
+
+static void visit_entry(void *arg, const char *entry, bool is_dir)
+{
+    struct walk *w = arg;
+    const size_t parent = strlen(w->name);
+
+    snprintf(w->name + parent, sizeof(w->name) - parent, "%s", entry);
+    if (!w->err && !w->is_stopped && bucket_name_is_valid(w->name)) {
+        if (!w->prefix) {
+            w->is_stopped = is_dir && !w->each(w->arg, w->name, 0);
+        } else if (is_dir) {
+            memcpy(w->name + strlen(w->name), "/", sizeof("/"));
+            visit_directory(w);
+        } else if (slice_starts_with(SLICE(w->name), w->prefix)) {
+            visit_file(w);
+        }
+    }
+    w->name[parent] = 0;
+}
+
+static enum err directory_list(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg)
+{
+    struct walk w = {.call = c, .prefix = prefix, .each = each, .arg = arg};
+
+    c->bucket->lists++;
+    visit_directory(&w);
+    return w.err;
+}
+
+const struct bucket_kind BUCKET_DIRECTORY = {
+    .scheme = "file://",
+    .open = directory_open,
+    .put = directory_put,
+    .get = directory_get,
+    .remove = directory_remove,
+    .list = directory_list,
+};

@@ -1,0 +1,391 @@
+/* A bucket on a server that speaks S3. It needs five requests: PutObject, GetObject, DeleteObject, CopyObject and ListObjectsV2.
+ * Each can be repeated without harm, so every failure is retried, except for a missing object and a refused key.
+ * Valid names need no encoding in a path. */
+#include "base/crypto.h"
+#include "base/crypto_md5.h"
+#include "base/text.h"
+#include "base/whole_file.h"
+#include "bucket/store/credentials.h"
+#include "bucket/store/internal.h"
+#include "bucket/store/xml.h"
+#include "net/backoff.h"
+
+enum {
+    ATTEMPTS = 4,
+    BACKOFFS_PER_TIMEOUT = 100, /* the first back-off is this fraction of bucket.timeout.ms */
+    TIMEOUTS_PER_REQUEST = 60,  /* ends a response that trickles */
+    DOCUMENT_MAX = 4 << 20,
+    EMPTY_PAGES_MAX = 10000, /* in a row. A bucket with versions sends some where objects were removed */
+};
+
+struct s3 {
+    const char *endpoint; /* "": Amazon */
+    const char *region, *bucket_name;
+    const char *origin;    /* SCHEME://HOST */
+    const char *path;      /* of the bucket; "": the host names it */
+    const char *prefix;    /* of all keys; empty, or it ends with a slash */
+    struct http_call http; /* what all requests have in common */
+    struct credentials credentials;
+};
+
+/* ---- opening ---- */
+
+/* The setting, or else one of two variables. "": none is set. */
+static char *choose(struct bucket *b, const char *setting, const char *variable, const char *other_variable)
+{
+    const char *value = setting && *setting ? setting : io_env(b->io, variable);
+
+    if (!value)
+        value = io_env(b->io, other_variable) ?: "";
+    return arena_str(&b->arena, SLICE(value));
+}
+
+static const char *host_of(const struct s3 *s)
+{
+    return strstr(s->origin, "://") + strlen("://");
+}
+
+static enum err locate(struct bucket_call *c, const char *location, char *endpoint)
+{
+    struct s3 *s = c->bucket->s3;
+    struct arena *a = &c->bucket->arena;
+    char why[HTTP_WHY_MAX];
+
+    if (!bucket_name_is_valid(location))
+        return bucket_fail(c, E_INVALID_CONFIG,
+                           "bucket.url must be s3://BUCKET/PREFIX, with only letters, digits and - _ . /");
+    if (!bucket_name_is_valid(s->region) || strchr(s->region, '/'))
+        return bucket_fail(c, E_INVALID_CONFIG, "bucket.region must be a name such as eu-west-1");
+    if (*endpoint && endpoint[strlen(endpoint) - 1] == '/')
+        endpoint[strlen(endpoint) - 1] = 0;
+    s->origin = s->endpoint = endpoint;
+    s->bucket_name = arena_str(a, slice_of(location, strcspn(location, "/")));
+    s->prefix = strchr(arena_printf(a, "%s/%s", location, c->bucket->folder), '/') + 1;
+    s->path = arena_printf(a, "/%s", s->bucket_name);
+    if (!*endpoint && strchr(s->bucket_name, '.')) { /* Amazon's certificate wouldn't match it as a host */
+        s->origin = arena_printf(a, "https://s3.%s.amazonaws.com", s->region);
+    } else if (!*endpoint) {
+        s->origin = arena_printf(a, "https://%s.s3.%s.amazonaws.com", s->bucket_name, s->region);
+        s->path = "";
+    }
+    if (!http_check_url(s->origin, why))
+        return bucket_fail(c, E_INVALID_CONFIG, "%s can't be used: %s",
+                           *endpoint ? "bucket.endpoint" : "bucket.url", why);
+    if (strpbrk(host_of(s), "/?#"))
+        return bucket_fail(c, E_INVALID_CONFIG,
+                           "bucket.endpoint can't have a path; bucket.url names the bucket");
+    return E_OK;
+}
+
+static enum err read_authorities(struct bucket_call *c, const char *path)
+{
+    struct bucket *b = c->bucket;
+    struct bytes pem = {.heap = c->heap};
+    const enum err err = whole_file_read(b->io, path, DOCUMENT_MAX, &pem);
+
+    b->s3->http.tls.authorities = pem.len ? arena_str(&b->arena, bytes_slice(&pem)) : "";
+    bytes_drop(&pem);
+    if (err || !strstr(b->s3->http.tls.authorities, "CERTIFICATE-----"))
+        return bucket_fail(c, E_INVALID_CONFIG, "bucket.ca.location=%s: %s", path,
+                           err ? err_text(err) : "it has no certificate in PEM");
+    return E_OK;
+}
+
+static enum err s3_open(struct bucket_call *c, const struct config *settings, const char *location)
+{
+    struct bucket *b = c->bucket;
+    struct s3 *s = b->s3 = arena_alloc(&b->arena, sizeof(*s));
+    const char *region = choose(b, config_str(settings, C_bucket_region), "AWS_REGION", "AWS_DEFAULT_REGION");
+    char *endpoint =
+        choose(b, config_str(settings, C_bucket_endpoint), "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
+    const char *authorities = config_str(settings, C_bucket_ca_location);
+    const int timeout_ms = (int)config_int(settings, C_bucket_timeout_ms);
+
+    s->region = *region ? region : "us-east-1";
+    s->http = (struct http_call){
+        .session = http_session_new(b->io),
+        .uses_proxy = true,
+        .timeout_ms = timeout_ms,
+        .total_ms = timeout_ms < INT32_MAX / TIMEOUTS_PER_REQUEST ? timeout_ms * TIMEOUTS_PER_REQUEST : 0,
+        .body_max = DOCUMENT_MAX};
+    const enum err err =
+        credentials_init(c, &s->credentials, settings, s->region) ?: locate(c, location, endpoint);
+    return !err && authorities && *authorities ? read_authorities(c, authorities) : err;
+}
+
+static void s3_close(struct bucket *b)
+{
+    if (!b->s3)
+        return;
+    http_session_drop(b->io, b->s3->http.session);
+    credentials_drop(&b->s3->credentials);
+}
+
+/* ---- one request ---- */
+
+struct request {
+    const char *method;
+    const char *name;  /* NULL: it is for the bucket */
+    const char *query; /* may be NULL */
+    const struct slice *content;
+    const struct s3 *copy_from;
+    struct http_range range;
+    const char *root;   /* the response must be such a document; NULL: any */
+    struct bytes *body; /* NULL: the caller doesn't need it */
+    _Atomic uint64_t *count;
+};
+
+static const struct refusal {
+    const char *code;
+    enum err err;
+    const char *advice;
+} REFUSALS[] = {
+    {"NoSuchBucket", E_IO, "create the bucket, or correct bucket.url"},
+    {"PermanentRedirect", E_IO, "set bucket.region to the bucket's region"},
+    {"AuthorizationHeaderMalformed", E_IO, "set bucket.region to the bucket's region"},
+    {"IllegalLocationConstraintException", E_IO, "set bucket.region to the bucket's region"},
+    {"RequestTimeTooSkewed", E_ACCESS, "correct the clock of this machine or of the server"},
+    {"InvalidAccessKeyId", E_ACCESS, "check bucket.access.key and bucket.endpoint"},
+    {"SignatureDoesNotMatch", E_ACCESS, "check bucket.secret.key"},
+    {"ExpiredToken", E_ACCESS, "check the source of the temporary credentials"},
+    {"InvalidToken", E_ACCESS, "check the source of the temporary credentials"},
+    {"AccessDenied", E_ACCESS, "a node needs s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket"},
+};
+
+/* A 404 alone doesn't prove that an object is missing: a proxy may have sent it. */
+static enum err explain_refusal(struct bucket_call *c, struct arena *a, const struct request *r, int status)
+{
+    const struct slice error = xml_root(bytes_slice(r->body), "Error");
+    const char *code = xml_text(a, error, "Code");
+    const char *what =
+        arena_printf(a, "the server responds %d %.40s (%.140s)", status, code, xml_text(a, error, "Message"));
+
+    if (r->name && !r->content && status == 404 && strcmp(code, "NoSuchKey") == 0)
+        return bucket_fail(c, E_NOENT, "there is no such object");
+    for (size_t i = 0; i < sizeof(REFUSALS) / sizeof(REFUSALS[0]); i++)
+        if (strcmp(code, REFUSALS[i].code) == 0)
+            return bucket_fail(c, REFUSALS[i].err, "%s; %s", what, REFUSALS[i].advice);
+    if (!*code)
+        what = arena_printf(a, "%s responds %d, but not in the format of S3", c->bucket->s3->origin, status);
+    return bucket_fail(c, status == 403 ? E_ACCESS : E_IO, "%s", what);
+}
+
+/* All servers check Content-MD5, and buckets with locked objects demand it. SHA-256 serves where the system forbids MD5. */
+static void add_payload_hash(struct arena *a, const struct slice *content, struct signed_request *to)
+{
+    struct bytes header = {.heap = a->heap};
+    uint8_t md5[MD5_LEN];
+
+    if (!content || !md5_make(*content, md5)) {
+        to->payload_hash = sha256_hex(a, content ? *content : SLICE(""));
+        return;
+    }
+    bytes_printf(&header, "content-md5:");
+    base64_add(&header, slice_of(md5, sizeof(md5)));
+    to->headers[to->n_headers++] = arena_str(a, bytes_slice(&header));
+    to->payload_hash = "UNSIGNED-PAYLOAD";
+    bytes_drop(&header);
+}
+
+static struct signed_request make_head(struct arena *a, const struct s3 *s, const struct request *r)
+{
+    struct signed_request head = {
+        .method = r->method, .path = *s->path ? s->path : "/", .query = r->query ?: ""};
+
+    if (r->name)
+        head.path = arena_printf(a, "%s/%s%s", s->path, s->prefix, r->name);
+    head.headers[head.n_headers++] = arena_printf(a, "host:%s", host_of(s));
+    if (r->content)
+        head.headers[head.n_headers++] = "content-type:application/octet-stream";
+    if (r->copy_from)
+        head.headers[head.n_headers++] = arena_printf(
+            a, "x-amz-copy-source:/%s/%s%s", r->copy_from->bucket_name, r->copy_from->prefix, r->name);
+    add_payload_hash(a, r->content, &head);
+    return head;
+}
+
+static enum err attempt(struct bucket_call *c, struct arena *a, const struct request *r,
+                        struct signed_request head)
+{
+    struct bucket *b = c->bucket;
+    struct http_call http = b->s3->http;
+    struct access_key key;
+
+    http.canceled_with[0] = &b->canceled;
+    http.canceled_with[1] = c->canceled;
+    const enum err err = credentials_get(c, &b->s3->credentials, &http, a, &key);
+    if (err)
+        return err;
+    signature_add(a, &head, &key, b->s3->region, io_wall_ms(b->io));
+    http.method = r->method;
+    http.url = arena_printf(a, "%s%s%s%s", b->s3->origin, head.path, r->query ? "?" : "", head.query);
+    http.headers = head.headers;
+    http.n_headers = head.n_headers;
+    http.content = r->content ? *r->content : SLICE_NULL;
+    http.range = r->range;
+    r->body->len = 0;
+    ++*r->count;
+    if (!http_call(b->io, &http, r->body))
+        return bucket_fail(c, E_IO, "%s: %s%s", b->s3->origin, http.why,
+                           strstr(http.why, "certificate") ? "; check bucket.endpoint and bucket.ca.location"
+                                                           : "");
+    if (r->range.len && http.status == 416) /* the object ends before the range */
+        r->body->len = 0;
+    else if (http.status / 100 != 2 || (r->root && !xml_root(bytes_slice(r->body), r->root).p))
+        return explain_refusal(c, a, r, http.status);
+    return E_OK;
+}
+
+/* The delay is random, so that the nodes of a cluster don't all come back at once. */
+static enum err back_off(struct bucket_call *c, int failures)
+{
+    const int timeout_ms = c->bucket->s3->http.timeout_ms;
+    const int64_t ms = backoff_ms(failures, 1 + timeout_ms / BACKOFFS_PER_TIMEOUT, timeout_ms);
+    uint32_t random;
+
+    io_random(c->bucket->io, &random, sizeof(random));
+    return bucket_wait(c, ms / 2 + random % ms);
+}
+
+static enum err send_request(struct bucket_call *c, struct request r)
+{
+    struct bucket *b = c->bucket;
+    struct bytes unneeded = {.heap = c->heap};
+    struct arena a;
+
+    arena_init(&a, c->heap, SIZE_MAX);
+    r.body = r.body ?: &unneeded;
+    const struct signed_request head = make_head(&a, b->s3, &r);
+    enum err err = attempt(c, &a, &r, head);
+    if (err == E_ACCESS && credentials_expire(b->io, &b->s3->credentials))
+        err = attempt(c, &a, &r, head);
+    for (int retries = 0; err == E_IO && retries < ATTEMPTS - 1; retries++)
+        err = back_off(c, retries) ?: attempt(c, &a, &r, head);
+    bytes_drop(&unneeded);
+    arena_drop(&a);
+    return err && bucket_wait(c, 0) ? E_CANCELED : err;
+}
+
+/* ---- objects ---- */
+
+static enum err s3_put(struct bucket_call *c, const char *name, struct slice content)
+{
+    return send_request(c, (struct request){"PUT", name, .content = &content, .count = &c->bucket->puts});
+}
+
+static enum err s3_get(struct bucket_call *c, const char *name, int64_t at, size_t len, struct bytes *to)
+{
+    return send_request(
+        c, (struct request){"GET", name, .range = {at, len}, .body = to, .count = &c->bucket->gets});
+}
+
+static enum err s3_remove(struct bucket_call *c, const char *name)
+{
+    return send_request(c, (struct request){"DELETE", name, .count = &c->bucket->removals});
+}
+
+/* The server sends the status 200 before it has copied. Only the document tells whether it has succeeded. */
+static enum err s3_copy(struct bucket_call *c, const struct bucket *from, const char *name)
+{
+    if (strcmp(from->s3->endpoint, c->bucket->s3->endpoint) != 0)
+        return E_ACCESS;
+    return send_request(c, (struct request){"PUT", name, .copy_from = from->s3, .root = "CopyObjectResult",
+                                            .count = &c->bucket->puts});
+}
+
+/* ---- lists ---- */
+
+struct listing {
+    struct bucket_call *call;
+    bool of_folders;
+    const char *prefix; /* of the keys */
+    bucket_list_fn each;
+    void *arg;
+    char *token; /* asks for the next page; NULL: for the first */
+    int empty_pages;
+    bool is_done;
+};
+
+static bool read_entry(struct listing *l, struct arena *a, struct slice entry)
+{
+    const char *key = xml_text(a, entry, l->of_folders ? "Prefix" : "Key");
+    int64_t size = 0;
+
+    if (!*key || !slice_starts_with(SLICE(key), l->prefix))
+        return false;
+    if (!l->of_folders && !slice_int(xml_child(entry, "Size"), 0, INT64_MAX, &size))
+        return false;
+    const char *name = key + strlen(l->call->bucket->s3->prefix);
+    if (l->of_folders)
+        name = arena_str(a, slice_of(name, strcspn(name, "/")));
+    if (bucket_name_is_valid(name)) {
+        l->empty_pages = 0;
+        l->is_done = !l->each(l->arg, name, size);
+    }
+    return true;
+}
+
+/* A list that ends too early would make objects look unused. So the last page must say that it is the last. */
+static bool read_page(struct listing *l, struct arena *a, struct slice page)
+{
+    const char *token = xml_text(a, page, "NextContinuationToken");
+    struct slice rest = page, entry;
+
+    l->empty_pages++;
+    while (!l->is_done && (entry = xml_next(&rest, l->of_folders ? "CommonPrefixes" : "Contents")).p)
+        if (!read_entry(l, a, entry))
+            return false;
+    l->is_done |= slice_is(xml_child(page, "IsTruncated"), "false");
+    if (l->is_done)
+        return true;
+    if (!*token || (l->token && strcmp(token, l->token) == 0) || l->empty_pages > EMPTY_PAGES_MAX)
+        return false;
+    heap_free(l->call->heap, l->token);
+    l->token = heap_str(l->call->heap, SLICE(token));
+    return true;
+}
+
+static enum err list_page(struct listing *l, struct arena *a)
+{
+    struct bucket_call *c = l->call;
+    struct bytes body = {.heap = c->heap};
+    struct request r = {"GET", .root = "ListBucketResult", .body = &body, .count = &c->bucket->lists};
+    const char *continuation =
+        l->token ? arena_printf(a, "continuation-token=%s&", query_encode(a, l->token)) : "";
+
+    r.query = arena_printf(a, "%s%slist-type=2&prefix=%s", continuation,
+                           l->of_folders ? "delimiter=%2F&" : "", query_encode(a, l->prefix));
+    enum err err = send_request(c, r);
+    if (!err && !read_page(l, a, xml_root(bytes_slice(&body), r.root)))
+        err = bucket_fail(c, E_IO, "the server's list is malformed");
+    bytes_drop(&body);
+    return err;
+}
+
+static enum err s3_list(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg)
+{
+    struct listing l = {.call = c, .of_folders = !prefix, .each = each, .arg = arg};
+    enum err err = E_OK;
+
+    while (!err && !l.is_done) {
+        struct arena a;
+
+        arena_init(&a, c->heap, SIZE_MAX);
+        l.prefix = arena_printf(&a, "%s%s", c->bucket->s3->prefix, prefix ?: "");
+        err = bucket_wait(c, 0) ?: list_page(&l, &a);
+        arena_drop(&a);
+    }
+    heap_free(c->heap, l.token);
+    return err;
+}
+
+const struct bucket_kind BUCKET_S3 = {
+    .scheme = "s3://",
+    .open = s3_open,
+    .close = s3_close,
+    .put = s3_put,
+    .get = s3_get,
+    .remove = s3_remove,
+    .copy = s3_copy,
+    .list = s3_list,
+};

@@ -1,0 +1,109 @@
+/* A strict reader for a small part of XML. */
+#include "bucket/store/xml.h"
+#include "base/text.h"
+
+enum { DEPTH_MAX = 8 };
+
+static void skip(struct slice *s, size_t len)
+{
+    *s = slice_of(s->p + len, s->len - len);
+}
+
+/* Moves behind the next tag. `tag` is what stands between its brackets, and never empty. */
+static bool read_tag(struct slice *rest, struct slice *tag)
+{
+    const uint8_t *open = rest->len ? memchr(rest->p, '<', rest->len) : NULL;
+    const uint8_t *close = open ? memchr(open, '>', rest->len - (size_t)(open - rest->p)) : NULL;
+
+    if (!close)
+        return false;
+    *tag = slice_of(open + 1, (size_t)(close - open - 1));
+    skip(rest, (size_t)(close + 1 - rest->p));
+    return tag->len > 0 && !memchr(tag->p, '<', tag->len);
+}
+
+static struct slice name_of(struct slice tag)
+{
+    size_t len = 0;
+
+    while (len < tag.len && tag.p[len] > ' ' && !strchr("/!?", tag.p[len]))
+        len++;
+    return slice_head(tag, len);
+}
+
+/* Moves behind the element whose start tag has just been read. Null: it is malformed. */
+static struct slice read_content(struct slice *rest, struct slice start, int depth)
+{
+    const struct slice name = name_of(start);
+    const uint8_t *begin = rest->p;
+    struct slice tag;
+
+    if (name.len == 0 || depth > DEPTH_MAX)
+        return SLICE_NULL;
+    if (start.p[start.len - 1] == '/')
+        return slice_of(begin, 0);
+    while (read_tag(rest, &tag)) {
+        if (tag.p[0] == '/' && slice_eq(slice_of(tag.p + 1, tag.len - 1), name))
+            return slice_of(begin, (size_t)(tag.p - 1 - begin));
+        if (!read_content(rest, tag, depth + 1).p)
+            break;
+    }
+    return SLICE_NULL;
+}
+
+struct slice xml_root(struct slice document, const char *name)
+{
+    struct slice tag;
+
+    if (!read_tag(&document, &tag) || (tag.p[0] == '?' && !read_tag(&document, &tag)))
+        return SLICE_NULL;
+    const struct slice content = read_content(&document, tag, 0);
+    return slice_is(name_of(tag), name) && slice_trim(document).len == 0 ? content : SLICE_NULL;
+}
+
+struct slice xml_next(struct slice *rest, const char *name)
+{
+    struct slice tag;
+
+    while (read_tag(rest, &tag)) {
+        const struct slice content = read_content(rest, tag, 0);
+
+        if (slice_is(name_of(tag), name))
+            return content;
+    }
+    return SLICE_NULL;
+}
+
+struct slice xml_child(struct slice parent, const char *name)
+{
+    return xml_next(&parent, name);
+}
+
+/* Other entities stay as they are. No name of an object needs one. */
+static char read_character(struct slice *text)
+{
+    static const struct {
+        const char *entity;
+        char character;
+    } ENTITIES[] = {{"&amp;", '&'}, {"&lt;", '<'},    {"&gt;", '>'},  {"&quot;", '"'},
+                    {"&#34;", '"'}, {"&apos;", '\''}, {"&#39;", '\''}};
+    const char first = (char)text->p[0];
+
+    for (size_t i = 0; first == '&' && i < sizeof(ENTITIES) / sizeof(ENTITIES[0]); i++)
+        if (slice_starts_with(*text, ENTITIES[i].entity)) {
+            skip(text, strlen(ENTITIES[i].entity));
+            return ENTITIES[i].character;
+        }
+    skip(text, 1);
+    return first ?: '?';
+}
+
+const char *xml_text(struct arena *a, struct slice parent, const char *name)
+{
+    struct slice rest = xml_child(parent, name);
+    char *text = arena_alloc(a, rest.len + 1);
+
+    for (char *end = text; rest.len > 0; end++)
+        *end = read_character(&rest);
+    return text;
+}

@@ -22,6 +22,7 @@
     X(PENDING,                                 -1, "not finished yet")                                 \
     X(TOO_SLOW,                                -1, "takes too long for a serving loop")                \
     X(COLD,                                    -1, "not in memory")                                    \
+    X(REMOTE,                                  56, "not downloaded from the bucket yet")               \
     X(EOF,                                     -1, "ended")                                            \
     X(RESET,                                   -1, "connection reset")                                 \
     X(REFUSED,                                 -1, "connection refused")                               \

@@ -26,6 +26,7 @@ struct fetch {
     struct fetch_session *session;
     struct timer timer;
     bool may_wait; /* for min.bytes */
+    bool is_shutting_down;
 };
 
 /* ---- waiting and responding ---- */
@@ -63,6 +64,22 @@ static bool waits_for_disk(const struct fetch *f)
     return f->session->set.jobs > 0 && !skips_cold(f);
 }
 
+/* As in Kafka, a fetch whose only records are in the bucket waits remote.fetch.max.wait.ms for them, even if its max.wait is shorter. */
+static bool keep_waiting_for_bucket(struct fetch *f, const struct fetch_found *found)
+{
+    struct request *r = f->r;
+    int64_t deadline;
+
+    if (!found->has_remote || found->ranges > 0 || found->is_urgent || f->is_shutting_down ||
+        !request_may_wait(r))
+        return false;
+    deadline = r->received_at + config_int(r->net->config, C_remote_fetch_max_wait_ms) * NS_PER_MS;
+    if (deadline <= loop_now(r->net->loop))
+        return false;
+    timer_set(r->net->loop, &f->timer, deadline);
+    return true;
+}
+
 /* Decides the next step after any event, from the present state alone. */
 static void advance(void *arg)
 {
@@ -86,7 +103,7 @@ static void advance(void *arg)
     }
     found = fetch_set_found(set);
     is_due = !f->may_wait || found.is_urgent || found.bytes >= f->reader.min_bytes || found.searches > 0;
-    if (is_due && try_to_respond(f, found.is_urgent))
+    if (is_due && !keep_waiting_for_bucket(f, &found) && try_to_respond(f, found.is_urgent))
         return;
     if (!waits_for_disk(f))
         fetch_set_read(set);
@@ -106,6 +123,7 @@ static void on_shutdown_begun(struct request *r)
 {
     struct fetch *f = r->state;
 
+    f->is_shutting_down = true;
     timer_set(r->net->loop, &f->timer, loop_now(r->net->loop));
 }
 

@@ -37,6 +37,7 @@ static void consumer_begin(struct request *r, struct fetch_reader *reader)
     reader->reads_committed = in->isolation_level == 1;
     reader->may_read_followers = r->version >= FOLLOWERS_FROM;
     reader->files = request_held_files(r);
+    reader->user = request_user_hash(r);
     reader->rack = in->rack_id;
 }
 

@@ -87,7 +87,12 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
         return E_REPLICA_NOT_AVAILABLE;
     partition_check_if_refetched(read->owner->partitions, read->partition, read->reader->kind->watches,
                                  part->offset);
-    err = records_try_find(read->partition, part->offset, &limits, &range);
+    err = records_try_find(read->partition, read->reader->user, part->offset, &limits, &range);
+    if (err == E_REMOTE) {
+        part->is_idle = false;
+        read->found->has_remote = true;
+        return E_OK;
+    }
     if (!range.file) {
         vector_drop(heap, &aborted);
         bytes_drop(&digests);
@@ -101,6 +106,8 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
                                             .suspect_from = -1,
                                             .is_search = err == E_COLD};
     part->is_idle = false;
+    /* A range ends with its block of the bucket, so waiting for min.bytes wouldn't make it longer. */
+    read->found->is_urgent |= !err && part->offset < partition_local_start(read->partition);
     count_records(read->found, part->records, 1);
     return E_OK;
 }

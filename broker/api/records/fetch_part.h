@@ -52,7 +52,8 @@ struct fetch_part {
 struct fetch_found {
     int64_t bytes, aborted_rows;
     int ranges, searches;
-    bool is_urgent; /* the reader must get its response now, even with less than min.bytes */
+    bool has_remote; /* records are being downloaded from the bucket */
+    bool is_urgent;  /* the reader must get its response now, even with less than min.bytes */
 };
 
 /* The sender of a request, and what it asks of all partitions. */
@@ -66,6 +67,7 @@ struct fetch_reader {
     bool may_read_followers;  /* KIP-392 */
     bool is_malformed;        /* max.bytes is negative, or the isolation level unknown */
     struct held_files *files; /* NULL: a follower */
+    uint64_t user;            /* of a consumer */
     struct slice rack;
     int64_t min_bytes, max_bytes;
     int64_t deadline;            /* loop time at which max.wait is over */

@@ -49,12 +49,15 @@ void fetch_set_mark_unread(struct fetch_part *part)
 
 /* ---- on a shard's owner ---- */
 
-/* Without a session, watches serve only a fetch that waits. It doesn't if this shard alone has enough. */
+/* Without a session, watches serve only a fetch that waits. It doesn't if this shard alone has enough. One that has nothing may
+ * wait for the bucket, whatever its min.bytes is. */
 static bool needs_watches(const struct fetch_shard *shard)
 {
     const struct fetch_set *set = shard->set;
+    const int64_t bytes = shard->found.bytes;
 
-    return set->is_session || (!shard->found.is_urgent && shard->found.bytes < set->reader->min_bytes);
+    return set->is_session || (!shard->found.is_urgent && (bytes < set->reader->min_bytes ||
+                                                           (bytes == 0 && shard->owner->node->bucket)));
 }
 
 static void free_forgotten_parts(struct fetch_shard *shard)
@@ -388,7 +391,7 @@ void fetch_set_end(struct fetch_set *set)
     }
     for (struct fetch_shard *shard = set->shards; shard; shard = shard->next) {
         ASSERT(shard->found.ranges == 0);
-        shard->found.is_urgent = false;
+        shard->found.is_urgent = shard->found.has_remote = false;
     }
     set->reader = NULL;
     set->on_event = NULL;
@@ -407,6 +410,7 @@ struct fetch_found fetch_set_found(const struct fetch_set *set)
         all.bytes += shard->found.bytes;
         all.ranges += shard->found.ranges;
         all.searches += shard->found.searches;
+        all.has_remote |= shard->found.has_remote;
         all.is_urgent |= shard->found.is_urgent;
     }
     return all;

@@ -6,6 +6,7 @@
 #include "broker/data/replica/records.h"
 
 #include "broker/data/replica/repair/repair.h"
+#include "broker/data/replica/tier/tier.h"
 #include "proto_gen.h"
 
 /* Every replica compares the epochs first, so the client learns whose metadata is out of date. */
@@ -37,19 +38,29 @@ enum special {
 
 struct list_part {
     struct scatter_item item;
+    struct list link; /* in list_shard.local or .tiered */
     int64_t timestamp;
     int32_t current_leader_epoch;
     struct ListOffsetsResponse_ListOffsetsPartitionResponse *out;
 };
 
 /* A shard is processed in steps. A timestamp search that isn't finished SEARCH_MS after the request arrived gets REQUEST_TIMED_OUT. */
-enum { STEP_NS = 2 * NS_PER_MS, SEARCH_MS = 10000 };
+enum { STEP_NS = 2 * NS_PER_MS, SEARCH_MS = 10000, TIERED_SEARCHES = 8 };
 
-struct list_shard {
+/* Takes one part of its shard after the other. */
+struct list_worker {
     struct shard *shard;
-    struct scatter_item *next;   /* the first unfinished item */
-    struct record_reader search; /* for `next` */
+    struct list *queue;
+    struct list_part *part; /* NULL: it takes the next */
+    struct record_reader search;
     struct msg step;
+};
+
+/* Searches that may need the bucket have workers of their own, so they delay neither the others nor each other. */
+struct list_shard {
+    struct list local, tiered;
+    struct list_worker worker; /* for `local` */
+    int n_tiered_workers;
     /* A replica gets the log's end, because Kafka's followers truncate there after OFFSET_OUT_OF_RANGE. */
     bool is_for_replica;
 };
@@ -70,10 +81,23 @@ static bool is_timestamp_supported(int64_t timestamp, int16_t version)
     }
 }
 
-/* E_PENDING: a search isn't done yet. */
-static enum err find_partition_offset(struct list_shard *l, struct partition *p, struct list_part *part,
-                                      int16_t version, bool committed)
+/* The last offset in the bucket, or the one after it. Both have the epoch of the last batch there. */
+static void find_tiered_end(const struct partition *p, enum special which, struct log_at *at)
 {
+    const struct image_tier *tier = partition_tier(p);
+
+    if (tier && tier->start < tier->end) {
+        at->offset = which == LATEST_TIERED ? tier->end - 1 : tier->end;
+        at->leader_epoch = tier->last_epoch;
+    }
+}
+
+/* E_PENDING: a search isn't done yet. */
+static enum err find_partition_offset(struct list_worker *w, struct partition *p, int16_t version,
+                                      bool committed)
+{
+    const struct list_shard *l = w->shard->state;
+    struct list_part *part = w->part;
     int64_t end = committed ? partition_last_stable(p) : partition_hw(p);
     struct log_at at = {.offset = -1, .timestamp = -1, .leader_epoch = -1};
     const enum err retry = version >= 5 ? E_OFFSET_NOT_AVAILABLE : E_LEADER_NOT_AVAILABLE;
@@ -101,12 +125,13 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
         break;
     case LATEST_TIERED:
     case EARLIEST_PENDING_UPLOAD:
-        break; /* there is no tiered storage */
+        find_tiered_end(p, part->timestamp, &at);
+        break;
     case MAX_TIMESTAMP:
-        err = not_known ? not_known : records_search(&l->search, p, MAX_TIMESTAMP, end, &at);
+        err = not_known ? not_known : records_search(&w->search, p, MAX_TIMESTAMP, end, &at);
         break;
     default:
-        err = records_search(&l->search, p, part->timestamp, end, &at);
+        err = records_search(&w->search, p, part->timestamp, end, &at);
         if (!err && at.offset < 0)
             err = not_known;
     }
@@ -119,46 +144,101 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
     return E_OK;
 }
 
-static void find_shard_offsets(struct msg *msg)
+static bool may_search_bucket(const struct list_part *part, const struct partition *p)
 {
-    struct list_shard *l = container_of(msg, struct list_shard, step);
-    struct shard *shard = l->shard;
-    const struct request *r = shard->scatter->request;
-    const struct ListOffsetsRequest *in = r->in;
-    int64_t until = loop_spent(shard->owner->loop) + STEP_NS;
-
-    while (l->next && loop_spent(shard->owner->loop) < until) {
-        struct scatter_item *it = l->next;
-        struct list_part *part = container_of(it, struct list_part, item);
-        struct partition *p;
-        enum err err =
-            find_in_epoch(shard, it, part->current_leader_epoch, in->replica_id != REPLICA_ID_DEBUGGING, &p);
-
-        if (!err)
-            err = find_partition_offset(l, p, part, r->version, in->isolation_level == 1);
-        if (err == E_PENDING)
-            return;
-        it->err = err;
-        l->next = it->next;
-        records_end_search(&l->search);
-    }
-    if (!l->next)
-        shard_return(shard);
-    else
-        loop_post(shard->owner->loop, &l->step, find_shard_offsets);
+    return (part->timestamp >= 0 || part->timestamp == MAX_TIMESTAMP) &&
+           partition_start(p) < partition_local_start(p);
 }
+
+static void find_offsets(struct msg *msg);
 
 static void on_search_resumed(struct record_reader *search)
 {
-    find_shard_offsets(&container_of(search, struct list_shard, search)->step);
+    find_offsets(&container_of(search, struct list_worker, search)->step);
+}
+
+static void list_worker_init(struct list_worker *w, struct shard *shard, struct list *queue, uint64_t user,
+                             int64_t timeout_ms)
+{
+    *w = (struct list_worker){
+        .shard = shard,
+        .queue = queue,
+        .search = {.owner = shard->owner,
+                   .user = user,
+                   .deadline = shard->scatter->request->received_at + timeout_ms * NS_PER_MS,
+                   .resume = on_search_resumed}};
+}
+
+static void queue_tiered_search(struct shard *shard, struct list_part *part)
+{
+    const struct ListOffsetsRequest *in = shard->scatter->request->in;
+    const int64_t ms = in->timeout_ms > 0
+                           ? in->timeout_ms
+                           : config_int(shard->owner->config, C_remote_list_offsets_request_timeout_ms);
+    struct list_shard *l = shard->state;
+    struct list_worker *w;
+
+    list_add(&l->tiered, &part->link);
+    if (l->n_tiered_workers == TIERED_SEARCHES)
+        return;
+    l->n_tiered_workers++;
+    w = arena_alloc(&shard->arena, sizeof(*w));
+    list_worker_init(w, shard, &l->tiered, l->worker.search.user, ms < INT32_MAX ? ms : INT32_MAX);
+    shard_hold(shard);
+    loop_post(shard->owner->loop, &w->step, find_offsets);
+}
+
+static enum err work_on_part(struct list_worker *w)
+{
+    const struct request *r = w->shard->scatter->request;
+    const struct ListOffsetsRequest *in = r->in;
+    struct list_shard *l = w->shard->state;
+    struct partition *p;
+    const enum err err = find_in_epoch(w->shard, &w->part->item, w->part->current_leader_epoch,
+                                       in->replica_id != REPLICA_ID_DEBUGGING, &p);
+
+    if (err)
+        return err;
+    if (w == &l->worker && may_search_bucket(w->part, p)) {
+        queue_tiered_search(w->shard, w->part);
+        return E_OK;
+    }
+    if (atomic_load(&l->worker.search.is_canceled))
+        atomic_store(&w->search.is_canceled, true);
+    return find_partition_offset(w, p, r->version, in->isolation_level == 1);
+}
+
+static void find_offsets(struct msg *msg)
+{
+    struct list_worker *w = container_of(msg, struct list_worker, step);
+    struct list_shard *l = w->shard->state;
+    struct loop *loop = w->shard->owner->loop;
+    const int64_t until = loop_spent(loop) + STEP_NS;
+
+    while (w->part || (w->part = list_first(w->queue, struct list_part, link))) {
+        list_remove(&w->part->link);
+        if (loop_spent(loop) >= until) {
+            loop_post(loop, &w->step, find_offsets);
+            return;
+        }
+        if ((w->part->item.err = work_on_part(w)) == E_PENDING)
+            return;
+        w->part = NULL;
+        records_end_search(&w->search);
+    }
+    l->n_tiered_workers -= w != &l->worker;
+    shard_release(w->shard);
 }
 
 static void start_finding_offsets(struct shard *shard)
 {
     struct list_shard *l = shard->state;
 
-    l->next = shard->first;
-    find_shard_offsets(&l->step);
+    list_init(&l->local);
+    list_init(&l->tiered);
+    for (struct scatter_item *it = shard->first; it; it = it->next)
+        list_add(&l->local, &container_of(it, struct list_part, item)->link);
+    find_offsets(&l->worker.step);
 }
 
 static void on_list_connection_closed(struct request *r)
@@ -166,7 +246,7 @@ static void on_list_connection_closed(struct request *r)
     struct scatter *s = r->state;
 
     scatter_each_shard (shard, s)
-        atomic_store(&((struct list_shard *)shard->state)->search.is_canceled, true);
+        atomic_store(&((struct list_shard *)shard->state)->worker.search.is_canceled, true);
 }
 
 static void respond_list_offsets(struct scatter *s)
@@ -247,12 +327,8 @@ void list_offsets(struct request *r)
     scatter_each_shard (shard, s) {
         struct list_shard *l = shard->state;
 
-        l->shard = shard;
         l->is_for_replica = in->replica_id != REPLICA_ID_CONSUMER;
-        l->search = (struct record_reader){.owner = shard->owner,
-                                           .user = user,
-                                           .deadline = r->received_at + SEARCH_MS * NS_PER_MS,
-                                           .resume = on_search_resumed};
+        list_worker_init(&l->worker, shard, &l->local, user, SEARCH_MS);
     }
     scatter_send(s);
 }

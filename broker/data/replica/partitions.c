@@ -490,7 +490,6 @@ struct partitions *partitions_new(struct serving_loop *owner)
     map_init(&ps->topics, ps->heap, seed);
     turns_init(&ps->scatter.steps, ps->heap);
     turns_init(&ps->scatter.held, ps->heap);
-    records_init(ps);
     waits_init(ps);
     isr_init(ps);
     leaderless_init(ps, seed);

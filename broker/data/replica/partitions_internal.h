@@ -91,12 +91,6 @@ struct loop_follower {
     uint64_t replicated_bytes;
 };
 
-struct loop_sources {
-    /* ---- records.c's own ---- */
-    const struct record_source *const *v;
-    int n;
-};
-
 struct loop_leaderless {
     /* ---- leaderless.c's own ---- */
     struct map ids;      /* struct partition_id: those that had no leader at the last look */
@@ -161,7 +155,6 @@ struct partitions {
     bool stopping;                   /* since partitions_stop_replication() */
 
     struct loop_follow_metadata follow_metadata;
-    struct loop_sources sources;
     struct loop_scatter scatter;
     struct loop_waits waits;
     struct loop_read_checks read_checks;
@@ -217,9 +210,6 @@ void partition_advance_hw(struct partitions *ps, struct partition *p);
 /* Notifies waiting requests and fetches. */
 void partition_hw_rose(struct partitions *ps, struct partition *p);
 
-/* records.c */
-void records_init(struct partitions *ps);
-
 /* waits.c */
 void waits_init(struct partitions *ps);
 void waits_init_partition(struct partition *p);
@@ -231,6 +221,7 @@ void waits_stop(struct partitions *ps);
 
 /* watchers.c */
 void watchers_init_partition(struct partition *p);
+void watchers_wake_consumers(struct partition *p);
 void watchers_wake_followers(struct partition *p);
 void watchers_wake_all(struct partition *p); /* must precede the partition's end */
 

@@ -7,49 +7,34 @@
 
 /* ---- sources ---- */
 
-void records_init(struct partitions *ps)
-{
-    static const struct record_source *const all[] = {
+static const struct record_source *const SOURCES[] = {
 #define SOURCE(name) &name,
 #include "broker/data/replica/sources/sources.def"
 #undef SOURCE
-    };
-
-    ps->sources = (struct loop_sources){all, sizeof(all) / sizeof(*all)};
-    ASSERT(all[ps->sources.n - 1] == &local_source);
-}
+};
+enum { N_SOURCES = sizeof(SOURCES) / sizeof(*SOURCES), LOCAL = N_SOURCES - 1 };
 
 /* Returns the last source that starts at or before the offset. Without one, the local log reports it as out of range. */
-static const struct record_source *source_of(const struct partition *p, int64_t offset)
+static int source_of(const struct partition *p, int64_t offset)
 {
-    const struct loop_sources *sources = &p->all->sources;
-
-    for (int i = sources->n - 1; i >= 0; i--)
-        if (sources->v[i]->start(p) <= offset)
-            return sources->v[i];
-    return &local_source;
+    for (int i = LOCAL; i >= 0; i--)
+        if (SOURCES[i]->start(p) <= offset)
+            return i;
+    return LOCAL;
 }
 
 int64_t partition_start(const struct partition *p)
 {
     int64_t start = INT64_MAX;
 
-    for (int i = 0; i < p->all->sources.n; i++) {
-        const int64_t own = p->all->sources.v[i]->start(p);
-
-        start = own < start ? own : start;
-    }
+    for (int i = 0; i < N_SOURCES && start == INT64_MAX; i++)
+        start = SOURCES[i]->start(p);
     return start;
 }
 
-/* The oldest records go first, so an error leaves no gap. */
 enum err partition_delete_records(struct partition *p, int64_t offset)
 {
-    enum err err = offset > p->rep.hw ? E_OFFSET_OUT_OF_RANGE : E_OK;
-
-    for (int i = 0; i < p->all->sources.n && !err; i++)
-        err = p->all->sources.v[i]->delete_before(p, offset);
-    return err;
+    return offset > p->rep.hw ? E_OFFSET_OUT_OF_RANGE : partition_delete_local_records(p, offset);
 }
 
 /* ---- waiting ---- */
@@ -93,10 +78,31 @@ static enum err await_log(struct record_reader *r, const struct partition_id *id
     return E_PENDING;
 }
 
+static bool is_too_late(const struct record_reader *r, struct loop *loop)
+{
+    return atomic_load(&r->is_canceled) || (r->deadline && loop_now(loop) > r->deadline);
+}
+
+static enum err await_source(struct record_reader *r, const struct partition *p)
+{
+    if (is_too_late(r, r->owner->loop))
+        return E_REQUEST_TIMED_OUT;
+    begin_wait(r);
+    r->source->await(p, call_begin(r->owner->loop, &r->job.pool.call, on_ready));
+    return E_PENDING;
+}
+
+static struct read_terms terms_of(const struct record_reader *r)
+{
+    return (struct read_terms){.user = r->user, .gives_up = r->deadline != 0};
+}
+
 /* Takes a source's result, and gets what the source lacks for a better one. */
 static enum err await_if_needed(struct record_reader *r, const struct partition *p, enum err err,
                                 struct log_range *cold)
 {
+    if (err == E_REMOTE)
+        return await_source(r, p);
     if (err != E_COLD)
         return err == E_PENDING ? await_log(r, &p->id) : err;
     begin_wait(r);
@@ -125,14 +131,30 @@ bool records_are_ready(const struct partition *p, int64_t offset)
 
 bool records_may_be_lost(const struct partition *p, int64_t offset, bool is_for_consumer)
 {
-    return source_of(p, offset) == &local_source &&
+    return source_of(p, offset) == LOCAL &&
            log_may_have_lost(p->log, offset, is_for_consumer && partition_holds_back_readers(p));
 }
 
-enum err records_try_find(const struct partition *p, int64_t offset, const struct log_limits *limits,
-                          struct log_range *out)
+static enum err find_in_sources(const struct partition *p, struct read_terms terms, int64_t offset,
+                                const struct log_limits *limits, struct log_range *out,
+                                const struct record_source **source)
 {
-    return source_of(p, offset)->find(p, offset, limits, out);
+    *out = (struct log_range){.base_offset = -1};
+    for (int i = source_of(p, offset);; offset = SOURCES[++i]->start(p)) {
+        const enum err err = SOURCES[i]->find(p, &terms, offset, limits, out);
+
+        *source = SOURCES[i];
+        if (err != E_EOF || i == LOCAL)
+            return err;
+    }
+}
+
+enum err records_try_find(const struct partition *p, uint64_t user, int64_t offset,
+                          const struct log_limits *limits, struct log_range *out)
+{
+    const struct record_source *source;
+
+    return find_in_sources(p, (struct read_terms){.user = user}, offset, limits, out, &source);
 }
 
 enum err records_find(struct record_reader *r, const struct partition *p, int64_t offset,
@@ -141,8 +163,7 @@ enum err records_find(struct record_reader *r, const struct partition *p, int64_
     enum err err;
 
     ASSERT(!r->is_pending && !r->range.file);
-    r->source = source_of(p, offset);
-    err = r->source->find(p, offset, limits, &r->range);
+    err = find_in_sources(p, terms_of(r), offset, limits, &r->range, &r->source);
     return err == E_PENDING && r->has_others_waiting ? E_LENT : await_if_needed(r, p, err, &r->range);
 }
 
@@ -259,11 +280,6 @@ void records_process(struct record_reader *r, const struct partition *p, records
 
 /* ---- finding a record by timestamp ---- */
 
-static bool is_too_late(const struct record_reader *r, struct loop *loop)
-{
-    return atomic_load(&r->is_canceled) || (r->deadline && loop_now(loop) > r->deadline);
-}
-
 static void search_at_unpacker(struct unpack_job *job, struct codec_cache *codecs)
 {
     struct record_reader *r = container_of(job, struct record_reader, unpack);
@@ -297,9 +313,12 @@ static void on_batch_read(struct msg *call)
 static enum err search_sources(struct record_reader *r, const struct partition *p, int64_t timestamp,
                                int64_t up_to)
 {
-    const struct loop_sources *sources = &p->all->sources;
+    const struct read_terms terms = terms_of(r);
     struct log_search *s = &r->search;
 
+    if (r->local_start != partition_local_start(p) && partition_start(p) < partition_local_start(p))
+        records_end_search(r); /* records have moved to a source that it may have passed */
+    r->local_start = partition_local_start(p);
     for (;; r->n_searched++) {
         enum err err;
 
@@ -308,12 +327,13 @@ static enum err search_sources(struct record_reader *r, const struct partition *
                                      .largest = timestamp == LARGEST_TIMESTAMP,
                                      .up_to = up_to,
                                      .short_on = r->owner->loop};
-        if ((err = sources->v[r->n_searched]->search(p, s)))
+        r->source = SOURCES[r->n_searched];
+        if ((err = r->source->search(p, &terms, s)))
             return err;
         if (r->n_searched == 0 || r->best.offset < 0 ||
             (s->found.offset >= 0 && s->found.timestamp > r->best.timestamp))
             r->best = s->found;
-        if (r->n_searched == sources->n - 1 || (r->best.offset >= 0 && !s->largest))
+        if (r->n_searched == LOCAL || (r->best.offset >= 0 && !s->largest))
             return E_OK;
         s->phase = SEARCH_NEW;
     }

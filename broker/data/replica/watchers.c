@@ -81,6 +81,11 @@ static void mark_changed(struct list *watches)
     }
 }
 
+void watchers_wake_consumers(struct partition *p)
+{
+    mark_changed(&p->watchers.watches[WATCH_CONSUMER]);
+}
+
 void watchers_wake_followers(struct partition *p)
 {
     mark_changed(&p->watchers.watches[WATCH_FOLLOWER]);

@@ -19,7 +19,8 @@ struct watch {
 };
 
 /* Each kind sees a new high watermark, a new leader epoch, a failed directory, and the unloading of the partition. A
- * follower's watch also sees appends, changes of the ISR, and a DeleteRecords that waits for it. Neither sees what retention deletes. */
+ * follower's watch also sees appends, changes of the ISR, and a DeleteRecords that waits for it. A consumer's also sees the end of a download
+ * from the bucket. Neither sees what retention deletes. */
 enum watch_kind { WATCH_CONSUMER, WATCH_FOLLOWER, WATCH_KINDS };
 
 void watcher_init(struct watcher *w);

@@ -2,8 +2,8 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/sources/source.h"
 
-static enum err find_in_log(const struct partition *p, int64_t offset, const struct log_limits *limits,
-                            struct log_range *out)
+static enum err find_in_log(const struct partition *p, const struct read_terms *terms, int64_t offset,
+                            const struct log_limits *limits, struct log_range *out)
 {
     const enum err err = log_read(p->log, offset, limits, out);
 
@@ -27,7 +27,7 @@ static bool may_have_missed(const struct log *log, const struct log_search *s)
                           (s->found.offset < 0 || s->largest ? s->up_to : s->found.offset) - 1);
 }
 
-static enum err search_log(const struct partition *p, struct log_search *s)
+static enum err search_log(const struct partition *p, const struct read_terms *terms, struct log_search *s)
 {
     const enum err err = log_search(p->log, s);
 
@@ -44,5 +44,4 @@ const struct record_source local_source = {.start = partition_local_start,
                                            .find = find_in_log,
                                            .walk = walk_log,
                                            .search = search_log,
-                                           .note_bad_batch = note_in_log,
-                                           .delete_before = partition_delete_local_records};
+                                           .note_bad_batch = note_in_log};

@@ -15,7 +15,8 @@
 #include "proto_gen.h"
 
 enum {
-    WRITES_MAX = 8, /* of one loop at a time */
+    BUCKET_WAIT_MS = 900, /* other letters may wait meanwhile; the download goes on for the next attempt */
+    WRITES_MAX = 8,       /* of one loop at a time */
     USER_WRITES_MAX = 6,
     READ_BYTES = 1 << 20,
     MEMORY_PART = 128, /* a letter may take 1/128 of the node's memory */
@@ -375,6 +376,7 @@ static void write_to_topic(struct letter_write *w, const struct image_topic *top
     w->batch.bytes_max = (size_t)(settings.max_message_bytes < memory ? settings.max_message_bytes : memory);
     if (group_setting(owner->config, owner->image, w->batch.group_id,
                       G_errors_deadletterqueue_copy_record_enable, owner->node->heap)) {
+        w->originals.deadline = loop_now(owner->loop) + BUCKET_WAIT_MS * NS_PER_MS;
         read_originals(&w->originals);
         return;
     }

@@ -1,0 +1,193 @@
+/* The bucket, as a source of the records below the local start. It finds batches in the blocks of the cache (tier/cache.h). */
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/tier/cache.h"
+#include "broker/data/replica/tier/cache_file.h"
+#include "broker/data/replica/tier/tier.h"
+
+static int64_t tier_start(const struct partition *p)
+{
+    const struct image_tier *tier = partition_tier(p);
+
+    return tier ? tier->start : INT64_MAX;
+}
+
+static void note_in_cache(const struct partition *p, const struct log_range *range)
+{
+    range->origin->failed(range->origin, E_CORRUPT_MESSAGE);
+}
+
+static enum err walk_range(const struct partition *p, const struct log_range *range, log_header_fn each,
+                           void *arg, struct log_range *cold)
+{
+    const enum err err = cache_file_walk(p->all->heap, range, each, arg);
+
+    if (err == E_COLD) {
+        *cold = *range;
+        file_ref(cold->file);
+    } else if (err) {
+        note_in_cache(p, range);
+        return E_KAFKA_STORAGE_ERROR;
+    }
+    return err;
+}
+
+/* Begins at the batch with `offset`, or shortly before it. */
+static enum err walk_block(const struct partition *p, const struct span_content *block, int64_t offset,
+                           log_header_fn each, void *arg, struct log_range *cold)
+{
+    const int64_t at = span_position_before(block, offset);
+    const struct log_range rest = {.file = block->file,
+                                   .origin = tier_cache_origin(block),
+                                   .at = at,
+                                   .len = (size_t)(block->span.bytes - at)};
+
+    return walk_range(p, &rest, each, arg, cold);
+}
+
+static struct log_range range_of_batch(const struct span_content *block, const struct batch_view *v,
+                                       int64_t at)
+{
+    return (struct log_range){.file = file_ref(block->file),
+                              .origin = tier_cache_origin(block),
+                              .at = at,
+                              .len = v->len,
+                              .base_offset = v->base_offset,
+                              .first_end = v->last_offset + 1,
+                              .first_len = v->len};
+}
+
+/* ---- by offset ---- */
+
+struct seek {
+    int64_t offset, at;
+    struct batch_view head;
+};
+
+static bool is_before_offset(void *arg, const struct batch_view *head, int64_t at)
+{
+    struct seek *seek = arg;
+
+    seek->at = at;
+    seek->head = *head;
+    return head->last_offset < seek->offset;
+}
+
+static void collect_aborted(const struct span_content *block, int64_t offset, struct aborted_list *out)
+{
+    for (int i = 0; i < block->aborted.n; i++)
+        if (block->aborted.v[i].last >= offset)
+            *vector_add(out->heap, out) = block->aborted.v[i];
+    out->rows_read += (uint32_t)block->aborted.n;
+}
+
+static enum err find_in_tier(const struct partition *p, const struct read_terms *terms, int64_t offset,
+                             const struct log_limits *limits, struct log_range *out)
+{
+    struct seek first = {.offset = offset}, end = {.offset = limits->up_to};
+    const struct span_content *block;
+    size_t len;
+    enum err err;
+
+    if (offset >= limits->up_to)
+        return E_OK;
+    if ((err = tier_cache_find_block(p, terms, offset, &block)))
+        return err;
+    end.at = block->span.bytes;
+    err = walk_block(p, block, offset, is_before_offset, &first, out);
+    if (!err && end.offset < block->batches_end)
+        err = walk_block(p, block, end.offset, is_before_offset, &end, out);
+    len = limits->min_one && first.head.len > limits->max_bytes ? first.head.len : limits->max_bytes;
+    if (err || end.at <= first.at || len == 0)
+        return err;
+    *out = range_of_batch(block, &first.head, first.at);
+    out->len = (size_t)(end.at - first.at) < len ? (size_t)(end.at - first.at) : len;
+    if (limits->aborted)
+        collect_aborted(block, offset, limits->aborted);
+    return E_OK;
+}
+
+/* ---- by timestamp ---- */
+
+struct search {
+    struct log_search *state;
+    const struct span_content *block;
+};
+
+/* A span's largest timestamp counts only if all its records do. */
+static bool passes_span(void *arg, const struct span *span)
+{
+    struct log_search *s = arg;
+
+    if (s->phase == SEARCH_RECORD)
+        return span->max_timestamp < s->timestamp;
+    if (span->max_timestamp > s->timestamp && span->kind != SPAN_CATALOG && span->first >= s->start &&
+        span->end <= s->up_to) {
+        s->timestamp = span->max_timestamp;
+        s->largest_from = s->from;
+    }
+    return span->max_timestamp <= s->timestamp;
+}
+
+static bool passes_batch(void *arg, const struct batch_view *v, int64_t at)
+{
+    const struct search *search = arg;
+    struct log_search *s = search->state;
+
+    if (v->last_offset < s->from || v->last_offset >= s->up_to)
+        return true;
+    if (s->phase == SEARCH_RECORD && v->max_timestamp >= s->timestamp) {
+        s->batch = range_of_batch(search->block, v, at);
+    } else if (s->phase == SEARCH_LARGEST && v->max_timestamp > s->timestamp) {
+        s->timestamp = v->max_timestamp;
+        s->largest_from = s->from;
+    }
+    s->from = v->last_offset + 1;
+    return !s->batch.file;
+}
+
+/* Looks into one block in each call. E_EOF: the phase is over. */
+static enum err search_next_block(const struct partition *p, const struct read_terms *terms,
+                                  struct log_search *s)
+{
+    const int64_t end = s->up_to < partition_local_start(p) ? s->up_to : partition_local_start(p);
+    struct search search = {.state = s};
+    enum err err;
+
+    s->start = tier_start(p);
+    s->from = s->from > s->start ? s->from : s->start;
+    err = tier_cache_search_block(p, terms, &s->from, end, passes_span, s, &search.block);
+    if (!err)
+        err = walk_block(p, search.block, s->from, passes_batch, &search, &s->cold);
+    if (!err && !s->batch.file)
+        s->from = search.block->span.end;
+    return err ? err : E_PENDING;
+}
+
+static enum err search_tier(const struct partition *p, const struct read_terms *terms, struct log_search *s)
+{
+    enum err err;
+
+    if (s->batch_failed) {
+        note_in_cache(p, &s->batch);
+        return E_KAFKA_STORAGE_ERROR;
+    }
+    if (s->phase == SEARCH_NEW) {
+        s->found = (struct log_at){.offset = -1, .timestamp = -1, .leader_epoch = -1};
+        s->phase = s->largest ? SEARCH_LARGEST : SEARCH_RECORD;
+        s->timestamp = s->largest ? -1 : s->timestamp;
+    }
+    err = s->found.offset < 0 ? search_next_block(p, terms, s) : E_OK;
+    if (err == E_EOF && s->phase == SEARCH_LARGEST && s->timestamp >= 0) {
+        s->phase = SEARCH_RECORD;
+        s->from = s->largest_from;
+        return E_PENDING;
+    }
+    return err == E_EOF ? E_OK : err;
+}
+
+const struct record_source tiered_source = {.start = tier_start,
+                                            .find = find_in_tier,
+                                            .walk = walk_range,
+                                            .search = search_tier,
+                                            .note_bad_batch = note_in_cache,
+                                            .await = tier_cache_await};

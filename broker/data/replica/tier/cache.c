@@ -1,0 +1,875 @@
+/* Readers only add and mark items. Evictions and downloads begin in a callback of their own, on_timer(). */
+#include "broker/data/replica/tier/cache.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/tier/cache_file.h"
+#include "broker/data/replica/tier/tier.h"
+#include "broker/data/storage/throttle.h"
+#include "broker/node/bucket_health.h"
+#include <stdio.h>
+
+enum {
+    MEMORY_BYTES = 16 << 20,
+    FILES_PART = 32,
+    FREE_SPACE_PART = 4,
+    ITEMS_BEYOND_LIMITS = 8,  /* rule 2 */
+    DOWNLOAD_BYTES = 3 << 20, /* each thread has this much in memory */
+    AHEAD_FACTOR = 4,
+    AHEAD_BYTES = 64 << 20,
+    AHEAD_SPANS = 128
+};
+enum {
+    TICK_MS = 100,
+    RETRY_MS = 1000,
+    HOLD_MS = 2000, /* after a reader has last asked */
+    UNUSED_MS = 300000,
+    PROBLEM_BEGINS_MS = 2000, /* after the first failure */
+    PROBLEM_ENDS_MS = 120000  /* after the last one */
+};
+
+struct tier_downloads {
+    struct heap *heap;
+    struct pool_queue queue;
+    struct throttle quota;
+    atomic_int loops_with_problem;
+};
+
+/* A block is in its partition's log directory, so a slow disk delays no other. */
+struct cache_dir {
+    struct range_origin origin;
+    struct heap *heap;
+    const struct log_dir *log_dir;
+    int64_t bytes;
+    atomic_bool is_damaged;
+};
+
+/* An offset keeps its record for as long as the partition keeps its leader epoch. */
+struct partition_key {
+    struct partition_id id;
+    int32_t leader_epoch;
+};
+
+struct cached_partition {
+    struct partition_key key;
+    VECTOR(struct item *) items[SPAN_KINDS]; /* by their ends */
+    int n_items;
+};
+
+struct cache_user {
+    uint64_t id;
+    int n_items, n_pending; /* the latter are WANTED or LOADING */
+    int64_t pinned;
+};
+
+enum item_state { WANTED, AHEAD, LOADING, HELD, CACHED, FAILED, GONE };
+
+struct item {
+    struct span_content content; /* while it is LOADING, the loop only reads its span */
+    enum item_state state;
+    struct list link; /* in the list for its state */
+    struct cached_partition *partition;
+    struct cache_dir *dir;
+    int64_t first;           /* the span's, or the beginning of a gap before it */
+    struct cache_user *user; /* who waits for it; NULL: nobody */
+    int64_t next_offset;     /* the span with this offset is wanted next; -1: none */
+    int64_t used_ms;
+    bool is_unused; /* it was read ahead, and nobody has asked for it */
+    int64_t streak; /* the bytes that were read in sequence up to its end; 0: it wasn't read */
+};
+
+struct download {
+    struct pool_job job;
+    struct tier_cache *cache;
+    struct bucket_call call;
+    const char *dir;
+    struct span_content *contents[SPANS_PER_LOAD];
+    int n;
+    int64_t bytes;
+    enum err err;
+};
+
+struct waiter {
+    struct list link;
+    struct partition_id id;
+    int64_t since_ms;
+    struct msg *call;
+};
+
+/* The last failure, until it is over. */
+struct problem {
+    bool exists, is_reported;
+    int64_t since_ms, last_ms;
+    struct partition_id id;
+    struct span span;
+};
+
+struct tier_cache {
+    struct serving_loop *owner;
+    struct heap *heap; /* counts its memory */
+    struct map partitions, users;
+    VECTOR(struct cache_dir *) dirs;
+    struct turns wanted;
+    struct list ahead, held, failed;
+    struct list cached_blocks, cached_lists; /* the least recently used first */
+    struct list waiters;
+    /* Sums of item_cost(). Items that are LOADING or HELD are pinned. */
+    int64_t pinned, evictable, unused;
+    int64_t file_cost; /* the least for a block */
+    int n_pinned, n_downloads;
+    int64_t download_bytes;
+    struct problem problem;
+    struct timer timer;
+    atomic_bool is_stopping;
+    struct msg *stop;
+};
+
+static int64_t now_ms(const struct tier_cache *c)
+{
+    return loop_now(c->owner->loop) / NS_PER_MS;
+}
+
+static void run_after(struct tier_cache *c, int64_t ms)
+{
+    if (!c->is_stopping)
+        timer_set(c->owner->loop, &c->timer, loop_now(c->owner->loop) + ms * NS_PER_MS);
+}
+
+/* ---- limits ---- */
+
+static int64_t cost_max(const struct tier_cache *c)
+{
+    return config_int(c->owner->node->config, C_bucket_cache_bytes) / c->owner->node->serving->n;
+}
+
+/* A small block costs more than its bytes, so that one limit covers the descriptors too. */
+static int64_t block_cost(const struct tier_cache *c, int64_t bytes)
+{
+    return bytes > c->file_cost ? bytes : c->file_cost;
+}
+
+static int64_t item_cost(const struct tier_cache *c, const struct item *it)
+{
+    return it->content.span.kind == SPAN_BLOCK ? block_cost(c, it->content.span.bytes) : 0;
+}
+
+/* Evictions keep the memory below half of the limit. The rest is for items that can't be evicted. */
+static size_t memory_max(const struct tier_cache *c)
+{
+    return MEMORY_BYTES / (size_t)c->owner->node->serving->n;
+}
+
+/* ---- items ---- */
+
+/* sign: 1 adds the item to all sums, -1 takes it out. */
+static void count_item(struct tier_cache *c, const struct item *it, int sign)
+{
+    const bool is_pinned = it->state == LOADING || it->state == HELD;
+    const int64_t cost = sign * item_cost(c, it);
+
+    c->n_pinned += is_pinned && cost ? sign : 0;
+    c->pinned += is_pinned ? cost : 0;
+    c->evictable += it->state == CACHED ? cost : 0;
+    c->unused += it->is_unused && it->state != GONE ? cost : 0;
+    if (cost && (it->state == HELD || it->state == CACHED)) {
+        it->dir->bytes += sign * it->content.span.bytes;
+        c->owner->node->bucket_health->cache_bytes += sign * it->content.span.bytes;
+    }
+    if (it->user) {
+        it->user->n_items += sign;
+        it->user->n_pending += it->state == HELD ? 0 : sign;
+        it->user->pinned += is_pinned ? cost : 0;
+    }
+}
+
+static void set_state(struct tier_cache *c, struct item *it, enum item_state state)
+{
+    count_item(c, it, -1);
+    list_remove(&it->link);
+    it->state = state;
+    if (state == CACHED || state == FAILED || state == GONE) {
+        if (it->user && it->user->n_items == 0)
+            heap_free(c->heap, map_remove(&c->users, slice_of(&it->user->id, sizeof(it->user->id))));
+        it->user = NULL;
+        it->used_ms = now_ms(c);
+    }
+    if (state == WANTED)
+        turns_add(&c->wanted, it->user->id, &it->link);
+    else if (state == CACHED)
+        list_add(it->content.file ? &c->cached_blocks : &c->cached_lists, &it->link);
+    else if (state == AHEAD || state == HELD || state == FAILED)
+        list_add(state == AHEAD ? &c->ahead : state == HELD ? &c->held : &c->failed, &it->link);
+    count_item(c, it, 1);
+}
+
+static bool is_loaded(const struct item *it)
+{
+    return it->state == HELD || it->state == CACHED;
+}
+
+static int count_ending_by(const struct cached_partition *cp, enum span_kind kind, int64_t offset)
+{
+    int low = 0, high = cp->items[kind].n;
+
+    while (low < high) {
+        const int middle = (low + high) / 2;
+
+        if (cp->items[kind].v[middle]->content.span.end <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Pages overlap if they were written anew, and catalogs always do. */
+static struct item *find_item(const struct cached_partition *cp, enum span_kind kind, int64_t offset)
+{
+    for (int i = count_ending_by(cp, kind, offset); i < cp->items[kind].n; i++)
+        if (cp->items[kind].v[i]->first <= offset)
+            return cp->items[kind].v[i];
+    return NULL;
+}
+
+static void remove_item(struct tier_cache *c, struct item *it)
+{
+    struct cached_partition *cp = it->partition;
+    const enum span_kind kind = it->content.span.kind;
+    int i = count_ending_by(cp, kind, it->content.span.end - 1);
+
+    while (cp->items[kind].v[i] != it)
+        i++;
+    vector_remove(&cp->items[kind], i, 1);
+    if (cp->items[kind].n == 0)
+        vector_drop(c->heap, &cp->items[kind]);
+    if (--cp->n_items == 0)
+        heap_free(c->heap, map_remove(&c->partitions, slice_of(&cp->key, sizeof(cp->key))));
+    set_state(c, it, GONE);
+    span_content_drop(&it->content);
+    heap_free(c->heap, it);
+}
+
+/* ---- directories ---- */
+
+static enum err check_range(struct range_origin *origin, const struct log_range *range)
+{
+    return cache_file_check(container_of(origin, struct cache_dir, origin)->heap, range);
+}
+
+static void note_damage(struct range_origin *origin, enum err err)
+{
+    container_of(origin, struct cache_dir, origin)->is_damaged = true;
+}
+
+static struct cache_dir *dir_of(struct tier_cache *c, const struct partition *p)
+{
+    struct cache_dir *dir;
+
+    for (int i = 0; i < c->dirs.n; i++)
+        if (c->dirs.v[i]->log_dir == log_directory(p->log))
+            return c->dirs.v[i];
+    dir = heap_alloc(c->heap, sizeof(*dir));
+    dir->origin = (struct range_origin){open_log_origin(p->open)->queue, check_range, note_damage};
+    dir->heap = c->owner->node->heap;
+    dir->log_dir = log_directory(p->log);
+    return *vector_add(c->heap, &c->dirs) = dir;
+}
+
+struct range_origin *tier_cache_origin(const struct span_content *block)
+{
+    return &container_of(block, struct item, content)->dir->origin;
+}
+
+/* ---- telling readers and the operator ---- */
+
+static void return_waiter(struct tier_cache *c, struct waiter *w)
+{
+    list_remove(&w->link);
+    loop_return(w->call);
+    heap_free(c->owner->node->heap, w);
+}
+
+static void wake_readers(struct tier_cache *c, const struct partition_id *id)
+{
+    struct partition *p = partition_find_loaded(c->owner->partitions, id);
+
+    if (p)
+        watchers_wake_consumers(p);
+    list_each_safe (link, &c->waiters) {
+        struct waiter *w = container_of(link, struct waiter, link);
+
+        if (slice_eq(partition_id_key(&w->id), partition_id_key(id)))
+            return_waiter(c, w);
+    }
+}
+
+void tier_cache_await(const struct partition *p, struct msg *call)
+{
+    struct tier_cache *c = p->all->owner->tier_cache;
+    struct waiter *w = heap_alloc(c->owner->node->heap, sizeof(*w));
+
+    *w = (struct waiter){.id = p->id, .since_ms = now_ms(c), .call = call};
+    list_add(&c->waiters, &w->link);
+    run_after(c, 0);
+}
+
+static void note_problem(struct tier_cache *c, const struct partition_id *id, const struct span *span,
+                         const char *why)
+{
+    const struct image_topic *topic = image_topic_by_id(c->owner->image, id->topic_id);
+    struct node *node = c->owner->node;
+    struct problem *problem = &c->problem;
+    char text[BUCKET_PROBLEM_MAX];
+
+    if (!topic)
+        return;
+    if (!problem->exists)
+        *problem = (struct problem){.exists = true, .since_ms = now_ms(c)};
+    problem->last_ms = now_ms(c);
+    problem->id = *id;
+    problem->span = *span;
+    if (problem->last_ms - problem->since_ms < PROBLEM_BEGINS_MS)
+        return;
+    snprintf(text, sizeof(text), "offsets %lld to %lld of %.*s-%d can't be read: %.500s",
+             (long long)span->first, (long long)span->end - 1, (int)topic->name.len, topic->name.p, id->index,
+             why);
+    if (node->bucket_health)
+        bucket_problem_set(node, BUCKET_READS, text);
+    else if (!problem->is_reported)
+        TRACE(node->io, bucket_problem_began, "reading", text);
+    node->tier_downloads->loops_with_problem += !problem->is_reported;
+    problem->is_reported = true;
+}
+
+static void end_problem(struct tier_cache *c)
+{
+    struct node *node = c->owner->node;
+
+    if (c->problem.is_reported && --node->tier_downloads->loops_with_problem == 0 && node->bucket_health)
+        bucket_problem_set(node, BUCKET_READS, NULL);
+    c->problem = (struct problem){0};
+}
+
+static bool solves_problem(const struct problem *problem, const struct item *it)
+{
+    const struct span *span = &it->content.span;
+
+    return slice_eq(partition_id_key(&problem->id), partition_id_key(&it->partition->key.id)) &&
+           span->kind == problem->span.kind && span->first < problem->span.end &&
+           span->end > problem->span.first;
+}
+
+/* ---- finding the span of an offset ---- */
+
+/* The smallest span that is known to have an offset. */
+struct place {
+    struct tier_cache *cache;
+    const struct partition *partition;
+    struct partition_key key;
+    struct span span;
+    struct item *item;   /* NULL: it has none yet */
+    struct item *parent; /* which lists it then, unless it is the catalog */
+};
+
+/* Returns false if the metadata has no catalog for the offset. */
+static bool locate(const struct partition *p, int64_t offset, struct place *at)
+{
+    struct tier_cache *c = p->all->owner->tier_cache;
+    const struct cached_partition *cp;
+    const struct image_tier *tier;
+    const struct span *child;
+    struct item *it = NULL;
+
+    *at = (struct place){.cache = c, .partition = p, .key = {p->id, p->rep.leader_epoch}};
+    cp = map_get(&c->partitions, slice_of(&at->key, sizeof(at->key)));
+    for (enum span_kind kind = 0; cp && !it && kind < SPAN_KINDS; kind++)
+        it = find_item(cp, kind, offset);
+    if (!it) {
+        if (!(tier = partition_tier(p)) || offset < tier->start || offset >= tier->end)
+            return false;
+        at->span = (struct span){SPAN_CATALOG, tier->start, tier->end,
+                                 tier->oldest_end ? tier->max_timestamp : INT64_MAX, .bytes = tier->bytes};
+        return object_ref_decode(tier->catalog, &at->span.catalog);
+    }
+    if (it->state == CACHED)
+        set_state(c, it, CACHED);
+    child = is_loaded(it) ? span_child_at(&it->content, offset) : NULL;
+    at->span = child ? *child : it->content.span;
+    at->item = child ? NULL : it;
+    at->parent = child ? it : NULL;
+    return true;
+}
+
+static void add_item(struct place *at)
+{
+    struct tier_cache *c = at->cache;
+    struct cached_partition *cp = map_get(&c->partitions, slice_of(&at->key, sizeof(at->key)));
+    struct item *it = at->item = heap_alloc(c->heap, sizeof(*it));
+    const enum span_kind kind = at->span.kind;
+
+    if (!cp) {
+        cp = heap_alloc(c->heap, sizeof(*cp));
+        cp->key = at->key;
+        map_put(&c->partitions, slice_of(&cp->key, sizeof(cp->key)), cp);
+    }
+    *it = (struct item){.state = GONE,
+                        .partition = cp,
+                        .dir = dir_of(c, at->partition),
+                        .first = at->span.first,
+                        .next_offset = -1,
+                        .is_unused = true};
+    span_content_init(&it->content, c->heap, &at->span, at->parent ? &at->parent->content : NULL);
+    list_init(&it->link);
+    *vector_insert(c->heap, &cp->items[kind], count_ending_by(cp, kind, at->span.end)) = it;
+    cp->n_items++;
+    set_state(c, it, AHEAD);
+    run_after(c, 0);
+}
+
+/* ---- readers ---- */
+
+static void mark_used(struct tier_cache *c, struct item *it, struct cache_user *waiting)
+{
+    count_item(c, it, -1);
+    it->is_unused = false;
+    it->user = waiting;
+    count_item(c, it, 1);
+}
+
+/* A user who has too many downloads pending gets no more, and has to ask again. */
+static void want(struct place *at, uint64_t user_id)
+{
+    struct tier_cache *c = at->cache;
+    struct cache_user *user = map_get(&c->users, slice_of(&user_id, sizeof(user_id)));
+
+    if (!at->item && user &&
+        (user->n_pending >= config_int(c->owner->config, C_remote_log_reader_max_pending_tasks) ||
+         (user->n_pending > 0 && heap_used(c->heap) > memory_max(c))))
+        return;
+    if (!at->item)
+        add_item(at);
+    at->item->used_ms = now_ms(c);
+    if (at->item->user)
+        return;
+    if (!user) {
+        user = heap_alloc(c->heap, sizeof(*user));
+        user->id = user_id;
+        map_put(&c->users, slice_of(&user->id, sizeof(user->id)), user);
+    }
+    mark_used(c, at->item, user);
+    if (at->item->state == AHEAD)
+        set_state(c, at->item, WANTED);
+    run_after(c, 0);
+}
+
+static enum err failure_for(const struct tier_cache *c, const struct read_terms *terms)
+{
+    return terms->gives_up || c->is_stopping ? E_KAFKA_STORAGE_ERROR : E_REMOTE;
+}
+
+static enum err report_hole(const struct place *at, const struct read_terms *terms, int64_t offset)
+{
+    const struct span hole = {.first = offset, .end = partition_local_start(at->partition)};
+
+    note_problem(at->cache, &at->key.id, &hole, "neither this broker nor the bucket's catalog has them");
+    run_after(at->cache, 0);
+    return failure_for(at->cache, terms);
+}
+
+static void release(struct tier_cache *c, struct item *it)
+{
+    if (it && it->state == HELD) {
+        set_state(c, it, CACHED);
+        run_after(c, 0);
+    }
+}
+
+/* E_OK: at->item is loaded. */
+static enum err obtain(struct place *at, const struct read_terms *terms)
+{
+    struct tier_cache *c = at->cache;
+    struct item *it = at->item;
+
+    if (c->is_stopping || (it && it->state == FAILED))
+        return failure_for(c, terms);
+    if (!it || !is_loaded(it)) {
+        want(at, terms->user);
+        if (at->item)
+            release(c, at->parent);
+        return E_REMOTE;
+    }
+    if (it->dir->is_damaged) {
+        run_after(c, 0);
+        return E_REMOTE;
+    }
+    release(c, it);
+    mark_used(c, it, NULL);
+    return E_OK;
+}
+
+/* The more is read ahead and unused, the less each reader gets. So they share half of the cache. */
+static void read_ahead(const struct partition *p, struct item *block)
+{
+    struct tier_cache *c = p->all->owner->tier_cache;
+    const struct span *span = &block->content.span;
+    int64_t offset = span->end, bytes = 0, bytes_max;
+    struct place at;
+
+    if (block->streak == 0) {
+        const struct item *before = find_item(block->partition, SPAN_BLOCK, span->first - 1);
+
+        block->streak = span->bytes + (before ? before->streak : 0);
+    }
+    bytes_max = AHEAD_FACTOR * (block->streak - span->bytes);
+    for (int i = 0; i < AHEAD_SPANS && offset < partition_local_start(p) && locate(p, offset, &at); i++) {
+        if (bytes >= bytes_max || bytes >= AHEAD_BYTES || heap_used(c->heap) > memory_max(c) ||
+            bytes + c->unused + block_cost(c, span->bytes) > cost_max(c) / 2)
+            return;
+        if (!at.item)
+            add_item(&at);
+        bytes += at.span.bytes < AHEAD_BYTES ? at.span.bytes : AHEAD_BYTES;
+        offset = at.span.end;
+    }
+}
+
+enum err tier_cache_find_block(const struct partition *p, const struct read_terms *terms, int64_t offset,
+                               const struct span_content **out)
+{
+    struct place at;
+
+    for (int64_t next = offset; next < partition_local_start(p); next = at.span.end) {
+        const enum err err = locate(p, next, &at) ? obtain(&at, terms) : report_hole(&at, terms, next);
+
+        /* A small cache may not have room for the blocks on both sides of a gap. */
+        if (at.item && at.span.kind == SPAN_BLOCK && offset < at.item->first)
+            at.item->first = offset;
+        else if (at.item && at.span.kind != SPAN_BLOCK && at.item->next_offset < 0)
+            at.item->next_offset = next;
+        if (err)
+            return err;
+        if (next < at.item->content.batches_end) {
+            read_ahead(p, at.item);
+            *out = &at.item->content;
+            return E_OK;
+        }
+    }
+    return E_EOF;
+}
+
+enum err tier_cache_search_block(const struct partition *p, const struct read_terms *terms, int64_t *offset,
+                                 int64_t end, span_filter_fn passes, void *arg,
+                                 const struct span_content **out)
+{
+    struct place at;
+    enum err err;
+
+    for (; *offset < end; *offset = at.span.end) {
+        if (!locate(p, *offset, &at))
+            return report_hole(&at, terms, *offset);
+        if (passes(arg, &at.span))
+            continue;
+        if ((err = obtain(&at, terms)))
+            return err;
+        *out = &at.item->content;
+        if ((*out)->file)
+            return E_OK;
+    }
+    return E_EOF;
+}
+
+/* ---- the end of a download ---- */
+
+/* The reader may come back only much later, so the way down to its block doesn't wait for it. */
+static void want_next_span(struct tier_cache *c, struct item *it)
+{
+    const struct partition *p = partition_find_loaded(c->owner->partitions, &it->partition->key.id);
+    const int64_t asked_ms = it->used_ms;
+    struct place at;
+
+    if (!p || it->next_offset < 0 || !locate(p, it->next_offset, &at) || at.parent != it)
+        return;
+    if (obtain(&at, &(struct read_terms){.user = it->user->id}) == E_REMOTE && at.item) {
+        at.item->next_offset = it->next_offset;
+        at.item->used_ms = asked_ms;
+    }
+}
+
+static void finish_item(struct tier_cache *c, struct item *it)
+{
+    const int64_t briefly_held = now_ms(c) - HOLD_MS + TICK_MS;
+
+    if (solves_problem(&c->problem, it))
+        end_problem(c);
+    set_state(c, it, it->user ? HELD : CACHED);
+    it->used_ms = it->used_ms > briefly_held ? it->used_ms : briefly_held;
+    if (it->user)
+        want_next_span(c, it);
+}
+
+/* A page may be gone because a newer catalog has replaced it. */
+static void fail_item(struct tier_cache *c, struct item *it, const char *why)
+{
+    const struct cached_partition *cp = it->partition;
+
+    if (it->user && !c->is_stopping)
+        note_problem(c, &cp->key.id, &it->content.span, why);
+    span_content_drop(&it->content);
+    set_state(c, it, FAILED);
+    for (int i = cp->items[SPAN_CATALOG].n - 1; it->content.span.kind == SPAN_PAGE && i >= 0; i--)
+        if (is_loaded(cp->items[SPAN_CATALOG].v[i]))
+            remove_item(c, cp->items[SPAN_CATALOG].v[i]);
+}
+
+static void finish_stop(struct tier_cache *c)
+{
+    map_each (struct cached_partition, cp, &c->partitions)
+        for (int n = cp->n_items, kind = 0; n > 0; n--) {
+            while (cp->items[kind].n == 0)
+                kind++;
+            remove_item(c, cp->items[kind].v[cp->items[kind].n - 1]);
+        }
+    loop_return(c->stop);
+}
+
+static void on_downloaded(struct msg *call)
+{
+    struct download *d = container_of(call, struct download, job.call);
+    struct tier_cache *c = d->cache;
+
+    for (int i = 0; i < d->n; i++) {
+        struct item *it = container_of(d->contents[i], struct item, content);
+
+        if (it->user)
+            wake_readers(c, &it->partition->key.id);
+        if (d->err)
+            fail_item(c, it, d->call.why);
+        else
+            finish_item(c, it);
+    }
+    c->download_bytes -= d->bytes;
+    heap_free(c->owner->node->heap, d);
+    run_after(c, 0);
+    if (--c->n_downloads == 0 && c->stop)
+        finish_stop(c);
+}
+
+/* ---- the beginning of a download ---- */
+
+static struct throttle_rate quota_rate(const struct config *config)
+{
+    return (struct throttle_rate){
+        .bytes = config_int(config, C_remote_log_manager_fetch_max_bytes_per_second),
+        .window_ns = NS_PER_S * config_int(config, C_remote_log_manager_fetch_quota_window_size_seconds),
+        .windows = (int)config_int(config, C_remote_log_manager_fetch_quota_window_num)};
+}
+
+static void run_download(struct pool_job *job)
+{
+    struct download *d = container_of(job, struct download, job);
+
+    d->err = spans_load(&d->call, d->dir, d->contents, d->n);
+}
+
+static bool has_room(const struct tier_cache *c, int64_t cost)
+{
+    return c->pinned + cost <= cost_max(c);
+}
+
+static bool may_join(const struct download *d, const struct item *it)
+{
+    return it && it->state == AHEAD && d->n < SPANS_PER_LOAD &&
+           spans_are_adjacent_blocks(&d->contents[d->n - 1]->span, &it->content.span) &&
+           d->bytes + it->content.span.bytes <= DOWNLOAD_BYTES && has_room(d->cache, item_cost(d->cache, it));
+}
+
+static void begin_download(struct tier_cache *c, struct item *it)
+{
+    const struct throttle_rate rate = quota_rate(c->owner->config);
+    const struct node *node = c->owner->node;
+    struct download *d = heap_alloc(node->heap, sizeof(*d));
+
+    d->cache = c;
+    d->call = (struct bucket_call){.bucket = node->bucket, .heap = node->heap, .canceled = &c->is_stopping};
+    d->dir = it->dir->log_dir->path;
+    do {
+        set_state(c, it, LOADING);
+        d->contents[d->n++] = &it->content;
+        d->bytes += it->content.span.kind == SPAN_BLOCK ? it->content.span.bytes : 0;
+        it = find_item(it->partition, SPAN_BLOCK, it->content.span.end);
+    } while (may_join(d, it));
+    while (d->bytes > 0 && c->evictable > 0 && !has_room(c, c->evictable))
+        remove_item(c, list_first(&c->cached_blocks, struct item, link));
+    c->n_downloads++;
+    c->download_bytes += d->bytes;
+    throttle_add(&node->tier_downloads->quota, &rate, d->bytes, loop_now(c->owner->loop));
+    pool_call(c->owner->loop, &node->tier_downloads->queue, &d->job, run_download, on_downloaded);
+}
+
+static bool user_may_download(uint64_t id, void *arg)
+{
+    const struct tier_cache *c = arg;
+    const struct cache_user *user = map_get(&c->users, slice_of(&id, sizeof(id)));
+
+    return has_room(c, user->pinned + block_cost(c, BLOCK_BYTES)) ||
+           (user->pinned == 0 && c->n_pinned < ITEMS_BEYOND_LIMITS);
+}
+
+static struct item *take_next_item(struct tier_cache *c, bool may_read_ahead)
+{
+    struct list *wanted = turns_take_if(&c->wanted, user_may_download, c);
+    struct item *ahead = list_first(&c->ahead, struct item, link);
+
+    if (wanted)
+        return container_of(wanted, struct item, link);
+    return ahead && may_read_ahead && has_room(c, item_cost(c, ahead)) ? ahead : NULL;
+}
+
+/* Reading ahead leaves one thread free. */
+static void begin_downloads(struct tier_cache *c)
+{
+    const int64_t threads = config_int(c->owner->config, C_remote_log_reader_threads);
+    const struct throttle_rate rate = quota_rate(c->owner->config);
+    struct tier_downloads *shared = c->owner->node->tier_downloads;
+    struct item *it;
+
+    pool_queue_resize(&shared->queue, (int)threads);
+    while (c->n_downloads < threads && c->download_bytes < threads * DOWNLOAD_BYTES &&
+           !throttle_exceeded(&shared->quota, &rate, loop_now(c->owner->loop)) &&
+           (it = take_next_item(c, c->n_downloads == 0 || c->n_downloads < threads - 1)))
+        begin_download(c, it);
+}
+
+/* ---- evictions ---- */
+
+static void evict_from_dir(struct tier_cache *c, struct list *items, struct cache_dir *dir, int64_t bytes_max)
+{
+    list_each_safe (link, items) {
+        struct item *it = container_of(link, struct item, link);
+
+        if (dir->bytes <= bytes_max)
+            return;
+        if (it->dir == dir && it->content.file) {
+            wake_readers(c, &it->partition->key.id);
+            remove_item(c, it);
+        }
+    }
+}
+
+static void check_dir(struct tier_cache *c, struct cache_dir *dir)
+{
+    const struct node *node = c->owner->node;
+    int64_t bytes_free, bytes;
+
+    if (atomic_exchange(&dir->is_damaged, false) || dir->log_dir->offline) {
+        evict_from_dir(c, &c->held, dir, 0);
+        evict_from_dir(c, &c->cached_blocks, dir, 0);
+    } else if (dir->bytes > 0 && !path_space(node->io, dir->log_dir->path, &bytes_free, &bytes)) {
+        evict_from_dir(c, &c->cached_blocks, dir, bytes_free / FREE_SPACE_PART / node->serving->n);
+    }
+}
+
+static struct item *least_recently_used(const struct tier_cache *c)
+{
+    struct item *block = list_first(&c->cached_blocks, struct item, link);
+    struct item *list = list_first(&c->cached_lists, struct item, link);
+
+    return !block || (list && list->used_ms <= block->used_ms) ? list : block;
+}
+
+static void end_expired(struct tier_cache *c)
+{
+    struct waiter *w;
+    struct item *it;
+
+    list_each_safe (link, &c->held) {
+        it = container_of(link, struct item, link);
+        if (now_ms(c) - it->used_ms >= HOLD_MS)
+            set_state(c, it, CACHED);
+    }
+    while ((it = list_first(&c->failed, struct item, link)) && now_ms(c) - it->used_ms >= RETRY_MS) {
+        wake_readers(c, &it->partition->key.id);
+        remove_item(c, it);
+    }
+    while ((w = list_first(&c->waiters, struct waiter, link)) && now_ms(c) - w->since_ms >= RETRY_MS)
+        return_waiter(c, w);
+    if (now_ms(c) - c->problem.last_ms >= PROBLEM_ENDS_MS)
+        end_problem(c);
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct tier_cache *c = container_of(timer, struct tier_cache, timer);
+    struct item *it;
+
+    end_expired(c);
+    for (int i = 0; i < c->dirs.n; i++)
+        check_dir(c, c->dirs.v[i]);
+    while ((it = least_recently_used(c)) &&
+           (heap_used(c->heap) > memory_max(c) / 2 || now_ms(c) - it->used_ms >= UNUSED_MS))
+        remove_item(c, it);
+    begin_downloads(c);
+    if (c->partitions.count > 0 || !list_empty(&c->waiters) || c->problem.exists)
+        run_after(c, c->users.count > 0 ? TICK_MS : RETRY_MS);
+}
+
+/* ---- start and stop ---- */
+
+struct tier_downloads *tier_downloads_new(struct node *node)
+{
+    struct tier_downloads *shared = heap_alloc(node->heap, sizeof(*shared));
+    const struct config_list dirs = config_log_dirs(node->config);
+
+    shared->heap = node->heap;
+    pool_queue_init(&shared->queue, node->pool, 1);
+    for (int i = 0; i < dirs.n && !config_is_null(node->config, C_bucket_url); i++)
+        cache_files_remove(node->io, dirs.v[i]);
+    return shared;
+}
+
+void tier_downloads_drop(struct tier_downloads *shared)
+{
+    heap_free(shared->heap, shared);
+}
+
+struct tier_cache *tier_cache_new(struct serving_loop *owner)
+{
+    const struct node *node = owner->node;
+    struct tier_cache *c = heap_alloc(node->heap, sizeof(*c));
+
+    c->owner = owner;
+    c->heap = heap_part(node->heap);
+    c->file_cost = config_int(node->config, C_bucket_cache_bytes) / (io_files_max(node->io) / FILES_PART + 1);
+    map_init(&c->partitions, node->heap, 0); /* no client chooses a topic's id or a user's hash */
+    map_init(&c->users, node->heap, 0);
+    turns_init(&c->wanted, node->heap);
+    list_init(&c->ahead);
+    list_init(&c->held);
+    list_init(&c->failed);
+    list_init(&c->cached_blocks);
+    list_init(&c->cached_lists);
+    list_init(&c->waiters);
+    list_init(&c->timer.link);
+    c->timer.fire = on_timer;
+    return c;
+}
+
+void tier_cache_stop(struct tier_cache *c, struct msg *call)
+{
+    c->is_stopping = true;
+    c->stop = call;
+    timer_stop(&c->timer);
+    list_each_safe (link, &c->waiters)
+        return_waiter(c, container_of(link, struct waiter, link));
+    if (c->n_downloads == 0)
+        finish_stop(c);
+}
+
+void tier_cache_drop(struct tier_cache *c)
+{
+    for (int i = 0; i < c->dirs.n; i++)
+        heap_free(c->heap, c->dirs.v[i]);
+    vector_drop(c->heap, &c->dirs);
+    map_drop(&c->partitions);
+    map_drop(&c->users);
+    turns_drop(&c->wanted);
+    heap_drop(c->heap);
+    heap_free(c->owner->node->heap, c);
+}

@@ -8,7 +8,8 @@
 #include <stdio.h>
 
 enum {
-    MEMORY_BYTES = 16 << 20,
+    MEMORY_BYTES_MIN = 2 << 20,
+    MEMORY_PART = 128,
     FILES_PART = 32,
     FREE_SPACE_PART = 4,
     ITEMS_BEYOND_LIMITS = 8,  /* rule 2 */
@@ -154,7 +155,7 @@ static int64_t item_cost(const struct tier_cache *c, const struct item *it)
 /* Evictions keep the memory below half of the limit. The rest is for items that can't be evicted. */
 static size_t memory_max(const struct tier_cache *c)
 {
-    return MEMORY_BYTES / (size_t)c->owner->node->serving->n;
+    return MEMORY_BYTES_MIN + (size_t)cost_max(c) / MEMORY_PART;
 }
 
 /* ---- items ---- */

@@ -6,7 +6,7 @@
  *
  * Loop:   the partitions'. Nothing waits. The end of a download wakes the partition's watchers, and the calls of tier_cache_await().
  * Memory: a content is valid until the callback returns.
- * Always: 1. each loop has an equal part of bucket.cache.bytes, of 1/32 of the descriptors, and of 16 MiB of memory
+ * Always: 1. each loop has an equal part of bucket.cache.bytes, and of 1/32 of the descriptors. Its memory is 2 MiB and 1/128 of that part
  *         2. even beyond that, a few users may have one download each. So all readers go on, however small the cache is
  *         3. users take turns, and one user's downloads and held blocks take at most half of the room that the others leave
  *         4. it reads ahead at most four times as much as was read in sequence, and only while no reader waits for that thread

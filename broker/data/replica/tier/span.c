@@ -94,7 +94,6 @@ static int compare_markers(const void *a, const void *b)
     return (x->last > y->last) - (x->last < y->last);
 }
 
-/* Offsets without a batch belong to the next block, or else to the last one. */
 static enum err load_run(struct bucket_call *call, struct arena *a, struct span_content *c)
 {
     struct run_index index = {0};
@@ -104,11 +103,9 @@ static enum err load_run(struct bucket_call *call, struct arena *a, struct span_
         return err;
     for (int i = 0; i < index.blocks.n; i++) {
         const struct run_block *b = &index.blocks.v[i];
-        const int64_t first = i == 0 ? c->span.first : b[-1].end;
-        const int64_t end = i == index.blocks.n - 1 ? c->span.end : b->end;
 
         *vector_add(c->heap, &c->children) =
-            (struct span){SPAN_BLOCK, first, end, b->max_timestamp, b->ref.len, .block = *b};
+            (struct span){SPAN_BLOCK, b->first, b->end, b->max_timestamp, b->ref.len, .block = *b};
     }
     for (int i = 0; i < index.aborted.n; i++)
         *vector_add(c->heap, &c->aborted) = index.aborted.v[i];

@@ -2,6 +2,7 @@
 #include "config/rows.h"
 #include "config/topic_config.h"
 #include "metadata/controller.h"
+#include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"
 #include <limits.h>
 #include <stdarg.h>
@@ -314,9 +315,7 @@ static enum err check_tiered_topic(const struct config *c, struct slice topic, c
         return fail_with_reason(E_INVALID_CONFIG, why, why_size,
                                 "An internal topic can't have tiered storage.");
     if (s->cleanup_compact)
-        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
-                                "Remote log storage only supports topics with cleanup.policy=delete or "
-                                "cleanup.policy being an empty list.");
+        return fail_with_reason(E_INVALID_CONFIG, why, why_size, TIERED_POLICY_TEXT);
     err = check_tier_limits("bytes", s->retention_bytes, s->local_retention_bytes, s->copy_lag_bytes,
                             s->copy_disabled, why, why_size);
     return err ? err

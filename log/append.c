@@ -21,26 +21,6 @@ struct group {
     uint8_t heads[GROUP_MAX][BATCH_HEAD];
 };
 
-void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b)
-{
-    struct marker m;
-
-    *b = (struct producer_batch){
-        .producer_id = v->producer_id,
-        .base_offset = v->base_offset,
-        .last_offset = v->last_offset,
-        .max_timestamp = v->max_timestamp,
-        .base_sequence = v->base_sequence,
-        .epoch = v->producer_epoch,
-        .transactional = v->attributes & BATCH_TRANSACTIONAL,
-        .control = v->attributes & BATCH_CONTROL,
-    };
-    if (b->control && marker_read(v, &m)) {
-        b->coordinator_epoch = m.coordinator_epoch;
-        b->aborts = !m.commit;
-    }
-}
-
 /* Rate-limits a warning: returns true at most once a minute. */
 static bool claim_warning_slot(const struct log_env *env, int64_t *warned_ms)
 {

@@ -255,8 +255,6 @@ static inline bool batch_is_transactional_data(const struct batch_view *v)
 {
     return (v->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) == BATCH_TRANSACTIONAL;
 }
-/* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */
-void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);
 
 /* ---- manifest.c ---- */
 struct manifest;

@@ -4,6 +4,7 @@
 #include "broker/api/topic_rules.h"
 #include "broker/api/transactions/init_producer_id.h"
 #include "broker/data/replica/tier/cache.h"
+#include "broker/data/replica/tier/uploader.h"
 #include "broker/server/server_internal.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/registry/calls/registry_calls.h"

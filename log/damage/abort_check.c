@@ -1,6 +1,7 @@
 #include "log/damage/abort_check.h"
 #include "base/map.h"
 #include "log/log_internal.h"
+#include "log/producers/marker.h"
 #include "log/producers/snapshot_files.h"
 #include "log/segment/aborted.h"
 

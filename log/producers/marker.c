@@ -37,3 +37,23 @@ bool marker_read(const struct batch_view *v, struct marker *m)
                          .coordinator_epoch = (int32_t)get_be32(r.value.p + 2)};
     return true;
 }
+
+void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b)
+{
+    struct marker m;
+
+    *b = (struct producer_batch){
+        .producer_id = v->producer_id,
+        .base_offset = v->base_offset,
+        .last_offset = v->last_offset,
+        .max_timestamp = v->max_timestamp,
+        .base_sequence = v->base_sequence,
+        .epoch = v->producer_epoch,
+        .transactional = v->attributes & BATCH_TRANSACTIONAL,
+        .control = v->attributes & BATCH_CONTROL,
+    };
+    if (b->control && marker_read(v, &m)) {
+        b->coordinator_epoch = m.coordinator_epoch;
+        b->aborts = !m.commit;
+    }
+}

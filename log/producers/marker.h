@@ -5,6 +5,7 @@
  *
  * The leader appends it with log_append() and the origin LOG_FROM_COORDINATOR. */
 #pragma once
+#include "log/producers/producers.h"
 #include "proto/batch.h"
 
 struct marker {
@@ -18,3 +19,5 @@ struct marker {
 void marker_build(const struct marker *m, int64_t now_ms, struct bytes *out);
 /* Returns false if the batch isn't a transaction marker, or if compaction has emptied it. The whole batch must be in memory. */
 bool marker_read(const struct batch_view *v, struct marker *m);
+/* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */
+void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);

@@ -1,5 +1,6 @@
 /* Rebuilds the producers' state and the rows of .txnindex, from the newest snapshot and the headers of the batches after it. */
 #include "log/log_internal.h"
+#include "log/producers/marker.h"
 #include "log/producers/snapshot_files.h"
 #include "log/segment/aborted.h"
 

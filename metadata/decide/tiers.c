@@ -118,6 +118,11 @@ static bool will_be_true(const struct image *tip, struct slice topic, const char
     return setting_is_true(value_after(image_config(tip, CONFIG_TOPIC, topic, name), name, v, n));
 }
 
+static bool names_compaction(struct slice policy)
+{
+    return policy.p && memmem(policy.p, policy.len, "compact", strlen("compact"));
+}
+
 static struct api_error check_topic_tiering(const struct image *tip, struct ctl_out *o, struct slice topic,
                                             const struct config_change *v, int n)
 {
@@ -132,6 +137,9 @@ static struct api_error check_topic_tiering(const struct image *tip, struct ctl_
                          "remote storage and delete all remote data, please set "
                          "`remote.storage.enable=false,remote.log.delete.on.disable=true`.");
     }
+    if (names_compaction(image_config(tip, CONFIG_BROKER, SLICE(""), "log.cleanup.policy")) &&
+        !value_after(image_config(tip, CONFIG_TOPIC, topic, "cleanup.policy"), "cleanup.policy", v, n).p)
+        return api_error(o, E_INVALID_CONFIG, TIERED_POLICY_TEXT);
     if (image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_TIERS)
         return api_error(o, E_INVALID_CONFIG,
                          "Tiered storage needs weir.version 2, which closes the way back to Kafka for good. "
@@ -146,7 +154,7 @@ static struct api_error check_default_policy(const struct image *tip, struct ctl
     struct image_topics w = image_topics_from(tip, SLICE_NULL);
     const struct image_topic *t;
 
-    if (!policy.p || !memmem(policy.p, policy.len, "compact", strlen("compact")))
+    if (!names_compaction(policy))
         return API_OK;
     o->cost += CTL_STEP_MAX;
     while ((t = image_topics_next(&w)))

@@ -7,6 +7,9 @@
 #include "metadata/image.h"
 
 #define SETTING_TIERED "remote.storage.enable"
+#define TIERED_POLICY_TEXT                                                                                   \
+    "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty "   \
+    "list."
 enum { TIER_CATALOG_MAX = 128 };
 
 struct image_tier {

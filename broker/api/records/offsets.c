@@ -421,8 +421,10 @@ static enum err delete_leader_records(struct partitions *ps, struct delete_part 
         return E_POLICY_VIOLATION;
     if (part->offset < -1)
         return E_OFFSET_OUT_OF_RANGE;
-    err = partition_delete_records(p, part->offset == -1 ? partition_hw(p) : part->offset);
-    part->out->low_watermark = partition_start(p);
+    if (part->offset == -1)
+        part->offset = partition_hw(p);
+    err = partition_delete_records(p, part->offset);
+    part->out->low_watermark = part->offset > partition_start(p) ? part->offset : partition_start(p);
     return err;
 }
 

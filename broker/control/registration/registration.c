@@ -5,6 +5,7 @@
 #include "broker/control/registration/broker_session.h"
 #include "broker/control/registration/health_reports.h"
 #include "broker/control/registration/log_reports.h"
+#include "metadata/kinds/tiers.h"
 #include "proto_gen.h"
 #include <stdio.h>
 
@@ -40,6 +41,7 @@ struct registration {
     bool awaits_old_session; /* the last registration was refused as a duplicate */
     bool stopped;
     struct msg ready, left;
+    bool has_checked_tiering;
 };
 
 static void handle_session_event(struct registration *r, struct broker_session_event ev);
@@ -239,6 +241,31 @@ static void check_controller_features(struct registration *r, const struct image
     r->ops.failed(r->ops.arg, E_UNSUPPORTED_VERSION, what);
 }
 
+/* Only an image with this process's registration is recent enough: the operator may have turned Kafka's tiering off since an earlier one. */
+static void check_kafka_tiering(struct registration *r, const struct image *image)
+{
+    const struct image_broker *self = image_broker(image, r->node->id);
+    const bool is_registered = (self && uuid_eq(self->reg.incarnation, r->node->incarnation)) ||
+                               (r->controller_registration.request && is_controller_registered(r, image));
+    struct image_topics w = image_topics_from(image, SLICE_NULL);
+    const struct image_topic *t;
+    char what[512];
+
+    if (r->has_checked_tiering || r->stopped || !is_registered)
+        return;
+    r->has_checked_tiering = true;
+    do
+        t = image_topics_next(&w);
+    while (t && (!topic_asks_for_tiering(image, t->name) || topic_is_tiered(image, t->name)));
+    if (!t)
+        return;
+    (void)snprintf(what, sizeof(what),
+                   "topic %.*s uses Kafka's tiered storage, which weir can't read. Start Kafka here again, "
+                   "and run `weir migrate check`",
+                   (int)t->name.len, t->name.p);
+    r->ops.failed(r->ops.arg, E_INVALID_CONFIG, what);
+}
+
 static void on_retry(struct timer *timer)
 {
     struct registration *r = container_of(timer, struct registration, controller_registration.retry);
@@ -281,6 +308,7 @@ void registration_set_image(struct registration *r, const struct image *image)
                                 .unfenced = self && self->reg.epoch == r->session.epoch && !self->reg.fenced,
                                 .other_leaving = other_leaving});
     check_controller_features(r, image);
+    check_kafka_tiering(r, image);
     register_controller(r, image);
 }
 

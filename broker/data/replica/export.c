@@ -121,7 +121,7 @@ static void take_step(struct record_reader *reader)
     struct batch_export *e = container_of(reader, struct batch_export, reader);
     enum err err = reader->err;
 
-    while (!err && e->offset < e->end && (e->bytes == 0 || e->bytes < e->max_bytes))
+    while (!err && e->offset < e->end && (e->bytes == 0 || (e->bytes < e->max_bytes && !e->takes_one_step)))
         err = read_next(e);
     if (err != E_PENDING)
         end_export(e, err);

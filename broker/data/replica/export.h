@@ -22,6 +22,7 @@ struct batch_export {
     int64_t offset;           /* rises with each step. If it is inside a batch, the whole batch is taken */
     int64_t end;              /* not inside a batch */
     size_t max_bytes;         /* it stops when it has taken this much, but not before the first batch */
+    bool takes_one_step;      /* it stops after the first step that has found a batch */
     struct pack_writer *pack; /* the caller begins and ends the run; NULL: the batches are only checked */
     void (*each)(struct batch_export *e, struct slice batches); /* in the pool, for each step; may be NULL */
     void (*done)(struct batch_export *e);                       /* never inside export_start() */

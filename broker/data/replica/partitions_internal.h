@@ -164,8 +164,6 @@ struct partitions {
     struct loop_follower follower;
     struct fetchers *fetchers;
     struct repairer *repairer;
-    struct uploader *uploader;       /* tier/uploader.h */
-    struct tier_starts *tier_starts; /* tier/starts.h */
 };
 
 static inline int64_t partitions_now_ms(const struct partitions *ps)

@@ -3,6 +3,7 @@
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/sources/source.h"
+#include "broker/data/replica/tier/tier.h"
 #include "log/damage/gaps.h"
 
 /* ---- sources ---- */
@@ -34,7 +35,12 @@ int64_t partition_start(const struct partition *p)
 
 enum err partition_delete_records(struct partition *p, int64_t offset)
 {
-    return offset > p->rep.hw ? E_OFFSET_OUT_OF_RANGE : partition_delete_local_records(p, offset);
+    if (offset > p->rep.hw)
+        return E_OFFSET_OUT_OF_RANGE;
+    if (!log_settings(p->log)->tiered)
+        return partition_delete_local_records(p, offset);
+    tier_delete_before(p, offset);
+    return E_OK;
 }
 
 /* ---- waiting ---- */

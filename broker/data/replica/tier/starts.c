@@ -1,0 +1,115 @@
+#include "broker/data/replica/tier/starts.h"
+#include "broker/data/replica/partitions_internal.h"
+
+enum { CHANGES_MAX = 1000, BACKOFF_MS = 200 };
+
+struct new_start {
+    struct list link;
+    struct partition_id id;
+    int64_t offset;
+};
+
+static void remove_entry(struct tier_starts *s, struct new_start *e)
+{
+    list_remove(&e->link);
+    map_remove(&s->by_id, partition_id_key(&e->id));
+    heap_free(s->owner->node->heap, e);
+}
+
+static void send_after(struct tier_starts *s, int64_t ms)
+{
+    s->is_busy = true;
+    timer_set(s->owner->loop, &s->timer, loop_now(s->owner->loop) + ms * NS_PER_MS);
+}
+
+static void on_response(struct msg *m)
+{
+    struct tier_starts *s = container_of(m, struct tier_starts, call.report.call);
+    bool has_failed = s->call.err;
+
+    for (int i = 0; i < s->call.in.changes.n && !s->call.err; i++) {
+        struct new_start *e = list_first(&s->entries, struct new_start, link);
+
+        list_remove(&e->link);
+        list_add(&s->entries, &e->link);
+        if (s->call.out.results.v[i])
+            has_failed = true;
+        else if (e->offset == s->call.in.changes.v[i].start)
+            remove_entry(s, e);
+    }
+    arena_drop(&s->arena);
+    s->is_sending = false;
+    if (s->stopped)
+        loop_return(s->stopped);
+    else
+        send_after(s, has_failed ? BACKOFF_MS : 0);
+}
+
+static void send_starts(struct timer *t)
+{
+    struct tier_starts *s = container_of(t, struct tier_starts, timer);
+    VECTOR(struct AlterTierRequest_Change) changes = {0};
+
+    arena_init(&s->arena, s->owner->node->heap, SIZE_MAX);
+    list_each_safe (it, &s->entries) {
+        struct new_start *e = container_of(it, struct new_start, link);
+        const struct partition *p = partition_find_loaded(s->owner->partitions, &e->id);
+
+        if (!p || p->rep.role != ROLE_LEADER || !log_settings(p->log)->tiered || e->offset > p->rep.hw)
+            remove_entry(s, e);
+        else
+            *vector_add(&s->arena, &changes) =
+                (struct AlterTierRequest_Change){.topic_id = e->id.topic_id,
+                                                 .partition_id = e->id.index,
+                                                 .leader_epoch = p->rep.leader_epoch,
+                                                 .start = e->offset,
+                                                 .catalog = SLICE(""),
+                                                 .old_catalog = SLICE("")};
+        if (changes.n == CHANGES_MAX)
+            break;
+    }
+    s->call = (struct tier_changes){
+        .arena = &s->arena,
+        .in = {.broker_id = s->owner->node->id, .changes = {.v = changes.v, .n = changes.n}}};
+    s->is_busy = s->is_sending = changes.n > 0;
+    if (s->is_sending)
+        report_tier_changes(s->owner->node, s->owner->loop, &s->call, on_response);
+}
+
+void tier_starts_raise(struct tier_starts *s, const struct partition_id *id, int64_t start)
+{
+    struct new_start *e = map_get(&s->by_id, partition_id_key(id));
+
+    if (!e) {
+        e = heap_alloc(s->owner->node->heap, sizeof(*e));
+        e->id = *id;
+        map_put(&s->by_id, partition_id_key(&e->id), e);
+        list_add(&s->entries, &e->link);
+    }
+    e->offset = start > e->offset ? start : e->offset;
+    if (!s->is_busy && !s->stopped)
+        send_after(s, 0);
+}
+
+void tier_starts_init(struct tier_starts *s, struct serving_loop *owner, uint64_t seed)
+{
+    *s = (struct tier_starts){.owner = owner, .timer.fire = send_starts};
+    map_init(&s->by_id, owner->node->heap, seed);
+    list_init(&s->entries);
+    list_init(&s->timer.link);
+}
+
+void tier_starts_stop(struct tier_starts *s, struct msg *call)
+{
+    s->stopped = call;
+    timer_stop(&s->timer);
+    if (!s->is_sending)
+        loop_return(call);
+}
+
+void tier_starts_drop(struct tier_starts *s)
+{
+    list_each_safe (it, &s->entries)
+        remove_entry(s, container_of(it, struct new_start, link));
+    map_drop(&s->by_id);
+}

@@ -1,0 +1,449 @@
+#include "broker/data/replica/tier/upload.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/tier/tier.h"
+#include "broker/data/storage/throttle.h"
+#include "bucket/sweep/hold.h"
+#include "log/damage/suspect.h"
+#include <stdio.h>
+#include <sys/param.h>
+
+enum { TURN_BYTES = 256 << 20, READY_POLL_MS = 5, READY_WAIT_MS = 5000 };
+
+/* ---- what is due ---- */
+
+bool partition_leads_tier(const struct partition *p)
+{
+    const struct log_config *settings = log_settings(p->log);
+
+    return p->rep.role == ROLE_LEADER && settings->tiered && !settings->restoring &&
+           !log_is_offline(p->log) && partitions_registered(p->all);
+}
+
+struct tier_plan partition_plan_tier(const struct partition *p)
+{
+    const struct offset_range suspect = log_suspect_offsets(p->log);
+    const bool is_verified = log_is_verified(p->log);
+    struct extents segments = {0};
+    const struct tier_facts facts = {.settings = log_settings(p->log),
+                                     .tier = partition_tier(p),
+                                     .segments = &segments,
+                                     .local_start = log_start(p->log),
+                                     .is_start_confirmed =
+                                         is_verified && partition_confirmed_start(p) >= log_start(p->log),
+                                     .trusted_end = !is_verified                  ? 0
+                                                    : suspect.first < suspect.end ? suspect.first
+                                                                                  : INT64_MAX,
+                                     .hw = p->rep.hw,
+                                     .last_stable = partition_last_stable(p),
+                                     .now_ms = io_wall_ms(p->all->io)};
+    struct tier_plan plan;
+
+    if (facts.tier)
+        log_list_extents(p->log, facts.tier->end, p->all->heap, &segments);
+    plan = tier_plan(&facts);
+    vector_drop(p->all->heap, &segments);
+    return plan;
+}
+
+/* ---- helpers of a turn ---- */
+
+static struct partition *find_led_partition(const struct upload *u)
+{
+    struct partition *p = partition_find_loaded(u->owner->partitions, &u->task->id);
+
+    return p && !u->is_stopped && partition_leads_tier(p) && p->rep.leader_epoch == u->task->leader_epoch
+               ? p
+               : NULL;
+}
+
+static uint32_t count_log_changes(const struct partition *p)
+{
+    return log_rewrites(p->log) + partition_refutations(p);
+}
+
+static int64_t elapsed_ms(const struct upload *u)
+{
+    return (loop_now(u->owner->loop) - u->began_ns) / NS_PER_MS;
+}
+
+static int64_t grace_ms(const struct upload *u)
+{
+    return config_int(u->owner->config, C_bucket_grace_ms);
+}
+
+static struct throttle_rate quota(const struct upload *u)
+{
+    const struct config *c = u->owner->config;
+
+    return (struct throttle_rate){
+        .bytes = config_int(c, C_remote_log_manager_copy_max_bytes_per_second),
+        .window_ns = config_int(c, C_remote_log_manager_copy_quota_window_size_seconds) * NS_PER_S,
+        .windows = (int)config_int(c, C_remote_log_manager_copy_quota_window_num)};
+}
+
+static int64_t quota_wait_ns(const struct upload *u)
+{
+    const struct throttle_rate rate = quota(u);
+
+    return throttle_wait(&u->owner->node->throttles->uploads, &rate, loop_now(u->owner->loop));
+}
+
+static void on_timer(struct timer *t)
+{
+    struct upload *u = container_of(t, struct upload, timer);
+    void (*next)(struct upload * u) = u->after_timer;
+
+    u->after_timer = NULL;
+    next(u);
+}
+
+static void continue_after(struct upload *u, int64_t ns, void (*next)(struct upload *u))
+{
+    u->after_timer = next;
+    timer_set(u->owner->loop, &u->timer, loop_now(u->owner->loop) + ns);
+}
+
+static struct upload *upload_of_job(struct pool_job *job)
+{
+    return container_of(job, struct upload, job);
+}
+
+static void call_bucket(struct upload *u, pool_fn work, msg_fn done)
+{
+    pool_call(u->owner->loop, u->queue, &u->job, work, done);
+}
+
+/* ---- the end of a turn ---- */
+
+/* Markers may have been found in batches that weren't confirmed. */
+static void note_failure(struct upload *u, const char *why)
+{
+    vector_drop(u->owner->node->heap, &u->task->outcomes);
+    if (!u->why[0] && find_led_partition(u))
+        (void)snprintf(u->why, sizeof(u->why), "%s", why);
+}
+
+static void end_turn(struct upload *u, const char *failure)
+{
+    if (failure)
+        note_failure(u, failure);
+    if (u->has_draft)
+        draft_drop(&u->draft);
+    bytes_drop(&u->step);
+    arena_drop(&u->arena);
+    u->done(u);
+}
+
+static const char *controller_failure(struct upload *u, enum err err)
+{
+    return err ? arena_printf(&u->arena, "the controller hasn't recorded the upload (%s)", err_text(err))
+               : NULL;
+}
+
+static void on_committed(struct msg *m)
+{
+    struct upload *u = container_of(m, struct upload, call.report.call);
+    const enum err err = u->call.err ? u->call.err : err_of_wire(u->call.out.results.v[0]);
+
+    u->has_committed = !err;
+    end_turn(u, controller_failure(u, err));
+}
+
+static void on_catalog_written(struct msg *m)
+{
+    struct upload *u = container_of(m, struct upload, job.call);
+    const struct partition *p = find_led_partition(u);
+
+    if (!p || u->err) {
+        end_turn(u, u->bucket.why);
+    } else if (count_log_changes(p) != u->log_changes) {
+        end_turn(u, "its log is being repaired");
+    } else if (elapsed_ms(u) > grace_ms(u) / 2) {
+        end_turn(u, "an upload takes longer than half of bucket.grace.ms");
+    } else {
+        u->draft.change.leader_epoch = u->task->leader_epoch;
+        u->call.in.deadline_ms = u->call.out.now_ms + grace_ms(u) / 2;
+        u->call.in.controller_epoch = u->call.out.controller_epoch;
+        u->call.in.changes.v = &u->draft.change;
+        u->call.in.changes.n = 1;
+        report_tier_changes(u->owner->node, u->owner->loop, &u->call, on_committed);
+    }
+}
+
+static void write_catalog(struct pool_job *job)
+{
+    struct upload *u = upload_of_job(job);
+
+    u->err = draft_write(&u->draft, &u->bucket);
+}
+
+static void commit_runs(struct upload *u, const char *failure)
+{
+    if (failure)
+        note_failure(u, failure);
+    if (u->has_runs && find_led_partition(u))
+        call_bucket(u, write_catalog, on_catalog_written);
+    else
+        end_turn(u, NULL);
+}
+
+/* ---- runs ---- */
+
+static void read_step(struct upload *u)
+{
+    u->step.len = 0;
+    u->step_from = u->export.offset;
+    u->export.max_bytes = u->seeks_markers ? SIZE_MAX : u->run_bytes_max - u->run_bytes;
+    export_start(&u->export);
+}
+
+/* A run ends with its segment, so records expire no later than they would without tiering. It takes at most a second of the quota. */
+static void begin_run(struct upload *u)
+{
+    const struct partition *p = find_led_partition(u);
+    const int64_t from = u->draft.catalog.end;
+    const int64_t end =
+        p && !log_is_lent(p->log) ? MIN(log_extent_at(p->log, from).end, u->plan.upload_end) : from;
+
+    if (end <= from || log_settings(p->log)->copy_disabled ||
+        (u->has_runs &&
+         (u->turn_bytes >= TURN_BYTES || elapsed_ms(u) > grace_ms(u) / 8 || quota_wait_ns(u) > 0))) {
+        commit_runs(u, NULL);
+        return;
+    }
+    u->run_bytes = 0;
+    u->run_bytes_max = (size_t)MIN(quota(u).bytes, PACK_BYTES - BLOCK_BYTES);
+    u->seeks_markers = false;
+    u->export.offset = from;
+    u->export.end = end;
+    draft_begin_run(&u->draft);
+    read_step(u);
+}
+
+static void upload_run(struct pool_job *job)
+{
+    struct upload *u = upload_of_job(job);
+
+    u->err = draft_upload_run(&u->draft, &u->bucket);
+}
+
+static void on_run_uploaded(struct msg *m)
+{
+    struct upload *u = container_of(m, struct upload, job.call);
+    const struct throttle_rate rate = quota(u);
+
+    throttle_add(&u->owner->node->throttles->uploads, &rate, (int64_t)u->run_bytes, loop_now(u->owner->loop));
+    u->has_runs |= !u->err;
+    u->turn_bytes += MAX(u->run_bytes, BLOCK_BYTES);
+    if (u->err)
+        commit_runs(u, u->bucket.why);
+    else
+        begin_run(u);
+}
+
+/* The run is below the last stable offset, so the markers of its open transactions are committed. */
+static void on_step_checked(struct upload_check *check, bool is_confirmed)
+{
+    struct upload *u = container_of(check, struct upload, check);
+
+    if (!is_confirmed) {
+        commit_runs(u, "no other replica confirms its records");
+        return;
+    }
+    if (!u->seeks_markers && (u->export.offset >= u->export.end || u->run_bytes >= u->run_bytes_max)) {
+        draft_end_run(&u->draft, u->export.offset);
+        u->seeks_markers = true;
+        u->export.end = INT64_MAX;
+    }
+    if (u->seeks_markers && u->draft.n_undecided == 0)
+        call_bucket(u, upload_run, on_run_uploaded);
+    else
+        read_step(u);
+}
+
+/* In the pool. */
+static void take_step(struct batch_export *e, struct slice batches)
+{
+    struct upload *u = container_of(e, struct upload, export);
+
+    bytes_add(&u->step, batches.p, batches.len);
+    if (u->seeks_markers) {
+        draft_find_markers(&u->draft, batches);
+    } else {
+        draft_add(&u->draft, batches);
+        u->run_bytes += batches.len;
+    }
+}
+
+static void on_step_read(struct batch_export *e)
+{
+    struct upload *u = container_of(e, struct upload, export);
+
+    if (e->err)
+        commit_runs(u, e->why);
+    else
+        upload_check_start(&u->check, (struct offset_range){u->step_from, e->offset}, bytes_slice(&u->step),
+                           on_step_checked);
+}
+
+/* ---- a hole ---- */
+
+static void hold_sweep(struct pool_job *job)
+{
+    struct upload *u = upload_of_job(job);
+
+    u->err =
+        sweep_hold(&u->bucket, "a broker has offloaded records that the metadata doesn't show in the bucket");
+}
+
+static void on_sweep_held(struct msg *m)
+{
+    struct upload *u = container_of(m, struct upload, job.call);
+
+    u->task->has_held_sweep = !u->err;
+    end_turn(u, NULL);
+}
+
+/* If the log has offloaded these records, the metadata has lost a newer catalog, whose objects must stay. */
+static void report_hole(struct upload *u, const struct partition *p)
+{
+    note_failure(u,
+                 arena_printf(&u->arena,
+                              "neither its leader nor its catalog has the offsets %lld to %lld. Elect a "
+                              "replica that has them, or run `weir bucket reattach` if the metadata was "
+                              "restored. Deleting the records before %lld gives them up, with all older ones",
+                              (long long)partition_tier(p)->end, (long long)log_start(p->log) - 1,
+                              (long long)log_start(p->log)));
+    if (!u->task->has_held_sweep && log_is_verified(p->log) &&
+        partition_confirmed_start(p) < log_start(p->log))
+        call_bucket(u, hold_sweep, on_sweep_held);
+    else
+        end_turn(u, NULL);
+}
+
+/* ---- the beginning of a turn ---- */
+
+static void trim_catalog(struct pool_job *job)
+{
+    struct upload *u = upload_of_job(job);
+
+    if (!(u->err = draft_open(&u->draft, &u->bucket)) &&
+        !(u->err = draft_trim(&u->draft, &u->bucket, &u->settings, u->plan.local_bytes)))
+        write_catalog(job);
+}
+
+static void read_catalog(struct pool_job *job)
+{
+    struct upload *u = upload_of_job(job);
+
+    u->err = draft_open(&u->draft, &u->bucket);
+}
+
+static void on_catalog_read(struct msg *m)
+{
+    struct upload *u = container_of(m, struct upload, job.call);
+
+    if (u->err)
+        end_turn(u, u->bucket.why);
+    else
+        begin_run(u);
+}
+
+static void begin_draft(struct upload *u, const struct partition *p)
+{
+    const struct node *node = u->owner->node;
+    uint64_t seed;
+
+    io_random(node->io, &seed, sizeof(seed));
+    draft_init(&u->draft, node->heap, seed, partition_tier(p), &u->task->outcomes);
+    u->has_draft = true;
+    u->draft.stamp = object_stamp_now(node->io, node->cluster_id, u->owner->image);
+    u->draft.producer_expiration_ms = config_int(u->owner->config, C_producer_id_expiration_ms);
+    u->settings = *log_settings(p->log);
+    u->log_changes = count_log_changes(p);
+    upload_check_reset(&u->check, p);
+    u->task->has_trimmed = u->plan.trims && !(u->task->has_trimmed && u->plan.upload_end);
+    if (u->task->has_trimmed)
+        call_bucket(u, trim_catalog, on_catalog_written);
+    else
+        call_bucket(u, read_catalog, on_catalog_read);
+}
+
+/* The image must show what became of the last turn, whose response may have been lost. */
+static void plan_when_ready(struct upload *u)
+{
+    const struct partition *p = find_led_partition(u);
+
+    if (!p || log_is_lent(p->log) || u->owner->image->offset < u->call.out.metadata_offset) {
+        if (p && elapsed_ms(u) < MIN(READY_WAIT_MS, grace_ms(u) / 4))
+            continue_after(u, READY_POLL_MS * NS_PER_MS, plan_when_ready);
+        else
+            end_turn(u, "its disk is busy, or this broker's metadata lags");
+        return;
+    }
+    u->plan = partition_plan_tier(p);
+    if (u->plan.has_hole)
+        report_hole(u, p);
+    else if (u->plan.trims || u->plan.upload_end)
+        begin_draft(u, p);
+    else
+        end_turn(u, NULL);
+}
+
+static void on_time_told(struct msg *m)
+{
+    struct upload *u = container_of(m, struct upload, call.report.call);
+
+    u->began_ns = loop_now(u->owner->loop);
+    if (u->call.err)
+        end_turn(u, controller_failure(u, u->call.err));
+    else
+        plan_when_ready(u);
+}
+
+static void ask_for_time(struct upload *u)
+{
+    u->call = (struct tier_changes){.arena = &u->arena, .in.broker_id = u->owner->node->id};
+    if (!find_led_partition(u))
+        end_turn(u, NULL);
+    else if (quota_wait_ns(u) > 0)
+        continue_after(u, quota_wait_ns(u), ask_for_time);
+    else
+        report_tier_changes(u->owner->node, u->owner->loop, &u->call, on_time_told);
+}
+
+void upload_start(struct upload *u, struct upload_task *task)
+{
+    u->task = task;
+    u->has_committed = u->has_draft = u->has_runs = false;
+    u->why[0] = 0;
+    u->turn_bytes = 0;
+    u->export.id = task->id;
+    u->export.leader_epoch = task->leader_epoch;
+    arena_init(&u->arena, u->owner->node->heap, SIZE_MAX);
+    bytes_init(&u->step, u->owner->node->heap);
+    continue_after(u, 0, ask_for_time);
+}
+
+void upload_init(struct upload *u, struct serving_loop *owner, struct pool_queue *queue,
+                 void (*done)(struct upload *u))
+{
+    *u = (struct upload){
+        .owner = owner,
+        .queue = queue,
+        .done = done,
+        .timer.fire = on_timer,
+        .export = {.owner = owner, .takes_one_step = true, .each = take_step, .done = on_step_read},
+        .bucket = {.bucket = owner->node->bucket, .heap = owner->node->heap, .canceled = &u->is_stopped}};
+    list_init(&u->timer.link);
+    upload_check_init(&u->check, owner->partitions);
+}
+
+void upload_stop(struct upload *u, struct msg *call)
+{
+    u->is_stopped = true;
+    export_cancel(&u->export);
+    if (u->after_timer)
+        continue_after(u, 0, u->after_timer);
+    upload_check_stop(&u->check, call);
+}

@@ -1,0 +1,253 @@
+#include "broker/data/replica/tier/upload_draft.h"
+#include "base/check.h"
+#include "log/producers/marker.h"
+#include "log/producers/snapshot_files.h"
+#include <stdlib.h>
+#include <sys/param.h>
+
+void draft_init(struct draft *d, struct heap *heap, uint64_t seed, const struct image_tier *tier,
+                struct outcomes *outcomes)
+{
+    *d = (struct draft){
+        .catalog = {.topic = tier->topic, .partition = tier->index, .start = tier->start, .end = tier->end},
+        .change = {.topic_id = tier->topic,
+                   .partition_id = tier->index,
+                   .start = tier->start,
+                   .end = tier->end,
+                   .catalog = SLICE(""),
+                   .oldest_end = tier->oldest_end,
+                   .oldest_bytes = tier->oldest_bytes,
+                   .oldest_timestamp = tier->oldest_timestamp},
+        .outcomes = outcomes,
+        .pack = pack_writer_new(heap)};
+    arena_init(&d->arena, heap, SIZE_MAX);
+    d->change.old_catalog = tier->catalog.len ? arena_copy(&d->arena, tier->catalog) : SLICE("");
+    producers_init(&d->producers, heap, seed);
+    epochs_init(&d->epochs, heap);
+    bytes_init(&d->snapshot, heap);
+}
+
+void draft_drop(struct draft *d)
+{
+    pack_writer_drop(d->pack);
+    producers_drop(&d->producers);
+    epochs_drop(&d->epochs);
+    bytes_drop(&d->snapshot);
+    arena_drop(&d->arena);
+}
+
+static bool load_producers(struct draft *d)
+{
+    if (d->catalog.producers.len > 0 && snapshot_decode(&d->producers, d->catalog.producers))
+        return false;
+    for (uint32_t i = 0; i < d->producers.n; i++)
+        if (MAX(producer_last_offset(&d->producers.rows[i]), d->producers.rows[i].txn_first) >=
+            d->catalog.end)
+            return false;
+    return true;
+}
+
+enum err draft_open(struct draft *d, struct bucket_call *c)
+{
+    struct object_ref ref;
+    enum err err;
+
+    if (d->change.old_catalog.len == 0)
+        return E_OK;
+    if (!object_ref_decode(d->change.old_catalog, &ref))
+        return bucket_fail(c, E_CORRUPT_MESSAGE, "the metadata names no valid catalog");
+    if ((err = tier_catalog_read(c, &ref, &d->arena, &d->catalog)))
+        return err;
+    if (d->catalog.end != d->change.end || d->catalog.start > d->change.start || !load_producers(d))
+        return bucket_fail(c, E_CORRUPT_MESSAGE, "its catalog doesn't fit the offsets in the metadata");
+    d->catalog.topic = d->change.topic_id; /* a restored topic has a new id */
+    for (int i = 0; i < d->catalog.epochs.n; i++)
+        (void)epochs_assign(&d->epochs, d->catalog.epochs.v[i].epoch, d->catalog.epochs.v[i].start);
+    return E_OK;
+}
+
+/* ---- a run ---- */
+
+void draft_begin_run(struct draft *d)
+{
+    pack_begin_run(d->pack, d->catalog.topic, d->catalog.partition, 0, d->catalog.end);
+}
+
+void draft_add(struct draft *d, struct slice batches)
+{
+    struct producer_batch b;
+    struct aborted aborted;
+    struct batch_view v;
+
+    pack_add_batches(d->pack, batches);
+    while (!batch_next(&batches, &v)) {
+        if (v.leader_epoch >= 0)
+            (void)epochs_assign(&d->epochs, v.leader_epoch, MAX(v.base_offset, d->catalog.start));
+        if (v.producer_id < 0 || v.last_offset < MAX(d->producers.end, d->catalog.end))
+            continue;
+        producer_batch_from_view(&v, &b);
+        if (producers_describe_abort(&d->producers, &b, &aborted))
+            pack_add_aborted(d->pack, &aborted);
+        producers_apply(&d->producers, &b);
+        (void)producers_last_stable_offset(&d->producers, d->producers.end); /* forgets what has ended */
+    }
+}
+
+static int compare_outcomes(const void *a, const void *b)
+{
+    const int64_t x = ((const struct outcome *)a)->producer_id, y = ((const struct outcome *)b)->producer_id;
+
+    return (x > y) - (x < y);
+}
+
+static struct outcome *find_outcome(const struct outcomes *all, int64_t producer_id)
+{
+    const struct outcome key = {.producer_id = producer_id};
+
+    return all->n > 0 ? bsearch(&key, all->v, (size_t)all->n, sizeof(key), compare_outcomes) : NULL;
+}
+
+void draft_end_run(struct draft *d, int64_t end)
+{
+    struct outcomes open = {0};
+
+    d->run_end = end;
+    d->n_undecided = 0;
+    for (uint32_t i = 0; i < d->producers.n && (uint32_t)open.n < d->producers.open_n; i++) {
+        const struct producer *r = &d->producers.rows[i];
+        const struct outcome *known;
+
+        if (r->txn_first < 0)
+            continue;
+        known = find_outcome(d->outcomes, r->id);
+        *vector_add(d->arena.heap, &open) = known && known->first == r->txn_first
+                                                ? *known
+                                                : (struct outcome){r->id, r->txn_first, .marker = -1};
+        d->n_undecided += open.v[open.n - 1].marker < 0;
+    }
+    if (open.n > 1)
+        qsort(open.v, (size_t)open.n, sizeof(*open.v), compare_outcomes);
+    vector_drop(d->arena.heap, d->outcomes);
+    *d->outcomes = open;
+}
+
+void draft_find_markers(struct draft *d, struct slice batches)
+{
+    struct producer_batch b;
+    struct batch_view v;
+
+    while (!batch_next(&batches, &v)) {
+        struct outcome *o = v.attributes & BATCH_CONTROL ? find_outcome(d->outcomes, v.producer_id) : NULL;
+
+        if (!o || o->marker >= 0)
+            continue;
+        producer_batch_from_view(&v, &b);
+        o->marker = b.last_offset;
+        o->aborts = b.aborts;
+        d->n_undecided--;
+    }
+}
+
+enum err draft_upload_run(struct draft *d, struct bucket_call *c)
+{
+    enum err err;
+
+    ASSERT(d->n_undecided == 0);
+    for (int i = 0; i < d->outcomes->n; i++) {
+        const struct outcome *o = &d->outcomes->v[i];
+
+        if (o->aborts)
+            pack_add_aborted(
+                d->pack,
+                &(struct aborted){.producer_id = o->producer_id, .first = o->first, .last = o->marker});
+    }
+    pack_end_run(d->pack, d->run_end);
+    if ((err = pack_upload(c, d->pack, d->stamp, &d->arena, &d->catalog.tail)))
+        return err;
+    d->catalog.end = d->run_end;
+    d->catalog.epochs.n = 0;
+    for (int i = 0; i < d->epochs.n; i++)
+        *vector_add(&d->arena, &d->catalog.epochs) = d->epochs.v[i];
+    (void)producers_expire(&d->producers, d->stamp.ms, d->producer_expiration_ms);
+    d->snapshot.len = 0;
+    if (d->producers.n > 0)
+        snapshot_encode(&d->producers, &d->snapshot);
+    d->catalog.producers = bytes_slice(&d->snapshot);
+    return E_OK;
+}
+
+/* ---- the catalog ---- */
+
+struct trim {
+    struct draft *draft;
+    const struct log_config *settings;
+    int64_t bytes; /* of all that it hasn't passed */
+};
+
+static void note_oldest(struct draft *d, const struct run *run)
+{
+    d->change.oldest_end = run->end;
+    d->change.oldest_bytes = run->bytes;
+    d->change.oldest_timestamp = run->bytes > 0 ? run->max_timestamp : 0;
+}
+
+static bool pass_if_unneeded(struct trim *t, int64_t end, int64_t max_timestamp, int64_t bytes)
+{
+    struct draft *d = t->draft;
+
+    if (end > d->change.start && !tier_has_expired(t->settings, d->stamp.ms, max_timestamp, t->bytes - bytes))
+        return false;
+    t->bytes -= bytes;
+    d->change.start = MAX(d->change.start, end);
+    return true;
+}
+
+static bool pass_run(void *arg, const struct run *run)
+{
+    struct trim *t = arg;
+
+    note_oldest(t->draft, run);
+    return pass_if_unneeded(t, run->end, t->draft->change.oldest_timestamp, run->bytes);
+}
+
+enum err draft_trim(struct draft *d, struct bucket_call *c, const struct log_config *settings,
+                    int64_t local_bytes)
+{
+    struct trim t = {d, settings, tier_catalog_bytes(&d->catalog) + local_bytes};
+    const struct run_page *pages = d->catalog.pages.v;
+    int64_t from = 0;
+    enum err err;
+
+    for (int i = 0;
+         i < d->catalog.pages.n && pass_if_unneeded(&t, pages[i].end, pages[i].max_timestamp, pages[i].bytes);
+         i++)
+        from = pages[i].end;
+    err = tier_catalog_walk(c, &d->catalog, from, pass_run, &t);
+    return err ? err : tier_catalog_trim(c, d->stamp, &d->arena, &d->catalog, d->change.start);
+}
+
+enum err draft_write(struct draft *d, struct bucket_call *c)
+{
+    struct AlterTierRequest_Change *change = &d->change;
+    const struct tier_catalog *x = &d->catalog;
+    struct object_ref ref;
+    enum err err;
+
+    if (change->start >= x->end)
+        return E_OK;
+    if (change->old_catalog.len == 0)
+        note_oldest(d, &x->tail.v[0]);
+    if ((err = tier_catalog_write(c, d->stamp, &d->arena, &d->catalog, &ref)))
+        return err;
+    change->catalog = slice_of(arena_alloc(&d->arena, OBJECT_REF_BYTES), OBJECT_REF_BYTES);
+    object_ref_encode(&ref, change->catalog.p);
+    change->end = x->end;
+    change->bytes = tier_catalog_bytes(x);
+    change->last_epoch = x->epochs.n > 0 ? x->epochs.v[x->epochs.n - 1].epoch : -1;
+    change->max_timestamp = -1;
+    for (int i = 0; i < x->pages.n; i++)
+        change->max_timestamp = MAX(change->max_timestamp, x->pages.v[i].max_timestamp);
+    for (int i = 0; i < x->tail.n; i++)
+        change->max_timestamp = MAX(change->max_timestamp, x->tail.v[i].max_timestamp);
+    return E_OK;
+}

@@ -1,0 +1,61 @@
+/* The next catalog of a partition, while its leader adds runs to it or trims it.
+ *
+ *     draft_open ─┬► draft_begin_run ─► draft_add ─► draft_end_run ─► draft_find_markers ─► draft_upload_run ─┬► draft_write
+ *                 │         ▲─────────────────────────────────────────────────────────────────────────────────┤
+ *                 └► draft_trim ──────────────────────────────────────────────────────────────────────────────┘
+ *
+ * Leader epochs, producers and aborted transactions follow from the last catalog and from the batches. No index or snapshot on a disk is
+ * believed, or needed. So a catalog may end after any batch.
+ *
+ * Loop:   any, one at a time. Functions with a bucket_call wait.
+ * Always: `catalog` has just the runs that were uploaded, so it may be written after an error. No run may be added then. */
+#pragma once
+#include "broker/data/replica/tier/upload_rules.h"
+#include "bucket/format/catalog.h"
+
+/* How a transaction ends that is open at the end of a run. */
+struct outcome {
+    int64_t producer_id, first;
+    int64_t marker; /* -1: not found yet */
+    bool aborts;
+};
+/* By producer id. They are kept from run to run, so that a long transaction is searched once. */
+struct outcomes {
+    VECTOR(struct outcome);
+};
+
+struct draft {
+    /* Set by the caller after draft_init(). */
+    struct object_stamp stamp; /* `ms` is also the time for retention */
+    int64_t producer_expiration_ms;
+
+    struct tier_catalog catalog;
+    struct AlterTierRequest_Change change; /* after draft_write(): what the controller has to commit */
+    int n_undecided;                       /* outcomes without a marker */
+
+    /* ---- upload_draft.c's own ---- */
+    struct arena arena;
+    struct outcomes *outcomes;
+    struct pack_writer *pack;
+    int64_t run_end;
+    struct producers producers;
+    struct epochs epochs;
+    struct bytes snapshot;
+};
+
+void draft_init(struct draft *d, struct heap *heap, uint64_t seed, const struct image_tier *tier,
+                struct outcomes *outcomes);
+void draft_drop(struct draft *d);
+enum err draft_open(struct draft *d, struct bucket_call *c);
+
+void draft_begin_run(struct draft *d);
+void draft_add(struct draft *d, struct slice batches); /* checked ones, in their order */
+void draft_end_run(struct draft *d, int64_t end);
+void draft_find_markers(struct draft *d,
+                        struct slice batches); /* those after the run, while any is undecided */
+enum err draft_upload_run(struct draft *d, struct bucket_call *c);
+
+/* Leaves out the runs that have expired, or lie before the tier's start. */
+enum err draft_trim(struct draft *d, struct bucket_call *c, const struct log_config *settings,
+                    int64_t local_bytes);
+enum err draft_write(struct draft *d, struct bucket_call *c);

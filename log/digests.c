@@ -3,7 +3,7 @@
 #include "log/log_internal.h"
 #include "proto/bigend.h"
 
-static uint32_t digest_of(const struct batch_view *header)
+uint32_t batch_digest(const struct batch_view *header)
 {
     uint8_t uncovered[12];
 
@@ -14,7 +14,7 @@ static uint32_t digest_of(const struct batch_view *header)
 
 void digests_add(struct bytes *digests, const struct batch_view *header)
 {
-    put_be32(bytes_more(digests, DIGEST_BYTES), digest_of(header));
+    put_be32(bytes_more(digests, DIGEST_BYTES), batch_digest(header));
 }
 
 struct slice digests_confirm(struct slice digests, struct slice records)
@@ -23,7 +23,7 @@ struct slice digests_confirm(struct slice digests, struct slice records)
     struct batch_view v;
 
     for (size_t at = 0; at + DIGEST_BYTES <= digests.len && !batch_next(&records, &v); at += DIGEST_BYTES) {
-        if (digest_of(&v) != get_be32(digests.p + at))
+        if (batch_digest(&v) != get_be32(digests.p + at))
             break;
         confirmed.len += v.len;
     }
@@ -64,7 +64,7 @@ void log_remember_digest(struct log *log, const struct batch_view *appended)
     ASSERT(log->digests.n == 0 || log->digests.v[log->digests.n - 1].offsets.end <= appended->base_offset);
     log->env->digests_capacity -= log->digests.capacity;
     *vector_add(log->env->heap, &log->digests) = (struct remembered_batch){
-        {appended->base_offset, appended->last_offset + 1}, (uint32_t)appended->len, digest_of(appended)};
+        {appended->base_offset, appended->last_offset + 1}, (uint32_t)appended->len, batch_digest(appended)};
     log->env->digests_capacity += log->digests.capacity;
 }
 
@@ -90,7 +90,7 @@ bool log_contradicts_header(const struct log *log, const struct batch_view *head
 {
     const struct remembered_batch *b = find_remembered(log, header->base_offset);
 
-    return b && (b->digest != digest_of(header) || b->len != header->len);
+    return b && (b->digest != batch_digest(header) || b->len != header->len);
 }
 
 int64_t log_list_digests(const struct log *log, int64_t offset, int64_t max_len, struct bytes *digests)

@@ -19,6 +19,7 @@ enum { DIGEST_BYTES = 4, DIGESTS_MAX = 16 << 10, LOOP_DIGESTS_MAX = 512 << 10 };
 
 /* ---- a list of digests, big-endian; pure ---- */
 
+uint32_t batch_digest(const struct batch_view *header);
 void digests_add(struct bytes *digests, const struct batch_view *header);
 /* Returns the whole batches at the start of `records` whose headers match the list. The caller checks their CRCs. */
 struct slice digests_confirm(struct slice digests, struct slice records);

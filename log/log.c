@@ -412,6 +412,11 @@ uint32_t log_truncations(const struct log *log)
     return log->truncations;
 }
 
+uint32_t log_amendments(const struct log *log)
+{
+    return log->amendments;
+}
+
 uint32_t log_rewrites(const struct log *log)
 {
     return log->rewrites;

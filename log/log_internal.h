@@ -151,6 +151,7 @@ struct log {
     uint8_t syncing; /* the bits of `dirty` that they have taken over */
     uint8_t syncs_n;
     uint16_t rewrites; /* counts the segments that compaction or a repair has replaced */
+    uint16_t amendments;
     struct uuid topic_id;
     struct epochs epochs;
     struct producers producers;

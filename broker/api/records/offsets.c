@@ -506,6 +506,7 @@ void delete_records(struct request *r)
     struct DeleteRecordsResponse *out = r->out;
     struct scatter *s = scatter_new(r, delete_and_await_replicas, shard_await_remote, respond_delete_records);
 
+    s->removes_records = true;
     PROTO_ARRAY_NEW(&r->arena, DeleteRecordsResponse_DeleteRecordsTopicResult, out->topics, in->topics.n);
     request_for_each(r, in->topics.n, s, add_delete_records_topic, send_deletions);
 }

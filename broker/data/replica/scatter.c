@@ -161,6 +161,16 @@ static bool await_files(struct shard *shard, const struct scatter_item *item)
     return true;
 }
 
+static bool await_removals(struct shard *shard)
+{
+    if (!store_holds_removals(shard->owner->store))
+        return false;
+    shard->awaited_again = NULL;
+    join_long_shards(shard);
+    store_await_removals(shard->owner->store, wait_new(shard));
+    return true;
+}
+
 static void process_shard_items(struct msg *call);
 static void release_held_shards(struct msg *call);
 
@@ -270,6 +280,8 @@ static void process_shard_items(struct msg *call)
             return;
         }
         if (s->use == FOR_APPENDING && await_files(shard, item))
+            return;
+        if (s->removes_records && await_removals(shard))
             return;
         shard->current = item->next;
         if (allowance_exceeded(shard->arena.allowance))

@@ -64,6 +64,7 @@ struct scatter {
     enum partition_use use; /* for which the partitions are prepared; FOR_READING unless it is set */
     bool uses_no_logs;      /* the items only say which loops take part, so nothing is prepared */
     bool yields_to_disk;    /* an item waits while its log has too much backlog (storage/back_pressure.h) */
+    bool removes_records;   /* its items wait while partitions_hold_removals() is on */
     size_t shard_state_bytes;
     struct shard *shards;
     struct shard **by_loop; /* by the owner's index; NULL while there is at most one shard */

@@ -336,11 +336,16 @@ static void compact_dirtiest_log(struct msg *call)
     double map_load = config_double(c->store->owner->config, C_log_cleaner_io_buffer_load_factor);
     struct clean_range range;
 
+    if (c->store->holds_removals) {
+        store_await_removals(c->store, call_begin(c->store->owner->loop, call, compact_dirtiest_log));
+        return;
+    }
     c->busy = choose_log_to_clean(c, &range);
     if (!c->busy) {
         return_turn(c, false);
         return;
     }
+    c->busy->changes.compactions++;
     c->clean = clean_new(c->busy->log, &range, offset_map_bytes(c), io_wall_ms(c->store->io));
     clean_set_limits(c->clean, map_load, step_bytes(c));
     if (may_be_loaded_by_kafka_3(c))

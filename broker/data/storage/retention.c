@@ -58,7 +58,8 @@ static void retain_next_log(struct dir_retention *d)
     struct store *st = d->all->store;
     struct open_log *o;
 
-    while (!d->retaining && (o = list_first(&d->waiting, struct open_log, to_retain))) {
+    while (!d->retaining && !st->holds_removals &&
+           (o = list_first(&d->waiting, struct open_log, to_retain))) {
         bool due = is_due(st, o);
 
         if (due && o->task) {

@@ -394,6 +394,36 @@ enum err store_delete_records(struct store *st, struct open_log *o, int64_t offs
     return E_OK;
 }
 
+void store_hold_removals(struct store *st, bool is_on)
+{
+    st->holds_removals = is_on;
+    if (is_on)
+        return;
+    for (int i = 0; i < st->await_removals.n; i++)
+        loop_return(st->await_removals.v[i]);
+    vector_drop(st->heap, &st->await_removals);
+    for (int i = 0; i < st->n_dirs; i++)
+        retention_continue(st->retention, i);
+}
+
+bool store_holds_removals(const struct store *st)
+{
+    return st->holds_removals;
+}
+
+void store_await_removals(struct store *st, struct msg *call)
+{
+    ASSERT(st->holds_removals);
+    *vector_add(st->heap, &st->await_removals) = call;
+}
+
+struct log_changes open_log_changes(const struct open_log *o)
+{
+    return (struct log_changes){.compactions = o->changes.compactions,
+                                .rewrites = o->changes.rewrites + log_rewrites(o->log),
+                                .amendments = o->changes.amendments + log_amendments(o->log)};
+}
+
 void store_replace_log(struct store *st, struct open_log *o, struct log *copy, int dir)
 {
     struct stored_partition *s = o->stored;
@@ -401,6 +431,7 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
     ASSERT(s->open == o && s->dir != dir && log_directory(copy) == st->dirs[dir].log_dir);
     cleaner_forget(st->cleaner, s);
     retention_forget(o);
+    o->changes = open_log_changes(o);
     o->log = copy;
     st->dirs[s->dir].n_partitions--;
     st->dirs[dir].n_partitions++;

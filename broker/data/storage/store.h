@@ -83,6 +83,16 @@ enum err store_delete_records(struct store *st, struct open_log *o, int64_t offs
 /* Returns -1 if the log was never compacted. */
 int64_t store_compacted_below(const struct store *st, const struct open_log *o);
 void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms); /* none begins for so long */
+/* While this is on, no retention or compaction begins. Only then may store_await_removals() be called, which returns `call` at its end. */
+void store_hold_removals(struct store *st, bool is_on);
+bool store_holds_removals(const struct store *st);
+void store_await_removals(struct store *st, struct msg *call);
+/* Counts since the log was loaded, also across moves to other directories. */
+struct log_changes {
+    uint32_t compactions;          /* that have begun */
+    uint32_t rewrites, amendments; /* log.h */
+};
+struct log_changes open_log_changes(const struct open_log *o);
 /* Syncs and closes all logs, and waits for the deletions. After log_storage_stop(). */
 void store_close(struct store *st, struct msg *call);
 

@@ -89,6 +89,7 @@ struct open_log {
     struct list to_retain;       /* retention.c links it while the log waits there */
     struct log_flush flush;      /* flush.c changes it */
     struct log_write_back write_back;
+    struct log_changes changes;  /* besides those that `log` counts; cleaner.c changes it too */
     struct directory_move *move; /* directory_moves.c changes it; NULL: there is none */
 };
 
@@ -120,6 +121,8 @@ struct store {
     struct map requested_dirs;  /* name → what store_place_in() has chosen */
     _Atomic int n_loading;      /* loads in the backlogs and under way; other loops may read it */
     VECTOR(struct msg *) await_loads;
+    bool holds_removals;
+    VECTOR(struct msg *) await_removals;
     int n_unloading;
     bool stopping;      /* no load begins any more */
     struct msg *closed; /* the call of store_close() */

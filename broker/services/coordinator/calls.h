@@ -38,7 +38,7 @@ struct coordinator_call {
     struct shard *shard;      /* set on the serving loop */
     struct step_request request;
     struct coordinator_wait wait;
-    struct shard_turn next_step; /* of a listing */
+    struct shard_turn next_step; /* of a listing, or after a wait */
 };
 
 /* ---- On the request's loop ---- */

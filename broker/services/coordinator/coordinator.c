@@ -726,6 +726,11 @@ struct coordinators *coordinators_new(struct serving_loop *owner)
     return all;
 }
 
+void *coordinators_shared(struct serving_loop *owner, const struct coordinator_kind *kind)
+{
+    return set_for_kind(owner, kind)->shared;
+}
+
 void coordinators_on_new_image(struct coordinators *all, const struct published *old,
                                const struct published *now)
 {

@@ -88,6 +88,7 @@ void coordinators_on_new_image(struct coordinators *all, const struct published 
 /* Drops all state. Waiting requests, and all later ones, get NOT_COORDINATOR. The loops of those requests must run until the call returns. */
 void coordinators_stop(struct coordinators *all, struct msg *call);
 void coordinators_drop(struct coordinators *all); /* after its loop has stopped */
+void *coordinators_shared(struct serving_loop *owner, const struct coordinator_kind *kind);
 
 /* ---- The coordinator of one partition ---- */
 

@@ -1,15 +1,20 @@
 /* The transaction coordinator's entry in the table of coordinator kinds. It wraps the pure core in broker/services/transaction/ and gives it its
  * settings. When a transaction ends, it sends the markers to the leaders of its partitions (marker_sender.h). */
 #include "broker/request/net.h"
-#include "broker/services/coordinator/coordinator.h"
+#include "broker/services/coordinator/calls.h"
+#include "broker/services/transaction/commit_hold.h"
 #include "broker/services/transaction/marker_sender.h"
 #include "metadata/features.h"
+#include "proto_gen.h"
 
 /* State that the transaction coordinators of one serving loop share. */
 struct transaction_shared {
     struct serving_loop *owner;
     struct marker_sender *markers;
-    struct list prepared; /* struct prepared.link */
+    struct list prepared; /* struct prepared.link, the oldest first */
+    uint64_t n_commits;
+    bool holds_commits;
+    struct list held; /* coordinator_call.request.link */
 };
 
 /* A prepared transaction. Its markers are written once its PrepareCommit or PrepareAbort record has committed. */
@@ -18,6 +23,7 @@ struct prepared {
     struct coordinator *coordinator; /* NULL: this broker doesn't coordinate it any more */
     struct coordinator_wait wait;
     bool waits;
+    int64_t began_ns;
     struct ending ending;
 };
 
@@ -71,6 +77,8 @@ static void start_ending(struct coordinator *c, const void *task)
     p->coordinator = c;
     list_add(&shared->prepared, &p->link);
     ending_init(&p->ending, c->owner->node->heap, task, c->leader_epoch);
+    p->began_ns = loop_now(c->owner->loop);
+    shared->n_commits += p->ending.commit;
     p->wait.done = on_prepare_committed;
     p->waits = true;
     coordinator_wait(c, &p->wait);
@@ -86,6 +94,49 @@ static void cancel_endings(struct coordinator *c)
         if (p->coordinator == c)
             prepared_drop(p);
     }
+}
+
+/* ---- commit_hold.h ---- */
+
+static bool defer_commit(struct coordinator *c, struct coordinator_call *call)
+{
+    struct transaction_shared *shared = c->shared;
+
+    if (!shared->holds_commits || call->request.api != API_EndTxn ||
+        !((const struct EndTxnRequest *)call->request.in)->committed)
+        return false;
+    list_add(&shared->held, &call->request.link);
+    return true;
+}
+
+static void decide_held_commit(struct shard_turn *turn)
+{
+    coordinator_call_decide(container_of(turn, struct coordinator_call, next_step));
+}
+
+void commits_hold(struct serving_loop *owner, bool is_on)
+{
+    struct transaction_shared *shared = coordinators_shared(owner, &transaction_coordinator);
+    struct coordinator_call *call;
+
+    shared->holds_commits = is_on;
+    while (!is_on && (call = list_first(&shared->held, struct coordinator_call, request.link))) {
+        list_remove(&call->request.link);
+        shard_await_turn(call->shard, &call->next_step, decide_held_commit);
+    }
+}
+
+struct commits commits_describe(struct serving_loop *owner)
+{
+    struct transaction_shared *shared = coordinators_shared(owner, &transaction_coordinator);
+
+    list_each (it, &shared->prepared) {
+        const struct prepared *p = container_of(it, struct prepared, link);
+
+        if (p->ending.commit)
+            return (struct commits){shared->n_commits, p->ending.transactional_id, p->began_ns};
+    }
+    return (struct commits){.n_begun = shared->n_commits};
 }
 
 /* ---- settings and the image ---- */
@@ -131,6 +182,7 @@ static void *shared_new(struct serving_loop *owner)
     shared->owner = owner;
     shared->markers = marker_sender_new(owner, on_markers_written);
     list_init(&shared->prepared);
+    list_init(&shared->held);
     return shared;
 }
 
@@ -167,6 +219,7 @@ const struct coordinator_kind transaction_coordinator = {
 
     .shared_new = shared_new,
     .adopted = on_new_image,
+    .defer = defer_commit,
     .start_task = start_ending,
     .cancel_tasks = cancel_endings,
     .stop = stop_marker_sender,

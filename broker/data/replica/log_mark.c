@@ -1,0 +1,57 @@
+#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "log/damage/suspect.h"
+#include "metadata/kinds/tiers.h"
+
+struct log_mark partition_mark(const struct partition *p)
+{
+    const struct log_changes changes = open_log_changes(p->open);
+
+    return (struct log_mark){.start = log_start(p->log),
+                             .end = p->rep.hw,
+                             .bytes = log_size(p->log),
+                             .leader_epoch = p->rep.leader_epoch,
+                             .compactions = (int32_t)(changes.compactions & INT32_MAX),
+                             .rewrites = (int32_t)(changes.rewrites & INT32_MAX),
+                             .amendments = (int32_t)(changes.amendments & INT32_MAX),
+                             .is_trusted =
+                                 log_is_verified(p->log) && range_is_empty(log_suspect_offsets(p->log))};
+}
+
+enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
+                         const struct image_partition *ip, struct log_mark *out)
+{
+    const struct partition_id id = partition_id_of(topic, partition_index(ip));
+    const struct image_topic *current = image_topic_by_id(ps->owner->image, topic->id);
+    struct replica_location location;
+    struct partition *p;
+    enum err err;
+
+    *out = (struct log_mark){.leader_epoch = ip->leader_epoch, .is_trusted = true};
+    if (!partitions_registered(ps))
+        return E_NOT_LEADER_OR_FOLLOWER;
+    if (!partition_find_loaded(ps, &id) && current && image_partition(current, id.index) == ip) {
+        if (store_load_for_locate(ps->store, current, id.index))
+            return E_LEADER_NOT_AVAILABLE;
+        if (ip->n_replicas == 1 && !partition_find_loaded(ps, &id) &&
+            !image_tier(ps->owner->image, id.topic_id, id.index) &&
+            store_locate(ps->store, current, id.index, &location))
+            return E_OK;
+    }
+    if ((err = partition_find(ps, &id, &p)))
+        return err;
+    *out = partition_mark(p);
+    if (!replication_hw_known(&p->rep))
+        return E_OFFSET_NOT_AVAILABLE;
+    return partition_start_is_unconfirmed(p) ? E_REPLICA_NOT_AVAILABLE : E_OK;
+}
+
+void partitions_hold_removals(struct serving_loop *owner, bool is_on)
+{
+    store_hold_removals(owner->store, is_on);
+}
+
+void partition_delay_compaction(struct partition *p, int64_t ms)
+{
+    store_hold_compaction(p->all->store, p->open, ms);
+}

@@ -1,0 +1,284 @@
+#include "broker/services/backup/cut.h"
+#include "base/text.h"
+#include "broker/data/replica/log_mark.h"
+#include "broker/data/replica/scatter.h"
+#include "broker/services/coordinator/coordinator.h"
+#include "broker/services/transaction/commit_hold.h"
+#include "config/topic_config.h"
+#include "proto_gen.h"
+
+enum { PARTITIONS_PER_STEP = 1024, COMMITS_POLL_NS = NS_PER_MS, ID_SHOWN_MAX = 100 };
+
+struct hold {
+    struct serving_loop *owner;
+    void (*set)(struct serving_loop *owner, bool is_on);
+    struct timer timer;
+    int64_t attempt; /* the last one that has asked for it */
+    bool is_on;
+};
+
+struct cut_holds {
+    struct hold commits, removals;
+    /* For this attempt no commit was under way, and so many had begun. */
+    int64_t quiet_attempt;
+    uint64_t n_commits;
+    bool is_stopped;
+};
+
+/* One request on one serving loop. */
+struct cut_shard {
+    struct shard *shard;
+    const struct BackupCutRequest *in;
+    struct timer poll;
+    struct shard_turn turn;
+    struct published *held; /* the image that is being walked */
+    struct image_topics topics;
+    const struct image_topic *topic; /* NULL: it is the next one's turn */
+    struct image_partitions partitions;
+    VECTOR(struct BackupCutResponse_Partition) marks;
+    const char *problem;
+};
+
+enum cut_step cut_step_of(struct slice topic)
+{
+    const struct coordinator_kind *kind = coordinator_kind_by_topic(topic);
+
+    if (kind)
+        return kind == &transaction_coordinator ? CUT_HOLD : CUT_GROUPS;
+    return slice_eq(topic, SLICE(REGISTRY_TOPIC)) ? CUT_SCHEMAS : CUT_DATA;
+}
+
+bool topic_is_being_restored(const struct image *image, struct slice topic)
+{
+    const struct slice point = image_config(image, CONFIG_TOPIC, topic, "restore.point");
+
+    return point.p && slice_trim(point).len > 0;
+}
+
+/* ---- holds ---- */
+
+static void hold_begin(struct hold *h, int64_t attempt, int64_t ms)
+{
+    h->attempt = attempt;
+    if (h->is_on || h->owner->cut_holds->is_stopped)
+        return;
+    h->is_on = true;
+    h->set(h->owner, true);
+    timer_set(h->owner->loop, &h->timer, loop_now(h->owner->loop) + ms * NS_PER_MS);
+}
+
+static void hold_end(struct hold *h, int64_t attempt)
+{
+    if (!h->is_on || attempt != h->attempt)
+        return;
+    h->is_on = false;
+    timer_stop(&h->timer);
+    h->set(h->owner, false);
+}
+
+static void on_hold_expired(struct timer *timer)
+{
+    struct hold *h = container_of(timer, struct hold, timer);
+
+    hold_end(h, h->attempt);
+}
+
+struct cut_holds *cut_holds_new(struct serving_loop *owner)
+{
+    struct cut_holds *holds;
+
+    if (!owner->node->bucket)
+        return NULL;
+    holds = heap_alloc(owner->node->heap, sizeof(*holds));
+    holds->commits = (struct hold){.owner = owner, .set = commits_hold, .timer.fire = on_hold_expired};
+    holds->removals =
+        (struct hold){.owner = owner, .set = partitions_hold_removals, .timer.fire = on_hold_expired};
+    list_init(&holds->commits.timer.link);
+    list_init(&holds->removals.timer.link);
+    return holds;
+}
+
+void cut_holds_stop(struct cut_holds *holds, struct msg *call)
+{
+    holds->is_stopped = true;
+    hold_end(&holds->commits, holds->commits.attempt);
+    hold_end(&holds->removals, holds->removals.attempt);
+    loop_return(call);
+}
+
+void cut_holds_drop(struct cut_holds *holds)
+{
+    heap_free(holds->commits.owner->node->heap, holds);
+}
+
+/* ---- marking partitions ---- */
+
+static void mark_partition(struct cut_shard *s, const struct image_partition *ip)
+{
+    struct serving_loop *owner = s->shard->owner;
+    struct log_mark mark = {.leader_epoch = ip->leader_epoch};
+    struct coordinator *c;
+    enum err err;
+
+    if (cut_step_of(s->topic->name) != CUT_HOLD)
+        err = partitions_mark(owner->partitions, s->topic, ip, &mark);
+    else if (!(err = coordinator_find(owner, &transaction_coordinator, partition_index(ip), &c)))
+        mark.leader_epoch = c->leader_epoch;
+    *vector_add(&s->shard->arena, &s->marks) =
+        (struct BackupCutResponse_Partition){.topic_id = s->topic->id,
+                                             .index = partition_index(ip),
+                                             .leader_epoch = mark.leader_epoch,
+                                             .start_offset = mark.start,
+                                             .end_offset = mark.end,
+                                             .bytes = mark.bytes,
+                                             .compactions = mark.compactions,
+                                             .amendments = mark.amendments,
+                                             .error_code = err_wire(err),
+                                             .is_trusted = mark.is_trusted};
+}
+
+/* Returns false after the last one. */
+static bool take_next_topic(struct cut_shard *s)
+{
+    const struct image_topic *t = image_topics_next(&s->topics);
+
+    s->topic = NULL;
+    if (t && (s->in->step <= CUT_KEEP || s->in->step == (int8_t)cut_step_of(t->name)) &&
+        !topic_is_being_restored(s->held->image, t->name)) {
+        s->topic = t;
+        s->partitions = image_partitions_from(t, 0);
+    }
+    return t != NULL;
+}
+
+static void mark_next_partitions(struct shard_turn *turn)
+{
+    struct cut_shard *s = container_of(turn, struct cut_shard, turn);
+    struct serving_loop *owner = s->shard->owner;
+
+    for (int i = 0; i < PARTITIONS_PER_STEP; i++) {
+        const struct image_partition *ip = s->topic ? image_partitions_next(&s->partitions) : NULL;
+
+        if (!ip && !take_next_topic(s)) {
+            slot_release(&owner->net->slot, s->held);
+            shard_return(s->shard);
+            return;
+        }
+        if (ip && ip->leader == owner->node->id &&
+            partition_loop(owner->node, s->topic->name, partition_index(ip)) == owner)
+            mark_partition(s, ip);
+    }
+    shard_await_turn(s->shard, turn, mark_next_partitions);
+}
+
+static void mark_partitions(struct cut_shard *s)
+{
+    s->held = slot_hold(&s->shard->owner->net->slot);
+    s->topics = image_topics_from(s->held->image, SLICE_NULL);
+    mark_next_partitions(&s->turn);
+}
+
+/* ---- the steps ---- */
+
+static void blame_transaction(struct cut_shard *s, struct slice id)
+{
+    s->problem = arena_printf(&s->shard->arena, "the commit of the transaction %.*s doesn't end",
+                              id.len < ID_SHOWN_MAX ? (int)id.len : ID_SHOWN_MAX, (const char *)id.p);
+    shard_return(s->shard);
+}
+
+static void await_commits(struct timer *poll)
+{
+    struct cut_shard *s = container_of(poll, struct cut_shard, poll);
+    struct serving_loop *owner = s->shard->owner;
+    const struct commits commits = commits_describe(owner);
+
+    if (!commits.oldest_id.p) {
+        owner->cut_holds->quiet_attempt = s->in->attempt;
+        owner->cut_holds->n_commits = commits.n_begun;
+        mark_partitions(s);
+    } else if (owner->cut_holds->commits.is_on) {
+        timer_set(owner->loop, poll, loop_now(owner->loop) + COMMITS_POLL_NS);
+    } else {
+        blame_transaction(s, commits.oldest_id);
+    }
+}
+
+static void take_step(struct shard *shard)
+{
+    struct cut_shard *s = shard->state;
+    struct cut_holds *holds = shard->owner->cut_holds;
+    const struct BackupCutRequest *in = shard->scatter->request->in;
+    const struct commits commits = commits_describe(shard->owner);
+
+    *s = (struct cut_shard){.shard = shard, .in = in, .poll.fire = await_commits};
+    list_init(&s->poll.link);
+    switch (in->step) {
+    case CUT_SURVEY:
+        if (commits.oldest_id.p &&
+            loop_now(shard->owner->loop) - commits.oldest_began_ns > COMMIT_HOLD_MS * NS_PER_MS)
+            blame_transaction(s, commits.oldest_id);
+        else
+            mark_partitions(s);
+        break;
+    case CUT_KEEP:
+        hold_begin(&holds->removals, in->attempt, REMOVAL_HOLD_MS);
+        mark_partitions(s);
+        break;
+    case CUT_HOLD:
+        hold_begin(&holds->commits, in->attempt, COMMIT_HOLD_MS);
+        await_commits(&s->poll);
+        break;
+    case CUT_RELEASE:
+        if (holds->quiet_attempt != in->attempt || holds->n_commits != commits.n_begun)
+            s->problem = "it couldn't hold commits until the cut was complete";
+        hold_end(&holds->commits, in->attempt);
+        shard_return(shard);
+        break;
+    case CUT_END:
+        hold_end(&holds->commits, in->attempt);
+        hold_end(&holds->removals, in->attempt);
+        shard_return(shard);
+        break;
+    default:
+        mark_partitions(s);
+    }
+}
+
+static void respond(struct scatter *scatter)
+{
+    struct request *r = scatter->request;
+    struct BackupCutResponse *out = r->out;
+    size_t n = 0;
+
+    scatter_each_shard (shard, scatter)
+        n += (size_t)((const struct cut_shard *)shard->state)->marks.n;
+    out->partitions.v = arena_alloc(&r->arena, n * sizeof(*out->partitions.v));
+    scatter_each_shard (shard, scatter) {
+        const struct cut_shard *s = shard->state;
+
+        for (int i = 0; i < s->marks.n; i++)
+            out->partitions.v[out->partitions.n++] = s->marks.v[i];
+        if (s->problem) {
+            out->error_code = err_wire(E_CONCURRENT_TRANSACTIONS);
+            out->error_message = SLICE(s->problem);
+        }
+    }
+    request_respond(r);
+}
+
+void cut_serve(struct request *r)
+{
+    const struct BackupCutRequest *in = r->in;
+    struct BackupCutResponse *out = r->out;
+    struct scatter *s;
+
+    if (in->attempt == 0 || in->step < CUT_SURVEY || in->step > CUT_END) {
+        out->error_code = err_wire(E_INVALID_REQUEST);
+        request_respond(r);
+        return;
+    }
+    s = scatter_new(r, NULL, take_step, respond);
+    s->shard_state_bytes = sizeof(struct cut_shard);
+    scatter_send_to_all(s);
+}

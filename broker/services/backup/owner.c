@@ -1,0 +1,248 @@
+#include "broker/services/backup/owner.h"
+#include "broker/services/backup/attempt.h"
+#include "broker/services/backup/fresh_image.h"
+#include <sys/param.h>
+
+enum {
+    FIRST_ATTEMPT_MS = 3000, /* a new owner lets the leaders settle */
+    RETRY_DOUBLINGS = 4,     /* of the back-off, until it is backup.interval.ms */
+    PAUSE_PER_FAILED_HOLD = 4
+};
+
+struct backup_owner {
+    struct serving_loop *serving;
+    struct channel *channel;
+    struct pool_queue queue;
+    struct timer timer;
+    int64_t owns_since_ns; /* 0: it doesn't */
+    bool is_busy;          /* an attempt runs */
+    bool has_ended_attempt; /* since then */
+    bool was_deposed;       /* during the attempt */
+    int64_t ended_ns;
+    int n_given_up, n_catching_up;
+    struct msg *stopped;
+    struct fresh_image fresh;
+    struct published *held;
+    int n_calls;
+    /* The pool uses these during a stage. */
+    struct pool_job job;
+    struct draft draft;
+    struct attempt attempt;
+    enum attempt_need need;
+};
+
+bool backup_is_owner(const struct serving_loop *serving)
+{
+    struct image_brokers it = image_brokers_all(serving->image);
+    const struct image_broker *b = image_brokers_next(&it);
+
+    while (b && b->reg.fenced)
+        b = image_brokers_next(&it);
+    return b && b == image_broker(serving->image, serving->node->id) && partitions_registered(serving->partitions);
+}
+
+/* ---- between attempts ---- */
+
+static int64_t interval_ns(const struct backup_owner *o)
+{
+    return MIN(config_int(o->serving->config, C_backup_interval_ms), INT32_MAX) * NS_PER_MS;
+}
+
+static int64_t next_attempt_ns(const struct backup_owner *o)
+{
+    const struct attempt *last = &o->attempt;
+
+    if (!o->has_ended_attempt)
+        return o->owns_since_ns + MIN(interval_ns(o), FIRST_ATTEMPT_MS * NS_PER_MS);
+    if (last->outcome == ATTEMPT_CATCHING_UP)
+        return o->ended_ns;
+    if (last->outcome == ATTEMPT_WRITTEN)
+        return MAX(last->began_ns + interval_ns(o), o->ended_ns + last->held_ns);
+
+    const int64_t backoff = interval_ns(o) >> MAX(RETRY_DOUBLINGS + 1 - o->n_given_up, 0);
+    const int64_t for_commits = PAUSE_PER_FAILED_HOLD * MIN(last->held_ns, COMMIT_HOLD_MS * NS_PER_MS);
+    return o->ended_ns + MAX(backoff, MAX(for_commits, last->held_ns));
+}
+
+static void resign(struct backup_owner *o)
+{
+    o->owns_since_ns = o->n_given_up = o->n_catching_up = 0;
+    o->has_ended_attempt = o->was_deposed = false;
+    timer_stop(&o->timer);
+    draft_close(&o->draft); /* the next owner's points are newer */
+    o->serving->node->bucket_health->points_owned_since_ms = 0;
+    o->serving->node->bucket_health->last_point_ms = 0;
+    bucket_problem_set(o->serving->node, BUCKET_POINTS, NULL);
+}
+
+static void schedule(struct backup_owner *o)
+{
+    struct node *node = o->serving->node;
+    const bool owns = interval_ns(o) > 0 && backup_is_owner(o->serving);
+
+    o->was_deposed |= o->owns_since_ns && !owns;
+    if (o->is_busy || o->stopped)
+        return;
+    if (o->was_deposed)
+        resign(o);
+    if (owns && !o->owns_since_ns) {
+        o->owns_since_ns = loop_now(o->serving->loop);
+        node->bucket_health->points_owned_since_ms = io_wall_ms(node->io);
+    }
+    if (owns)
+        timer_set(o->serving->loop, &o->timer, next_attempt_ns(o));
+}
+
+/* ---- an attempt ---- */
+
+static void release_image(struct backup_owner *o)
+{
+    if (o->held)
+        slot_release(&o->serving->net->slot, o->held);
+    o->held = NULL;
+}
+
+static void report_outcome(struct backup_owner *o)
+{
+    struct node *node = o->serving->node;
+    const struct attempt *a = &o->attempt;
+
+    node->bucket_health->last_point_ms = o->draft.newest_point.stamp.ms;
+    node->bucket_health->points_written += a->outcome == ATTEMPT_WRITTEN;
+    node->bucket_health->points_given_up += a->outcome == ATTEMPT_GIVEN_UP;
+    if (a->outcome == ATTEMPT_WRITTEN || a->problem[0])
+        bucket_problem_set(node, BUCKET_POINTS, a->problem[0] ? a->problem : NULL);
+}
+
+static void end_attempt(struct backup_owner *o)
+{
+    attempt_drop(&o->attempt);
+    release_image(o);
+    o->is_busy = false;
+    if (o->stopped) {
+        loop_return(o->stopped);
+        return;
+    }
+    o->has_ended_attempt = true;
+    o->ended_ns = loop_now(o->serving->loop);
+    o->n_given_up = o->attempt.outcome == ATTEMPT_GIVEN_UP ? o->n_given_up + 1 : 0;
+    o->n_catching_up = o->attempt.outcome == ATTEMPT_CATCHING_UP ? o->n_catching_up + 1 : 0;
+    report_outcome(o);
+    schedule(o);
+}
+
+static void on_stage_ended(struct msg *call);
+
+static void run_stage(struct pool_job *job)
+{
+    struct backup_owner *o = container_of(job, struct backup_owner, job);
+
+    o->need = attempt_continue(&o->attempt);
+}
+
+static void start_stage(struct backup_owner *o)
+{
+    if (o->stopped)
+        end_attempt(o);
+    else
+        pool_call(o->serving->loop, &o->queue, &o->job, run_stage, on_stage_ended);
+}
+
+static void on_image_confirmed(struct msg *call)
+{
+    struct backup_owner *o = container_of(call, struct backup_owner, fresh.call);
+
+    release_image(o);
+    o->attempt.metadata = o->held = slot_hold(&o->serving->net->slot);
+    o->attempt.is_metadata_fresh = !o->fresh.err;
+    start_stage(o);
+}
+
+static void on_response(struct node_call *call)
+{
+    struct attempt *a = container_of(call, struct attempt_leader, call)->attempt;
+    struct backup_owner *o = container_of(a, struct backup_owner, attempt);
+
+    if (--o->n_calls == 0)
+        start_stage(o);
+}
+
+static void send_requests(struct backup_owner *o)
+{
+    for (int i = 0; i < o->attempt.leaders.n; i++) {
+        struct node_call *call = &o->attempt.leaders.v[i].call;
+
+        if (call->in) {
+            call->done = on_response;
+            o->n_calls++;
+            channel_send(o->channel, call);
+        }
+    }
+    if (o->n_calls == 0)
+        start_stage(o);
+}
+
+static void on_stage_ended(struct msg *call)
+{
+    struct backup_owner *o = container_of(call, struct backup_owner, job.call);
+
+    if (o->stopped || o->need == NEED_NOTHING)
+        end_attempt(o);
+    else if (o->need == NEED_IMAGE)
+        fresh_image_await(&o->fresh, o->serving, on_image_confirmed);
+    else
+        send_requests(o);
+}
+
+static void begin_attempt(struct timer *timer)
+{
+    struct backup_owner *o = container_of(timer, struct backup_owner, timer);
+    const struct node *node = o->serving->node;
+
+    o->is_busy = true;
+    o->attempt = (struct attempt){.node = node, .draft = &o->draft, .bucket = {.bucket = node->bucket, .heap = node->heap},
+                                  .began_ns = loop_now(o->serving->loop), .n_given_up = o->n_given_up, .n_catching_up = o->n_catching_up};
+    fresh_image_await(&o->fresh, o->serving, on_image_confirmed);
+}
+
+/* ---- the part ---- */
+
+struct backup_owner *backup_owner_new(struct serving_loop *serving)
+{
+    struct backup_owner *o;
+
+    if (!serving->node->bucket || serving->index > 0)
+        return NULL;
+    o = heap_alloc(serving->node->heap, sizeof(*o));
+    o->serving = serving;
+    o->channel = channel_to_brokers(serving->net, "backup");
+    o->draft.heap = serving->node->heap;
+    o->timer.fire = begin_attempt;
+    list_init(&o->timer.link);
+    pool_queue_init(&o->queue, serving->node->pool, 1);
+    return o;
+}
+
+void backup_owner_on_new_image(struct backup_owner *o, const struct published *old, const struct published *now)
+{
+    if (o)
+        schedule(o);
+}
+
+void backup_owner_stop(struct backup_owner *o, struct msg *call)
+{
+    struct call_group *stops = call_group_new(o->serving->node->heap, o->serving->loop, call);
+
+    o->stopped = call_group_add(stops, NULL);
+    timer_stop(&o->timer);
+    if (!o->is_busy)
+        loop_return(o->stopped);
+    channel_stop(o->channel, call_group_add(stops, NULL));
+    call_group_close(stops);
+}
+
+void backup_owner_drop(struct backup_owner *o)
+{
+    draft_close(&o->draft);
+    heap_free(o->serving->node->heap, o);
+}

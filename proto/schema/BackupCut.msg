@@ -1,0 +1,22 @@
+# The broker that writes restore points takes all leaders through the steps of a cut. broker/services/backup/cut.h has the steps.
+# Attempt is random, and not 0. The fields of a Partition are those of struct log_mark in broker/data/replica/log_mark.h.
+api BackupCut key=28687 versions=0 flexible=0+ listeners=broker
+
+request
+    Attempt  int64  0+
+    Step     int8   0+
+
+response
+    ErrorCode        int16        0+
+    ErrorMessage     string?      0+  default=null
+    Partitions       []Partition  0+
+        TopicId      uuid         0+
+        Index        int32        0+
+        LeaderEpoch  int32        0+
+        StartOffset  int64        0+
+        EndOffset    int64        0+
+        Bytes        int64        0+
+        Compactions  int32        0+
+        Amendments   int32        0+
+        ErrorCode    int16        0+
+        IsTrusted    bool         0+

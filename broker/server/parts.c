@@ -6,6 +6,8 @@
 #include "broker/data/replica/tier/cache.h"
 #include "broker/data/replica/tier/uploader.h"
 #include "broker/server/server_internal.h"
+#include "broker/services/backup/cut.h"
+#include "broker/services/backup/owner.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/registry/calls/registry_calls.h"
 #include "broker/services/registry/validation/subject_cache.h"

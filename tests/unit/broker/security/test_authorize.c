@@ -446,6 +446,8 @@ static const struct refused REFUSED[] = {
     {API_ReadShareGroupStateSummary, -1, of_state_summary, CLUSTER_REFUSED},
     {API_NodeStatus, -1, NULL, CLUSTER_REFUSED},
     {API_ReadReplica, -1, NULL, CLUSTER_REFUSED},
+    {API_BackupCut, -1, NULL, CLUSTER_REFUSED},
+    {API_BackupCopy, -1, NULL, CLUSTER_REFUSED},
     {API_Scrub, -1, NULL, CLUSTER_REFUSED},
     {API_ListAccounts, -1, NULL, CLUSTER_REFUSED},
     {API_Registry, -1, NULL, CLUSTER_REFUSED},

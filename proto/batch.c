@@ -96,6 +96,14 @@ void batch_leader_epoch_set(struct batch_view *v, int32_t epoch)
     put_be32(v->p + 12, (uint32_t)epoch);
 }
 
+void batch_producer_id_set(struct batch_view *v, int64_t id)
+{
+    v->producer_id = id;
+    put_be64(v->p + 43, (uint64_t)id);
+    v->crc = batch_crc(v);
+    put_be32(v->p + 17, v->crc);
+}
+
 void batch_base_sequence_set(struct batch_view *v, int32_t sequence)
 {
     v->base_sequence = sequence;

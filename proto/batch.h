@@ -80,6 +80,7 @@ bool batch_crc_ok(const struct batch_view *v);
 /* These setters update both the bytes and the view. The first two don't affect the CRC; the others recompute it. */
 void batch_base_offset_set(struct batch_view *v, int64_t base_offset);
 void batch_leader_epoch_set(struct batch_view *v, int32_t epoch);
+void batch_producer_id_set(struct batch_view *v, int64_t id);
 void batch_base_sequence_set(struct batch_view *v, int32_t sequence);
 void batch_append_time_set(struct batch_view *v, int64_t now_ms);
 void batch_max_timestamp_set(struct batch_view *v, int64_t max_timestamp);

@@ -2,6 +2,10 @@
 #pragma once
 #include <stdint.h>
 
+#define SETTING_RESTORE_POINT    "restore.point"
+#define SETTING_RESTORE_PROGRESS "restore.progress"
+#define SETTING_DEAD_LETTERS     "errors.deadletterqueue.topic.name"
+
 /* Set in the producer id of each restored batch. No cluster hands out such an id, so no live producer inherits a restored one's state. */
 #define RESTORED_PRODUCER (INT64_C(1) << 62)
 
@@ -13,5 +17,6 @@ enum restore_stage { RESTORE_NOT_BEGUN, RESTORE_CREATING, RESTORE_FILLING, RESTO
 enum {
     RESTORE_ITEMS_MAX = 200,         /* in each list of a RestoreMetadata request */
     RESTORE_PARTITIONS_MAX = 100000, /* that one such request creates */
-    RESTORE_POINT_MAX = 300          /* bytes of its Point */
+    RESTORE_POINT_MAX = 500,         /* bytes of its Point */
+    RESTORE_BATCHES_MAX = 4096       /* of a partition in RestoreRecords; more are ignored */
 };

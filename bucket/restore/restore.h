@@ -49,8 +49,9 @@ const char *restore_why(const struct restore *r);
 
 /* The point with which this restore has begun, or finished. No other one can continue it. Asking is optional. */
 struct restore_begun {
-    const char *target_id; /* of the cluster that is restored into */
-    const char *source_id; /* NULL: it hasn't begun */
+    const char *target_id;  /* of the cluster that is restored into */
+    const char *bucket_url; /* of that cluster; empty: it has none */
+    const char *source_id;  /* NULL: it hasn't begun */
     struct object_id point;
     bool is_finished;
 };

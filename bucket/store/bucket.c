@@ -1,4 +1,5 @@
 /* What both kinds of bucket have in common: names, cancellation, counts, and the check. */
+#include "base/codec.h"
 #include "base/text.h"
 #include "bucket/store/internal.h"
 #include <inttypes.h>
@@ -167,14 +168,20 @@ enum err bucket_remove(struct bucket_call *c, const char *name)
     return end_call(c, BUCKET_WRITING, "remove", name, err == E_NOENT ? E_OK : err);
 }
 
+/* It reads twice, because damage on the way would be in the copy for good. */
 static enum err copy_through_memory(struct bucket_call *c, struct bucket *from, const char *name)
 {
     struct bucket_call source = {.bucket = from, .heap = c->heap, .canceled = c->canceled};
     struct bytes content = {.heap = c->heap};
     enum err err = bucket_get(&source, name, 0, COPY_MAX + 1, &content);
+    const uint32_t first_crc = crc32c(0, content.p, content.len);
 
+    if (!err)
+        err = bucket_get(&source, name, 0, COPY_MAX + 1, &content);
     if (err)
         err = bucket_fail(c, err, "%s", source.why);
+    else if (crc32c(0, content.p, content.len) != first_crc)
+        err = bucket_fail(c, E_IO, "%s/%s differs from one read to the next", from->url, name);
     else if (content.len > COPY_MAX)
         err = bucket_fail(c, E_IO, "%s/%s is larger than any object that weir writes", from->url, name);
     else

@@ -10,6 +10,7 @@
 #include "metadata/kinds/tiers.h"
 #include "metadata/list_value.h"
 #include "metadata/mentions.h"
+#include "proto/restore_codes.h"
 #include "proto_gen.h"
 #include <stdlib.h>
 
@@ -123,6 +124,9 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
         if (v[i].value.len > INT16_MAX) /* more than a record can hold: a list that has been appended to */
             return api_error(o, E_INVALID_CONFIG, "The value of %.*s can't have %zu bytes.",
                              SLICE_ARG(v[i].name), v[i].value.len);
+        if (type == CONFIG_TOPIC && slice_is(v[i].name, SETTING_RESTORE_POINT) && v[i].value.p &&
+            !o->is_restore && !slice_eq(v[i].value, image_config_slice(tip, type, resource, v[i].name)))
+            return api_error(o, E_INVALID_CONFIG, "Only `weir restore` sets " SETTING_RESTORE_POINT ".");
         /* A stored setting can always be deleted, even one that only a newer version knows. */
         if (!v[i].value.p && image_config_slice(tip, type, resource, v[i].name).p)
             continue;
@@ -220,7 +224,7 @@ static bool visit_partitions(const struct image *tip, struct ctl_out *o, const s
 static bool changes_owner(const struct image *tip, const struct ctl_out *o, const struct target *t,
                           const struct config_change *c)
 {
-    return c->value.p && slice_eq(c->name, SLICE("errors.deadletterqueue.topic.name")) &&
+    return c->value.p && slice_eq(c->name, SLICE(SETTING_DEAD_LETTERS)) &&
            !slice_eq(image_config_owner(tip, t->type, t->name, c->name), o->user.name);
 }
 
@@ -504,7 +508,7 @@ static struct api_error check_legacy_resource(const struct image *tip, const leg
     map_changes_by_name(o, t->v, t->n, &named);
     w = image_configs_of(tip, t->type, t->name);
     while ((c = image_configs_next(&w)))
-        if (!map_get(&named, c->name))
+        if (!map_get(&named, c->name) && !slice_starts_with(c->name, "restore.")) /* a restore goes on */
             t->v[t->n++] = (struct config_change){.name = arena_copy(o->arena, c->name)};
     map_drop(&named);
     return check_resource(tip, o, t);

@@ -426,7 +426,7 @@ static struct by_topic *begin_create_topics(const struct CreateTopicsRequest *re
 {
     struct by_topic *s = by_topic_new(o, req->topics.n);
 
-    s->excessive = too_many_partitions(req, o);
+    s->excessive = !o->is_restore && too_many_partitions(req, o); /* a topic may have grown in steps */
     if (req->validate_only)
         o->quota = NULL;
     else if (has_large_topic(req, o))

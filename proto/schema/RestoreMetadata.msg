@@ -36,8 +36,6 @@ response
     ErrorMessage    string?  0+  default=null
     Point           string   0+
     Stage           int8     0+
-    MetadataOffset  int64    0+
-    MetadataEpoch   int32    0+
     Principal       bytes    0+
     Topics          []Topic  0+
         TopicId     uuid     0+

@@ -28,10 +28,10 @@ static bool concerns_bucket(struct slice name)
 }
 
 /* The file's other settings are left out: they may name machines and files that have burnt down. */
-static struct config *load_settings(struct tool *t)
+struct config *backup_load_settings(struct tool *t, const char *url)
 {
     const struct flag_value *given = flag_list(&t->flags, "set");
-    const char *path = flag_text(&t->flags, "config"), *url = flag_text(&t->flags, "bucket");
+    const char *path = flag_text(&t->flags, "config");
     VECTOR(const char *) sets = {0};
     struct properties file = {0};
 
@@ -119,7 +119,7 @@ static bool find_cluster(struct backup_source *s, const char *unlikely)
 bool backup_source_open_except(struct tool *t, const char *unlikely, struct backup_source *out)
 {
     *out = (struct backup_source){.t = t,
-                                  .settings = load_settings(t),
+                                  .settings = backup_load_settings(t, flag_text(&t->flags, "bucket")),
                                   .cluster_id = flag_text(&t->flags, "cluster-id"),
                                   .call.heap = t->heap};
     if (!out->settings)

@@ -19,6 +19,9 @@
      "a restore point, or the last one before a time such as 2027-01-01T10:15Z or 15m (ago); by default the newest"}
 /* clang-format on */
 
+/* The settings that the flags give, with this bucket.url unless it is NULL. */
+struct config *backup_load_settings(struct tool *t, const char *url);
+
 struct backup_source {
     struct tool *t;
     struct config *settings; /* only bucket.* and backup.* are the operator's */

@@ -110,8 +110,8 @@ static void send_call_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
-    s->pending = 1;
-    client_send(s->t->client, s->call);
+    for (int i = 0; i < s->pending; i++)
+        client_send(s->t->client, &s->call[i]);
 }
 
 static void set_address_on_loop(struct msg *msg)
@@ -344,11 +344,19 @@ const struct MetadataResponse *session_list_topics(struct tool *t, const char *n
 
 void session_call(struct tool *t, struct client_call *call)
 {
+    session_call_all(t, call, 1);
+}
+
+void session_call_all(struct tool *t, struct client_call *calls, int n)
+{
     struct session *s = t->session;
 
-    call->done = on_call_done;
-    call->arg = s;
-    s->call = call;
+    for (int i = 0; i < n; i++) {
+        calls[i].done = on_call_done;
+        calls[i].arg = s;
+    }
+    s->call = calls;
+    s->pending = n;
     run_on_loop(s, send_call_on_loop);
 }
 

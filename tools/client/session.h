@@ -49,6 +49,7 @@ struct client_call *session_queue_call(struct tool *t, struct client_route route
 void session_wait(struct tool *t);
 /* Sends a call that the caller has initialised, and waits for the response. */
 void session_call(struct tool *t, struct client_call *call);
+void session_call_all(struct tool *t, struct client_call *calls, int n); /* at least one, all at once */
 
 /* A temporary error, such as a coordinator that is moving, is handled by running the whole action again:
  *

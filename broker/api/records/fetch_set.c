@@ -2,6 +2,7 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "broker/data/replica/records.h"
+#include "broker/data/replica/restoring.h"
 
 enum {
     STEP_PARTS = 500, /* a pass reads this many parts in one callback */
@@ -112,7 +113,7 @@ static void read_and_watch(struct fetch_part *part, struct partition *p, enum er
                                     .found = &shard->found,
                                     .is_first = shard->set->passes == 1};
 
-    fetch_part_read(&read, err);
+    fetch_part_read(&read, err || read.reader->replica >= 0 ? err : partition_check_open(p));
     if (part->err == E_PENDING) { /* the pool rebuilds an index first */
         load_and_read(part);
         return;

@@ -4,6 +4,7 @@
 #include "broker/api/partition_call.h"
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/records.h"
+#include "broker/data/replica/restoring.h"
 
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/tier/tier.h"
@@ -199,6 +200,8 @@ static enum err work_on_part(struct list_worker *w)
 
     if (err)
         return err;
+    if (in->replica_id == REPLICA_ID_CONSUMER && partition_check_open(p))
+        return partition_check_open(p);
     if (w == &l->worker && may_search_bucket(w->part, p)) {
         queue_tiered_search(w->shard, w->part);
         return E_OK;
@@ -349,6 +352,8 @@ static void find_epoch_end_offset(struct shard *shard, struct scatter_item *it)
     struct epoch_end end;
 
     it->err = find_in_epoch(shard, it, part->current_leader_epoch, true, &p);
+    if (!it->err && ((const struct OffsetForLeaderEpochRequest *)shard->scatter->request->in)->replica_id < 0)
+        it->err = partition_check_open(p);
     if (it->err)
         return;
     end = partition_epoch_end(p, part->leader_epoch);
@@ -413,7 +418,7 @@ struct delete_part {
 static enum err delete_leader_records(struct partitions *ps, struct delete_part *part)
 {
     struct partition *p;
-    enum err err = partition_find(ps, &part->item.id, &p);
+    enum err err = partition_find_open(ps, &part->item.id, &p);
 
     if (err)
         return err;

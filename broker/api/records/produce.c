@@ -23,6 +23,7 @@
 #include "broker/api/records/produce_batches.h"
 #include "broker/api/topic_rules.h"
 #include "broker/data/replica/partitions.h"
+#include "broker/data/replica/restoring.h"
 #include "broker/services/registry/state/registry_coordinator.h"
 #include "broker/services/transaction/transaction_check.h"
 #include "metadata/quota.h"
@@ -311,7 +312,7 @@ static void part_append(struct shard *shard, struct produce_part *part)
                            .origin = LOG_FROM_CLIENT,
                            .now_ms = s->now_ms};
     struct partition *p;
-    enum err err = partition_find(ps, &part->item.id, &p);
+    enum err err = partition_find_open(ps, &part->item.id, &p);
 
     if (!err && s->acks == ACKS_ALL && !replication_enough(partition_replication(p)))
         err = E_NOT_ENOUGH_REPLICAS;
@@ -591,7 +592,7 @@ static void part_verify(struct shard *shard, struct produce_part *part)
     struct transaction_check *c = &state->verification->check;
     struct partition *p;
 
-    part->item.err = partition_find(ps, &part->item.id, &p);
+    part->item.err = partition_find_open(ps, &part->item.id, &p);
     if (part->item.err)
         return;
     state->pending++;

@@ -5,6 +5,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
+#include "broker/data/replica/restoring.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "proto_gen.h"
 #include <stdlib.h>
@@ -69,7 +70,7 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
                            .transaction_version = part->in->transaction_version};
     struct marker marker = marker_from_request(part->in);
     struct bytes batch;
-    enum err err = partition_find(ps, &part->item.id, p);
+    enum err err = partition_find_open(ps, &part->item.id, p);
 
     if (err)
         return err;

@@ -209,7 +209,7 @@ static enum err find_range(struct cleaner *c, const struct open_log *o, struct c
 
     range->due = false;
     if (!row || row->broken || loop_now(c->store->owner->loop) < row->held_until || log_is_offline(o->log) ||
-        !store_task_may_start(o))
+        log_settings(o->log)->restoring || !store_task_may_start(o))
         return E_OK;
     limit_wait_for_comparison(c, row, o->log);
     return find_dirty_range(c->store, o, row, range);

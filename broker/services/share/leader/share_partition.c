@@ -4,6 +4,7 @@
  * Every event ends in share_partition_advance(), which decides the next step from the present state alone. Nothing is ever rolled back: if
  * a call to the coordinator fails, or the leader epoch changes, the share partition is unloaded, and the next request loads it again. */
 #include "broker/data/replica/repair/repair.h"
+#include "broker/data/replica/restoring.h"
 #include "broker/services/share/leader/shares_internal.h"
 
 enum {
@@ -20,7 +21,7 @@ static struct slice key_bytes(const struct share_partition_key *key)
 /* Finds the partition, if this broker still leads it in the same epoch. */
 static enum err find_led_partition(const struct share_partition *sp, struct partition **p)
 {
-    enum err err = partition_find(sp->all->owner->partitions, &sp->key.id, p);
+    enum err err = partition_find_open(sp->all->owner->partitions, &sp->key.id, p);
 
     return !err && partition_epoch_check(*p, sp->leader_epoch) ? E_NOT_LEADER_OR_FOLLOWER : err;
 }

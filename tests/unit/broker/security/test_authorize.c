@@ -453,6 +453,8 @@ static const struct refused REFUSED[] = {
     {API_Registry, -1, NULL, CLUSTER_REFUSED},
     {API_ListOwned, -1, NULL, CLUSTER_REFUSED},
     {API_RemoveOwned, -1, NULL, CLUSTER_REFUSED},
+    {API_RestoreMetadata, -1, NULL, CLUSTER_REFUSED},
+    {API_RestoreRecords, -1, NULL, CLUSTER_REFUSED},
     {API_NodeLog, -1, NULL, "\"errorCode\":31,\"lines\":\"\""},
 };
 enum { N_REFUSED = sizeof(REFUSED) / sizeof(REFUSED[0]) };

@@ -1,0 +1,109 @@
+/* The requests of `weir restore`. Both need ALTER on the cluster, with which a user could give itself any other right. The audit log has
+ * RestoreMetadata, without which RestoreRecords changes nothing. */
+#include "broker/api/cluster.h"
+#include "broker/api/handlers.h"
+#include "broker/api/partition_call.h"
+#include "broker/data/replica/restoring.h"
+#include "config/topic_config.h"
+#include "proto_gen.h"
+
+enum { REPLICATION_MS = 2000 }; /* the tool asks again after that */
+
+static void set_metadata_error(struct request *r, enum err err)
+{
+    struct RestoreMetadataResponse *out = r->out;
+
+    out->error_code = err_wire(err);
+}
+
+void restore_metadata(struct request *r)
+{
+    cluster_authorize_and_decide(r, OP_ALTER, decide_restore, set_metadata_error);
+}
+
+struct restore_part {
+    struct scatter_item item;
+    struct offset_range goal;
+    struct slice batches;
+    struct shard *shard;
+    struct hw_wait replicated;
+    struct RestoreRecordsResponse_Partition *out;
+};
+
+static void on_part_replicated(struct hw_wait *w, enum err err)
+{
+    struct restore_part *part = container_of(w, struct restore_part, replicated);
+
+    part->item.err = err;
+    shard_release(part->shard);
+}
+
+static void restore_part(struct shard *shard, struct scatter_item *it)
+{
+    struct restore_part *part = container_of(it, struct restore_part, item);
+    struct partitions *ps = shard->owner->partitions;
+    struct partition *p;
+
+    it->err = partition_find(ps, &it->id, &p);
+    if (!it->err)
+        it->err = partition_restore(ps, p, part->goal, part->batches);
+    if (it->err)
+        return;
+    part->out->next_offset = partition_end(p);
+    part->out->is_complete = partition_is_restored(p, part->goal);
+    if (partition_hw(p) == partition_end(p))
+        return;
+    shard_hold(shard);
+    part->shard = shard;
+    part->replicated = (struct hw_wait){.last_offset = partition_end(p) - 1,
+                                        .deadline = loop_now(shard->owner->loop) + REPLICATION_MS * NS_PER_MS,
+                                        .done = on_part_replicated};
+    partition_wait_for_hw(ps, p, &part->replicated);
+}
+
+static void respond_with_offsets(struct scatter *s)
+{
+    scatter_each (it, s)
+        container_of(it, struct restore_part, item)->out->error_code = err_wire(it->err);
+    request_respond(s->request);
+}
+
+static void add_part(struct scatter *s, const struct RestoreRecordsRequest_Partition *in,
+                     struct RestoreRecordsResponse_Partition *out)
+{
+    struct request *r = s->request;
+    const struct named_topic topic = {.topic = image_topic_by_id(r->net->image, in->topic_id),
+                                      .allowed = true};
+    struct restore_part *part = arena_alloc(&r->arena, sizeof(*part));
+
+    *part = (struct restore_part){.item.id.index = in->index,
+                                  .goal = {in->start_offset, in->end_offset},
+                                  .batches = in->records,
+                                  .out = out};
+    out->error_code = err_wire(partition_resolve(r, topic, &part->item));
+    if (!out->error_code)
+        scatter_add(s, &part->item);
+}
+
+void restore_records(struct request *r)
+{
+    const struct RestoreRecordsRequest *in = r->in;
+    struct RestoreRecordsResponse *out = r->out;
+    struct scatter *s;
+
+    if (!may(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME) && !authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME)) {
+        out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
+        request_respond(r);
+        return;
+    }
+    request_exempt_from_quota(r);
+    if (in->partitions.n == 0)
+        out->topic_defaults = topic_defaults_text(r->net->config, &r->arena);
+    s = scatter_new(r, restore_part, shard_await_remote, respond_with_offsets);
+    s->use = FOR_APPENDING;
+    s->yields_to_disk = true;
+    PROTO_ARRAY_NEW(&r->arena, RestoreRecordsResponse_Partition, out->partitions, in->partitions.n);
+    for (int i = 0; i < in->partitions.n; i++)
+        add_part(s, &in->partitions.v[i], &out->partitions.v[i]);
+    scatter_send(s);
+}

@@ -1,0 +1,192 @@
+/* A restore's errors and progress, and its requests with their retries. */
+#include "bucket/restore/internal.h"
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { SENTENCE_MAX = 1024, RETRY_MIN_MS = 20, RETRY_MAX_MS = 1000, RESPONSE_MAX = 64 << 20 };
+
+__attribute__((format(printf, 2, 0))) static const char *format_sentence(struct restore *r,
+                                                                         const char *format, va_list args)
+{
+    char text[SENTENCE_MAX];
+
+    vsnprintf(text, sizeof(text), format, args);
+    return arena_str(&r->arena, SLICE(text));
+}
+
+bool restore_fail(struct restore *r, enum err err, const char *format, ...)
+{
+    va_list args;
+
+    if (r->err)
+        return false;
+    r->err = err;
+    va_start(args, format);
+    r->why = format_sentence(r, format, args);
+    va_end(args);
+    return false;
+}
+
+bool restore_check_bucket(struct restore *r, const struct bucket_call *c, enum err err)
+{
+    return !err || restore_fail(r, err, "%s", c->why);
+}
+
+void restore_note(struct restore *r, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    *vector_add(&r->arena, &r->plan.notes) = format_sentence(r, format, args);
+    va_end(args);
+}
+
+void restore_begin_step(struct restore *r, const char *step, int64_t bytes)
+{
+    r->progress = (struct restore_progress){.step = step, .bytes = bytes};
+    restore_count_bytes(r, 0);
+}
+
+void restore_count_bytes(struct restore *r, int64_t bytes)
+{
+    r->progress.bytes_done += bytes;
+    if (r->o.host.show_progress && r->progress.step)
+        r->o.host.show_progress(r->o.host.arg, &r->progress);
+}
+
+void restore_run_jobs(struct restore *r, void (*work)(void *state, int i), void *state, int n)
+{
+    if (r->o.host.run_at_once)
+        r->o.host.run_at_once(r->o.host.arg, work, state, n);
+    else
+        for (int i = 0; i < n; i++)
+            work(state, i);
+}
+
+/* ---- requests ---- */
+
+struct refusal restore_refusal_of(enum err err)
+{
+    static const enum err temporary[] = {E_REFUSED,
+                                         E_RESET,
+                                         E_EOF,
+                                         E_TIMEOUT,
+                                         E_NOENT,
+                                         E_BROKER_NOT_AVAILABLE,
+                                         E_NETWORK_EXCEPTION,
+                                         E_REQUEST_TIMED_OUT,
+                                         E_NOT_CONTROLLER,
+                                         E_THROTTLING_QUOTA_EXCEEDED,
+                                         E_INVALID_REPLICATION_FACTOR,
+                                         E_UNKNOWN_TOPIC_OR_PARTITION,
+                                         E_UNKNOWN_TOPIC_ID,
+                                         E_LEADER_NOT_AVAILABLE,
+                                         E_NOT_LEADER_OR_FOLLOWER,
+                                         E_OFFSET_NOT_AVAILABLE,
+                                         E_NOT_ENOUGH_REPLICAS,
+                                         E_NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+                                         E_KAFKA_STORAGE_ERROR,
+                                         E_COORDINATOR_NOT_AVAILABLE,
+                                         E_COORDINATOR_LOAD_IN_PROGRESS,
+                                         E_NOT_COORDINATOR,
+                                         E_FENCED_STATE_EPOCH};
+    struct refusal why = {.err = err, .text = err_text(err)};
+
+    for (size_t i = 0; i < sizeof(temporary) / sizeof(*temporary); i++)
+        why.is_temporary |= err == temporary[i];
+    return why;
+}
+
+/* Returns the first error code in a message, and sets *text to the error message beside it. */
+static int16_t find_error(const struct proto_type *type, const uint8_t *message, struct slice *text)
+{
+    int16_t code = 0;
+
+    for (const struct proto_field *f = type->fields; f < type->fields + type->n_fields; f++) {
+        struct {
+            const uint8_t *v;
+            int32_t n;
+        } array = {0};
+
+        if (!code && f->flags & PROTO_ERROR_CODE)
+            memcpy(&code, message + f->offset, sizeof(code));
+        else if (code && !text->len && strcmp(f->name, "ErrorMessage") == 0)
+            memcpy(text, message + f->offset, sizeof(*text));
+        else if (f->kind == PROTO_STRUCT && f->flags & PROTO_ARRAY)
+            memcpy(&array, message + f->offset, sizeof(array));
+        for (int i = 0; i < array.n && !code; i++)
+            code = find_error(f->sub, array.v + (size_t)i * f->sub->size, text);
+    }
+    return code;
+}
+
+struct refusal restore_refusal(struct restore *r, const struct client_call *call)
+{
+    struct slice text = SLICE_NULL;
+    struct refusal why = restore_refusal_of(
+        call->err ? call->err : err_of_wire(find_error(call->api->response, call->out, &text)));
+
+    if (text.len > 0)
+        why.text = arena_str(&r->scratch, text);
+    return why;
+}
+
+bool restore_await_retry(struct restore *r, const char *subject, struct refusal why)
+{
+    const int64_t now = io_clock(r->o.io);
+
+    if (!r->stalled_since)
+        r->stalled_since = now;
+    const int64_t stalled_ms = (now - r->stalled_since) / NS_PER_MS;
+    if (!why.is_temporary || stalled_ms >= r->o.patience_ms)
+        return restore_fail(r, why.err, "%s: %s (%s).", subject, why.text, err_name(why.err));
+    io_sleep(r->o.io,
+             (stalled_ms / 4 < RETRY_MAX_MS ? stalled_ms / 4 + RETRY_MIN_MS : RETRY_MAX_MS) * NS_PER_MS);
+    return true;
+}
+
+void restore_init_call(struct restore *r, struct client_call *call, struct client_route route, int16_t api,
+                       const void *in)
+{
+    client_call_init(call, api, route, in, &r->scratch);
+    call->response_more = RESPONSE_MAX;
+}
+
+/* A response is no progress for a caller that is itself retrying, so r->stalled_since stays. */
+const void *restore_ask(struct restore *r, int16_t api, const void *in, enum err accepted)
+{
+    const int64_t stalled_since = r->stalled_since;
+    struct client_call call;
+    struct refusal why;
+
+    do {
+        restore_init_call(r, &call, client_any(), api, in);
+        r->o.host.send(r->o.host.arg, &call, 1);
+        why = restore_refusal(r, &call);
+        if (!call.err && (!why.err || why.err == accepted)) {
+            r->stalled_since = stalled_since;
+            return call.out;
+        }
+    } while (
+        restore_await_retry(r, arena_printf(&r->scratch, "The request %s has failed", call.api->name), why));
+    return NULL;
+}
+
+const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
+                                                             struct RestoreMetadataRequest in)
+{
+    const struct RestoreMetadataResponse *out;
+
+    in.point = r->label;
+    if (r->o.topic)
+        in.stage = RESTORE_NOT_BEGUN;
+    if (!(out = restore_ask(r, API_RestoreMetadata, &in, E_OK)))
+        return NULL;
+    if (out->topics.n != in.topics.n || out->stage < 0 || out->stage > RESTORE_FINISHED) {
+        restore_fail(r, E_MALFORMED, "The controller's response doesn't match the request.");
+        return NULL;
+    }
+    if (!r->o.topic)
+        r->stage = (enum restore_stage)out->stage;
+    return out;
+}

@@ -1,0 +1,216 @@
+/* Gives groups their saved offsets, with Kafka's ordinary requests. An offset that a group has already stays: so a repeated restore
+ * rewinds nobody, and isn't refused by the members that have joined since. Offsets get no leader epoch, because the old ones are gone. */
+#include "bucket/restore/internal.h"
+
+enum { COMMITS_AT_ONCE = 64, COMMIT_OFFSETS_MAX = 200 };
+
+/* Offsets of one group in one topic. */
+struct commit {
+    struct saved_offset *v;
+    int n;
+    int32_t coordinator;
+    enum { FINDING, FETCHING, COMMITTING } step;
+};
+
+#define NEW(type) ((struct type *)proto_new(&type##_type, a, 1))
+
+static int32_t *list_partitions(const struct commit *c, struct arena *a)
+{
+    int32_t *v = arena_alloc(a, (size_t)c->n * sizeof(*v));
+
+    for (int i = 0; i < c->n; i++)
+        v[i] = c->v[i].partition;
+    return v;
+}
+
+static void *make_fetch(const struct commit *c, struct arena *a)
+{
+    struct OffsetFetchRequest *in = NEW(OffsetFetchRequest);
+
+    PROTO_ARRAY_NEW(a, OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, 1);
+    PROTO_ARRAY_NEW(a, OffsetFetchRequest_OffsetFetchRequestTopics, in->groups.v->topics, 1);
+    in->groups.v->group_id = c->v->group;
+    *in->groups.v->topics.v = (struct OffsetFetchRequest_OffsetFetchRequestTopics){
+        .name = c->v->topic->wanted.name,
+        .topic_id = c->v->topic->wanted.topic_id,
+        .partition_indexes = {list_partitions(c, a), c->n}};
+    return in;
+}
+
+static void *make_share_fetch(const struct commit *c, struct arena *a)
+{
+    struct DescribeShareGroupOffsetsRequest *in = NEW(DescribeShareGroupOffsetsRequest);
+
+    PROTO_ARRAY_NEW(a, DescribeShareGroupOffsetsRequest_DescribeShareGroupOffsetsRequestGroup, in->groups, 1);
+    PROTO_ARRAY_NEW(a, DescribeShareGroupOffsetsRequest_DescribeShareGroupOffsetsRequestTopic,
+                    in->groups.v->topics, 1);
+    in->groups.v->group_id = c->v->group;
+    in->groups.v->topics.v->topic_name = c->v->topic->wanted.name;
+    in->groups.v->topics.v->partitions.v = list_partitions(c, a);
+    in->groups.v->topics.v->partitions.n = c->n;
+    return in;
+}
+
+static void *make_commit(const struct commit *c, struct arena *a)
+{
+    struct OffsetCommitRequest *in = NEW(OffsetCommitRequest);
+
+    in->group_id = c->v->group;
+    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
+    in->topics.v->name = c->v->topic->wanted.name;
+    in->topics.v->topic_id = c->v->topic->wanted.topic_id;
+    PROTO_ARRAY_NEW(a, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v->partitions, c->n);
+    for (int i = 0; i < c->n; i++) {
+        in->topics.v->partitions.v[i].partition_index = c->v[i].partition;
+        in->topics.v->partitions.v[i].committed_offset = c->v[i].offset;
+        in->topics.v->partitions.v[i].committed_metadata = c->v[i].metadata;
+    }
+    return in;
+}
+
+static void *make_share_commit(const struct commit *c, struct arena *a)
+{
+    struct AlterShareGroupOffsetsRequest *in = NEW(AlterShareGroupOffsetsRequest);
+
+    in->group_id = c->v->group;
+    PROTO_ARRAY_NEW(a, AlterShareGroupOffsetsRequest_AlterShareGroupOffsetsRequestTopic, in->topics, 1);
+    in->topics.v->topic_name = c->v->topic->wanted.name;
+    PROTO_ARRAY_NEW(a, AlterShareGroupOffsetsRequest_AlterShareGroupOffsetsRequestPartition,
+                    in->topics.v->partitions, c->n);
+    for (int i = 0; i < c->n; i++) {
+        in->topics.v->partitions.v[i].partition_index = c->v[i].partition;
+        in->topics.v->partitions.v[i].start_offset = c->v[i].offset;
+    }
+    return in;
+}
+
+static void prepare_call(struct restore *r, const struct commit *c, struct client_call *call)
+{
+    const struct client_route route = client_node(c->coordinator);
+    struct arena *a = &r->scratch;
+
+    if (c->step == FINDING) {
+        struct FindCoordinatorRequest *in = NEW(FindCoordinatorRequest);
+
+        in->coordinator_keys.v = &c->v->group;
+        in->coordinator_keys.n = 1;
+        restore_init_call(r, call, client_any(), API_FindCoordinator, in);
+    } else if (c->step == FETCHING && c->v->is_share) {
+        restore_init_call(r, call, route, API_DescribeShareGroupOffsets, make_share_fetch(c, a));
+        call->version_max = 0; /* later ones ask the topic for the lag */
+    } else if (c->step == FETCHING) {
+        restore_init_call(r, call, route, API_OffsetFetch, make_fetch(c, a));
+    } else if (c->v->is_share) {
+        restore_init_call(r, call, route, API_AlterShareGroupOffsets, make_share_commit(c, a));
+    } else {
+        restore_init_call(r, call, route, API_OffsetCommit, make_commit(c, a));
+    }
+}
+
+static void skip_if_set(struct commit *c, int32_t partition, int64_t offset)
+{
+    for (int i = 0; i < c->n && offset >= 0; i++)
+        if (c->v[i].partition == partition)
+            c->v[i] = c->v[--c->n];
+}
+
+static void skip_existing_offsets(struct commit *c, const void *response)
+{
+    if (c->v->is_share) {
+        const struct DescribeShareGroupOffsetsResponse *out = response;
+
+        for (int i = 0;
+             out->groups.n > 0 && out->groups.v->topics.n > 0 && i < out->groups.v->topics.v->partitions.n;
+             i++)
+            skip_if_set(c, out->groups.v->topics.v->partitions.v[i].partition_index,
+                        out->groups.v->topics.v->partitions.v[i].start_offset);
+    } else {
+        const struct OffsetFetchResponse *out = response;
+
+        for (int i = 0;
+             out->groups.n > 0 && out->groups.v->topics.n > 0 && i < out->groups.v->topics.v->partitions.n;
+             i++)
+            skip_if_set(c, out->groups.v->topics.v->partitions.v[i].partition_index,
+                        out->groups.v->topics.v->partitions.v[i].committed_offset);
+    }
+}
+
+/* A single topic comes back without the offsets of such a group, whose members may well be busy with other topics. */
+static void give_up(struct restore *r, struct commit *c, struct refusal why)
+{
+    const bool has_members = why.err == E_UNKNOWN_MEMBER_ID || why.err == E_NON_EMPTY_GROUP;
+
+    if (r->o.topic)
+        restore_note(r, "The group %.*s hasn't got its offsets back: %s.", TEXT(c->v->group),
+                     has_members ? "it has members" : why.text);
+    else
+        restore_fail(r, why.err, "The group %.*s can't get its offsets back: %s.", TEXT(c->v->group),
+                     has_members ? "it has members. Stop them" : why.text);
+    c->n = 0;
+}
+
+/* Returns the reason for another attempt, if there is one. */
+static struct refusal take_response(struct restore *r, struct commit *c, const struct client_call *call)
+{
+    const struct refusal why = restore_refusal(r, call);
+
+    if (why.is_temporary) {
+        c->step = FINDING;
+        return why;
+    }
+    if (why.err) {
+        give_up(r, c, why);
+    } else if (c->step == FINDING) {
+        const struct FindCoordinatorResponse *out = call->out;
+
+        c->coordinator = out->coordinators.n > 0 ? out->coordinators.v->node_id : -1;
+        c->step = FETCHING;
+    } else if (c->step == FETCHING) {
+        skip_existing_offsets(c, call->out);
+        c->step = COMMITTING;
+    } else {
+        c->n = 0;
+    }
+    return restore_refusal_of(E_OK);
+}
+
+static struct commit next_commit(struct restore *r, int *at)
+{
+    struct commit c = {.v = &r->offsets.v[*at], .n = 1};
+
+    while (c.n < at_most(r->offsets.n - *at, COMMIT_OFFSETS_MAX) && c.v[c.n].topic == c.v->topic &&
+           c.v[c.n].is_share == c.v->is_share && slice_eq(c.v[c.n].group, c.v->group))
+        c.n++;
+    *at += c.n;
+    return c;
+}
+
+bool restore_commit_offsets(struct restore *r)
+{
+    struct commit commits[COMMITS_AT_ONCE];
+
+    restore_begin_step(r, "Committing the groups' offsets", 0);
+    for (int at = 0, n = 0; (at < r->offsets.n || n > 0) && !r->err;) {
+        struct refusal retry = {0};
+
+        arena_reset(&r->scratch);
+        while (n < COMMITS_AT_ONCE && at < r->offsets.n)
+            commits[n++] = next_commit(r, &at);
+        struct client_call *calls = arena_alloc(&r->scratch, (size_t)n * sizeof(*calls));
+        for (int i = 0; i < n; i++)
+            prepare_call(r, &commits[i], &calls[i]);
+        r->o.host.send(r->o.host.arg, calls, n);
+        for (int i = n - 1; i >= 0; i--) {
+            const struct refusal why = take_response(r, &commits[i], &calls[i]);
+
+            retry = why.err ? why : retry;
+            if (commits[i].n == 0) {
+                commits[i] = commits[--n];
+                r->stalled_since = 0;
+            }
+        }
+        if (retry.err)
+            restore_await_retry(r, "The groups' offsets can't be committed", retry);
+    }
+    return !r->err;
+}

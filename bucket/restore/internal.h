@@ -1,0 +1,175 @@
+/* What the files of a restore share. A function that returns false or NULL has set r->err, and the first error stays. */
+#pragma once
+#include "base/text.h"
+#include "bucket/restore/restore.h"
+#include "config/topic_config.h"
+#include "proto_gen.h"
+
+#define TEXT(s) (int)(s).len, (const char *)(s).p /* for "%.*s" */
+
+enum { JOBS_MAX = 16 }; /* calls to the bucket at a time */
+
+struct restored_partition {
+    struct restored_topic *topic;
+    struct point_partition saved;
+    struct runs runs;
+    struct slice last_batch;          /* one record that follows the point's end; empty: none */
+    int64_t oldest_ms;                /* the latest timestamp of its first run; -1: unknown */
+    int64_t tiered_end, tiered_bytes; /* of its catalog; 0: it has none */
+    /* In the cluster. */
+    int32_t leader;
+    int64_t next;
+    bool is_complete;
+    /* During a pass of records.c. */
+    bool is_due;    /* a request for it is to be sent */
+    bool is_behind; /* its log lacks what this pass has left behind */
+    int64_t queued_end;
+    struct bytes queue;
+    size_t sent; /* bytes of the queue */
+};
+
+enum topic_state { TOPIC_MISSING, TOPIC_RESTORING, TOPIC_OTHER };
+
+struct restored_topic {
+    const struct image_topic *saved;
+    struct RestoreMetadataRequest_Topic wanted; /* with its name and id in the cluster */
+    struct restored_partition *partitions;
+    enum topic_state state;
+    bool is_tiered;
+};
+
+/* The committed offset of a consumer group, or the start offset of a share group. */
+struct saved_offset {
+    struct slice group, metadata;
+    bool is_share;
+    struct restored_topic *topic;
+    int32_t partition;
+    int64_t offset; /* -1: it was deleted */
+    int64_t at;     /* of its record */
+};
+
+struct restore {
+    struct restore_options o;
+    struct heap *heap;
+    uint64_t seed; /* of maps */
+    struct codec_cache *codecs;
+    struct arena arena;
+    struct arena scratch; /* requests and responses; each step may reset it */
+    enum err err;
+    const char *why;
+    struct restore_plan plan;
+    struct restore_progress progress;
+    int64_t stalled_since; /* 0: the last attempt has made progress */
+
+    /* The point. */
+    struct bucket_call source;
+    struct restore_point point;
+    struct runs *runs;
+    struct free_list free_list;
+    struct image *image;
+    struct slice label; /* the value of restore.point */
+
+    /* The cluster. */
+    const char *cluster_id;
+    int32_t n_brokers;
+    enum restore_stage stage;
+    struct slice begun_label, user;
+    const char *bucket_url;
+    struct slice topic_defaults;
+    bool has_authorizer, allows_everyone, is_super_user, can_tier;
+    struct bucket *folder; /* NULL until a catalog is written */
+
+    /* What is to be restored. */
+    VECTOR(struct restored_topic *) topics; /* by their saved names */
+    VECTOR(struct restored_partition *) partitions;
+    int32_t leader_epoch;
+    VECTOR(struct saved_offset) offsets; /* by group, topic and partition */
+    VECTOR(struct UpdateFeaturesRequest_FeatureUpdateKey) features;
+    VECTOR(struct IncrementalAlterConfigsRequest_AlterConfigsResource) settings;
+    VECTOR(struct RestoreMetadataRequest_DeadLetterQueue) dead_letter_queues;
+    VECTOR(struct CreateAclsRequest_AclCreation) acls;
+    VECTOR(struct RestoreMetadataRequest_Credential) credentials;
+};
+
+static inline int at_most(int n, int max)
+{
+    return n < max ? n : max;
+}
+
+/* ---- calls.c ---- */
+
+bool restore_fail(struct restore *r, enum err err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+bool restore_check_bucket(struct restore *r, const struct bucket_call *c, enum err err);
+void restore_note(struct restore *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void restore_begin_step(struct restore *r, const char *step, int64_t bytes);
+void restore_count_bytes(struct restore *r, int64_t bytes);
+void restore_run_jobs(struct restore *r, void (*work)(void *state, int i), void *state, int n);
+
+/* The error of a call, or else the first one in its response. */
+struct refusal {
+    enum err err;
+    bool is_temporary;
+    const char *text;
+};
+struct refusal restore_refusal(struct restore *r, const struct client_call *call);
+struct refusal restore_refusal_of(enum err err);
+/* Waits before the next attempt. False: there is none, because the error lasts, or has lasted too long. */
+bool restore_await_retry(struct restore *r, const char *subject, struct refusal why);
+void restore_init_call(struct restore *r, struct client_call *call, struct client_route route, int16_t api,
+                       const void *in);
+/* Sends a request to any broker until its response has no error, or the error `accepted`. */
+const void *restore_ask(struct restore *r, int16_t api, const void *in, enum err accepted);
+/* The same for RestoreMetadata. It fills in the point, and notes what the response says about the cluster. */
+const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
+                                                             struct RestoreMetadataRequest in);
+
+/* ---- download.c ---- */
+
+struct wanted_run {
+    const struct run *run;
+    struct restored_partition *partition;
+    int64_t rank;
+};
+struct download {
+    VECTOR(struct wanted_run);
+    int64_t bytes;
+    /* Gets each batch that has offsets of the partition. It may change the bytes. */
+    void (*take)(struct download *d, struct restored_partition *p, struct batch_view *batch);
+    bool (*flush)(struct download *d); /* runs after every few megabytes; may be NULL */
+    struct restore *restore;
+};
+void download_add(struct download *d, struct restored_partition *p, int64_t from);
+bool download_run(struct download *d); /* also frees it */
+typedef void (*record_fn)(struct download *d, const struct batch_view *batch, const struct record *record);
+void download_each_record(struct download *d, const struct batch_view *batch, record_fn each);
+
+/* ---- the steps ---- */
+
+/* topics.c */
+struct restored_partition *restore_find_partitions(struct restore *r, const struct image_topic *saved);
+struct restored_topic *restore_find_topic(const struct restore *r,
+                                          struct slice saved_name); /* NULL: it isn't restored */
+bool restore_plan_topics(struct restore *r);
+bool restore_update_topics(struct restore *r); /* their states and leaders */
+bool restore_create_topics(struct restore *r);
+bool restore_open_topics(struct restore *r);
+/* schemas.c */
+bool restore_plan_schemas(struct restore *r, struct restored_topic *t);
+bool restore_is_empty_registry(struct restore *r,
+                               const struct restored_topic *t); /* false also after an error */
+/* saved_offsets.c, groups.c */
+bool restore_plan_groups(struct restore *r);
+bool restore_commit_offsets(struct restore *r);
+/* settings.c */
+bool restore_plan_features(struct restore *r);
+bool restore_plan_settings(struct restore *r);
+bool restore_apply_settings(struct restore *r);
+bool restore_apply_access(struct restore *r);
+/* tiers.c */
+bool restore_plan_tiers(struct restore *r);
+bool restore_install_tiers(struct restore *r);
+bool restore_add_tiered_runs(struct restore *r,
+                             struct restored_partition *p); /* to p->runs, if they become local records */
+/* records.c */
+bool restore_fill_partitions(struct restore *r);

@@ -1,0 +1,213 @@
+/* Reads the point and the cluster, and runs the steps of a restore in their order. */
+#include "bucket/format/snapshot.h"
+#include "bucket/restore/internal.h"
+#include "metadata/acl_settings.h"
+
+struct restore *restore_new(const struct restore_options *options)
+{
+    struct heap *heap = io_heap(options->io);
+    struct restore *r = heap_alloc(heap, sizeof(*r));
+
+    *r = (struct restore){.o = *options, .heap = heap, .source.heap = heap, .why = "", .label = SLICE("")};
+    if (!r->o.new_name)
+        r->o.new_name = r->o.topic;
+    arena_init(&r->arena, heap, SIZE_MAX);
+    arena_init(&r->scratch, heap, SIZE_MAX);
+    free_list_init(&r->free_list, heap);
+    io_random(options->io, &r->seed, sizeof(r->seed));
+    r->codecs = codec_cache_new(heap);
+    return r;
+}
+
+void restore_drop(struct restore *r)
+{
+    for (int i = 0; i < r->partitions.n; i++)
+        bytes_drop(&r->partitions.v[i]->queue);
+    if (r->folder)
+        bucket_close(r->folder);
+    if (r->image)
+        image_unref(r->image, &r->free_list);
+    free_list_drain(&r->free_list);
+    codec_cache_drop(r->codecs);
+    arena_drop(&r->scratch);
+    arena_drop(&r->arena);
+    heap_free(r->heap, r);
+}
+
+const char *restore_why(const struct restore *r)
+{
+    return r->why;
+}
+
+/* ---- the cluster ---- */
+
+static bool read_progress(struct restore *r)
+{
+    struct RestoreMetadataRequest_Topic topic = {.name = SLICE(r->o.topic ? r->o.new_name : "")};
+    const struct RestoreMetadataResponse *out =
+        restore_ask_controller(r, (struct RestoreMetadataRequest){.topics = {&topic, 1}});
+
+    if (!out)
+        return false;
+    r->begun_label = arena_copy(&r->arena, r->o.topic ? out->topics.v[0].point : out->point);
+    r->user = arena_copy(&r->arena, out->principal);
+    return true;
+}
+
+static struct slice find_setting(const struct DescribeConfigsResponse *out, enum config_id id)
+{
+    for (int i = 0; out->results.n > 0 && i < out->results.v[0].configs.n; i++)
+        if (slice_is(out->results.v[0].configs.v[i].name, config_row(id)->name) &&
+            out->results.v[0].configs.v[i].value.p)
+            return out->results.v[0].configs.v[i].value;
+    return SLICE("");
+}
+
+static struct refusal read_broker_settings(struct restore *r, int32_t broker)
+{
+    const char *id = arena_printf(&r->scratch, "%d", broker);
+    struct DescribeConfigsRequest_DescribeConfigsResource resource = {
+        .resource_type = CONFIG_BROKER, .resource_name = SLICE(id), .configuration_keys.n = -1};
+    const struct DescribeConfigsRequest in = {.resources = {&resource, 1}};
+    struct client_call call;
+
+    restore_init_call(r, &call, client_node(broker), API_DescribeConfigs, &in);
+    r->o.host.send(r->o.host.arg, &call, 1);
+    const struct refusal why = restore_refusal(r, &call);
+    if (why.err)
+        return why;
+    r->bucket_url = arena_str(&r->arena, find_setting(call.out, C_bucket_url));
+    r->has_authorizer = find_setting(call.out, C_authorizer_class_name).len > 0;
+    r->allows_everyone = slice_is_true(find_setting(call.out, C_allow_everyone_if_no_acl_found));
+    r->is_super_user = principal_is_listed(arena_str(&r->scratch, find_setting(call.out, C_super_users)),
+                                           &(struct principal){.type = SLICE("User"), .name = r->user});
+    return why;
+}
+
+/* Fenced brokers count, so that a restart at this moment doesn't lower a replication factor for good. */
+static bool read_brokers(struct restore *r)
+{
+    struct DescribeClusterRequest *in = proto_new(&DescribeClusterRequest_type, &r->scratch, 1);
+    struct refusal why = restore_refusal_of(E_BROKER_NOT_AVAILABLE);
+    const struct DescribeClusterResponse *out;
+
+    in->include_fenced_brokers = true;
+    do {
+        if (!(out = restore_ask(r, API_DescribeCluster, in, E_OK)))
+            return false;
+        for (int i = 0; i < out->brokers.n && why.is_temporary; i++)
+            if (!out->brokers.v[i].is_fenced)
+                why = read_broker_settings(r, out->brokers.v[i].broker_id);
+    } while (why.err && restore_await_retry(r, "The brokers' settings can't be read", why));
+    r->stalled_since = 0;
+    r->cluster_id = arena_str(&r->arena, out->cluster_id);
+    r->n_brokers = out->brokers.n;
+    return !r->err;
+}
+
+static bool read_cluster(struct restore *r)
+{
+    const struct RestoreRecordsResponse *out;
+
+    if (r->cluster_id)
+        return true;
+    if (!read_progress(r) || !read_brokers(r) ||
+        !(out = restore_ask(r, API_RestoreRecords, &(struct RestoreRecordsRequest){0}, E_OK)))
+        return false;
+    r->topic_defaults = arena_copy(&r->arena, out->topic_defaults);
+    return true;
+}
+
+/* A label is "CLUSTER/POINT". A topic that gets another name has ":TOPIC" after that, so that no other topic can continue it. */
+static struct slice make_label(struct restore *r)
+{
+    const bool renames = r->o.topic && strcmp(r->o.topic, r->o.new_name) != 0;
+    char name[BUCKET_NAME_MAX];
+    const char *label =
+        arena_printf(&r->arena, "%.*s/%s%s%s", TEXT(r->point.cluster_id), object_name(&r->point.id, name),
+                     renames ? ":" : "", renames ? r->o.topic : "");
+
+    return SLICE(label);
+}
+
+enum err restore_find_begun(struct restore *r, struct restore_begun *out)
+{
+    struct slice rest, cluster, name;
+
+    if (!read_cluster(r))
+        return r->err;
+    *out = (struct restore_begun){
+        .target_id = r->cluster_id, .bucket_url = r->bucket_url, .is_finished = r->stage == RESTORE_FINISHED};
+    rest = r->begun_label;
+    if (slice_cut(&rest, '/', &cluster) && slice_cut(&rest, ':', &name) &&
+        object_name_parse(arena_str(&r->scratch, name), &out->point))
+        out->source_id = arena_str(&r->arena, cluster);
+    return E_OK;
+}
+
+/* ---- the plan ---- */
+
+static bool read_point(struct restore *r, const struct object_id *id)
+{
+    enum err err = point_read(&r->source, id, &r->arena, &r->point);
+
+    if (!err)
+        err = bucket_snapshot_read(&r->source, &r->point.snapshot, &r->free_list, &r->image);
+    if (!err)
+        err = point_read_runs(&r->source, &r->point, &r->arena, &r->runs);
+    if (!err)
+        r->label = make_label(r);
+    return restore_check_bucket(r, &r->source, err);
+}
+
+static bool check_same_point(struct restore *r)
+{
+    if (r->begun_label.len == 0 || slice_eq(r->begun_label, r->label))
+        return true;
+    return restore_fail(
+        r, E_INVALID_REQUEST, "This restore has begun with another point: %.*s. To begin anew, delete %s.",
+        TEXT(r->begun_label),
+        r->o.topic ? "the topic" : "its topics and the cluster-wide setting " SETTING_RESTORE_PROGRESS);
+}
+
+enum err restore_make_plan(struct restore *r, struct bucket *source, const struct object_id *point,
+                           const struct restore_plan **out)
+{
+    *out = &r->plan;
+    r->source.bucket = source;
+    if (!read_cluster(r) || !read_point(r, point) || !check_same_point(r))
+        return r->err;
+    r->plan.has_begun = r->begun_label.len > 0;
+    r->plan.is_finished = r->stage == RESTORE_FINISHED;
+    if (!r->plan.is_finished && restore_plan_features(r) && restore_plan_topics(r) &&
+        (r->o.topic || restore_plan_settings(r)) && r->stage <= RESTORE_CREATING)
+        restore_plan_groups(r);
+    return r->err;
+}
+
+/* ---- the run ---- */
+
+static bool raise_stage(struct restore *r, enum restore_stage stage)
+{
+    return restore_ask_controller(r, (struct RestoreMetadataRequest){.stage = (int8_t)stage});
+}
+
+enum err restore_run(struct restore *r)
+{
+    /* Offsets come before records: a consumer that starts meanwhile then finds them, and waits.
+     * ACLs and quotas come last, because they may also limit the user who restores. */
+    static const struct {
+        enum restore_stage stage;
+        bool (*run)(struct restore *r);
+    } steps[] = {{RESTORE_CREATING, restore_apply_settings}, {RESTORE_CREATING, restore_create_topics},
+                 {RESTORE_CREATING, restore_commit_offsets}, {RESTORE_FILLING, restore_fill_partitions},
+                 {RESTORE_FILLING, restore_apply_access},    {RESTORE_FILLING, restore_open_topics}};
+
+    for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++) {
+        r->stalled_since = 0;
+        if (!raise_stage(r, steps[i].stage) || (r->stage <= steps[i].stage && !steps[i].run(r)))
+            return r->err;
+    }
+    raise_stage(r, RESTORE_FINISHED);
+    return r->err;
+}

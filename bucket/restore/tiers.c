@@ -1,0 +1,253 @@
+/* Tiered records stay in the bucket. Their objects are copied into the cluster's own folder, and each partition gets a new catalog and a
+ * tier record, at whose end its replicas begin. Nothing is swept meanwhile, because the topic has restore.point. */
+#include "bucket/restore/internal.h"
+
+/* One thread's share of a partition: each n-th run. The first lane also writes the catalog. */
+struct lane {
+    const struct restore *restore;
+    struct restored_partition *partition;
+    int index, n, runs_seen;
+    struct bucket_call from, to;
+    struct arena arena;
+    const struct bucket_call *failed;
+    enum err err;
+    struct AlterTierRequest_Change change;
+    uint8_t catalog[OBJECT_REF_BYTES];
+};
+
+typedef bool (*partition_filter)(const struct restored_partition *p);
+
+static bool check_lane(struct lane *l, const struct bucket_call *c, enum err err)
+{
+    if (err && !l->err) {
+        l->err = err;
+        l->failed = c;
+    }
+    return !l->err;
+}
+
+/* Gives a lane to each of the next partitions. Returns how many they are. */
+static int assign_lanes(const struct restore *r, int *at, partition_filter wants, struct lane lanes[JOBS_MAX])
+{
+    int n = 0;
+
+    for (; *at < r->partitions.n && n < JOBS_MAX && !r->err; ++*at)
+        if (wants(r->partitions.v[*at]))
+            lanes[n++] = (struct lane){
+                .restore = r, .partition = r->partitions.v[*at], .from = r->source, .to.heap = r->heap};
+    return n;
+}
+
+static bool run_lanes(struct restore *r, void (*work)(void *lanes, int i), struct lane *lanes, int n)
+{
+    for (int i = 0; i < n; i++)
+        arena_init(&lanes[i].arena, r->heap, SIZE_MAX);
+    restore_run_jobs(r, work, lanes, n);
+    for (int i = 0; i < n; i++) {
+        restore_check_bucket(r, lanes[i].failed, lanes[i].err);
+        arena_drop(&lanes[i].arena);
+    }
+    return !r->err;
+}
+
+static enum err read_catalog(struct bucket_call *c, const struct point_partition *p, struct arena *a,
+                             struct tier_catalog *out)
+{
+    const enum err err = tier_catalog_read(c, &p->catalog, a, out);
+
+    if (!err && (out->start > p->start || out->end < p->runs_from || out->end > p->end))
+        return bucket_fail(c, E_CORRUPT_MESSAGE,
+                           "The point has a catalog with other offsets than its partition.");
+    return err;
+}
+
+/* ---- the plan ---- */
+
+static bool has_catalog(const struct restored_partition *p)
+{
+    return p->saved.start < p->saved.runs_from;
+}
+
+static bool note_oldest_run(void *partition, const struct run *run)
+{
+    ((struct restored_partition *)partition)->oldest_ms = run->max_timestamp;
+    return false;
+}
+
+static void measure_tier(void *lanes, int i)
+{
+    struct lane *l = (struct lane *)lanes + i;
+    struct restored_partition *p = l->partition;
+    struct tier_catalog catalog;
+
+    if (!check_lane(l, &l->from, read_catalog(&l->from, &p->saved, &l->arena, &catalog)))
+        return;
+    p->tiered_end = catalog.end;
+    p->tiered_bytes = tier_catalog_bytes(&catalog);
+    check_lane(l, &l->from, tier_catalog_walk(&l->from, &catalog, p->saved.start, note_oldest_run, p));
+}
+
+bool restore_plan_tiers(struct restore *r)
+{
+    struct lane *lanes = arena_alloc(&r->arena, JOBS_MAX * sizeof(*lanes));
+
+    for (int at = 0, n; (n = assign_lanes(r, &at, has_catalog, lanes)) > 0;)
+        run_lanes(r, measure_tier, lanes, n);
+    return !r->err;
+}
+
+/* ---- into a cluster without tiered storage ---- */
+
+struct run_list {
+    struct arena *arena;
+    struct runs runs;
+};
+
+static bool add_run(void *arg, const struct run *run)
+{
+    struct run_list *list = arg;
+
+    *vector_add(list->arena, &list->runs) = *run;
+    return true;
+}
+
+bool restore_add_tiered_runs(struct restore *r, struct restored_partition *p)
+{
+    struct run_list all = {.arena = &r->arena};
+    struct tier_catalog catalog;
+
+    if (!has_catalog(p) || r->err)
+        return !r->err;
+    arena_reset(&r->scratch);
+    if (!restore_check_bucket(r, &r->source, read_catalog(&r->source, &p->saved, &r->scratch, &catalog)) ||
+        !restore_check_bucket(r, &r->source,
+                              tier_catalog_walk(&r->source, &catalog, p->saved.start, add_run, &all)))
+        return false;
+    for (int i = 0; i < p->runs.n; i++)
+        add_run(&all, &p->runs.v[i]);
+    p->runs = all.runs;
+    p->saved.runs_from = p->saved.start;
+    return true;
+}
+
+/* ---- into a cluster with it ---- */
+
+/* The folder has the object already after an interruption, and if it is the source's own. */
+static bool copy_object(struct lane *l, const struct object_ref *ref)
+{
+    struct bytes probe = {.heap = l->to.heap};
+    char name[BUCKET_NAME_MAX];
+    enum err err = bucket_get(&l->to, object_name(&ref->id, name), 0, 1, &probe);
+
+    bytes_drop(&probe);
+    return check_lane(l, &l->to, err == E_NOENT ? bucket_copy(&l->to, l->from.bucket, name) : err);
+}
+
+static bool copy_run(void *lane, const struct run *run)
+{
+    struct lane *l = lane;
+
+    if (l->runs_seen == 0)
+        l->change = (struct AlterTierRequest_Change){.oldest_end = run->end,
+                                                     .oldest_bytes = run->bytes,
+                                                     .oldest_timestamp = run->max_timestamp,
+                                                     .max_timestamp = -1};
+    if (l->change.max_timestamp < run->max_timestamp)
+        l->change.max_timestamp = run->max_timestamp;
+    return l->runs_seen++ % l->n != l->index || copy_object(l, &run->index);
+}
+
+/* The catalog's producers have the old cluster's ids, which live ones may have too. All their tiered transactions are decided. */
+static void write_catalog(struct lane *l, struct tier_catalog *catalog)
+{
+    const struct object_stamp stamp = {.ms = io_wall_ms(l->restore->o.io)};
+    struct AlterTierRequest_Change *c = &l->change;
+    struct object_ref ref;
+
+    for (int i = 0; i < catalog->pages.n; i++)
+        if (!copy_object(l, &catalog->pages.v[i].ref))
+            return;
+    catalog->topic = c->topic_id = l->partition->topic->wanted.topic_id;
+    catalog->producers = SLICE("");
+    if (!check_lane(l, &l->to, tier_catalog_write(&l->to, stamp, &l->arena, catalog, &ref)))
+        return;
+    object_ref_encode(&ref, l->catalog);
+    c->partition_id = l->partition->saved.index;
+    c->start = l->partition->saved.start;
+    c->end = catalog->end;
+    c->bytes = tier_catalog_bytes(catalog);
+    c->last_epoch = catalog->epochs.n > 0 ? catalog->epochs.v[catalog->epochs.n - 1].epoch : -1;
+    c->catalog = slice_of(l->catalog, sizeof(l->catalog));
+    c->old_catalog = SLICE("");
+}
+
+static void copy_tier(void *lanes, int i)
+{
+    struct lane *l = (struct lane *)lanes + i;
+    struct tier_catalog catalog;
+
+    l->to.bucket = l->restore->folder;
+    if (check_lane(l, &l->from, read_catalog(&l->from, &l->partition->saved, &l->arena, &catalog)) &&
+        check_lane(l, &l->from, tier_catalog_walk(&l->from, &catalog, 0, copy_run, l)) && l->index == 0)
+        write_catalog(l, &catalog);
+}
+
+/* Gives the spare lanes to the partitions with more than a pack. Returns the new number of lanes. */
+static int spread_lanes(struct lane lanes[JOBS_MAX], int partitions)
+{
+    int n = partitions;
+
+    for (int i = 0; i < partitions; i++) {
+        lanes[i].n = lanes[i].partition->tiered_bytes > PACK_BYTES ? JOBS_MAX / partitions : 1;
+        for (int k = 1; k < lanes[i].n; k++) {
+            lanes[n] = lanes[i];
+            lanes[n++].index = k;
+        }
+    }
+    return n;
+}
+
+static void send_tiers(struct restore *r, const struct lane *lanes, int n)
+{
+    struct AlterTierRequest in = {.broker_id = -1};
+    const struct AlterTierResponse *out;
+
+    arena_reset(&r->scratch);
+    PROTO_ARRAY_NEW(&r->scratch, AlterTierRequest_Change, in.changes, n);
+    for (int i = 0; i < n; i++)
+        in.changes.v[i] = lanes[i].change;
+    out = restore_ask(r, API_AlterTier, &in, E_OK);
+    for (int i = 0; out && i < at_most(n, out->results.n); i++) {
+        const enum err err = err_of_wire(out->results.v[i]);
+
+        if (err && err != E_INVALID_UPDATE_VERSION) /* else an earlier attempt has installed its catalog */
+            restore_fail(r, err, "The controller refuses the tiered records of %.*s: %s.",
+                         TEXT(lanes[i].partition->topic->wanted.name), err_text(err));
+        restore_count_bytes(r, lanes[i].partition->tiered_bytes);
+    }
+}
+
+static bool lacks_tier(const struct restored_partition *p)
+{
+    return p->topic->is_tiered && !p->is_complete && p->next < p->tiered_end;
+}
+
+bool restore_install_tiers(struct restore *r)
+{
+    struct lane *lanes = arena_alloc(&r->arena, JOBS_MAX * sizeof(*lanes));
+    char why[BUCKET_WHY_MAX];
+    int64_t bytes = 0;
+
+    for (int i = 0; i < r->partitions.n; i++)
+        bytes += lacks_tier(r->partitions.v[i]) ? r->partitions.v[i]->tiered_bytes : 0;
+    for (int at = 0, n; (n = assign_lanes(r, &at, lacks_tier, lanes)) > 0;) {
+        if (!r->folder) {
+            restore_begin_step(r, "Copying tiered records", bytes);
+            if (!(r->folder = r->o.host.open_folder(r->o.host.arg, r->bucket_url, r->cluster_id, why)))
+                return restore_fail(r, E_INVALID_CONFIG, "%s", why);
+        }
+        if (run_lanes(r, copy_tier, lanes, spread_lanes(lanes, n)))
+            send_tiers(r, lanes, n);
+    }
+    return !r->err;
+}

@@ -8,6 +8,7 @@
 #include "broker/server/server_internal.h"
 #include "broker/services/backup/cut.h"
 #include "broker/services/backup/owner.h"
+#include "broker/services/backup/sweeper.h"
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/registry/calls/registry_calls.h"
 #include "broker/services/registry/validation/subject_cache.h"

@@ -60,3 +60,9 @@ enum err object_write(struct bucket_call *c, enum object_kind kind, struct objec
 /* Finds that reference again, by a checksum at the object's end. */
 enum err object_find_ref(struct bucket_call *c, const struct object_id *id, struct object_ref *out);
 enum err object_read(struct bucket_call *c, const struct object_ref *ref, struct bytes *to); /* replaces */
+
+/* True if the error of a read is about the object, and not about the way to the bucket. */
+static inline bool object_is_lost(enum err err)
+{
+    return err == E_NOENT || err == E_CORRUPT_MESSAGE;
+}

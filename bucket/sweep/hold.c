@@ -34,7 +34,7 @@ enum err sweep_read_hold(struct bucket_call *c, char reason[BUCKET_WHY_MAX])
         text = SLICE(err == E_CORRUPT_MESSAGE ? c->why : "");
     (void)snprintf(reason, BUCKET_WHY_MAX, "%.*s", (int)text.len, (const char *)text.p);
     arena_drop(&a);
-    return err == E_NOENT || err == E_CORRUPT_MESSAGE ? E_OK : err;
+    return object_is_lost(err) ? E_OK : err;
 }
 
 enum err sweep_remove_hold(struct bucket_call *c)

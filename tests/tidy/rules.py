@@ -19,7 +19,7 @@ ORDER = {
     "broker/services": "step coordinator transaction|telemetry|registry group share backup",
     "broker/services/share": "state leader|group",
     "broker/services/registry": "state calls rest|validation .",
-    "tools": "cli client node admin groups reassign schemas sql health roll dump metadata migrate lab ui console .",
+    "tools": "cli client node admin groups reassign schemas sql health roll dump metadata backup migrate lab ui console .",
     "tools/sql": "common types syntax functions expression formats once|flow running catalog service flink statements . server",
 }
 # What the order would allow, but these files may not include: why.

@@ -1,0 +1,200 @@
+/* A round has two steps, the survey and the conclusion. Each waits for a fresh image, and then runs in the pool. */
+#include "broker/services/backup/sweeper.h"
+#include "base/text.h"
+#include "broker/node/bucket_health.h"
+#include "broker/services/backup/fresh_image.h"
+#include "broker/services/backup/owner.h"
+#include "bucket/sweep/sweep.h"
+#include <sys/param.h>
+
+enum {
+    PAUSE_MAX_MS = 600000,  /* between rounds; a restart loses this much of the time waited */
+    SHORT_PAUSE_MS = 10000, /* during a hold, and after a failure that is cheap to repeat */
+    DOUBT_MS = 5000         /* after this long, a deposed controller no longer confirms an image */
+};
+
+struct sweeper {
+    struct serving_loop *serving;
+    struct pool_queue queue;
+    struct timer timer;
+    struct msg *stop;
+    struct sweep_watch watch;
+    bool is_owner;
+    bool sweep_has_failed; /* so only another sweep ends the problem */
+
+    /* The round. */
+    enum { IDLE, SURVEYING, CONCLUDING } step;
+    enum { NO_DOUBT, DOUBT_WAITS, DOUBT_OVER } doubt;
+    atomic_bool canceled;
+    struct fresh_image fresh;
+    struct published *held;
+    struct pool_job job;
+    struct bucket_call call;
+    struct sweep sweep;
+    enum err err;
+};
+
+static void wake_after(struct sweeper *s, int64_t ms)
+{
+    timer_set(s->serving->loop, &s->timer, io_clock(s->serving->node->io) + ms * NS_PER_MS);
+}
+
+static void report_round(struct sweeper *s)
+{
+    struct node *node = s->serving->node;
+    const bool is_held = s->sweep.hold[0];
+
+    if (is_held || !s->err)
+        bucket_problem_set(node, BUCKET_HOLD, is_held ? s->sweep.hold : NULL);
+    if (s->sweep.is_due || is_held)
+        s->sweep_has_failed = s->err && !is_held;
+    if (s->err || !s->sweep_has_failed)
+        bucket_problem_set(node, BUCKET_SWEEP, s->err ? s->call.why : NULL);
+}
+
+static void end_round(struct sweeper *s)
+{
+    const bool hurries = s->sweep.hold[0] || (s->err && !s->sweep.is_due);
+
+    if (!atomic_load(&s->canceled) && s->err != E_CANCELED)
+        report_round(s);
+    sweep_drop(&s->sweep);
+    s->step = IDLE;
+    s->doubt = NO_DOUBT;
+    if (s->stop)
+        loop_return(s->stop);
+    else if (s->is_owner)
+        wake_after(s, MIN(s->sweep.settings.grace_ms / SWEEPS_PER_GRACE + 1,
+                          hurries ? SHORT_PAUSE_MS : PAUSE_MAX_MS));
+}
+
+static void run_step(struct pool_job *job)
+{
+    struct sweeper *s = container_of(job, struct sweeper, job);
+
+    s->err = s->step == SURVEYING ? sweep_survey(&s->sweep, s->held->image)
+                                  : sweep_conclude(&s->sweep, s->held->image);
+}
+
+static void on_fresh_image(struct msg *call);
+
+static void on_step_done(struct msg *call)
+{
+    struct sweeper *s = container_of(call, struct sweeper, job.call);
+
+    slot_release(&s->serving->net->slot, s->held);
+    if (s->err || s->step == CONCLUDING || s->sweep.hold[0] || atomic_load(&s->canceled)) {
+        end_round(s);
+        return;
+    }
+    s->step = CONCLUDING;
+    fresh_image_await(&s->fresh, s->serving, on_fresh_image);
+}
+
+/* A hold needs an operator, so an image that may only be stale gets a second chance. */
+static bool image_may_be_stale(struct sweeper *s)
+{
+    const struct history *h = &s->sweep.state.history;
+
+    return s->doubt == NO_DOUBT && history_is_ahead_of(h, s->serving->image) &&
+           !history_find_break(h, &s->sweep.arena);
+}
+
+static void on_fresh_image(struct msg *call)
+{
+    struct sweeper *s = container_of(call, struct sweeper, fresh.call);
+
+    if (s->fresh.err || atomic_load(&s->canceled)) {
+        s->err = bucket_fail(&s->call, E_TIMEOUT,
+                             "no controller has confirmed that this broker's metadata is current");
+        end_round(s);
+    } else if (image_may_be_stale(s)) {
+        s->doubt = DOUBT_WAITS;
+        wake_after(s, DOUBT_MS);
+    } else {
+        s->held = slot_hold(&s->serving->net->slot);
+        s->sweep.settings.interval_ms = config_int(s->held->config, C_backup_interval_ms);
+        s->sweep.settings.retention_ms = config_int(s->held->config, C_backup_retention_ms);
+        pool_call(s->serving->loop, &s->queue, &s->job, run_step, on_step_done);
+    }
+}
+
+static void on_timer(struct timer *timer)
+{
+    struct sweeper *s = container_of(timer, struct sweeper, timer);
+    struct node *node = s->serving->node;
+
+    if (s->doubt == DOUBT_WAITS) {
+        s->doubt = DOUBT_OVER;
+    } else {
+        s->step = SURVEYING;
+        atomic_store(&s->canceled, false);
+        s->call = (struct bucket_call){.bucket = node->bucket, .heap = node->heap, .canceled = &s->canceled};
+        s->sweep = (struct sweep){.call = &s->call,
+                                  .cluster_id = node->cluster_id,
+                                  .settings.grace_ms = config_int(node->config, C_bucket_grace_ms),
+                                  .watch = &s->watch,
+                                  .began = io_clock(node->io)};
+    }
+    fresh_image_await(&s->fresh, s->serving, on_fresh_image);
+}
+
+static void resign(struct sweeper *s)
+{
+    s->is_owner = s->sweep_has_failed = false;
+    atomic_store(&s->canceled, true);
+    timer_stop(&s->timer);
+    if (s->doubt == DOUBT_WAITS)
+        end_round(s);
+}
+
+/* A restore may copy an object again that this round has doomed. And the operator may have raised backup.retention.ms to save a point. */
+static void cancel_if_outdated(void *arg, const struct image_config *before, const struct image_config *after)
+{
+    struct sweeper *s = arg;
+
+    if ((after && setting_marks_restore(after)) ||
+        slice_starts_with((after ? after : before)->name, "backup."))
+        atomic_store(&s->canceled, true);
+}
+
+void sweeper_on_new_image(struct sweeper *s, const struct published *old, const struct published *now)
+{
+    if (!s || s->stop)
+        return;
+    if (backup_is_owner(s->serving)) {
+        if (s->step != IDLE)
+            image_diff(old->image, now->image, &(struct image_diff){.config = cancel_if_outdated, .arg = s});
+        else if (!s->is_owner || old->image->epoch != now->image->epoch)
+            wake_after(s, 0);
+        s->is_owner = true;
+    } else if (s->is_owner) {
+        resign(s);
+        bucket_problem_set(s->serving->node, BUCKET_HOLD, NULL);
+        bucket_problem_set(s->serving->node, BUCKET_SWEEP, NULL);
+    }
+}
+
+struct sweeper *sweeper_new(struct serving_loop *serving)
+{
+    if (serving->index != 0 || !serving->node->bucket)
+        return NULL;
+    struct sweeper *s = heap_alloc(serving->node->heap, sizeof(*s));
+    s->serving = serving;
+    s->timer.fire = on_timer;
+    pool_queue_init(&s->queue, serving->node->pool, 1);
+    return s;
+}
+
+void sweeper_stop(struct sweeper *s, struct msg *call)
+{
+    resign(s);
+    s->stop = call;
+    if (s->step == IDLE)
+        loop_return(call);
+}
+
+void sweeper_drop(struct sweeper *s)
+{
+    heap_free(s->serving->node->heap, s);
+}

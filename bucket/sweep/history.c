@@ -1,0 +1,79 @@
+/* The rules of history.h. */
+#include "bucket/sweep/history.h"
+#include "quorum/recover.h"
+#include <inttypes.h>
+#include <sys/param.h>
+
+/* Returns where the span of this epoch and mark is, or belongs. */
+static int find_span(const struct history *h, struct epoch_span key, bool *found)
+{
+    int low = 0, high = h->n;
+
+    while (low < high) {
+        const int middle = (low + high) / 2;
+        const struct epoch_span *s = &h->v[middle];
+
+        if (s->epoch < key.epoch || (s->epoch == key.epoch && s->mark < key.mark))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *found = low < h->n && h->v[low].epoch == key.epoch && h->v[low].mark == key.mark;
+    return low;
+}
+
+bool history_add(struct history *h, struct arena *a, struct epoch_span span)
+{
+    bool found;
+    const int at = find_span(h, span, &found);
+
+    if (found) {
+        h->v[at].first = MIN(h->v[at].first, span.first);
+        h->v[at].last = MAX(h->v[at].last, span.last);
+    } else if (h->n < HISTORY_SPANS_MAX || at > 0) {
+        *vector_insert(a, h, at) = span;
+        vector_remove(h, 0, h->n > HISTORY_SPANS_MAX);
+    }
+    return !found;
+}
+
+bool history_covers(const struct history *h, struct epoch_span span)
+{
+    bool found;
+    const int at = find_span(h, span, &found);
+
+    return found && h->v[at].first <= span.first && span.last <= h->v[at].last;
+}
+
+const char *history_find_break(const struct history *h, struct arena *a)
+{
+    int64_t highest = INT64_MIN, of_earlier_epochs = INT64_MIN;
+
+    for (int i = 1; i < h->n; i++) {
+        const struct epoch_span *before = &h->v[i - 1], *s = &h->v[i];
+
+        highest = MAX(highest, before->last);
+        if (s->epoch != before->epoch)
+            of_earlier_epochs = highest;
+        if ((int64_t)s->epoch - before->epoch >= RECOVER_EPOCHS / 2)
+            return arena_printf(a, "the metadata was recovered (its epoch has leapt from %d to %d)",
+                                before->epoch, s->epoch);
+        if (s->epoch == before->epoch && before->mark)
+            return arena_printf(a, "the metadata has gone back in time (its epoch %d has begun twice)",
+                                s->epoch);
+        if (s->first <= of_earlier_epochs)
+            return arena_printf(a,
+                                "the metadata has gone back in time (its offset %" PRId64
+                                " was written again in epoch %d)",
+                                s->first, s->epoch);
+    }
+    return NULL;
+}
+
+bool history_is_ahead_of(const struct history *h, const struct image *image)
+{
+    for (int i = 0; i < h->n; i++)
+        if (h->v[i].epoch > image->epoch || h->v[i].last > image->offset)
+            return true;
+    return false;
+}

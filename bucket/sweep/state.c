@@ -1,0 +1,86 @@
+/* The state is an object with one document (format/encoding.h):
+ *
+ *     state  version 8, waited 8, idle 8, objects 8, id of the newest point, list of spans, list of accepted spans, list of candidates 8
+ *     span   epoch 4, mark 4, first offset 8, last offset 8 */
+#include "bucket/sweep/state.h"
+#include "bucket/format/encoding.h"
+
+#define STATE_NAME "sweep/state"
+enum { SPAN_BYTES = 24 };
+
+static void encode_history(struct bytes *to, const struct history *h)
+{
+    encode_int(to, 4, h->n);
+    for (int i = 0; i < h->n; i++) {
+        encode_int(to, 4, h->v[i].epoch);
+        encode_int(to, 4, h->v[i].mark);
+        encode_int(to, 8, h->v[i].first);
+        encode_int(to, 8, h->v[i].last);
+    }
+}
+
+enum err sweep_state_write(struct bucket_call *c, struct sweep_state *state)
+{
+    struct bytes b = {.heap = c->heap};
+
+    io_random(bucket_io(c->bucket), &state->version, sizeof(state->version));
+    encode_int(&b, 8, state->version);
+    encode_int(&b, 8, state->waited_ms);
+    encode_int(&b, 8, state->idle_ms);
+    encode_int(&b, 8, state->n_objects);
+    encode_id(&b, &state->newest_point);
+    encode_history(&b, &state->history);
+    encode_history(&b, &state->accepted);
+    encode_int(&b, 4, state->candidates.n);
+    for (int i = 0; i < state->candidates.n; i++)
+        encode_int(&b, 8, state->candidates.v[i]);
+    const enum err err = sealed_write(c, STATE_NAME, 0, bytes_slice(&b));
+    bytes_drop(&b);
+    return err;
+}
+
+static void decode_history(struct decoder *d, struct history *h)
+{
+    const int n = decode_count(d, SPAN_BYTES);
+
+    decode_require(d, n <= HISTORY_SPANS_MAX);
+    for (int i = 0; i < n && !d->failed; i++) {
+        struct epoch_span span = {.epoch = (int32_t)decode_int(d, 4)};
+
+        span.mark = (uint32_t)decode_int(d, 4);
+        span.first = (int64_t)decode_int(d, 8);
+        span.last = (int64_t)decode_int(d, 8);
+        history_add(h, d->arena, span);
+    }
+}
+
+static void decode_state(struct decoder *d, void *out)
+{
+    struct sweep_state *s = out;
+
+    s->version = decode_int(d, 8);
+    s->waited_ms = decode_natural(d, 8);
+    s->idle_ms = decode_natural(d, 8);
+    s->n_objects = decode_natural(d, 8);
+    decode_require(d, s->waited_ms < INT64_MAX / 2 && s->idle_ms < INT64_MAX / 2);
+    s->newest_point = decode_id(d);
+    decode_history(d, &s->history);
+    decode_history(d, &s->accepted);
+    s->candidates.n_sorted = decode_count(d, 8);
+    decode_require(d, s->candidates.n_sorted <= CANDIDATES_MAX);
+    for (int i = 0; i < s->candidates.n_sorted && !d->failed; i++)
+        *vector_add(d->arena->heap, &s->candidates) = decode_int(d, 8);
+    decode_require(d, candidates_are_valid(&s->candidates));
+}
+
+enum err sweep_state_read(struct bucket_call *c, struct arena *a, struct sweep_state *out)
+{
+    *out = (struct sweep_state){0};
+    const enum err err = sealed_read(c, STATE_NAME, a, decode_state, out);
+
+    if (err) {
+        vector_drop(a->heap, &out->candidates);
+        *out = (struct sweep_state){0};
+    }
+    return object_is_lost(err) ? E_OK : err;
+}

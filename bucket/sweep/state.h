@@ -1,0 +1,19 @@
+/* What one sweep leaves for the next, which may run on another broker. It is one object, which is overwritten. If it is lost, or an
+ * older one comes back, objects only stay longer. */
+#pragma once
+#include "bucket/sweep/history.h"
+#include "bucket/sweep/rules.h"
+
+struct sweep_state {
+    uint64_t version;  /* random, and new with each write; 0: there is no state */
+    int64_t waited_ms; /* since the last sweep. Both times are sums of what monotonic clocks have measured */
+    int64_t idle_ms;   /* since the backup was turned off */
+    int64_t n_objects;
+    struct object_id newest_point;
+    struct history history;
+    struct history accepted;      /* stamps from before the operator's last release; they are no evidence */
+    struct candidates candidates; /* from the arena's heap: the caller drops them */
+};
+enum err sweep_state_read(struct bucket_call *c, struct arena *a,
+                          struct sweep_state *out); /* a damaged one is empty */
+enum err sweep_state_write(struct bucket_call *c, struct sweep_state *state);

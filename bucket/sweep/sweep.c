@@ -1,0 +1,252 @@
+/* One round of a sweeper. sweep.h has the rules. */
+#include "bucket/sweep/sweep.h"
+#include "base/text.h"
+#include "bucket/sweep/hold.h"
+#include "bucket/sweep/marks.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { DOOMED_MAX = 256 << 10 /* the others go with later sweeps */, HOLD_CHECK_MS = 1000 };
+
+static struct io *io_of(const struct sweep *s)
+{
+    return bucket_io(s->call->bucket);
+}
+
+bool setting_marks_restore(const struct image_config *c)
+{
+    return c->type == CONFIG_TOPIC && c->value.len > 0 && slice_is(c->name, "restore.point");
+}
+
+static bool is_restoring(const struct image *image)
+{
+    struct image_configs all = image_configs_all(image);
+
+    for (const struct image_config *c; (c = image_configs_next(&all));)
+        if (setting_marks_restore(c))
+            return true;
+    return false;
+}
+
+/* Returns true if the history didn't have its epoch. */
+static bool note_image(struct sweep *s, const struct image *image)
+{
+    struct epoch_span span = span_of_stamp(object_stamp_now(io_of(s), s->cluster_id, image));
+
+    if (span.mark)
+        span.first = image->opening.offset;
+    return history_add(&s->state.history, &s->arena, span);
+}
+
+/* ---- the roots ---- */
+
+/* A list has no checksum. But each point is named by the next one, and the last sweep has seen the newest. */
+static enum err check_listed(struct sweep *s, const struct object_id *id)
+{
+    struct object_ref ref;
+
+    if (id->kind != OBJECT_POINT ||
+        (s->points.n > 0 && bsearch(id, s->points.v, (size_t)s->points.n, sizeof(*id), point_ids_compare)))
+        return E_OK;
+    const enum err err = object_find_ref(s->call, id, &ref);
+    if (!err)
+        return bucket_fail(s->call, E_IO, "the bucket has restore point %u, but doesn't list it",
+                           point_number(id));
+    return err == E_NOENT ? E_OK : err;
+}
+
+static enum err mark_roots(struct sweep *s, struct marks *m, const struct image *image)
+{
+    struct object_id previous, *newest = &s->state.newest_point;
+    struct point_ids drafts;
+    enum err err;
+
+    if ((err = drafts_list(s->call, &s->arena, &drafts)) ||
+        (err = points_list(s->call, &s->arena, &s->points)) || (err = check_listed(s, newest)))
+        return err;
+    *newest = s->points.n ? s->points.v[s->points.n - 1] : (struct object_id){0};
+    s->n_expired = count_expired_points(&s->points, &s->settings, s->state.idle_ms);
+    for (int i = s->n_expired; i < s->points.n; i++)
+        if ((err = mark_point(m, &s->points.v[i], &previous)) || (err = check_listed(s, &previous)))
+            return err;
+    if (drafts.n > 0 && s->state.idle_ms < s->settings.retention_ms &&
+        point_ids_compare(&drafts.v[drafts.n - 1], newest) > 0)
+        err = mark_point(m, &drafts.v[drafts.n - 1], &previous);
+    return err ? err : mark_tiers(m, image);
+}
+
+/* ---- the list of all objects ---- */
+
+struct listing {
+    struct sweep *sweep;
+    const struct marks *marks; /* NULL: only the stamps are of interest */
+    uint32_t cluster;
+};
+
+static void add_to_amount(struct sweep_amount *amount, int64_t size)
+{
+    amount->objects++;
+    amount->bytes += size > 0 && size <= OBJECT_BYTES_MAX ? size : 0;
+}
+
+static bool note_object(void *arg, const char *name, int64_t size)
+{
+    const struct listing *l = arg;
+    struct sweep *s = l->sweep;
+    struct object_id id;
+
+    if (!object_name_parse(name, &id))
+        return true;
+    add_to_amount(&s->all, size);
+    if (id.stamp.cluster == l->cluster && !history_covers(&s->state.accepted, span_of_stamp(id.stamp)))
+        history_add(&s->state.history, &s->arena, span_of_stamp(id.stamp));
+    if (!l->marks || id.kind == OBJECT_POINT)
+        return true;
+    const uint64_t key = object_key(&id);
+    const bool is_unneeded = !marks_may_have(l->marks, key);
+    if (is_unneeded)
+        add_to_amount(&s->unneeded, size);
+    if (candidates_count(&s->state.candidates, s->call->heap, key, is_unneeded) && s->doomed.n < DOOMED_MAX)
+        *vector_add(s->call->heap, &s->doomed) = id;
+    return true;
+}
+
+static enum err list_objects(struct sweep *s, const struct image *image, const struct marks *marks)
+{
+    struct listing l = {s, marks, object_stamp_now(io_of(s), s->cluster_id, image).cluster};
+    const enum err err = bucket_list(s->call, "", note_object, &l);
+
+    s->state.n_objects = s->all.objects;
+    if (marks)
+        candidates_end_sweep(&s->state.candidates);
+    return err;
+}
+
+/* Old metadata may name a catalog that is gone. So the stamps are checked even if a root can't be read. */
+static enum err mark_and_list(struct sweep *s, const struct image *image)
+{
+    struct marks m;
+
+    marks_init(&m, s->call, &s->state.candidates, s->state.n_objects);
+    s->roots_err = mark_roots(s, &m, image);
+    memcpy(s->roots_why, s->call->why, sizeof(s->roots_why));
+    const enum err err = list_objects(s, image, s->roots_err ? NULL : &m);
+    marks_drop(&m);
+    return err;
+}
+
+/* ---- a round ---- */
+
+static void watch_state(struct sweep *s)
+{
+    *s->watch = (struct sweep_watch){s->state.version, io_clock(io_of(s))};
+}
+
+enum err sweep_survey(struct sweep *s, const struct image *image)
+{
+    struct sweep_state *state = &s->state;
+    enum err err;
+
+    arena_init(&s->arena, s->call->heap, SIZE_MAX);
+    if ((err = sweep_read_hold(s->call, s->hold)) || s->hold[0] ||
+        (err = sweep_state_read(s->call, &s->arena, state)))
+        return err;
+    const bool is_watched = state->version && state->version == s->watch->version;
+    const bool is_new_epoch = note_image(s, image);
+    const int64_t passed_ms = is_watched ? (s->began - s->watch->since) / NS_PER_MS : 0;
+
+    if (!is_watched)
+        watch_state(s);
+    state->waited_ms += passed_ms;
+    state->idle_ms = s->settings.interval_ms > 0 ? 0 : state->idle_ms + passed_ms;
+    s->has_news = is_watched || is_new_epoch;
+    s->is_due =
+        is_watched && state->waited_ms >= s->settings.grace_ms / SWEEPS_PER_GRACE && !is_restoring(image);
+    return s->is_due ? mark_and_list(s, image) : is_new_epoch ? list_objects(s, image, NULL) : E_OK;
+}
+
+/* Stops at a hold, which may have been set while this sweeper was paused. */
+static enum err remove_objects(struct sweep *s, const struct object_id *v, int n)
+{
+    int64_t next_check = INT64_MIN;
+    char name[BUCKET_NAME_MAX];
+    enum err err = E_OK;
+
+    for (int i = 0; i < n && !err; i++) {
+        if (io_clock(io_of(s)) >= next_check) {
+            next_check = io_clock(io_of(s)) + HOLD_CHECK_MS * NS_PER_MS;
+            if ((err = sweep_read_hold(s->call, s->hold)) || s->hold[0])
+                break;
+        }
+        err = bucket_remove(s->call, object_name(&v[i], name));
+    }
+    return err;
+}
+
+static const char *find_reason_to_hold(struct sweep *s, const struct image *image)
+{
+    note_image(s, image);
+    const char *reason = history_find_break(&s->state.history, &s->arena);
+
+    if (!reason && history_is_ahead_of(&s->state.history, image))
+        return "the metadata has gone back in time (the bucket has objects that are newer than it)";
+    return reason;
+}
+
+enum err sweep_conclude(struct sweep *s, const struct image *image)
+{
+    const char *reason = s->hold[0] ? NULL : find_reason_to_hold(s, image);
+    enum err err;
+
+    if (reason) {
+        (void)snprintf(s->hold, sizeof(s->hold), "%s", reason);
+        return sweep_hold(s->call, reason);
+    }
+    if (!s->has_news || (s->is_due && is_restoring(image)))
+        return E_OK;
+    /* The sweep counts only if the points that it has left out are gone. */
+    if (!s->roots_err && ((err = remove_objects(s, s->points.v, s->n_expired)) || s->hold[0]))
+        return err;
+    /* Damage lasts, so a new attempt in each round would only cost requests. */
+    if (s->is_due && (!s->roots_err || object_is_lost(s->roots_err)))
+        s->state.waited_ms = 0;
+    if ((err = sweep_state_write(s->call, &s->state)))
+        return err;
+    watch_state(s);
+    if (s->roots_err)
+        return bucket_fail(s->call, s->roots_err, "%s", s->roots_why);
+    return remove_objects(s, s->doomed.v, s->doomed.n);
+}
+
+void sweep_drop(struct sweep *s)
+{
+    vector_drop(s->call->heap, &s->doomed);
+    vector_drop(s->call->heap, &s->state.candidates);
+    arena_drop(&s->arena);
+}
+
+/* ---- for the operator ---- */
+
+enum err sweep_preview(struct sweep *s, const struct image *image)
+{
+    enum err err;
+
+    arena_init(&s->arena, s->call->heap, SIZE_MAX);
+    if ((err = sweep_read_hold(s->call, s->hold)) || (err = sweep_state_read(s->call, &s->arena, &s->state)))
+        return err;
+    s->state.n_objects = INT64_MAX; /* for the most exact filter */
+    return mark_and_list(s, image);
+}
+
+enum err sweep_release(struct sweep *s, const struct image *image)
+{
+    struct sweep_state *state = &s->state;
+
+    for (int i = 0; i < state->history.n; i++)
+        history_add(&state->accepted, &s->arena, state->history.v[i]);
+    state->history.n = state->candidates.n = state->candidates.n_sorted = 0;
+    state->waited_ms = 0;
+    note_image(s, image);
+    const enum err err = sweep_state_write(s->call, state);
+    return err ? err : sweep_remove_hold(s->call);
+}

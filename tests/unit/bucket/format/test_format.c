@@ -1,0 +1,216 @@
+/* The objects of a bucket: their bytes, their round trips, and damaged or hostile ones. */
+#include "tests/unit/bucket/hostile_objects.h"
+#include "tools/backup/verify.h"
+
+static const char *hex(struct slice s)
+{
+    char *text = arena_alloc(&w.arena, 2 * s.len + 1);
+
+    for (size_t i = 0; i < s.len; i++)
+        (void)snprintf(text + 2 * i, 3, "%02x", s.p[i]);
+    return text;
+}
+
+static struct object_ref fixed_ref(enum object_kind kind)
+{
+    return (struct object_ref){{kind, {1798824245000, 0x11, 0x12, 0x13, 0x14}, 0x2a0000005f}, 0x80, 0x15, 0x16};
+}
+
+/* clang-format off */
+#define I4(byte) "000000" #byte
+#define I8(byte) "00000000000000" #byte
+#define ID(kind) #kind "000001a2d247b708" I8(11) I4(12) I4(13) I4(14) "0000002a0000005f"
+#define REF(kind) ID(kind) I4(80) I4(15) I8(16)
+#define TOPIC_HEX "07000000000000000000000000000000"
+#define RUN_HEX I8(02) I8(04) I8(21) I4(22) I8(23) REF(01)
+#define SUMMARY_HEX REF(02) I8(00) I8(02) I8(31) I8(32) I4(01)
+
+#define GOLDEN_PACK_NAME "packs/5f/" ID(01) "c937e8fe"
+#define GOLDEN_POINT_NAME "points/0000000042-2027-01-01T17-24-05Z-" ID(05) "3a96b565"
+#define GOLDEN_INDEX "0100" TOPIC_HEX I4(00) I8(02) I4(01) I8(04) I8(03) I4(8a) "XXH" I4(01) I8(05) I8(02) I8(04) I8(05)
+#define GOLDEN_PAGE "0100" I4(01) RUN_HEX
+#define GOLDEN_CATALOG "0100" TOPIC_HEX I4(06) I8(01) I8(04) I4(01) SUMMARY_HEX I4(01) RUN_HEX I4(01) I4(08) I8(01) I4(01) "70"
+#define GOLDEN_POINT "7765697200010005" "0100" ID(05) I4(01) "63" I4(01) "64" I4(09) REF(04) \
+    I4(01) TOPIC_HEX I4(06) I8(01) I8(04) I8(05) REF(03) I8(41) I8(42) I8(43) I4(44) I4(45) I4(01) SUMMARY_HEX "SEAL"
+/* clang-format on */
+
+/* Buckets outlive releases, so these bytes never change. */
+BUCKET_TEST(bucket_format, writes_golden_bytes)
+{
+    struct run packed = sample_run(2, 4, 1), run = {2, 4, 0x21, 0x22, 0x23, fixed_ref(OBJECT_PACK)};
+    struct run_page page, summary = {fixed_ref(OBJECT_PAGE), 0, 2, 0x31, 0x32, 1};
+    struct tier_catalog catalog = {TOPIC_ID, 6, 1, 4, {&summary, 1, 1}, {{&run, 1, 1}}, {&(struct epoch_row){8, 1}, 1, 1}, SLICE("p")};
+    struct point_partition partition = {TOPIC_ID, 6, 1, 4, 5, fixed_ref(OBJECT_CATALOG), 0x41, 0x42, 0x43, 0x44, .last_digest = 0x45};
+    const struct object_id id = fixed_ref(OBJECT_POINT).id;
+    const struct restore_point point = {id, id, SLICE("c"), SLICE("d"), 9, fixed_ref(OBJECT_SNAPSHOT), {&partition, 1, 1}, {&summary, 1, 1}};
+    struct object_ref ref;
+
+    CHECK_OK(page_write(&w.call, stamp(), &run, 1, &page));
+    CHECK_OK(tier_catalog_write(&w.call, stamp(), &w.arena, &catalog, &ref));
+    CHECK_OK(point_write(&w.call, &point));
+    printf("TMP %s\nTMP %s\n", hex(copy_of(&packed.index)), hex(stored(&id))); fflush(stdout);
+    CHECK_STR(key_of(&run.index.id), CLUSTER "/" GOLDEN_PACK_NAME);
+    CHECK_STR(key_of(&id), CLUSTER "/" GOLDEN_POINT_NAME);
+    CHECK_STR(hex(copy_of(&page.ref)), GOLDEN_PAGE);
+    CHECK_STR(hex(copy_of(&ref)), GOLDEN_CATALOG);
+    CHECK_STR(hex(copy_of(&packed.index)), GOLDEN_INDEX);
+    CHECK_STR(hex(stored(&id)), GOLDEN_POINT);
+}
+
+/* No name with a flipped bit counts as an object. */
+TEST(bucket_format, refuses_damaged_names)
+{
+    for (int kind = OBJECT_PACK; kind <= OBJECT_DRAFT; kind++) {
+        struct object_id id = fixed_ref(kind).id, parsed;
+        char name[BUCKET_NAME_MAX];
+
+        CHECK(object_name_parse(object_name(&id, name), &parsed) && object_id_eq(&id, &parsed));
+        for (size_t bit = 0; bit < 8 * strlen(object_name(&id, name)); bit++) {
+            name[bit / 8] ^= (char)(1 << bit % 8);
+            CHECK(!object_name_parse(name, &parsed));
+        }
+    }
+}
+
+/* A pack gives back its runs, also with gaps or without a batch, but none that was abandoned or is out of order. */
+BUCKET_TEST(bucket_format, packs_several_runs)
+{
+    struct pack_writer *pack = pack_writer_new(w.call.heap);
+    const struct slice batch = arena_copy(&w.arena, sample_batch(5, 10));
+    struct slice got[2];
+    struct runs runs = {0};
+
+    pack_begin_run(pack, TOPIC_ID, 0, 1, 0);
+    pack_end_run(pack, 3);
+    pack_begin_run(pack, TOPIC_ID, 1, 2, 0);
+    pack_add_batches(pack, sample_batch(0, 99));
+    pack_abandon_run(pack);
+    pack_begin_run(pack, TOPIC_ID, 2, 3, 1);
+    pack_add_batches(pack, batch);
+    pack_end_run(pack, 9);
+    CHECK_OK(pack_upload(&w.call, pack, stamp(), &w.arena, &runs));
+    CHECK(runs.n == 2 && runs.v[1].first == 1 && runs.v[1].end == 9 && runs.v[1].max_timestamp == 5);
+    CHECK_OK(runs_read(&w.call, runs.v, 2, &w.bytes, got));
+    CHECK(got[0].len == 0 && slice_eq(got[1], batch));
+
+    pack_begin_run(pack, TOPIC_ID, 0, 1, 5);
+    pack_add_batches(pack, batch);
+    pack_add_batches(pack, batch);
+    pack_end_run(pack, 6);
+    CHECK_EQ(pack_upload(&w.call, pack, stamp(), &w.arena, &runs), E_INVALID_REQUEST);
+    pack_writer_drop(pack);
+}
+
+/* A long catalog moves its runs into pages, and has exactly those from its start on after each trim. */
+BUCKET_TEST(bucket_format, pages_and_trims_a_catalog)
+{
+    static const int64_t STARTS[] = {0, 1, 101, 512, 1100, 1200};
+    struct tier_catalog x = {.end = 1200};
+    struct object_ref ref;
+
+    for (int i = 0; i < 600; i++)
+        *vector_add(&w.arena, &x.tail) = (struct run){2 * i, 2 * i + 2, .bytes = 1, .index = fixed_ref(OBJECT_PACK)};
+    for (int i = 0; i < 3; i++)
+        *vector_add(&w.arena, &x.epochs) = (struct epoch_row){i, 500 * i};
+    for (int i = 0; i < 6; i++) {
+        CHECK_OK(tier_catalog_trim(&w.call, stamp(), &w.arena, &x, STARTS[i]));
+        CHECK_OK(tier_catalog_write(&w.call, stamp(), &w.arena, &x, &ref));
+        CHECK_OK(tier_catalog_read(&w.call, &ref, &w.arena, &x));
+        CHECK(ref.len < 10000 && use_catalog(&x));
+        CHECK_EQ(tier_catalog_bytes(&x), 600 - STARTS[i] / 2);
+        CHECK(x.epochs.v[0].epoch == STARTS[i] / 500 && x.epochs.v[0].start == STARTS[i]);
+    }
+}
+
+/* Points are in the order of their writing, although the clock goes back. One under another's name is refused. */
+BUCKET_TEST(bucket_format, orders_points_without_a_clock)
+{
+    struct restore_point point = sample_objects().point;
+    struct point_ids ids;
+
+    for (int i = 0; i < 5; i++) {
+        CHECK_OK(point_write(&w.call, &point));
+        sim_wall_jump(w.sim, 1, -100000);
+        point.id = point_id_after(w.io, stamp(), &point.id);
+    }
+    CHECK_OK(points_list(&w.call, &w.arena, &ids));
+    CHECK_EQ(ids.n, 5);
+    for (int i = 0; i < 5; i++)
+        CHECK_EQ(point_number(&ids.v[i]), i + 1);
+    s3_server_put(w.server, key_of(&ids.v[4]), stored(&ids.v[0]));
+    CHECK_EQ(point_read(&w.call, &ids.v[4], &w.arena, &point), E_CORRUPT_MESSAGE);
+}
+
+/* Behind valid checksums, a changed byte is refused or harmless, and a shortened object is refused. */
+BUCKET_TEST(bucket_format, survives_hostile_objects)
+{
+    const struct sample s = sample_objects();
+    struct slice originals[HOSTILE_KINDS];
+
+    make_originals(&s, originals);
+    for (int kind = 0; kind < HOSTILE_KINDS; kind++) {
+        const struct slice content = originals[kind];
+
+        CHECK(use_hostile(s, kind, content));
+        for (size_t i = 0; i < content.len; i++) {
+            CHECK(!use_hostile(s, kind, slice_of(content.p, i)));
+            for (int mask = 1; mask <= 0x80; mask <<= 7) {
+                content.p[i] ^= (uint8_t)mask;
+                use_hostile(s, kind, content);
+                content.p[i] ^= (uint8_t)mask;
+            }
+        }
+    }
+}
+
+/* An object of a later release isn't mistaken for a damaged one. */
+BUCKET_TEST(bucket_format, tells_a_newer_version)
+{
+    struct sample s = sample_objects();
+    const struct object_ref ref = replace_content(s.catalog_ref, SLICE("\2new"));
+
+    CHECK_EQ(tier_catalog_read(&w.call, &ref, &w.arena, &s.catalog), E_UNSUPPORTED_VERSION);
+}
+
+static const char *losses;
+
+static void note_loss(struct verification *v, const struct point_partition *p, int64_t first, int64_t end, const char *why)
+{
+    if (p)
+        losses = arena_printf(&w.arena, "%s%d-%d", losses, (int)first, (int)end);
+}
+
+static void ignore_progress(struct verification *v)
+{
+}
+
+static const char *find_losses(const struct restore_point *point)
+{
+    losses = "";
+    CHECK_OK(verify_point(&(struct verification){&w.call, note_loss, ignore_progress, 0}, point));
+    return losses;
+}
+
+/* A verification notices each damaged byte that a point needs, and names the offsets that it costs. */
+BUCKET_TEST(bucket_format, verification_finds_each_damaged_byte)
+{
+    struct sample s = sample_objects();
+    const struct {
+        struct object_ref ref;
+        const char *lost;
+    } rows[] = {{s.runs[0].index, "0-2"}, {s.runs[1].index, "2-4"}, {s.runs[2].index, "4-6"}, {s.catalog_ref, "0-4"},
+                {s.catalog.pages.v[0].ref, "0-2"}, {s.point.pages.v[0].ref, "4-6"}};
+
+    CHECK_STR(find_losses(&s.point), "");
+    for (int i = 0; i < 6; i++) {
+        for (size_t at = OBJECT_HEADER_BYTES; at < rows[i].ref.at + rows[i].ref.len; at++) {
+            stored(&rows[i].ref.id).p[at] ^= 1;
+            CHECK_STR(find_losses(&s.point), rows[i].lost);
+            stored(&rows[i].ref.id).p[at] ^= 1;
+        }
+    }
+    const struct run two_blocks = sample_run(4, 6, BLOCK_BYTES / 2);
+    CHECK_OK(page_write(&w.call, stamp(), &two_blocks, 1, &s.point.pages.v[0]));
+    stored(&two_blocks.index.id).p[BLOCK_BYTES] ^= 1;
+    CHECK_STR(find_losses(&s.point), "5-6");
+}

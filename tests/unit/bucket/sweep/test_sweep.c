@@ -1,0 +1,327 @@
+/* Rounds of a sweeper on a simulated bucket. */
+#include "bucket/sweep/forgotten.h"
+#include "bucket/sweep/hold.h"
+#include "bucket/sweep/sweep.h"
+#include "tests/unit/bucket/sample_bucket.h"
+
+enum { GRACE_MS = 4000, QUARTER_MS = GRACE_MS / 4, MINUTE_MS = 60000, HOUR_MS = 3600000, MANY = 12 };
+#define YEAR_MS (INT64_C(8760) * HOUR_MS)
+
+static struct sweep_settings settings = {GRACE_MS, MINUTE_MS, HOUR_MS};
+static struct sweep_watch watch;
+
+static struct sweep new_round(struct sweep_watch *of)
+{
+    return (struct sweep){.call = &w.call, .cluster_id = CLUSTER, .settings = settings, .watch = of, .began = io_clock(w.io)};
+}
+
+static enum err run_round(struct sweep_watch *of)
+{
+    struct sweep s = new_round(of);
+    const enum err err = sweep_survey(&s, w.image) ?: sweep_conclude(&s, w.image);
+
+    sweep_drop(&s);
+    return err;
+}
+
+/* Returns the result of the last one. */
+static enum err sweep_times(int n)
+{
+    enum err err = run_round(&watch);
+
+    while (n-- > 0)
+        err = bucket_wait(&w.call, QUARTER_MS) ?: run_round(&watch);
+    return err;
+}
+
+static bool exists(struct object_id id)
+{
+    return stored(&id).p;
+}
+
+static struct object_id write_garbage(void)
+{
+    return sample_run(0, 1, 1).index.id;
+}
+
+static bool is_held(void)
+{
+    char reason[BUCKET_WHY_MAX];
+
+    CHECK_OK(sweep_read_hold(&w.call, reason));
+    return reason[0];
+}
+
+static void release(void)
+{
+    struct sweep s = new_round(NULL);
+
+    CHECK_OK(sweep_preview(&s, w.image));
+    CHECK_OK(sweep_release(&s, w.image));
+    sweep_drop(&s);
+}
+
+#define REPLAY(...) image_replay(w.image, &w.free_list, &(struct meta_record){__VA_ARGS__})
+
+static void create_topic(void)
+{
+    const struct ids one = {(int32_t[]){1}, 1};
+
+    REPLAY(.type = RECORD_TOPIC, .topic = {.name = SLICE("t"), .topic_id = TOPIC_ID});
+    REPLAY(.type = RECORD_PARTITION, .partition = {.topic = TOPIC_ID, .replicas = one, .isr = one, .leader = 1});
+}
+
+static void set_tier(const struct object_ref *catalog, int64_t end)
+{
+    uint8_t ref[OBJECT_REF_BYTES];
+
+    object_ref_encode(catalog, ref);
+    REPLAY(.type = RECORD_TIER, .tier = {.topic_id = TOPIC_ID, .end = end, .catalog = slice_of(ref, sizeof(ref))});
+}
+
+static void write_point_after(struct restore_point *point, struct object_id previous, int64_t later_ms)
+{
+    point->previous = previous;
+    point->id = point_id_after(w.io, previous.stamp, &previous);
+    point->id.stamp.ms += later_ms;
+    CHECK_OK(point_write(&w.call, point));
+}
+
+/* Garbage goes at the seventh sweep, in spite of restarts and a clock that jumps. Needed and foreign objects stay. */
+BUCKET_TEST(bucket_sweep, removes_only_garbage_and_only_in_time)
+{
+    const struct sample of_point = sample_objects(), of_tier = sample_objects();
+
+    CHECK_OK(point_write(&w.call, &of_point.point));
+    create_topic();
+    set_tier(&of_tier.catalog_ref, 4);
+    s3_server_put(w.server, CLUSTER "/packs/00/notes", SLICE("mine"));
+    const int with_state = s3_server_count(w.server) + 1;
+    for (int i = 0; i < 7; i++) {
+        watch = (struct sweep_watch){0};
+        sim_wall_jump(w.sim, 1, YEAR_MS);
+        CHECK_OK(sweep_times(1));
+        CHECK_EQ(s3_server_count(w.server), with_state - (i == 6 ? 3 : 0));
+    }
+    CHECK(!exists(of_tier.runs[2].index.id) && !exists(of_tier.point.pages.v[0].ref.id) && !exists(of_tier.point.snapshot.id));
+}
+
+/* An object that was needed in between gets a whole new grace period. */
+BUCKET_TEST(bucket_sweep, begins_anew_after_a_reference)
+{
+    const struct sample s = sample_objects();
+
+    CHECK_OK(sweep_times(6));
+    CHECK_OK(point_write(&w.call, &s.point));
+    CHECK_OK(sweep_times(1));
+    s3_server_remove(w.server, key_of(&s.point.id));
+    CHECK(!sweep_times(6) && exists(s.runs[0].index.id));
+    CHECK(!sweep_times(1) && s3_server_count(w.server) == 1);
+}
+
+/* Several sweepers that make rounds at any time don't shorten the grace period. */
+BUCKET_TEST(bucket_sweep, is_no_faster_with_rivals)
+{
+    const struct object_id garbage = write_garbage();
+    const int64_t began = io_clock(w.io);
+    struct sweep_watch rivals[3] = {{0}};
+    struct test_random random = {1};
+
+    for (int i = 0; exists(garbage); i++)
+        CHECK(i < 1000 && !bucket_wait(&w.call, 200) && !run_round(&rivals[test_random_below(&random, 3)]));
+    CHECK(io_clock(w.io) - began >= 7 * QUARTER_MS * NS_PER_MS);
+}
+
+static void count_gets(void *arg, int node, enum s3_action action, const char *key, struct slice content)
+{
+    *(int *)arg += action == S3_GET && !strstr(key, "/points/") && !strstr(key, "/sweep/");
+}
+
+/* A sweep reads the pages and catalogs that points share once. */
+BUCKET_TEST(bucket_sweep, reads_shared_objects_once)
+{
+    struct sample s = sample_objects();
+    static int gets;
+
+    for (int i = 0; i < 400; i++)
+        CHECK_OK(page_write(&w.call, stamp(), s.runs, 1, vector_add(&w.arena, &s.point.pages)));
+    for (int i = 0; i < 20; i++)
+        write_point_after(&s.point, s.point.id, 1);
+    s3_server_watch(w.server, count_gets, &gets);
+    CHECK_OK(sweep_times(1));
+    CHECK_EQ(gets, 403);
+}
+
+/* While a root is damaged nothing goes. Deleting the damaged point ends that. */
+BUCKET_TEST(bucket_sweep, stops_at_a_damaged_root)
+{
+    const struct sample s = sample_objects();
+    const struct object_id garbage = write_garbage(), roots[] = {s.catalog.pages.v[0].ref.id, s.catalog_ref.id, s.point.pages.v[0].ref.id, s.point.id};
+
+    CHECK_OK(point_write(&w.call, &s.point));
+    for (int i = 0; i < 4; i++) {
+        stored(&roots[i]).p[20] ^= 1;
+        CHECK_EQ(sweep_times(MANY), E_CORRUPT_MESSAGE);
+        CHECK(exists(garbage) && strstr(w.call.why, "weir backup delete --point 1"));
+    }
+    s3_server_remove(w.server, key_of(&s.point.id));
+    CHECK(!sweep_times(7) && !exists(garbage));
+}
+
+/* Failed requests and damaged lists delay the removal, but cost no needed object and cause no hold. */
+BUCKET_TEST(bucket_sweep, withstands_a_bad_server)
+{
+    struct object_id previous = point_id_after(w.io, stamp(), NULL);
+
+    for (int i = 0; i < 3; i++) {
+        struct sample s = sample_objects();
+
+        write_point_after(&s.point, previous, 1);
+        previous = s.point.id;
+    }
+    const int with_state = s3_server_count(w.server) + 1;
+    write_garbage();
+    *s3_server_faults(w.server) = (struct s3_faults){.error_ppm = 50000, .lost_ppm = 50000, .damage_ppm = 50000, .list_damage_ppm = 500000};
+    (void)!sweep_times(100);
+    s3_server_calm(w.server);
+    CHECK(!sweep_times(MANY) && !is_held());
+    CHECK_EQ(s3_server_count(w.server), with_state);
+}
+
+/* An expired point keeps its objects for the grace period. The newest expires only when the backup has long been off. */
+BUCKET_TEST(bucket_sweep, expires_points)
+{
+    struct sample old = sample_objects(), newest = sample_objects();
+
+    settings.retention_ms = 3 * QUARTER_MS;
+    CHECK_OK(point_write(&w.call, &old.point));
+    write_point_after(&newest.point, old.point.id, MINUTE_MS);
+    CHECK(!sweep_times(1) && !exists(old.point.id));
+    CHECK(!sweep_times(5) && exists(old.runs[2].index.id));
+    CHECK(!sweep_times(1) && !exists(old.runs[2].index.id));
+    settings.interval_ms = 0;
+    CHECK(!sweep_times(2) && exists(newest.point.id));
+    CHECK(!sweep_times(MANY) && s3_server_count(w.server) == 1);
+}
+
+/* A clock that jumps ahead by a year costs an eighth of the points, and one that jumps back none. */
+TEST(bucket_sweep, expires_little_after_a_jump)
+{
+    struct object_id v[100];
+    const struct point_ids points = {.v = v, .n = 100};
+
+    for (int i = 0; i < 100; i++)
+        v[i].stamp.ms = YEAR_MS + i * MINUTE_MS;
+    CHECK_EQ(count_expired_points(&points, &settings, 0), 40);
+    v[99].stamp.ms = 2 * YEAR_MS;
+    CHECK_EQ(count_expired_points(&points, &settings, 0), 46);
+    v[99].stamp.ms = 0;
+    CHECK_EQ(count_expired_points(&points, &settings, 0), 39);
+}
+
+/* A draft keeps its objects for any time, until a point follows it. */
+BUCKET_TEST(bucket_sweep, keeps_the_newest_draft)
+{
+    struct sample draft = sample_objects();
+
+    draft.point.id.kind = OBJECT_DRAFT;
+    CHECK_OK(point_write(&w.call, &draft.point));
+    CHECK(!sweep_times(MANY) && exists(draft.point.id) && exists(draft.runs[2].index.id));
+    struct sample next = sample_objects();
+    write_point_after(&next.point, draft.point.id, 1);
+    CHECK(!sweep_times(7) && !exists(draft.point.id) && !exists(draft.runs[2].index.id));
+}
+
+/* Nothing goes while a topic is being restored, and the stamps of the other cluster cause no hold. */
+BUCKET_TEST(bucket_sweep, waits_for_a_restore)
+{
+    struct ConfigRecord setting = {.resource_type = CONFIG_TOPIC, .resource_name = SLICE("t"), .name = SLICE("restore.point"), .value = SLICE("1")};
+    struct object_ref copy;
+
+    CHECK_OK(object_write(&w.call, OBJECT_PACK, object_stamp_now(w.io, "two", &(struct image){.offset = 9999, .epoch = 2}), SLICE("x"), &copy));
+    create_topic();
+    REPLAY(.type = RECORD_CONFIG, .config = setting);
+    CHECK(!sweep_times(MANY) && exists(copy.id));
+    setting.value = SLICE_NULL;
+    REPLAY(.type = RECORD_CONFIG, .config = setting);
+    CHECK(!sweep_times(7) && !exists(copy.id));
+}
+
+/* A sweeper that was paused before its removals heeds a hold from meanwhile. */
+BUCKET_TEST(bucket_sweep, heeds_a_hold_after_a_pause)
+{
+    const struct object_id garbage = write_garbage();
+
+    CHECK(!sweep_times(6) && !bucket_wait(&w.call, QUARTER_MS));
+    struct sweep paused = new_round(&watch);
+    CHECK(!sweep_survey(&paused, w.image) && paused.doomed.n == 1);
+    CHECK_OK(sweep_hold(&w.call, "of a test"));
+    CHECK(!sweep_conclude(&paused, w.image) && exists(garbage));
+    sweep_drop(&paused);
+}
+
+static void move_image(struct epoch_opening opening, int64_t offset)
+{
+    w.image->opening = opening;
+    w.image->epoch = opening.epoch;
+    w.image->offset = offset;
+}
+
+/* What follows epoch 3, which had the offsets 50 to 100. */
+static const struct sequel {
+    struct epoch_opening opening;
+    int64_t offset;
+    bool holds;
+} SEQUELS[] = {
+    {{4, 101, 77}, 500, false},   /* an election */
+    {{3, 0, 0}, 500, false},      /* a broker that has started from a snapshot */
+    {{1003, 101, 77}, 500, true}, /* a recovery that has lost nothing */
+    {{4, 100, 77}, 500, true},    /* an old disk, which has since passed the lost offsets */
+    {{3, 50, 77}, 500, true},     /* one from before that epoch */
+    {{2, 10, 77}, 20, true},      /* a much older one */
+    {{3, 50, 1234}, 90, true},    /* a machine that was set back with its memory */
+};
+static const struct sequel *sequel;
+
+static void play_sequel(void)
+{
+    const struct object_id object = write_garbage();
+
+    move_image(sequel->opening, sequel->offset);
+    CHECK(!run_round(&watch) && is_held() == sequel->holds);
+    w.image->offset += 1000;
+    CHECK(!sweep_times(MANY) && exists(object) == sequel->holds);
+    release();
+    CHECK(!sweep_times(7) && !exists(object));
+    move_image((struct epoch_opening){w.image->epoch + 1, w.image->offset, 88}, 9999);
+    CHECK(!run_round(&watch) && is_held());
+}
+
+/* Metadata that has gone back sets a hold at once, which lasts until its release. The next time sets one again. */
+TEST_EACH(bucket_sweep, holds_after_a_rollback, SEQUELS)
+{
+    sequel = row;
+    with_bucket(play_sequel);
+}
+
+/* Old metadata whose catalog is gone gets the newest one, unless a pack of that is missing. */
+BUCKET_TEST(bucket_sweep, finds_forgotten_records)
+{
+    struct sample s = sample_objects();
+    struct forgotten_tiers found;
+    struct object_ref newer;
+
+    create_topic();
+    set_tier(&s.catalog_ref, 4);
+    CHECK(!forgotten_tiers_find(&w.call, w.image, &w.arena, &found) && found.n == 0);
+    *vector_add(&w.arena, &s.catalog.tail) = s.runs[2];
+    s.catalog.end = 6;
+    CHECK_OK(tier_catalog_write(&w.call, stamp(), &w.arena, &s.catalog, &newer));
+    for (int i = 0; i < 2; i++, s3_server_remove(w.server, key_of(&s.catalog_ref.id))) {
+        CHECK(!forgotten_tiers_find(&w.call, w.image, &w.arena, &found) && found.n == 1);
+        CHECK(found.v[0].end == 6 && found.v[0].catalog.checksum == newer.checksum);
+    }
+    CHECK_OK(forgotten_tier_check(&w.call, &found.v[0]));
+    s3_server_remove(w.server, key_of(&s.runs[2].index.id));
+    CHECK_EQ(forgotten_tier_check(&w.call, &found.v[0]), E_NOENT);
+}

@@ -1,0 +1,320 @@
+/* `weir bucket`: compares the bucket with the metadata of a running cluster, gives partitions their forgotten records back, and
+ * ends a hold (bucket/sweep/hold.h). */
+#include "base/text.h"
+#include "base/units.h"
+#include "bucket/sweep/forgotten.h"
+#include "bucket/sweep/hold.h"
+#include "bucket/sweep/sweep.h"
+#include "metadata/kinds/tiers.h"
+#include "tools/admin/cmd_cluster.h"
+#include "tools/backup/source.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/metadata/live.h"
+#include "tools/metadata/walk.h"
+#include <inttypes.h>
+
+/* clang-format off */
+const struct flag flags_bucket[] = {
+    ACTION("status", "show what nothing needs any more, and whether its removal is on hold"),
+    ACTION("reattach", "give partitions the tiered records back that restored metadata has forgotten"),
+    ACTION("hold", "remove nothing and let no restore point expire, until `release`"),
+    ACTION("release", "end a hold"),
+    {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", "localhost:9093", NULL, "one or more controllers of the cluster"},
+    {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "a file with settings of the client, such as TLS and SASL"},
+    FLAGS_BUCKET,
+    FLAG_DRY_RUN,
+    FLAG_YES,
+    FLAGS_TOOL,
+    {0},
+};
+/* clang-format on */
+
+struct comparison {
+    struct tool *t;
+    struct backup_source source;
+    const struct image *image;
+    struct sweep sweep;
+    struct forgotten_tiers forgotten;
+};
+
+/* Returns NULL if the records can be reattached. */
+static const char *find_obstacle(const struct image *image, const struct forgotten_tier *f)
+{
+    const struct image_topic *topic = image_topic_by_id(image, f->topic);
+    const struct image_partition *p = topic ? image_partition(topic, f->partition) : NULL;
+
+    if (!topic)
+        return "the topic was deleted, or is newer than the metadata; `weir restore --topic` brings it back "
+               "from a restore point";
+    if (!p)
+        return "the topic has fewer partitions now; add them first";
+    if (!topic_is_tiered(image, topic->name))
+        return "the topic isn't tiered now; set remote.storage.enable first";
+    if (p->leader_epoch <= f->last_epoch && f->end > f->known_end)
+        return "they aren't older than the leader's epoch; if the metadata has gone back, run `weir quorum "
+               "recover` first";
+    return NULL;
+}
+
+static void begin_tier_row(struct comparison *x, const struct forgotten_tier *f)
+{
+    const struct image_topic *topic = image_topic_by_id(x->image, f->topic);
+    struct rows *r = &x->t->rows;
+    char id[UUID_TEXT_LEN + 1];
+
+    uuid_text(f->topic, id);
+    row_begin(r, NULL);
+    row_text(r, "topic", topic ? topic->name : SLICE(id));
+    row_int(r, "partition", f->partition);
+    row_int(r, "startOffset", f->start);
+    row_int(r, "endOffset", f->end);
+    row_int(r, "knownEndOffset", f->known_end);
+}
+
+static bool find_forgotten(struct comparison *x)
+{
+    return backup_source_check(&x->source,
+                               forgotten_tiers_find(&x->source.call, x->image, &x->t->arena, &x->forgotten));
+}
+
+static int64_t setting_in_force(const struct comparison *x, enum config_id id)
+{
+    const struct slice text = image_config(x->image, CONFIG_BROKER, SLICE(""), config_row(id)->name);
+    int64_t value;
+
+    return text.p && slice_int(slice_trim(text), 0, INT64_MAX, &value) ? value
+                                                                       : config_int(x->source.settings, id);
+}
+
+static bool preview(struct comparison *x)
+{
+    x->sweep.cluster_id = x->source.cluster_id;
+    x->sweep.settings.interval_ms = setting_in_force(x, C_backup_interval_ms);
+    x->sweep.settings.retention_ms = setting_in_force(x, C_backup_retention_ms);
+    return backup_source_check(&x->source, sweep_preview(&x->sweep, x->image)) &&
+           (!x->sweep.hold[0] || find_forgotten(x));
+}
+
+static void add_amount(struct tool *t, const char *key, struct sweep_amount amount, const char *template)
+{
+    row_begin(&t->rows, key);
+    row_int(&t->rows, "objects", amount.objects);
+    row_int(&t->rows, "bytes", amount.bytes);
+    row_label(&t->rows, "bytes", "%s", text_of_bytes(&t->arena, amount.bytes));
+    row_print(&t->rows, template);
+    row_end(&t->rows);
+}
+
+static void show_status(struct comparison *x)
+{
+    static const struct layout layout = {.line = "Forgotten:       {topic}-{partition} has records up to "
+                                                 "offset {endOffset}, the metadata knows them up to "
+                                                 "{knownEndOffset}: {obstacle|run `weir bucket reattach`}\n"};
+    const struct sweep *s = &x->sweep;
+    struct rows *r = &x->t->rows;
+
+    if (!preview(x))
+        return;
+    row_begin(r, NULL);
+    row_str(r, "folder", bucket_url(s->call->bucket));
+    row_str(r, "hold", s->hold[0] ? s->hold : NULL);
+    row_int(r, "points", s->points.n);
+    row_int(r, "expiredPoints", s->n_expired);
+    row_str(r, "unreadable", s->roots_err ? s->roots_why : NULL);
+    row_print(r, "Folder:          {folder}\nHold:            {hold|none}\nRestore points:  {points} "
+                 "({expiredPoints} expired)\n");
+    add_amount(x->t, "all", s->all, "Objects:         {objects} ({bytes})\n");
+    if (s->roots_err)
+        row_print(r, "To be removed:   nothing, because {unreadable}\n");
+    else
+        add_amount(x->t, "unneeded", s->unneeded, "To be removed:   {objects} ({bytes})\n");
+    rows_begin(r, "forgotten", &layout);
+    for (int i = 0; i < x->forgotten.n; i++) {
+        begin_tier_row(x, &x->forgotten.v[i]);
+        row_str(r, "obstacle", find_obstacle(x->image, &x->forgotten.v[i]));
+        row_end(r);
+    }
+    rows_end(r);
+    row_end(r);
+}
+
+/* ---- holds ---- */
+
+static void print_hold(struct tool *t, bool is_held)
+{
+    row_begin(&t->rows, NULL);
+    row_bool(&t->rows, "held", is_held);
+    row_print(&t->rows, is_held ? "Nothing is removed until `weir bucket release`.\n"
+                                : "The bucket has no hold now.\n");
+    row_end(&t->rows);
+}
+
+/* An earlier hold keeps its reason. */
+static bool ensure_hold(struct backup_source *s, const char *reason)
+{
+    char earlier[BUCKET_WHY_MAX];
+
+    return backup_source_check(s, sweep_read_hold(&s->call, earlier)) &&
+           (earlier[0] || backup_source_check(s, sweep_hold(&s->call, reason)));
+}
+
+/* It needs no cluster, so that it can precede the start of one. */
+static void hold(struct tool *t)
+{
+    struct backup_source s;
+
+    if (!backup_source_open(t, &s))
+        return;
+    if (screen_confirm(t, CONFIRM_AT_TERMINAL, "%s will keep all objects, and grow.",
+                       bucket_url(s.call.bucket)) &&
+        ensure_hold(&s, "an operator has run `weir bucket hold`"))
+        print_hold(t, true);
+    backup_source_close(&s);
+}
+
+static bool confirm_release(struct comparison *x)
+{
+    const struct sweep *s = &x->sweep;
+    struct arena *a = &x->t->arena;
+    const char *amount = s->roots_err ? "unknown"
+                                      : arena_printf(a, "%" PRId64 ", with %s", s->unneeded.objects,
+                                                     text_of_bytes(a, s->unneeded.bytes));
+    const char *warning = arena_printf(a,
+                                       " That may be the only copy of tiered records which the metadata has "
+                                       "forgotten (partitions: %d); see `weir bucket status`.",
+                                       x->forgotten.n);
+
+    return screen_confirm(x->t, CONFIRM_REQUIRED,
+                          "The bucket is on hold because %s. Expired restore points (%d) will be removed, "
+                          "and after the grace period all objects that nothing needs (%s).%s",
+                          s->hold, s->n_expired, amount, x->forgotten.n ? warning : "");
+}
+
+static void release(struct comparison *x)
+{
+    if (preview(x) &&
+        (!x->sweep.hold[0] ||
+         (confirm_release(x) && backup_source_check(&x->source, sweep_release(&x->sweep, x->image)))))
+        print_hold(x->t, false);
+}
+
+/* ---- reattach ---- */
+
+/* Returns NULL, or why it has failed. */
+static const char *install_catalog(struct comparison *x, const struct forgotten_tier *f)
+{
+    const struct image_tier *old = image_tier(x->image, f->topic, f->partition);
+    struct tool *t = x->t;
+    uint8_t ref[OBJECT_REF_BYTES];
+    struct AlterTierRequest_Change change = {.topic_id = f->topic,
+                                             .partition_id = f->partition,
+                                             .start = f->start,
+                                             .end = f->end,
+                                             .catalog = slice_of(ref, sizeof(ref)),
+                                             .old_catalog = old ? old->catalog : SLICE(""),
+                                             .bytes = f->bytes,
+                                             .last_epoch = f->last_epoch};
+    struct AlterTierRequest *in = session_request(t, API_AlterTier);
+
+    if (forgotten_tier_check(&x->source.call, f))
+        return x->source.call.why;
+    object_ref_encode(&f->catalog, ref);
+    in->changes.v = &change;
+    in->changes.n = 1;
+    const struct AlterTierResponse *out = session_send(t, session_controller_route(t), API_AlterTier, in);
+    if (!out || (!out->error_code && out->results.n != 1))
+        return "the controller has given no result";
+    const int16_t code = out->error_code ? out->error_code : out->results.v[0];
+    return code ? tool_error_text(t, code, SLICE_NULL) : NULL;
+}
+
+static void reattach(struct comparison *x)
+{
+    static const struct layout layout = {
+        .line = "{topic}-{partition}, offsets {startOffset} up to {endOffset}: {error|reattached}\n",
+        .empty = "The metadata knows all tiered records.\n"};
+    struct tool *t = x->t;
+    int possible = 0, failed = 0;
+
+    if (!find_forgotten(x))
+        return;
+    for (int i = 0; i < x->forgotten.n; i++)
+        possible += !find_obstacle(x->image, &x->forgotten.v[i]);
+    if (possible && (!screen_confirm(t, CONFIRM_REQUIRED,
+                                     "Partitions (%d) will get the newest tiered records that the bucket has "
+                                     "of them. If their logs have gone back in time "
+                                     "too, these replace what was produced at the same offsets since. The "
+                                     "bucket is then on hold until `weir bucket release`.",
+                                     possible) ||
+                     !ensure_hold(&x->source, "an operator has run `weir bucket reattach`")))
+        return;
+    rows_begin(&t->rows, NULL, &layout);
+    for (int i = 0; i < x->forgotten.n && !t->ended; i++) {
+        const struct forgotten_tier *f = &x->forgotten.v[i];
+        const char *error = find_obstacle(x->image, f);
+
+        if (!error)
+            error = install_catalog(x, f);
+        failed += error && image_topic_by_id(x->image, f->topic);
+        begin_tier_row(x, f);
+        row_str(&t->rows, "error", error);
+        row_end(&t->rows);
+    }
+    rows_end(&t->rows);
+    if (failed && !t->ended)
+        tool_fail(t, "not all partitions were reattached; run this again when the causes are removed");
+}
+
+/* ---- the cluster and its folder ---- */
+
+static bool open_folder_of_cluster(struct tool *t, struct backup_source *out)
+{
+    const struct DescribeClusterResponse *cluster = cluster_describe(t);
+    const char *given = flag_text(&t->flags, "cluster-id");
+
+    if (!cluster)
+        return false;
+    const char *id = arena_str(&t->arena, cluster->cluster_id);
+    if (given && strcmp(given, id) != 0)
+        tool_usage(t, "these controllers belong to the cluster %s, not to %s", id, given);
+    flag_set_default(&t->flags, "cluster-id", id);
+    return !t->ended && backup_source_open(t, out);
+}
+
+static void compare_with_cluster(struct tool *t, void (*action)(struct comparison *))
+{
+    struct comparison x = {.t = t, .sweep.call = &x.source.call};
+    struct meta_location place;
+    struct meta_walk walk;
+
+    if (!meta_live_open(t, &place) || !meta_walk_open(&walk, t, &place, META_END, false))
+        return;
+    struct image *image = meta_walk_to(&walk, META_END);
+    if (image && open_folder_of_cluster(t, &x.source)) {
+        x.image = image;
+        action(&x);
+        sweep_drop(&x.sweep);
+        backup_source_close(&x.source);
+    }
+    if (image)
+        image_unref(image, &walk.state.free_list);
+    meta_walk_close(&walk);
+}
+
+void cmd_bucket(struct tool *t)
+{
+    const char *word = tool_first_argument(t);
+
+    t->world->interruptible(t->world->arg);
+    if (strcmp(word, "status") == 0)
+        compare_with_cluster(t, show_status);
+    else if (strcmp(word, "reattach") == 0)
+        compare_with_cluster(t, reattach);
+    else if (strcmp(word, "release") == 0)
+        compare_with_cluster(t, release);
+    else if (strcmp(word, "hold") == 0)
+        hold(t);
+    else
+        tool_usage(t, "bucket needs one of status, reattach, hold and release");
+}

@@ -20,7 +20,7 @@ static const struct handler handlers[] = {
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
 /* Row number by key, plus one; 0: none. Kafka's keys first, then ours from 0x7000 on. */
-enum { KAFKA_KEYS = 128, OUR_KEYS = 16 };
+enum { KAFKA_KEYS = 128, OUR_KEYS = 32 };
 #define SLOT(key) ((int)(key) < OWN_API_FIRST ? (int)(key) : KAFKA_KEYS + (int)(key)-OWN_API_FIRST)
 static const uint8_t by_key[KAFKA_KEYS + OUR_KEYS] = {
 #define X(name, min, max, on, traits, function) [SLOT(API_##name)] = 1 + HANDLER_##name,

@@ -1,0 +1,186 @@
+"""Three brokers with a MinIO that is 30 ms away, and shares their processors. It needs root, and 15 GB of disk.
+
+The packets to MinIO get the whole delay, so a download costs the delaying program only its acknowledgements."""
+import itertools
+import struct
+import time
+from functools import cache
+from pathlib import Path
+
+import probe
+import systems
+from bucket.buckets import MinioBucket
+from frame import Figure, Row, Target
+from harness import BIN, clients, network
+from harness.cleanup import at_end
+from harness.cluster import Cluster
+from harness.node import BROKER, COMBINED
+from harness.process import run
+from harness.wait import until
+from measure import MIB, sync_data
+from sites import SETTINGS, Client, Site
+
+DISTANCE_MS, DOWNLOADS, RECORD_BYTES, RATE = 30, 8, 1000, 5000
+PRODUCER = {"size": RECORD_BYTES, "enable_idempotence": "true", "acks": "all"}
+PROMPT = ["remote.log.manager.task.interval.ms=200", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0", "backup.interval.ms=2000"]
+NO_BACKUP = {"backup.enable": "false"}
+
+
+def delay_packets_to(address):
+    delay = Client(["nice", "-n", "-20", BIN / "bench_delay", "delay"])
+    at_end(delay.kill)
+    delay.read()
+    delay.write(DISTANCE_MS * 1000)
+    delay.read()
+    for name, value in {"ip_forward": "1", "conf/all/rp_filter": "0", "conf/delay/rp_filter": "0", "conf/delay/accept_local": "1"}.items():
+        Path("/proc/sys/net/ipv4", name).write_text(value)
+    network.ip("link set delay txqueuelen 10000 up", f"route add default dev delay table {network.DETOUR}",
+               f"rule add iif lo to {address} table {network.DETOUR}")
+
+
+class DistantBucket(Site):
+    def __init__(self, program):
+        MinioBucket.program()  # the private network leads nowhere
+        network.isolate()
+        self.bucket = MinioBucket(systems.new_directory("minio"), host=network.address(1), prefix=["ip", "netns", "exec", network.add_host(1)])
+        delay_packets_to(network.address(1))
+        cluster = Cluster(systems.new_directory("bucket"), (COMBINED, BROKER, BROKER), [*SETTINGS, *PROMPT, *self.bucket.settings], program)
+        super().__init__(program, cluster.start().nodes)
+        self.weir("features", "upgrade", "--feature", "weir.version=2")
+        self._names = (f"t{i}" for i in itertools.count())
+
+    def new_topic(self, config, partitions=1, only_on=None):
+        topic = next(self._names)
+        self.create(topic, partitions, config, only_on)
+        clients.wait_known(self, topic)
+        return topic
+
+    def local_segments(self, topic):
+        return list(self.nodes[0].data.glob(f"{topic}-*/*.log"))
+
+    def fill(self, topic, size, partitions=1):
+        """Returns when only the active segments are local."""
+        self.load("produce", topic, records=int(size) // RECORD_BYTES + 1, partitions=partitions, **PRODUCER)
+        until(f"{topic} is tiered", lambda: len(self.local_segments(topic)) == partitions)
+
+
+def tiered(segment_bytes):
+    """A segment is deleted as soon as it is in the bucket, and the active one stays."""
+    return {"remote.storage.enable": "true", "segment.bytes": str(max(int(segment_bytes), MIB)), "local.retention.bytes": "1"}
+
+
+def uploads(site):
+    def p99_ms(config, seconds):
+        topic = site.new_topic(config)
+        sync_data()
+        figures = site.load("latency", topic, partitions=1, rate=RATE, records=int(RATE * seconds), linger_ms=0, **PRODUCER)
+        site.delete_topics()
+        return figures["p99_ms"]
+
+    def turn(seconds):
+        config = tiered(RATE * RECORD_BYTES * seconds / 4)
+        plain, uploading = p99_ms({"segment.bytes": config["segment.bytes"], **NO_BACKUP}, seconds), p99_ms(config, seconds)
+        return {"plain_ms": plain, "uploading_ms": uploading, "ratio": uploading / plain}
+    yield turn
+
+
+def first_record_ms(node, topic):
+    """By Fetch version 4. A response without records is shorter than one record."""
+    fetch = probe.request(1, 4, struct.pack(">iiiibi", -1, 500, 1, MIB, 0, 1) + probe.text(topic) + struct.pack(">iiqi", 1, 0, 0, MIB))
+    return 1000 * probe.seconds_until(lambda: len(probe.exchange(node.port, fetch)) > RECORD_BYTES)
+
+
+def download_rate(bucket, names):
+    began = time.monotonic()
+    sizes = run("curl", "--silent", "--fail", "--parallel", "--parallel-immediate", "--parallel-max", DOWNLOADS, *bucket.curl_login,
+                "--write-out", "%{size_download}\n", *(word for name in names for word in ("-o", "/dev/null", bucket.http_url(name)))).stdout
+    return sum(map(int, sizes.split())) / 1e6 / (time.monotonic() - began)
+
+
+def cold_reads(site):
+    def turn(seconds):
+        node, size = site.nodes[0], 100e6 * seconds
+        small, large = (site.new_topic(tiered(size / 8) | NO_BACKUP, only_on=node) for _ in range(2))
+        site.fill(small, size / 7)
+        before = site.bucket.objects()
+        site.fill(large, size)
+        cold_records = int(site.local_segments(large)[0].stem) // 1000 * 1000  # the consumer takes a thousand at a time
+        sync_data()
+        plain = download_rate(site.bucket, [name for name in site.bucket.objects() - before if "/packs/" in name])
+        consumed = site.load("consume", large, partitions=1, records=cold_records, group_id="cold", queued_min_messages=10_000_000,
+                             queued_max_messages_kbytes=2_000_000)
+        rate, first_ms = consumed["bytes"] / 1e6 / consumed["seconds"], first_record_ms(node, small)
+        site.delete_topics()
+        return {"plain": plain, "consumer": rate, "ratio": plain / rate, "first_ms": first_ms}
+    yield turn
+
+
+def replace_broker(site, topic):
+    """Returns the seconds from a start with an empty disk until the broker is in sync."""
+    node = site.nodes[-1]
+    node.stop()
+    until("the broker has left the ISR", lambda: node.id not in site.partitions(topic)[0].isrs)
+    node.replace_disk()
+    sync_data()
+    node.start(wait=False)
+    return probe.seconds_until(lambda: node.id in site.partitions(topic)[0].isrs, step=0.01)
+
+
+def replacement(site):
+    @cache
+    def prepare(size):
+        segment = size / 20
+        tail = 0.95 * segment
+        plain = site.new_topic(NO_BACKUP)
+        site.fill(plain, tail)
+        tail_s = sorted(replace_broker(site, plain) for _ in range(3))[1]
+        site.delete_topics()
+        topic = site.new_topic(tiered(segment) | NO_BACKUP)
+        for _ in range(10):
+            site.fill(topic, size / 10)
+        site.fill(topic, max(tail - site.local_segments(topic)[0].stat().st_size, 0))
+        return topic, tail_s
+
+    def turn(seconds):
+        topic, tail_s = prepare(1e9 * seconds)
+        tiered_s = replace_broker(site, topic)
+        return {"tail_s": tail_s, "tiered_s": tiered_s, "ratio": tiered_s / tail_s}
+    yield turn
+
+
+def memory(site):
+    def turn(seconds):
+        size, partitions = 60e6 * seconds, 3
+        old, new = (site.new_topic(tiered(size / 4), partitions) for _ in range(2))
+        for node in site.nodes:
+            node.reset_peak_memory()
+        site.fill(old, size, partitions)
+        with Client(site.load_command("consume", old, partitions=partitions, records=int(size) // RECORD_BYTES, group_id="cold")) as consumer:
+            site.fill(new, size, partitions)
+            consumer.read()
+        site.delete_topics()
+        return {"mib": max(node.memory("VmHWM") for node in site.nodes) / MIB}
+    yield turn
+
+
+def row(name, what, work, *figures):
+    return Row(name, what, work, list(figures), site=DistantBucket, cost=None, systems=("weir",), published=False)
+
+
+ROWS = [
+    row("bucket_uploads", "producing 5 MB/s", uploads,
+        Figure("plain_ms", "ms", "99th percentile without uploads", latency=True),
+        Figure("uploading_ms", "ms", "99th percentile with tiering and the backup", latency=True),
+        Figure("ratio", "×", "their ratio", Target(1.5))),
+    row("bucket_cold", "500 MB of one partition in the bucket", cold_reads,
+        Figure("plain", "MB/s", f"{DOWNLOADS} downloads at a time by curl"),
+        Figure("consumer", "MB/s", "a consumer"),
+        Figure("ratio", "×", "the consumer's time, as a multiple of curl's", Target(1 / 0.7)),
+        Figure("first_ms", "ms", "time to the first record", Target(5 * DISTANCE_MS))),
+    row("bucket_memory", "tiering, the backup and a cold consumer at full speed", memory,
+        Figure("mib", "MiB", "peak memory of a node", Target(150))),
+    row("bucket_replace", "replacing a broker", replacement,
+        Figure("tail_s", "s", "with 240 MB on its disk"),
+        Figure("tiered_s", "s", "with 5 GB more in the bucket"),
+        Figure("ratio", "×", "their ratio", Target(1.5))),
+]

@@ -4,7 +4,7 @@ import uuid
 
 import pytest
 
-from bucket.buckets import FileBucket
+from bucket.buckets import FileBucket, MinioBucket
 from harness import cleanup
 from harness.cluster import Cluster
 from harness.node import COMBINED
@@ -13,6 +13,11 @@ from harness.node import COMBINED
 @pytest.fixture
 def bucket(tmp_path):
     return FileBucket(tmp_path / "bucket")
+
+
+@pytest.fixture
+def minio_bucket(tmp_path):
+    return MinioBucket(tmp_path / "minio")
 
 
 @pytest.fixture

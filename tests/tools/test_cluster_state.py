@@ -76,7 +76,7 @@ def test_status_exits_with_3_if_the_state_is_unknown():
 
 def test_report_writes_an_archive_although_a_broker_is_down(tmp_path):
     """The archive has the settings without their secrets, and the log lines of each node. An existing file isn't overwritten."""
-    cluster, path = start_cluster(tmp_path, "ssl.key.password=TOP-SECRET"), tmp_path / "report.tar.gz"
+    cluster, path = start_cluster(tmp_path, "ssl.key.password=TOP-SECRET", "bucket.secret.key=TOP-SECRET"), tmp_path / "report.tar.gz"
     cluster.node(2).stop()
     cluster.wait_voters_caught_up()
     until("broker 2 is fenced", lambda: "is down" in cluster.weir("status", code=None).stdout)

@@ -157,6 +157,7 @@ TEST(monitor, metrics_count_what_clients_did)
 #define EVENT       0
 #define STATE       0
 #define VOTER       0
+#define BUCKET      0
 #define FOLLOWER    0
 #define LEADER      0
 #define LOST        0

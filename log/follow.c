@@ -1,6 +1,7 @@
 #include "log/follow.h"
 #include "base/check.h"
 #include "base/cover.h"
+#include "log/past.h"
 
 /* ---- at the source ---- */
 
@@ -41,6 +42,17 @@ static bool rests_on_the_disk(const struct follow_source *s, const struct follow
     return a->verdict == FOLLOW_DIVERGES && a->diverging.end <= s->unverified_end;
 }
 
+/* Without the earlier epochs, the source would take any log that ends at its start for a part of its own. */
+static bool needs_offloaded(const struct follow_source *s, const struct follow_answer *a, int64_t offset,
+                            int32_t last_epoch)
+{
+    if (a->verdict == FOLLOW_OUT_OF_RANGE)
+        return s->offloaded.first <= offset && offset < s->log.start;
+    return a->verdict == FOLLOW_MATCHES && offset == s->log.start &&
+           epochs_at(s->log.epochs, offset - 1) < 0 && last_epoch >= 0 && s->epoch_at_start >= 0 &&
+           last_epoch != s->epoch_at_start;
+}
+
 struct follow_answer follow_answer(const struct follow_source *source, int64_t offset, int32_t last_epoch)
 {
     struct follow_answer a = {.leader_epoch = source->leader_epoch, .start = source->confirmed_start};
@@ -51,6 +63,11 @@ struct follow_answer follow_answer(const struct follow_source *source, int64_t o
         COVER(follower_waits_for_an_unverified_leader);
         a.verdict = FOLLOW_WITHHELD;
     }
+    if (range_is_empty(source->offloaded))
+        return a;
+    if (needs_offloaded(source, &a, offset, last_epoch))
+        a.verdict = FOLLOW_OFFLOADED;
+    a.start = a.verdict == FOLLOW_OFFLOADED ? source->log.start : source->offloaded.first;
     return a;
 }
 
@@ -73,11 +90,13 @@ static int64_t committed_end(const struct follow_replica *r, const struct follow
     return r->hw < r->vouched_end ? r->hw : r->vouched_end;
 }
 
-/* The replica's records from `offset` on aren't the source's. If none stays, nothing shows that its start is right, unless it is in the ISR. */
+/* The replica's records from `offset` on aren't the source's. If none stays, nothing shows that its start is right, unless it is in the ISR,
+ * or has a past. */
 static struct follow_step remove_from(const struct follow_replica *r, const struct follow_answer *a,
                                       int64_t offset)
 {
-    const bool restarts = is_empty(r) || offset < r->log.start || (offset == r->log.start && !r->in_isr);
+    const bool is_start_right = r->in_isr || epochs_at(r->log.epochs, r->log.start - 1) >= 0;
+    const bool restarts = is_empty(r) || offset < r->log.start || (offset == r->log.start && !is_start_right);
 
     if (offset < 0 || (!restarts && offset >= r->log.end))
         return (struct follow_step){.action = FOLLOW_WAIT};
@@ -125,10 +144,21 @@ static struct follow_step decide_for_batch(const struct follow_replica *r, const
                                             : remove_from(r, a, a->batch.first);
 }
 
+/* The replica hasn't seen that the bucket has its records. */
+static struct follow_step decide_for_offloaded(const struct follow_replica *r, const struct follow_answer *a)
+{
+    if (a->start < r->log.end)
+        return (struct follow_step){.action = FOLLOW_WAIT};
+    return (struct follow_step){
+        .action = FOLLOW_RESTART, .offset = a->start, .sets_aside = !is_empty(r), .offloads = true};
+}
+
 static struct follow_step decide(const struct follow_replica *r, const struct follow_answer *a)
 {
     if (a->verdict == FOLLOW_WITHHELD)
         return (struct follow_step){.action = FOLLOW_WAIT};
+    if (a->verdict == FOLLOW_OFFLOADED)
+        return decide_for_offloaded(r, a);
     if (a->verdict == FOLLOW_DIVERGES)
         return decide_for_divergence(r, a);
     if (a->verdict == FOLLOW_OUT_OF_RANGE)
@@ -171,6 +201,23 @@ struct follow_step follow_decide(const struct follow_replica *replica, const str
     step = decide(replica, answer);
     assert_invariants(replica, answer, &step);
     return step;
+}
+
+struct follow_step follow_decide_for_past(const struct follow_replica *r, const struct log_past *past)
+{
+    const bool was_deleted = r->log.end <= (past->epochs.n > 0 ? past->epochs.v[0].start : past->end);
+    const int64_t fork = was_deleted          ? r->log.end
+                         : past->epochs.n > 0 ? follow_confirmed_end(r->log, &past->epochs)
+                                              : r->log.start;
+    const int64_t saved_end = fork < past->end ? fork : past->end;
+
+    return (struct follow_step){.action = FOLLOW_RESTART,
+                                .offset = past->end,
+                                .sets_aside = saved_end < r->log.end && !is_empty(r),
+                                .committed_end = committed_end(r, &(struct follow_answer){0}, saved_end),
+                                .saved_end = saved_end,
+                                .offloads = true,
+                                .past = past};
 }
 
 /* ---- the entry ---- */

@@ -15,6 +15,8 @@
 #pragma once
 #include "log/log.h"
 
+struct log_past;
+
 struct log_claim {
     int64_t start, end;
     const struct epochs *epochs;
@@ -33,9 +35,19 @@ struct follow_source {
     /* The records before it were deleted on purpose. Below log.start only if the log is unverified: it may have lost files. */
     int64_t confirmed_start;
     int64_t unverified_end; /* up to here, the claim is only what the disk says; -1: it was compared */
+    /* The offsets from the partition's start to the log's, which only the bucket has; empty as a rule. */
+    struct offset_range offloaded;
+    /* The leader epoch before the log's start, or else the one at it. It counts if the log lacks the epochs of those offsets. */
+    int32_t epoch_at_start;
 };
 
-enum follow_verdict { FOLLOW_MATCHES, FOLLOW_DIVERGES, FOLLOW_OUT_OF_RANGE, FOLLOW_WITHHELD };
+enum follow_verdict {
+    FOLLOW_MATCHES,
+    FOLLOW_DIVERGES,
+    FOLLOW_OUT_OF_RANGE,
+    FOLLOW_WITHHELD,
+    FOLLOW_OFFLOADED /* `start` is that of the source's log, and no reason to delete anything */
+};
 
 struct follow_answer {
     enum follow_verdict verdict;
@@ -76,12 +88,17 @@ enum follow_action {
 
 struct follow_step {
     enum follow_action action;
-    int64_t offset;        /* to raise the start to, truncate at, or restart at */
-    bool sets_aside;       /* the records that it removes */
-    int64_t committed_end; /* of those, the ones before this offset count as committed */
+    int64_t offset;              /* to raise the start to, truncate at, or restart at */
+    bool sets_aside;             /* the records that it removes */
+    int64_t committed_end;       /* of those, the ones before this offset count as committed */
+    int64_t saved_end;           /* those before it are in the bucket, and aren't set aside */
+    bool offloads;               /* FOLLOW_RESTART: the records before `offset` still exist (past.h) */
+    const struct log_past *past; /* of those; NULL: it isn't known */
 };
 
 struct follow_step follow_decide(const struct follow_replica *replica, const struct follow_answer *answer);
+/* The restart of a replica that doesn't continue the records in the bucket. */
+struct follow_step follow_decide_for_past(const struct follow_replica *replica, const struct log_past *past);
 
 /* ---- the entry by which a replica remembers its leader's epochs (broker/data/replica/followed_epoch.c) ---- */
 

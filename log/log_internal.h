@@ -5,6 +5,7 @@
 #include "base/trace.h"
 #include "log/digests.h"
 #include "log/dir/removals.h"
+#include "log/past.h"
 #include "log/segment/cold.h"
 #include "log/segment/recent.h"
 #include "log/segment/segment.h"
@@ -110,6 +111,7 @@ struct log_manifest {
     struct offset_range suspect; /* log/damage/suspect.h */
     int64_t purged_below;        /* clean/purges.h */
     uint8_t n_writers;           /* running syncs that write one */
+    uint8_t past;                /* enum past_state */
     bool unverified;
     bool may_compact; /* although it is unverified; only in memory */
     bool compacted;
@@ -277,6 +279,10 @@ void log_manifest_restore(struct log *log, const struct manifest *m); /* into an
 /* Durably describes what a truncation will leave: the log from `start` to the segment `last`. That part must be synced. */
 enum err log_manifest_save_cut(struct log *log, int64_t start, struct manifest_segment last);
 enum err log_manifest_remove(struct log *log); /* durably */
+
+/* ---- past.c ---- */
+void log_set_past_state(struct log *log, enum past_state state);
+void log_offload_before(struct log *log, int64_t offset); /* in memory; the snapshot there must be on disk */
 
 /* ---- log_damage.c ---- */
 const struct log_damage *log_damage_state(const struct log *log);

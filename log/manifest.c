@@ -128,6 +128,8 @@ enum err log_inherit_claim(struct log *copy, const struct log *original)
     copy->manifest.dirty |= !range_is_empty(log_suspect_offsets(copy));
     if (log_was_compacted(original))
         log_set_compacted(copy);
+    if (log_past_state(original) != PAST_NONE) /* the copy has the producers only at its own start */
+        return E_OK;
     err = log_start_set(copy, original->start, original->start);
     if (err || copy->end < original->end || epochs_are_equal(&copy->epochs, &original->epochs))
         return err;
@@ -202,6 +204,7 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
                          .partition = log_partition_index(log),
                          .unverified = own->unverified || tip->active.unscanned,
                          .compacted = own->compacted,
+                         .past = own->past,
                          .start = start,
                          .reindex_from = damage->reindex_from,
                          .compact_from = damage->compact_from,
@@ -217,7 +220,7 @@ void log_manifest_encode(struct log *log, int64_t start, struct manifest_tip *ti
     for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base < last->base; i++)
         if (start < last->base && start < log_segment_end(log, i))
             *vector_add(heap, &m.closed) = describe_segment(log->segments[i]);
-    if (start < last->end) {
+    if (start < last->end || own->past == PAST_KEPT) {
         epochs_merge(&m.epochs, &log->epochs);
         (void)epochs_truncate_end(&m.epochs, last->end);
         ranges_add_all(&m.damage, heap, &damage->ranges);
@@ -255,6 +258,7 @@ void log_manifest_restore(struct log *log, const struct manifest *m)
                                           .generation = m->tip.generation,
                                           .described_end = m->tip.active.row.end,
                                           .purged_below = m->purged_below,
+                                          .past = (uint8_t)m->past,
                                           .unverified = unverified,
                                           .compacted = m->compacted};
 }

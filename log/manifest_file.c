@@ -6,7 +6,7 @@
 #include <inttypes.h>
 
 enum { VERSION = 0, CRC_BYTES = 4, FILE_BYTES_MAX = 1 << 28 };
-enum { LOG_UNVERIFIED = 1, LOG_COMPACTED = 2 };
+enum { LOG_UNVERIFIED = 1, LOG_COMPACTED = 2, LOG_PAST_KEPT = 4, LOG_PAST_MISSING = 8 };
 enum { ROW_COMPACTED = 1, ROW_UNSCANNED = 2 };
 
 void manifest_drop(struct manifest *m)
@@ -63,10 +63,12 @@ static void put_tip(struct bytes *out, const struct manifest_tip *tip)
 
 void manifest_encode(struct manifest *m, struct bytes *out)
 {
+    const int past = m->past == PAST_MISSING ? LOG_PAST_MISSING : m->past == PAST_KEPT ? LOG_PAST_KEPT : 0;
+
     put(out, VERSION, 2);
     bytes_add(out, &m->topic_id, sizeof(m->topic_id));
     put(out, m->partition, 4);
-    put(out, (m->unverified ? LOG_UNVERIFIED : 0) | (m->compacted ? LOG_COMPACTED : 0), 1);
+    put(out, (m->unverified ? LOG_UNVERIFIED : 0) | (m->compacted ? LOG_COMPACTED : 0) | past, 1);
     put(out, m->start, 8);
     put(out, m->reindex_from, 8);
     put(out, m->compact_from, 8);
@@ -208,6 +210,7 @@ bool manifest_decode(struct heap *heap, struct slice bytes, struct manifest *out
     flags = take(&in, 1);
     out->unverified = flags & LOG_UNVERIFIED;
     out->compacted = flags & LOG_COMPACTED;
+    out->past = flags & LOG_PAST_MISSING ? PAST_MISSING : flags & LOG_PAST_KEPT ? PAST_KEPT : PAST_NONE;
     out->start = take_offset(&in, 0);
     out->reindex_from = take_within(&in, 8, 0, INT64_MAX);
     out->compact_from = take_within(&in, 8, 0, INT64_MAX);

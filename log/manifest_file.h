@@ -1,23 +1,23 @@
 /* The manifest on disk (manifest.h). Numbers are big-endian, and both files end with the CRC-32C of all before it.
  *
  * <partition>/weir-manifest.<generation>.deleted
- *     version 2 (0), topic id 16, partition 4, flags 1 (1: unverified, 2: compacted), start 8, reindex_from 8,
- *     compact_from 8, purged_below 8, missed_purges_below 8, a tip; then three lists, each after its count 4: the rows before the tip's,
- *     leader epochs (epoch 4, start 8), damage (first 8, end 8)
+ *     version 2 (0), topic id 16, partition 4, flags 1 (1: unverified, 2: compacted, 4: past kept, 8: past missing), start 8,
+ *     reindex_from 8, compact_from 8, purged_below 8, missed_purges_below 8, a tip; then three lists, each after its count 4:
+ *     the rows before the tip's, leader epochs (epoch 4, start 8), damage (first 8, end 8)
  * <log directory>/weir-manifest-checkpoint
  *     version 2 (0); then for each partition: topic id 16, partition 4, the CRC of its manifest 4, a tip
  *
  *     a tip:  log id 4, generation 8, has producers 1, snapshot 8, snapshot CRC 4, a row,
  *             its last batch (length 4, CRC 4), the suspect offsets (first 8, end 8)
  *     a row:  base 8, end 8, size 8, max timestamp 8, headers CRC 4, rows of .txnindex 4, its CRC 4, flags 1 (1: compacted, 2: unscanned),
- *             the CRC of the snapshot at its base 4
+ *             the CRC of the snapshot at its base, or at a later start of a log with a past (past.h) 4
  *
  * Kafka and weir 0.1.0 remove all files named *.deleted when they open a log, before they change it. So a manifest never outlives their
  * work, however they end. The highest generation counts, so two writers need no lock; each removes the generations before its own.
  *
  * Loop: any that may wait for the disk. Encoding and decoding are pure. */
 #pragma once
-#include "log/log.h"
+#include "log/past.h"
 
 #define MANIFEST_PREFIX     "weir-manifest."
 #define MANIFEST_CHECKPOINT "weir-manifest-checkpoint"
@@ -26,6 +26,7 @@ struct manifest {
     struct uuid topic_id;
     int32_t partition;
     bool unverified, compacted;
+    enum past_state past;
     int64_t start;
     int64_t reindex_from, compact_from;        /* as in struct log_damage */
     int64_t purged_below, missed_purges_below; /* clean/purges.h */

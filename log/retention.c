@@ -10,11 +10,18 @@
  * 4. A manifest with the new start is on disk before the segment leaves the log (manifest.h, 6).
  *
  * The snapshot at the new start is never read, and goes first: after a crash, weir 0.1.0 would conclude from it that segments were lost.
+ * A log with a past keeps that snapshot instead, and syncs it before its start moves.
  * The active segment is chosen only when the others are gone, because a full disk may refuse the roll that it needs.
  * A segment's age and size are those of its row. Only an unscanned one is dated by its batches. */
 #include "log/retention.h"
 #include "log/log_internal.h"
 #include "log/producers/snapshot_files.h"
+
+/* The settings may be from an older image than the past. */
+static bool offloads(const struct log *log)
+{
+    return log->config->tiered || log_past_state(log) != PAST_NONE;
+}
 
 /* True if nothing tells the age of the segment's newest records. In an unverified log, a gap may be records that were lost. */
 static bool is_undated(const struct log *log, uint32_t i)
@@ -33,35 +40,42 @@ static uint32_t find_dating_segment(const struct log *log, uint32_t i)
     return i;
 }
 
+static bool may_roll_for_upload(const struct log *log)
+{
+    return log->segments_n == 1 && log->config->tiered;
+}
+
 /* Sets *why if segment i should be deleted once it is the first, and the log has `size` bytes. E_COLD: that depends on timestamps that aren't
  * loaded. */
 static enum err find_deletion_reason(const struct log_retention *r, const struct log *log, uint32_t i,
                                      int64_t size, const char **why)
 {
     const struct log_config *c = log->config;
+    const int64_t ms = c->tiered ? c->local_retention_ms : c->retention_ms;
+    const int64_t bytes = c->tiered ? c->local_retention_bytes : c->retention_bytes;
     const bool is_closed = i + 1 < log->segments_n;
     const struct segment *dating;
     bool is_closed_or_damaged;
     int64_t largest_ms;
 
     *why = NULL;
-    if (i >= log->segments_n || log_segment_end(log, i) > r->up_to)
+    if (i >= log->segments_n || (log_segment_end(log, i) > r->up_to && !may_roll_for_upload(log)))
         return E_OK;
     dating = log->segments[find_dating_segment(log, i)];
     largest_ms = dating->unscanned ? dating->max_timestamp : dating->row.max_timestamp;
     is_closed_or_damaged = is_closed || (log->segments[i]->base < log->end && log_end_is_damaged(log));
     if (is_closed_or_damaged && log_segment_end(log, i) <= log->start)
         *why = "it lies before the log's start";
-    else if (!c->cleanup_delete)
+    else if (!(c->cleanup_delete || c->tiered) || c->restoring)
         return E_OK;
     else if (log->segments[i]->size == 0 && !(is_closed && is_undated(log, i)))
         *why = is_closed ? "it is empty" : NULL; /* compaction has removed its records */
-    else if (c->retention_ms >= 0 && largest_ms == INT64_MIN)
+    else if (ms >= 0 && largest_ms == INT64_MIN)
         return E_COLD;
-    else if (c->retention_ms >= 0 && largest_ms >= 0 && r->now_ms - largest_ms > c->retention_ms)
-        *why = "retention.ms";
-    else if (c->retention_bytes >= 0 && size - log->segments[i]->size >= c->retention_bytes)
-        *why = "retention.bytes";
+    else if (ms >= 0 && largest_ms >= 0 && r->now_ms - largest_ms > ms)
+        *why = c->tiered ? "local.retention.ms" : "retention.ms";
+    else if (bytes >= 0 && size - log->segments[i]->size >= bytes)
+        *why = c->tiered ? "local.retention.bytes" : "retention.bytes";
     return E_OK;
 }
 
@@ -76,11 +90,25 @@ bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
 
 /* ---- work ---- */
 
+/* Without that snapshot, a later one serves, or else the log finds its past missing. */
+static enum err sync_snapshot(struct log_task *task)
+{
+    struct log *view = task->view;
+    char *path = log_path(view);
+    enum err err =
+        snapshot_sync(view->env->io, path, container_of(task, struct log_retention, task)->new_start);
+
+    heap_free(view->env->heap, path);
+    return err && err != E_NOENT ? err : log_names_sync(view);
+}
+
 static enum err rename_segment(struct log_task *task)
 {
     struct log *view = task->view;
     char *path = log_path(view);
-    enum err err = snapshot_remove(view->env->io, path, view->end);
+    enum err err = container_of(task, struct log_retention, task)->keeps_snapshot
+                       ? E_OK
+                       : snapshot_remove(view->env->io, path, view->end);
 
     heap_free(view->env->heap, path);
     if (!err)
@@ -125,9 +153,12 @@ static enum err on_segment_renamed(struct log_task *task, enum err err)
 
 static enum err take_out_segment(struct log_task *task, enum err err)
 {
+    struct log_retention *r = container_of(task, struct log_retention, task);
+
     if (err || task->canceled)
         return err ? err : E_CANCELED;
     log_task_view(task, 0, 1);
+    r->keeps_snapshot = log_past_state(task->log) != PAST_NONE && task->view->end == task->log->start;
     if (task->log->producers.snapshot == task->view->end)
         task->log->producers.snapshot_dirty = false;
     segment_free(task->log->segments[0]);
@@ -142,17 +173,49 @@ static enum err sync_records(struct log_task *task, enum err err)
     return log_task_sync(task, LOG_SYNC_DATA, take_out_segment);
 }
 
-static enum err move_start(struct log_task *task, uint32_t n)
+static enum err save_start(struct log_task *task)
 {
-    struct log *log = task->log;
-    enum err err = n == log->segments_n ? log_roll(log, log->end, log->env->now_ms) : E_OK;
-
-    if (err || (err = log_start_set(log, log->segments[n]->base, log->end)))
-        return err;
-    if (!log_manifest_is_due(log))
+    if (!log_manifest_is_due(task->log))
         return sync_records(task, E_OK);
     log_task_view(task, 0, 1);
     return log_task_save_manifest(task, sync_records);
+}
+
+/* A full disk may refuse the sync, and must still get its space. */
+static enum err on_snapshot_synced(struct log_task *task, enum err err)
+{
+    const struct log_retention *r = container_of(task, struct log_retention, task);
+
+    if ((err && err != E_FULL) || task->canceled)
+        return err ? err : E_CANCELED;
+    if (r->new_start > task->log->start)
+        log_offload_before(task->log, r->new_start);
+    return save_start(task);
+}
+
+static enum err move_start(struct log_task *task, uint32_t n)
+{
+    struct log_retention *r = container_of(task, struct log_retention, task);
+    struct log *log = task->log;
+    enum err err = n == log->segments_n ? log_roll(log, log->end, log->env->now_ms) : E_OK;
+
+    if (err)
+        return err;
+    r->new_start = log->segments[n]->base;
+    if (r->new_start <= log->start)
+        return save_start(task);
+    if (!offloads(log))
+        return (err = log_start_set(log, r->new_start, log->end)) ? err : save_start(task);
+    log_task_view(task, 0, 1);
+    return log_task_continue(task, sync_snapshot, on_snapshot_synced);
+}
+
+/* The sync has saved the first segment's name: see log_roll(). */
+static enum err roll_for_upload(struct log_task *task, enum err err)
+{
+    if (err || task->canceled)
+        return err ? err : E_CANCELED;
+    return log_roll(task->log, task->log->end, task->log->env->now_ms);
 }
 
 static enum err choose_segments(struct log_task *task, enum err err)
@@ -171,6 +234,8 @@ static enum err choose_segments(struct log_task *task, enum err err)
     for (int64_t size = log_size(log); !(err = find_deletion_reason(r, log, n, size, &why)) && why; n++) {
         if (n > 0 && n + 1 == log->segments_n)
             break;
+        if (log_segment_end(log, n) > r->up_to)
+            return log_task_sync(task, LOG_SYNC_DATA, roll_for_upload);
         TRACE(log->env->io, log_segment_retired, log->name, (long long)log->segments[n]->base, why);
         size -= log->segments[n]->size;
         r->chosen++;

@@ -1,5 +1,8 @@
 /* Deletes the oldest segments of a log: by retention.ms, by retention.bytes, or because they lie before the log start offset.
- * It is a task (task.h). No segment that reaches past `up_to` is deleted. */
+ * It is a task (task.h). No segment that reaches past `up_to` is deleted.
+ *
+ * A tiered log goes by local.retention.ms and local.retention.bytes, and only offloads its segments (past.h). The caller keeps `up_to` within
+ * what the bucket has. An active segment that is due is rolled, so that it can be uploaded. */
 #pragma once
 #include "log/task.h"
 
@@ -7,8 +10,10 @@ struct log_retention {
     struct log_task task;
     int64_t now_ms;
     int64_t up_to;
-    int chosen;  /* segments */
-    int removed; /* segments so far */
+    int64_t new_start;
+    bool keeps_snapshot; /* at the end of the segment that is being deleted */
+    int chosen;          /* segments */
+    int removed;         /* segments so far */
 };
 
 /* False if a task would have nothing to do. Reads no file. */

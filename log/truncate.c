@@ -11,6 +11,8 @@
 #include "log/segment/aborted.h"
 #include <stdio.h>
 
+static enum err restart_log(struct log *log, int64_t offset, enum past_state past, int64_t now_ms);
+
 enum err segment_mark_deleted(struct segment *s)
 {
     enum err err = *s->suffix ? E_OK : segment_rename(s, ".deleted");
@@ -198,7 +200,8 @@ enum err log_truncate(struct log *log, int64_t offset)
     s = log_segment_at(log, offset);
     err = find_cut(s, offset, &cut);
     if (!err && cut.row.end < log->start)
-        return log_restart_at(log, log->start, log->env->now_ms);
+        return restart_log(log, log->start, log_past_state(log) == PAST_NONE ? PAST_NONE : PAST_MISSING,
+                           log->env->now_ms);
     if (err || (err = cut_manifest(log, &cut)) || (err = cut_files(log, s, &cut)))
         return log_handle_error(log, err, "truncating");
     err = segment_load_for_appends(s); /* may find a damaged part that extends to the log's end */
@@ -243,8 +246,9 @@ static enum err drop_all_segments(struct log *log, int64_t offset, int64_t now_m
     return err;
 }
 
-enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
+static enum err restart_log(struct log *log, int64_t offset, enum past_state past, int64_t now_ms)
 {
+    const enum past_state old_past = log_past_state(log);
     enum err err;
 
     if (log_unavailable(log))
@@ -252,9 +256,12 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     if (offset > OFFSET_MAX)
         return E_OFFSET_OUT_OF_RANGE;
     log->env->now_ms = now_ms;
+    log_set_past_state(log, past);
     if ((err = log_manifest_save_cut(log, offset,
-                                     (struct manifest_segment){.row = manifest_row_empty(offset)})))
+                                     (struct manifest_segment){.row = manifest_row_empty(offset)}))) {
+        log_set_past_state(log, old_past);
         return log_handle_error(log, err, "resetting a log");
+    }
     log->truncations++;
     log_forget_digests(log, (struct offset_range){0, INT64_MAX});
     if ((err = drop_all_segments(log, offset, now_ms)))
@@ -276,6 +283,19 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     err = truncation_sync(log);
     log_assert_valid(log);
     return err;
+}
+
+enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
+{
+    return restart_log(log, offset, PAST_NONE, now_ms);
+}
+
+/* Later records go first. A crash could bring them back, and nothing would show any more that they continue another history. */
+enum err log_restart_offloaded(struct log *log, int64_t offset, int64_t now_ms)
+{
+    const enum err err = log->end > offset ? log_restart_at(log, 0, now_ms) : E_OK;
+
+    return err ? err : restart_log(log, offset, PAST_MISSING, now_ms);
 }
 
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
@@ -307,6 +327,10 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
         return E_OFFSET_OUT_OF_RANGE;
     if (log_unavailable(log))
         return log_unavailable(log);
+    if (log_past_state(log) != PAST_NONE && epochs_truncate_start(&log->epochs, offset))
+        log->epochs_dirty = log->manifest.dirty = true;
+    if (offset >= log->start)
+        log_set_past_state(log, PAST_NONE);
     if (offset <= log->start)
         return E_OK;
     /* Damage may have hidden the marker of a transaction that seems open, and no repair will bring it back. */

@@ -156,7 +156,8 @@ static enum err switch_segments(struct log_task *task, enum err err)
         return log_task_continue(task, discard_segments, swap->then);
     }
     ASSERT(first + n < log->segments_n);
-    if (log->segments[first]->base == swap->fresh[0]->base)
+    if (log->segments[first]->base == swap->fresh[0]->base ||
+        (log_past_state(log) == PAST_KEPT && swap->fresh[0]->base == log->start))
         swap->fresh[0]->snapshot_crc = log->segments[first]->snapshot_crc;
     log_forget_digests(log,
                        (struct offset_range){log->segments[first]->base, log->segments[first + n]->base});

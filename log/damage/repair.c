@@ -429,7 +429,8 @@ static void adopt_epochs(struct repair *r, struct log *log)
             (void)epochs_assign(&r->epochs, after, r->range.end);
     }
     epochs_merge(&log->epochs, &r->epochs);
-    (void)epochs_truncate_start(&log->epochs, log->start);
+    if (log_past_state(log) == PAST_NONE)
+        (void)epochs_truncate_start(&log->epochs, log->start);
     log->epochs_dirty = true;
 }
 

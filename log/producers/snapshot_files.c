@@ -100,6 +100,18 @@ enum err snapshot_decode(struct producers *p, struct slice s)
     return E_OK;
 }
 
+enum err snapshot_decode_at(struct producers *p, struct slice s, int64_t offset)
+{
+    enum err err = snapshot_decode(p, s);
+
+    for (uint32_t i = 0; i < p->n && !err; i++)
+        if (producer_last_offset(&p->rows[i]) >= offset || p->rows[i].txn_first >= offset)
+            err = E_MALFORMED;
+    if (err)
+        producers_clear(p, p->end);
+    return err;
+}
+
 /* Returns the path of the snapshot at `offset`. The caller frees it. */
 static char *snapshot_path(struct heap *h, const char *dir, int64_t offset)
 {
@@ -174,6 +186,19 @@ enum err snapshot_open(const struct producers *p, struct io *io, const char *dir
     return err;
 }
 
+enum err snapshot_sync(struct io *io, const char *dir, int64_t offset)
+{
+    struct file *file;
+    enum err err =
+        snapshot_open(&(struct producers){.heap = io_heap(io), .snapshot = offset}, io, dir, &file);
+
+    if (err)
+        return err;
+    err = file_sync(&file, 1);
+    file_unref(file);
+    return err;
+}
+
 enum err snapshot_remove(struct io *io, const char *dir, int64_t offset)
 {
     struct heap *h = io_heap(io);
@@ -222,13 +247,8 @@ enum err snapshot_read(struct producers *p, struct io *io, const char *dir, int6
     bytes_init(&text, p->heap);
     enum err err = whole_file_read(io, path, SNAPSHOT_FILE_MAX, &text);
     if (!err)
-        err = snapshot_decode(p, bytes_slice(&text));
-    for (uint32_t i = 0; i < p->n && !err; i++)
-        if (producer_last_offset(&p->rows[i]) >= offset || p->rows[i].txn_first >= offset)
-            err = E_MALFORMED;
-    if (err)
-        producers_clear(p, p->end);
-    else
+        err = snapshot_decode_at(p, bytes_slice(&text), offset);
+    if (!err)
         p->snapshot_crc = get_be32(text.p + 2);
     bytes_drop(&text);
     heap_free(p->heap, path);

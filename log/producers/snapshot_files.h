@@ -33,10 +33,14 @@ void snapshot_encode(const struct producers *p, struct bytes *out);
 /* Adds the rows to `p`. E_MALFORMED, E_CORRUPT_MESSAGE: nothing is added. */
 enum err snapshot_decode(struct producers *p, struct slice s);
 
+/* The same for an empty `p`, and a snapshot that must describe only records before `offset`. */
+enum err snapshot_decode_at(struct producers *p, struct slice s, int64_t offset);
+
 /* Writes the snapshot for offset p->end, unless it exists already. Until it is synced, a power cut may tear the file. */
 enum err snapshot_write(struct producers *p, struct io *io, const char *dir);
 /* Opens the newest snapshot, so that the caller can sync it together with other files. */
 enum err snapshot_open(const struct producers *p, struct io *io, const char *dir, struct file **out);
+enum err snapshot_sync(struct io *io, const char *dir, int64_t offset);
 
 /* Fills an empty `p` from the file for that offset. */
 enum err snapshot_read(struct producers *p, struct io *io, const char *dir, int64_t offset);

@@ -254,8 +254,9 @@ static enum err recover_epochs(struct recovery *r)
     enum err err = log_has_manifest(log) ? E_OK : recovery_adopt_epochs(r);
     enum err load_err = epochs_load(&saved, log->env->io, r->path);
 
-    /* In this order an empty log keeps no epoch. */
-    (void)epochs_truncate_start(&log->epochs, log->start);
+    /* In this order an empty log keeps no epoch, unless it has a past. */
+    if (log_past_state(log) == PAST_NONE)
+        (void)epochs_truncate_start(&log->epochs, log->start);
     (void)epochs_truncate_end(&log->epochs, log->end);
     log->epochs_dirty = load_err == E_MALFORMED || !epochs_are_equal(&log->epochs, &saved);
     epochs_drop(&saved);

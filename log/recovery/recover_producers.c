@@ -75,10 +75,8 @@ struct replay {
 };
 
 /* Writes the snapshots at the segments' bases again, as the rolls did. `producers.snapshot` goes on to name the one that was loaded. */
-static enum err replay_and_snapshot(struct log *log, const struct batch_view *v, void *arg)
+static enum err snapshot_at_base(struct log *log, struct segment *s, struct replay *r)
 {
-    struct replay *r = arg;
-    struct segment *s = log_segment_at(log, v->last_offset);
     enum err err = E_OK;
 
     if (s->base > r->snapshot) {
@@ -93,7 +91,24 @@ static enum err replay_and_snapshot(struct log *log, const struct batch_view *v,
         log->manifest.dirty |= s->snapshot_crc != at_base.snapshot_crc;
         s->snapshot_crc = at_base.snapshot_crc;
     }
-    return err && err != E_FULL ? err : replay_producer_batch(log, v, &r->rewrite_from);
+    return err == E_FULL ? E_OK : err;
+}
+
+static enum err replay_and_snapshot(struct log *log, const struct batch_view *v, void *arg)
+{
+    struct replay *r = arg;
+    const enum err err = snapshot_at_base(log, log_segment_at(log, v->last_offset), r);
+
+    return err ? err : replay_producer_batch(log, v, &r->rewrite_from);
+}
+
+/* An empty last segment needs its snapshot only if all others may be offloaded. */
+static enum err replay_batches(struct log *log, int64_t rewrite_from)
+{
+    struct replay r = {rewrite_from, log->producers.end};
+    const enum err err = log_visit_headers(log, r.snapshot, needs_crc_check, replay_and_snapshot, &r);
+
+    return err || !log->config->tiered ? err : snapshot_at_base(log, log_active(log), &r);
 }
 
 /* Finds the last marker before the snapshot's offset, and stores it in *arg. */
@@ -158,7 +173,7 @@ static uint32_t known_snapshot_crc(const struct log *log, int64_t offset)
 {
     const struct segment *s = log_segment_at(log, offset);
 
-    if (s && s->base == offset && s->snapshot_crc)
+    if (s && (s->base == offset || offset == log->start) && s->snapshot_crc)
         return s->snapshot_crc;
     return offset == log->manifest.tip.snapshot ? log->manifest.tip.snapshot_crc : 0;
 }
@@ -203,18 +218,22 @@ static bool is_own_snapshot(const struct log *log, const struct producers *loade
                  : !log_is_verified(log) && !contradicts_snapshot(log, loaded);
 }
 
-/* Loads the log's newest snapshot up to `end`, and removes the later ones. */
+/* Loads the log's newest snapshot up to `end`, and removes the later ones. The one at the start counts only as a part of its past. */
 static enum err load_snapshot(struct log *log, int64_t end)
 {
     struct producers *p = &log->producers;
+    const int64_t after = log->start - (log_past_state(log) == PAST_KEPT && log->start > 0);
     char *path = log_path(log);
     enum err err;
 
+    end = end > log->start ? end : log->start;
     do {
-        err = snapshot_reload(p, log->env->io, path, log->start, end, io_wall_ms(log->env->io),
+        err = snapshot_reload(p, log->env->io, path, after, end, io_wall_ms(log->env->io),
                               log->env->config.producer_expiration_ms);
         end = p->snapshot - 1;
-    } while (!err && p->snapshot > log->start && !is_own_snapshot(log, p));
+    } while (!err && p->snapshot > after && !is_own_snapshot(log, p));
+    if (p->end < log->start)
+        producers_advance(p, log->start);
     heap_free(log->env->heap, path);
     return err;
 }
@@ -244,9 +263,10 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
         p->snapshot_dirty = false;
     if (!err && rewrite_from >= log->recovered && p->end < log->recovered && had_no_producers(log))
         producers_advance(p, log->recovered);
+    else if (!err && log_past_state(log) == PAST_KEPT && p->snapshot < log->start)
+        log_note_past_missing(log);
     if (!err && p->end < log->end)
-        err = log_visit_headers(log, p->end, needs_crc_check, replay_and_snapshot,
-                                &(struct replay){rewrite_from, p->end});
+        err = replay_batches(log, rewrite_from);
     if (!err && from)
         err = find_unreplicated_markers(log, from->hw);
     restore_unreplicated_markers(log, (const void *)kept.p, (uint32_t)(kept.len / sizeof(struct unstable)));

@@ -91,6 +91,8 @@ static enum err compare_logs(const struct fetch_read *read)
     part->log_start = answer.start;
     if (answer.verdict == FOLLOW_DIVERGES)
         part->diverging = answer.diverging;
+    if (answer.verdict == FOLLOW_OFFLOADED)
+        return E_OFFSET_MOVED_TO_TIERED_STORAGE;
     if (answer.verdict == FOLLOW_WITHHELD)
         return E_REPLICA_NOT_AVAILABLE;
     return answer.verdict == FOLLOW_OUT_OF_RANGE ? E_OFFSET_OUT_OF_RANGE : E_OK;

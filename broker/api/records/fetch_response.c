@@ -95,7 +95,8 @@ static void fill_error(struct response *x, const struct fetch_part *part,
     out->aborted_transactions.n =
         part->is_refused || (x->isolation_level != 0 && x->isolation_level != 1) ? 0 : -1;
     /* A follower needs the offsets to start again. */
-    if (part->err != E_OFFSET_OUT_OF_RANGE || x->reader->replica < 0)
+    if ((part->err != E_OFFSET_OUT_OF_RANGE && part->err != E_OFFSET_MOVED_TO_TIERED_STORAGE) ||
+        x->reader->replica < 0)
         out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
     if (x->r->version >= 12 &&
         (part->err == E_NOT_LEADER_OR_FOLLOWER || part->err == E_FENCED_LEADER_EPOCH)) {

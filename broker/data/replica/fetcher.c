@@ -159,12 +159,13 @@ static void on_retry_due(struct timer *t)
     resume_fetching(container_of(t, struct partition, following.retry));
 }
 
-/* True for errors that mean that a new leader or topic hasn't reached both brokers yet. */
+/* True for errors that mean that a new leader, topic or tier hasn't reached both brokers yet. */
 static bool is_stale_metadata_error(enum err err)
 {
-    return err == E_NOT_LEADER_OR_FOLLOWER || err == E_UNKNOWN_LEADER_EPOCH || err == E_FENCED_LEADER_EPOCH ||
-           err == E_UNKNOWN_TOPIC_ID || err == E_UNKNOWN_TOPIC_OR_PARTITION ||
-           err == E_REPLICA_NOT_AVAILABLE || err == E_INCONSISTENT_TOPIC_ID;
+    return err == E_NOT_LEADER_OR_FOLLOWER || err == E_OFFSET_MOVED_TO_TIERED_STORAGE ||
+           err == E_UNKNOWN_LEADER_EPOCH || err == E_FENCED_LEADER_EPOCH || err == E_UNKNOWN_TOPIC_ID ||
+           err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_REPLICA_NOT_AVAILABLE ||
+           err == E_INCONSISTENT_TOPIC_ID;
 }
 
 static void back_off(struct partitions *ps, struct partition *p, enum err err)
@@ -432,7 +433,7 @@ static void fill_partition(struct fetch_stream *s, struct partition *p,
     out->current_leader_epoch = p->rep.leader_epoch;
     out->fetch_offset = p->following.sent_offset = follower_fetch_offset(p);
     out->last_fetched_epoch = follower_last_epoch(p);
-    out->log_start_offset = partition_start(p);
+    out->log_start_offset = follower_start(p);
     out->partition_max_bytes = (int32_t)config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
     out->high_watermark = p->rep.hw;
     out->owes_epoch = partition_owes_epoch(p, p->rep.leader_epoch);

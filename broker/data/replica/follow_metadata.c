@@ -1,6 +1,7 @@
 /* Applies a new metadata image to the partitions of one serving loop: deleted topics, replicas that were added
  * or moved away, leaders, ISRs, and settings. */
 #include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/tier/tier.h"
 #include "config/topic_config.h"
 #include "log/damage/suspect.h"
 
@@ -62,8 +63,7 @@ static int64_t min_isr_setting(const struct partitions *ps, struct slice topic)
     return topic_min_isr(ps->owner->config, ps->owner->image, topic, ps->heap);
 }
 
-/* False until this process is registered in the image. Before that, the image shows what the last process led. */
-static bool is_registered(const struct partitions *ps)
+bool partitions_is_image_current(const struct partitions *ps)
 {
     const struct node *n = ps->owner->node;
     const struct image_broker *self = image_broker(ps->owner->image, n->id);
@@ -86,15 +86,17 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         return;
     if (p->n_truncations > 0) /* the end of the truncation calls this again */
         return;
-    if (ip->leader == self && p->rep.role == ROLE_NONE && p->rep.n > 0 && is_registered(ps) &&
+    if (ip->leader == self && p->rep.role == ROLE_NONE && p->rep.n > 0 && partitions_is_image_current(ps) &&
         cut_made_up_epochs(ps, p, ip->leader_epoch))
         return;
-    s = (struct replication_state){.leader = ip->leader,
+    s = (struct replication_state){.leader = local_tier_holds_back(p) ? -1 : ip->leader,
                                    .leader_epoch = ip->leader_epoch,
                                    .partition_epoch = ip->partition_epoch,
                                    .log_end = log_end(p->log),
+                                   .tiered_end = partition_tier(p) ? partition_tier(p)->end : 0,
                                    .owes_epoch = partition_owes_epoch(p, ip->leader_epoch),
-                                   .in_isr = ids_has(partition_isr(ip), self) && is_registered(ps),
+                                   .in_isr =
+                                       ids_has(partition_isr(ip), self) && partitions_is_image_current(ps),
                                    .replicas = others};
     for (int i = 0; i < ip->n_replicas && s.n < REPLICAS_MAX; i++) {
         const int32_t id = partition_replicas(ip).v[i];
@@ -128,6 +130,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     isr_check_witnesses(ps, p);
     p->was_in_sync |= s.in_isr;
     leaderless_check(ps, topic, ip);
+    local_tier_check(p);
 }
 
 /* A single replica is loaded when it is used. Others are loaded at once: a member of the ISR must know its end from memory. */
@@ -193,7 +196,7 @@ static void on_broker_changed(void *arg, const struct image_broker *before, cons
     struct partitions *ps = arg;
     const int32_t id = (before ? before : after)->reg.id;
     const bool has_registered =
-        id == ps->owner->node->id && !ps->follow_metadata.registered && is_registered(ps);
+        id == ps->owner->node->id && !ps->follow_metadata.registered && partitions_is_image_current(ps);
 
     list_each_safe (it, &ps->loaded) {
         struct partition *p = container_of(it, struct partition, link);
@@ -201,6 +204,15 @@ static void on_broker_changed(void *arg, const struct image_broker *before, cons
         if (has_registered || replication_follower(&p->rep, id))
             partition_apply_metadata(ps, p);
     }
+}
+
+static void on_tier_changed(void *arg, const struct image_tier *before, const struct image_tier *after)
+{
+    const struct image_tier *tier = after ? after : before;
+    struct partition *p = partition_find_loaded(arg, &(struct partition_id){tier->topic, tier->index});
+
+    if (p)
+        partition_apply_metadata(arg, p);
 }
 
 /* ---- settings ---- */
@@ -261,7 +273,8 @@ static void apply_new_defaults(struct partitions *ps)
 
 void partitions_on_new_image(struct partitions *ps, const struct published *old, const struct published *now)
 {
-    struct image_diff ops = {.broker = on_broker_changed, .partition = on_partition_changed, .arg = ps};
+    struct image_diff ops = {
+        .broker = on_broker_changed, .partition = on_partition_changed, .tier = on_tier_changed, .arg = ps};
 
     ps->follow_metadata.maybe_from_backup = old && old->possible_restores != now->possible_restores;
     if (!old || old->config != now->config)
@@ -275,7 +288,7 @@ void partitions_on_new_image(struct partitions *ps, const struct published *old,
             old->image, now->image,
             &(struct image_diff){.config = on_config_changed, .arg = &(struct configs_walk){.ps = ps}});
     ps->follow_metadata.has_image = true;
-    ps->follow_metadata.registered |= is_registered(ps);
+    ps->follow_metadata.registered |= partitions_is_image_current(ps);
 }
 
 bool partitions_registered(const struct partitions *ps)

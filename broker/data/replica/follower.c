@@ -1,6 +1,7 @@
 #include "base/cover.h"
 #include "broker/data/replica/leader_batches.h"
 #include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/tier/tier.h"
 #include "broker/data/storage/write_back.h"
 #include "broker/peer/channel.h"
 #include "log/clean/purges.h"
@@ -38,6 +39,13 @@ int32_t follower_last_epoch(const struct partition *p)
     return probe_offset(p) >= 0 ? epochs_at(epochs, probe_offset(p) - 1) : epochs_latest(epochs);
 }
 
+int64_t follower_start(const struct partition *p)
+{
+    const int64_t start = partition_start(p);
+
+    return p->follower.leader_start > start && partition_tier(p) ? p->follower.leader_start : start;
+}
+
 bool follower_lags(const struct partition *p)
 {
     return p->follower.lags;
@@ -55,8 +63,10 @@ static void note_agreement(struct partitions *ps, struct partition *p)
     const bool is_new = !p->follower.agrees;
 
     p->follower.agrees = true;
-    if (is_new)
+    if (is_new) {
         repair_retry(ps, p);
+        local_tier_check_soon(p);
+    }
 }
 
 /* Kafka and weir 0.1.0 send no digests. */
@@ -65,7 +75,7 @@ static struct slice confirmed_records(const struct FetchResponse_PartitionData *
     return in->digests.p ? digests_confirm(in->digests, in->records) : in->records;
 }
 
-/* The response has no error, or OFFSET_OUT_OF_RANGE. */
+/* The response has no error, OFFSET_OUT_OF_RANGE or OFFSET_MOVED_TO_TIERED_STORAGE. */
 static struct follow_answer read_answer(const struct partition *p,
                                         const struct FetchResponse_PartitionData *in)
 {
@@ -77,7 +87,8 @@ static struct follow_answer read_answer(const struct partition *p,
     struct batch_view first = {0};
 
     if (in->error_code)
-        a.verdict = FOLLOW_OUT_OF_RANGE;
+        a.verdict =
+            err_of_wire(in->error_code) == E_OFFSET_OUT_OF_RANGE ? FOLLOW_OUT_OF_RANGE : FOLLOW_OFFLOADED;
     else if (a.diverging.epoch >= 0)
         a.verdict = FOLLOW_DIVERGES;
     else if (!batch_view(confirmed_records(in), &first) &&
@@ -96,16 +107,21 @@ static int32_t find_unclean_epoch(const struct partitions *ps, const struct part
     return ip ? ip->unclean_epoch : 0;
 }
 
-static struct follow_step decide(const struct partitions *ps, const struct partition *p,
-                                 const struct follow_answer *answer)
+struct follow_replica follower_describe(const struct partitions *ps, const struct partition *p)
 {
-    const struct follow_replica replica = {
+    return (struct follow_replica){
         .log = log_claim(p->log),
         .hw = p->rep.hw,
         .vouched_end = log_is_verified(p->log) ? partition_followed_epoch(p).end : log_start(p->log),
-        .unclean_epoch = p->rep.in_isr ? 0 : find_unclean_epoch(ps, p),
+        .unclean_epoch = p->rep.in_isr && p->rep.role == ROLE_FOLLOWER ? 0 : find_unclean_epoch(ps, p),
         .in_isr = p->rep.in_isr,
         .is_compacted = log_settings(p->log)->cleanup_compact};
+}
+
+static struct follow_step decide(const struct partitions *ps, const struct partition *p,
+                                 const struct follow_answer *answer)
+{
+    const struct follow_replica replica = follower_describe(ps, p);
 
     return follow_decide(&replica, answer);
 }
@@ -229,10 +245,12 @@ static bool must_store_epoch(const struct partition *p, const struct FetchRespon
            (in->has_reached_epoch || epochs_latest(log_epochs(p->log)) == p->rep.leader_epoch);
 }
 
-/* If the offset is out of range, the leader has deleted all before it. */
+/* If the offset is out of range, the leader has deleted or offloaded all before it. */
 static bool passes_probe(const struct FetchResponse_PartitionData *in, enum err err)
 {
-    return err ? err == E_CORRUPT_MESSAGE || err == E_OFFSET_OUT_OF_RANGE : in->diverging_epoch.epoch < 0;
+    return err ? err == E_CORRUPT_MESSAGE || err == E_OFFSET_OUT_OF_RANGE ||
+                     err == E_OFFSET_MOVED_TO_TIERED_STORAGE
+               : in->diverging_epoch.epoch < 0;
 }
 
 enum err follower_apply(struct partitions *ps, struct partition *p,
@@ -252,7 +270,8 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     }
     if (err == E_CORRUPT_MESSAGE) /* the leader compares the logs before it reads */
         note_agreement(ps, p);
-    if (err && err != E_OFFSET_OUT_OF_RANGE)
+    if (err == E_OFFSET_MOVED_TO_TIERED_STORAGE ? local_tier_awaits_past(p)
+                                                : err && err != E_OFFSET_OUT_OF_RANGE)
         return err;
     answer = read_answer(p, in);
     step = decide(ps, p, &answer);

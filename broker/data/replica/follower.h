@@ -32,6 +32,9 @@ struct follower_work {
 void follower_begin_epoch(struct partition *p);
 int64_t follower_fetch_offset(const struct partition *p);
 int32_t follower_last_epoch(const struct partition *p); /* before that offset */
+/* The partition's start, also if the leader has learned of a tier's new start before this broker. */
+int64_t follower_start(const struct partition *p);
+struct follow_replica follower_describe(const struct partitions *ps, const struct partition *p);
 /* False: the last response showed that no committed records are missing. */
 bool follower_lags(const struct partition *p);
 bool follower_agrees_with_leader(const struct partition *p); /* as far as its log reaches */

@@ -1,8 +1,10 @@
 /* Finds, loads and closes the partitions of one serving loop. */
 #include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/tier/tier.h"
 #include "config/topic_config.h"
 #include "log/clean/purges.h"
 #include "log/manifest.h"
+#include "log/past.h"
 #include "log/set_aside.h"
 
 /* ---- the table of loaded partitions ---- */
@@ -126,6 +128,7 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
     table_remove(ps, p);
     fetchers_forget(p);
     repair_forget(ps, p);
+    local_tier_forget(p);
     ASSERT(!p->damaged && !p->following.stream && !p->following.job);
     followed_epoch_drop(p);
     replication_drop(&p->rep, ps->heap);
@@ -228,19 +231,30 @@ struct truncation_job {
     struct msg *call;
 };
 
+static enum err restart_log(struct log *log, const struct follow_step *step, int64_t now_ms)
+{
+    enum err err;
+
+    if (!step->offloads)
+        return log_restart_at(log, step->offset, now_ms);
+    err = log_restart_offloaded(log, step->offset, now_ms);
+    return err || !step->past ? err : log_adopt_past(log, step->past);
+}
+
 static enum err truncate_log(struct exclusive_job *job, struct log *log)
 {
     const struct truncation_job *t = container_of(job, struct truncation_job, job);
     const bool restarts = t->step.action == FOLLOW_RESTART;
     /* Retention may have moved the start meanwhile. */
     const int64_t from = restarts || t->step.offset < log_start(log) ? log_start(log) : t->step.offset;
+    const int64_t unsaved = from > t->step.saved_end ? from : t->step.saved_end;
     enum err err = E_OK;
 
     if (t->step.sets_aside)
-        err = log_set_aside(log, (struct offset_range){from, log_end(log)}, t->step.committed_end,
+        err = log_set_aside(log, (struct offset_range){unsaved, log_end(log)}, t->step.committed_end,
                             t->set_aside_room);
     if (!err)
-        err = restarts ? log_restart_at(log, t->step.offset, t->now_ms) : log_truncate(log, from);
+        err = restarts ? restart_log(log, &t->step, t->now_ms) : log_truncate(log, from);
     return err ? err : log_prepare_appends(log);
 }
 
@@ -380,7 +394,7 @@ enum err partition_epoch_check(const struct partition *p, int32_t current_leader
 struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch)
 {
     if (epoch < -1) /* Kafka returns such an epoch unchanged */
-        return (struct epoch_end){.epoch = epoch, .end = log_start(p->log)};
+        return (struct epoch_end){.epoch = epoch, .end = partition_start(p)};
     return follow_epoch_end(log_claim(p->log), p->rep.leader_epoch, epoch);
 }
 
@@ -390,19 +404,30 @@ void partition_note_deleted(struct partition *p, int64_t offset)
         p->deleted_below = offset;
 }
 
-/* A start that has changed since the load was set on purpose. */
-int64_t partition_confirmed_start(const struct partition *p)
+/* The log hasn't lost any record before this offset. A start that has changed since the load was set on purpose. */
+static int64_t explained_start(const struct partition *p)
 {
     const int64_t start = log_start(p->log);
 
     if (log_is_verified(p->log) || start != p->from_disk.first)
         return start;
+    if (partition_tier(p) && start <= partition_tier(p)->end)
+        return start;
     return p->deleted_below < start ? p->deleted_below : start;
+}
+
+int64_t partition_confirmed_start(const struct partition *p)
+{
+    const struct image_tier *tier = partition_tier(p);
+    const int64_t start = explained_start(p);
+    const bool may_be_offloaded = log_past_state(p->log) != PAST_NONE || !log_is_verified(p->log);
+
+    return tier && may_be_offloaded && tier->start < start ? tier->start : start;
 }
 
 bool partition_start_is_unconfirmed(const struct partition *p)
 {
-    return p->rep.n > 0 && partition_confirmed_start(p) < log_start(p->log);
+    return p->rep.n > 0 && explained_start(p) < log_start(p->log);
 }
 
 /* A member of the ISR is never kept waiting: it differs from its leader only in records that weren't committed. */
@@ -411,7 +436,7 @@ struct follow_answer partition_answer_follower(const struct partition *p, int32_
 {
     struct follow_source source = {.log = log_claim(p->log),
                                    .leader_epoch = p->rep.leader_epoch,
-                                   .confirmed_start = partition_confirmed_start(p),
+                                   .confirmed_start = explained_start(p),
                                    .unverified_end = -1};
 
     if (partition_holds_back_followers(p)) {
@@ -420,6 +445,7 @@ struct follow_answer partition_answer_follower(const struct partition *p, int32_
         if (!f || !f->in_isr)
             source.unverified_end = p->from_disk.end;
     }
+    local_tier_describe_source(p, &source);
     return follow_answer(&source, offset, last_epoch);
 }
 
@@ -440,6 +466,7 @@ static void on_log_synced(struct serving_loop *owner, struct partition *p)
     partition_advance_hw(owner->partitions, p);
     watchers_wake_all(p);
     repair_check(owner->partitions, p, false);
+    local_tier_check(p);
 }
 
 static void on_log_damaged(struct serving_loop *owner, struct partition *p)
@@ -467,6 +494,7 @@ static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
 static const struct store_ops STORE_OPS = {.loaded = on_loaded,
                                            .closing = on_closing,
                                            .high_watermark = partition_hw,
+                                           .retention_end = local_tier_retention_end,
                                            .log_replaced = on_log_replaced,
                                            .log_synced = on_log_synced,
                                            .log_damaged = on_log_damaged,
@@ -496,6 +524,7 @@ struct partitions *partitions_new(struct serving_loop *owner)
     verifications_init(ps, seed);
     ps->fetchers = fetchers_new(ps);
     ps->repairer = repairer_new(ps);
+    ps->local_tiers = local_tiers_new(ps);
     return ps;
 }
 
@@ -517,6 +546,7 @@ void partitions_stop_replication(struct partitions *ps, struct msg *call)
     end_all_waits(ps);
     fetchers_stop(ps->fetchers, call_group_add(g, NULL));
     repairer_stop(ps->repairer, call_group_add(g, NULL));
+    local_tiers_stop(ps->local_tiers, call_group_add(g, NULL));
     call_group_close(g);
 }
 
@@ -538,5 +568,6 @@ void partitions_drop(struct partitions *ps)
     leaderless_drop(ps);
     fetchers_drop(ps->fetchers);
     repairer_drop(ps->repairer);
+    local_tiers_drop(ps->local_tiers);
     heap_free(ps->heap, ps);
 }

@@ -9,6 +9,7 @@
 #include "broker/data/replica/follower.h"
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/repair/repair.h"
+#include "broker/data/replica/tier/local_tier.h"
 #include "broker/data/replica/watchers.h"
 #include "broker/data/storage/store.h"
 
@@ -132,6 +133,7 @@ struct partition {
     struct partition_follower follower;
     struct following following;      /* fetcher.c */
     struct damaged_replica *damaged; /* repair.c; NULL as a rule */
+    struct local_tier *local_tier;   /* NULL unless it is tiered */
 };
 
 struct loop_scatter {
@@ -164,6 +166,7 @@ struct partitions {
     struct loop_follower follower;
     struct fetchers *fetchers;
     struct repairer *repairer;
+    struct local_tiers *local_tiers;
 };
 
 static inline int64_t partitions_now_ms(const struct partitions *ps)
@@ -184,6 +187,8 @@ void partition_truncate(struct partitions *ps, struct partition *p, const struct
                         enum err *result, struct msg *call);
 
 /* follow_metadata.c */
+/* False until this process is registered in the image. Before that, the image shows what the last process led. */
+bool partitions_is_image_current(const struct partitions *ps);
 /* Returns NULL if the newest image no longer has the partition. */
 const struct image_partition *partition_in_image(const struct partitions *ps, const struct partition *p);
 /* Applies role, epochs and ISR from the newest image to a loaded partition, if the image still has it. */

@@ -114,14 +114,16 @@ bool replication_commits_alone(const struct replication *r, int64_t now_ms)
 /* Returns true if the high watermark rose. */
 static bool hw_advance(struct replication *r, int64_t now_ms)
 {
-    int64_t to = r->end;
+    const int64_t tiered = r->tiered_end < r->end ? r->tiered_end : r->end;
+    int64_t to = replication_enough(r) && !r->owes_epoch ? r->end : r->hw;
 
-    if (r->role != ROLE_LEADER || !replication_enough(r))
+    if (r->role != ROLE_LEADER)
         return false;
     for (int i = 0; i < r->n; i++)
         if (r->followers[i].end < to && hw_waits_for(r, &r->followers[i], now_ms))
             to = r->followers[i].end;
-    if (to <= r->hw || r->owes_epoch)
+    to = to > tiered ? to : tiered;
+    if (to <= r->hw)
         return false;
     r->hw = to;
     return true;
@@ -218,6 +220,7 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     if (new_epoch)
         r->end_asked = INT64_MAX;
     r->in_isr = s->in_isr;
+    r->tiered_end = s->tiered_end;
     r->owes_epoch = s->owes_epoch && role == ROLE_LEADER && s->n > 0;
     r->role = role;
     r->leader = s->leader;

@@ -24,6 +24,7 @@
  *  8. A follower that the controller has taken out of the ISR stays a witness until the leader has proposed an ISR without it. Kafka's
  *     controllers and those of weir 0.1.0 leave it listed, so it also suffices that they accept the proposal. It is then repeated
  *     now and then, because a newer controller would believe the list.
+ *  9. Tiered records are committed. A leader's high watermark passes them whatever rules 2 and 5 say.
  *
  * Not every fetch is an event: most leave out partitions that haven't changed (fetch_session.h). So fetched_ms and caught_up_ms may be
  * some seconds old, a small part of replica.lag.time.max.ms. */
@@ -63,7 +64,8 @@ struct replication {
     int64_t epoch_start; /* the log end offset when this broker became leader */
     int64_t end;         /* log end offset; with log.durable, the end of the synced part */
     int64_t hw;
-    int32_t min_isr; /* min.insync.replicas, at most the number of replicas */
+    int64_t tiered_end; /* rule 9 */
+    int32_t min_isr;    /* min.insync.replicas, at most the number of replicas */
     int32_t lag_max_ms;
     int64_t end_asked, end_asked_ms; /* the last question of replication_confirm_end(); INT64_MAX: none */
     bool in_isr;
@@ -86,6 +88,7 @@ struct replication_state {
     int32_t leader, leader_epoch, partition_epoch;
     int32_t min_isr;                /* as configured */
     int64_t log_end;                /* includes records that aren't synced yet */
+    int64_t tiered_end;             /* 0: nothing is tiered */
     bool owes_epoch;                /* partition_owes_epoch() */
     bool is_replica;                /* this broker has a replica */
     bool in_isr;                    /* this process is, not an earlier one */

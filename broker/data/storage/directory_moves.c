@@ -22,6 +22,7 @@
 #include "log/damage/suspect.h"
 #include "log/digests.h"
 #include "log/follow.h"
+#include "log/past.h"
 
 enum {
     MOVE_BYTES = 1 << 20,
@@ -44,8 +45,9 @@ struct directory_move {
     struct open_log *source;   /* NULL: the partition is gone */
     struct open_log *reserved; /* the same, from the request for `reservation` until its release */
     struct log_reservation reservation;
-    struct list requests; /* that wait */
-    struct msg *ended;    /* of directory_move_forget(); NULL: nobody waits */
+    struct list requests;       /* that wait */
+    struct msg *ended;          /* of directory_move_forget(); NULL: nobody waits */
+    struct past_transfer *past; /* while the copy starts over; NULL: the replica has none */
     enum phase phase;
     bool busy;
     bool canceled;
@@ -149,9 +151,12 @@ static enum err open_copy(struct directory_move *m, struct log *copy)
 
 static enum err realign_copy(struct directory_move *m, struct log *copy)
 {
-    enum err err = m->starts_over ? log_restart_at(copy, m->offset, io_wall_ms(m->store->io))
-                                  : log_truncate(copy, m->offset);
+    const int64_t now_ms = io_wall_ms(m->store->io);
+    const enum err err = m->past          ? past_transfer_apply(m->past, copy, now_ms)
+                         : m->starts_over ? log_restart_at(copy, m->offset, now_ms)
+                                          : log_truncate(copy, m->offset);
 
+    past_transfer_drop(m->past);
     if (m->starts_over && !err)
         log_set_verified(copy);
     m->starts_over &= err != E_OK;
@@ -523,6 +528,7 @@ static bool start_realigning(struct directory_move *m)
     m->starts_over |= step.action != FOLLOW_TRUNCATE;
     m->caught_up = false;
     m->offset = m->starts_over ? log_start(log) : step.offset;
+    m->past = m->starts_over ? past_transfer_new(log) : NULL;
     m->checked = m->checked < m->offset ? m->checked : m->offset;
     release_source(m);
     run_job(m, realign_copy, end_step);

@@ -36,9 +36,9 @@ static void end_job(struct retention *r)
 
 static bool is_due(const struct store *st, const struct open_log *o)
 {
-    /* Only its high watermark says what may be deleted. */
+    /* Only its user knows what may be deleted. */
     ASSERT(o->user);
-    return log_retention_is_due(o->log, io_wall_ms(st->io), st->ops->high_watermark(o->user));
+    return log_retention_is_due(o->log, io_wall_ms(st->io), st->ops->retention_end(o->user));
 }
 
 static void on_segments_deleted(struct store_task *t, enum err err)
@@ -72,7 +72,7 @@ static void retain_next_log(struct dir_retention *d)
             continue;
         d->retaining = o;
         d->all->n_jobs++;
-        log_retention_init(&d->segments, o->log, io_wall_ms(st->io), st->ops->high_watermark(o->user));
+        log_retention_init(&d->segments, o->log, io_wall_ms(st->io), st->ops->retention_end(o->user));
         d->task = (struct store_task){.task = &d->segments.task, .done = on_segments_deleted};
         store_task_start(st, o, &d->task);
     }

@@ -424,6 +424,11 @@ struct log_changes open_log_changes(const struct open_log *o)
                                 .amendments = o->changes.amendments + log_amendments(o->log)};
 }
 
+void store_check_retention(struct open_log *o)
+{
+    retention_check(o->store->retention, o);
+}
+
 void store_replace_log(struct store *st, struct open_log *o, struct log *copy, int dir)
 {
     struct stored_partition *s = o->stored;

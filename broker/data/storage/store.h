@@ -25,7 +25,8 @@ struct store_ops {
     void (*loaded)(struct serving_loop *owner, struct open_log *o, const struct partition_id *id);
     void (*closing)(struct serving_loop *owner, struct partition *p); /* store_close() takes its log away */
     int64_t (*high_watermark)(const struct partition *p);
-    void (*log_replaced)(struct partition *p); /* by its copy in another directory */
+    int64_t (*retention_end)(struct partition *p); /* retention removes no segment that reaches further */
+    void (*log_replaced)(struct partition *p);     /* by its copy in another directory */
     /* The log was synced, scanned, or changed by a job. */
     void (*log_synced)(struct serving_loop *owner, struct partition *p);
     void (*log_damaged)(struct serving_loop *owner, struct partition *p); /* as log_env_config.damaged */
@@ -80,6 +81,7 @@ int64_t store_set_aside_room(const struct store *st, const struct open_log *o); 
 void store_offsets_changed(struct store *st);
 /* Moves the log's start up to `offset`, and has the segments before it deleted soon. */
 enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
+void store_check_retention(struct open_log *o); /* ops.retention_end has risen */
 /* Returns -1 if the log was never compacted. */
 int64_t store_compacted_below(const struct store *st, const struct open_log *o);
 void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms); /* none begins for so long */

@@ -1,6 +1,7 @@
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/repair/repair_round.h"
+#include "broker/data/replica/tier/tier.h"
 #include "broker/data/storage/throttle.h"
 #include "log/clean/purges.h"
 #include "log/damage/scrub.h"
@@ -166,6 +167,20 @@ static void report_verdict(struct repair_round *r, const struct verdict *v, bool
         result->obstacle = OBSTACLE_UNDECIDED;
 }
 
+/* Records that all other replicas have offloaded would pass unseen, and consumers still read them. */
+static void note_uncompared(const struct comparison_case *known, struct partition *p)
+{
+    int64_t end = known->offsets.end;
+
+    for (const struct opinion *o = known->others; o < known->others + known->n_others; o++)
+        if (o->vote == VOTE_FOR && o->facts.start < end)
+            end = o->facts.start;
+    if (partition_tier(p) && end > partition_tier(p)->end)
+        end = partition_tier(p)->end;
+    if (end > known->offsets.first && (p->rep.n > 0 || !known->own.is_verified))
+        local_tier_note_uncompared(p, end);
+}
+
 static void judge_records(struct repair_round *r, struct partition *p)
 {
     const struct verdict v = comparison_judge_records(&r->comparison.known);
@@ -178,6 +193,7 @@ static void judge_records(struct repair_round *r, struct partition *p)
     if (v.right_below > 0)
         log_clear_suspect(p->log, v.right_below);
     if (r->result.is_confirmed) {
+        note_uncompared(&r->comparison.known, p);
         if (log_is_verified(p->log))
             log_clear_suspect(p->log, r->options.suspect.end);
         else
@@ -469,6 +485,8 @@ static int64_t find_expired_ms(const struct repair_round *r, const struct log *l
 {
     const struct log_config *config = log_settings(log);
 
+    if (partition_tier(r->partition))
+        return -1;
     if (config->cleanup_delete && config->retention_bytes >= 0 && log_size(log) >= config->retention_bytes)
         return INT64_MAX;
     return config->cleanup_delete && config->retention_ms >= 0 ? io_wall_ms(r->ps->io) - config->retention_ms

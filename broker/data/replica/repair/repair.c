@@ -232,7 +232,8 @@ static void note_result(struct repairer *rr, struct damaged_replica *d, const st
     struct loop *loop = rr->ps->owner->loop;
     const int64_t pause_ms =
         result->was_costly ? (loop_now(loop) - d->running->began) / NS_PER_MS * COSTLY_ROUND_FACTOR : 0;
-    enum repair_state state = result->may_succeed_later ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
+    enum repair_state state =
+        result->may_succeed_later || local_tier_may_repair(d->partition) ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
 
     if (!is_damaged(d->partition))
         state = REPAIR_NONE;
@@ -271,6 +272,7 @@ static void on_round_ended(struct repair_round *round)
     if (d) {
         note_result(q->repairer, d, &round->result);
         d->running = NULL;
+        local_tier_check_soon(d->partition);
         update_replica(d);
     }
     loop_post(q->repairer->ps->owner->loop, &q->step, begin_round);
@@ -447,7 +449,7 @@ enum repair_state partition_repair_state(const struct partition *p)
     if (!is_damaged(p))
         return REPAIR_NONE;
     if (p->rep.n == 0 && p->rep.role == ROLE_LEADER)
-        return REPAIR_IMPOSSIBLE;
+        return local_tier_may_repair(p) ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
     return p->damaged && p->damaged->state != REPAIR_NONE ? p->damaged->state : REPAIR_RUNNING;
 }
 

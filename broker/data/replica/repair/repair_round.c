@@ -1,6 +1,7 @@
 #include "broker/data/replica/repair/repair_round.h"
 #include "base/cover.h"
 #include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/tier/tier.h"
 #include "broker/data/storage/throttle.h"
 #include "log/damage/scrub.h"
 #include "log/manifest.h"
@@ -261,12 +262,12 @@ static void on_replica_described(struct replica_reader *reader)
         ask_next_replica(r);
 }
 
-/* Returns true if the wanted offset needs no repair any more. */
+/* Returns true if the wanted offset needs no repair any more. Tiered replicas may only have offloaded it. */
 static bool delete_as_others_have(struct repair_round *r, struct partition *p)
 {
     const int64_t end = repair_find_deleted_end(&r->repair);
 
-    if (end <= r->wanted || partition_delete_local_records(p, end))
+    if (end <= r->wanted || partition_tier(p) || partition_delete_local_records(p, end))
         return false;
     TRACE(r->ps->io, damage_deleted, log_name(p->log), (long long)end);
     r->result.has_progressed = true;

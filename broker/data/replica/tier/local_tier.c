@@ -1,0 +1,511 @@
+#include "broker/data/replica/tier/local_tier.h"
+#include "base/cover.h"
+#include "broker/data/replica/partitions_internal.h"
+#include "broker/data/replica/tier/past_reader.h"
+#include "broker/data/replica/tier/tier.h"
+#include "broker/node/bucket_health.h"
+#include "log/damage/gaps.h"
+#include "log/retention.h"
+#include "net/backoff.h"
+
+enum { RETRY_FIRST_MS = 50, PATIENCE_MAX_MS = 5000, RESTARTS_AT_ONCE = 4 };
+
+/* Why a replica needs the catalog: rules 2, 4 and 3. A later one goes first. Each has its own queue, because a repair may take hours. */
+enum need { NEED_NOTHING, NEED_RETENTION, NEED_REPAIR, NEED_RESTART, NEEDS };
+
+struct local_tiers {
+    struct partitions *ps;
+    struct pool_queue queues[NEEDS];
+    int n_jobs;
+    struct msg *stopped;
+};
+
+struct local_tier {
+    struct partition *partition;
+    struct catalog_job *job; /* or NULL */
+    struct backoff backoff;  /* before the next job */
+    struct timer patience;   /* of a follower, by rule 3 */
+    int64_t read_end;        /* of the last catalog that it has read */
+    int32_t read_epoch;      /* the leader epoch then; tiering may have been turned off and on since */
+    int64_t uncompared_end;
+    bool wants_retention, is_held_back, has_lost_patience;
+    bool lacks_objects; /* the bucket does, by the last attempt to repair */
+    bool has_reported;  /* to bucket_health.h */
+};
+
+/* Reads the catalog, and then changes the log. */
+struct catalog_job {
+    struct pool_job pool;
+    struct exclusive_job repair;
+    struct local_tiers *all;
+    struct local_tier *owner; /* NULL: it is canceled */
+    atomic_bool is_canceled;
+    enum need need;
+    bool changes_log; /* its second half has begun */
+    int32_t leader_epoch;
+    struct image_tier tier; /* without its catalog */
+    struct object_ref catalog;
+    int64_t checked_from;
+    struct bucket_call call;
+    struct log_past past;
+    enum err err;
+};
+
+/* ---- what a replica needs ---- */
+
+static bool has_records(const struct image_tier *tier)
+{
+    return tier && tier->start < tier->end;
+}
+
+/* One leader wrote each epoch, so the epoch of the tier's last record decides. But a log may have only guessed the epoch of a batch that it
+ * lacks, and a wrong verdict would cost committed records. */
+static bool has_forked(const struct partition *p, const struct image_tier *tier)
+{
+    const struct log *log = p->log;
+    const int64_t last = tier->end - 1;
+    const int32_t epoch = epochs_at(log_epochs(log), last);
+
+    if (!has_records(tier) || epoch < 0 || tier->last_epoch < 0 || epoch == tier->last_epoch)
+        return false;
+    if (!log_is_verified(log) && log_lacks_all(log, (struct offset_range){last, tier->end}))
+        return false;
+    return !log_was_compacted(log) ||
+           partition_in_image(p->all, p)->unclean_epoch > epochs_latest(log_epochs(log));
+}
+
+/* A follower learns of a fork or a deletion from its leader, which needs no bucket for that. */
+static bool must_restart(const struct partition *p, const struct image_tier *tier)
+{
+    const struct image_partition *ip = partition_in_image(p->all, p);
+    const bool leads_already = p->rep.role == ROLE_LEADER && p->rep.leader_epoch == ip->leader_epoch;
+
+    if (ip->leader < 0) /* its log is being compared (leaderless.c) */
+        return false;
+    if (ip->leader != p->rep.self)
+        return log_end(p->log) < tier->end && has_records(tier);
+    return log_end(p->log) < tier->end || (!leads_already && has_forked(p, tier));
+}
+
+/* True if the log's records below the tier's end are known to be those in the bucket. */
+static bool may_offload(const struct partition *p, const struct image_tier *tier)
+{
+    return has_records(tier) && partition_agrees_with_leader(p) && log_start(p->log) <= tier->end &&
+           tier->end <= log_end(p->log);
+}
+
+static bool lacks_past(const struct partition *p, const struct image_tier *tier)
+{
+    return log_start(p->log) > tier->start && log_past_state(p->log) != PAST_KEPT;
+}
+
+static bool is_flawed(const struct partition *p, const struct image_tier *tier)
+{
+    return lacks_past(p, tier) ||
+           (log_start(p->log) < p->local_tier->uncompared_end && log_start(p->log) < tier->end) ||
+           (ranges_next(log_damage(p->log), 0).first < tier->end &&
+            partition_repair_state(p) != REPAIR_RUNNING);
+}
+
+static enum need find_need(const struct partition *p, const struct image_tier *tier)
+{
+    if (must_restart(p, tier))
+        return NEED_RESTART;
+    if (!may_offload(p, tier))
+        return NEED_NOTHING;
+    if (is_flawed(p, tier))
+        return NEED_REPAIR;
+    return p->local_tier->wants_retention ? NEED_RETENTION : NEED_NOTHING;
+}
+
+/* ---- the end of a job ---- */
+
+static void report_problem(struct local_tier *t, const char *why)
+{
+    if (why || t->has_reported)
+        bucket_problem_set(t->partition->all->owner->node, BUCKET_READS, why);
+    t->has_reported = why != NULL;
+}
+
+static void end_job(struct catalog_job *job)
+{
+    struct local_tiers *all = job->all;
+    struct local_tier *t = job->owner;
+
+    if (t) {
+        t->job = NULL;
+        if (job->err)
+            backoff_wait(&t->backoff, all->ps->owner->loop);
+        else
+            backoff_reset(&t->backoff);
+        local_tier_check(t->partition);
+    }
+    log_past_drop(&job->past);
+    heap_free(all->ps->heap, job);
+    if (--all->n_jobs == 0 && all->stopped)
+        loop_return(all->stopped);
+}
+
+static void cancel_job(struct local_tier *t)
+{
+    if (!t->job)
+        return;
+    atomic_store(&t->job->is_canceled, true);
+    t->job->owner = NULL;
+    t->job = NULL;
+}
+
+/* ---- changing the log ---- */
+
+static void on_restarted(struct msg *call)
+{
+    end_job(container_of(call, struct catalog_job, pool.call));
+}
+
+static void restart_log(struct catalog_job *job, struct partition *p)
+{
+    struct partitions *ps = p->all;
+    const struct follow_replica replica = follower_describe(ps, p);
+    struct follow_step step = follow_decide_for_past(&replica, &job->past);
+
+    COVER(replica_restarts_at_the_tiered_end);
+    TRACE(ps->io, tier_restarts_log, log_name(p->log), (long long)step.offset, (long long)log_end(p->log));
+    step.offloads = has_records(&job->tier);
+    job->changes_log = true;
+    partition_apply_metadata(ps, p); /* holds back a follower that has lost its patience */
+    partition_truncate(ps, p, &step, &job->err, call_begin(ps->owner->loop, &job->pool.call, on_restarted));
+}
+
+/* True if the log may be changed as the job has planned. The tier may have grown meanwhile. */
+static bool is_still_due(const struct catalog_job *job)
+{
+    const struct partition *p = job->owner ? job->owner->partition : NULL;
+    const struct image_tier *now = p ? partition_tier(p) : NULL;
+
+    return now && now->end >= job->tier.end && p->rep.leader_epoch == job->leader_epoch &&
+           p->rep.leader_epoch == partition_in_image(p->all, p)->leader_epoch && p->n_truncations == 0 &&
+           !log_is_lent(p->log) && find_need(p, &job->tier) == job->need;
+}
+
+static bool begin_repair(struct exclusive_job *repair)
+{
+    const struct catalog_job *job = container_of(repair, struct catalog_job, repair);
+    const struct partition *p = open_log_user(repair->open);
+
+    return is_still_due(job) && p->rep.hw >= job->tier.end && log_start(p->log) >= job->checked_from;
+}
+
+static enum err repair_log(struct exclusive_job *repair, struct log *log)
+{
+    return log_adopt_past(log, &container_of(repair, struct catalog_job, repair)->past);
+}
+
+static void on_repaired(struct exclusive_job *repair, enum err err)
+{
+    struct catalog_job *job = container_of(repair, struct catalog_job, repair);
+    struct partition *p = job->owner ? job->owner->partition : NULL;
+
+    if (p && !err) {
+        COVER(bucket_repairs_a_log);
+        TRACE(p->all->io, tier_repairs_log, log_name(p->log), (long long)job->past.end);
+        store_check_retention(p->open);
+        repair_retry(p->all, p);
+    }
+    job->err = err;
+    end_job(job);
+}
+
+/* ---- reading the catalog ---- */
+
+static void read_catalog(struct pool_job *pool)
+{
+    struct catalog_job *job = container_of(pool, struct catalog_job, pool);
+
+    if (!has_records(&job->tier))
+        return;
+    if (!job->call.bucket)
+        job->err = bucket_fail(&job->call, E_IO, "this node has no bucket.url");
+    else if (!job->catalog.id.kind)
+        job->err = bucket_fail(&job->call, E_CORRUPT_MESSAGE, "the metadata names no valid catalog");
+    else
+        job->err = past_read(&job->call, &job->catalog, job->checked_from, &job->past);
+}
+
+/* The objects of an older catalog may have been removed for good reasons. */
+static void note_read(struct local_tier *t, const struct catalog_job *job)
+{
+    struct partition *p = t->partition;
+    const struct image_tier *now = partition_tier(p);
+    const bool is_current = now && now->start == job->tier.start && now->end == job->tier.end;
+
+    t->lacks_objects = is_current && job->err == E_NOENT;
+    if (job->err && t->backoff.failures == 0)
+        TRACE(p->all->io, tier_not_read, log_name(p->log), job->call.why);
+    if (!job->err || is_current)
+        report_problem(t, job->err ? job->call.why : NULL);
+    if (job->err)
+        return;
+    t->read_end = job->tier.end;
+    t->read_epoch = job->leader_epoch;
+    t->wants_retention = false;
+    if (job->need == NEED_RETENTION)
+        store_check_retention(p->open);
+}
+
+static void on_catalog_read(struct msg *call)
+{
+    struct catalog_job *job = container_of(call, struct catalog_job, pool.call);
+
+    if (job->owner)
+        note_read(job->owner, job);
+    if (!job->err && job->need == NEED_RESTART && !is_still_due(job))
+        job->err = E_CANCELED;
+    if (!job->owner || job->err || job->need == NEED_RETENTION) {
+        end_job(job);
+    } else if (job->need == NEED_RESTART) {
+        restart_log(job, job->owner->partition);
+    } else {
+        job->changes_log = true;
+        job->repair = (struct exclusive_job){
+            .queue = DIR_OPEN, .begin = begin_repair, .work = repair_log, .done = on_repaired};
+        exclusive_job_start(&job->repair, job->owner->partition->open);
+    }
+}
+
+static void start_job(struct local_tier *t, const struct image_tier *tier, enum need need)
+{
+    const struct partition *p = t->partition;
+    struct partitions *ps = p->all;
+    struct catalog_job *job = t->job = heap_alloc(ps->heap, sizeof(*job));
+
+    *job = (struct catalog_job){
+        .all = ps->local_tiers,
+        .owner = t,
+        .need = need,
+        .leader_epoch = p->rep.leader_epoch,
+        .tier = {.start = tier->start, .end = tier->end, .last_epoch = tier->last_epoch},
+        .checked_from = need == NEED_REPAIR ? log_start(p->log) : tier->end,
+        .call = {.bucket = ps->owner->node->bucket, .heap = ps->heap, .canceled = &job->is_canceled}};
+    if (!object_ref_decode(tier->catalog, &job->catalog))
+        job->catalog.id.kind = 0;
+    log_past_init(&job->past, ps->heap, tier->end);
+    job->all->n_jobs++;
+    pool_call(ps->owner->loop, &job->all->queues[need], &job->pool, read_catalog, on_catalog_read);
+}
+
+/* An image from before this process has registered may show a tier that is long gone. */
+static void start_job_if_needed(struct local_tier *t, const struct image_tier *tier)
+{
+    const struct partition *p = t->partition;
+    const enum need need = find_need(p, tier);
+
+    if (t->job && t->job->need < need && !t->job->changes_log)
+        cancel_job(t);
+    if (need == NEED_NOTHING)
+        report_problem(t, NULL);
+    else if (!t->job && !backoff_is_waiting(&t->backoff) && partitions_is_image_current(p->all) &&
+             !log_is_offline(p->log))
+        start_job(t, tier, need);
+}
+
+/* ---- replicas ---- */
+
+static void on_backoff_ended(struct timer *timer)
+{
+    local_tier_check(container_of(timer, struct local_tier, backoff.timer)->partition);
+}
+
+static void on_patience_ended(struct timer *timer)
+{
+    struct local_tier *t = container_of(timer, struct local_tier, patience);
+
+    t->has_lost_patience = true;
+    local_tier_check(t->partition);
+}
+
+/* Returns NULL if the partition has neither a tier nor a past, or the node stops. */
+static struct local_tier *find_or_add(struct partition *p)
+{
+    struct local_tier *t = p->local_tier;
+
+    if ((!partition_tier(p) && log_past_state(p->log) == PAST_NONE) || p->all->stopping)
+        return NULL;
+    if (t)
+        return t;
+    t = p->local_tier = heap_alloc(p->all->heap, sizeof(*t));
+    *t = (struct local_tier){.partition = p, .patience.fire = on_patience_ended};
+    list_init(&t->patience.link);
+    backoff_init(&t->backoff, on_backoff_ended);
+    t->backoff.first_ms = RETRY_FIRST_MS;
+    t->backoff.max_ms = config_int(p->all->owner->config, C_remote_log_manager_task_interval_ms);
+    return t;
+}
+
+void local_tier_forget(struct partition *p)
+{
+    struct local_tier *t = p->local_tier;
+
+    if (!t)
+        return;
+    cancel_job(t);
+    report_problem(t, NULL);
+    backoff_reset(&t->backoff);
+    timer_stop(&t->patience);
+    heap_free(p->all->heap, t);
+    p->local_tier = NULL;
+}
+
+/* Rule 1. Without a tier, the offloaded records are gone. */
+static void follow_start(struct partition *p, const struct image_tier *tier)
+{
+    const struct epochs *epochs = log_epochs(p->log);
+    const int64_t own = log_start(p->log);
+    const int64_t start = !tier ? own : tier->start < p->rep.hw ? tier->start : p->rep.hw;
+    const bool shortens_past =
+        log_past_state(p->log) != PAST_NONE &&
+        (tier ? tier->start >= own || (epochs->n > 0 && epochs->v[0].start < start) : true);
+
+    if ((start > own || shortens_past) && partition_agrees_with_leader(p) &&
+        partitions_is_image_current(p->all))
+        (void)!store_delete_records(p->all->store, p->open, start); /* the next check tries again */
+}
+
+void local_tier_check(struct partition *p)
+{
+    const struct image_tier *tier = partition_tier(p);
+    struct local_tier *t = find_or_add(p);
+
+    if (p->all->stopping || log_is_lent(p->log) || p->n_truncations > 0)
+        return;
+    if (p->local_tier && p->local_tier->is_held_back && !local_tier_holds_back(p)) {
+        partition_apply_metadata(p->all, p); /* calls this again */
+        return;
+    }
+    follow_start(p, tier);
+    if (!t || !tier) {
+        local_tier_forget(p);
+        return;
+    }
+    if (lacks_past(p, tier) && !log_is_verified(p->log)) /* it has gone with the manifest */
+        log_note_past_missing(p->log);
+    if (partition_agrees_with_leader(p) && p->rep.in_isr) {
+        timer_stop(&t->patience);
+        t->has_lost_patience = false;
+    }
+    start_job_if_needed(t, tier);
+}
+
+void local_tier_check_soon(struct partition *p)
+{
+    struct loop *loop = p->all->owner->loop;
+    struct local_tier *t = find_or_add(p);
+
+    if (t && !backoff_is_waiting(&t->backoff))
+        timer_set(loop, &t->backoff.timer, loop_now(loop));
+}
+
+int64_t local_tier_retention_end(struct partition *p)
+{
+    const struct image_tier *tier = partition_tier(p);
+    struct local_tier *t = find_or_add(p);
+    int64_t end;
+
+    if (!tier && !log_settings(p->log)->tiered && log_past_state(p->log) == PAST_NONE)
+        return p->rep.hw;
+    if (!tier)
+        local_tier_check_soon(p);
+    if (!t || !may_offload(p, tier))
+        return log_start(p->log);
+    end = t->read_epoch == p->rep.leader_epoch && t->read_end <= tier->end ? t->read_end : 0;
+    t->wants_retention = end < tier->end && log_retention_is_due(p->log, io_wall_ms(p->all->io), tier->end);
+    start_job_if_needed(t, tier);
+    end = end < p->rep.hw ? end : p->rep.hw;
+    return end > log_start(p->log) ? end : log_start(p->log);
+}
+
+bool local_tier_awaits_past(struct partition *p)
+{
+    struct loop *loop = p->all->owner->loop;
+    struct local_tier *t = find_or_add(p);
+
+    if (t && !t->has_lost_patience && list_empty(&t->patience.link))
+        timer_set(loop, &t->patience,
+                  loop_now(loop) +
+                      (t->backoff.max_ms < PATIENCE_MAX_MS ? t->backoff.max_ms : PATIENCE_MAX_MS) *
+                          NS_PER_MS);
+    return !t || !t->has_lost_patience;
+}
+
+bool local_tier_holds_back(struct partition *p)
+{
+    const struct image_tier *tier = partition_tier(p);
+    const struct local_tier *t = find_or_add(p);
+    bool holds = t && t->job && t->job->need == NEED_RESTART && t->job->changes_log;
+
+    if (!holds && tier && must_restart(p, tier))
+        holds = partition_in_image(p->all, p)->leader == p->rep.self || local_tier_awaits_past(p);
+    if (p->local_tier)
+        p->local_tier->is_held_back = holds;
+    return holds;
+}
+
+void local_tier_describe_source(const struct partition *p, struct follow_source *source)
+{
+    const struct image_tier *tier = partition_tier(p);
+    const int64_t start = log_start(p->log);
+
+    if (!tier)
+        return;
+    source->offloaded = (struct offset_range){tier->start, start};
+    source->epoch_at_start = start < tier->end    ? epochs_at(log_epochs(p->log), start)
+                             : start == tier->end ? tier->last_epoch
+                                                  : -1;
+}
+
+bool local_tier_may_repair(const struct partition *p)
+{
+    const struct image_tier *tier = partition_tier(p);
+
+    return has_records(tier) && ranges_next(log_damage(p->log), 0).first < tier->end && p->local_tier &&
+           !p->local_tier->lacks_objects;
+}
+
+bool local_tier_awaits_producers(const struct partition *p)
+{
+    return log_past_state(p->log) == PAST_MISSING && p->local_tier && !p->local_tier->lacks_objects &&
+           may_offload(p, partition_tier(p));
+}
+
+void local_tier_note_uncompared(struct partition *p, int64_t end)
+{
+    if (find_or_add(p) && end > p->local_tier->uncompared_end)
+        p->local_tier->uncompared_end = end;
+}
+
+/* ---- start and stop ---- */
+
+struct local_tiers *local_tiers_new(struct partitions *ps)
+{
+    struct local_tiers *all = heap_alloc(ps->heap, sizeof(*all));
+
+    all->ps = ps;
+    for (int need = 0; need < NEEDS; need++)
+        pool_queue_init(&all->queues[need], ps->owner->node->pool,
+                        need == NEED_RESTART ? RESTARTS_AT_ONCE : 1);
+    return all;
+}
+
+void local_tiers_stop(struct local_tiers *all, struct msg *call)
+{
+    list_each (it, &all->ps->loaded)
+        local_tier_forget(container_of(it, struct partition, link));
+    all->stopped = call;
+    if (all->n_jobs == 0)
+        loop_return(call);
+}
+
+void local_tiers_drop(struct local_tiers *all)
+{
+    ASSERT(all->n_jobs == 0);
+    heap_free(all->ps->heap, all);
+}

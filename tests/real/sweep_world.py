@@ -450,7 +450,7 @@ SCENES = {
     "passwords": ("AlterUserScramCredentials",),
     "token": ("RenewDelegationToken", "ExpireDelegationToken", "DescribeDelegationToken"),
     "controller": ("UnregisterController",),
-    "ghost": ("AlterPartition", "BrokerRegistration", "BrokerHeartbeat", "UnregisterBroker", "AllocateProducerIds", "AssignReplicasToDirs"),
+    "ghost": ("AlterPartition", "AlterTier", "BrokerRegistration", "BrokerHeartbeat", "UnregisterBroker", "AllocateProducerIds", "AssignReplicasToDirs"),
 }
 
 # The APIs whose generated request gets an error even with all permissions, and why.

@@ -8,7 +8,7 @@ from real.messages import errors, frame, response
 
 SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
 OLD = {"metadata.version": 30, "share.version": 0, "streams.version": 0, "weir.version": 0}
-NEW = {"metadata.version": 33, "share.version": 2, "streams.version": 1, "weir.version": 1}
+NEW = {"metadata.version": 33, "share.version": 2, "streams.version": 1, "weir.version": 2}
 OLD_FLAGS = [f"--feature={name}={level}" for name, level in OLD.items()]  # for `weir format`
 ADD_RANGE = "acls --add --allow-principal User:a --allow-host 10.0.0.0/8 --operation Read --topic jobs"
 UNSUPPORTED_VERSION = 35
@@ -42,7 +42,7 @@ def raise_and_use(brokers):
     until("each node has registered with the present version",
           lambda: command(first, "features upgrade --release-version 4.4 --dry-run", code=None).returncode == 0)
     command(first, "features upgrade --release-version 4.4")
-    assert "never go back to Kafka" in command(first, "features upgrade --feature weir.version=1 --yes").stderr
+    assert "never go back to Kafka" in command(first, "features upgrade --feature weir.version=2 --yes").stderr
     until("each node has the new levels", lambda: all(levels(node) == NEW for node in nodes))
 
     command(first, ADD_RANGE)

@@ -21,7 +21,7 @@ const struct flag flags_dump[] = {
     {"offsets-decoder", 0, FLAG_BOOL, NULL, NULL, NULL, "decode the records as those of __consumer_offsets"},
     {"transaction-log-decoder", 0, FLAG_BOOL, NULL, NULL, NULL, "decode the records as those of __transaction_state"},
     {"share-group-state-decoder", 0, FLAG_BOOL, NULL, NULL, NULL, "decode the records as those of __share_group_state"},
-    {"remote-log-metadata-decoder", 0, FLAG_BOOL, NULL, NULL, "weir has no tiered storage", NULL},
+    {"remote-log-metadata-decoder", 0, FLAG_BOOL, NULL, NULL, "weir has no such topic", NULL},
     {"key-decoder-class", 0, FLAG_MAYBE, "CLASS", "", NO_JAVA, NULL},
     {"value-decoder-class", 0, FLAG_MAYBE, "CLASS", "", NO_JAVA, NULL},
     FLAGS_TOOL,

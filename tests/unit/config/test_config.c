@@ -160,7 +160,7 @@ static const struct {
     {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "1:2,3:4", 0},
     {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "*,1:2", 40},
     {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "1-2", 40},
-    {CONFIG_TOPIC, "t", "remote.storage.enable", "true", 40},
+    {CONFIG_TOPIC, "t", "remote.storage.enable", "yes", 40},
     {CONFIG_TOPIC, "t", "log.durable", "true", 0},
     {CONFIG_BROKER, "1", "num.io.threads", "10", 0},
     {CONFIG_BROKER, "1", "num.io.threads", "17", 42},
@@ -220,6 +220,37 @@ static int16_t check_all(const struct config *c, enum config_resource type, cons
     char why[512];
 
     return err_wire(config_check_all(c, type, SLICE(resource), &n, &v, 1, why, sizeof(why)));
+}
+
+#define BUCKET "bucket.url=file:///bucket\n"
+static const struct {
+    const char *file, *topic, *name, *value, *refusal;
+} TIERED[] = {
+    {BUCKET, "t", "cleanup.policy", "", NULL},
+    {BUCKET, "t", "remote.log.copy.disable", "true", NULL},
+    {"", "t", "retention.ms", "1", "Set bucket.url"},
+    {BUCKET, "__consumer_offsets", "cleanup.policy", "delete", "internal topic"},
+    {BUCKET, "t", "cleanup.policy", "delete,compact", "only supports topics with cleanup.policy=delete"},
+    {BUCKET "log.cleanup.policy=compact\n", "t", "retention.ms", "1", "only supports topics"},
+    {BUCKET, "t", "local.retention.ms", "-1", "must not be -1 as retention.ms value is set as 604800000"},
+    {BUCKET "log.retention.bytes=5\n", "t", "local.retention.bytes", "6", "more than retention.bytes"},
+    {BUCKET "log.local.retention.ms=5\n", "t", "remote.copy.lag.ms", "6", "(effective value: 5)"},
+    {BUCKET "log.local.retention.ms=5\n", "t", "remote.log.copy.disable", "true", "identical value"},
+};
+
+/* The settings of a tiered topic must fit each other, and the broker's. */
+TEST_EACH(config, tiered_topics_have_kafkas_rules, TIERED)
+{
+    const struct slice names[] = {SLICE("remote.storage.enable"), SLICE(row->name)};
+    const struct slice values[] = {SLICE("true"), SLICE(row->value)};
+    struct small_world w;
+    char why[512] = "";
+
+    CHECK_EQ(config_check_all(small_config(&w, row->file), CONFIG_TOPIC, SLICE(row->topic), names, values, 2,
+                              why, sizeof(why)),
+             row->refusal ? E_INVALID_CONFIG : E_OK);
+    CHECK(!row->refusal || strstr(why, row->refusal));
+    heap_drop(w.heap);
 }
 
 /* Rules that involve several settings are checked against all settings of the resource together. */

@@ -305,7 +305,7 @@ static const struct {
     {"config.providers=env\nssl.key.password=${evn:SECRET}", STOPS, "doesn't list that NAME"},
     {"metric.reporters=com.example.Reporter", WARNS, "metrics.listener serves the metrics"},
     {"group.share.assignors=com.example.Assignor", WARNS, "its assignor is named simple"},
-    {"log.local.retention.ms=1000", WARNS, "weir has no tiered storage"},
+    {"remote.log.storage.manager.class.name=Plugin", WARNS, "needs no plug-in"},
     {"sasl.login.connect.timeout.ms=5", WARNS, "fetches no tokens"},
     {"num.io.threads=many\nnum.io.threads=2000", WARNS, "num.serving.threads"},
     {"replica.selector.class=com.example.Selector", WARNS, "consumers read from the leader"},

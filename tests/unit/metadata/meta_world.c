@@ -254,6 +254,23 @@ static void random_other(struct test_random *r, const struct image *i, struct ar
     }
 }
 
+static void random_tier(struct test_random *r, const struct image_topic *t, struct arena *a,
+                        struct meta_record *out)
+{
+    const int32_t index = (int32_t)test_random_below(r, t->partitions.count);
+    const int64_t end = (int64_t)test_random_below(r, 3);
+
+    if (test_random_below(r, 4) == 0)
+        *out = (struct meta_record){.type = RECORD_REMOVE_TIER,
+                                    .remove_tier = {.topic_id = t->id, .partition_id = index}};
+    else
+        *out = (struct meta_record){.type = RECORD_TIER,
+                                    .tier = {.topic_id = t->id,
+                                             .partition_id = index,
+                                             .end = end,
+                                             .catalog = end ? random_name(r, a) : SLICE("")}};
+}
+
 void random_record(struct test_random *r, const struct image *draft, struct arena *a, struct meta_record *out)
 {
     const struct image_topic *t = random_topic(r, draft);
@@ -274,7 +291,7 @@ void random_record(struct test_random *r, const struct image *draft, struct aren
     } else if (dice < 10 && t) {
         random_partition(r, t, a, out);
     } else if (dice < 13 && t && t->partitions.count) {
-        random_change(r, t, a, out);
+        (dice == 12 ? random_tier : random_change)(r, t, a, out);
     } else if (dice < 17) {
         out->type = RECORD_CONFIG;
         out->config = (struct ConfigRecord){.resource_type = t && dice < 15 ? CONFIG_TOPIC : CONFIG_GROUP,

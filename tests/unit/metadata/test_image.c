@@ -1,4 +1,5 @@
 #include "metadata/image_check.h"
+#include "metadata/kinds/tiers.h"
 #include "metadata/snapshot.h"
 #include "proto/batch.h"
 #include "proto/bigend.h"
@@ -226,6 +227,16 @@ static void patch_token(void *arg, const struct image_token *before, const struc
                                          .remove_token.token_id = before->token.token_id});
 }
 
+static void patch_tier(void *arg, const struct image_tier *before, const struct image_tier *after)
+{
+    if (after)
+        apply(arg, &(struct meta_record){.type = RECORD_TIER, .tier = tier_record(after)});
+    else
+        apply(arg, &(struct meta_record){
+                       .type = RECORD_REMOVE_TIER,
+                       .remove_tier = {.topic_id = before->topic, .partition_id = before->index}});
+}
+
 static void patch_scram(void *arg, const struct image_scram *before, const struct image_scram *after)
 {
     if (after)
@@ -272,6 +283,7 @@ TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
                                   .config = patch_config,
                                   .scram = patch_scram,
                                   .token = patch_token,
+                                  .tier = patch_tier,
                                   .acl = patch_acl,
                                   .quota = patch_quota,
                                   .arg = &p};

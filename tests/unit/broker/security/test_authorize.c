@@ -448,6 +448,7 @@ static const struct refused REFUSED[] = {
     {API_ReadReplica, -1, NULL, CLUSTER_REFUSED},
     {API_BackupCut, -1, NULL, CLUSTER_REFUSED},
     {API_BackupCopy, -1, NULL, CLUSTER_REFUSED},
+    {API_AlterTier, -1, NULL, CLUSTER_REFUSED},
     {API_Scrub, -1, NULL, CLUSTER_REFUSED},
     {API_ListAccounts, -1, NULL, CLUSTER_REFUSED},
     {API_Registry, -1, NULL, CLUSTER_REFUSED},

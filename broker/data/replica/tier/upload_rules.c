@@ -74,7 +74,7 @@ struct tier_plan tier_plan(const struct tier_facts *f)
     if (!t)
         return plan;
     plan_upload(f, &plan);
-    if (plan.has_hole)
+    if (plan.has_hole && !f->is_start_confirmed)
         return plan;
     for (int i = 0; i < f->segments->n; i++)
         plan.local_bytes += trusted_bytes(f, &f->segments->v[i]);

@@ -2,7 +2,8 @@
  *
  * 1. Closed segments are uploaded in their order, when they are below the last stable offset and remote.copy.lag.* allows it.
  * 2. retention.ms and retention.bytes apply to the runs in the bucket and then to the segments after them. No byte counts twice.
- * 3. An offset that neither the bucket nor the log has is a hole. Nothing is uploaded beyond it, and nothing expires.
+ * 3. An offset that neither the bucket nor the log has is a hole. Nothing is uploaded beyond it. Unless the log has deleted it on
+ *    purpose, nothing expires either.
  * 4. The log's start becomes the tier's only if it is confirmed, and the bucket has nothing that this would drop. */
 #pragma once
 #include "log/extents.h"

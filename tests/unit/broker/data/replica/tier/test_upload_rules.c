@@ -87,6 +87,8 @@ TEST(upload_rules, a_hole_stops_everything)
     begin(&w);
     w.f.local_start = 25;
     w.f.is_start_confirmed = true;
+    CHECK(tier_plan(&w.f).has_hole && tier_plan(&w.f).start < 0);
+    w.f.is_start_confirmed = false;
     w.settings.retention_ms = 1;
     const struct tier_plan plan = tier_plan(&w.f);
     CHECK(plan.has_hole && plan.start < 0 && !plan.trims && !plan.upload_end);

@@ -128,7 +128,7 @@ static void end_turn(struct upload *u, const char *failure)
     if (failure)
         note_failure(u, failure);
     if (u->has_draft)
-        draft_drop(&u->draft);
+        tier_draft_drop(&u->draft);
     bytes_drop(&u->step);
     arena_drop(&u->arena);
     u->done(u);
@@ -174,7 +174,7 @@ static void write_catalog(struct pool_job *job)
 {
     struct upload *u = upload_of_job(job);
 
-    u->err = draft_write(&u->draft, &u->bucket);
+    u->err = tier_draft_write(&u->draft, &u->bucket);
 }
 
 static void commit_runs(struct upload *u, const char *failure)
@@ -216,7 +216,7 @@ static void begin_run(struct upload *u)
     u->seeks_markers = false;
     u->export.offset = from;
     u->export.end = end;
-    draft_begin_run(&u->draft);
+    tier_draft_begin_run(&u->draft);
     read_step(u);
 }
 
@@ -224,7 +224,7 @@ static void upload_run(struct pool_job *job)
 {
     struct upload *u = upload_of_job(job);
 
-    u->err = draft_upload_run(&u->draft, &u->bucket);
+    u->err = tier_draft_upload_run(&u->draft, &u->bucket);
 }
 
 static void on_run_uploaded(struct msg *m)
@@ -251,7 +251,7 @@ static void on_step_checked(struct upload_check *check, bool is_confirmed)
         return;
     }
     if (!u->seeks_markers && (u->export.offset >= u->export.end || u->run_bytes >= u->run_bytes_max)) {
-        draft_end_run(&u->draft, u->export.offset);
+        tier_draft_end_run(&u->draft, u->export.offset);
         u->seeks_markers = true;
         u->export.end = INT64_MAX;
     }
@@ -268,9 +268,9 @@ static void take_step(struct batch_export *e, struct slice batches)
 
     bytes_add(&u->step, batches.p, batches.len);
     if (u->seeks_markers) {
-        draft_find_markers(&u->draft, batches);
+        tier_draft_find_markers(&u->draft, batches);
     } else {
-        draft_add(&u->draft, batches);
+        tier_draft_add(&u->draft, batches);
         u->run_bytes += batches.len;
     }
 }
@@ -327,8 +327,8 @@ static void trim_catalog(struct pool_job *job)
 {
     struct upload *u = upload_of_job(job);
 
-    if (!(u->err = draft_open(&u->draft, &u->bucket)) &&
-        !(u->err = draft_trim(&u->draft, &u->bucket, &u->settings, u->plan.local_bytes)))
+    if (!(u->err = tier_draft_open(&u->draft, &u->bucket)) &&
+        !(u->err = tier_draft_trim(&u->draft, &u->bucket, &u->settings, u->plan.local_bytes)))
         write_catalog(job);
 }
 
@@ -336,7 +336,7 @@ static void read_catalog(struct pool_job *job)
 {
     struct upload *u = upload_of_job(job);
 
-    u->err = draft_open(&u->draft, &u->bucket);
+    u->err = tier_draft_open(&u->draft, &u->bucket);
 }
 
 static void on_catalog_read(struct msg *m)
@@ -355,7 +355,7 @@ static void begin_draft(struct upload *u, const struct partition *p)
     uint64_t seed;
 
     io_random(node->io, &seed, sizeof(seed));
-    draft_init(&u->draft, node->heap, seed, partition_tier(p), &u->task->outcomes);
+    tier_draft_init(&u->draft, node->heap, seed, partition_tier(p), &u->task->outcomes);
     u->has_draft = true;
     u->draft.stamp = object_stamp_now(node->io, node->cluster_id, u->owner->image);
     u->draft.producer_expiration_ms = config_int(u->owner->config, C_producer_id_expiration_ms);

@@ -44,7 +44,7 @@ struct upload {
     struct log_config settings;
     uint32_t log_changes;
     bool has_draft, has_runs, seeks_markers;
-    struct draft draft;
+    struct tier_draft draft;
     size_t run_bytes, run_bytes_max, turn_bytes;
     int64_t step_from;
     struct bytes step; /* its batches */

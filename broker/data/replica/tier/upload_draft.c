@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-void draft_init(struct draft *d, struct heap *heap, uint64_t seed, const struct image_tier *tier,
-                struct outcomes *outcomes)
+void tier_draft_init(struct tier_draft *d, struct heap *heap, uint64_t seed, const struct image_tier *tier,
+                     struct outcomes *outcomes)
 {
-    *d = (struct draft){
+    *d = (struct tier_draft){
         .catalog = {.topic = tier->topic, .partition = tier->index, .start = tier->start, .end = tier->end},
         .change = {.topic_id = tier->topic,
                    .partition_id = tier->index,
@@ -27,7 +27,7 @@ void draft_init(struct draft *d, struct heap *heap, uint64_t seed, const struct 
     bytes_init(&d->snapshot, heap);
 }
 
-void draft_drop(struct draft *d)
+void tier_draft_drop(struct tier_draft *d)
 {
     pack_writer_drop(d->pack);
     producers_drop(&d->producers);
@@ -36,7 +36,7 @@ void draft_drop(struct draft *d)
     arena_drop(&d->arena);
 }
 
-static bool load_producers(struct draft *d)
+static bool load_producers(struct tier_draft *d)
 {
     if (d->catalog.producers.len > 0 && snapshot_decode(&d->producers, d->catalog.producers))
         return false;
@@ -47,7 +47,7 @@ static bool load_producers(struct draft *d)
     return true;
 }
 
-enum err draft_open(struct draft *d, struct bucket_call *c)
+enum err tier_draft_open(struct tier_draft *d, struct bucket_call *c)
 {
     struct object_ref ref;
     enum err err;
@@ -68,12 +68,12 @@ enum err draft_open(struct draft *d, struct bucket_call *c)
 
 /* ---- a run ---- */
 
-void draft_begin_run(struct draft *d)
+void tier_draft_begin_run(struct tier_draft *d)
 {
     pack_begin_run(d->pack, d->catalog.topic, d->catalog.partition, 0, d->catalog.end);
 }
 
-void draft_add(struct draft *d, struct slice batches)
+void tier_draft_add(struct tier_draft *d, struct slice batches)
 {
     struct producer_batch b;
     struct aborted aborted;
@@ -107,7 +107,7 @@ static struct outcome *find_outcome(const struct outcomes *all, int64_t producer
     return all->n > 0 ? bsearch(&key, all->v, (size_t)all->n, sizeof(key), compare_outcomes) : NULL;
 }
 
-void draft_end_run(struct draft *d, int64_t end)
+void tier_draft_end_run(struct tier_draft *d, int64_t end)
 {
     struct outcomes open = {0};
 
@@ -131,7 +131,7 @@ void draft_end_run(struct draft *d, int64_t end)
     *d->outcomes = open;
 }
 
-void draft_find_markers(struct draft *d, struct slice batches)
+void tier_draft_find_markers(struct tier_draft *d, struct slice batches)
 {
     struct producer_batch b;
     struct batch_view v;
@@ -148,7 +148,7 @@ void draft_find_markers(struct draft *d, struct slice batches)
     }
 }
 
-enum err draft_upload_run(struct draft *d, struct bucket_call *c)
+enum err tier_draft_upload_run(struct tier_draft *d, struct bucket_call *c)
 {
     enum err err;
 
@@ -179,12 +179,12 @@ enum err draft_upload_run(struct draft *d, struct bucket_call *c)
 /* ---- the catalog ---- */
 
 struct trim {
-    struct draft *draft;
+    struct tier_draft *draft;
     const struct log_config *settings;
     int64_t bytes; /* of all that it hasn't passed */
 };
 
-static void note_oldest(struct draft *d, const struct run *run)
+static void note_oldest(struct tier_draft *d, const struct run *run)
 {
     d->change.oldest_end = run->end;
     d->change.oldest_bytes = run->bytes;
@@ -193,7 +193,7 @@ static void note_oldest(struct draft *d, const struct run *run)
 
 static bool pass_if_unneeded(struct trim *t, int64_t end, int64_t max_timestamp, int64_t bytes)
 {
-    struct draft *d = t->draft;
+    struct tier_draft *d = t->draft;
 
     if (end > d->change.start && !tier_has_expired(t->settings, d->stamp.ms, max_timestamp, t->bytes - bytes))
         return false;
@@ -210,8 +210,8 @@ static bool pass_run(void *arg, const struct run *run)
     return pass_if_unneeded(t, run->end, t->draft->change.oldest_timestamp, run->bytes);
 }
 
-enum err draft_trim(struct draft *d, struct bucket_call *c, const struct log_config *settings,
-                    int64_t local_bytes)
+enum err tier_draft_trim(struct tier_draft *d, struct bucket_call *c, const struct log_config *settings,
+                         int64_t local_bytes)
 {
     struct trim t = {d, settings, tier_catalog_bytes(&d->catalog) + local_bytes};
     const struct run_page *pages = d->catalog.pages.v;
@@ -226,7 +226,7 @@ enum err draft_trim(struct draft *d, struct bucket_call *c, const struct log_con
     return err ? err : tier_catalog_trim(c, d->stamp, &d->arena, &d->catalog, d->change.start);
 }
 
-enum err draft_write(struct draft *d, struct bucket_call *c)
+enum err tier_draft_write(struct tier_draft *d, struct bucket_call *c)
 {
     struct AlterTierRequest_Change *change = &d->change;
     const struct tier_catalog *x = &d->catalog;

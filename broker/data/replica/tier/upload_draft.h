@@ -24,13 +24,13 @@ struct outcomes {
     VECTOR(struct outcome);
 };
 
-struct draft {
-    /* Set by the caller after draft_init(). */
+struct tier_draft {
+    /* Set by the caller after tier_draft_init(). */
     struct object_stamp stamp; /* `ms` is also the time for retention */
     int64_t producer_expiration_ms;
 
     struct tier_catalog catalog;
-    struct AlterTierRequest_Change change; /* after draft_write(): what the controller has to commit */
+    struct AlterTierRequest_Change change; /* after tier_draft_write(): what the controller has to commit */
     int n_undecided;                       /* outcomes without a marker */
 
     /* ---- upload_draft.c's own ---- */
@@ -43,19 +43,19 @@ struct draft {
     struct bytes snapshot;
 };
 
-void draft_init(struct draft *d, struct heap *heap, uint64_t seed, const struct image_tier *tier,
-                struct outcomes *outcomes);
-void draft_drop(struct draft *d);
-enum err draft_open(struct draft *d, struct bucket_call *c);
+void tier_draft_init(struct tier_draft *d, struct heap *heap, uint64_t seed, const struct image_tier *tier,
+                     struct outcomes *outcomes);
+void tier_draft_drop(struct tier_draft *d);
+enum err tier_draft_open(struct tier_draft *d, struct bucket_call *c);
 
-void draft_begin_run(struct draft *d);
-void draft_add(struct draft *d, struct slice batches); /* checked ones, in their order */
-void draft_end_run(struct draft *d, int64_t end);
-void draft_find_markers(struct draft *d,
-                        struct slice batches); /* those after the run, while any is undecided */
-enum err draft_upload_run(struct draft *d, struct bucket_call *c);
+void tier_draft_begin_run(struct tier_draft *d);
+void tier_draft_add(struct tier_draft *d, struct slice batches); /* checked ones, in their order */
+void tier_draft_end_run(struct tier_draft *d, int64_t end);
+void tier_draft_find_markers(struct tier_draft *d,
+                             struct slice batches); /* those after the run, while any is undecided */
+enum err tier_draft_upload_run(struct tier_draft *d, struct bucket_call *c);
 
 /* Leaves out the runs that have expired, or lie before the tier's start. */
-enum err draft_trim(struct draft *d, struct bucket_call *c, const struct log_config *settings,
-                    int64_t local_bytes);
-enum err draft_write(struct draft *d, struct bucket_call *c);
+enum err tier_draft_trim(struct tier_draft *d, struct bucket_call *c, const struct log_config *settings,
+                         int64_t local_bytes);
+enum err tier_draft_write(struct tier_draft *d, struct bucket_call *c);

@@ -1,4 +1,5 @@
 #include "scenario.h"
+#include "io/sim_impl.h"
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,4 +15,9 @@ _Noreturn void sim_check_failed(const char *file, int line, const char *what, co
     va_end(ap);
     fprintf(stderr, "\n");
     abort();
+}
+
+uint64_t sim_seed(const struct sim *s)
+{
+    return s->opt.seed;
 }

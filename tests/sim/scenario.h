@@ -7,6 +7,8 @@
 _Noreturn void sim_check_failed(const char *file, int line, const char *what, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
+uint64_t sim_seed(const struct sim *s);
+
 #define SCENARIO(name) void scenario_##name(struct sim *s);
 #include "scenarios.def"
 #undef SCENARIO

@@ -92,8 +92,8 @@ void weir_node_dir(struct weir_node *w, const char *dir, uint8_t mark)
     id.b[1] = (uint8_t)(id.b[1] + w->disks);
     uuid_text(id, uuid);
     snprintf(path, sizeof(path), "%s/meta.properties", dir);
-    snprintf(text, sizeof(text), "#\nversion=1\ncluster.id=sim-cluster\nnode.id=%d\ndirectory.id=%s\n", w->id,
-             uuid);
+    snprintf(text, sizeof(text), "#\nversion=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n", w->cluster_id,
+             w->id, uuid);
     ASSERT(sim_file_put(w->s, w->id, path, text, strlen(text)) == E_OK);
 }
 
@@ -125,7 +125,8 @@ struct weir_node *weir_node_new_as(struct sim *s, int id, enum weir_node_role ro
     struct weir_node *w = heap_alloc(heap, sizeof(*w));
 
     ASSERT(n_dirs <= DIRS_MAX);
-    *w = (struct weir_node){.s = s, .id = id, .role = role, .heap = heap, .n_dirs = n_dirs};
+    *w = (struct weir_node){
+        .s = s, .id = id, .role = role, .heap = heap, .cluster_id = WEIR_NODE_CLUSTER_ID, .n_dirs = n_dirs};
     for (int i = 0; i < n_sets; i++)
         *vector_add(heap, &w->sets) = heap_str(heap, SLICE(sets[i]));
     settings_load(w);

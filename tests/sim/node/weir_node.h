@@ -11,6 +11,8 @@
 #include "broker/server/server.h"
 #include "tests/sim/sim.h"
 
+#define WEIR_NODE_CLUSTER_ID "sim-cluster"
+
 enum weir_node_role { WEIR_NODE_BOTH, WEIR_NODE_BROKER, WEIR_NODE_CONTROLLER };
 
 struct weir_node {
@@ -20,6 +22,7 @@ struct weir_node {
     struct heap *heap; /* for the settings */
     struct config *config;
     VECTOR(const char *) sets; /* the additional settings */
+    const char *cluster_id;    /* for the disks that are formatted from now on */
     int n_dirs;
     int disks;     /* how often its disk was replaced */
     struct io *io; /* of the current run; NULL: down */

@@ -233,6 +233,8 @@ static struct slice batch_of(struct txn_producer *p, enum topic topic, int part,
     for (int i = 0; i < n; i++) {
         records[i].value = slice_of(arena_alloc(a, ITEM_BYTES), ITEM_BYTES);
         item_write(v[i], records[i].value.p);
+        if (p->has_keys)
+            records[i].key = records[i].value;
         records[i].timestamp = io_wall_ms(p->c->io);
     }
     spec.v = records;
@@ -282,6 +284,8 @@ enum step_result txn_producer_send(struct txn_producer *p, enum topic topic, int
                    : err_wire(E_NOT_LEADER_OR_FOLLOWER);
         sim_note(p->c->s, "%s, producer %lld epoch %d: %d records to %s-%d, error %d", p->id,
                  (long long)p->producer_id, p->epoch, n, topic_names[topic], part, code);
+        if (!code)
+            p->offset = out->responses.v[0].partition_responses.v[0].base_offset;
         if (!is_retriable(code)) {
             p->sequence[topic][part] += n;
             return result_of_error(p, "Produce", code);

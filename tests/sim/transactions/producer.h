@@ -34,7 +34,9 @@ struct txn_producer {
     const char *id;
     /* transaction.version 2: partitions are added by writing to them, and each transaction has its own epoch. */
     bool v2;
-    bool gives_up; /* aborts if a batch gets no response soon */
+    bool gives_up;  /* aborts if a batch gets no response soon */
+    bool has_keys;  /* each record has its value as its key */
+    int64_t offset; /* of the last batch that was acknowledged */
     int64_t producer_id;
     int16_t epoch;
     int32_t sequence[TOPICS][PARTS];

@@ -1,0 +1,177 @@
+/* The administrator: he creates and deletes topics, deletes records, turns tiering on and off, and moves replicas. */
+#include "clients.h"
+#include "tests/sim/tally.h"
+
+enum { REPLICAS = 3, RESOURCE_TOPIC = 2, TIERING_LEVEL = 2 };
+
+void client_allow_tiering(struct bucket_client *c)
+{
+    for (;; client_sleep(c, 300)) {
+        struct UpdateFeaturesRequest *in = caller_in(&c->caller, API_UpdateFeatures);
+
+        PROTO_ARRAY_NEW(&c->caller.ask.arena, UpdateFeaturesRequest_FeatureUpdateKey, in->feature_updates, 1);
+        in->feature_updates.v[0].feature = SLICE("weir.version");
+        in->feature_updates.v[0].max_version_level = TIERING_LEVEL;
+        const struct UpdateFeaturesResponse *out = client_ask_any(c, 2, in);
+
+        if (out && !(c->last_error = out->error_code))
+            return;
+    }
+}
+
+static void create_topic(struct bucket_client *c, int topic)
+{
+    struct history *h = c->history;
+    struct arena *a = &h->arena;
+    const char *settings = topic == RISKY ? "min.insync.replicas=1,unclean.leader.election.enable=true"
+                                          : "min.insync.replicas=2";
+    const int local_bytes = c->all->local_bytes;
+
+    if (topic == KEYED || (topic == COPIED && h->compacts_copies))
+        settings = "cleanup.policy=compact";
+    else if (c->all->tiers && (topic != SWITCHED || client_below(c, 2)))
+        settings =
+            arena_printf(a, "%s,remote.storage.enable=true,local.retention.bytes=%d,local.retention.ms=%d",
+                         settings, local_bytes, client_below(c, 2) ? -2 : 1000);
+    if (topic == TRIMMED)
+        settings = arena_printf(a, "%s,retention.bytes=%" PRId64, settings, h->retention_bytes);
+    if (topic < TOPICS)
+        settings = arena_printf(a, "%s,internal.segment.bytes=%d", settings, 400 + client_below(c, 1500));
+    caller_create_topic(&c->caller, history_topic_name(topic), history_partitions(topic),
+                        topic == RISKY ? 2 : REPLICAS, settings);
+    while (!h->current[topic][0])
+        client_sleep(c, 50);
+    history_tell(h, h->current[topic][0]->name, "created with %s", settings);
+}
+
+/* By its id, so that a late request can't delete the next topic of that name. */
+void client_delete_topic(struct bucket_client *c, const struct known_log *log)
+{
+    for (; log->deleted_ns == NEVER; client_sleep(c, 200)) {
+        struct DeleteTopicsRequest *in = caller_in(&c->caller, API_DeleteTopics);
+
+        in->timeout_ms = CLIENT_TIMEOUT_MS;
+        PROTO_ARRAY_NEW(&c->caller.ask.arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+        in->topics.v[0].topic_id = log->id;
+        (void)client_ask_any(c, 6, in);
+    }
+}
+
+static void delete_records(struct bucket_client *c, struct known_log *log)
+{
+    struct DeleteRecordsRequest *in = caller_in(&c->caller, API_DeleteRecords);
+    const int64_t offset = client_below(c, 8) ? client_below(c, log->offsets.n + 1) : log->offsets.n;
+    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {log->index, offset};
+
+    in->timeout_ms = CLIENT_TIMEOUT_MS;
+    in->topics.v = &(struct DeleteRecordsRequest_DeleteRecordsTopic){SLICE(history_topic_name(log->topic)),
+                                                                     {&partition, 1}};
+    in->topics.n = 1;
+    log->deletable_below = MAX(log->deletable_below, offset);
+    history_tell(c->history, log->name, "DeleteRecords below %" PRId64, offset);
+    const struct DeleteRecordsResponse *out = client_request(c, client_target(log).node, 2, in);
+
+    if (!out || out->topics.v[0].partitions.v[0].error_code)
+        return;
+    history_tell(c->history, log->name, "DeleteRecords is acknowledged");
+    /* Otherwise only checkpoints have the start, as in Kafka, and a crash of all replicas may undo it. */
+    if (log->tier_end > 0)
+        log->deleted_below = MAX(log->deleted_below, offset);
+    tally_add(TALLY_bucket_deletions_of_tiered_records, offset < log->tier_end);
+}
+
+/* Kafka's three states: on, read-only, and off with the tiered records deleted. */
+static void switch_tiering(struct bucket_client *c, const struct known_log *log)
+{
+    static const char *const names[] = {"remote.storage.enable", "remote.log.copy.disable",
+                                        "remote.log.delete.on.disable", "local.retention.bytes",
+                                        "local.retention.ms"};
+    enum { NAMES = sizeof(names) / sizeof(names[0]) };
+    static const char *const states[][NAMES] = {{"true", "false", "false", "1", "-2"},
+                                                {"true", "true", "false", "-2", "-2"},
+                                                {"false", "false", "true", "-2", "-2"}};
+    const char *const *values = states[client_below(c, 2) ? 0 : 1 + client_below(c, 2)];
+    struct IncrementalAlterConfigsRequest *in = caller_in(&c->caller, API_IncrementalAlterConfigs);
+
+    PROTO_ARRAY_NEW(&c->caller.ask.arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources,
+                    1);
+    in->resources.v[0].resource_type = RESOURCE_TOPIC;
+    in->resources.v[0].resource_name = SLICE(history_topic_name(log->topic));
+    PROTO_ARRAY_NEW(&c->caller.ask.arena, IncrementalAlterConfigsRequest_AlterableConfig,
+                    in->resources.v[0].configs, NAMES);
+    for (int i = 0; i < NAMES; i++) {
+        in->resources.v[0].configs.v[i].name = SLICE(names[i]);
+        in->resources.v[0].configs.v[i].value = SLICE(values[i]);
+    }
+    history_tell(c->history, log->name, "%s=%s, %s=%s", names[0], values[0], names[1], values[1]);
+    (void)client_ask_any(c, 1, in);
+}
+
+static void move_replicas(struct bucket_client *c, const struct known_log *log)
+{
+    struct AlterPartitionReassignmentsRequest *in = caller_in(&c->caller, API_AlterPartitionReassignments);
+    int32_t replicas[REPLICAS] = {1 + client_below(c, c->all->nodes)};
+    struct AlterPartitionReassignmentsRequest_ReassignablePartition partition = {log->index,
+                                                                                 {replicas, REPLICAS}};
+
+    for (int i = 1; i < REPLICAS; i++)
+        replicas[i] = 1 + replicas[i - 1] % c->all->nodes;
+    in->topics.v = &(struct AlterPartitionReassignmentsRequest_ReassignableTopic){
+        SLICE(history_topic_name(log->topic)), {&partition, 1}};
+    in->topics.n = 1;
+    history_tell(c->history, log->name, "moves to %d, %d and %d", replicas[0], replicas[1], replicas[2]);
+    tally_add(TALLY_bucket_moves_of_tiered_partitions, client_ask_any(c, -1, in) && log->tier_end > 0);
+}
+
+static void set_up(struct bucket_client *c)
+{
+    struct bucket_clients *all = c->all;
+
+    if (all->tiers)
+        client_allow_tiering(c);
+    for (int topic = 0; topic < ALL_TOPICS; topic++) {
+        struct known_log **log = c->history->current[topic];
+
+        if (!(all->topics & TOPIC_BIT(topic)))
+            continue;
+        create_topic(c, topic);
+        if (topic >= TOPICS)
+            bucket_client_start(all, (*log)->name, client_write_batches, log);
+    }
+    if (all->topics & TOPIC_BIT(MADE)) {
+        (void)caller_coordinator(&c->caller, 1, "first"); /* creates the internal topic */
+        bucket_client_start(all, "first", client_write_transactions, NULL);
+        bucket_client_start(all, "second", client_write_transactions, NULL);
+    }
+    if (all->topics & TOPIC_BIT(COPIED)) {
+        (void)caller_coordinator(&c->caller, 0, COPIER_GROUP);
+        bucket_client_start(all, "copier", client_copy, NULL);
+    }
+    for (int i = 0; i < (all->tiers ? 2 : 0); i++)
+        bucket_client_start(all, "reader", client_read_at_random, NULL);
+    all->have_begun = true;
+}
+
+void client_administer(struct bucket_client *c)
+{
+    struct history *h = c->history;
+
+    for (set_up(c); !c->all->must_end; client_sleep(c, 800)) {
+        const int topic = client_below(c, ALL_TOPICS);
+        struct known_log *log = h->current[topic][client_below(c, history_partitions(topic))];
+
+        if (!log || topic == RISKY)
+            continue;
+        if (c->all->moves_replicas && client_below(c, 3) == 0)
+            move_replicas(c, log);
+        else if (topic == TRIMMED)
+            delete_records(c, log);
+        else if (topic == SWITCHED && c->all->tiers)
+            switch_tiering(c, log);
+        else if (topic == RECREATED && h->logs.n < LOGS_MAX && client_below(c, 3) == 0) {
+            tally_add(TALLY_bucket_tiered_topics_deleted, log->tier_end > 0);
+            client_delete_topic(c, log);
+            create_topic(c, topic);
+        }
+    }
+}

@@ -1,0 +1,315 @@
+/* The demands 1 to 5 of judge.h. */
+#include "judge.h"
+#include "broker/control/controller/control_internal.h"
+#include "metadata/kinds/tiers.h"
+#include "tests/sim/tally.h"
+
+#define SECONDS(ns) ((double)(ns) / NS_PER_S)
+
+static int64_t now_ns(const struct bucket_judge *j)
+{
+    return sim_now(j->history->s);
+}
+
+/* change: 1 for a new root, -1 for one that goes. */
+static void count_needs(struct bucket_judge *j, const struct stored_root *root, int change)
+{
+    for (int i = 0; i < root->objects.n; i++) {
+        struct stored_object *o = root->objects.v[i];
+
+        DEMAND(j->history, "points", o->removed_ns == NEVER,
+               "%s needs %s, which was written at %.3f, last needed at %.3f, and removed at %.3f", root->name,
+               o->key, SECONDS(o->written_ns), SECONDS(o->needed_ns), SECONDS(o->removed_ns));
+        o->needs += change;
+        o->needed_ns = now_ns(j);
+        o->needed_by = change > 0 || o->needs == 0 ? root->name : o->needed_by;
+    }
+}
+
+/* ---- the metadata ---- */
+
+static void check_tiered_records(struct history *h, struct known_log *log, const struct judged_tier *t)
+{
+    struct reading r = {.log = log, .source = t->root.name, .next = MAX(t->start, log->tier_end)};
+    struct stored_batches batches = {0};
+    struct arena a;
+
+    history_tell(h, log->name, "tiered from %" PRId64 " to %" PRId64, t->start, t->end);
+    history_check_start(h, log, t->start, r.source);
+    DEMAND(h, log->name, t->start >= log->tier_start && t->end >= log->tier_end, "the tier has gone back");
+    arena_init(&a, h->arena.heap, SIZE_MAX);
+    const int64_t end = stored_runs_read(&t->root.runs, 0, t->start, t->end, &a, &batches);
+
+    for (int i = 0; i < batches.n; i++)
+        history_read_batch(h, &r, &batches.v[i], UNDECIDED);
+    DEMAND(h, log->name, end == t->end && r.next == end,
+           "%s has runs up to %" PRId64 " and batches up to %" PRId64, r.source, end, r.next);
+    arena_drop(&a);
+    tally_add(TALLY_bucket_uploads, t->end > log->tier_end);
+    tally_add(TALLY_bucket_tiers_cut_by_retention, t->start > MAX(log->tier_start, log->deletable_below));
+    log->tier_start = t->start;
+    log->tier_end = t->end;
+}
+
+static void read_tier(struct bucket_judge *j, const struct image_tier *now)
+{
+    struct history *h = j->history;
+    struct known_log *log = history_find_log(h, now->topic, now->index);
+    int i = 0;
+
+    while (i < j->tiers.n && !(uuid_eq(j->tiers.v[i].topic, now->topic) && j->tiers.v[i].index == now->index))
+        i++;
+    struct judged_tier *t = i < j->tiers.n ? &j->tiers.v[i] : vector_add(&h->arena, &j->tiers);
+
+    if (t->root.name && t->start == now->start && t->end == now->end && slice_eq(t->ref, now->catalog))
+        return;
+    const char *name = arena_printf(&h->arena, "the catalog of %s up to %" PRId64,
+                                    log ? log->name : "a restored topic", now->end);
+
+    count_needs(j, &t->root, -1);
+    *t = (struct judged_tier){now->topic,
+                              now->index,
+                              now->start,
+                              now->end,
+                              arena_copy(&h->arena, now->catalog),
+                              stored_catalog_read(&j->objects, name, now->catalog)};
+    count_needs(j, &t->root, 1);
+    if (log)
+        check_tiered_records(h, log, t);
+}
+
+static void forget_tier(struct bucket_judge *j, int i)
+{
+    struct known_log *log = history_find_log(j->history, j->tiers.v[i].topic, j->tiers.v[i].index);
+
+    count_needs(j, &j->tiers.v[i].root, -1);
+    vector_remove(&j->tiers, i, 1);
+    if (!log || log->deleted_ns != NEVER)
+        return;
+    history_tell(j->history, log->name, "its tier is removed");
+    DEMAND(j->history, log->name, log->topic == SWITCHED, "nobody has turned tiering off");
+    tally_add(TALLY_bucket_tiers_turned_off, 1);
+    log->deletable_below = MAX(log->deletable_below, log->tier_end);
+    log->tier_start = log->tier_end = 0;
+}
+
+static void read_partition(struct history *h, const struct image_topic *t, int topic, int index)
+{
+    const struct image_partition *p = t ? image_partition(t, index) : NULL;
+    struct known_log *log = h->current[topic][index];
+
+    if (log && log->deleted_ns == NEVER && !(t && uuid_eq(t->id, log->id))) {
+        history_tell(h, log->name, "deleted");
+        log->deleted_ns = sim_now(h->s);
+    }
+    if (p && (!log || log->deleted_ns != NEVER) && !h->is_settled)
+        log = history_add_log(h, topic, index, t->id);
+    if (!p || (p->leader == log->leader && p->leader_epoch == log->epoch))
+        return;
+    history_tell(h, log->name, "leader %d in epoch %d", p->leader, p->leader_epoch);
+    log->leader = p->leader;
+    log->epoch = p->leader_epoch;
+    log->elected_ns = sim_now(h->s);
+}
+
+static void read_image(struct bucket_judge *j, const struct image *image)
+{
+    const struct image_topic *offsets = image_topic_by_name(image, SLICE("__consumer_offsets"));
+    struct image_tiers tiers = image_tiers_all(image);
+
+    j->offset = image->offset;
+    if (offsets)
+        j->offsets_topic = offsets->id;
+    for (int topic = 0; j->view && topic < ALL_TOPICS; topic++)
+        for (int index = 0; index < history_partitions(topic); index++)
+            read_partition(j->history, image_topic_by_name(image, SLICE(history_topic_name(topic))), topic,
+                           index);
+    for (int i = j->tiers.n; i-- > 0;)
+        if (!image_tier(image, j->tiers.v[i].topic, j->tiers.v[i].index))
+            forget_tier(j, i);
+    for (const struct image_tier *t; (t = image_tiers_next(&tiers));)
+        read_tier(j, t);
+    for (int i = 0; j->view && i < j->view->n_partitions; i++) {
+        struct viewed_partition *p = &j->view->partitions[i];
+        const struct known_log *log = history_find_log(j->history, p->topic_id, p->name.index);
+
+        p->name.deleted_below = log ? MAX(log->tier_end, log->deletable_below) : 0;
+    }
+}
+
+static void after_event(struct sim_watcher *w)
+{
+    struct bucket_judge *j = container_of(w, struct bucket_judge, watcher);
+
+    for (int node = 1; node <= MIN(j->n, VIEW_VOTERS); node++) {
+        const struct control *c = sim_up(j->history->s, node) ? weir_node_control(j->nodes[node]) : NULL;
+
+        if (c && c->leads && ctl_image(c->ctl)->offset > j->offset)
+            read_image(j, ctl_image(c->ctl));
+    }
+}
+
+/* ---- the bucket ---- */
+
+void bucket_judge_note_clock(struct bucket_judge *j, int node)
+{
+    *vector_add(&j->history->arena, &j->clocks) =
+        (struct wall_clock){node, now_ns(j), sim_wall_ms(j->history->s, node)};
+}
+
+/* Returns when the writer's clock first showed the object's stamp. */
+static int64_t find_stamp_ns(const struct bucket_judge *j, const struct stored_object *o)
+{
+    int64_t found = -1, until = now_ns(j);
+
+    for (int i = j->clocks.n; i-- > 0;) {
+        const struct wall_clock *c = &j->clocks.v[i];
+        const int64_t ns = c->since_ns + (o->stamp_ms - c->since_ms - 1) * NS_PER_MS;
+
+        if (c->node != o->writer)
+            continue;
+        found = ns >= c->since_ns && ns <= until ? ns : found;
+        until = c->since_ns;
+    }
+    DEMAND(j->history, "points", found >= 0, "the clock of node %d has never shown the time of %s", o->writer,
+           o->key);
+    return found;
+}
+
+static struct judged_point *find_point(const struct bucket_judge *j, const struct stored_object *o)
+{
+    for (int i = 0; i < j->points.n; i++)
+        if (j->points.v[i].object == o)
+            return &j->points.v[i];
+    return NULL;
+}
+
+static void add_point(struct bucket_judge *j, const struct stored_object *o)
+{
+    struct history *h = j->history;
+    struct judged_point *p = find_point(j, o) ?: vector_add(&h->arena, &j->points);
+    const int64_t began_ns = find_stamp_ns(j, o);
+    const char *name = arena_printf(&h->arena, "the point of %.3f", SECONDS(began_ns));
+
+    history_tell(h, "points", "node %d writes %s, %.31s", o->writer, name, strrchr(o->key, '/') + 1);
+    *p = (struct judged_point){o, stored_point_read(&j->objects, name, o), began_ns};
+    count_needs(j, &p->root, 1);
+}
+
+/* By the points that were there at that time. */
+static bool has_expired(const struct bucket_judge *j, const struct stored_object *point, int64_t at_ns)
+{
+    for (int i = 0; i < j->points.n; i++) {
+        const struct stored_object *o = j->points.v[i].object;
+
+        if (o->written_ns <= at_ns && o->stamp_ms >= point->stamp_ms + j->retention_ms &&
+            strcmp(o->key, point->key) > 0)
+            return true;
+    }
+    return false;
+}
+
+static void on_put(struct bucket_judge *j, int node, struct stored_object *o, struct slice content)
+{
+    DEMAND(j->history, "points", !o->content.p || slice_eq(o->content, content), "node %d overwrites %s",
+           node, o->key);
+    if (o->removed_ns == NEVER)
+        return;
+    if (!o->content.p) /* otherwise a late request brings it back */
+        o->written_ns = o->needed_ns = now_ns(j);
+    o->content = arena_copy(&j->history->arena, content);
+    o->writer = node;
+    o->removed_ns = NEVER;
+    if (o->kind == STORED_POINT)
+        add_point(j, o);
+}
+
+static void on_removal(struct bucket_judge *j, int node, struct stored_object *o)
+{
+    struct history *h = j->history;
+
+    if (o->kind == STORED_POINT) {
+        const struct judged_point *p = find_point(j, o);
+
+        history_tell(h, "points", "node %d removes %s", node, p->root.name);
+        DEMAND(h, "points", has_expired(j, o, now_ns(j)), "%s hasn't expired", p->root.name);
+        count_needs(j, &p->root, -1);
+        tally_add(TALLY_bucket_points_expired, 1);
+    } else {
+        DEMAND(h, "points", o->needs == 0, "node %d removes %s, which %s needs", node, o->key, o->needed_by);
+        DEMAND(h, "points", now_ns(j) - o->needed_ns >= j->grace_ms * NS_PER_MS,
+               "node %d removes %s within the grace period: %s needed it at %.3f", node, o->key,
+               o->needed_by ?: "its writer", SECONDS(o->needed_ns));
+        tally_add(o->needed_by ? TALLY_bucket_objects_removed : TALLY_bucket_orphans_removed, 1);
+    }
+    o->removed_ns = now_ns(j);
+}
+
+static void on_request(void *arg, int node, enum s3_action action, const char *key, struct slice content)
+{
+    struct bucket_judge *j = arg;
+    const char *folder = j->nodes[1]->cluster_id;
+
+    if (action != S3_PUT && action != S3_REMOVE)
+        return;
+    DEMAND(j->history, "points", strncmp(key, folder, strlen(folder)) == 0,
+           "node %d changes %s, outside its folder", node, key);
+    struct stored_object *o = stored_object_named(&j->objects, key);
+
+    if (!o)
+        DEMAND(j->history, "points", strstr(key, "/sweep/state"), "node %d changes %s: %.*s", node, key,
+               (int)content.len, (const char *)content.p);
+    else if (action == S3_PUT)
+        on_put(j, node, o, content);
+    else if (o->removed_ns == NEVER)
+        on_removal(j, node, o);
+}
+
+const char *bucket_judge_find_garbage(const struct bucket_judge *j, int64_t since_ns)
+{
+    for (int i = 0; i < j->objects.n; i++) {
+        const struct stored_object *o = j->objects.v[i];
+
+        if (o->removed_ns == NEVER && (o->kind == STORED_POINT ? has_expired(j, o, since_ns)
+                                                               : o->needs == 0 && o->needed_ns <= since_ns))
+            return o->key;
+    }
+    return NULL;
+}
+
+/* ---- the judge ---- */
+
+/* What a node says is part of the story of each partition that it names. */
+static void on_log_line(struct sim_watcher *w, int node, struct slice line)
+{
+    struct bucket_judge *j = container_of(w, struct bucket_judge, watcher);
+    const bool is_about_bucket =
+        memmem(line.p, line.len, "bucket", 6) || memmem(line.p, line.len, "restore", 7);
+
+    history_tell(j->history, is_about_bucket ? "points" : "nodes", "node %d: %.*s", node,
+                 (int)line.len - (line.p[line.len - 1] == '\n'), (const char *)line.p);
+}
+
+static void after_fault(struct sim_watcher *w, int node, const char *damage)
+{
+    history_tell(container_of(w, struct bucket_judge, watcher)->history, "", "FAULT on node %d: %s", node,
+                 damage ?: "it loses power");
+}
+
+void bucket_judge_begin(struct bucket_judge *j)
+{
+    struct heap *heap = j->history->arena.heap;
+
+    j->objects = (struct stored_objects){.history = j->history, .codecs = codec_cache_new(heap)};
+    map_init(&j->objects.by_id, heap, 1);
+    j->watcher =
+        (struct sim_watcher){.after_event = after_event, .log_line = on_log_line, .after_fault = after_fault};
+    sim_watch(j->history->s, &j->watcher);
+    s3_server_watch(j->server, on_request, j);
+}
+
+void bucket_judge_end(struct bucket_judge *j)
+{
+    list_remove(&j->watcher.link);
+    codec_cache_drop(j->objects.codecs);
+}

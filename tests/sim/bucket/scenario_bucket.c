@@ -1,0 +1,164 @@
+/* A cluster tiers its records, or writes restore points, or both, while its nodes, its disks and its bucket fail. Then it must become
+ * whole and tidy, and a random point is restored. history.h, judge.h and restores.c have the other demands. */
+#include "tests/sim/tally.h"
+#include "world.h"
+
+enum { USES_BOTH, ONLY_TIERS, ONLY_BACKS_UP, USES }; /* the remainder of the seed */
+enum { LONG_RETENTION_MS = 3600000 };
+
+/* ---- what the scenario waits for ---- */
+
+static const char *find_unbegun(struct bucket_world *w)
+{
+    return w->clients.have_begun ? NULL : "the topics can't be created";
+}
+
+static const char *find_flaw(struct bucket_world *w)
+{
+    return bad_disks_find_flaw(w->disks);
+}
+
+/* As in Kafka, the oldest segment goes if the others have local.retention.bytes. */
+static bool has_surplus_segment(struct bucket_world *w, const struct viewed_partition *p, int node,
+                                struct arena *a)
+{
+    const struct replica_files r = replica_files_read(w->s, a, node, &p->name);
+    const struct replica_files leader = replica_files_read(w->s, a, p->state.leader, &p->name);
+    size_t bytes = 0;
+
+    for (int i = 1; i < r.segments.n; i++)
+        bytes += r.segments.v[i].bytes.len;
+    return bytes > (size_t)w->clients.local_bytes && leader.segments.n > 0 &&
+           r.segments.v[1].base <= leader.segments.v[leader.segments.n - 1].base;
+}
+
+static const char *find_long_log(struct bucket_world *w)
+{
+    const struct cluster_watch *view = w->judge.view;
+    const char *found = NULL;
+    struct arena a;
+
+    arena_init(&a, w->history->arena.heap, SIZE_MAX);
+    for (const struct viewed_partition *p = view->partitions; p < view->partitions + view->n_partitions;
+         p++) {
+        const struct known_log *log = history_find_log(w->history, p->topic_id, p->name.index);
+
+        for (int node = 1; node <= w->n && log && !log->is_compacted && log->topic != SWITCHED && !found;
+             node++)
+            if (p->state.replicas & NODE_BIT(node) &&
+                (p->state.leader <= 0 || has_surplus_segment(w, p, node, &a)))
+                found = arena_printf(&w->history->arena, "%s on node %d exceeds its local retention",
+                                     log->name, node);
+    }
+    arena_drop(&a);
+    return found;
+}
+
+static void read_everything(struct bucket_client *c)
+{
+    struct history *h = c->history;
+    struct cut cut = history_begin_cut(h, "the cluster", sim_now(h->s));
+
+    for (int i = 0; i < h->logs.n; i++) {
+        struct known_log *log = h->logs.v[i];
+
+        if (log->deleted_ns != NEVER)
+            continue;
+        client_read_whole(c, log, &cut, false);
+        DEMAND(h, log->name, cut.logs[i].start >= log->deleted_below,
+               "deleted records are back, from %" PRId64 " on", cut.logs[i].start);
+        DEMAND(h, log->name, cut.logs[i].end >= MAX(log->tier_end, log->offsets.n),
+               "the log ends at %" PRId64 ", before what was tiered or read", cut.logs[i].end);
+    }
+    cut.has_group = c->all->topics & TOPIC_BIT(COPIED);
+    if (cut.has_group)
+        offsets_read(&c->caller, COPIER_GROUP, cut.group_offsets);
+    history_check_cut(h, &cut);
+}
+
+static void await_healing(struct bucket_world *w)
+{
+    w->clients.must_end = true;
+    bucket_faults_end(w);
+    bucket_world_await_clients(w);
+    bucket_world_await(w, find_flaw);
+    if (w->judge.view
+            ->unread) { /* a node with bad disks must also be whole when it has read its files again */
+        weir_node_crash(w->nodes[__builtin_ctz(w->judge.view->unread)], SIM_PROCESS);
+        bucket_world_await(w, find_flaw);
+    }
+    w->history->is_settled = true;
+    bucket_world_await_sweep(w);
+    if (w->clients.tiers)
+        bucket_world_await(w, find_long_log);
+    bucket_client_start(&w->clients, "auditor", read_everything, NULL);
+    bucket_world_await_clients(w);
+}
+
+/* ---- what a seed draws ---- */
+
+static bool one_in(const struct bucket_world *w, int n)
+{
+    return bucket_world_below(w, n) == 0;
+}
+
+static void draw_plan(struct bucket_world *w)
+{
+    struct bucket_clients *c = &w->clients;
+
+    c->tiers = sim_seed(w->s) % USES != ONLY_BACKS_UP;
+    w->backs_up = sim_seed(w->s) % USES != ONLY_TIERS;
+    while (!c->topics) {
+        if (one_in(w, 2))
+            c->topics |= TOPIC_BIT(MADE) | (w->backs_up && !one_in(w, 3) ? TOPIC_BIT(COPIED) : 0);
+        c->topics |= w->backs_up && one_in(w, 2) ? TOPIC_BIT(KEYED) : 0;
+        c->topics |= one_in(w, 3) ? TOPIC_BIT(TRIMMED) : 0;
+        c->topics |= c->tiers && one_in(w, 4) ? TOPIC_BIT(SWITCHED) : 0;
+        c->topics |= one_in(w, 4) ? TOPIC_BIT(RECREATED) : 0;
+    }
+    w->damages = one_in(w, 2);
+    c->topics |= !w->damages && one_in(w, 4) ? TOPIC_BIT(RISKY) : 0;
+    c->moves_replicas = one_in(w, 4);
+    c->pause_ms = 300 + bucket_world_below(w, 500);
+    c->local_bytes = one_in(w, 2) ? 1 : 1 + bucket_world_below(w, 1000);
+    c->large_batches = one_in(w, 50) ? 5 : 0;
+    c->expired_until_ns = one_in(w, 2) ? bucket_world_below(w, 10) * NS_PER_S : 0;
+    w->n = VIEW_VOTERS + c->moves_replicas;
+    w->retention_ms = one_in(w, 6) ? LONG_RETENTION_MS : 1 + bucket_world_below(w, 6000);
+    w->history->compacts_copies = one_in(w, 2);
+    w->history->retention_bytes = one_in(w, 2) ? -1 : 1000 + bucket_world_below(w, 3000);
+}
+
+void scenario_bucket(struct sim *s)
+{
+    struct history history = {.s = s};
+    struct bucket_world w = {.s = s, .history = &history, .server = s3_server_new(s)};
+
+    arena_init(&history.arena, heap_new(true), SIZE_MAX);
+    sim_disk_errors(s, 0);
+    if (!one_in(&w, 4))
+        sim_calm(s);
+    draw_plan(&w);
+    bucket_world_begin(&w);
+    bucket_client_start(&w.clients, "administrator", client_administer, NULL);
+    bucket_world_await(&w, find_unbegun);
+    bucket_world_await(&w, find_flaw);
+    bucket_faults_draw(&w);
+    bucket_world_run(&w, bucket_world_below(&w, 4000));
+    for (int rounds = 2 + bucket_world_below(&w, 3); rounds > 0; rounds--)
+        if (w.clients.topics & TOPIC_BIT(RISKY) && rounds == 2)
+            bucket_faults_force_unclean_election(&w);
+        else
+            bucket_faults_run_round(&w);
+    await_healing(&w);
+    for (int i = 0; i < w.judge.points.n; i++)
+        bucket_judge_check_point(&w.judge, &w.judge.points.v[i]);
+    if (w.backs_up && w.retention_ms == LONG_RETENTION_MS)
+        bucket_restore_topic(&w);
+    bucket_world_end(&w);
+    if (w.backs_up && w.retention_ms != LONG_RETENTION_MS)
+        bucket_restore_cluster(&w);
+    tally_add(TALLY_bucket_virtual_seconds, (uint64_t)(sim_now(s) / NS_PER_S));
+    s3_server_drop(w.server);
+    heap_drop(history.arena.heap);
+}

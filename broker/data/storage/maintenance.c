@@ -1,9 +1,10 @@
 #include "broker/data/storage/store_internal.h"
 
+#include <sys/param.h>
 enum {
     STEP_NS = 5 * NS_PER_MS,
     STEP_PARTITIONS = 50,
-    FIRST_CHECK_MS = 30000 /* Kafka's initial delay */
+    FIRST_CHECK_MS = 30000 /* Kafka's initial delay, unless the interval is shorter */
 };
 
 struct maintenance {
@@ -95,7 +96,8 @@ struct maintenance *maintenance_new(struct store *st)
 
 void maintenance_start(struct maintenance *m)
 {
-    set_timer_in(m, &m->next_check, FIRST_CHECK_MS);
+    set_timer_in(m, &m->next_check,
+                 MIN(FIRST_CHECK_MS, config_int(m->store->owner->config, C_log_retention_check_interval_ms)));
 }
 
 void maintenance_stop(struct maintenance *m, struct msg *call)

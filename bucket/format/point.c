@@ -3,13 +3,13 @@
  *     point      id of the previous one, list of the bytes of the cluster's id, the same of the topics' defaults, generation 4,
  *                ref of the snapshot, list of partitions, list of summaries
  *     partition  topic id 16, index 4, start 8, runs from 8, end 8, ref of the catalog, series 8, time of the base 8, bytes 8,
- *                number of runs 4, leader epoch 4, last epoch 4, last digest 4 */
+ *                number of runs 4, last digest 4 */
 #include "bucket/format/point.h"
 #include "bucket/format/encoding.h"
 #include "proto/order.h"
 #include <stdlib.h>
 
-enum { PARTITION_BYTES = 84 + OBJECT_REF_BYTES, POINTS_MAX = 1 << 20 };
+enum { PARTITION_BYTES = 76 + OBJECT_REF_BYTES, POINTS_MAX = 1 << 20 };
 
 #define COMPARE(a, b) (((a) > (b)) - ((a) < (b)))
 
@@ -52,8 +52,6 @@ static void encode_partition(struct bytes *to, const struct point_partition *p)
     encode_int(to, 8, p->base_ms);
     encode_int(to, 8, p->bytes);
     encode_int(to, 4, p->n_runs);
-    encode_int(to, 4, p->leader_epoch);
-    encode_int(to, 4, p->last_epoch);
     encode_int(to, 4, p->last_digest);
 }
 
@@ -69,13 +67,9 @@ static void decode_partition(struct decoder *d, struct point_partition *p)
     p->base_ms = decode_natural(d, 8);
     p->bytes = decode_natural(d, 8);
     p->n_runs = (int32_t)decode_natural(d, 4);
-    p->leader_epoch = (int32_t)decode_int(d, 4);
-    p->last_epoch = (int32_t)decode_int(d, 4);
     p->last_digest = (uint32_t)decode_int(d, 4);
     decode_require(d, p->start <= p->runs_from && p->runs_from <= p->end);
     decode_require(d, p->catalog.id.kind ? p->catalog.id.kind == OBJECT_CATALOG : p->runs_from == p->start);
-    decode_require(d, p->leader_epoch >= -1 && p->leader_epoch <= PARTITION_EPOCH_MAX);
-    decode_require(d, p->last_epoch >= -1 && p->last_epoch <= PARTITION_EPOCH_MAX);
 }
 
 static void decode_point(struct decoder *d, void *out)

@@ -16,10 +16,7 @@ struct point_partition {
     int64_t base_ms;           /* when the series began */
     int64_t bytes;             /* about those of its runs */
     int32_t n_runs;
-    /* By these, the next point finds out whether the log still continues the series. */
-    int32_t leader_epoch; /* of the partition at the cut */
-    int32_t last_epoch;   /* of the last batch; -1: none */
-    uint32_t last_digest; /* log/digests.h */
+    uint32_t last_digest; /* log/digests.h; it tells the next point whether the log continues the series */
 };
 
 struct restore_point {
@@ -40,8 +37,8 @@ static inline uint32_t point_number(const struct object_id *id)
     return (uint32_t)(id->random >> 32);
 }
 
-/* With an id of the kind OBJECT_DRAFT it can't be restored, and any part may be missing. A draft keeps what it refers to for a grace
- * period, and then goes by itself. */
+/* With an id of the kind OBJECT_DRAFT it can't be restored, and any part may be missing. A draft expires when a point or
+ * another draft follows it. */
 enum err point_write(struct bucket_call *c, const struct restore_point *point);
 enum err point_read(struct bucket_call *c, const struct object_id *id, struct arena *a,
                     struct restore_point *out);

@@ -172,7 +172,6 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
     enum err err = point_read(m->call, id, &a, &point);
     if (!err) {
         *previous = point.previous;
-        mark_object(m, id);
         mark_object(m, &point.snapshot.id);
         err = mark_pages(m, point.pages.v, point.pages.n);
     }

@@ -58,10 +58,10 @@ static enum err check_listed(struct sweep *s, const struct object_id *id)
 static enum err mark_roots(struct sweep *s, struct marks *m, const struct image *image)
 {
     struct object_id previous, *newest = &s->state.newest_point;
-    struct point_ids drafts;
+    struct point_ids *drafts = &s->old_drafts;
     enum err err;
 
-    if ((err = drafts_list(s->call, &s->arena, &drafts)) ||
+    if ((err = drafts_list(s->call, &s->arena, drafts)) ||
         (err = points_list(s->call, &s->arena, &s->points)) || (err = check_listed(s, newest)))
         return err;
     *newest = s->points.n ? s->points.v[s->points.n - 1] : (struct object_id){0};
@@ -69,9 +69,9 @@ static enum err mark_roots(struct sweep *s, struct marks *m, const struct image 
     for (int i = s->n_expired; i < s->points.n; i++)
         if ((err = mark_point(m, &s->points.v[i], &previous)) || (err = check_listed(s, &previous)))
             return err;
-    if (drafts.n > 0 && s->state.idle_ms < s->settings.retention_ms &&
-        point_ids_compare(&drafts.v[drafts.n - 1], newest) > 0)
-        err = mark_point(m, &drafts.v[drafts.n - 1], &previous);
+    if (drafts->n > 0 && s->state.idle_ms < s->settings.retention_ms &&
+        point_ids_compare(&drafts->v[drafts->n - 1], newest) > 0)
+        err = mark_point(m, &drafts->v[--drafts->n], &previous);
     return err ? err : mark_tiers(m, image);
 }
 
@@ -100,7 +100,7 @@ static bool note_object(void *arg, const char *name, int64_t size)
     add_to_amount(&s->all, size);
     if (id.stamp.cluster == l->cluster && !history_covers(&s->state.accepted, span_of_stamp(id.stamp)))
         history_add(&s->state.history, &s->arena, span_of_stamp(id.stamp));
-    if (!l->marks || id.kind == OBJECT_POINT)
+    if (!l->marks || id.kind == OBJECT_POINT || id.kind == OBJECT_DRAFT)
         return true;
     const uint64_t key = object_key(&id);
     const bool is_unneeded = !marks_may_have(l->marks, key);
@@ -183,6 +183,14 @@ static enum err remove_objects(struct sweep *s, const struct object_id *v, int n
     return err;
 }
 
+/* A point or draft that exists may be continued. So a sweep counts only if those that it has left out are gone. */
+static enum err remove_old_roots(struct sweep *s)
+{
+    const enum err err = remove_objects(s, s->old_drafts.v, s->old_drafts.n);
+
+    return err || s->hold[0] ? err : remove_objects(s, s->points.v, s->n_expired);
+}
+
 static const char *find_reason_to_hold(struct sweep *s, const struct image *image)
 {
     note_image(s, image);
@@ -204,8 +212,7 @@ enum err sweep_conclude(struct sweep *s, const struct image *image)
     }
     if (!s->has_news || (s->is_due && is_restoring(image)))
         return E_OK;
-    /* The sweep counts only if the points that it has left out are gone. */
-    if (!s->roots_err && ((err = remove_objects(s, s->points.v, s->n_expired)) || s->hold[0]))
+    if (!s->roots_err && ((err = remove_old_roots(s)) || s->hold[0]))
         return err;
     /* Damage lasts, so a new attempt in each round would only cost requests. */
     if (s->is_due && (!s->roots_err || object_is_lost(s->roots_err)))

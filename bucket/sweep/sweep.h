@@ -45,6 +45,7 @@ struct sweep {
 
     /* Only sweep.c uses these. */
     struct arena arena;
+    struct point_ids old_drafts;
     bool has_news; /* for the state */
     VECTOR(struct object_id) doomed;
 };

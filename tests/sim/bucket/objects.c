@@ -161,7 +161,7 @@ struct stored_root stored_point_read(struct stored_objects *all, const char *nam
         p->end = take64(&d);
         read_catalog(&d, &p->tiered);
         p->series = (uint64_t)take64(&d);
-        (void)take(&d, 2 * 8 + 4 * 4);
+        (void)take(&d, 2 * 8 + 2 * 4);
     }
     read_pages(&d, &root.runs);
     return root;

@@ -13,7 +13,8 @@ static const char *hex(struct slice s)
 
 static struct object_ref fixed_ref(enum object_kind kind)
 {
-    return (struct object_ref){{kind, {1798824245000, 0x11, 0x12, 0x13, 0x14}, 0x2a0000005f}, 0x80, 0x15, 0x16};
+    return (struct object_ref){
+        {kind, {1798824245000, 0x11, 0x12, 0x13, 0x14}, 0x2a0000005f}, 0x80, 0x15, 0x16};
 }
 
 /* clang-format off */
@@ -27,11 +28,11 @@ static struct object_ref fixed_ref(enum object_kind kind)
 
 #define GOLDEN_PACK_NAME "packs/5f/" ID(01) "c937e8fe"
 #define GOLDEN_POINT_NAME "points/0000000042-2027-01-01T17-24-05Z-" ID(05) "3a96b565"
-#define GOLDEN_INDEX "0100" TOPIC_HEX I4(00) I8(02) I4(01) I8(04) I8(03) I4(8a) "XXH" I4(01) I8(05) I8(02) I8(04) I8(05)
+#define GOLDEN_INDEX "0100" TOPIC_HEX I4(00) I8(02) I4(01) I8(04) I8(03) I4(8a) "4aeecbbda11f7e3e" I4(01) I8(05) I8(02) I8(04) I8(05)
 #define GOLDEN_PAGE "0100" I4(01) RUN_HEX
 #define GOLDEN_CATALOG "0100" TOPIC_HEX I4(06) I8(01) I8(04) I4(01) SUMMARY_HEX I4(01) RUN_HEX I4(01) I4(08) I8(01) I4(01) "70"
 #define GOLDEN_POINT "7765697200010005" "0100" ID(05) I4(01) "63" I4(01) "64" I4(09) REF(04) \
-    I4(01) TOPIC_HEX I4(06) I8(01) I8(04) I8(05) REF(03) I8(41) I8(42) I8(43) I4(44) I4(45) I4(01) SUMMARY_HEX "SEAL"
+    I4(01) TOPIC_HEX I4(06) I8(01) I8(04) I8(05) REF(03) I8(41) I8(42) I8(43) I4(44) I4(45) I4(01) SUMMARY_HEX "89e773cff2f65f8b"
 /* clang-format on */
 
 /* Buckets outlive releases, so these bytes never change. */
@@ -39,16 +40,18 @@ BUCKET_TEST(bucket_format, writes_golden_bytes)
 {
     struct run packed = sample_run(2, 4, 1), run = {2, 4, 0x21, 0x22, 0x23, fixed_ref(OBJECT_PACK)};
     struct run_page page, summary = {fixed_ref(OBJECT_PAGE), 0, 2, 0x31, 0x32, 1};
-    struct tier_catalog catalog = {TOPIC_ID, 6, 1, 4, {&summary, 1, 1}, {{&run, 1, 1}}, {&(struct epoch_row){8, 1}, 1, 1}, SLICE("p")};
-    struct point_partition partition = {TOPIC_ID, 6, 1, 4, 5, fixed_ref(OBJECT_CATALOG), 0x41, 0x42, 0x43, 0x44, .last_digest = 0x45};
+    struct tier_catalog catalog = {
+        TOPIC_ID, 6, 1, 4, {&summary, 1, 1}, {{&run, 1, 1}}, {&(struct epoch_row){8, 1}, 1, 1}, SLICE("p")};
+    struct point_partition partition = {
+        TOPIC_ID, 6, 1, 4, 5, fixed_ref(OBJECT_CATALOG), 0x41, 0x42, 0x43, 0x44, .last_digest = 0x45};
     const struct object_id id = fixed_ref(OBJECT_POINT).id;
-    const struct restore_point point = {id, id, SLICE("c"), SLICE("d"), 9, fixed_ref(OBJECT_SNAPSHOT), {&partition, 1, 1}, {&summary, 1, 1}};
+    const struct restore_point point = {
+        id, id, SLICE("c"), SLICE("d"), 9, fixed_ref(OBJECT_SNAPSHOT), {&partition, 1, 1}, {&summary, 1, 1}};
     struct object_ref ref;
 
     CHECK_OK(page_write(&w.call, stamp(), &run, 1, &page));
     CHECK_OK(tier_catalog_write(&w.call, stamp(), &w.arena, &catalog, &ref));
     CHECK_OK(point_write(&w.call, &point));
-    printf("TMP %s\nTMP %s\n", hex(copy_of(&packed.index)), hex(stored(&id))); fflush(stdout);
     CHECK_STR(key_of(&run.index.id), CLUSTER "/" GOLDEN_PACK_NAME);
     CHECK_STR(key_of(&id), CLUSTER "/" GOLDEN_POINT_NAME);
     CHECK_STR(hex(copy_of(&page.ref)), GOLDEN_PAGE);
@@ -109,7 +112,8 @@ BUCKET_TEST(bucket_format, pages_and_trims_a_catalog)
     struct object_ref ref;
 
     for (int i = 0; i < 600; i++)
-        *vector_add(&w.arena, &x.tail) = (struct run){2 * i, 2 * i + 2, .bytes = 1, .index = fixed_ref(OBJECT_PACK)};
+        *vector_add(&w.arena, &x.tail) =
+            (struct run){2 * i, 2 * i + 2, .bytes = 1, .index = fixed_ref(OBJECT_PACK)};
     for (int i = 0; i < 3; i++)
         *vector_add(&w.arena, &x.epochs) = (struct epoch_row){i, 500 * i};
     for (int i = 0; i < 6; i++) {
@@ -174,7 +178,8 @@ BUCKET_TEST(bucket_format, tells_a_newer_version)
 
 static const char *losses;
 
-static void note_loss(struct verification *v, const struct point_partition *p, int64_t first, int64_t end, const char *why)
+static void note_loss(struct verification *v, const struct point_partition *p, int64_t first, int64_t end,
+                      const char *why)
 {
     if (p)
         losses = arena_printf(&w.arena, "%s%d-%d", losses, (int)first, (int)end);
@@ -198,8 +203,8 @@ BUCKET_TEST(bucket_format, verification_finds_each_damaged_byte)
     const struct {
         struct object_ref ref;
         const char *lost;
-    } rows[] = {{s.runs[0].index, "0-2"}, {s.runs[1].index, "2-4"}, {s.runs[2].index, "4-6"}, {s.catalog_ref, "0-4"},
-                {s.catalog.pages.v[0].ref, "0-2"}, {s.point.pages.v[0].ref, "4-6"}};
+    } rows[] = {{s.runs[0].index, "0-2"}, {s.runs[1].index, "2-4"},          {s.runs[2].index, "4-6"},
+                {s.catalog_ref, "0-4"},   {s.catalog.pages.v[0].ref, "0-2"}, {s.point.pages.v[0].ref, "4-6"}};
 
     CHECK_STR(find_losses(&s.point), "");
     for (int i = 0; i < 6; i++) {

@@ -12,7 +12,8 @@ static struct sweep_watch watch;
 
 static struct sweep new_round(struct sweep_watch *of)
 {
-    return (struct sweep){.call = &w.call, .cluster_id = CLUSTER, .settings = settings, .watch = of, .began = io_clock(w.io)};
+    return (struct sweep){
+        .call = &w.call, .cluster_id = CLUSTER, .settings = settings, .watch = of, .began = io_clock(w.io)};
 }
 
 static enum err run_round(struct sweep_watch *of)
@@ -68,7 +69,11 @@ static void create_topic(void)
     const struct ids one = {(int32_t[]){1}, 1};
 
     REPLAY(.type = RECORD_TOPIC, .topic = {.name = SLICE("t"), .topic_id = TOPIC_ID});
-    REPLAY(.type = RECORD_PARTITION, .partition = {.topic = TOPIC_ID, .replicas = one, .isr = one, .leader = 1});
+    REPLAY(.type = RECORD_PARTITION, .partition = {.topic = TOPIC_ID,
+                                                   .replicas = one,
+                                                   .isr = one,
+                                                   .dirs = {(struct uuid[]){{{1}}}, 1},
+                                                   .leader = 1});
 }
 
 static void set_tier(const struct object_ref *catalog, int64_t end)
@@ -76,7 +81,8 @@ static void set_tier(const struct object_ref *catalog, int64_t end)
     uint8_t ref[OBJECT_REF_BYTES];
 
     object_ref_encode(catalog, ref);
-    REPLAY(.type = RECORD_TIER, .tier = {.topic_id = TOPIC_ID, .end = end, .catalog = slice_of(ref, sizeof(ref))});
+    REPLAY(.type = RECORD_TIER,
+           .tier = {.topic_id = TOPIC_ID, .end = end, .catalog = slice_of(ref, sizeof(ref))});
 }
 
 static void write_point_after(struct restore_point *point, struct object_id previous, int64_t later_ms)
@@ -103,7 +109,8 @@ BUCKET_TEST(bucket_sweep, removes_only_garbage_and_only_in_time)
         CHECK_OK(sweep_times(1));
         CHECK_EQ(s3_server_count(w.server), with_state - (i == 6 ? 3 : 0));
     }
-    CHECK(!exists(of_tier.runs[2].index.id) && !exists(of_tier.point.pages.v[0].ref.id) && !exists(of_tier.point.snapshot.id));
+    CHECK(!exists(of_tier.runs[2].index.id) && !exists(of_tier.point.pages.v[0].ref.id) &&
+          !exists(of_tier.point.snapshot.id));
 }
 
 /* An object that was needed in between gets a whole new grace period. */
@@ -156,7 +163,9 @@ BUCKET_TEST(bucket_sweep, reads_shared_objects_once)
 BUCKET_TEST(bucket_sweep, stops_at_a_damaged_root)
 {
     const struct sample s = sample_objects();
-    const struct object_id garbage = write_garbage(), roots[] = {s.catalog.pages.v[0].ref.id, s.catalog_ref.id, s.point.pages.v[0].ref.id, s.point.id};
+    const struct object_id garbage = write_garbage(),
+                           roots[] = {s.catalog.pages.v[0].ref.id, s.catalog_ref.id,
+                                      s.point.pages.v[0].ref.id, s.point.id};
 
     CHECK_OK(point_write(&w.call, &s.point));
     for (int i = 0; i < 4; i++) {
@@ -181,7 +190,8 @@ BUCKET_TEST(bucket_sweep, withstands_a_bad_server)
     }
     const int with_state = s3_server_count(w.server) + 1;
     write_garbage();
-    *s3_server_faults(w.server) = (struct s3_faults){.error_ppm = 50000, .lost_ppm = 50000, .damage_ppm = 50000, .list_damage_ppm = 500000};
+    *s3_server_faults(w.server) = (struct s3_faults){
+        .error_ppm = 50000, .lost_ppm = 50000, .damage_ppm = 50000, .list_damage_ppm = 500000};
     (void)!sweep_times(100);
     s3_server_calm(w.server);
     CHECK(!sweep_times(MANY) && !is_held());
@@ -229,16 +239,22 @@ BUCKET_TEST(bucket_sweep, keeps_the_newest_draft)
     CHECK(!sweep_times(MANY) && exists(draft.point.id) && exists(draft.runs[2].index.id));
     struct sample next = sample_objects();
     write_point_after(&next.point, draft.point.id, 1);
-    CHECK(!sweep_times(7) && !exists(draft.point.id) && !exists(draft.runs[2].index.id));
+    CHECK(!sweep_times(1) && !exists(draft.point.id) && exists(draft.runs[2].index.id));
+    CHECK(!sweep_times(6) && !exists(draft.runs[2].index.id));
 }
 
 /* Nothing goes while a topic is being restored, and the stamps of the other cluster cause no hold. */
 BUCKET_TEST(bucket_sweep, waits_for_a_restore)
 {
-    struct ConfigRecord setting = {.resource_type = CONFIG_TOPIC, .resource_name = SLICE("t"), .name = SLICE("restore.point"), .value = SLICE("1")};
+    struct ConfigRecord setting = {.resource_type = CONFIG_TOPIC,
+                                   .resource_name = SLICE("t"),
+                                   .name = SLICE("restore.point"),
+                                   .value = SLICE("1")};
     struct object_ref copy;
 
-    CHECK_OK(object_write(&w.call, OBJECT_PACK, object_stamp_now(w.io, "two", &(struct image){.offset = 9999, .epoch = 2}), SLICE("x"), &copy));
+    CHECK_OK(object_write(&w.call, OBJECT_PACK,
+                          object_stamp_now(w.io, "two", &(struct image){.offset = 9999, .epoch = 2}),
+                          SLICE("x"), &copy));
     create_topic();
     REPLAY(.type = RECORD_CONFIG, .config = setting);
     CHECK(!sweep_times(MANY) && exists(copy.id));

@@ -13,7 +13,8 @@ from bucket.buckets import MinioBucket
 from harness.certificates import Authority
 from harness.cleanup import at_end
 from harness.node import Node, weir
-from harness.wait import LIMIT
+from harness.process import run
+from harness.wait import LIMIT, until
 
 pytestmark = pytest.mark.asan
 
@@ -23,12 +24,12 @@ KEY = ["bucket.access.key=id", "bucket.secret.key=TOP-SECRET"]
 @pytest.fixture
 def check(tmp_path):
     """Runs `weir server --check`, and returns what it prints."""
-    def run(*settings, code=0, **variables):
+    def check(*settings, code=0, **variables):
         env = {name: value for name, value in os.environ.items() if not name.startswith("AWS_") and not name.lower().endswith("_proxy")}
         done = weir("server", "--check", "--data", tmp_path / "data", *(f"--set={s}" for s in settings), code=code, env=env | variables)
         assert "TOP-SECRET" not in done.stdout + done.stderr
         return done.stdout + done.stderr
-    return run
+    return check
 
 
 def serve(respond):
@@ -88,6 +89,20 @@ def test_check_says_what_minio_refuses(check, tmp_path):
                             "bucket.region=south": "set bucket.region",
                             "bucket.ca.location=": "bucket.ca.location"}.items():
         assert advice in check(*minio.settings, mistake, code=78)
+
+
+@pytest.mark.needs("curl")
+def test_minio_lists_beyond_the_first_page(start_cluster, minio_bucket):
+    """A thousand foreign objects that sort first hide no restore point."""
+    def points():
+        return weir("backup", "list", "--json", *(f"--set={s}" for s in minio_bucket.settings)).stdout
+
+    cluster = start_cluster("backup.interval.ms=500", nodes=1, bucket=minio_bucket)
+    until("there is a point", lambda: any("/points/" in name for name in minio_bucket.objects()))
+    cluster.stop()
+    before = points()
+    run("curl", "--fail", "--parallel", *minio_bucket.curl_login, "-X", "PUT", "-d", "", minio_bucket.http_url(f"{cluster.id}/points/-[1-1000]"))
+    assert points() == before
 
 
 def test_check_names_the_package_of_libcurl(check, tmp_path):

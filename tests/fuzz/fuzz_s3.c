@@ -23,12 +23,21 @@ struct trial {
     struct slice responses;
 };
 
+static const char *no_variable(void *arg, const char *name)
+{
+    return NULL;
+}
+
+static void ignore_warning(void *arg, const char *line)
+{
+}
+
 static const struct config *settings(void)
 {
     static const char *const SETS[] = {
         "process.roles=broker", "node.id=1", "controller.listener.names=CONTROLLER",
         "controller.quorum.bootstrap.servers=localhost:9093", "bucket.url=s3://weir"};
-    static const struct config_world WORLD;
+    static const struct config_world WORLD = {.env = no_variable, .warn = ignore_warning};
     static struct config *config;
     static struct bytes why;
 

@@ -46,7 +46,7 @@ class DistantBucket(Site):
         delay_packets_to(network.address(1))
         cluster = Cluster(systems.new_directory("bucket"), (COMBINED, BROKER, BROKER), [*SETTINGS, *PROMPT, *self.bucket.settings], program)
         super().__init__(program, cluster.start().nodes)
-        self.weir("features", "upgrade", "--feature", "weir.version=2")
+        self.weir("features", "upgrade", "--feature", "weir.version=2", "--yes")
         self._names = (f"t{i}" for i in itertools.count())
 
     def new_topic(self, config, partitions=1, only_on=None):

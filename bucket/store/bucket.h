@@ -40,7 +40,7 @@ enum err bucket_put(struct bucket_call *c, const char *name, struct slice conten
 /* Replaces the content of `to`. It gets fewer than `len` bytes only at the object's end. */
 enum err bucket_get(struct bucket_call *c, const char *name, int64_t at, size_t len, struct bytes *to);
 enum err bucket_remove(struct bucket_call *c, const char *name); /* a missing object is no error */
-/* Copies an object into c->bucket, by the server itself where that is possible. Nothing checks the bytes. */
+/* Copies an object into c->bucket, by the server itself where that is possible. */
 enum err bucket_copy(struct bucket_call *c, struct bucket *from, const char *name);
 
 /* Returns false to stop. A name includes the prefix, and may come twice. It may use the bucket. */

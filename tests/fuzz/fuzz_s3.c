@@ -64,7 +64,7 @@ static bool respond(void *arg, struct io *io, struct http_call *call, struct byt
 static bool check_name(void *arg, const char *name, int64_t size)
 {
 #ifdef FUZZ_CANARY
-    ASSERT(strlen(name) < 12);
+    ASSERT(strlen(name) < 10);
 #endif
     ASSERT(bucket_name_is_valid(name) && size >= 0);
     return true;
@@ -118,10 +118,12 @@ size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned s
         "AssumeRoleWithWebIdentityResponse>",
     };
     const char *example = EXAMPLES[seed / 16 % (sizeof(EXAMPLES) / sizeof(EXAMPLES[0]))];
-    const size_t at = len > 0 && data[len - 1] == 0 ? len : 1, bytes = strlen(example) + 1;
+    const size_t at = len > 0 && data[len - 1] == 0 && seed & 1 << 24 ? len : 1, bytes = strlen(example) + 1;
 
     if (seed % 16 != 0 || len == 0 || at + bytes > max)
         return LLVMFuzzerMutate(data, len, max);
+    if (at == 1)
+        data[0] = (uint8_t)(seed >> 16);
     memcpy(data + at, example, bytes);
     return at + bytes;
 }

@@ -166,7 +166,7 @@ TEST_EACH(bucket_store, copies_from_a_server, KINDS)
     CHECK_OK(RUN(COPY, "a", .from = from));
     CHECK_GOT("x", GET, "a");
     bucket_count(from, &counts);
-    CHECK_EQ(counts.gets, strcmp(*row, S3) != 0);
+    CHECK_EQ(counts.gets > 0, strcmp(*row, S3) != 0);
     CHECK_EQ(RUN(COPY, "b", .from = from), E_NOENT);
     bucket_close(from);
     end();

@@ -1,0 +1,165 @@
+"""Writing restore points. Where the moment matters, the test plays the broker that writes them."""
+import json
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from bucket.buckets import FileBucket
+from harness import clients, wire
+from harness.node import SEVERAL_LOOPS, weir
+from harness.wait import LIMIT, until
+from real import messages
+
+SURVEY, KEEP, HOLD, GROUPS, DATA, SCHEMAS, RELEASE, END = range(8)
+LOG_CHANGED, SERIES_BROKEN = 95, 99
+SMALL = ["transaction.state.log.num.partitions=1", "log.cleaner.backoff.ms=20", SEVERAL_LOOPS]
+ONE_REPLICA = ["transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
+
+
+def call(node, api, **values):
+    with wire.Connection(node.bootstrap) as connection:
+        return messages.response(api, 0, connection.exchange(messages.frame(api, 0, values)))
+
+
+def cut(node, step):
+    return call(node, "BackupCut", Attempt=1, Step=step)
+
+
+def mark(node, step=DATA):
+    return cut(node, step)["Partitions"][0]
+
+
+def copy(node, marked, start=0, **conditions):
+    one = dict(TopicId=marked["TopicId"], Index=0, LeaderEpoch=marked["LeaderEpoch"], Series=1, StartOffset=start, EndOffset=marked["EndOffset"],
+               IsBase=start == 0, LastDigest=-1, Rewrites=-1, Compactions=-1, Amendments=0)
+    return call(node, "BackupCopy", MaxMs=60000, Ranges=[{**one, **conditions}])["Results"][0]
+
+
+def write(brokers, partitions=(0,), value="v", key="k"):
+    producer = clients.producer(brokers)
+    producer.list_topics("t", timeout=LIMIT)
+    for partition in partitions:
+        producer.produce("t", value, key, partition=partition)
+    assert producer.flush(LIMIT) == 0
+
+
+def count_objects(bucket):
+    return Counter(name.split("/")[1] for name in bucket.objects())
+
+
+def await_points(bucket, n=2):
+    """The next point may have been cut before this call, but not the one after it."""
+    before = count_objects(bucket)["points"]
+    until(f"{n} more restore points", lambda: count_objects(bucket)["points"] >= before + n)
+
+
+def verify(bucket):
+    return json.loads(weir("backup", "verify", "--bucket", bucket.url, "--json", code=None).stdout)
+
+
+@pytest.fixture
+def lone_node(start_cluster):
+    """It writes no points by itself."""
+    return start_cluster("backup.interval.ms=0", *SMALL, *ONE_REPLICA, nodes=1).nodes[0]
+
+
+@pytest.mark.parametrize("owner", ["killed", "stopped"])
+def test_commits_wait_at_most_a_second_for_a_lost_owner(lone_node, owner):
+    """The hold ends by itself, and its owner can't use the cut afterwards."""
+    clients.create_topic(lone_node, "t")
+    producer = clients.producer(lone_node, {"transactional.id": "x"})
+    producer.init_transactions(LIMIT)
+    producer.list_topics("t", timeout=LIMIT)
+
+    def time_held_commit():
+        producer.begin_transaction()
+        producer.produce("t", "v")
+        assert producer.flush(LIMIT) == 0
+        with wire.Connection(lone_node.bootstrap) as connection:
+            began = time.monotonic()
+            connection.exchange(messages.frame("BackupCut", 0, dict(Attempt=1, Step=HOLD)))
+            if owner == "killed":
+                connection.close()
+            producer.commit_transaction(LIMIT)
+            seconds = time.monotonic() - began
+        assert seconds > 0.8 and b"couldn't hold commits" in cut(lone_node, RELEASE)["ErrorMessage"]
+        return seconds
+    assert any(time_held_commit() < 1 for _ in range(10))  # a busy machine only adds time
+
+
+def test_delete_records_waits_for_the_copy(lone_node):
+    clients.create_topic(lone_node, "t")
+    write(lone_node)
+    marked = mark(lone_node, KEEP)
+    with ThreadPoolExecutor() as pool:
+        deletion = pool.submit(call, lone_node, "DeleteRecords", TimeoutMs=60000, Topics=[dict(Name=b"t", Partitions=[dict(PartitionIndex=0, Offset=1)])])
+        with pytest.raises(TimeoutError):
+            deletion.result(0.3)
+        assert copy(lone_node, marked)["ErrorCode"] == 0
+        cut(lone_node, END)
+    assert mark(lone_node)["StartOffset"] == 1
+
+
+def test_a_copy_is_the_log_as_of_the_cut(lone_node):
+    """Compaction waits for a copy. After it, neither that cut can be copied, nor a series be continued that lacks a purged tombstone."""
+    clients.create_topic(lone_node, "t", config={"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0",
+                                                 "delete.retention.ms": "0"})
+    write(lone_node)
+    marked = mark(lone_node, KEEP)
+    for _ in range(10):
+        write(lone_node, value=None)
+    first = copy(lone_node, marked, Compactions=marked["Compactions"])
+    assert first["ErrorCode"] == 0
+    assert copy(lone_node, marked, 1, LastDigest=first["LastDigest"])["ErrorCode"] == 0
+    assert copy(lone_node, marked, 1, LastDigest=first["LastDigest"] ^ 1)["ErrorCode"] == SERIES_BROKEN
+    cut(lone_node, END)
+    until("it is compacted", lambda: copy(lone_node, marked, Compactions=marked["Compactions"])["ErrorCode"] == LOG_CHANGED)
+
+    def is_purged():
+        write(lone_node, key="other")
+        return copy(lone_node, mark(lone_node), 1, Rewrites=first["Rewrites"])["ErrorCode"] == SERIES_BROKEN
+    until("the tombstone is purged", is_purged)
+
+
+def test_requests_follow_brokers_and_not_partitions(start_cluster, bucket):
+    """1,000 partitions cost a pack or two for each broker. An idle cluster writes nothing but points."""
+    cluster = start_cluster("backup.interval.ms=0", *SMALL)
+    clients.create_topic(cluster, "t", 1000)
+    write(cluster, range(1000))
+    cluster.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "backup.interval.ms=200")
+    await_points(bucket)
+    before = count_objects(bucket)
+    assert before["packs"] <= 6 and before["pages"] <= 2 and verify(bucket)["bytes"] == 1000 * 70
+    await_points(bucket, 3)
+    assert set(count_objects(bucket) - before) <= {"points", "sweep"}
+
+
+def test_another_broker_continues_the_backup(start_cluster, bucket):
+    """When the owner is dead, points go on without a new base. A broker with another bucket stops them, and is named."""
+    cluster = start_cluster("backup.interval.ms=200", *SMALL)
+    clients.create_topic(cluster, "t", assignment=[[1, 2, 3], [2, 3, 1], [3, 1, 2]])
+    write(cluster, range(3))
+    await_points(bucket)
+    packs = count_objects(bucket)["packs"]
+    cluster.node(1).kill()
+    await_points(bucket)
+    assert count_objects(bucket)["packs"] == packs and verify(bucket)["bytes"] == 3 * 70
+    cluster.node(1).settings += FileBucket(bucket.path.with_name("other")).settings
+    cluster.start()
+    until("the status names it", lambda: "broker 1 can't see what broker" in " ".join(cluster.weir("status", code=None).stdout.split()))
+
+
+def test_a_new_generation_mends_a_damaged_backup(start_cluster, bucket):
+    """The base has several packs."""
+    cluster = start_cluster("backup.interval.ms=200", nodes=1)
+    clients.create_topic(cluster, "t")
+    write(cluster, [0] * 50, value=bytes(900000))
+    await_points(bucket)
+    next(bucket.path.glob("*/packs/*/*")).unlink()
+    assert not verify(bucket)["intact"]
+    cluster.weir("configs", "--alter", "--entity-type", "brokers", "--entity-default", "--add-config", "backup.generation=1")
+    await_points(bucket)
+    result = verify(bucket)
+    assert result["intact"] and result["bytes"] > 50 * 900000

@@ -15,6 +15,7 @@ static struct sample_bucket {
     struct sim *sim;
     struct io *io;
     struct s3_server *server;
+    struct config *config;
     struct bucket_call call;
     struct arena arena;
     struct bytes bytes;
@@ -50,15 +51,18 @@ static inline const char *no_variable(void *arg, const char *name)
 /* Runs `body` where it may wait. It must free what it allocates. */
 static inline void with_bucket(void (*body)(void))
 {
-    static const char *const SETS[] = {S3_SERVER_SETTINGS, "process.roles=broker", "node.id=1", "controller.listener.names=CONTROLLER", "controller.quorum.voters=2@localhost:9093"};
-    const struct config_load from = {.world = &(struct config_world){.env = no_variable}, .sets = SETS, .n_sets = sizeof(SETS) / sizeof(*SETS)};
-    struct config *config;
+    static const char *const SETS[] = {S3_SERVER_SETTINGS, "process.roles=broker", "node.id=1",
+                                       "controller.listener.names=CONTROLLER",
+                                       "controller.quorum.voters=2@localhost:9093"};
+    const struct config_load from = {.world = &(struct config_world){.env = no_variable},
+                                     .sets = SETS,
+                                     .n_sets = sizeof(SETS) / sizeof(*SETS)};
 
     w = (struct sample_bucket){.sim = sim_new(1), .call.heap = heap_new(true), .body = body};
     w.server = s3_server_new(w.sim);
     w.io = sim_node(w.sim, 1);
-    ASSERT(!config_load(w.call.heap, &from, &(struct bytes){.heap = w.call.heap}, &config));
-    w.call.bucket = bucket_open(w.io, config, CLUSTER, w.call.why);
+    ASSERT(!config_load(w.call.heap, &from, &(struct bytes){.heap = w.call.heap}, &w.config));
+    w.call.bucket = bucket_open(w.io, w.config, CLUSTER, w.call.why);
     ASSERT(sim_call(w.sim, w.io, LOOP_DISK, run_body, NULL));
     bucket_close(w.call.bucket);
     sim_drop(w.sim);
@@ -144,7 +148,8 @@ static inline struct sample sample_objects(void)
     *vector_add(&w.arena, &s.catalog.epochs) = (struct epoch_row){1, 0};
     ASSERT(!tier_catalog_write(&w.call, stamp(), &w.arena, &s.catalog, &s.catalog_ref));
     ASSERT(!page_write(&w.call, stamp(), &s.runs[2], 1, vector_add(&w.arena, &s.point.pages)));
-    *vector_add(&w.arena, &s.point.partitions) = (struct point_partition){.topic = TOPIC_ID, .runs_from = 4, .end = 6, .catalog = s.catalog_ref, .series = 9};
+    *vector_add(&w.arena, &s.point.partitions) = (struct point_partition){
+        .topic = TOPIC_ID, .runs_from = 4, .end = 6, .catalog = s.catalog_ref, .series = 9};
     image_seal(empty);
     ASSERT(!bucket_snapshot_write(&w.call, stamp(), empty, &s.point.snapshot));
     image_unref(empty, &w.free_list);

@@ -98,14 +98,15 @@ static void note_new_base(struct attempt *a, const struct series *s)
 
 static struct attempt_leader *find_leader(const struct attempt *a, int32_t id)
 {
-    each_leader(l, a) if (l->call.to.node == id) return l;
+    each_leader (l, a)
+        if (l->call.to.node == id)
+            return l;
     return NULL;
 }
 
 static void list_leaders(struct attempt *a)
 {
-    each_entry(e, a)
-    {
+    each_entry (e, a) {
         if (e->leader < 0 || find_leader(a, e->leader))
             continue;
         struct attempt_leader *l = vector_add(a->node->heap, &a->leaders);
@@ -130,8 +131,7 @@ static void reset_call(struct attempt_leader *l, int16_t api_key, int64_t timeou
 static enum attempt_need send_step(struct attempt *a, enum cut_step step,
                                    enum attempt_need (*then)(struct attempt *a))
 {
-    each_leader(l, a)
-    {
+    each_leader (l, a) {
         reset_call(l, API_BackupCut, CUT_TIMEOUT_MS);
         struct BackupCutRequest *in = proto_new(&BackupCutRequest_type, &l->arena, 1);
         in->attempt = a->id;
@@ -208,9 +208,9 @@ static void take_mark(struct attempt *a, struct draft_entry *e, const struct Bac
 
 static void take_marks(struct attempt *a)
 {
-    each_entry(e, a) e->has_failed = e->is_marked = false;
-    each_leader(l, a)
-    {
+    each_entry (e, a)
+        e->has_failed = e->is_marked = false;
+    each_leader (l, a) {
         const struct BackupCutResponse *out = l->call.out;
 
         if (!check_response(a, l))
@@ -227,8 +227,9 @@ static void take_marks(struct attempt *a)
                 fail_broker(a, l, SLICE("a topic was created or deleted meanwhile"));
         }
     }
-    each_entry(e, a) if (!e->is_marked && (a->step <= CUT_KEEP || a->step == e->step))
-        fail_partition(a, e, SLICE("its leader is changing"));
+    each_entry (e, a)
+        if (!e->is_marked && (a->step <= CUT_KEEP || a->step == e->step))
+            fail_partition(a, e, SLICE("its leader is changing"));
 }
 
 /* Compares the cut with the image that was confirmed after it. */
@@ -279,8 +280,7 @@ static void prepare_copy(struct attempt *a, struct attempt_leader *l)
     reset_call(l, API_BackupCopy, MIN(grace_ms(a) / 2, COPY_TIMEOUT_MS));
     l->backlog_bytes = 0;
     for (int renewals = 0; renewals <= a->renews; renewals++)
-        each_entry(e, a)
-        {
+        each_entry (e, a) {
             const struct series *s = renewals ? e->renewal : &e->series;
 
             if (e->leader != l->call.to.node || e->has_failed || !s || series_is_complete(s))
@@ -304,8 +304,7 @@ static const struct attempt_leader *prepare_copies(struct attempt *a)
 {
     const struct attempt_leader *busiest = NULL;
 
-    each_leader(l, a)
-    {
+    each_leader (l, a) {
         prepare_copy(a, l);
         if (l->call.in && (!busiest || l->backlog_bytes > busiest->backlog_bytes))
             busiest = l;
@@ -338,6 +337,7 @@ static void take_result(struct attempt *a, const struct BackupCopyRequest_Range 
             fail_partition(a, e, error_text(result->error_code, result->error_message));
     } else if (a->step == CUT_SURVEY && (err == E_OFFSET_OUT_OF_RANGE || err == E_LOG_CHANGED)) {
         e->has_failed = true; /* nothing holds removals yet, and the next mark shows what is left */
+        a->has_skipped_backlog |= series_backlog_bytes(s) > SMALL_BACKLOG_BYTES;
     } else if (err) {
         fail_partition(a, e, error_text(result->error_code, result->error_message));
     }
@@ -389,14 +389,12 @@ static bool begin_renewals(struct attempt *a)
                                     .retention_ms = config_int(a->metadata->config, C_backup_retention_ms)};
     int n = 0, n_growing = 1;
 
-    each_entry(e, a)
-    {
+    each_entry (e, a) {
         n += e->renewal != NULL;
         n_growing += e->series.saved.n_runs > 1;
     }
     limits.runs_max = draft_count_runs(d) > POINT_RUNS_MAX / 4 ? POINT_RUNS_MAX / 4 / n_growing : INT64_MAX;
-    each_entry(e, a)
-    {
+    each_entry (e, a) {
         const enum renewal renewal =
             e->has_failed ? RENEWAL_NONE : series_renewal(&e->series, e->is_compacted, &limits);
 
@@ -416,11 +414,11 @@ static bool begin_renewals(struct attempt *a)
 static void finish_renewals(struct attempt *a)
 {
     a->renews = false;
-    each_entry(e, a) if (e->renewal && series_is_complete(e->renewal))
-    {
-        e->series = *e->renewal;
-        draft_drop_renewal(a->draft, e);
-    }
+    each_entry (e, a)
+        if (e->renewal && series_is_complete(e->renewal)) {
+            e->series = *e->renewal;
+            draft_drop_renewal(a->draft, e);
+        }
 }
 
 /* ---- the stages, from the last to the first ---- */
@@ -460,11 +458,12 @@ static enum attempt_need end_holds(struct attempt *a)
 
 static enum attempt_need on_rest_copied(struct attempt *a)
 {
-    each_leader(l, a) take_copy(a, l);
+    each_leader (l, a)
+        take_copy(a, l);
 
     const struct attempt_leader *busiest = prepare_copies(a);
-    if (busiest && ms_since(a, a->began_ns) > grace_ms(a) / 3)
-        fail_broker(a, busiest, SLICE("its upload takes too long for bucket.grace.ms"));
+    if (busiest && ms_since(a, a->phase_began_ns) > MIN(grace_ms(a) / 4, COPY_TIMEOUT_MS))
+        fail_broker(a, busiest, SLICE("its upload takes too long"));
     return busiest && !a->problem[0] ? NEED_RESPONSES : end_holds(a);
 }
 
@@ -510,16 +509,18 @@ static enum attempt_need begin_cut(struct attempt *a)
 
 static enum attempt_need on_backlog_copied(struct attempt *a)
 {
-    each_leader(l, a) take_copy(a, l);
+    each_leader (l, a)
+        take_copy(a, l);
 
     const struct attempt_leader *busiest = prepare_copies(a);
     const int64_t ms = ms_since(a, a->phase_began_ns);
     const bool is_behind = busiest && busiest->backlog_bytes > SMALL_BACKLOG_BYTES;
+    const bool may_be_behind = ms > SHORT_CATCH_UP_MS || a->has_skipped_backlog;
 
     if (busiest && !a->has_broker_failed &&
         ms < MIN(config_int(a->metadata->config, C_backup_interval_ms) / 2, grace_ms(a) / 8))
         return NEED_RESPONSES;
-    if (!a->problem[0] && (is_behind || (ms > SHORT_CATCH_UP_MS && a->n_catching_up < CATCH_UPS_MAX)))
+    if (!a->problem[0] && (is_behind || (may_be_behind && a->n_catching_up < CATCH_UPS_MAX)))
         a->outcome = ATTEMPT_CATCHING_UP;
     if (is_behind && a->n_catching_up >= CATCH_UPS_MAX)
         fail(a, "broker %d has about %lld MiB left to upload", busiest->call.to.node,
@@ -533,7 +534,8 @@ static enum attempt_need on_surveyed(struct attempt *a)
     bool is_in_doubt = a->n_given_up > 0;
 
     take_marks(a);
-    each_entry(e, a) is_in_doubt |= !e->series.goal.log.is_trusted && !series_is_complete(&e->series);
+    each_entry (e, a)
+        is_in_doubt |= !e->series.goal.log.is_trusted && !series_is_complete(&e->series);
     a->renews = a->n_catching_up == 0 && !a->problem[0] && begin_renewals(a);
 
     const struct attempt_leader *busiest = a->has_broker_failed ? NULL : prepare_copies(a);
@@ -568,6 +570,7 @@ enum attempt_need attempt_continue(struct attempt *a)
 
 void attempt_drop(struct attempt *a)
 {
-    each_leader(l, a) arena_drop(&l->arena);
+    each_leader (l, a)
+        arena_drop(&l->arena);
     vector_drop(a->node->heap, &a->leaders);
 }

@@ -54,7 +54,7 @@ struct attempt {
     int64_t phase_began_ns;
     struct object_stamp stamp;
     bool renews;
-    bool has_broker_failed;
+    bool has_broker_failed, has_skipped_backlog;
     int n_new_bases; /* after a loss */
     struct partition_id new_base;
 };

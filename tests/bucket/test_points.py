@@ -84,7 +84,7 @@ def test_commits_wait_at_most_a_second_for_a_lost_owner(lone_node, owner):
                 connection.close()
             producer.commit_transaction(LIMIT)
             seconds = time.monotonic() - began
-        assert seconds > 0.8 and b"couldn't hold commits" in cut(lone_node, RELEASE)["ErrorMessage"]
+        assert seconds > 0.8 and "couldn't hold commits" in cut(lone_node, RELEASE)["ErrorMessage"]
         return seconds
     assert any(time_held_commit() < 1 for _ in range(10))  # a busy machine only adds time
 

@@ -482,7 +482,9 @@ static enum attempt_need on_cut_confirmed(struct attempt *a)
     if (a->problem[0])
         return end_holds(a);
     draft_follow_image(a->draft, a->metadata);
+    const int64_t began_ms = a->stamp.ms;
     a->stamp = object_stamp_now(a->node->io, a->node->cluster_id, a->metadata->image);
+    a->stamp.ms = began_ms;
     a->stage = on_rest_copied;
     return prepare_copies(a) ? NEED_RESPONSES : end_holds(a);
 }
@@ -504,6 +506,7 @@ static enum attempt_need begin_cut(struct attempt *a)
     if (a->problem[0] || a->outcome == ATTEMPT_CATCHING_UP)
         return publish(a);
     a->phase_began_ns = io_clock(a->node->io);
+    a->stamp.ms = io_wall_ms(a->node->io); /* the point has all that was acknowledged before */
     return send_step(a, CUT_KEEP, on_step_taken);
 }
 

@@ -21,7 +21,7 @@ void client_allow_tiering(struct bucket_client *c)
 
 static void create_topic(struct bucket_client *c, int topic)
 {
-    struct history *h = c->history;
+    struct bucket_history *h = c->history;
     struct arena *a = &h->arena;
     const char *settings = topic == RISKY ? "min.insync.replicas=1,unclean.leader.election.enable=true"
                                           : "min.insync.replicas=2";
@@ -154,7 +154,7 @@ static void set_up(struct bucket_client *c)
 
 void client_administer(struct bucket_client *c)
 {
-    struct history *h = c->history;
+    struct bucket_history *h = c->history;
 
     for (set_up(c); !c->all->must_end; client_sleep(c, 800)) {
         const int topic = client_below(c, ALL_TOPICS);

@@ -27,7 +27,7 @@ static void run_client(struct caller *caller)
 void bucket_client_start(struct bucket_clients *all, const char *name, void (*run)(struct bucket_client *c),
                          void *arg)
 {
-    struct history *h = all->history;
+    struct bucket_history *h = all->history;
     struct bucket_client *c = arena_alloc(&h->arena, sizeof(*c));
 
     *c = (struct bucket_client){.all = all, .history = h, .name = name, .run = run, .arg = arg};

@@ -6,7 +6,7 @@ enum { CLIENTS_NODE = 20, CLIENT_TIMEOUT_MS = 2000 };
 #define TOPIC_BIT(topic) (UINT32_C(1) << (topic))
 
 struct bucket_clients {
-    struct history *history;
+    struct bucket_history *history;
     const struct bad_disks *disks; /* may be NULL */
     int nodes;
     /* What the seed has drawn. */
@@ -24,7 +24,7 @@ struct bucket_clients {
 struct bucket_client {
     struct caller caller;
     struct bucket_clients *all;
-    struct history *history;
+    struct bucket_history *history;
     const char *name; /* NULL: it has ended */
     void (*run)(struct bucket_client *c);
     void *arg;

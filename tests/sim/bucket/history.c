@@ -19,7 +19,7 @@ int history_partitions(int topic)
     return topic < TOPICS ? PARTS : 1;
 }
 
-struct known_log *history_add_log(struct history *h, int topic, int index, struct uuid id)
+struct known_log *history_add_log(struct bucket_history *h, int topic, int index, struct uuid id)
 {
     struct known_log *log = arena_alloc(&h->arena, sizeof(*log));
 
@@ -36,7 +36,7 @@ struct known_log *history_add_log(struct history *h, int topic, int index, struc
     return log;
 }
 
-struct known_log *history_find_log(const struct history *h, struct uuid id, int index)
+struct known_log *history_find_log(const struct bucket_history *h, struct uuid id, int index)
 {
     for (int i = 0; i < h->logs.n; i++)
         if (uuid_eq(h->logs.v[i]->id, id) && h->logs.v[i]->index == index)
@@ -44,14 +44,14 @@ struct known_log *history_find_log(const struct history *h, struct uuid id, int 
     return NULL;
 }
 
-bool history_may_lose(const struct history *h, const struct known_log *log)
+bool history_may_lose(const struct bucket_history *h, const struct known_log *log)
 {
     return log->topic == RISKY && !h->is_settled;
 }
 
 /* ---- the story ---- */
 
-void history_tell(struct history *h, const char *about, const char *format, ...)
+void history_tell(struct bucket_history *h, const char *about, const char *format, ...)
 {
     char text[600];
     va_list args;
@@ -64,7 +64,7 @@ void history_tell(struct history *h, const char *about, const char *format, ...)
         (struct story_line){about, arena_str(&h->arena, SLICE(text)), sim_now(h->s)};
 }
 
-void history_print(const struct history *h, const char *about)
+void history_print(const struct bucket_history *h, const char *about)
 {
     fflush(stdout);
     for (const struct story_line *l = h->story.v; l < h->story.v + h->story.n; l++)
@@ -75,7 +75,7 @@ void history_print(const struct history *h, const char *about)
 
 /* ---- records and transactions ---- */
 
-struct transaction *history_add_transaction(struct history *h)
+struct transaction *history_add_transaction(struct bucket_history *h)
 {
     struct transaction *t = arena_alloc(&h->arena, sizeof(*t));
 
@@ -83,7 +83,7 @@ struct transaction *history_add_transaction(struct history *h)
     return t;
 }
 
-struct sent_record *history_add_record(struct history *h, struct known_log *log, struct transaction *t)
+struct sent_record *history_add_record(struct bucket_history *h, struct known_log *log, struct transaction *t)
 {
     struct sent_record *r = arena_alloc(&h->arena, sizeof(*r));
 
@@ -95,14 +95,14 @@ struct sent_record *history_add_record(struct history *h, struct known_log *log,
     return r;
 }
 
-static struct known_offset *offset_of(struct history *h, struct known_log *log, int64_t offset)
+static struct known_offset *offset_of(struct bucket_history *h, struct known_log *log, int64_t offset)
 {
     while (log->offsets.n <= offset)
         vector_add(&h->arena, &log->offsets)->epoch = -1;
     return &log->offsets.v[offset];
 }
 
-static bool may_start_at(const struct history *h, const struct known_log *log, int64_t start)
+static bool may_start_at(const struct bucket_history *h, const struct known_log *log, int64_t start)
 {
     int64_t bytes_left = 0;
     bool has_expired = start <= log->offsets.n + READ_MAX;
@@ -120,14 +120,15 @@ static bool may_start_at(const struct history *h, const struct known_log *log, i
     return has_expired || (h->retention_bytes >= 0 && bytes_left >= h->retention_bytes);
 }
 
-void history_check_start(struct history *h, const struct known_log *log, int64_t start, const char *source)
+void history_check_start(struct bucket_history *h, const struct known_log *log, int64_t start,
+                         const char *source)
 {
     DEMAND(h, log->name, may_start_at(h, log, start),
            "%s has nothing below %" PRId64 ", which no user and no retention allows", source, start);
 }
 
 /* As in Kafka, a log may forget a producer whose records are deleted, and then stores a repeated batch again. */
-static void place_record(struct history *h, struct sent_record *r, int64_t offset, const char *source)
+static void place_record(struct bucket_history *h, struct sent_record *r, int64_t offset, const char *source)
 {
     struct known_offset *at = offset_of(h, r->log, offset);
 
@@ -144,7 +145,7 @@ static void place_record(struct history *h, struct sent_record *r, int64_t offse
     }
 }
 
-void history_note_ack(struct history *h, struct sent_record *r, int64_t offset)
+void history_note_ack(struct bucket_history *h, struct sent_record *r, int64_t offset)
 {
     if (history_may_lose(h, r->log))
         return;
@@ -153,7 +154,8 @@ void history_note_ack(struct history *h, struct sent_record *r, int64_t offset)
         r->acked_ns = MIN(r->acked_ns, sim_now(h->s));
 }
 
-void history_note_outcome(struct history *h, struct transaction *t, bool is_committed, const char *source)
+void history_note_outcome(struct bucket_history *h, struct transaction *t, bool is_committed,
+                          const char *source)
 {
     const bool may_commit = t->outcome == OUTCOME_COMMIT_SENT || t->outcome == OUTCOME_COMMITTED;
 
@@ -165,7 +167,7 @@ void history_note_outcome(struct history *h, struct transaction *t, bool is_comm
 
 /* ---- batches ---- */
 
-static struct sent_record *identify(struct history *h, const struct reading *r, struct record record)
+static struct sent_record *identify(struct bucket_history *h, const struct reading *r, struct record record)
 {
     struct slice name, value = record.value;
     bool is_bad;
@@ -179,7 +181,8 @@ static struct sent_record *identify(struct history *h, const struct reading *r, 
     return h->records.v[number];
 }
 
-void history_read_batch(struct history *h, struct reading *r, const struct batch_view *v, enum visibility how)
+void history_read_batch(struct bucket_history *h, struct reading *r, const struct batch_view *v,
+                        enum visibility how)
 {
     struct record_iter it;
     struct record record;
@@ -214,7 +217,7 @@ void history_read_batch(struct history *h, struct reading *r, const struct batch
 
 /* ---- cuts ---- */
 
-struct cut history_begin_cut(struct history *h, const char *name, int64_t began_ns)
+struct cut history_begin_cut(struct bucket_history *h, const char *name, int64_t began_ns)
 {
     return (struct cut){
         .name = name, .began_ns = began_ns, .records = arena_alloc(&h->arena, (size_t)h->records.n + 1)};
@@ -225,7 +228,7 @@ static bool is_visible(const struct cut *cut, const struct sent_record *r)
     return cut->records[r->number] == VISIBLE;
 }
 
-static void check_record(struct history *h, const struct cut *cut, const struct sent_record *r)
+static void check_record(struct bucket_history *h, const struct cut *cut, const struct sent_record *r)
 {
     const struct cut_log *in = &cut->logs[r->log->number];
     const struct transaction *t = r->transaction;
@@ -246,7 +249,7 @@ static void check_record(struct history *h, const struct cut *cut, const struct 
            cut->name, r->offset, (double)t->acked_ns / NS_PER_S);
 }
 
-static void check_keys(struct history *h, const struct cut *cut, const struct known_log *log)
+static void check_keys(struct bucket_history *h, const struct cut *cut, const struct known_log *log)
 {
     const struct sent_record *written[KEYS] = {0}, *seen[KEYS] = {0};
 
@@ -269,7 +272,7 @@ static void check_keys(struct history *h, const struct cut *cut, const struct kn
     }
 }
 
-static void check_copier(struct history *h, const struct cut *cut, const struct known_log *input)
+static void check_copier(struct bucket_history *h, const struct cut *cut, const struct known_log *input)
 {
     int64_t copied = 0;
 
@@ -295,7 +298,7 @@ static void check_copier(struct history *h, const struct cut *cut, const struct 
     }
 }
 
-void history_check_cut(struct history *h, const struct cut *cut)
+void history_check_cut(struct bucket_history *h, const struct cut *cut)
 {
     for (int i = 0; i < h->records.n; i++)
         if (cut->logs[h->records.v[i]->log->number].is_there)

@@ -76,7 +76,7 @@ struct story_line {
     int64_t ns;
 };
 
-struct history {
+struct bucket_history {
     struct sim *s;
     struct arena arena;
     bool compacts_copies;
@@ -90,25 +90,29 @@ struct history {
 
 const char *history_topic_name(int topic);
 int history_partitions(int topic);
-struct known_log *history_add_log(struct history *h, int topic, int index, struct uuid id);
-struct known_log *history_find_log(const struct history *h, struct uuid id, int index); /* NULL: none */
-bool history_may_lose(const struct history *h, const struct known_log *log);
+struct known_log *history_add_log(struct bucket_history *h, int topic, int index, struct uuid id);
+struct known_log *history_find_log(const struct bucket_history *h, struct uuid id,
+                                   int index); /* NULL: none */
+bool history_may_lose(const struct bucket_history *h, const struct known_log *log);
 
 /* Adds a line to the trace and to the story. about: the name of a partition, or "" for all. */
-void history_tell(struct history *h, const char *about, const char *format, ...)
+void history_tell(struct bucket_history *h, const char *about, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-void history_print(const struct history *h, const char *about);
+void history_print(const struct bucket_history *h, const char *about);
 /* A check that prints the story before it fails. */
 #define DEMAND(h, about, cond, ...)                                                                          \
     ((cond) ? (void)0 : (history_print(h, about), sim_check_failed(__FILE__, __LINE__, about, __VA_ARGS__)))
 
 /* ---- what clients do; `source` says who has claimed something ---- */
 
-struct transaction *history_add_transaction(struct history *h);
-struct sent_record *history_add_record(struct history *h, struct known_log *log, struct transaction *t);
-void history_note_ack(struct history *h, struct sent_record *r, int64_t offset);
-void history_note_outcome(struct history *h, struct transaction *t, bool is_committed, const char *source);
-void history_check_start(struct history *h, const struct known_log *log, int64_t start, const char *source);
+struct transaction *history_add_transaction(struct bucket_history *h);
+struct sent_record *history_add_record(struct bucket_history *h, struct known_log *log,
+                                       struct transaction *t);
+void history_note_ack(struct bucket_history *h, struct sent_record *r, int64_t offset);
+void history_note_outcome(struct bucket_history *h, struct transaction *t, bool is_committed,
+                          const char *source);
+void history_check_start(struct bucket_history *h, const struct known_log *log, int64_t start,
+                         const char *source);
 
 /* ---- what is read ---- */
 
@@ -127,8 +131,8 @@ struct cut {
     int64_t group_offsets[PARTS];
 };
 /* No record may be added while a cut is in use. */
-struct cut history_begin_cut(struct history *h, const char *name, int64_t began_ns);
-void history_check_cut(struct history *h, const struct cut *cut);
+struct cut history_begin_cut(struct bucket_history *h, const char *name, int64_t began_ns);
+void history_check_cut(struct bucket_history *h, const struct cut *cut);
 
 struct reading {
     struct known_log *log;
@@ -138,5 +142,5 @@ struct reading {
     struct cut *cut;  /* may be NULL */
 };
 /* Checks the next batch, and advances r->next. */
-void history_read_batch(struct history *h, struct reading *r, const struct batch_view *v,
+void history_read_batch(struct bucket_history *h, struct reading *r, const struct batch_view *v,
                         enum visibility how);

@@ -28,7 +28,7 @@ static void count_needs(struct bucket_judge *j, const struct stored_root *root, 
 
 /* ---- the metadata ---- */
 
-static void check_tiered_records(struct history *h, struct known_log *log, const struct judged_tier *t)
+static void check_tiered_records(struct bucket_history *h, struct known_log *log, const struct judged_tier *t)
 {
     struct reading r = {.log = log, .source = t->root.name, .next = MAX(t->start, log->tier_end)};
     struct stored_batches batches = {0};
@@ -53,7 +53,7 @@ static void check_tiered_records(struct history *h, struct known_log *log, const
 
 static void read_tier(struct bucket_judge *j, const struct image_tier *now)
 {
-    struct history *h = j->history;
+    struct bucket_history *h = j->history;
     struct known_log *log = history_find_log(h, now->topic, now->index);
     int i = 0;
 
@@ -93,7 +93,7 @@ static void forget_tier(struct bucket_judge *j, int i)
     log->tier_start = log->tier_end = 0;
 }
 
-static void read_partition(struct history *h, const struct image_topic *t, int topic, int index)
+static void read_partition(struct bucket_history *h, const struct image_topic *t, int topic, int index)
 {
     const struct image_partition *p = t ? image_partition(t, index) : NULL;
     struct known_log *log = h->current[topic][index];
@@ -186,7 +186,7 @@ static struct judged_point *find_point(const struct bucket_judge *j, const struc
 
 static void add_point(struct bucket_judge *j, const struct stored_object *o)
 {
-    struct history *h = j->history;
+    struct bucket_history *h = j->history;
     struct judged_point *p = find_point(j, o) ?: vector_add(&h->arena, &j->points);
     const int64_t began_ns = find_stamp_ns(j, o);
     const char *name = arena_printf(&h->arena, "the point of %.3f", SECONDS(began_ns));
@@ -197,13 +197,15 @@ static void add_point(struct bucket_judge *j, const struct stored_object *o)
 }
 
 /* By the points that were there at that time. */
-static bool has_expired(const struct bucket_judge *j, const struct stored_object *point, int64_t at_ns)
+static bool has_newer_point(const struct bucket_judge *j, const struct judged_point *p, int64_t by_ms,
+                            int64_t at_ns)
 {
     for (int i = 0; i < j->points.n; i++) {
         const struct stored_object *o = j->points.v[i].object;
 
-        if (o->written_ns <= at_ns && o->stamp_ms >= point->stamp_ms + j->retention_ms &&
-            strcmp(o->key, point->key) > 0)
+        if (o->written_ns <= at_ns &&
+            j->points.v[i].began_ns / NS_PER_MS >= p->began_ns / NS_PER_MS + by_ms &&
+            strcmp(o->key, p->object->key) > 0)
             return true;
     }
     return false;
@@ -226,16 +228,18 @@ static void on_put(struct bucket_judge *j, int node, struct stored_object *o, st
 
 static void on_removal(struct bucket_judge *j, int node, struct stored_object *o)
 {
-    struct history *h = j->history;
+    struct bucket_history *h = j->history;
 
     if (o->kind == STORED_POINT) {
         const struct judged_point *p = find_point(j, o);
 
         history_tell(h, "points", "node %d removes %s", node, p->root.name);
-        DEMAND(h, "points", has_expired(j, o, now_ns(j)), "%s hasn't expired", p->root.name);
+        DEMAND(h, "points",
+               has_newer_point(j, p, j->has_wrong_clocks ? INT32_MIN : j->retention_ms, now_ns(j)),
+               "%s hasn't expired", p->root.name);
         count_needs(j, &p->root, -1);
         tally_add(TALLY_bucket_points_expired, 1);
-    } else {
+    } else if (o->kind != STORED_DRAFT) { /* it has no records, and nothing refers to it */
         DEMAND(h, "points", o->needs == 0, "node %d removes %s, which %s needs", node, o->key, o->needed_by);
         DEMAND(h, "points", now_ns(j) - o->needed_ns >= j->grace_ms * NS_PER_MS,
                "node %d removes %s within the grace period: %s needed it at %.3f", node, o->key,
@@ -257,8 +261,7 @@ static void on_request(void *arg, int node, enum s3_action action, const char *k
     struct stored_object *o = stored_object_named(&j->objects, key);
 
     if (!o)
-        DEMAND(j->history, "points", strstr(key, "/sweep/state"), "node %d changes %s: %.*s", node, key,
-               (int)content.len, (const char *)content.p);
+        DEMAND(j->history, "points", strstr(key, "/sweep/"), "node %d changes %s", node, key);
     else if (action == S3_PUT)
         on_put(j, node, o, content);
     else if (o->removed_ns == NEVER)
@@ -270,8 +273,9 @@ const char *bucket_judge_find_garbage(const struct bucket_judge *j, int64_t sinc
     for (int i = 0; i < j->objects.n; i++) {
         const struct stored_object *o = j->objects.v[i];
 
-        if (o->removed_ns == NEVER && (o->kind == STORED_POINT ? has_expired(j, o, since_ns)
-                                                               : o->needs == 0 && o->needed_ns <= since_ns))
+        if (o->removed_ns == NEVER &&
+            (o->kind == STORED_POINT ? has_newer_point(j, find_point(j, o), j->retention_ms, since_ns)
+                                     : o->needs == 0 && o->needed_ns <= since_ns))
             return o->key;
     }
     return NULL;

@@ -1,9 +1,9 @@
 /* Follows one cluster's committed metadata, and each change of the bucket. The roots are the committed catalogs and the points.
  *
  * Demands: 1. the cluster and its tools change only their own folder
- *          2. no object gets other bytes. Only sweep/state does, and nothing here justifies a sweep/hold
+ *          2. no object gets other bytes. Only the sweeper's own do
  *          3. all that a root leads to exists, and stays until no root has needed it for the grace period
- *          4. a point stays until there is one that is backup.retention.ms newer
+ *          4. a point stays until there is one that is backup.retention.ms newer; with wrong clocks, until there is a later one
  *          5. a tier's start and end never fall, it goes only if a user says so, and its catalog has the records (history.h)
  *          6. each point has each partition, and is a right cut (history.h) */
 #pragma once
@@ -32,12 +32,13 @@ struct wall_clock {
 
 struct bucket_judge {
     /* The scenario sets these. */
-    struct history *history;
+    struct bucket_history *history;
     struct s3_server *server;
     struct weir_node *const *nodes; /* 1 .. n */
     int n;
     struct cluster_watch *view; /* learns what replicas may delete; NULL: this is a restored cluster */
     int64_t grace_ms, retention_ms;
+    bool has_wrong_clocks;
 
     struct sim_watcher watcher;
     int64_t offset; /* in the metadata log */

@@ -6,7 +6,7 @@
 #include "base/map.h"
 #include "history.h"
 
-enum { STORED_POINT = 5 }; /* a kind */
+enum { STORED_POINT = 5, STORED_DRAFT }; /* kinds */
 
 struct stored_object {
     const char *key;
@@ -21,7 +21,7 @@ struct stored_object {
 };
 
 struct stored_objects {
-    struct history *history;
+    struct bucket_history *history;
     struct codec_cache *codecs;
     struct map by_id;
     VECTOR(struct stored_object *);

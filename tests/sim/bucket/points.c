@@ -20,7 +20,7 @@ const struct stored_partition *judged_point_find(const struct judged_point *p, c
                                                                  : find_partition(p, log->id, log->index);
 }
 
-static struct stored_batches read_batches(struct history *h, const struct judged_point *p,
+static struct stored_batches read_batches(struct bucket_history *h, const struct judged_point *p,
                                           const struct stored_partition *in, const char *name,
                                           struct arena *a)
 {
@@ -68,7 +68,7 @@ static void read_group_offsets(const struct stored_batches *batches, struct cut 
 
 void bucket_judge_check_point(struct bucket_judge *j, const struct judged_point *p)
 {
-    struct history *h = j->history;
+    struct bucket_history *h = j->history;
     struct cut cut = history_begin_cut(h, p->root.name, p->began_ns);
     const struct stored_partition *in;
     struct stored_batches batches;

@@ -141,7 +141,7 @@ static void validate_position(struct bucket_client *c, const struct known_log *l
 
 void client_read_at_random(struct bucket_client *c)
 {
-    for (struct history *h = c->history; !c->all->must_end; client_sleep(c, c->all->pause_ms)) {
+    for (struct bucket_history *h = c->history; !c->all->must_end; client_sleep(c, c->all->pause_ms)) {
         struct known_log *log = h->logs.v[client_below(c, h->logs.n)];
         const int offset = client_below(c, log->offsets.n + 1);
         struct reading r = {.log = log, .source = "a fetch", .next = offset};

@@ -131,7 +131,7 @@ static void restore_point(struct rehearsal *r)
 static void check_result(struct bucket_client *c)
 {
     const struct rehearsal *r = c->arg;
-    struct history *h = c->history;
+    struct bucket_history *h = c->history;
     struct cut cut = history_begin_cut(h, arena_printf(&h->arena, "the restore of %s", r->point.root.name),
                                        r->point.began_ns);
 
@@ -226,7 +226,7 @@ static void delete_by_mistake(struct bucket_client *c)
 
 void bucket_restore_topic(struct bucket_world *w)
 {
-    struct history *h = w->history;
+    struct bucket_history *h = w->history;
     struct rehearsal r = {.world = w};
     const struct known_log *log;
 

@@ -56,7 +56,7 @@ static const char *find_long_log(struct bucket_world *w)
 
 static void read_everything(struct bucket_client *c)
 {
-    struct history *h = c->history;
+    struct bucket_history *h = c->history;
     struct cut cut = history_begin_cut(h, "the cluster", sim_now(h->s));
 
     for (int i = 0; i < h->logs.n; i++) {
@@ -131,7 +131,7 @@ static void draw_plan(struct bucket_world *w)
 
 void scenario_bucket(struct sim *s)
 {
-    struct history history = {.s = s};
+    struct bucket_history history = {.s = s};
     struct bucket_world w = {.s = s, .history = &history, .server = s3_server_new(s)};
 
     arena_init(&history.arena, heap_new(true), SIZE_MAX);

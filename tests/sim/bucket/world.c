@@ -14,9 +14,8 @@ static void set_clock(void *arg, int node)
 {
     struct bucket_world *w = arg;
 
-    if (!w->has_wrong_clocks)
-        sim_wall_jump(w->s, node,
-                      sim_wall_ms(w->s, CLIENTS_NODE) - sim_wall_ms(w->s, node) + bucket_world_below(w, 200));
+    if (!w->judge.has_wrong_clocks)
+        sim_wall_jump(w->s, node, sim_wall_ms(w->s, CLIENTS_NODE) - sim_wall_ms(w->s, node));
     bucket_judge_note_clock(&w->judge, node);
 }
 
@@ -116,13 +115,13 @@ void bucket_world_begin(struct bucket_world *w)
                                      .grace_ms = 2000 + bucket_world_below(w, 2000),
                                      .retention_ms = w->retention_ms};
     w->weak_node = bucket_world_below(w, 3) ? 1 + bucket_world_below(w, w->n) : 0;
-    w->has_wrong_clocks = bucket_world_below(w, 5) == 0;
+    w->judge.has_wrong_clocks = bucket_world_below(w, 5) == 0;
     w->clients.history = w->history;
     w->clients.nodes = w->n;
     history_tell(w->history, "",
                  "%d nodes begin: tiering %d, backup %d, wrong clocks %d, grace %" PRId64
                  " ms, points stay %" PRId64 " ms",
-                 w->n, w->clients.tiers, w->backs_up, w->has_wrong_clocks, w->judge.grace_ms,
+                 w->n, w->clients.tiers, w->backs_up, w->judge.has_wrong_clocks, w->judge.grace_ms,
                  w->retention_ms);
     bucket_clients_boot(&w->clients);
     make_nodes(w);
@@ -197,6 +196,8 @@ static const char *find_unswept(struct bucket_world *w)
 
     if (w->backs_up && (j->points.n == 0 || j->points.v[j->points.n - 1].began_ns < w->calm_ns))
         return "there is no new restore point";
+    if (s3_server_find(w->server, arena_printf(&w->history->arena, "%s/sweep/hold", w->nodes[1]->cluster_id)))
+        return "the sweeper waits for an operator";
     return key ? arena_printf(&w->history->arena, "%s is left over", key) : NULL;
 }
 

@@ -7,7 +7,7 @@
 struct bucket_world {
     /* Set these, and the plan in `clients`, before bucket_world_begin(). */
     struct sim *s;
-    struct history *history;
+    struct bucket_history *history;
     struct s3_server *server;
     int n;
     bool is_restored, backs_up, damages;
@@ -17,8 +17,7 @@ struct bucket_world {
     struct weir_node *nodes[VIEW_NODES_MAX + 1];
     struct bad_disks *disks; /* NULL in a restored cluster */
     struct bucket_judge judge;
-    int weak_node; /* only this one loses power, or has bad disks; 0: any, with log.durable */
-    bool has_wrong_clocks;
+    int weak_node;      /* only this one loses power, or has bad disks; 0: any, with log.durable */
     uint32_t held_down; /* the other nodes are started again when they end */
     struct lasting_fault lasting;
     int64_t calm_ns; /* since then, nothing has disturbed the cluster */

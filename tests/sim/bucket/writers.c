@@ -155,7 +155,7 @@ static bool send_in_transaction(struct bucket_client *c, struct txn_producer *p,
                                 enum topic topic)
 {
     const int index = client_below(c, PARTS), n = 1 + client_below(c, BATCH_MAX);
-    struct history *h = c->history;
+    struct bucket_history *h = c->history;
     struct item items[BATCH_MAX] = {0};
 
     for (int i = 0; i < n; i++)

@@ -1,0 +1,272 @@
+/* The logs of a tiered partition, on whole nodes. Node 0 leads at first. Each batch is the first of another producer. */
+#include "broker/data/replica/partitions.h"
+#include "broker/data/replica/tier/tier.h"
+#include "log/past.h"
+#include "tests/sim/bucket/s3_server.h"
+#include "tests/unit/broker/support/replicated_topic.h"
+
+enum { BATCHES = 13, TIERED = 12 /* in four segments */, SETTLE_MS = 3000, FIRST_RETENTION_MS = 30000 };
+
+struct world {
+    struct three_nodes nodes;
+    struct s3_server *server;
+    struct uuid topic;
+    int64_t producers;
+};
+
+static struct partition *replica(const struct world *w, int i)
+{
+    struct partition *p = partition_find_loaded(
+        partition_loop(w->nodes.v[i]->node, SLICE("t"), 0)->partitions, &(struct partition_id){w->topic, 0});
+
+    CHECK(p);
+    return p;
+}
+
+/* Returns the batch's offset, or -1. */
+static int64_t send_batch(struct world *w, int i, int64_t producer)
+{
+    static uint8_t value[220];
+    struct ProduceRequest *in = three_nodes_produce_in(&w->nodes, i, w->topic, 0, 1, 1);
+    const struct batch_record record = {.value = slice_of(value, sizeof(value))};
+    struct bytes batch = {.heap = io_heap(w->nodes.client)};
+    const struct ProduceResponse *out;
+    struct batch_spec spec;
+
+    batch_spec_init(&spec);
+    spec.producer_id = producer;
+    spec.base_sequence = spec.producer_epoch = 0;
+    spec.v = &record;
+    spec.n = 1;
+    batch_build(NULL, &spec, &batch);
+    in->topic_data.v->partition_data.v->records = bytes_slice(&batch);
+    out = three_nodes_request(&w->nodes, i, in);
+    bytes_drop(&batch);
+    return out->responses.v->partition_responses.v->base_offset;
+}
+
+static void produce(struct world *w, int i, int n)
+{
+    while (n-- > 0)
+        CHECK(send_batch(w, i, w->producers++) >= 0);
+    three_nodes_run(&w->nodes, SETTLE_MS);
+}
+
+static void set(struct world *w, const char *name, const char *value)
+{
+    three_nodes_set(&w->nodes, name, value);
+    three_nodes_run(&w->nodes, SETTLE_MS);
+}
+
+static void begin(struct world *w, int replicas)
+{
+    const char *const settings[] = {S3_SERVER_SETTINGS,
+                                    "backup.interval.ms=0",
+                                    "remote.log.manager.task.interval.ms=200",
+                                    "log.retention.check.interval.ms=200",
+                                    "log.message.timestamp.type=LogAppendTime",
+                                    "min.insync.replicas=1"};
+    struct UpdateFeaturesRequest_FeatureUpdateKey level = {
+        .feature = SLICE(FEATURE_WEIR), .max_version_level = WEIR_VERSION_TIERS, .upgrade_type = 1};
+    struct UpdateFeaturesRequest *in;
+
+    *w = (struct world){0};
+    three_nodes_init_with(&w->nodes, 1, settings, sizeof(settings) / sizeof(*settings));
+    w->server = s3_server_new(w->nodes.sim);
+    in = wire_in(&w->nodes.requests[0], API_UpdateFeatures);
+    in->feature_updates.v = &level;
+    in->feature_updates.n = 1;
+    CHECK_EQ(((const struct UpdateFeaturesResponse *)three_nodes_request(&w->nodes, 0, in))->error_code, 0);
+    w->topic = three_nodes_topic(&w->nodes, 1, replicas, "internal.segment.bytes", "1000");
+    set(w, SETTING_TIERED, "true");
+    produce(w, 0, BATCHES);
+    three_nodes_run(&w->nodes, FIRST_RETENTION_MS);
+    CHECK_EQ(partition_tier(replica(w, 0))->end, TIERED);
+}
+
+static void end(struct world *w)
+{
+    for (int i = 0; i < N; i++)
+        if (w->nodes.v[i]->io)
+            three_nodes_stop(&w->nodes, i);
+    three_nodes_drop(&w->nodes);
+    s3_server_drop(w->server);
+}
+
+static void start(struct world *w, int i)
+{
+    weir_node_start(w->nodes.v[i]);
+    three_nodes_run(&w->nodes, 5 * SETTLE_MS);
+    CHECK(sim_call(w->nodes.sim, w->nodes.client, LOOP_NET, three_nodes_client_dial, &w->nodes));
+    three_nodes_run(&w->nodes, 500);
+}
+
+static void set_bucket(struct world *w, enum s3_outage outage)
+{
+    s3_server_outage(w->server, S3_ALL_NODES, outage);
+    three_nodes_run(&w->nodes, 3 * SETTLE_MS);
+}
+
+static void move_to_node_1(struct world *w)
+{
+    CHECK_EQ(three_nodes_reassign(&w->nodes, 0, (struct ids){(int32_t[]){2}, 1}), 0);
+    three_nodes_wait_reassigned(&w->nodes, 0);
+}
+
+/* Node i leads, starts there, and still knows the first batch. */
+static void check_past(struct world *w, int i, int64_t local_start)
+{
+    CHECK_EQ(send_batch(w, i, 0), 0);
+    CHECK_EQ(partition_local_start(replica(w, i)), local_start);
+    CHECK_EQ(partition_start(replica(w, i)), 0);
+    CHECK_EQ(epochs_at(partition_leader_epochs(replica(w, i)), 0), 0);
+    CHECK_EQ(partition_damage(replica(w, i))->n, 0);
+}
+
+/* A follower that can't read the catalog keeps its records, although its leader has offloaded them. */
+TEST(local_tier, replica_offloads_only_what_its_own_bucket_has)
+{
+    struct world w;
+
+    begin(&w, 2);
+    s3_server_outage(w.server, 2, S3_REFUSES);
+    set(&w, "local.retention.bytes", "1");
+    CHECK_EQ(partition_local_start(replica(&w, 0)), TIERED);
+    CHECK_EQ(partition_local_start(replica(&w, 1)), 0);
+    s3_server_outage(w.server, 2, S3_UP);
+    three_nodes_run(&w.nodes, 3 * SETTLE_MS);
+    CHECK_EQ(partition_local_start(replica(&w, 1)), TIERED);
+    end(&w);
+}
+
+/* An idle log is offloaded entirely, and knows its producers and epochs after a power cut without the bucket. */
+TEST(local_tier, restart_needs_no_bucket)
+{
+    struct world w;
+
+    begin(&w, 1);
+    set(&w, "local.retention.ms", "1");
+    set_bucket(&w, S3_SILENT);
+    weir_node_crash(w.nodes.v[0], SIM_POWER);
+    start(&w, 0);
+    check_past(&w, 0, BATCHES);
+    CHECK_EQ(send_batch(&w, 0, BATCHES), BATCHES);
+    end(&w);
+}
+
+/* A new replica begins at the tiered end, even if the leader has more. */
+TEST(local_tier, new_replica_copies_only_the_tail)
+{
+    struct world w;
+
+    begin(&w, 1);
+    move_to_node_1(&w);
+    check_past(&w, 1, TIERED);
+    CHECK_EQ(partitions_replicated_bytes(partition_loop(w.nodes.v[1]->node, SLICE("t"), 0)->partitions),
+             partition_size(replica(&w, 1)));
+    end(&w);
+}
+
+/* Without the bucket a new replica copies the leader's disk. It takes no batch that may be a duplicate until it has its past. */
+TEST(local_tier, new_replica_does_without_the_bucket)
+{
+    struct world w;
+
+    begin(&w, 1);
+    set(&w, "local.retention.bytes", "1000");
+    set_bucket(&w, S3_REFUSES);
+    move_to_node_1(&w);
+    CHECK_EQ(partition_local_start(replica(&w, 1)), TIERED - 3);
+    CHECK_EQ(send_batch(&w, 1, 0), -1);
+    set_bucket(&w, S3_UP);
+    check_past(&w, 1, TIERED);
+    end(&w);
+}
+
+static const char *const LOST_FILES[] = {"t-0/00000000000000000003.log", "t-0/weir-manifest", "t-0"};
+
+/* A single replica that has lost files is made whole by the bucket, but gives nothing up before it has read the bucket. */
+TEST_EACH(local_tier, bucket_repairs_a_single_replica, LOST_FILES)
+{
+    struct world w;
+
+    begin(&w, 1);
+    three_nodes_stop(&w.nodes, 0);
+    three_nodes_remove_files(&w.nodes, 0, *row);
+    set_bucket(&w, S3_REFUSES);
+    start(&w, 0);
+    three_nodes_run(&w.nodes, FIRST_RETENTION_MS);
+    CHECK_EQ(partition_local_start(replica(&w, 0)), 0);
+    set_bucket(&w, S3_UP);
+    CHECK_EQ(partition_local_start(replica(&w, 0)), TIERED);
+    CHECK_EQ(send_batch(&w, 0, 4), 4);
+    end(&w);
+}
+
+/* A damaged log keeps its good records if the bucket has lost its copy of them. */
+TEST(local_tier, repair_checks_the_packs)
+{
+    struct world w;
+
+    begin(&w, 1);
+    three_nodes_stop(&w.nodes, 0);
+    three_nodes_remove_files(&w.nodes, 0, LOST_FILES[0]);
+    for (int i = 0; i < s3_server_count(w.server); i++)
+        if (strstr(s3_server_at(w.server, i)->key, "pack"))
+            s3_server_at(w.server, i)->content.p[200] ^= 1;
+    start(&w, 0);
+    three_nodes_run(&w.nodes, FIRST_RETENTION_MS);
+    CHECK_EQ(partition_local_start(replica(&w, 0)), 0);
+    CHECK(three_nodes_log_count(&w.nodes, 0, TR_tier_not_read) > 0);
+    end(&w);
+}
+
+/* An uncleanly elected replica whose longer log has forked below the tiered end sets its branch aside, and continues the bucket. */
+TEST(local_tier, forked_leader_continues_the_bucket)
+{
+    struct world w;
+    int64_t tiered_end;
+
+    begin(&w, 3);
+    set(&w, "unclean.leader.election.enable", "true");
+    weir_node_crash(w.nodes.v[1], SIM_PROCESS);
+    weir_node_crash(w.nodes.v[2], SIM_PROCESS);
+    produce(&w, 0, BATCHES);
+    weir_node_crash(w.nodes.v[0], SIM_PROCESS);
+    start(&w, 1);
+    start(&w, 2);
+    produce(&w, partition_replication(replica(&w, 1))->leader - 1, 6);
+    tiered_end = partition_tier(replica(&w, 1))->end;
+    CHECK(tiered_end > BATCHES);
+    weir_node_crash(w.nodes.v[1], SIM_PROCESS);
+    weir_node_crash(w.nodes.v[2], SIM_PROCESS);
+    three_nodes_remove_files(&w.nodes, 2, "t-0");
+    three_nodes_remove_files(&w.nodes, 2, "checkpoint");
+    set_bucket(&w, S3_REFUSES);
+    start(&w, 0);
+    start(&w, 2);
+    CHECK_EQ(send_batch(&w, 0, BATCHES), -1);
+    set_bucket(&w, S3_UP);
+    check_past(&w, 0, tiered_end);
+    CHECK_EQ(partition_hw(replica(&w, 0)), tiered_end);
+    CHECK_EQ(send_batch(&w, 0, BATCHES), tiered_end);
+    CHECK(three_nodes_log_count(&w.nodes, 0, TR_log_set_aside_committed) > 0);
+    end(&w);
+}
+
+/* When tiering is turned off, the partition starts at the leader's local start on all replicas. */
+TEST(local_tier, replicas_converge_when_it_is_turned_off)
+{
+    struct world w;
+
+    begin(&w, 3);
+    s3_server_outage(w.server, 2, S3_REFUSES);
+    set(&w, "local.retention.bytes", "1");
+    set(&w, "remote.log.delete.on.disable", "true");
+    set(&w, SETTING_TIERED, "false");
+    for (int i = 0; i < N; i++) {
+        CHECK_EQ(partition_start(replica(&w, i)), TIERED);
+        CHECK_EQ(log_past_state(partition_log(replica(&w, i))), PAST_NONE);
+    }
+    end(&w);
+}

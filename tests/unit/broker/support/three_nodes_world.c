@@ -3,7 +3,7 @@
 #include "quorum/formatted.h"
 #include <stdio.h>
 
-enum { OURS = 3, MORE_MAX = 8 }; /* settings */
+enum { OURS = 3, MORE_MAX = 16 }; /* settings */
 
 static void request_done(struct wire_request *a)
 {

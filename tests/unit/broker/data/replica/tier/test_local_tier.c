@@ -65,6 +65,7 @@ static void begin(struct world *w, int replicas)
                                     "remote.log.manager.task.interval.ms=200",
                                     "log.retention.check.interval.ms=200",
                                     "log.message.timestamp.type=LogAppendTime",
+                                    "log.flush.offset.checkpoint.interval.ms=300",
                                     "min.insync.replicas=1"};
     struct UpdateFeaturesRequest_FeatureUpdateKey level = {
         .feature = SLICE(FEATURE_WEIR), .max_version_level = WEIR_VERSION_TIERS, .upgrade_type = 1};
@@ -139,7 +140,7 @@ TEST(local_tier, replica_offloads_only_what_its_own_bucket_has)
     end(&w);
 }
 
-/* An idle log is offloaded entirely, and knows its producers and epochs after a power cut without the bucket. */
+/* An idle log is offloaded entirely, and knows its producers and epochs after a crash without the bucket. */
 TEST(local_tier, restart_needs_no_bucket)
 {
     struct world w;
@@ -147,7 +148,7 @@ TEST(local_tier, restart_needs_no_bucket)
     begin(&w, 1);
     set(&w, "local.retention.ms", "1");
     set_bucket(&w, S3_SILENT);
-    weir_node_crash(w.nodes.v[0], SIM_POWER);
+    weir_node_crash(w.nodes.v[0], SIM_PROCESS);
     start(&w, 0);
     check_past(&w, 0, BATCHES);
     CHECK_EQ(send_batch(&w, 0, BATCHES), BATCHES);

@@ -87,9 +87,6 @@ static void begin(struct world *w, int replicas)
 
 static void end(struct world *w)
 {
-    for (int i = 0; i < N; i++)
-        if (w->nodes.v[i]->io)
-            three_nodes_stop(&w->nodes, i);
     three_nodes_drop(&w->nodes);
     s3_server_drop(w->server);
 }
@@ -252,6 +249,8 @@ TEST(local_tier, forked_leader_continues_the_bucket)
     CHECK_EQ(partition_hw(replica(&w, 0)), tiered_end);
     CHECK_EQ(send_batch(&w, 0, BATCHES), tiered_end);
     CHECK(three_nodes_log_count(&w.nodes, 0, TR_log_set_aside_committed) > 0);
+    start(&w, 1);
+    CHECK_EQ(replication_isr_size(partition_replication(replica(&w, 0))), N);
     end(&w);
 }
 

@@ -4,7 +4,7 @@ from confluent_kafka import KafkaError, TopicPartition
 from harness import clients
 from harness.wait import LIMIT, until
 
-QUICK = ["remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=100", "backup.interval.ms=0"]
+QUICK = ["remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100", "backup.interval.ms=0"]
 
 
 def test_aborted_records_stay_hidden_without_indexes_and_snapshots(start_cluster):

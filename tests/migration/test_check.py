@@ -66,7 +66,7 @@ def test_plugins_and_tiered_storage(tmp_path):
     node.program.server = lambda config: [*java, node.program.logging, "kafka.Kafka", config]
     clients.create_topic(start(node), "archive", config={"remote.storage.enable": "true"})
     blockers, warnings = ["create.topic.policy.class.name", "remote.log.storage.system.enable"], ["kafka.metrics.reporters has no effect"]
-    check_cluster(node, BLOCKER=[*blockers, "remote storage: archive"], WARNING=warnings)
+    check_cluster(node, BLOCKER=[*blockers, "would be lost: archive"], WARNING=warnings)
     check_machine(node, BLOCKER=blockers, WARNING=warnings)
 
 

@@ -525,3 +525,26 @@ TEST(kafka_controller, a_start_restores_a_directory_that_was_reported_lost)
     CHECK_STR(k.assignments, "d");
     finish(&k);
 }
+
+/* A broker doesn't start in a cluster that has records in Kafka's tiered storage, whatever its own settings say. */
+TEST(kafka_controller, a_topic_that_kafka_has_tiered_stops_the_start)
+{
+    struct ConfigRecord tiered = {.resource_type = CONFIG_TOPIC,
+                                  .resource_name = SLICE("t"),
+                                  .name = SLICE("remote.storage.enable"),
+                                  .value = SLICE("true")};
+    struct kafka k = {0};
+
+    start(&k);
+    weir_node_crash(k.broker, SIM_PROCESS);
+    append(&k, &(struct meta_record){.type = RECORD_TOPIC,
+                                     .topic = {SLICE("t"), PARTITION.topic_id, .owner = SLICE_NULL}});
+    append(&k, &(struct meta_record){.type = RECORD_CONFIG, .config = tiered});
+    weir_node_start(k.broker);
+    CHECK(sim_run(k.net->sim, weir_node_over, k.broker, 30 * NS_PER_S));
+    CHECK_EQ(k.broker->why, E_INVALID_CONFIG);
+    tiered.value = SLICE("false");
+    append(&k, &(struct meta_record){.type = RECORD_CONFIG, .config = tiered});
+    start_broker(&k);
+    finish(&k);
+}

@@ -10,7 +10,7 @@ from harness.node import SEVERAL_LOOPS
 from harness.wait import LIMIT, until
 from real.monitored import add_tls_listeners
 
-QUICK = ["remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=100", SEVERAL_LOOPS]
+QUICK = ["remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100", SEVERAL_LOOPS]
 TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "1", "retention.ms": "-1", "segment.bytes": str(2 << 20)}
 PARTITIONS, RECORDS, T0 = 2, 600, 1_700_000_000_000
 

@@ -8,7 +8,7 @@ from interop.protocol import Script
 pytestmark = pytest.mark.java
 
 SETTINGS = ["remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100",
-            "log.initial.task.delay.ms=100", "remote.fetch.max.wait.ms=60000"]
+            "remote.fetch.max.wait.ms=60000"]
 VERSIONS = {"CreateTopics": (4, 4), "IncrementalAlterConfigs": (1, 1), "ListOffsets": (11, 11), "Fetch": (12, 12), "DeleteRecords": (2, 2),
             "OffsetForLeaderEpoch": (4, 4), "Produce": (9, 9)}
 ENABLE, NO_COPY, DELETE = "remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable"
@@ -37,7 +37,7 @@ def start_node(program, directory):
     return program.node(directory / "node", [
         *SETTINGS, "remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
         f"remote.log.storage.manager.class.path={jars}", f"rsm.config.dir={directory}/bucket",
-        "remote.log.metadata.manager.listener.name=PLAINTEXT",
+        "remote.log.metadata.manager.listener.name=PLAINTEXT", "log.initial.task.delay.ms=100",
         *(f"rlmm.config.remote.log.metadata.topic.{name}=1" for name in ("replication.factor", "min.isr", "num.partitions"))]).start()
 
 

@@ -151,6 +151,8 @@ static enum err consumer_read(const struct fetch_read *read)
         return refuse_beyond_end(read);
     if (!in_log && partition_replication(p)->role == ROLE_FOLLOWER)
         return E_NOT_LEADER_OR_FOLLOWER; /* the leader may have it */
+    if (!in_log && part->offset >= partition_local_start(p))
+        return E_OFFSET_OUT_OF_RANGE; /* the log has yet to follow the start in the metadata */
     if (in_log && part->offset > part->hw)
         return E_OK; /* the records haven't committed, so consumers don't see them yet */
     part->nearest = find_nearer_replica(read);

@@ -82,15 +82,17 @@ static bool is_timestamp_supported(int64_t timestamp, int16_t version)
     }
 }
 
-/* The last offset in the bucket, or the one after it. Both have the epoch of the last batch there. */
-static void find_tiered_end(const struct partition *p, enum special which, struct log_at *at)
+/* Where the partition, its local log, or its records in the bucket begin or end. -1: the bucket has none. */
+static int64_t find_boundary(const struct partition *p, enum special which)
 {
+    const int64_t start = partition_start(p), local_start = partition_local_start(p);
     const struct image_tier *tier = partition_tier(p);
 
-    if (tier && tier->start < tier->end) {
-        at->offset = which == LATEST_TIERED ? tier->end - 1 : tier->end;
-        at->leader_epoch = tier->last_epoch;
-    }
+    if (which == EARLIEST || which == EARLIEST_LOCAL)
+        return which == EARLIEST_LOCAL && local_start > start ? local_start : start;
+    if (!tier || tier->start == tier->end)
+        return -1;
+    return which == LATEST_TIERED ? tier->end - 1 : tier->end;
 }
 
 /* E_PENDING: a search isn't done yet. */
@@ -120,13 +122,11 @@ static enum err find_partition_offset(struct list_worker *w, struct partition *p
         break;
     case EARLIEST:
     case EARLIEST_LOCAL:
-        at.offset = part->timestamp == EARLIEST ? partition_start(p) : partition_local_start(p);
-        at.leader_epoch = at.offset == partition_end(p) ? partition_replication(p)->leader_epoch
-                                                        : epochs_at(partition_leader_epochs(p), at.offset);
-        break;
     case LATEST_TIERED:
     case EARLIEST_PENDING_UPLOAD:
-        find_tiered_end(p, part->timestamp, &at);
+        at.offset = find_boundary(p, part->timestamp);
+        at.leader_epoch = at.offset == partition_end(p) ? partition_replication(p)->leader_epoch
+                                                        : epochs_at(partition_leader_epochs(p), at.offset);
         break;
     case MAX_TIMESTAMP:
         err = not_known ? not_known : records_search(&w->search, p, MAX_TIMESTAMP, end, &at);

@@ -820,7 +820,7 @@ struct tier_downloads *tier_downloads_new(struct node *node)
 
     shared->heap = node->heap;
     pool_queue_init(&shared->queue, node->pool, 1);
-    for (int i = 0; i < dirs.n && !config_is_null(node->config, C_bucket_url); i++)
+    for (int i = 0; i < dirs.n && node->bucket; i++)
         cache_files_remove(node->io, dirs.v[i]);
     return shared;
 }

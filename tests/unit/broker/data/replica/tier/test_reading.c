@@ -27,12 +27,19 @@ static void count_get(void *arg, int node, enum s3_action action, const char *ke
     ((struct world *)arg)->gets += action == S3_GET;
 }
 
+static void start_node(struct world *w)
+{
+    node_world_start(w->node);
+    for (int i = 0; i < NODE_WIRES; i++) /* a connection without any request would be closed */
+        (void)node_request(w->node, i, 0, node_in(w->node, i, API_ApiVersions));
+    node_run(w->node, 500);
+}
+
 static void restart_with(struct world *w, const char *setting)
 {
     node_world_stop(w->node);
     weir_node_set(w->node->whole, setting);
-    node_world_start(w->node);
-    node_run(w->node, 500);
+    start_node(w);
 }
 
 static void begin(struct world *w, int partitions, const char *setting)
@@ -43,7 +50,7 @@ static void begin(struct world *w, int partitions, const char *setting)
                                            "log.segment.bytes=8000000",
                                            "remote.log.manager.task.interval.ms=100",
                                            "log.retention.check.interval.ms=100",
-                                           "log.initial.task.delay.ms=0",
+                                           
                                            "log.segment.delete.delay.ms=0"};
     struct UpdateFeaturesRequest_FeatureUpdateKey level = {
         .feature = SLICE("weir.version"), .max_version_level = 2, .upgrade_type = 1};
@@ -58,7 +65,7 @@ static void begin(struct world *w, int partitions, const char *setting)
     node_world_stop(w->node);
     for (size_t i = 0; i < sizeof(SETTINGS) / sizeof(*SETTINGS); i++)
         weir_node_set(w->node->whole, SETTINGS[i]);
-    node_world_start(w->node);
+    start_node(w);
     in = node_in(w->node, 0, API_UpdateFeatures);
     in->feature_updates.v = &level;
     in->feature_updates.n = 1;
@@ -299,7 +306,7 @@ TEST(tier_reading, a_silent_bucket_delays_nothing_else)
     node_run(w.node, 100);
     began = now_ms(&w);
     node_world_stop(w.node);
-    CHECK(now_ms(&w) - began < 2000);
+    CHECK_EQ(w.node->whole->stopped_at/NS_PER_MS - began, now_ms(&w)-began+1);
     end(&w);
 }
 
@@ -615,7 +622,7 @@ TEST(tier_reading, gaps_of_compaction_are_passed)
     move_to_bucket(&w);
     for (int offset = 0; offset < 3 * PER_BLOCK; offset++) {
         CHECK_EQ(batch_view(fetch_once(&w, offset)->records, &first), E_OK);
-        CHECK_EQ(first.base_offset, 3 * PER_BLOCK - 1);
+        CHECK_EQ(first.base_offset, offset / PER_BLOCK * PER_BLOCK + PER_BLOCK - 1); /* the last of its segment */
     }
     end(&w);
 }

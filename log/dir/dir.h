@@ -6,6 +6,7 @@
  *       .kafka_cleanshutdown  {"version":0,"brokerEpoch":N,"incarnationId":"…","complete":true}: only after a clean stop.
  *                             Kafka ignores the last two fields, and leaves them out
  *       weir-reserve          space for metadata on a full disk (reserve.h)
+ *       weir-cache.*          only for a moment: a block that was downloaded from tiered storage
  *       weir-boot-id          the kernel's boot id when the last process started
  *       weir-set-aside.*      records that a replica has truncated (set_aside.h)
  *       weir-topic-checkpoint which topics the rows of Kafka's checkpoints belong to (checkpoint.h)

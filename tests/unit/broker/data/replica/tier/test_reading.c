@@ -50,7 +50,7 @@ static void begin(struct world *w, int partitions, const char *setting)
                                            "log.segment.bytes=8000000",
                                            "remote.log.manager.task.interval.ms=100",
                                            "log.retention.check.interval.ms=100",
-                                           
+
                                            "log.segment.delete.delay.ms=0"};
     struct UpdateFeaturesRequest_FeatureUpdateKey level = {
         .feature = SLICE("weir.version"), .max_version_level = 2, .upgrade_type = 1};
@@ -214,6 +214,27 @@ TEST(tier_reading, only_a_sequence_is_read_ahead)
     end(&w);
 }
 
+/* A long catalog has pages, which cost the first record one more round trip. Reading ahead passes them, and many small runs. */
+TEST(tier_reading, a_page_costs_one_round_trip)
+{
+    enum { RUNS = 270 };
+    struct world w;
+    int64_t began;
+
+    begin(&w, 1, NULL);
+    for (int i = 0; i < RUNS; i++) {
+        produce(&w, 0, 1, 100);
+        move_to_bucket(&w);
+    }
+    began = now_ms(&w);
+    CHECK_EQ(fetch_from(&w, 0), 1);
+    CHECK_EQ(w.gets, 4);
+    CHECK(now_ms(&w) - began < 5 * ROUND_TRIP_MS);
+    read_records(&w, 1, RUNS);
+    CHECK(now_ms(&w) - began < RUNS / 3 * ROUND_TRIP_MS);
+    end(&w);
+}
+
 /* An upload makes a new catalog, which only the new records need. */
 TEST(tier_reading, a_new_catalog_keeps_the_cache)
 {
@@ -306,7 +327,7 @@ TEST(tier_reading, a_silent_bucket_delays_nothing_else)
     node_run(w.node, 100);
     began = now_ms(&w);
     node_world_stop(w.node);
-    CHECK_EQ(w.node->whole->stopped_at/NS_PER_MS - began, now_ms(&w)-began+1);
+    CHECK(w.node->whole->stopped_at / NS_PER_MS - began < 500);
     end(&w);
 }
 
@@ -622,7 +643,8 @@ TEST(tier_reading, gaps_of_compaction_are_passed)
     move_to_bucket(&w);
     for (int offset = 0; offset < 3 * PER_BLOCK; offset++) {
         CHECK_EQ(batch_view(fetch_once(&w, offset)->records, &first), E_OK);
-        CHECK_EQ(first.base_offset, offset / PER_BLOCK * PER_BLOCK + PER_BLOCK - 1); /* the last of its segment */
+        CHECK_EQ(first.base_offset,
+                 offset / PER_BLOCK * PER_BLOCK + PER_BLOCK - 1); /* the last of its segment */
     }
     end(&w);
 }

@@ -2,7 +2,7 @@
  *
  *     input   a byte for the call and the source, then responses with a NUL between them: a byte for the status, and the body
  *
- * FUZZ_CANARY: a caller that assumes that listed names are short. */
+ * FUZZ_CANARY: a caller that assumes that no listed name has a slash. */
 #include "base/http_client.h"
 #include "base/text.h"
 #include "bucket/store/internal.h"
@@ -64,7 +64,7 @@ static bool respond(void *arg, struct io *io, struct http_call *call, struct byt
 static bool check_name(void *arg, const char *name, int64_t size)
 {
 #ifdef FUZZ_CANARY
-    ASSERT(strlen(name) < 10);
+    ASSERT(!strchr(name, '/'));
 #endif
     ASSERT(bucket_name_is_valid(name) && size >= 0);
     return true;

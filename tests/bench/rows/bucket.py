@@ -22,11 +22,15 @@ from sites import SETTINGS, Client, Site
 
 DISTANCE_MS, DOWNLOADS, RECORD_BYTES, RATE = 30, 8, 1000, 5000
 PRODUCER = {"size": RECORD_BYTES, "enable_idempotence": "true", "acks": "all"}
-PROMPT = ["remote.log.manager.task.interval.ms=200", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0", "backup.interval.ms=2000"]
+PROMPT = ["remote.log.manager.task.interval.ms=200", "log.retention.check.interval.ms=200", "backup.interval.ms=2000"]
 NO_BACKUP = {"backup.enable": "false"}
 
 
-def delay_packets_to(address):
+def set_distant(is_distant):
+    network.ip(f"rule {'add' if is_distant else 'del'} iif lo to {network.address(1)} table {network.DETOUR}")
+
+
+def start_delay():
     delay = Client(["nice", "-n", "-20", BIN / "bench_delay", "delay"])
     at_end(delay.kill)
     delay.read()
@@ -34,8 +38,8 @@ def delay_packets_to(address):
     delay.read()
     for name, value in {"ip_forward": "1", "conf/all/rp_filter": "0", "conf/delay/rp_filter": "0", "conf/delay/accept_local": "1"}.items():
         Path("/proc/sys/net/ipv4", name).write_text(value)
-    network.ip("link set delay txqueuelen 10000 up", f"route add default dev delay table {network.DETOUR}",
-               f"rule add iif lo to {address} table {network.DETOUR}")
+    network.ip("link set delay txqueuelen 10000 up", f"route add default dev delay table {network.DETOUR}")
+    set_distant(True)
 
 
 class DistantBucket(Site):
@@ -43,7 +47,7 @@ class DistantBucket(Site):
         MinioBucket.program()  # the private network leads nowhere
         network.isolate()
         self.bucket = MinioBucket(systems.new_directory("minio"), host=network.address(1), prefix=["ip", "netns", "exec", network.add_host(1)])
-        delay_packets_to(network.address(1))
+        start_delay()
         cluster = Cluster(systems.new_directory("bucket"), (COMBINED, BROKER, BROKER), [*SETTINGS, *PROMPT, *self.bucket.settings], program)
         super().__init__(program, cluster.start().nodes)
         self.weir("features", "upgrade", "--feature", "weir.version=2", "--yes")
@@ -136,9 +140,11 @@ def replacement(site):
         tail_s = sorted(replace_broker(site, plain) for _ in range(3))[1]
         site.delete_topics()
         topic = site.new_topic(tiered(segment) | NO_BACKUP)
+        set_distant(False)  # only to save time
         for _ in range(10):
             site.fill(topic, size / 10)
         site.fill(topic, max(tail - site.local_segments(topic)[0].stat().st_size, 0))
+        set_distant(True)
         return topic, tail_s
 
     def turn(seconds):

@@ -163,3 +163,19 @@ def test_a_new_generation_mends_a_damaged_backup(start_cluster, bucket):
     await_points(bucket)
     result = verify(bucket)
     assert result["intact"] and result["bytes"] > 50 * 900000
+
+
+def test_a_single_replica_without_a_manifest_gets_points(start_cluster, bucket):
+    """Kafka leaves its logs so."""
+    cluster = start_cluster("backup.interval.ms=0", nodes=1)
+    clients.create_topic(cluster, "t")
+    write(cluster)
+    cluster.stop()
+    manifests = list(cluster.node(1).dir.rglob("*manifest*"))
+    assert manifests
+    for file in manifests:
+        file.unlink()
+    cluster.node(1).settings.append("backup.interval.ms=200")
+    cluster.start()
+    await_points(bucket, 1)
+    assert verify(bucket)["bytes"] == 70

@@ -8,8 +8,7 @@ from harness import clients
 from harness.node import weir
 from harness.wait import LIMIT, until
 
-QUICK = ["bucket.grace.ms=2000", "remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100",
-         "log.initial.task.delay.ms=100"]
+QUICK = ["bucket.grace.ms=2000", "remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100"]
 TIERED = {"remote.storage.enable": "true", "local.retention.bytes": "1", "retention.ms": "-1", "segment.bytes": str(1 << 20)}
 
 
@@ -29,7 +28,8 @@ def status(node):
 
 
 def points(bucket):
-    return [row["point"] for row in json.loads(weir("backup", "list", "--bucket", bucket.url, "--json", code=None).stdout or "[]")]
+    until("the cluster has a folder", bucket.objects)
+    return [row["point"] for row in json.loads(weir("backup", "list", "--bucket", bucket.url, "--json").stdout)]
 
 
 def put_back(copy, directory):
@@ -37,6 +37,7 @@ def put_back(copy, directory):
     shutil.copytree(copy, directory)
 
 
+@pytest.mark.basic
 def test_verify_names_the_lost_offsets(start_cluster, bucket):
     """Without a node, `weir backup verify` tells an intact point from a damaged one, which `delete` gives up."""
     def backup(*words, **options):

@@ -46,7 +46,9 @@ struct config *backup_load_settings(struct tool *t, const char *url)
         *vector_add(&t->arena, &sets) = given->list[i];
     if (url)
         *vector_add(&t->arena, &sets) = arena_printf(&t->arena, "bucket.url=%s", url);
-    return storage_load_config(t, NULL, sets.v, sets.n);
+    /* With `data`, the presets of a single node make the settings complete. */
+    const struct node_source node = {.sets = sets.v, .n_sets = sets.n, .data = ".", .port = NODE_PORT};
+    return storage_load_node_config(t, &node, &(struct node_presets){0});
 }
 
 static void close_folder(struct backup_source *s)

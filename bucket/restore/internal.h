@@ -72,6 +72,7 @@ struct restore {
     /* The cluster. */
     const char *cluster_id;
     int32_t n_brokers;
+    int64_t offsets_replicas, shares_replicas; /* that its coordinators' topics need */
     enum restore_stage stage;
     struct slice begun_label, user;
     const char *bucket_url;

@@ -77,6 +77,9 @@ static struct refusal read_broker_settings(struct restore *r, int32_t broker)
     if (why.err)
         return why;
     r->bucket_url = arena_str(&r->arena, find_setting(call.out, C_bucket_url));
+    slice_int(find_setting(call.out, C_offsets_topic_replication_factor), 0, INT16_MAX, &r->offsets_replicas);
+    slice_int(find_setting(call.out, C_share_coordinator_state_topic_replication_factor), 0, INT16_MAX,
+              &r->shares_replicas);
     r->has_authorizer = find_setting(call.out, C_authorizer_class_name).len > 0;
     r->allows_everyone = slice_is_true(find_setting(call.out, C_allow_everyone_if_no_acl_found));
     r->is_super_user = principal_is_listed(arena_str(&r->scratch, find_setting(call.out, C_super_users)),

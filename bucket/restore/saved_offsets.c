@@ -187,13 +187,25 @@ static int compare_offsets(const void *left, const void *right)
     return order ? order : a->partition - b->partition;
 }
 
+/* The files of a larger cluster may have been reused for fewer machines. */
+static bool check_brokers(struct restore *r, enum config_id setting, int64_t replicas)
+{
+    return replicas <= r->n_brokers || r->o.topic ||
+           restore_fail(r, E_INVALID_REPLICATION_FACTOR,
+                        "Groups need %d brokers here, and there are %d. Start more, or lower %s.",
+                        (int)replicas, r->n_brokers, config_row(setting)->name);
+}
+
 bool restore_plan_groups(struct restore *r)
 {
     if (!replay_topic(r, OFFSETS_TOPIC) || !replay_topic(r, SHARES_TOPIC))
         return false;
-    if (r->offsets.n > 1)
-        qsort(r->offsets.v, (size_t)r->offsets.n, sizeof(*r->offsets.v), compare_offsets);
+    if (r->offsets.n == 0)
+        return true;
+    qsort(r->offsets.v, (size_t)r->offsets.n, sizeof(*r->offsets.v), compare_offsets);
     for (int i = 0; i < r->offsets.n; i++)
         r->plan.groups += i == 0 || !slice_eq(r->offsets.v[i].group, r->offsets.v[i - 1].group);
-    return true;
+    return check_brokers(r, C_offsets_topic_replication_factor, r->offsets_replicas) &&
+           (!r->offsets.v[r->offsets.n - 1].is_share ||
+            check_brokers(r, C_share_coordinator_state_topic_replication_factor, r->shares_replicas));
 }

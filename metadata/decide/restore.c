@@ -226,7 +226,7 @@ void decide_restore(const struct image *tip, const void *request_in, void *respo
         if (out->error_code)
             return;
         s = o->state = arena_alloc(o->arena, sizeof(*s));
-        out->principal = o->user.name.len ? arena_copy(o->arena, o->user.name) : SLICE("");
+        out->principal = o->user.name.len ? arena_copy(o->arena, o->user.name) : SLICE("ANONYMOUS");
         PROTO_ARRAY_NEW(o->arena, RestoreMetadataResponse_Topic, out->topics, in->topics.n);
         if (!in->stage || in->stage >= out->stage)
             begin_changes(tip, in, out, o);

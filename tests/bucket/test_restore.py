@@ -1,0 +1,282 @@
+"""`weir restore`, with real clients."""
+import json
+import shutil
+import struct
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from confluent_kafka import OFFSET_BEGINNING, KafkaError, TopicPartition
+
+from harness import clients, wire
+from harness.cleanup import at_end
+from harness.node import SEVERAL_LOOPS, WEIR, Node
+from harness.process import Process
+from harness.wait import LIMIT, until
+from real import messages
+from schemas.connections import Client as Registry
+
+QUICK = ["backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100",
+         "log.initial.task.delay.ms=100", "log.cleaner.backoff.ms=100", "group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false",
+         "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "share.coordinator.state.topic.num.partitions=3",
+         SEVERAL_LOOPS]
+ALONE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]
+ACLS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
+NOT_LEADER, POLICY_VIOLATION, INVALID_RECORD = 6, 44, 87
+
+
+def await_point(bucket, cluster):
+    """The next point may have been cut before this call, but not the one after it."""
+    def count():
+        return sum(name.startswith(f"{cluster.id}/points/") for name in bucket.objects())
+    before = count()
+    until("two more restore points", lambda: count() >= before + 2)
+
+
+def burn_down(cluster):
+    cluster.kill()
+    for node in cluster.nodes:
+        shutil.rmtree(node.data)
+
+
+def write(brokers, topic, values, partition=0, **record):
+    producer = clients.producer(brokers, {"enable.idempotence": True, "linger.ms": 50})
+    producer.list_topics(topic, timeout=LIMIT)
+    for value in values:
+        producer.produce(topic, str(value), partition=partition, **record)
+    assert producer.flush(LIMIT) == 0
+
+
+def read(brokers, topic, partition=0):
+    """Offset, timestamp, key and value of each committed record."""
+    consumer, records = clients.consumer(brokers), []
+    consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING)])
+    while not (message := consumer.poll(LIMIT)).error():
+        records.append((message.offset(), message.timestamp(), message.key(), message.value()))
+    consumer.close()
+    assert message.error().code() == KafkaError._PARTITION_EOF
+    return records
+
+
+def numbers(brokers, topic, partition=0):
+    return [int(record[-1]) for record in read(brokers, topic, partition)]
+
+
+def commit(brokers, group, topic, offset):
+    brokers.weir("consumer-groups --reset-offsets --execute", "--group", group, "--topic", topic, "--to-offset", offset)
+
+
+def committed(brokers, group, topic, partition=0):
+    consumer = clients.consumer(brokers, {"group.id": group, "isolation.level": "read_uncommitted"})
+    offset = consumer.committed([TopicPartition(topic, partition)], timeout=LIMIT)[0].offset
+    consumer.close()
+    return offset
+
+
+def files(bucket, cluster):
+    return {name: (bucket.path / name).read_bytes() for name in bucket.objects() if name.startswith(cluster.id)}
+
+
+def test_an_exactly_once_copier_continues_after_all_disks_are_lost(tmp_path, start_cluster, minio_bucket):
+    """The point is cut while it runs. Its offsets match its output, and in the end it has copied each record once."""
+    def start_copier(cluster, step):
+        return Process(tmp_path / f"copier{step}", [sys.executable, Path(__file__).with_name("copier.py"), cluster.bootstrap, step]).start()
+
+    count, old = 30000, start_cluster(*QUICK, "min.insync.replicas=2", bucket=minio_bucket)
+    for topic in ("in", "out"):
+        clients.create_topic(old, topic, 3, 3)
+    for partition in range(3):
+        write(old, "in", range(count), partition)
+    copier = start_copier(old, 10)
+    copier.wait_for_output("committed\n" * 5)
+    await_point(minio_bucket, old)
+    burn_down(old)
+    copier.kill()
+
+    new = start_cluster(*QUICK, bucket=minio_bucket)
+    new.weir("restore --yes", *(word for setting in minio_bucket.settings for word in ("--set", setting)))
+    offsets = [max(committed(new, "copier", "in", partition), 0) for partition in range(3)]
+    assert 0 < sum(offsets) < 3 * count
+    assert [numbers(new, "out", partition) for partition in range(3)] == [list(range(offset)) for offset in offsets]
+    copier = start_copier(new, 10000)
+    copier.wait_until("it has copied all", lambda: all(committed(new, "copier", "in", partition) == count for partition in range(3)))
+    for partition in range(3):
+        until("the last marker has arrived", lambda: len(numbers(new, "out", partition)) >= count)
+        assert numbers(new, "out", partition) == list(range(count))
+
+
+def fill_tiered_topic(cluster, replicas):
+    cluster.weir("features upgrade --feature weir.version=2 --yes")
+    clients.create_topic(cluster, "tiered", 1, replicas, {"remote.storage.enable": "true", "local.retention.bytes": "1", "segment.bytes": str(1 << 20)})
+    producer = clients.producer(cluster, {"transactional.id": "t", "batch.size": 100000})
+    producer.init_transactions(LIMIT)
+    for end in (producer.commit_transaction, producer.commit_transaction, producer.abort_transaction):  # each spans a segment's end
+        producer.begin_transaction()
+        for n in range(120):
+            producer.produce("tiered", str(n).ljust(10000))
+        assert producer.flush(LIMIT) == 0
+        end(LIMIT)
+    until("only the bucket has the old segments", lambda: all(len(list(node.data.glob("tiered-0/*.log"))) == 1 for node in cluster.nodes))
+
+
+def fill_compacted_topic(cluster):
+    clients.create_topic(cluster, "compacted", 1, 3, {"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0",
+                                                      "min.insync.replicas": "2"})
+    for key in "abbbc":
+        cluster.weir("produce --topic compacted --property parse.key=true", input=f"{key}\t1\n{key}\t2\n")
+    until("it is compacted", lambda: len(read(cluster, "compacted")) == 4)
+    cluster.weir("configs --alter --entity-type brokers --entity-default --add-config backup.generation=1")  # a new base has the gaps
+
+
+@pytest.mark.needs("openssl")
+def test_three_nodes_come_back_as_one_secure_node(tmp_path, start_cluster, bucket):
+    """With their records, groups, schemas, settings, users and ACLs. The original's objects stay as they are, and aren't needed afterwards."""
+    old = start_cluster(*QUICK, *ACLS, "log.retention.hours=-1", registry=True)
+    fill_compacted_topic(old)
+    fill_tiered_topic(old, 3)
+    clients.create_topic(old, "jobs", 1, 3)
+    write(old, "jobs", range(10), timestamp=1000)
+    commit(old, "readers", "jobs", 7)
+    old.weir("share-groups --reset-offsets --topic jobs --to-earliest --execute --group workers")
+    old.weir("share-consume --topic jobs --group workers --max-messages 10")
+    write(old, "jobs", [10], timestamp=1000)
+    old.weir("configs --alter --group workers --add-config share.record.lock.duration.ms=20000,errors.deadletterqueue.topic.name=dlq.jobs")
+    for user, setting in (("ann", "SCRAM-SHA-512=[password=old]"), ("admin", "SCRAM-SHA-512=[password=old]"), ("ann", "producer_byte_rate=9e9")):
+        old.weir("configs --alter", "--user", user, "--add-config", setting)
+    old.weir("acls --add --allow-principal User:ann --operation All --topic * --group *")
+    schema_id = Registry(old.nodes[0].registry).register("s")
+    records = {topic: read(old, topic) for topic in ("jobs", "compacted", "tiered")}
+    await_point(bucket, old)
+    burn_down(old)
+    objects = files(bucket, old)
+
+    new = Node(tmp_path / "new", [*bucket.settings, *QUICK], ["--secure"]).with_registry("https").start()
+    at_end(new.stop)
+    admin = ["--command-config", new.data / "client.properties"]
+    new.weir("schemas list", *admin)
+    plan = new.weir("restore --dry-run", *admin).stdout
+    for note in ("replication factor is lowered to 1", "retention.ms=-1", "weir.version", "admin exists", "_schemas of this cluster is replaced"):
+        assert note in plan
+    assert "jobs" not in new.weir("topics --list", *admin).stdout
+    new.weir("restore --yes", *admin)
+    assert files(bucket, old) == objects
+    shutil.rmtree(bucket.path / old.id)
+
+    new.client_login = {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "ann", "sasl.password": "old",
+                        "ssl.ca.location": str(new.data / "ca.pem")}
+    assert {topic: read(new, topic) for topic in records} == records
+    assert not (new.data / f"tiered-0/{0:020}.log").exists()
+    assert committed(new, "readers", "jobs") == 7
+    assert new.weir("share-consume --topic jobs --group workers --max-messages 1", *admin).stdout == "10\n"
+    assert all(value in new.weir("configs --describe --group workers", *admin).stdout for value in ("=20000", "=dlq.jobs"))
+    assert "producer_byte_rate" in new.weir("configs --describe --user ann", *admin).stdout
+    registry = Registry(new.registry, "ann:old", new.data / "ca.pem")
+    assert registry.get("/subjects/s/versions/1")[1]["id"] == schema_id
+    assert registry.register("other", {"schema": '"double"'}) == schema_id + 100001
+    write(new, "compacted", [3], key="d")
+    until("compaction goes on", lambda: numbers(new, "compacted") == [2, 2, 2, 3])
+
+
+def test_tiered_records_come_back_anywhere(start_cluster, bucket):
+    """In their own cluster they stay in the bucket. A cluster without one gets them on its disks."""
+    old = start_cluster(*QUICK, *ALONE, nodes=1)
+    fill_tiered_topic(old, 1)
+    await_point(bucket, old)
+    old.weir("restore --yes --topic tiered --as copy")
+    new = start_cluster(*QUICK, *ALONE, nodes=1, bucket=None)
+    assert "no tiered storage" in new.weir("restore --yes --topic tiered --bucket", bucket.url).stdout
+    assert read(old, "copy") == read(new, "tiered") == read(old, "tiered")
+    assert not (old.nodes[0].data / f"copy-0/{0:020}.log").exists()
+
+
+@pytest.mark.basic
+def test_a_deleted_topic_comes_back(tmp_path, start_cluster, bucket):
+    """With its start, its group's offset, and without its open transaction. A topic that exists isn't touched."""
+    cluster = start_cluster(*QUICK)
+    clients.create_topic(cluster, "t", 1, 3)
+    write(cluster, "t", range(10))
+    write(cluster, "t", range(10, 20))
+    (tmp_path / "start.json").write_text(json.dumps({"partitions": [{"topic": "t", "partition": 0, "offset": 13}], "version": 1}))
+    cluster.weir("delete-records", "--offset-json-file", tmp_path / "start.json")
+    commit(cluster, "g", "t", 15)
+    producer = clients.producer(cluster, {"transactional.id": "open"})
+    producer.init_transactions(LIMIT)
+    producer.begin_transaction()
+    producer.produce("t", "-1")
+    assert producer.flush(LIMIT) == 0
+    write(cluster, "t", [20])
+    await_point(bucket, cluster)
+    cluster.weir("topics --delete --topic t")
+    await_point(bucket, cluster)
+
+    assert "--yes" in cluster.weir("restore --topic t", code=1).stderr
+    cluster.weir("restore --yes --topic t")
+    write(cluster, "t", [21])
+    assert "overwrites no topic" in cluster.weir("restore --yes --topic t", code=1).stderr
+    assert numbers(cluster, "t") == list(range(13, 22))
+    assert committed(cluster, "g", "t") == 15
+
+
+def test_a_killed_restore_continues_with_its_point(start_cluster, bucket):
+    """Although the original writes newer points meanwhile. Once it has finished, it changes nothing."""
+    def kill_at(step):
+        with subprocess.Popen([WEIR, "restore", "--yes", "-b", new.bootstrap], stdout=subprocess.PIPE, text=True) as tool:
+            any(line.startswith(step) for line in tool.stdout)
+            tool.kill()
+
+    old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    for topic in ("t", "unwanted"):
+        clients.create_topic(old, topic)
+    write(old, "t", range(1000))
+    commit(old, "g", "t", 5)
+    await_point(bucket, old)
+    kill_at("Creating topics")
+    write(old, "t", [-1])
+    await_point(bucket, old)
+    for step in ("Committing", "Restoring records", "Restoring ACLs", "Opening"):
+        kill_at(step)
+    new.weir("restore --yes")
+    assert committed(new, "g", "t") == 5
+
+    write(new, "t", [1000])  # with the producer id and the sequence of the first restored batch
+    commit(new, "g", "t", 900)
+    new.weir("topics --delete --topic unwanted")
+    assert "nothing was changed" in new.weir("restore --yes").stdout
+    assert (numbers(new, "t"), committed(new, "g", "t")) == (list(range(1001)), 900)
+    assert "unwanted" not in clients.topics(new)
+
+
+def test_a_leader_takes_only_what_continues_a_closed_topic(start_cluster):
+    """Repeated, early and damaged batches change nothing, clients wait, and the next leader goes on at a very high offset."""
+    def call(node, api, **values):
+        with wire.Connection(node.bootstrap) as connection:
+            return messages.response(api, 0, connection.exchange(messages.frame(api, 0, values)))
+
+    def send(*offsets, end=3, **batch):
+        def attempt():
+            result = call(clients.leader_of(cluster, "t", 0), "RestoreRecords", Partitions=[partition])["Partitions"][0]
+            return result["ErrorCode"] in (0, INVALID_RECORD, POLICY_VIOLATION) and result
+        records = b"".join(struct.pack(">q", start + n) + wire.batch(wire.record(0, b"%d" % n), **batch)[8:] for n in offsets)
+        partition = dict(TopicId=topic["TopicId"], StartOffset=start, EndOffset=start + end, Records=records)
+        return until("the leader responds", attempt, ignore=OSError)
+
+    cluster, start = start_cluster(SEVERAL_LOOPS, bucket=None), 10 ** 12
+    assert "Only `weir restore`" in cluster.weir("topics --create --topic t --config restore.point=p", code=1).stderr
+    topic = dict(Name=b"t", NumPartitions=1, ReplicationFactor=3, Configs=[dict(Name=b"retention.ms", Value=b"-1")])
+    topic["TopicId"] = call(cluster.nodes[0], "RestoreMetadata", Point=b"p", Action=1, LeaderEpoch=7, Topics=[topic])["Topics"][0]["TopicId"]
+    clients.wait_known(cluster, "t")
+    assert [send(*offsets)["NextOffset"] - start for offsets in ([0], [0], [2], [0, 1])] == [1, 1, 1, 2]
+    assert send(2, crc=1)["ErrorCode"] == send(2, 3)["ErrorCode"] == INVALID_RECORD
+    leader = clients.leader_of(cluster, "t", 0)
+    with wire.Connection(leader.bootstrap) as connection:
+        assert wire.produce_error(connection.exchange(wire.produce("t", wire.batch(wire.record(0, b"x")))))[0] == NOT_LEADER
+        for api, partition in (("Fetch", dict(FetchOffset=start)), ("ListOffsets", dict(Timestamp=-1))):
+            request = messages.frame(api, 4, dict(ReplicaId=-1, Topics=[dict(Topic=b"t", Name=b"t", Partitions=[partition])]))
+            assert NOT_LEADER in messages.errors(messages.response(api, 4, connection.exchange(request)))
+
+    leader.kill()
+    until("it is complete", lambda: send(2)["IsComplete"])
+    call(clients.leader_of(cluster, "t", 0), "RestoreMetadata", Point=b"p", Action=2, Topics=[topic])
+    assert [record[0] - start for record in read(cluster, "t")] == [0, 1, 2]
+    assert send(3, end=4)["ErrorCode"] == POLICY_VIOLATION

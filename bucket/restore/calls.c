@@ -110,7 +110,7 @@ static int16_t find_error(const struct proto_type *type, const uint8_t *message,
 
         if (!code && f->flags & PROTO_ERROR_CODE)
             memcpy(&code, message + f->offset, sizeof(code));
-        else if (code && !text->len && strcmp(f->name, "ErrorMessage") == 0)
+        else if (code && !text->len && strcmp(f->name, "errorMessage") == 0)
             memcpy(text, message + f->offset, sizeof(*text));
         else if (f->kind == PROTO_STRUCT && f->flags & PROTO_ARRAY)
             memcpy(&array, message + f->offset, sizeof(array));

@@ -18,7 +18,7 @@ from real import messages
 from schemas.connections import Client as Registry
 
 QUICK = ["backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", "log.retention.check.interval.ms=100",
-         "log.initial.task.delay.ms=100", "log.cleaner.backoff.ms=100", "group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false",
+         "log.cleaner.backoff.ms=100", "group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false",
          "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "share.coordinator.state.topic.num.partitions=3",
          SEVERAL_LOOPS]
 ALONE = ["offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"]

@@ -4,6 +4,7 @@
 #include "metadata/controller.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"
+#include "proto/restore_codes.h"
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -160,7 +161,9 @@ static enum err check_non_broker_setting(enum config_resource type, struct slice
 {
     enum config_id id = config_find(type, name);
     enum err bad = type == CONFIG_CLIENT_METRICS ? E_INVALID_REQUEST : E_INVALID_CONFIG;
-    int longest = id == G_errors_deadletterqueue_topic_name ? TOPIC_NAME_MAX : SHORT_VALUE_MAX;
+    int longest = id == G_errors_deadletterqueue_topic_name ? TOPIC_NAME_MAX
+                  : id == T_restore_point                   ? RESTORE_POINT_MAX
+                                                            : SHORT_VALUE_MAX;
     struct config_verdict verdict;
     int64_t n;
 

@@ -237,9 +237,10 @@ struct slice topic_defaults_text(const struct config *config, struct arena *a)
     const char *text = arena_printf(
         a,
         "cleanup.policy=%s%s%s\nretention.ms=%lld\nretention.bytes=%lld\ndelete.retention.ms=%lld\nmin."
-        "compaction.lag.ms=%lld\n",
+        "compaction.lag.ms=%lld\nmax.compaction.lag.ms=%lld\n",
         c.cleanup_compact ? "compact" : "", c.cleanup_compact && c.cleanup_delete ? "," : "",
         c.cleanup_delete ? "delete" : "", (long long)(c.retention_ms < 0 ? -1 : c.retention_ms),
-        (long long)c.retention_bytes, (long long)c.delete_retention_ms, (long long)c.min_compaction_lag_ms);
+        (long long)c.retention_bytes, (long long)c.delete_retention_ms, (long long)c.min_compaction_lag_ms,
+        (long long)c.max_compaction_lag_ms);
     return SLICE(text);
 }

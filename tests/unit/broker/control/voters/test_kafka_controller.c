@@ -108,15 +108,18 @@ static void fill_snapshot_piece(struct kafka *k, const struct FetchSnapshotReque
     p->unaligned_records = slice_of(k->snapshot.p + at, left < PIECE_BYTES ? left : PIECE_BYTES);
 }
 
-static void register_broker(struct kafka *k, struct BrokerRegistrationResponse *out)
+static void register_broker(struct kafka *k, const struct BrokerRegistrationRequest *in,
+                            struct BrokerRegistrationResponse *out)
 {
     if (k->duplicates-- > 0) {
         out->error_code = err_wire(E_DUPLICATE_BROKER_REGISTRATION);
         return;
     }
     out->broker_epoch = k->end;
-    append(k, &(struct meta_record){.type = RECORD_REGISTER_BROKER,
-                                    .register_broker = {.id = BROKER, .epoch = k->end, .fenced = true}});
+    append(k, &(struct meta_record){
+                  .type = RECORD_REGISTER_BROKER,
+                  .register_broker = {
+                      .id = BROKER, .incarnation = in->incarnation_id, .epoch = k->end, .fenced = true}});
     k->high_watermark = k->end;
 }
 
@@ -193,7 +196,7 @@ static void serve(struct request *r)
     else if (key == API_FetchSnapshot)
         fill_snapshot_piece(k, r->in, r->out, &r->arena);
     else if (key == API_BrokerRegistration)
-        register_broker(k, r->out);
+        register_broker(k, r->in, r->out);
     else if (key == API_BrokerHeartbeat)
         count_heartbeat(k, r->in, r->out);
     else if (key == API_AlterPartition)

@@ -543,11 +543,13 @@ TEST(kafka_controller, a_topic_that_kafka_has_tiered_stops_the_start)
     append(&k, &(struct meta_record){.type = RECORD_TOPIC,
                                      .topic = {SLICE("t"), PARTITION.topic_id, .owner = SLICE_NULL}});
     append(&k, &(struct meta_record){.type = RECORD_CONFIG, .config = tiered});
+    k.high_watermark = k.end;
     weir_node_start(k.broker);
     CHECK(sim_run(k.net->sim, weir_node_over, k.broker, 30 * NS_PER_S));
     CHECK_EQ(k.broker->why, E_INVALID_CONFIG);
     tiered.value = SLICE("false");
     append(&k, &(struct meta_record){.type = RECORD_CONFIG, .config = tiered});
+    k.high_watermark = k.end;
     start_broker(&k);
     finish(&k);
 }

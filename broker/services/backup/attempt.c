@@ -223,6 +223,8 @@ static void take_marks(struct attempt *a)
 
             if (e && e->leader == l->call.to.node)
                 take_mark(a, e, m);
+            else if (e && m->leader_epoch > e->leader_epoch)
+                fail_partition(a, e, SLICE("its leader has changed"));
             else if (!e && m->end_offset > 0)
                 fail_broker(a, l, SLICE("a topic was created or deleted meanwhile"));
         }

@@ -414,7 +414,7 @@ uint32_t log_truncations(const struct log *log)
 
 uint32_t log_amendments(const struct log *log)
 {
-    return log->amendments;
+    return log->manifest.amendments;
 }
 
 uint32_t log_rewrites(const struct log *log)

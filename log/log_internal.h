@@ -110,6 +110,7 @@ struct log_manifest {
     int64_t required_end;        /* the records before it need a manifest to survive a crash */
     struct offset_range suspect; /* log/damage/suspect.h */
     int64_t purged_below;        /* clean/purges.h */
+    uint16_t amendments;         /* log_amendments(); only in memory */
     uint8_t n_writers;           /* running syncs that write one */
     uint8_t past;                /* enum past_state */
     bool unverified;
@@ -153,7 +154,6 @@ struct log {
     uint8_t syncing; /* the bits of `dirty` that they have taken over */
     uint8_t syncs_n;
     uint16_t rewrites; /* counts the segments that compaction or a repair has replaced */
-    uint16_t amendments;
     struct uuid topic_id;
     struct epochs epochs;
     struct producers producers;

@@ -448,7 +448,7 @@ static void on_switched(struct log_task *task)
         state->reindex_from = lower(state->reindex_from, r->range.first);
     if (r->order.method == REPAIR_MATCH)
         return;
-    log->amendments++;
+    log->manifest.amendments++;
     /* No row has confirmed an older broker's batches, or those that a fill has kept. */
     if (r->order.accepts_older || (r->order.method == REPAIR_FILL && log_is_verified(log)))
         r->suspect = r->range;

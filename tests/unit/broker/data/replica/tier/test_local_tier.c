@@ -5,7 +5,7 @@
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
-enum { BATCHES = 13, TIERED = 12 /* in four segments */, SETTLE_MS = 3000, FIRST_RETENTION_MS = 30000 };
+enum { BATCHES = 13, TIERED = 12 /* in four segments */, SETTLE_MS = 3000, RETRIES_MS = 30000 };
 
 struct world {
     struct three_nodes nodes;
@@ -81,7 +81,6 @@ static void begin(struct world *w, int replicas)
     w->topic = three_nodes_topic(&w->nodes, 1, replicas, "internal.segment.bytes", "1000");
     set(w, SETTING_TIERED, "true");
     produce(w, 0, BATCHES);
-    three_nodes_run(&w->nodes, FIRST_RETENTION_MS);
     CHECK_EQ(partition_tier(replica(w, 0))->end, TIERED);
 }
 
@@ -193,7 +192,7 @@ TEST_EACH(local_tier, bucket_repairs_a_single_replica, LOST_FILES)
     three_nodes_remove_files(&w.nodes, 0, *row);
     set_bucket(&w, S3_REFUSES);
     start(&w, 0);
-    three_nodes_run(&w.nodes, FIRST_RETENTION_MS);
+    three_nodes_run(&w.nodes, RETRIES_MS);
     CHECK_EQ(partition_local_start(replica(&w, 0)), 0);
     set_bucket(&w, S3_UP);
     CHECK_EQ(partition_local_start(replica(&w, 0)), TIERED);
@@ -213,7 +212,7 @@ TEST(local_tier, repair_checks_the_packs)
         if (strstr(s3_server_at(w.server, i)->key, "pack"))
             s3_server_at(w.server, i)->content.p[200] ^= 1;
     start(&w, 0);
-    three_nodes_run(&w.nodes, FIRST_RETENTION_MS);
+    three_nodes_run(&w.nodes, RETRIES_MS);
     CHECK_EQ(partition_local_start(replica(&w, 0)), 0);
     CHECK(three_nodes_log_count(&w.nodes, 0, TR_tier_not_read) > 0);
     end(&w);
@@ -268,5 +267,79 @@ TEST(local_tier, replicas_converge_when_it_is_turned_off)
         CHECK_EQ(partition_start(replica(&w, i)), TIERED);
         CHECK_EQ(log_past_state(partition_log(replica(&w, i))), PAST_NONE);
     }
+    end(&w);
+}
+
+/* A move to another directory needs no bucket, and keeps the past. */
+TEST(local_tier, past_moves_with_its_log)
+{
+    struct AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic topic = {.name = SLICE("t"),
+                                                                       .partitions = {(int32_t[]){0}, 1}};
+    struct AlterReplicaLogDirsRequest_AlterReplicaLogDir dir = {.path = SLICE("/other"),
+                                                                .topics = {&topic, 1}};
+    struct AlterReplicaLogDirsRequest *in;
+    struct world w;
+
+    begin(&w, 1);
+    set(&w, "local.retention.bytes", "1000");
+    set_bucket(&w, S3_REFUSES);
+    three_nodes_stop(&w.nodes, 0);
+    weir_node_dir(w.nodes.v[0], "/other", 0x40);
+    weir_node_set(w.nodes.v[0], "log.dirs=/data/0,/other");
+    start(&w, 0);
+    in = wire_in(&w.nodes.requests[0], API_AlterReplicaLogDirs);
+    in->dirs.v = &dir;
+    in->dirs.n = 1;
+    (void)three_nodes_request(&w.nodes, 0, in);
+    three_nodes_run(&w.nodes, SETTLE_MS);
+    CHECK_STR(log_directory(partition_log(replica(&w, 0)))->path, "/other");
+    check_past(&w, 0, TIERED - 3);
+    end(&w);
+}
+
+/* Describes the tier as it is now. `catalog` keeps its bytes. */
+static struct AlterTierRequest_Change save_tier(const struct world *w, uint8_t catalog[TIER_CATALOG_MAX])
+{
+    const struct image_tier *t = partition_tier(replica(w, 0));
+
+    memcpy(catalog, t->catalog.p, t->catalog.len);
+    return (struct AlterTierRequest_Change){.topic_id = w->topic,
+                                            .catalog = slice_of(catalog, t->catalog.len),
+                                            .end = t->end,
+                                            .bytes = t->bytes,
+                                            .last_epoch = t->last_epoch};
+}
+
+static void replace_tier(struct world *w, struct slice old_catalog, struct AlterTierRequest_Change change)
+{
+    struct AlterTierRequest *in = wire_in(&w->nodes.requests[0], API_AlterTier);
+
+    change.old_catalog = old_catalog;
+    in->changes.v = &change;
+    in->changes.n = 1;
+    CHECK_EQ(((const struct AlterTierResponse *)three_nodes_request(&w->nodes, 0, in))->results.v[0], 0);
+    three_nodes_run(&w->nodes, SETTLE_MS);
+}
+
+/* If the tier is put back before the local start, nothing is deleted, and the partition can still move and take records. */
+TEST(local_tier, older_metadata_deletes_nothing)
+{
+    uint8_t catalogs[2][TIER_CATALOG_MAX];
+    struct AlterTierRequest_Change older, newer;
+    struct world w;
+
+    begin(&w, 1);
+    older = save_tier(&w, catalogs[0]);
+    set(&w, "local.retention.bytes", "1");
+    produce(&w, 0, TIERED);
+    newer = save_tier(&w, catalogs[1]);
+    replace_tier(&w, newer.catalog, older);
+    move_to_node_1(&w);
+    produce(&w, 1, TIERED);
+    CHECK_EQ(partition_start(replica(&w, 1)), 0);
+    CHECK_EQ(partition_local_start(replica(&w, 1)), newer.end);
+    replace_tier(&w, older.catalog, newer);
+    three_nodes_run(&w.nodes, RETRIES_MS);
+    check_past(&w, 1, 3 * TIERED);
     end(&w);
 }

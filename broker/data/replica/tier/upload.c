@@ -189,12 +189,18 @@ static void commit_runs(struct upload *u, const char *failure)
 
 /* ---- runs ---- */
 
+static void on_step_fetched(struct upload_check *check, bool has_fetched);
+
 static void read_step(struct upload *u)
 {
     u->step.len = 0;
     u->step_from = u->export.offset;
     u->export.max_bytes = u->seeks_markers ? SIZE_MAX : u->run_bytes_max - u->run_bytes;
-    export_start(&u->export);
+    if (u->step_from < u->hole.end)
+        upload_check_fetch(&u->check, (struct offset_range){u->step_from, u->hole.end}, &u->step,
+                           on_step_fetched);
+    else
+        export_start(&u->export);
 }
 
 /* A run ends with its segment, so records expire no later than they would without tiering. It takes at most a second of the quota. */
@@ -202,10 +208,11 @@ static void begin_run(struct upload *u)
 {
     const struct partition *p = find_led_partition(u);
     const int64_t from = u->draft.catalog.end;
+    const bool may_copy = p && !log_is_lent(p->log) && !log_settings(p->log)->copy_disabled;
     const int64_t end =
-        p && !log_is_lent(p->log) ? MIN(log_extent_at(p->log, from).end, u->plan.upload_end) : from;
+        MAX(u->hole.end, may_copy ? MIN(log_extent_at(p->log, from).end, u->plan.upload_end) : 0);
 
-    if (end <= from || log_settings(p->log)->copy_disabled ||
+    if (!p || end <= from ||
         (u->has_runs &&
          (u->turn_bytes >= TURN_BYTES || elapsed_ms(u) > grace_ms(u) / 8 || quota_wait_ns(u) > 0))) {
         commit_runs(u, NULL);
@@ -261,12 +268,8 @@ static void on_step_checked(struct upload_check *check, bool is_confirmed)
         read_step(u);
 }
 
-/* In the pool. */
-static void take_step(struct batch_export *e, struct slice batches)
+static void add_step(struct upload *u, struct slice batches)
 {
-    struct upload *u = container_of(e, struct upload, export);
-
-    bytes_add(&u->step, batches.p, batches.len);
     if (u->seeks_markers) {
         tier_draft_find_markers(&u->draft, batches);
     } else {
@@ -275,15 +278,36 @@ static void take_step(struct batch_export *e, struct slice batches)
     }
 }
 
-static void on_step_read(struct batch_export *e)
+static void check_step(struct upload *u, const char *failure)
+{
+    if (failure)
+        commit_runs(u, failure);
+    else
+        upload_check_start(&u->check, (struct offset_range){u->step_from, u->export.offset},
+                           bytes_slice(&u->step), on_step_checked);
+}
+
+/* In the pool. */
+static void take_step(struct batch_export *e, struct slice batches)
 {
     struct upload *u = container_of(e, struct upload, export);
 
-    if (e->err)
-        commit_runs(u, e->why);
-    else
-        upload_check_start(&u->check, (struct offset_range){u->step_from, e->offset}, bytes_slice(&u->step),
-                           on_step_checked);
+    bytes_add(&u->step, batches.p, batches.len);
+    add_step(u, batches);
+}
+
+static void on_step_read(struct batch_export *e)
+{
+    check_step(container_of(e, struct upload, export), e->why);
+}
+
+static void on_step_fetched(struct upload_check *check, bool has_fetched)
+{
+    struct upload *u = container_of(check, struct upload, check);
+
+    add_step(u, bytes_slice(&u->step));
+    u->export.offset = check->fetched_end;
+    check_step(u, has_fetched ? NULL : "no other replica sends the records that its leader lacks");
 }
 
 /* ---- a hole ---- */
@@ -304,17 +328,16 @@ static void on_sweep_held(struct msg *m)
     end_turn(u, NULL);
 }
 
-/* If the log has offloaded these records, the metadata has lost a newer catalog, whose objects must stay. */
+/* If all replicas have offloaded these records, the metadata has lost a newer catalog, whose objects must stay. */
 static void report_hole(struct upload *u, const struct partition *p)
 {
     note_failure(u,
                  arena_printf(&u->arena,
-                              "neither its leader nor its catalog has the offsets %lld to %lld. Elect a "
-                              "replica that has them, or run `weir bucket reattach` if the metadata was "
-                              "restored. Deleting the records before %lld gives them up, with all older ones",
-                              (long long)partition_tier(p)->end, (long long)log_start(p->log) - 1,
-                              (long long)log_start(p->log)));
-    if (!u->task->has_held_sweep && log_is_verified(p->log) &&
+                              "neither a running replica nor its catalog has the offsets %lld to %lld. Start "
+                              "all replicas, or run `weir bucket reattach` if the metadata was restored. "
+                              "Deleting the records before %lld gives them up, with all older ones",
+                              (long long)u->hole.first, (long long)u->hole.end - 1, (long long)u->hole.end));
+    if (!u->task->has_held_sweep && u->check.is_deleted_everywhere &&
         partition_confirmed_start(p) < log_start(p->log))
         call_bucket(u, hold_sweep, on_sweep_held);
     else
@@ -361,12 +384,25 @@ static void begin_draft(struct upload *u, const struct partition *p)
     u->draft.producer_expiration_ms = config_int(u->owner->config, C_producer_id_expiration_ms);
     u->settings = *log_settings(p->log);
     u->log_changes = count_log_changes(p);
-    upload_check_reset(&u->check, p);
-    u->task->has_trimmed = u->plan.trims && !(u->task->has_trimmed && u->plan.upload_end);
+    u->task->has_trimmed =
+        u->plan.trims && !(u->task->has_trimmed && (u->plan.upload_end || u->plan.has_hole));
     if (u->task->has_trimmed)
         call_bucket(u, trim_catalog, on_catalog_written);
     else
         call_bucket(u, read_catalog, on_catalog_read);
+}
+
+static void on_hole_probed(struct upload_check *check, bool has_fetched)
+{
+    struct upload *u = container_of(check, struct upload, check);
+    const struct partition *p = find_led_partition(u);
+
+    if (!p || !partition_tier(p) || partition_tier(p)->end != u->hole.first)
+        end_turn(u, NULL);
+    else if (has_fetched)
+        begin_draft(u, p);
+    else
+        report_hole(u, p);
 }
 
 /* The image must show what became of the last turn, whose response may have been lost. */
@@ -382,8 +418,13 @@ static void plan_when_ready(struct upload *u)
         return;
     }
     u->plan = partition_plan_tier(p);
-    if (u->plan.has_hole)
-        report_hole(u, p);
+    u->hole = u->plan.has_hole ? (struct offset_range){partition_tier(p)->end, log_start(p->log)}
+                               : (struct offset_range){0};
+    upload_check_reset(&u->check, p);
+    if (u->plan.has_hole && !log_is_verified(p->log)) /* its start may be wrong */
+        end_turn(u, "its log isn't verified yet");
+    else if (u->plan.has_hole)
+        upload_check_fetch(&u->check, u->hole, &u->step, on_hole_probed);
     else if (u->plan.trims || u->plan.upload_end)
         begin_draft(u, p);
     else

@@ -41,6 +41,7 @@ struct upload {
     struct tier_changes call;
     int64_t began_ns;
     struct tier_plan plan;
+    struct offset_range hole; /* other replicas supply these offsets; empty as a rule */
     struct log_config settings;
     uint32_t log_changes;
     bool has_draft, has_runs, seeks_markers;

@@ -3,7 +3,10 @@
 #include "log/damage/compare.h"
 #include "log/extents.h"
 
+enum { FETCH_BYTES = 256 << 10 };
+
 static void ask_next(struct upload_check *c);
+static void fetch_from_next(struct upload_check *c);
 
 static void confirm_below(struct upload_check *c, int64_t offset)
 {
@@ -94,6 +97,51 @@ void upload_check_start(struct upload_check *c, struct offset_range offsets, str
     c->n_failed = c->n_excused = 0;
     c->done = done;
     ask_next(c);
+}
+
+static void on_fetched(struct replica_reader *r)
+{
+    struct upload_check *c = container_of(r, struct upload_check, reader);
+    struct slice rest =
+        r->facts.agrees && replica_vouches_for(&r->facts, c->left) ? r->piece.batches : SLICE_NULL;
+    struct batch_view v;
+
+    while (c->fetched_end < c->left.end && rest.len > 0 && !batch_next(&rest, &v) && batch_crc_ok(&v) &&
+           v.base_offset <= c->fetched_end && c->fetched_end <= v.last_offset) {
+        bytes_add(c->fetched, v.p, v.len);
+        c->fetched_end = v.last_offset + 1;
+    }
+    c->n_excused += r->facts.start > c->left.first;
+    if (c->fetched->len == 0)
+        pass_over_replica(c);
+    replica_reader_release(r);
+    fetch_from_next(c);
+}
+
+static void fetch_from_next(struct upload_check *c)
+{
+    const struct partition *p = partition_find_loaded(c->ps, &c->id);
+
+    c->is_deleted_everywhere = c->n_excused == c->n_replicas;
+    if (c->fetched->len > 0 || !p || c->is_stopped || c->n_failed == c->n_replicas)
+        c->done(c, c->fetched->len > 0);
+    else
+        replica_reader_send(&c->reader, p,
+                            (struct replica_query){
+                                .broker = c->replicas[0], .offset = c->left.first, .max_bytes = FETCH_BYTES},
+                            on_fetched);
+}
+
+void upload_check_fetch(struct upload_check *c, struct offset_range offsets, struct bytes *to,
+                        void (*done)(struct upload_check *c, bool has_fetched))
+{
+    c->left = offsets;
+    c->fetched = to;
+    c->fetched_end = offsets.first;
+    c->n_failed = c->n_excused = 0;
+    c->done = done;
+    to->len = 0;
+    fetch_from_next(c);
 }
 
 void upload_check_reset(struct upload_check *c, const struct partition *p)

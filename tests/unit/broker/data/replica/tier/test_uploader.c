@@ -230,6 +230,33 @@ TEST(uploader, it_is_turned_off_and_on)
     end(&w);
 }
 
+/* A new leader has offloaded records under an earlier tier. It uploads them again from the replica that still has them. */
+TEST(uploader, a_hole_is_filled_from_another_replica)
+{
+    struct world w;
+
+    begin(&w, 1, 2, "log.retention.check.interval.ms=200");
+    set(&w, "remote.log.delete.on.disable", "true");
+    set(&w, SETTING_TIERED, "true");
+    produce(&w, 0, 3);
+    s3_server_outage(w.server, 1, S3_REFUSES);
+    set(&w, "local.retention.bytes", "1");
+    CHECK(three_nodes_replica_size(&w.nodes, 0, 0) > 0 && three_nodes_replica_size(&w.nodes, 1, 0) < 0);
+    three_nodes_stop(&w.nodes, 1);
+    set(&w, SETTING_TIERED, "false");
+    set(&w, SETTING_TIERED, "true");
+    weir_node_start(w.nodes.v[1]);
+    three_nodes_run(&w.nodes, 2 * SETTLE_MS);
+    three_nodes_stop(&w.nodes, 0);
+    three_nodes_run(&w.nodes, SETTLE_MS);
+    CHECK(strstr(w.nodes.v[1]->node->bucket_health->problems[BUCKET_UPLOADS].text, "offsets 0 to 11"));
+    weir_node_start(w.nodes.v[0]);
+    three_nodes_run(&w.nodes, 2 * SETTLE_MS);
+    CHECK_EQ(tier(&w, 0)->start, 0);
+    CHECK_EQ(tier(&w, 0)->end, 2 * PER_SEGMENT);
+    end(&w);
+}
+
 /* The partitions of all loops share the quota, and each gets a part. */
 TEST(uploader, partitions_take_turns)
 {

@@ -102,6 +102,7 @@ def test_delete_records_waits_for_the_copy(lone_node):
     assert mark(lone_node)["StartOffset"] == 1
 
 
+@pytest.mark.basic
 def test_a_copy_is_the_log_as_of_the_cut(lone_node):
     """Compaction waits for a copy. After it, neither that cut can be copied, nor a series be continued that lacks a purged tombstone."""
     clients.create_topic(lone_node, "t", config={"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0",

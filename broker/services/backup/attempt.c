@@ -83,6 +83,8 @@ static bool check_response(struct attempt *a, const struct attempt_leader *l)
 {
     if (l->call.err == E_UNSUPPORTED_VERSION)
         fail_broker(a, l, SLICE("it runs Kafka, or a weir without the backup"));
+    else if (l->call.err == E_CANCELED)
+        fail_broker(a, l, SLICE("it was fenced, or has restarted"));
     else if (l->call.err)
         fail_broker(a, l, SLICE(err_text(l->call.err)));
     return !l->call.err;

@@ -6,7 +6,7 @@
 #include "proto/order.h"
 #include <stdlib.h>
 
-enum { BASES_TRIED_MAX = 4, SMALL_PAGE_RUNS = 256 };
+enum { BASES_TRIED_MAX = 4, PAGE_FAILURES_MAX = 3, SMALL_PAGE_RUNS = 256 };
 
 /* ---- entries ---- */
 
@@ -105,7 +105,7 @@ void draft_close(struct draft *d)
     vector_drop(d->heap, &d->pages);
     vector_drop(d->heap, &d->new_runs);
     *d = (struct draft){
-        .heap = d->heap, .is_base_damaged = d->is_base_damaged, .newest_point = d->newest_point};
+        .heap = d->heap, .n_page_failures = d->n_page_failures, .newest_point = d->newest_point};
 }
 
 static bool is_unreadable(enum err err)
@@ -143,7 +143,7 @@ static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *
         *vector_add(a, &ids) = drafts.v[drafts.n - 1];
     if (ids.n > 0)
         d->newest = ids.v[ids.n - 1];
-    for (int i = 1; i <= ids.n && i <= BASES_TRIED_MAX && !d->is_base_damaged; i++) {
+    for (int i = 1; i <= ids.n && i <= BASES_TRIED_MAX && d->n_page_failures < PAGE_FAILURES_MAX; i++) {
         if (!is_unreadable(err = read_base(d, c, &ids.v[ids.n - i])))
             return err;
         TRACE(bucket_io(c->bucket), backup_point_unusable, c->why);
@@ -252,8 +252,8 @@ static enum err clean_page(struct page_merge *m, int at, bool must_merge)
     enum err err = page_read(m->call, &page, &a, &runs);
     drop_dead_runs(m, &runs);
     if (is_unreadable(err)) {
-        d->is_base_damaged = true; /* nothing else tells which series it had runs of */
-        TRACE(bucket_io(m->call->bucket), backup_point_unusable, m->call->why);
+        if (++d->n_page_failures == PAGE_FAILURES_MAX) /* nothing else tells which series it had runs of */
+            TRACE(bucket_io(m->call->bucket), backup_point_unusable, m->call->why);
     } else if (!err && (must_merge || runs.n < page.n_runs)) {
         err = keep_runs(m, &runs);
     } else {
@@ -363,7 +363,7 @@ enum err draft_publish(struct draft *d, struct bucket_call *c, const struct publ
         draft_close(d);
         return err;
     }
-    d->is_base_damaged = false;
+    d->n_page_failures = 0;
     if (p->kind == OBJECT_POINT)
         d->newest_point = d->base;
     return E_OK;

@@ -24,7 +24,7 @@ struct draft_entry {
 struct draft {
     struct heap *heap;
     struct series_source source;
-    bool is_base_damaged;  /* the next draft_open() continues nothing */
+    int n_page_failures; /* publications in a row that have met a damaged page; after a few, draft_open() continues nothing */
     struct object_id base; /* the last point or draft that was read or written; no object: none */
     struct object_id newest, newest_point; /* that are known to be in the bucket */
     int32_t generation;

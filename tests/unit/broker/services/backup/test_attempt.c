@@ -274,7 +274,8 @@ BUCKET_TEST(backup_attempt, outlives_damaged_objects)
     expect_point();
     CHECK_EQ(x.n_copied, 10);
     s3_server_put(w.server, key_of(&point.pages.v[0].ref.id), SLICE("damaged"));
-    expect_problem("pages/");
+    for (int i = 0; i < 3; i++)
+        expect_problem("pages/");
     expect_point();
     CHECK_EQ(x.n_copied, 20);
     end_owner();

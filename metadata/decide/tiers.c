@@ -97,6 +97,9 @@ void decide_alter_tier(const struct image *tip, const void *in, void *out, struc
                      : has_changed_in_step(o, c) ? E_INVALID_REQUEST
                                                  : alter_one_tier(tip, req->broker_id, c, o));
     }
+    /* The other nodes count a change of the voters in their images' offsets. This one does so only with its next record. */
+    if (o->records.n == 0 && tip->offset < o->base_offset - 1)
+        ctl_emit(o, RECORD_NO_OP, false);
     resp->now_ms = o->now_ms;
     resp->controller_epoch = o->epoch;
     resp->metadata_offset = o->records.n > 0 ? o->base_offset + o->records.n - 1 : tip->offset;

@@ -92,9 +92,6 @@ def test_restored_metadata_gets_its_tiered_records_back(start_cluster, bucket, t
         produce(cluster, numbers)
         until("only the last segment is local", lambda: len(list(node.data.glob("t-0/*.log"))) == 1)
 
-    def recover():
-        weir("quorum", "recover", "--config", node.config, "--give-up-the-other-voters")
-
     cluster = start_cluster(*QUICK, "backup.interval.ms=0", nodes=1)
     node = cluster.node(1)
     metadata = node.data / "__cluster_metadata-0"
@@ -109,16 +106,11 @@ def test_restored_metadata_gets_its_tiered_records_back(start_cluster, bucket, t
     until("the old catalogs are removed", lambda: not any(path.exists() for path in catalogs))
     node.stop()
     put_back(tmp_path / "old", metadata)
-    if not recovers:
-        node.start()
-        until("there is a hold", lambda: status(node)["hold"])
-        assert "weir quorum recover" in bucket_command(node, "reattach", "--yes", code=1).stdout
-        node.stop()
-    recover()
+    if recovers:
+        weir("quorum", "recover", "--config", node.config, "--give-up-the-other-voters")
     node.start()
     until("there is a hold", lambda: status(node)["hold"])
-    print(bucket_command(node, "status").stdout)
-    assert [row["topic"] for row in status(node)["forgotten"]] == ["t"]
+    assert "t-0 has records up to" in bucket_command(node, "status").stdout
     assert "the only copy" in bucket_command(node, "release", "--dry-run").stdout
     bucket_command(node, "reattach", "--yes")
     bucket_command(node, "release", "--yes")

@@ -230,6 +230,7 @@ static const struct {
     {"log-dirs --describe" BROKER},
     {"api-versions" BROKER},
     {"metadata dump" CONTROLLER},
+    {"bucket reattach --yes --bucket file:///bucket" CONTROLLER},
 };
 
 /* No response from a broker makes a command crash, hang or leak memory, whether it prints plain text, to a terminal, or JSON. */

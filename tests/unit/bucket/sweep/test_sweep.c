@@ -192,7 +192,10 @@ BUCKET_TEST(bucket_sweep, withstands_a_bad_server)
     write_garbage();
     *s3_server_faults(w.server) = (struct s3_faults){
         .error_ppm = 50000, .lost_ppm = 50000, .damage_ppm = 50000, .list_damage_ppm = 500000};
-    (void)!sweep_times(100);
+    int doubts = 0;
+    for (int i = 0; i < 100; i++)
+        doubts += sweep_times(1) && strstr(w.call.why, "doesn't list it");
+    CHECK(doubts > 0);
     s3_server_calm(w.server);
     CHECK(!sweep_times(MANY) && !is_held());
     CHECK_EQ(s3_server_count(w.server), with_state);

@@ -185,7 +185,7 @@ def test_tiered_records_come_back_anywhere(start_cluster, bucket):
     await_point(bucket, old)
     old.weir("restore --yes --topic tiered --as copy")
     new = start_cluster(*QUICK, *ALONE, nodes=1, bucket=None)
-    assert "no tiered storage" in new.weir("restore --yes --topic tiered --bucket", bucket.url).stdout
+    assert "no tiered storage" in new.weir("restore --yes --topic tiered", "--bucket", bucket.url).stdout
     assert read(old, "copy") == read(new, "tiered") == read(old, "tiered")
     assert not (old.nodes[0].data / f"copy-0/{0:020}.log").exists()
 
@@ -245,6 +245,30 @@ def test_a_killed_restore_continues_with_its_point(start_cluster, bucket):
     assert "nothing was changed" in new.weir("restore --yes").stdout
     assert (numbers(new, "t"), committed(new, "g", "t")) == (list(range(1001)), 900)
     assert "unwanted" not in clients.topics(new)
+
+
+def test_a_restore_does_no_harm_by_surprise(start_cluster, bucket):
+    """It names a consumer that has started too early, records that would expire, and an ACL that would lock out the nodes."""
+    old = start_cluster(*QUICK, *ALONE, *ACLS, "log.retention.check.interval.ms=3600000", nodes=1)
+    new = start_cluster(*QUICK, *ALONE, ACLS[0], "allow.everyone.if.no.acl.found=true", nodes=1)
+    clients.create_topic(old, "t")
+    write(old, "t", range(3), timestamp=1000)
+    commit(old, "g", "t", 2)
+    old.weir("acls --add --allow-principal User:ann --operation Describe --cluster")
+    await_point(bucket, old)
+    plan = new.weir("restore --dry-run").stdout
+    assert "--keep-expired: t." in plan and "might lock out" in plan
+
+    clients.create_topic(new, "other")
+    early = clients.consumer(new, {"group.id": "g"})
+    early.subscribe(["other"])
+    until("it has joined", lambda: early.poll(0.05) or early.assignment())
+    assert "group g can't get its offsets back" in new.weir("restore --yes --keep-expired", code=1).stderr
+    early.close()
+    new.weir("restore --yes")
+    assert (numbers(new, "t"), committed(new, "g", "t")) == ([0, 1, 2], 2)
+    assert "retention.ms=-1" in new.weir("configs --describe --topic t").stdout
+    assert "ann" not in new.weir("acls --list").stdout
 
 
 def test_a_leader_takes_only_what_continues_a_closed_topic(start_cluster):

@@ -85,8 +85,8 @@ def test_an_old_disk_sets_a_hold(start_cluster, bucket, tmp_path):
     assert status(node)["hold"] is None
 
 
-@pytest.mark.parametrize("recovers", [True, pytest.param(False, marks=pytest.mark.soak)])
-def test_restored_metadata_gets_its_tiered_records_back(start_cluster, bucket, tmp_path, recovers):
+@pytest.mark.parametrize("unnoticed", [False, pytest.param(True, marks=pytest.mark.soak)])
+def test_restored_metadata_gets_its_tiered_records_back(start_cluster, bucket, tmp_path, unnoticed):
     """Old metadata names a catalog that is gone. After `weir bucket reattach` and the release, a consumer gets all records."""
     def fill(numbers):
         produce(cluster, numbers)
@@ -106,8 +106,11 @@ def test_restored_metadata_gets_its_tiered_records_back(start_cluster, bucket, t
     until("the old catalogs are removed", lambda: not any(path.exists() for path in catalogs))
     node.stop()
     put_back(tmp_path / "old", metadata)
-    if recovers:
-        weir("quorum", "recover", "--config", node.config, "--give-up-the-other-voters")
+    if unnoticed:
+        node.start()
+        until("the leader reports what it lacks", lambda: "weir bucket reattach" in node.output() and status(node)["hold"])
+        node.stop()
+    weir("quorum", "recover", "--config", node.config, "--give-up-the-other-voters")
     node.start()
     until("there is a hold", lambda: status(node)["hold"])
     assert "t-0 has records up to" in bucket_command(node, "status").stdout

@@ -218,3 +218,16 @@ TEST(tiers, no_default_compacts_them)
     CHECK_STR(set(&w, "cleanup.policy", NULL), TIERED_POLICY_TEXT);
     ctl_world_stop(&w);
 }
+
+/* The offset of a response includes a change of the voters, as the other nodes' images do. */
+TEST(tiers, the_offset_passes_control_batches)
+{
+    struct ctl_world w;
+
+    start(&w, 1);
+    const int64_t before = ctl_image(w.c)->offset;
+    CHECK_EQ(request(&w, (struct AlterTierRequest){0}).metadata_offset, before);
+    ctl_skip_control_batch(w.c, before + 2);
+    CHECK(request(&w, (struct AlterTierRequest){0}).metadata_offset > before);
+    ctl_world_stop(&w);
+}

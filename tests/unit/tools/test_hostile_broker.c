@@ -58,6 +58,11 @@ static bool read_line(void *arg, char *to, size_t size)
     return ((struct run *)arg)->terminal;
 }
 
+static const char *no_variable(void *arg, const char *name)
+{
+    return NULL;
+}
+
 static void interruptible(void *arg)
 {
 }
@@ -105,6 +110,7 @@ static int run_command(struct run *r, struct hostile_broker *broker, const char 
                                    .terminal_lines = terminal_size,
                                    .terminal_columns = terminal_size,
                                    .read_line = read_line,
+                                   .env = no_variable,
                                    .interruptible = interruptible,
                                    .yield = yield,
                                    .arg = r};

@@ -40,6 +40,8 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:admin
 delegation.token.secret.key=swept
+bucket.url=file://{bucket}
+backup.interval.ms=0
 metrics.listener=127.0.0.1:{http}
 schema.registry.listener=127.0.0.1:{registry}
 schema.registry.security.protocol=SASL_PLAINTEXT
@@ -64,8 +66,11 @@ STREAMS_JOIN = dict(RebalanceTimeoutMs=HOUR_MS, ProcessId="process", SourceTopic
 def new_cluster(directory, size):
     """A cluster with authentication and ACLs that hasn't started yet."""
     cluster, users = Cluster(directory, [COMBINED] * size), " ".join(f'user_{user}="{user}"' for user in USERS)
+    bucket = (directory / "bucket").resolve()
+    bucket.mkdir(parents=True, exist_ok=True)
     for node in cluster.nodes:
-        node.settings += SETTINGS.format(node=node, n=size, hour=HOUR_MS, http=free_port(), registry=free_port(), users=users).splitlines()
+        node.settings += SETTINGS.format(node=node, n=size, hour=HOUR_MS, http=free_port(), registry=free_port(), users=users,
+                                         bucket=bucket).splitlines()
     return cluster
 
 
@@ -293,6 +298,8 @@ class World:
                 "Scrub": dict(Action=1, FirstOffset=0),
                 "ListOwned": dict(Kind=2, User=b"admin"),
                 "NodeStatus": dict(NodeId=self.node.id),
+                "BackupCut": dict(Attempt=1, Step=4),
+                "BackupCopy": dict(MaxMs=1000, EndOffset=1, IsBase=True),
                 "ReadReplica": dict(MaxBytes=1 << 20),
             }.get(api, {})}
 

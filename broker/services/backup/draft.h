@@ -54,5 +54,5 @@ struct publication {
     const struct published *metadata;
     int64_t deadline; /* io_clock(): after it, the sweeper may be about to remove what the draft refers to */
 };
-enum err draft_publish(struct draft *d, struct bucket_call *c,
-                       const struct publication *p); /* an error closes it */
+/* An error closes the draft. */
+enum err draft_publish(struct draft *d, struct bucket_call *c, const struct publication *p);

@@ -14,8 +14,8 @@ struct backup_owner {
     struct channel *channel;
     struct pool_queue queue;
     struct timer timer;
-    int64_t owns_since_ns; /* 0: it doesn't */
-    bool is_busy;          /* an attempt runs */
+    int64_t owns_since_ns;  /* 0: it doesn't */
+    bool is_busy;           /* an attempt runs */
     bool has_ended_attempt; /* since then */
     bool was_deposed;       /* during the attempt */
     int64_t ended_ns;
@@ -38,7 +38,8 @@ bool backup_is_owner(const struct serving_loop *serving)
 
     while (b && b->reg.fenced)
         b = image_brokers_next(&it);
-    return b && b == image_broker(serving->image, serving->node->id) && partitions_registered(serving->partitions);
+    return b && b == image_broker(serving->image, serving->node->id) &&
+           partitions_registered(serving->partitions);
 }
 
 /* ---- between attempts ---- */
@@ -200,8 +201,12 @@ static void begin_attempt(struct timer *timer)
     const struct node *node = o->serving->node;
 
     o->is_busy = true;
-    o->attempt = (struct attempt){.node = node, .draft = &o->draft, .bucket = {.bucket = node->bucket, .heap = node->heap},
-                                  .began_ns = loop_now(o->serving->loop), .n_given_up = o->n_given_up, .n_catching_up = o->n_catching_up};
+    o->attempt = (struct attempt){.node = node,
+                                  .draft = &o->draft,
+                                  .bucket = {.bucket = node->bucket, .heap = node->heap},
+                                  .began_ns = loop_now(o->serving->loop),
+                                  .n_given_up = o->n_given_up,
+                                  .n_catching_up = o->n_catching_up};
     fresh_image_await(&o->fresh, o->serving, on_image_confirmed);
 }
 
@@ -223,7 +228,8 @@ struct backup_owner *backup_owner_new(struct serving_loop *serving)
     return o;
 }
 
-void backup_owner_on_new_image(struct backup_owner *o, const struct published *old, const struct published *now)
+void backup_owner_on_new_image(struct backup_owner *o, const struct published *old,
+                               const struct published *now)
 {
     if (o)
         schedule(o);

@@ -10,6 +10,7 @@
 bool backup_is_owner(const struct serving_loop *serving);
 
 struct backup_owner *backup_owner_new(struct serving_loop *serving);
-void backup_owner_on_new_image(struct backup_owner *o, const struct published *old, const struct published *now);
+void backup_owner_on_new_image(struct backup_owner *o, const struct published *old,
+                               const struct published *now);
 void backup_owner_stop(struct backup_owner *o, struct msg *call);
 void backup_owner_drop(struct backup_owner *o);

@@ -46,8 +46,8 @@ enum err bucket_copy(struct bucket_call *c, struct bucket *from, const char *nam
 /* Returns false to stop. A name includes the prefix, and may come twice. It may use the bucket. */
 typedef bool (*bucket_list_fn)(void *arg, const char *name, int64_t size);
 enum err bucket_list(struct bucket_call *c, const char *prefix, bucket_list_fn each, void *arg);
-enum err bucket_list_folders(struct bucket_call *c, bucket_list_fn each,
-                             void *arg); /* one level; names have no slash */
+/* One level. The names have no slash. */
+enum err bucket_list_folders(struct bucket_call *c, bucket_list_fn each, void *arg);
 
 /* Writes, reads, lists and removes an object. */
 enum err bucket_check(struct bucket_call *c);

@@ -1,6 +1,7 @@
 """Reaching a bucket through libcurl: MinIO, servers that behave oddly, and each source of credentials."""
 import json
 import os
+import re
 import socket
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -10,6 +11,7 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from bucket.buckets import MinioBucket
+from harness import clients
 from harness.certificates import Authority
 from harness.cleanup import at_end
 from harness.node import Node, weir
@@ -103,6 +105,24 @@ def test_minio_lists_beyond_the_first_page(start_cluster, minio_bucket):
     before = points()
     run("curl", "--fail", "--parallel", *minio_bucket.curl_login, "-X", "PUT", "-d", "", minio_bucket.http_url(f"{cluster.id}/points/-[1-1000]"))
     assert points() == before
+
+
+def test_minio_copies_the_objects_of_a_restored_topic(start_cluster, minio_bucket):
+    def names(cluster, kind):
+        return {Path(name).name for name in minio_bucket.objects() if name.startswith(f"{cluster.id}/{kind}/")}
+
+    old, new = (start_cluster("backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", nodes=1, bucket=minio_bucket) for _ in range(2))
+    for cluster in (old, new):
+        cluster.weir("features upgrade --feature weir.version=2 --yes")
+    clients.create_topic(old, "t", 1, 1, {"remote.storage.enable": "true", "segment.bytes": str(1 << 20)})
+    records = "".join(f"{n:010000}\n" for n in range(150))
+    run("kcat", "-P", "-b", old.bootstrap, "-t", "t", input=records)
+    until("a segment is tiered", lambda: re.search(r"t:0:\d", old.weir("get-offsets --topic t --time -5").stdout))
+    points = len(names(old, "points"))
+    until("a point has it", lambda: len(names(old, "points")) > points + 2)
+    new.weir("restore --yes --topic t", f"--cluster-id={old.id}", *(f"--set={s}" for s in minio_bucket.settings))
+    assert names(old, "packs") & names(new, "packs")
+    assert run("kcat", "-C", "-e", "-b", new.bootstrap, "-t", "t").stdout == records
 
 
 def test_check_names_the_package_of_libcurl(check, tmp_path):

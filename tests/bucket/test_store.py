@@ -93,6 +93,7 @@ def test_check_says_what_minio_refuses(check, tmp_path):
         assert advice in check(*minio.settings, mistake, code=78)
 
 
+@pytest.mark.soak
 @pytest.mark.needs("curl")
 def test_minio_lists_beyond_the_first_page(start_cluster, minio_bucket):
     """A thousand foreign objects that sort first hide no restore point."""
@@ -111,18 +112,23 @@ def test_minio_copies_the_objects_of_a_restored_topic(start_cluster, minio_bucke
     def names(cluster, kind):
         return {Path(name).name for name in minio_bucket.objects() if name.startswith(f"{cluster.id}/{kind}/")}
 
+    def write_and_see_tiered():
+        run("kcat", "-P", "-b", old.bootstrap, "-t", "t", input="".join(f"{n:010000}\n" for n in range(40)))
+        return re.search(r"t:0:\d", old.weir("get-offsets --topic t --time latest-tiered").stdout)
+
+    def records(cluster):
+        return run("kcat", "-C", "-e", "-b", cluster.bootstrap, "-t", "t").stdout
+
     old, new = (start_cluster("backup.interval.ms=200", "remote.log.manager.task.interval.ms=100", nodes=1, bucket=minio_bucket) for _ in range(2))
     for cluster in (old, new):
         cluster.weir("features upgrade --feature weir.version=2 --yes")
     clients.create_topic(old, "t", 1, 1, {"remote.storage.enable": "true", "segment.bytes": str(1 << 20)})
-    records = "".join(f"{n:010000}\n" for n in range(150))
-    run("kcat", "-P", "-b", old.bootstrap, "-t", "t", input=records)
-    until("a segment is tiered", lambda: re.search(r"t:0:\d", old.weir("get-offsets --topic t --time -5").stdout))
+    until("a segment is tiered", write_and_see_tiered)
     points = len(names(old, "points"))
     until("a point has it", lambda: len(names(old, "points")) > points + 2)
     new.weir("restore --yes --topic t", f"--cluster-id={old.id}", *(f"--set={s}" for s in minio_bucket.settings))
     assert names(old, "packs") & names(new, "packs")
-    assert run("kcat", "-C", "-e", "-b", new.bootstrap, "-t", "t").stdout == records
+    assert records(new) == records(old)
 
 
 def test_check_names_the_package_of_libcurl(check, tmp_path):

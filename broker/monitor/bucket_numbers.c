@@ -1,6 +1,9 @@
 #include "broker/monitor/bucket_numbers.h"
 #include "broker/node/node.h"
 
+/* Whoever needs the bucket tries again sooner. */
+enum { FAILURE_SHOWN_MS = 15 * 60 * 1000 };
+
 const struct bucket_numbers *bucket_numbers_read(const struct node *node, const struct config *config,
                                                  struct arena *a)
 {
@@ -9,7 +12,11 @@ const struct bucket_numbers *bucket_numbers_read(const struct node *node, const 
     if (!config || !health)
         return NULL;
     struct bucket_numbers *b = arena_alloc(a, sizeof(*b));
+    const int64_t now_ms = io_wall_ms(node->io);
+
     bucket_count(node->bucket, &b->counts);
+    if (now_ms - b->counts.last_failure_ms > FAILURE_SHOWN_MS)
+        b->counts.failing_since_ms = 0;
     for (int task = 0; task < BUCKET_TASKS; task++)
         b->problems[task] = bucket_problem_get(node, task);
     b->upload_lag_bytes = health->upload_lag_bytes;
@@ -20,7 +27,7 @@ const struct bucket_numbers *bucket_numbers_read(const struct node *node, const 
 
     int64_t owned_since_ms = health->points_owned_since_ms, point_ms = health->last_point_ms;
     if (owned_since_ms) {
-        int64_t now_ms = io_wall_ms(node->io), since_ms = point_ms ? point_ms : owned_since_ms;
+        int64_t since_ms = point_ms ? point_ms : owned_since_ms;
 
         b->point_interval_ms = config_int(config, C_backup_interval_ms);
         b->has_point = point_ms != 0;

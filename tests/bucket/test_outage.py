@@ -18,7 +18,7 @@ def status(cluster):
 
 def test_clients_go_on_and_the_status_says_how_long_the_disks_last(start_cluster, bucket):
     cluster = start_cluster(*QUICK, nodes=1)
-    cluster.weir("features", "upgrade", "--feature", "weir.version=2")
+    cluster.weir("features", "upgrade", "--feature", "weir.version=2", "--yes")
     clients.create_topic(cluster, "t", config={"remote.storage.enable": "true", "segment.bytes": "1048576", "local.retention.bytes": "1"})
     until("there is a point", lambda: status(cluster).get("restorePointAgeMs") is not None)
     away = bucket.path.rename(bucket.path.with_name("away"))

@@ -131,6 +131,7 @@ enum err run_read_blocks(struct bucket_call *c, const struct run_block *v, int n
     if (n == 0)
         return E_OK;
     const size_t at = v[0].ref.at, len = v[n - 1].ref.at + v[n - 1].ref.len - at;
+    bytes_more(to, len < PACK_BYTES ? len : PACK_BYTES); /* so that it needn't grow while the bytes arrive */
     for (int attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
         const enum err err = bucket_get(c, object_name(&v[0].ref.id, name), (int64_t)at, len, to);
         bool intact = !err && to->len == len;

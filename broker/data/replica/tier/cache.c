@@ -13,7 +13,7 @@ enum {
     FILES_PART = 32,
     FREE_SPACE_PART = 4,
     ITEMS_BEYOND_LIMITS = 8,  /* rule 2 */
-    DOWNLOAD_BYTES = 3 << 20, /* each thread has this much in memory */
+    DOWNLOAD_BYTES = 4 << 20, /* each thread has this much in memory */
     AHEAD_FACTOR = 4,
     AHEAD_BYTES = 64 << 20,
     AHEAD_SPANS = 128
@@ -507,26 +507,41 @@ static enum err obtain(struct place *at, const struct read_terms *terms)
 }
 
 /* The more is read ahead and unused, the less each reader gets. So they share half of the cache. */
-static void read_ahead(const struct partition *p, struct item *block)
+static int64_t window_after(const struct tier_cache *c, struct item *block)
 {
-    struct tier_cache *c = p->all->owner->tier_cache;
     const struct span *span = &block->content.span;
-    int64_t offset = span->end, bytes = 0, bytes_max;
-    struct place at;
+    int64_t bytes, room = cost_max(c) / 2 - c->unused;
 
     if (block->streak == 0) {
         const struct item *before = find_item(block->partition, SPAN_BLOCK, span->first - 1);
 
         block->streak = span->bytes + (before ? before->streak : 0);
     }
-    bytes_max = AHEAD_FACTOR * (block->streak - span->bytes);
-    for (int i = 0; i < AHEAD_SPANS && offset < partition_local_start(p) && locate(p, offset, &at); i++) {
-        if (bytes >= bytes_max || bytes >= AHEAD_BYTES || heap_used(c->heap) > memory_max(c) ||
-            bytes + c->unused + block_cost(c, span->bytes) > cost_max(c) / 2)
-            return;
-        if (!at.item)
+    bytes = AHEAD_FACTOR * (block->streak - span->bytes);
+    room = room < AHEAD_BYTES ? room : AHEAD_BYTES;
+    return bytes < room ? bytes : room;
+}
+
+/* The window is filled in steps of a whole download, because each request has its price. */
+static void read_ahead(const struct partition *p, struct item *block)
+{
+    struct tier_cache *c = p->all->owner->tier_cache;
+    int64_t offset = block->content.span.end, left = window_after(c, block), left_in_step = 0;
+    const int64_t step = left / 2 < DOWNLOAD_BYTES ? left / 2 : DOWNLOAD_BYTES;
+    struct place at;
+
+    for (int i = 0;
+         i < AHEAD_SPANS && left > 0 && offset < partition_local_start(p) && locate(p, offset, &at); i++) {
+        if (!at.item && at.span.kind == SPAN_BLOCK) {
+            if (at.span.bytes > left_in_step)
+                left_in_step = step;
+            if (left_in_step > left || c->unused + block_cost(c, at.span.bytes) > cost_max(c) / 2)
+                return;
+            left_in_step -= at.span.bytes;
+        }
+        if (!at.item && heap_used(c->heap) < memory_max(c))
             add_item(&at);
-        bytes += at.span.bytes < AHEAD_BYTES ? at.span.bytes : AHEAD_BYTES;
+        left -= at.span.bytes;
         offset = at.span.end;
     }
 }

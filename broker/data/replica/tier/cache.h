@@ -9,7 +9,7 @@
  * Always: 1. each loop has an equal part of bucket.cache.bytes, and of 1/32 of the descriptors. Its memory is 2 MiB and 1/128 of that part
  *         2. even beyond that, a few users may have one download each. So all readers go on, however small the cache is
  *         3. users take turns, and one user's downloads and held blocks take at most half of the room that the others leave
- *         4. it reads ahead at most four times as much as was read in sequence, and only while no reader waits for that thread
+ *         4. it reads ahead about four times as much as was read in sequence, and only while no reader waits for that thread
  *         5. blocks take at most a quarter of the space that is free on their disk */
 #pragma once
 #include "broker/data/replica/sources/source.h"

@@ -74,6 +74,11 @@ def committed(brokers, group, topic, partition=0):
     return offset
 
 
+def call(node, api, **values):
+    with wire.Connection(node.bootstrap) as connection:
+        return messages.response(api, 0, connection.exchange(messages.frame(api, 0, values)))
+
+
 def files(bucket, cluster):
     return {name: (bucket.path / name).read_bytes() for name in bucket.objects() if name.startswith(cluster.id)}
 
@@ -273,10 +278,6 @@ def test_a_restore_does_no_harm_by_surprise(start_cluster, bucket):
 
 def test_a_leader_takes_only_what_continues_a_closed_topic(start_cluster):
     """Repeated, early and damaged batches change nothing, clients wait, and the next leader goes on at a very high offset."""
-    def call(node, api, **values):
-        with wire.Connection(node.bootstrap) as connection:
-            return messages.response(api, 0, connection.exchange(messages.frame(api, 0, values)))
-
     def send(*offsets, end=3, **batch):
         def attempt():
             result = call(clients.leader_of(cluster, "t", 0), "RestoreRecords", Partitions=[partition])["Partitions"][0]
@@ -304,3 +305,16 @@ def test_a_leader_takes_only_what_continues_a_closed_topic(start_cluster):
     call(clients.leader_of(cluster, "t", 0), "RestoreMetadata", Point=b"p", Action=2, Topics=[topic])
     assert [record[0] - start for record in read(cluster, "t")] == [0, 1, 2]
     assert send(3, end=4)["ErrorCode"] == POLICY_VIOLATION
+
+
+def test_a_late_request_repeats_no_stage(node):
+    """Nor does another point get in. AlterConfigs, which resets all that it doesn't name, opens no topic."""
+    def create(name, stage, point=b"p"):
+        return call(node, "RestoreMetadata", Point=point, Stage=stage, Action=1, Topics=[dict(Name=name, NumPartitions=1, ReplicationFactor=1)])
+
+    create(b"t", 2)
+    assert not messages.errors(call(node, "AlterConfigs", Resources=[dict(ResourceType=2, ResourceName=b"t")]))
+    assert "restore.point=p" in node.weir("configs --describe --topic t").stdout
+    assert create(b"late", 1)["Stage"] == 2
+    assert create(b"other", 2, b"q")["ErrorCode"] and create(b"__consumer_offsets", 2)["ErrorCode"]
+    assert set(clients.topics(node)) == {"t"}

@@ -295,6 +295,9 @@ class World:
                 "ListConfigResources": dict(ResourceTypes=TOPIC),
                 **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), voter),
                 "Registry": SCHEMA,
+                "RestoreMetadata": {**setting, **PASSWORD, "Topics.Name": "created", "Credentials.Name": "other-0", "Point": "p", "Stage": 0,
+                                    "Action": 1, "LeaderEpoch": 1, "NumPartitions": 1, "ReplicationFactor": 1, "Mechanism": 1,
+                                    "StoredKey": bytes(32), "ServerKey": bytes(32)},
                 "Scrub": dict(Action=1, FirstOffset=0),
                 "ListOwned": dict(Kind=2, User=b"admin"),
                 "NodeStatus": dict(NodeId=self.node.id),
@@ -440,7 +443,7 @@ class World:
 
 
 SCENES = {
-    "topics": ("Metadata", "CreateTopics", "DeleteRecords", "CreatePartitions", "AlterConfigs", "IncrementalAlterConfigs",
+    "topics": ("RestoreMetadata", "Metadata", "CreateTopics", "DeleteRecords", "CreatePartitions", "AlterConfigs", "IncrementalAlterConfigs",
                "AlterPartitionReassignments"),
     "deletion": ("DeleteTopics",),
     "offsets": ("OffsetCommit", "OffsetDelete", "DeleteGroups"),

@@ -125,6 +125,7 @@ void segment_scans_drop(struct segment *s)
     if (!s->scans)
         return;
     abort_check_drop(s->scans->aborts);
+    vector_drop(s->log->env->heap, &s->scans->surveyed);
     vector_drop(s->log->env->heap, &s->scans->marks);
     heap_free(s->log->env->heap, s->scans);
     s->scans = NULL;

@@ -42,12 +42,13 @@ void segment_forget_rows_after(struct segment *s, int64_t size);
 /* What the scans of a segment keep between calls. A truncation of the log clears it. */
 struct segment_scans {
     uint32_t truncations;
-    VECTOR(struct manifest_row) marks; /* `seen` at rising positions, from where the scan began */
-    int n_confirmed;                   /* the marks of a scan that has ended with a match */
-    struct manifest_row scrubbed;      /* `seen` of the scrub */
-    int64_t scrub_next;                /* the stretch that continues it; 0: none */
-    struct abort_check *aborts;        /* of the scrub; may be NULL */
-    int64_t aborts_end;                /* it has seen the batches below it */
+    VECTOR(struct manifest_row) marks;    /* `seen` at rising positions, from where the scan began */
+    int n_confirmed;                      /* the marks of a scan that has ended with a match */
+    VECTOR(struct manifest_row) surveyed; /* stretch.h; at rising positions */
+    struct manifest_row scrubbed;         /* `seen` of the scrub */
+    int64_t scrub_next;                   /* the stretch that continues it; 0: none */
+    struct abort_check *aborts;           /* of the scrub; may be NULL */
+    int64_t aborts_end;                   /* it has seen the batches below it */
 };
 struct segment_scans *segment_scans(struct segment *s); /* creates it if there is none */
 void segment_scans_drop(struct segment *s);

@@ -3,7 +3,6 @@
 #include "cluster/roll.h"
 #include "config/rows.h"
 #include "metadata/features.h"
-#include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"
 #include "net/jaas.h"
 #include <ctype.h>
@@ -151,9 +150,7 @@ static void check_refused_setting(struct obstacles *o, const struct setting *s)
                      "Write its value into server.properties, restart Kafka, and remove it with `weir "
                      "configs --alter --delete-config`.",
                      "%s is set dynamically, but weir reads it only from server.properties", s->name);
-    else if ((row == config_row(T_remote_storage_enable) ||
-              row == config_row(C_remote_log_storage_system_enable)) &&
-             setting_is_true(s->value))
+    else if (row == config_row(T_remote_storage_enable) && slice_is_true(s->value))
         obstacle_add(
             o, OBSTACLE_BLOCKER, s->owner, TIERED_ADVICE,
             "%s: weir can't read Kafka's tiered storage, so the records that are only there would be lost",
@@ -270,6 +267,9 @@ static void check_settings_together(struct obstacles *o, struct subject node, co
     if (slice_is_true(value_of(p, "zookeeper.metadata.migration.enable")))
         obstacle_add(o, OBSTACLE_BLOCKER, node, ZOOKEEPER_ADVICE,
                      "The migration from ZooKeeper isn't finished");
+    if (slice_is_true(value_of(p, "remote.log.storage.system.enable")))
+        obstacle_add(o, OBSTACLE_BLOCKER, node, TIERED_ADVICE,
+                     "remote.log.storage.system.enable: weir can't read Kafka's tiered storage");
     if (persister.len &&
         !slice_is(persister, "org.apache.kafka.server.share.persister.DefaultStatePersister"))
         obstacle_add(

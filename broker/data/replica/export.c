@@ -1,17 +1,16 @@
 #include "broker/data/replica/export.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "bucket/format/pack.h"
-#include "log/damage/gaps.h"
 #include "log/damage/suspect.h"
 #include "log/digests.h"
-#include "proto/bigend.h"
+#include <sys/param.h>
 
 static void take_step(struct record_reader *reader);
 
 static void end_export(struct batch_export *e, enum err err)
 {
     log_range_drop(&e->reader.range);
-    bytes_drop(&e->digests);
+    vector_drop(e->owner->node->heap, &e->survey.rows);
     e->err = err;
     if (err && !e->why)
         e->why = err == E_CORRUPT_MESSAGE ? "its records are damaged" : err_text(err);
@@ -24,45 +23,69 @@ static enum err refuse(struct batch_export *e, enum err err, const char *why)
     return err;
 }
 
-/* In the pool. */
-static void take_batches(struct record_reader *reader, struct slice batches, struct codec_cache *codecs)
-{
-    struct batch_export *e = container_of(reader, struct batch_export, reader);
-    struct slice rest = digests_confirm(bytes_slice(&e->digests), batches);
-    const uint8_t *digest = e->digests.p;
-    const int64_t from = e->offset;
-    struct batch_view v;
+/* ---- in the pool ---- */
 
-    for (batches.len = 0; !batch_next(&rest, &v); digest += DIGEST_BYTES) {
-        if (v.base_offset >= e->step_end)
-            e->offset = e->step_end;
-        if (v.last_offset >= e->step_end)
-            break;
-        batches.len += v.len;
-        e->offset = v.last_offset + 1;
-        e->last_epoch = v.leader_epoch;
-        e->last_digest = get_be32(digest);
-    }
-    e->has_advanced = e->offset > from;
-    if (batches.len == 0)
-        return;
-    e->bytes += batches.len;
-    if (e->pack)
-        pack_add_batches(e->pack, batches);
-    if (e->each)
-        e->each(e, batches);
+static bool has_room(const struct batch_export *e)
+{
+    return e->bytes == 0 || e->bytes < e->max_bytes;
 }
 
-/* If the file has changed since the log has checked it, the next check finds that and notes the damage. */
-static void on_batches_taken(struct record_reader *reader)
+static void take_batches(struct batch_export *e, struct slice rest)
 {
-    struct batch_export *e = container_of(reader, struct batch_export, reader);
+    struct slice taken = slice_of(rest.p, 0);
+    struct batch_view v;
 
-    log_range_drop(&reader->range);
-    if (!reader->err && !e->has_advanced)
-        end_export(e, E_CORRUPT_MESSAGE);
+    while (e->offset < e->step_end && has_room(e) && !batch_next(&rest, &v)) {
+        if (v.last_offset < e->offset) {
+            taken.p = rest.p;
+        } else if (v.base_offset >= e->step_end) {
+            e->offset = e->step_end;
+        } else if (v.last_offset >= e->step_end) {
+            e->reader.err = refuse(e, E_OFFSET_NOT_AVAILABLE, "only a part of a batch is confirmed");
+            break;
+        } else {
+            taken.len += v.len;
+            e->bytes += v.len;
+            e->offset = v.last_offset + 1;
+            e->last_epoch = v.leader_epoch;
+            e->last_digest = batch_digest(&v);
+        }
+    }
+    if (e->pack && taken.len > 0)
+        pack_add_batches(e->pack, taken);
+    if (e->each && taken.len > 0)
+        e->each(e, taken);
+}
+
+static enum err read_stretch(struct read_job *job)
+{
+    struct batch_export *e = container_of(job, struct batch_export, job);
+    struct heap *heap = e->owner->node->heap;
+    struct slice bytes = slice_of(heap_resize(heap, NULL, job->range.len), 0);
+    const enum err err = file_read(job->range.file, job->range.at, bytes.p, job->range.len, &bytes.len);
+
+    if (!err && !stretch_is_short(&e->survey.of)) {
+        e->has_differed = !survey_add(&e->survey, heap, bytes);
+    } else if (!err && stretch_has_batches(&e->survey.of, bytes)) {
+        take_batches(e, bytes);
+        e->has_stretch = false;
+    } else {
+        e->has_differed = true;
+    }
+    heap_free(heap, bytes.p);
+    return err;
+}
+
+/* ---- on the partition's loop ---- */
+
+static void on_stretch_read(struct msg *call)
+{
+    struct batch_export *e = container_of(call, struct batch_export, job.pool.call);
+
+    if (e->job.err)
+        end_export(e, e->job.err == E_CANCELED ? E_CANCELED : E_KAFKA_STORAGE_ERROR);
     else
-        take_step(reader);
+        take_step(&e->reader);
 }
 
 /* Lowers *end to the first offset that is in doubt. Fails if that is the next one. */
@@ -84,16 +107,71 @@ static enum err limit_to_trusted(struct batch_export *e, const struct partition 
     return *end > e->offset ? E_OK : refuse(e, E_OFFSET_NOT_AVAILABLE, "its records aren't committed yet");
 }
 
-/* E_OK: it has passed over a gap. It reads beyond the end, because only a checked batch after a gap proves that there is none in it. */
+/* It stays with its stretch until that is read or surveyed, unless the log's files have changed. */
+static enum err choose_stretch(struct batch_export *e, struct log *log)
+{
+    const uint32_t changes = log_truncations(log) + log_rewrites(log);
+    enum err err;
+
+    if (e->has_stretch && e->log == log && e->log_changes == changes) {
+        if (e->has_differed || e->survey.seen.size < e->survey.of.after.size)
+            return E_OK;
+        log_keep_survey(log, &e->survey);
+    }
+    err = log_find_stretch(log, e->offset, &e->survey.of);
+    e->survey.seen = e->survey.of.before;
+    e->survey.rows.n = 0;
+    e->log = log;
+    e->log_changes = changes;
+    e->has_stretch = !err;
+    e->has_differed = false;
+    return err == E_OFFSET_NOT_AVAILABLE ? refuse(e, err, "its log isn't scanned yet") : err;
+}
+
+/* The log's own scan notes just where the damage is. If all of that lies before its start, only a follower's read has the segment repaired
+ * (log/digests.h). So it reads like one, if there is a replica to repair from. */
+static enum err locate_damage(struct batch_export *e, const struct partition *p)
+{
+    struct bytes digests = {.heap = e->owner->node->heap};
+    const struct log_limits limits = {.up_to = INT64_MAX,
+                                      .max_bytes = STRETCH_BYTES,
+                                      .min_one = true,
+                                      .checks_header = p->rep.n == 0,
+                                      .digests = &digests};
+    const enum err err =
+        records_find(&e->reader, p, MAX(e->survey.of.before.end, log_start(p->log)), &limits);
+
+    bytes_drop(&digests);
+    return err ? err : E_CORRUPT_MESSAGE;
+}
+
+/* The log only opens the file. */
+static enum err start_read(struct batch_export *e, const struct partition *p)
+{
+    const struct stretch *s = &e->survey.of;
+    const int64_t left = s->after.size - e->survey.seen.size;
+    struct log_range *range = &e->reader.range;
+    const enum err err = records_find(&e->reader, p, MAX(s->before.end, e->offset),
+                                      &(struct log_limits){.up_to = INT64_MAX, .min_one = true});
+
+    if (err)
+        return err;
+    e->has_differed = !range->file;
+    if (e->has_differed)
+        return E_OK;
+    range->at = e->survey.seen.size;
+    range->len = (size_t)(stretch_is_short(s) ? left : MIN(left, STRETCH_BYTES));
+    e->job = (struct read_job){.canceled = &e->reader.is_canceled, .read = read_stretch};
+    read_job_start(&e->job, e->owner->loop, range, on_stretch_read);
+    log_range_drop(range);
+    return E_PENDING;
+}
+
+/* E_OK: call it again. */
 static enum err read_next(struct batch_export *e)
 {
-    const size_t room = e->max_bytes - e->bytes;
-    struct log_limits limits = {.up_to = INT64_MAX,
-                                .max_bytes = room < EXPORT_STEP_BYTES ? room : EXPORT_STEP_BYTES,
-                                .min_one = true,
-                                .checks_header = true,
-                                .digests = &e->digests};
     struct partition *p;
+    int64_t damaged;
     enum err err;
 
     e->step_end = e->end;
@@ -101,17 +179,14 @@ static enum err read_next(struct batch_export *e)
         return E_CANCELED;
     if ((err = records_await_partition(&e->reader, &e->id)) ||
         (err = partition_find(e->owner->partitions, &e->id, &p)) ||
-        (err = partition_epoch_check(p, e->leader_epoch)) || (err = limit_to_trusted(e, p, &e->step_end)) ||
-        (err = records_find(&e->reader, p, e->offset, &limits)))
+        (err = partition_epoch_check(p, e->leader_epoch)) || (err = limit_to_trusted(e, p, &e->step_end)))
         return err;
-    if (e->reader.range.is_unchecked)
-        return refuse(e, E_OFFSET_NOT_AVAILABLE, "a segment is damaged, or hasn't been checked yet");
-    if (e->reader.range.file) {
-        records_process(&e->reader, p, take_batches, on_batches_taken);
-        return E_PENDING;
-    }
-    if (!log_was_compacted(p->log) && !log_is_between_segments(p->log, e->offset))
-        return refuse(e, E_OFFSET_NOT_AVAILABLE, "its log lacks a batch that it should have");
+    damaged = ranges_next(log_damage(p->log), e->offset).first;
+    if (damaged <= e->offset)
+        return E_CORRUPT_MESSAGE;
+    e->step_end = MIN(e->step_end, damaged);
+    if ((err = choose_stretch(e, p->log)) != E_EOF)
+        return err ? err : e->has_differed ? locate_damage(e, p) : start_read(e, p);
     e->offset = e->step_end;
     return E_OK;
 }
@@ -121,7 +196,7 @@ static void take_step(struct record_reader *reader)
     struct batch_export *e = container_of(reader, struct batch_export, reader);
     enum err err = reader->err;
 
-    while (!err && e->offset < e->end && (e->bytes == 0 || (e->bytes < e->max_bytes && !e->takes_one_step)))
+    while (!err && e->offset < e->end && has_room(e) && !(e->takes_one_step && e->bytes > 0))
         err = read_next(e);
     if (err != E_PENDING)
         end_export(e, err);
@@ -139,7 +214,7 @@ void export_start(struct batch_export *e)
     e->reader.err = E_OK;
     e->why = NULL;
     e->bytes = 0;
-    bytes_init(&e->digests, e->owner->node->heap);
+    e->has_stretch = false;
     loop_post(e->owner->loop, &e->start, take_first_step);
 }
 

@@ -1,16 +1,15 @@
 /* Reads the committed batches of a leader's log for the bucket. That may become their only copy, so it takes no batch in doubt.
  *
  * Loop:   the partition's. The pool reads the batches, checks them and adds them to the pack. No task on the log is held.
- * Memory: one step of EXPORT_STEP_BYTES, or one larger batch. The struct and the pack are lent until `done`.
- * Cost:   the log scans from the nearest rows that it knows (log/damage/scan.h). So new batches of a large segment cost only their size.
+ * Memory: one step of STRETCH_BYTES, or one larger batch. The struct and the pack are lent until `done`.
+ * Cost:   it reads from the nearest row that the log knows (log/damage/stretch.h), so it never needs all of a segment for its new batches.
  * Always: 1. each batch has the right CRC, and a row of the manifest confirms its header
  *         2. no batch is suspect, and none has come from the disk of a log that is still unverified
  *         3. offsets without a batch are passed over only if they can't be a loss
  *         4. what was added before an error is good, and damage is noted for repair */
 #pragma once
 #include "broker/data/replica/records.h"
-
-enum { EXPORT_STEP_BYTES = 512 << 10 };
+#include "log/damage/stretch.h"
 
 struct pack_writer;
 
@@ -42,9 +41,12 @@ struct batch_export {
     /* ---- export.c's own ---- */
     struct record_reader reader;
     struct msg start;
-    struct bytes digests;
+    struct read_job job;
     int64_t step_end;
-    bool has_advanced; /* in this step */
+    struct survey survey;  /* `of` is the step's stretch, also if that is short */
+    const struct log *log; /* when the stretch was found; only compared */
+    uint32_t log_changes;
+    bool has_stretch, has_differed;
 };
 
 void export_start(struct batch_export *e);

@@ -241,7 +241,7 @@ static bool emit_config(const struct image *tip, struct ctl_out *o, const struct
     if (slice_eq(c->name, SLICE(SETTING_MIN_ISR)) && image_feature(tip, FEATURE_ELR) > 0 &&
         !visit_partitions(tip, o, t, walk, empty_elr))
         return false;
-    if (t->type == CONFIG_TOPIC && slice_is(c->name, SETTING_TIERED) && !setting_is_true(c->value) &&
+    if (t->type == CONFIG_TOPIC && slice_is(c->name, SETTING_TIERED) && !slice_is_true(c->value) &&
         topic_is_tiered(tip, t->name) && !visit_partitions(tip, o, t, walk, emit_tier_removal))
         return false;
     ctl_emit(o, RECORD_CONFIG, false)->config = (struct ConfigRecord){.resource_type = (int8_t)t->type,

@@ -118,7 +118,7 @@ static struct slice value_after(struct slice now, const char *name, const struct
 static bool will_be_true(const struct image *tip, struct slice topic, const char *name,
                          const struct config_change *v, int n)
 {
-    return setting_is_true(value_after(image_config(tip, CONFIG_TOPIC, topic, name), name, v, n));
+    return slice_is_true(value_after(image_config(tip, CONFIG_TOPIC, topic, name), name, v, n));
 }
 
 static bool names_compaction(struct slice policy)

@@ -1,7 +1,6 @@
 #include "metadata/kinds/tiers.h"
 #include "base/text.h"
 #include "metadata/kinds/kinds.h"
-#include <strings.h>
 
 /* Sums of offsets or of sizes don't overflow below this. */
 #define TIER_NUMBER_MAX (INT64_MAX / 4)
@@ -47,15 +46,9 @@ const struct image_tier *image_tier(const struct image *i, struct uuid topic, in
     return (const struct image_tier *)pmap_get(&i->tiers, partition_key_write(key, topic, index));
 }
 
-bool setting_is_true(struct slice value)
-{
-    value = value.p ? slice_trim(value) : value;
-    return value.len == 4 && strncasecmp((const char *)value.p, "true", 4) == 0;
-}
-
 bool topic_asks_for_tiering(const struct image *i, struct slice topic)
 {
-    return setting_is_true(image_config(i, CONFIG_TOPIC, topic, SETTING_TIERED));
+    return slice_is_true(image_config(i, CONFIG_TOPIC, topic, SETTING_TIERED));
 }
 
 bool topic_is_tiered(const struct image *i, struct slice topic)

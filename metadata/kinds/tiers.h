@@ -35,4 +35,3 @@ struct TierRecord tier_record(const struct image_tier *t); /* lent by the image 
 /* True if the topic has remote.storage.enable. Below WEIR_VERSION_TIERS, that is Kafka's tiered storage, which weir can't read. */
 bool topic_asks_for_tiering(const struct image *i, struct slice topic);
 bool topic_is_tiered(const struct image *i, struct slice topic); /* by weir */
-bool setting_is_true(struct slice value);

@@ -1,4 +1,5 @@
 #include "broker/services/backup/draft.h"
+#include "base/text.h"
 #include "base/trace.h"
 #include "bucket/format/snapshot.h"
 #include "config/topic_config.h"
@@ -53,7 +54,7 @@ bool topic_has_backup(const struct image *image, struct slice topic)
 {
     const struct slice enabled = image_config(image, CONFIG_TOPIC, topic, "backup.enable");
 
-    return !enabled.p || setting_is_true(enabled);
+    return !enabled.p || slice_is_true(enabled);
 }
 
 /* Adds new entries after the `n_sorted` old ones. */

@@ -128,9 +128,11 @@ void bucket_faults_run_round(struct bucket_world *w)
 {
     do {
         const int node = choose_node(w);
-        const int ms = below(w, 8) ? below(w, 2500) : below(w, 4 * w->judge.grace_ms);
+        const char *fault = cause_fault(w, node);
+        const bool is_long = below(w, sim_paused(w->s, node) || strstr(fault, "bucket") ? 2 : 16) == 0;
+        const int ms = below(w, is_long ? 4 * w->judge.grace_ms : 2000);
 
-        history_tell(w->history, "", "FAULT on node %d: %s", node, cause_fault(w, node));
+        history_tell(w->history, "", "FAULT on node %d: %s", node, fault);
         tally_add(TALLY_bucket_pauses_beyond_the_grace_period,
                   sim_paused(w->s, node) && ms > w->judge.grace_ms);
         bucket_world_run(w, ms);
@@ -162,10 +164,12 @@ void bucket_faults_force_unclean_election(struct bucket_world *w)
     history_tell(w->history, "", "FAULT on node %d: it crashes, as the last of an ISR", leader);
     w->held_down = 0;
     take_down(w, leader);
+    if (below(w, 2)) /* so that the new history is the longer one at the next point */
+        s3_server_outage(w->server, S3_ALL_NODES, S3_REFUSES);
     for (int i = 0; i < 50 && log->leader != follower; i++)
         bucket_world_run(w, 200);
     tally_add(TALLY_bucket_unclean_elections, log->leader == follower);
-    bucket_world_run(w, below(w, 3000));
+    bucket_world_run(w, below(w, 6000));
     heal(w);
 }
 

@@ -26,7 +26,7 @@ enum {
     RISKY,          /* has unclean elections */
     ALL_TOPICS
 };
-enum { KEYS = 12, LOGS_MAX = 32 };
+enum { KEYS = 64, LOGS_MAX = 32 };
 #define NEVER        INT64_MAX
 #define COPIER_GROUP "copier"
 

@@ -113,10 +113,10 @@ static void restore_point(struct rehearsal *r)
     for (int troubles = bucket_world_below(w, w->n > 1 ? 4 : 2); troubles > 0 && r->failure; troubles--) {
         bucket_faults_draw(w);
         start_tool(r);
-        bucket_world_run(w, bucket_world_below(w, 500));
+        bucket_world_run(w, bucket_world_below(w, 1 + bucket_world_below(w, 600)));
         if (w->n > 1 && bucket_world_below(w, 2))
             bucket_faults_run_round(w);
-        end_tool_within(r, bucket_world_below(w, 1500));
+        end_tool_within(r, bucket_world_below(w, 3) ? 0 : bucket_world_below(w, 1500));
     }
     bucket_faults_end(w);
     if (r->failure) {

@@ -45,7 +45,7 @@ static void build_batch(struct bucket_client *c, struct idempotent *p, struct kn
         struct sent_record *r = p->records[i] = history_add_record(c->history, log, NULL);
         const size_t len = ITEM_BYTES + (size_t)(is_large ? LARGE_VALUE_BYTES : client_below(c, 40));
 
-        r->key = client_below(c, 1 + client_below(c, KEYS)); /* some keys are rare */
+        r->key = (p->sequence / 4 + client_below(c, 8)) % KEYS; /* nothing hides a lost tombstone for long */
         r->is_tombstone = log->topic == KEYED && client_below(c, 3) == 0;
         r->timestamp =
             (is_expired ? sim_now(c->caller.s) / NS_PER_MS : io_wall_ms(c->caller.io)) + client_below(c, 500);

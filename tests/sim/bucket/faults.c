@@ -44,8 +44,8 @@ static void take_down(struct bucket_world *w, int node)
     weir_node_crash(w->nodes[node], draws_power_cut(w, node) ? SIM_POWER : SIM_PROCESS);
 }
 
-/* Returns what it has done. */
-static const char *cause_fault(struct bucket_world *w, int node)
+/* Returns what it has done. *may_last: this fault does most harm if it is long. */
+static const char *cause_fault(struct bucket_world *w, int node, bool *may_last)
 {
     static const char *const lasting[] = {"its disk is full", "its directory hangs", "its disk hangs",
                                           "it is cut off from the brokers"};
@@ -69,16 +69,19 @@ static const char *cause_fault(struct bucket_world *w, int node)
         return "it is stopped";
     case 5:
     case 6:
+        *may_last = true;
         sim_pause(w->s, node, true);
         return "it is paused";
     case 7:
+        *may_last = true;
         (void)fault_cut(w->s, node, w->n);
-        return "it is cut off";
+        return "it can't reach some nodes";
     case 8:
         fault_resets(w->s, node, w->n);
         fault_link_slow(w->s, node, w->n);
         return "its links are slow";
     case 9:
+        *may_last = true;
         node = below(w, 2) ? node : S3_ALL_NODES;
         s3_server_outage(w->server, node, below(w, 2) ? S3_REFUSES : S3_SILENT);
         return node ? "it can't reach the bucket" : "nobody can reach the bucket";
@@ -128,8 +131,9 @@ void bucket_faults_run_round(struct bucket_world *w)
 {
     do {
         const int node = choose_node(w);
-        const char *fault = cause_fault(w, node);
-        const bool is_long = below(w, sim_paused(w->s, node) || strstr(fault, "bucket") ? 2 : 16) == 0;
+        bool may_last = false;
+        const char *fault = cause_fault(w, node, &may_last);
+        const bool is_long = below(w, may_last ? 2 : 16) == 0;
         const int ms = below(w, is_long ? 4 * w->judge.grace_ms : 2000);
 
         history_tell(w->history, "", "FAULT on node %d: %s", node, fault);

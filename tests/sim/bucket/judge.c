@@ -17,6 +17,10 @@ static void count_needs(struct bucket_judge *j, const struct stored_root *root, 
     for (int i = 0; i < root->objects.n; i++) {
         struct stored_object *o = root->objects.v[i];
 
+        if (root->is_late) {
+            o->late_needs += change;
+            continue;
+        }
         DEMAND(j->history, "points", o->removed_ns == NEVER,
                "%s needs %s, which was written at %.3f, last needed at %.3f, and removed at %.3f", root->name,
                o->key, SECONDS(o->written_ns), SECONDS(o->needed_ns), SECONDS(o->removed_ns));
@@ -193,6 +197,8 @@ static void add_point(struct bucket_judge *j, const struct stored_object *o)
 
     history_tell(h, "points", "node %d writes %s, %.31s", o->writer, name, strrchr(o->key, '/') + 1);
     *p = (struct judged_point){o, stored_point_read(&j->objects, name, o), began_ns};
+    p->root.is_late = now_ns(j) - began_ns > j->grace_ms / 2 * NS_PER_MS;
+    tally_add(TALLY_bucket_points_that_come_late, p->root.is_late);
     count_needs(j, &p->root, 1);
 }
 
@@ -275,7 +281,7 @@ const char *bucket_judge_find_garbage(const struct bucket_judge *j, int64_t sinc
 
         if (o->removed_ns == NEVER &&
             (o->kind == STORED_POINT ? has_newer_point(j, find_point(j, o), j->retention_ms, since_ns)
-                                     : o->needs == 0 && o->needed_ns <= since_ns))
+                                     : o->needs + o->late_needs == 0 && o->needed_ns <= since_ns))
             return o->key;
     }
     return NULL;

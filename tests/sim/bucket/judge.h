@@ -5,7 +5,10 @@
  *          3. all that a root leads to exists, and stays until no root has needed it for the grace period
  *          4. a point stays until there is one that is backup.retention.ms newer; with wrong clocks, until there is a later one
  *          5. a tier's start and end never fall, it goes only if a user says so, and its catalog has the records (history.h)
- *          6. each point has each partition, and is a right cut (history.h) */
+ *          6. each point has each partition, and is a right cut (history.h)
+ *
+ * One exception: a point whose PUT takes effect more than half a grace period after the cut may lack objects. A request may be delayed, or
+ * its sender paused, for any time, and no server need refuse it. Such a point must harm neither later points nor the sweeper. */
 #pragma once
 #include "objects.h"
 #include "s3_server.h"

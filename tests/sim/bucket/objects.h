@@ -16,6 +16,7 @@ struct stored_object {
     int writer;
     int64_t written_ns, removed_ns; /* NEVER: it is there */
     int needs;                      /* by how many references the roots lead to it */
+    int late_needs;                 /* likewise of late points, for which it may stay */
     int64_t needed_ns;              /* last, or else when it was written */
     const char *needed_by;
 };
@@ -51,6 +52,7 @@ struct stored_partition {
 /* A committed catalog or a restore point, with all that it leads to. */
 struct stored_root {
     const char *name;
+    bool is_late; /* the exception of judge.h */
     VECTOR(struct stored_object *) objects;
     struct stored_runs runs;
     VECTOR(struct stored_partition) partitions; /* of a point */

@@ -23,6 +23,16 @@ struct rehearsal {
     const char *failure;
 };
 
+static struct judged_point draw_point(const struct bucket_world *w)
+{
+    for (;;) {
+        const struct judged_point *p = &w->judge.points.v[bucket_world_below(w, w->judge.points.n)];
+
+        if (!p->root.is_late)
+            return *p;
+    }
+}
+
 /* ---- the tool ---- */
 
 static void deliver_calls(struct caller *c)
@@ -199,8 +209,7 @@ void bucket_restore_cluster(const struct bucket_world *ended)
                              .is_restored = true,
                              .backs_up = true,
                              .retention_ms = ended->retention_ms};
-    struct rehearsal r = {&w, ended->judge.points.v[bucket_world_below(&w, ended->judge.points.n)],
-                          .topic = ALL_TOPICS};
+    struct rehearsal r = {&w, draw_point(ended), .topic = ALL_TOPICS};
 
     put_folder_back(ended, r.point.object->written_ns);
     w.n = bucket_world_below(&w, 4) ? 1 : 3;
@@ -231,7 +240,7 @@ void bucket_restore_topic(struct bucket_world *w)
     const struct known_log *log;
 
     do {
-        r.point = w->judge.points.v[bucket_world_below(w, w->judge.points.n)];
+        r.point = draw_point(w);
         log = h->logs.v[bucket_world_below(w, h->logs.n)];
     } while (!judged_point_find(&r.point, log) || log->topic == RISKY);
     r.topic = log->topic;

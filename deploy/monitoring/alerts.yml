@@ -147,6 +147,54 @@ groups:
           summary: "{{ $labels.instance }} found damage in its metadata log"
           action: "If other controllers work, give the node a new metadata.log.dir as its log describes: it then copies the metadata from them; otherwise restore the metadata from a backup."
 
+      - alert: WeirBucketFails
+        expr: weir_bucket_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} can't use the bucket: weir status says why"
+          action: "Check its server, and the bucket.* settings. Producers and recent reads go on, but the records of tiered topics stay on the disks."
+
+      - alert: WeirTieredRecordsUnreadable
+        expr: weir_tier_reads_failing > weir_bucket_failing
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Broker {{ $labels.instance }} can't read tiered records: weir status says why"
+          action: "Put missing objects back from the bucket's own versions or replicas. Consumers wait until then, or until you delete those records."
+
+      - alert: WeirTieringStuck
+        expr: weir_tier_uploads_failing > weir_bucket_failing
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} can't upload to tiered storage: weir status says why"
+          action: "Remove that cause; the records stay on the disks until then."
+
+      - alert: WeirRestorePointOld
+        expr: weir_backup_point_age_seconds > 5 * weir_backup_interval_seconds
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "There has been no restore point for {{ $value | humanizeDuration }}: weir status says why"
+          action: "A restore would lose what was written since. Points go on by themselves when that cause has ended."
+
+      - alert: WeirBucketSweepFails
+        expr: weir_bucket_sweep_failing > weir_bucket_failing
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.instance }} can't remove unused objects from the bucket: weir status says why"
+          action: "Remove that cause; the bucket grows until then."
+
+      - alert: WeirBucketRemovalHeld
+        expr: weir_bucket_removal_held == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Nothing is removed from the bucket: weir status says why"
+          action: "It may have the only copy of records that the metadata has forgotten. Follow \\\"After a recovery of the metadata\\\" in bucket.md."
+
       - alert: WeirConsumersFallBehind
         expr: sum by (group) (weir_group_lag_records) > 10000 and sum by (group) (deriv(weir_group_lag_records[15m])) > 0
         for: 15m

@@ -5,6 +5,7 @@
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/records.h"
 #include "broker/data/replica/restoring.h"
+#include "broker/data/replica/tier/local_tier.h"
 
 #include "broker/data/replica/repair/repair.h"
 #include "broker/data/replica/tier/tier.h"
@@ -353,7 +354,8 @@ static void find_epoch_end_offset(struct shard *shard, struct scatter_item *it)
 
     it->err = find_in_epoch(shard, it, part->current_leader_epoch, true, &p);
     if (!it->err && ((const struct OffsetForLeaderEpochRequest *)shard->scatter->request->in)->replica_id < 0)
-        it->err = partition_check_open(p);
+        it->err =
+            local_tier_awaits_epoch(p, part->leader_epoch) ? E_KAFKA_STORAGE_ERROR : partition_check_open(p);
     if (it->err)
         return;
     end = partition_epoch_end(p, part->leader_epoch);

@@ -383,7 +383,8 @@ void local_tier_check(struct partition *p)
     }
     follow_start(p, tier);
     if (!t || !tier) {
-        local_tier_forget(p);
+        if (!p->local_tier || !p->local_tier->is_held_back) /* or else the end of its job releases it first */
+            local_tier_forget(p);
         return;
     }
     if (lacks_past(p, tier) && !log_is_verified(p->log)) /* it has gone with the manifest */
@@ -474,6 +475,15 @@ bool local_tier_awaits_producers(const struct partition *p)
 {
     return log_past_state(p->log) == PAST_MISSING && p->local_tier && !p->local_tier->lacks_objects &&
            may_offload(p, partition_tier(p));
+}
+
+bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch)
+{
+    const struct epochs *known = log_epochs(p->log);
+
+    return local_tier_awaits_producers(p) &&
+           epoch < (known->n > 0 ? known->v[0].epoch : p->rep.leader_epoch) &&
+           epoch < partition_tier(p)->last_epoch;
 }
 
 void local_tier_note_uncompared(struct partition *p, int64_t end)

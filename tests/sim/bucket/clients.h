@@ -2,7 +2,7 @@
 #pragma once
 #include "history.h"
 
-enum { CLIENTS_NODE = 20, CLIENT_TIMEOUT_MS = 2000 };
+enum { CLIENTS_NODE = 20, CLIENT_TIMEOUT_MS = 2000, BATCH_MAX = 4 /* records */ };
 #define TOPIC_BIT(topic) (UINT32_C(1) << (topic))
 
 struct bucket_clients {

@@ -3,7 +3,7 @@
 #include "proto/bigend.h"
 #include "tests/sim/tally.h"
 
-enum { BATCH_MAX = 4, ITEM_BYTES = 8, LARGE_VALUE_BYTES = 200000 };
+enum { ITEM_BYTES = 8, LARGE_VALUE_BYTES = 200000 };
 
 /* ---- idempotent producers ---- */
 

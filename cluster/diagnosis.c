@@ -840,6 +840,19 @@ static void backup_check(struct examination *x)
         add_finding(x, cause, FINDING_RESTORE_POINT_GIVEN_UP, values);
 }
 
+static void restore_check(struct examination *x)
+{
+    const struct view *v = x->view;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (!b->fenced && b->restoring_topics > 0) {
+            add_finding(x, NO_FINDING, FINDING_RESTORE_UNFINISHED,
+                        (struct values){.n = b->restoring_topics,
+                                        .names = arena_str(x->arena, b->first_restoring_topic)});
+            return;
+        }
+}
+
 /* ---- all ---- */
 
 /* Causes are looked for before their effects. */
@@ -863,6 +876,7 @@ static void examine(struct examination *x)
     throttles_check(x);
     bucket_check(x);
     backup_check(x);
+    restore_check(x);
     groups_check(x);
     share_groups_check(x);
     sql_queries_check(x);

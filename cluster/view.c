@@ -151,6 +151,8 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->state = status->state_memory.v;
     b->bucket = (const void *)arena_copy(a, slice_of(&status->bucket, sizeof(status->bucket))).p;
     b->n_state = status->state_memory.n;
+    b->restoring_topics = status->restoring_topics;
+    b->first_restoring_topic = status->first_restoring_topic;
     b->full_dirs = (struct view_names){status->full_log_dirs.v, status->full_log_dirs.n};
     b->hanging_dirs = (struct view_names){status->hanging_log_dirs.v, status->hanging_log_dirs.n};
     b->late_threads = (struct view_names){status->late_threads.v, status->late_threads.n};

@@ -46,6 +46,8 @@ struct view_broker {
     const struct NodeStatusResponse_StateUse *state;
     int n_state;
     const struct NodeStatusResponse_BucketStatus *bucket; /* NULL: it hasn't reported */
+    int restoring_topics;                                 /* that have restore.point */
+    struct slice first_restoring_topic;
     struct view_names full_dirs, hanging_dirs, late_threads;
     struct ids unreachable_leaders;
     bool omits_logs; /* its status has no room for all logs without a leader */

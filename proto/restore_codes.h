@@ -6,10 +6,11 @@
 #define SETTING_RESTORE_PROGRESS "restore.progress"
 #define SETTING_DEAD_LETTERS     "errors.deadletterqueue.topic.name"
 
-/* Set in the producer id of each restored batch. No cluster hands out such an id, so no live producer inherits a restored one's state. */
+/* Set in the producer id of each restored batch. No cluster hands out such an id, so no live producer inherits a restored one's state.
+ * A second restore may give two producers one id. That is harmless: the first restore has ended all transactions of the older one. */
 #define RESTORED_PRODUCER (INT64_C(1) << 62)
 
-enum restore_action { RESTORE_DESCRIBE, RESTORE_CREATE, RESTORE_OPEN };
+enum restore_action { RESTORE_DESCRIBE, RESTORE_CREATE, RESTORE_OPEN, RESTORE_CLOSE, RESTORE_MARK_DAMAGED };
 
 /* How far the restore of a whole cluster has come. */
 enum restore_stage { RESTORE_NOT_BEGUN, RESTORE_CREATING, RESTORE_FILLING, RESTORE_FINISHED };

@@ -7,6 +7,7 @@
 #include "broker/monitor/status.h"
 #include "broker/request/net.h"
 #include "broker/services/coordinator/coordinator.h"
+#include "bucket/sweep/sweep.h"
 #include "log/dir/epoch_journal.h"
 
 void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in)
@@ -141,6 +142,17 @@ static void add_bucket(struct node_report *r, const struct node *node, const str
         bucket_numbers_report(bucket, &r->out);
 }
 
+/* `image` may be NULL. */
+static void add_restoring_topics(struct node_report *r, const struct image *image)
+{
+    if (!image)
+        return;
+    struct image_configs all = image_configs_all(image);
+    for (const struct image_config *c; (c = image_configs_next(&all));)
+        if (setting_marks_restore(c) && r->out.restoring_topics++ == 0)
+            r->out.first_restoring_topic = arena_copy(&r->arena, c->resource);
+}
+
 void node_report_add_health(struct node_report *r, const struct node *node)
 {
     const struct health_summary health = health_reports_summary(node->health, &r->arena);
@@ -150,6 +162,7 @@ void node_report_add_health(struct node_report *r, const struct node *node)
     state_use_read(node, control_image(node->control), &r->arena, use);
     add_state_use(r, use);
     add_bucket(r, node, control_config(node->control));
+    add_restoring_topics(r, control_image(node->control));
     add_problems(r, node, loop_now(control_loop(node->control)), &health);
     log_reports_describe(node->log_reports, control_image(node->control), &r->arena, &r->out);
     r->out.expected_voters = expected_voters(node, control_image(node->control));
@@ -233,6 +246,7 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
     add_disks_and_threads(r, n);
     add_state_use(r, n->state);
     add_bucket(r, net->node, n->image ? n->config : NULL);
+    add_restoring_topics(r, n->image);
     if (!offsets || offsets->leader != n->node_id) {
         add_json_and_finish(r, NULL, NULL);
         return;

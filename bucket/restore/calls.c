@@ -29,6 +29,12 @@ bool restore_fail(struct restore *r, enum err err, const char *format, ...)
 
 bool restore_check_bucket(struct restore *r, const struct bucket_call *c, enum err err)
 {
+    const char *advice = r->image ? "--skip-damaged names the records that are lost, and restores all others"
+                                  : "try an older point with --point";
+
+    if (object_is_lost(err))
+        return restore_fail(r, err, "%s. Put the object back if the bucket keeps versions. Otherwise, %s.",
+                            c->why, advice);
     return !err || restore_fail(r, err, "%s", c->why);
 }
 
@@ -182,7 +188,7 @@ const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
         in.stage = RESTORE_NOT_BEGUN;
     if (!(out = restore_ask(r, API_RestoreMetadata, &in, E_OK)))
         return NULL;
-    if (out->topics.n != in.topics.n || out->stage < 0 || out->stage > RESTORE_FINISHED) {
+    if (out->topics.n < in.topics.n || out->stage < 0 || out->stage > RESTORE_FINISHED) {
         restore_fail(r, E_MALFORMED, "The controller's response doesn't match the request.");
         return NULL;
     }

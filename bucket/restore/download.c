@@ -40,18 +40,20 @@ static int64_t run_end_at(const struct run *run)
 }
 
 /* A run's rank is the time of its pack, but it never falls within a partition: the leaders' clocks differ. */
-void download_add(struct download *d, struct restored_partition *p, int64_t from)
+void download_add(struct download *d, struct restored_partition *p, const struct runs *runs, int64_t from)
 {
-    int64_t rank = -1;
+    int64_t rank = -1, end = 0, hole_end = 0;
 
-    for (int i = 0; i < p->runs.n; i++) {
-        const struct run *run = &p->runs.v[i];
+    for (int i = 0; i < runs->n; i++) {
+        struct run *run = &runs->v[i];
         const int64_t ms = run->index.id.stamp.ms;
 
+        hole_end = i > 0 && run->first > end ? run->first : hole_end;
+        end = run->end > end ? run->end : end;
         if (run->end <= from || run->bytes == 0)
             continue;
         rank = ms > rank && ms < INT64_MAX / 2 ? ms : rank + 1;
-        *vector_add(d->restore->heap, d) = (struct wanted_run){run, p, rank};
+        *vector_add(d->restore->heap, d) = (struct wanted_run){run, p, rank, hole_end};
         d->bytes += run->bytes;
     }
 }
@@ -88,7 +90,20 @@ static void plan_wave(const struct download *d, int *at, struct wave *w)
     }
 }
 
-static enum err read_span(struct span *s)
+static enum err find_lost_runs(const struct download *d, struct span *s)
+{
+    for (int i = 0; i < s->n; i++) {
+        const enum err err = runs_read(&s->call, s->v[i].run, 1, &s->bytes, s->batches);
+
+        if (object_is_lost(err))
+            d->lose(s->v[i].run);
+        else if (err)
+            return err;
+    }
+    return E_OK;
+}
+
+static enum err read_span(const struct download *d, struct span *s)
 {
     struct run *runs = heap_alloc(s->call.heap, (size_t)s->n * sizeof(*runs));
 
@@ -97,14 +112,37 @@ static enum err read_span(struct span *s)
     s->batches = heap_alloc(s->call.heap, (size_t)s->n * sizeof(*s->batches));
     s->err = runs_read(&s->call, runs, s->n, &s->bytes, s->batches);
     heap_free(s->call.heap, runs);
+    if (d->lose && object_is_lost(s->err))
+        s->err = find_lost_runs(d, s);
     return s->err;
+}
+
+/* Lost offsets may have had a transaction's marker, and the producer's next marker must not count in its place. So producers get other
+ * ids after each hole. What was open there stays open, and is aborted in the end. */
+static int64_t new_producer_id(int64_t id, int64_t hole_end)
+{
+    enum { PRIME = 1000000007 }; /* below 2^30 */
+
+    return (id ^ (hole_end % PRIME << 32)) | RESTORED_PRODUCER;
+}
+
+static void hand_on_run(struct download *d, const struct wanted_run *wanted, struct slice batches)
+{
+    struct restored_partition *p = wanted->partition;
+    struct batch_view batch;
+
+    while (!d->restore->err && batch_next(&batches, &batch) == E_OK) {
+        if (batch.producer_id >= 0)
+            batch_producer_id_set(&batch, new_producer_id(batch.producer_id, wanted->hole_end));
+        if (batch.last_offset >= p->saved.start && batch.last_offset < p->saved.end)
+            d->take(d, p, &batch);
+    }
 }
 
 /* Also after an error, to free it. */
 static void hand_on_wave(struct download *d, struct wave *w)
 {
     struct restore *r = d->restore;
-    struct batch_view batch;
     int64_t bytes = 0;
 
     for (int i = 0; i < w->n; i++) {
@@ -112,17 +150,14 @@ static void hand_on_wave(struct download *d, struct wave *w)
 
         restore_check_bucket(r, &s->call, s->err);
         for (int k = 0; k < s->n && !r->err; k++) {
-            struct restored_partition *p = s->v[k].partition;
-
-            while (!r->err && batch_next(&s->batches[k], &batch) == E_OK)
-                if (batch.last_offset >= p->saved.start && batch.last_offset < p->saved.end)
-                    d->take(d, p, &batch);
+            if (d->take)
+                hand_on_run(d, &s->v[k], s->batches[k]);
             bytes += s->v[k].run->bytes;
         }
         heap_free(r->heap, s->batches);
         bytes_drop(&s->bytes);
     }
-    if (w->n > 0 && !r->err && d->flush && d->flush(d))
+    if (w->n > 0 && !r->err && (!d->flush || d->flush(d)))
         restore_count_bytes(r, bytes);
     vector_drop(r->heap, w);
 }
@@ -134,7 +169,7 @@ static void work_on_waves(void *state, int job)
     if (job == 0)
         hand_on_wave(w->download, &w->ready);
     else
-        for (int i = job - 1; i < w->next.n && read_span(&w->next.v[i]) == E_OK; i += JOBS_MAX)
+        for (int i = job - 1; i < w->next.n && read_span(w->download, &w->next.v[i]) == E_OK; i += JOBS_MAX)
             ;
 }
 

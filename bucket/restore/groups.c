@@ -212,5 +212,10 @@ bool restore_commit_offsets(struct restore *r)
         if (retry.err)
             restore_await_retry(r, "The groups' offsets can't be committed", retry);
     }
+    if (r->err)
+        r->why = arena_printf(&r->arena,
+                              "%s `weir status` shows if the brokers lack memory for groups. --skip-groups "
+                              "gives up the remaining offsets.",
+                              r->why);
     return !r->err;
 }

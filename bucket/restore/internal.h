@@ -13,6 +13,7 @@ struct restored_partition {
     struct restored_topic *topic;
     struct point_partition saved;
     struct runs runs;
+    struct runs tiered_runs;          /* with skips_damaged: the intact ones of its catalog */
     struct slice last_batch;          /* one record that follows the point's end; empty: none */
     int64_t oldest_ms;                /* the latest timestamp of its first run; -1: unknown */
     int64_t tiered_end, tiered_bytes; /* of its catalog; 0: it has none */
@@ -97,6 +98,11 @@ static inline int at_most(int n, int max)
     return n < max ? n : max;
 }
 
+static inline bool has_catalog(const struct restored_partition *p)
+{
+    return p->saved.start < p->saved.runs_from;
+}
+
 /* ---- calls.c ---- */
 
 bool restore_fail(struct restore *r, enum err err, const char *format, ...)
@@ -128,19 +134,22 @@ const struct RestoreMetadataResponse *restore_ask_controller(struct restore *r,
 /* ---- download.c ---- */
 
 struct wanted_run {
-    const struct run *run;
+    struct run *run;
     struct restored_partition *partition;
     int64_t rank;
+    int64_t hole_end; /* of the last lost offsets before it; 0: there are none */
 };
 struct download {
     VECTOR(struct wanted_run);
     int64_t bytes;
-    /* Gets each batch that has offsets of the partition. It may change the bytes. */
+    /* Gets each batch that has offsets of the partition. It has its new producer id. */
     void (*take)(struct download *d, struct restored_partition *p, struct batch_view *batch);
     bool (*flush)(struct download *d); /* runs after every few megabytes; may be NULL */
+    /* In place of take(): gets each run that is missing or damaged, on any thread. */
+    void (*lose)(struct run *run);
     struct restore *restore;
 };
-void download_add(struct download *d, struct restored_partition *p, int64_t from);
+void download_add(struct download *d, struct restored_partition *p, const struct runs *runs, int64_t from);
 bool download_run(struct download *d); /* also frees it */
 typedef void (*record_fn)(struct download *d, const struct batch_view *batch, const struct record *record);
 void download_each_record(struct download *d, const struct batch_view *batch, record_fn each);
@@ -154,11 +163,16 @@ struct restored_topic *restore_find_topic(const struct restore *r,
 bool restore_plan_topics(struct restore *r);
 bool restore_update_topics(struct restore *r); /* their states and leaders */
 bool restore_create_topics(struct restore *r);
+bool restore_mark_damaged_topics(struct restore *r);
 bool restore_open_topics(struct restore *r);
 /* schemas.c */
 bool restore_plan_schemas(struct restore *r, struct restored_topic *t);
 bool restore_is_empty_registry(struct restore *r,
                                const struct restored_topic *t); /* false also after an error */
+bool restore_remove_empty_registry(struct restore *r, const struct restored_topic *t);
+/* losses.c */
+enum err restore_read_surviving_runs(struct restore *r);
+bool restore_find_losses(struct restore *r, struct restored_partition *const *v, int n);
 /* saved_offsets.c, groups.c */
 bool restore_plan_groups(struct restore *r);
 bool restore_commit_offsets(struct restore *r);
@@ -168,6 +182,8 @@ bool restore_plan_settings(struct restore *r);
 bool restore_apply_settings(struct restore *r);
 bool restore_apply_access(struct restore *r);
 /* tiers.c */
+enum err restore_read_catalog(struct bucket_call *c, const struct point_partition *p, struct arena *a,
+                              struct tier_catalog *out);
 bool restore_plan_tiers(struct restore *r);
 bool restore_install_tiers(struct restore *r);
 bool restore_add_tiered_runs(struct restore *r,

@@ -205,8 +205,6 @@ static void queue_batch(struct download *d, struct restored_partition *p, struct
 {
     if (p->is_behind || batch->last_offset < p->queued_end || !fill_gap(d->restore, p, batch->base_offset))
         return;
-    if (batch->producer_id >= 0)
-        batch_producer_id_set(batch, batch->producer_id | RESTORED_PRODUCER);
     bytes_add(&p->queue, batch->p, batch->len);
     p->queued_end = batch->last_offset + 1;
     p->is_due = true;
@@ -227,8 +225,8 @@ static bool send_missing_records(struct restore *r)
 
         p->queued_end = p->next > p->saved.start ? p->next : p->saved.start;
         p->is_behind = p->is_complete || (p->topic->is_tiered && p->next < p->tiered_end);
-        if (!p->is_behind && (p->next >= p->saved.runs_from || restore_add_tiered_runs(r, p)))
-            download_add(&d, p, p->queued_end);
+        if (!p->is_behind && (p->topic->is_tiered || restore_add_tiered_runs(r, p)))
+            download_add(&d, p, &p->runs, p->queued_end);
     }
     if (d.n > 0)
         restore_begin_step(r, "Restoring records", d.bytes);

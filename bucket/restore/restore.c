@@ -157,7 +157,8 @@ static bool read_point(struct restore *r, const struct object_id *id)
     if (!err)
         err = bucket_snapshot_read(&r->source, &r->point.snapshot, &r->free_list, &r->image);
     if (!err)
-        err = point_read_runs(&r->source, &r->point, &r->arena, &r->runs);
+        err = r->o.skips_damaged ? restore_read_surviving_runs(r)
+                                 : point_read_runs(&r->source, &r->point, &r->arena, &r->runs);
     if (!err)
         r->label = make_label(r);
     return restore_check_bucket(r, &r->source, err);
@@ -203,8 +204,9 @@ enum err restore_run(struct restore *r)
         enum restore_stage stage;
         bool (*run)(struct restore *r);
     } steps[] = {{RESTORE_CREATING, restore_apply_settings}, {RESTORE_CREATING, restore_create_topics},
-                 {RESTORE_CREATING, restore_commit_offsets}, {RESTORE_FILLING, restore_fill_partitions},
-                 {RESTORE_FILLING, restore_apply_access},    {RESTORE_FILLING, restore_open_topics}};
+                 {RESTORE_CREATING, restore_commit_offsets}, {RESTORE_FILLING, restore_mark_damaged_topics},
+                 {RESTORE_FILLING, restore_fill_partitions}, {RESTORE_FILLING, restore_apply_access},
+                 {RESTORE_FILLING, restore_open_topics}};
 
     for (size_t i = 0; i < sizeof(steps) / sizeof(*steps); i++) {
         r->stalled_since = 0;
@@ -212,5 +214,10 @@ enum err restore_run(struct restore *r)
             return r->err;
     }
     raise_stage(r, RESTORE_FINISHED);
+    if (r->plan.tiered_bytes > 0 && !slice_is(r->point.cluster_id, r->cluster_id))
+        restore_note(r,
+                     "The copies of tiered records weren't read. Keep the old folder until `weir backup "
+                     "verify --cluster-id %s` has passed for a point after this restore.",
+                     r->cluster_id);
     return r->err;
 }

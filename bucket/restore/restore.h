@@ -8,7 +8,7 @@
  *         2. no client sees a record of a topic before the topic has all its records, its groups' offsets and its ACLs
  *         3. no topic, user or committed offset that the cluster has is overwritten
  *         4. `source` is only read
- *         5. batches stay as they are, except for their leader epoch and RESTORED_PRODUCER in their producer id. An empty batch
+ *         5. batches stay as they are, except for their leader epoch and the upper half of their producer id. An empty batch
  *            fills each gap. After the point's end follow the markers that abort open transactions, and in _schemas one record */
 #pragma once
 #include "bucket/format/point.h"
@@ -39,6 +39,8 @@ struct restore_options {
     const char *topic;    /* NULL: the whole cluster */
     const char *new_name; /* of that topic; NULL: the same */
     bool keeps_expired;   /* a topic with records beyond its retention.ms gets -1 */
+    bool skips_damaged;   /* lost records are left out; transactions open there are aborted */
+    bool skips_groups;    /* no offsets are committed */
     int64_t patience_ms;  /* it gives up when the cluster has allowed no progress for so long */
 };
 
@@ -62,6 +64,7 @@ struct restore_plan {
     bool has_begun, is_finished;
     int topics, partitions, groups, settings, quotas, users, acls;
     int64_t local_bytes, tiered_bytes;
+    int losses;                 /* ranges of offsets that are skipped; each has a note */
     VECTOR(const char *) notes; /* sentences about what is left out or adapted; restore_run() may add more */
 };
 /* It changes nothing. `source` is lent until restore_drop(). E_TOPIC_ALREADY_EXISTS: also after a finished restore of one topic. */

@@ -160,10 +160,15 @@ static bool replay_topic(struct restore *r, const char *name)
     if (!saved)
         return true;
     struct restored_partition *partitions = restore_find_partitions(r, saved);
+    VECTOR(struct restored_partition *) all = {0};
+    for (uint32_t i = 0; i < saved->partitions.count; i++)
+        *vector_add(&r->arena, &all) = &partitions[i];
+    if (!restore_find_losses(r, all.v, all.n))
+        return false;
     map_init(&x.offsets, r->heap, r->seed);
     map_init(&x.transactions, r->heap, r->seed);
-    for (uint32_t i = 0; i < saved->partitions.count && restore_add_tiered_runs(r, &partitions[i]); i++)
-        download_add(&x.download, &partitions[i], 0);
+    for (int i = 0; i < all.n; i++)
+        download_add(&x.download, all.v[i], &all.v[i]->runs, 0);
     download_run(&x.download);
     map_each (struct transaction, t, &x.transactions)
         end_transaction(&x, t, false);
@@ -198,6 +203,10 @@ static bool check_brokers(struct restore *r, enum config_id setting, int64_t rep
 
 bool restore_plan_groups(struct restore *r)
 {
+    if (r->o.skips_groups) {
+        restore_note(r, "The groups' offsets are left out.");
+        return true;
+    }
     if (!replay_topic(r, OFFSETS_TOPIC) || !replay_topic(r, SHARES_TOPIC))
         return false;
     if (r->offsets.n == 0)

@@ -4,7 +4,7 @@
 #include "schema/document.h"
 
 #define OWNERSHIP_KEY "{\"keytype\":\"NOOP\",\"subject\":\"weir\",\"magic\":0}"
-enum { ID_GAP = 100000, LATEST = -1 };
+enum { ID_GAP = 100000, TIMEOUT_MS = 30000 };
 
 struct registry_reader {
     struct download download;
@@ -58,9 +58,9 @@ bool restore_plan_schemas(struct restore *r, struct restored_topic *t)
     const struct doc *old = NULL;
     int64_t last_id;
 
-    if (!slice_is(t->wanted.name, REGISTRY_TOPIC) || p->saved.start == p->saved.end)
+    if (!slice_is(t->wanted.name, REGISTRY_TOPIC) || p->runs.n == 0)
         return true;
-    download_add(&reader.download, p, p->saved.end - 1);
+    download_add(&reader.download, p, &p->runs, p->runs.v[p->runs.n - 1].end - 1);
     if (download_run(&reader.download) && reader.ownership.len > 0) {
         struct schema_work work = schema_work_begin(&r->scratch, r->seed);
 
@@ -78,28 +78,53 @@ bool restore_plan_schemas(struct restore *r, struct restored_topic *t)
     return !r->err;
 }
 
-bool restore_is_empty_registry(struct restore *r, const struct restored_topic *t)
+/* ---- the new cluster's own _schemas ---- */
+
+/* Asks its leader. With `once_closed` it waits until that takes no more records, so that the answer stays true. */
+static bool has_no_records(struct restore *r, const struct restored_topic *t, bool once_closed)
 {
-    struct ListOffsetsRequest_ListOffsetsPartition partition = {.current_leader_epoch = -1,
-                                                                .timestamp = LATEST};
-    struct ListOffsetsRequest_ListOffsetsTopic topic = {.name = t->wanted.name,
-                                                        .partitions = {&partition, 1}};
-    const struct ListOffsetsRequest in = {.replica_id = -1, .topics = {&topic, 1}};
+    struct RestoreRecordsRequest_Partition partition = {
+        .topic_id = t->wanted.topic_id, .end_offset = 1, .records = SLICE("")};
+    const struct RestoreRecordsRequest in = {.partitions = {&partition, 1}};
     struct client_call call;
 
-    while (slice_is(t->wanted.name, REGISTRY_TOPIC) && t->state == TOPIC_OTHER) {
+    while (uuid_eq(t->wanted.topic_id, partition.topic_id)) {
         restore_init_call(r, &call,
                           t->partitions[0].leader < 0 ? client_any() : client_node(t->partitions[0].leader),
-                          API_ListOffsets, &in);
+                          API_RestoreRecords, &in);
         r->o.host.send(r->o.host.arg, &call, 1);
-        const struct refusal why = restore_refusal(r, &call);
-        const struct ListOffsetsResponse *out = call.out;
+        struct refusal why = restore_refusal(r, &call);
+        const struct RestoreRecordsResponse *out = call.out;
+        const bool is_open_and_empty = why.err == E_POLICY_VIOLATION;
 
         if (!why.err)
-            return out->topics.n == 1 && out->topics.v[0].partitions.n == 1 &&
-                   out->topics.v[0].partitions.v[0].offset == 0;
+            return out->partitions.n == 1 && out->partitions.v[0].next_offset == 0;
+        if (is_open_and_empty && !once_closed)
+            return true;
+        why.is_temporary |= is_open_and_empty;
         if (!restore_await_retry(r, REGISTRY_TOPIC " can't be read", why) || !restore_update_topics(r))
             break;
     }
     return false;
+}
+
+bool restore_is_empty_registry(struct restore *r, const struct restored_topic *t)
+{
+    return slice_is(t->wanted.name, REGISTRY_TOPIC) && has_no_records(r, t, false);
+}
+
+/* A client may register a schema at any moment. So the topic is closed before the last look at it. */
+bool restore_remove_empty_registry(struct restore *r, const struct restored_topic *t)
+{
+    struct RestoreMetadataRequest_Topic topic = t->wanted;
+    struct RestoreMetadataRequest in = {
+        .stage = RESTORE_CREATING, .action = RESTORE_CLOSE, .topics = {&topic, 1}};
+    struct DeleteTopicsRequest_DeleteTopicState doomed = {.topic_id = topic.topic_id};
+
+    if (restore_ask_controller(r, in) && has_no_records(r, t, true))
+        return restore_ask(r, API_DeleteTopics,
+                           &(struct DeleteTopicsRequest){.topics = {&doomed, 1}, .timeout_ms = TIMEOUT_MS},
+                           E_UNKNOWN_TOPIC_ID);
+    in.action = RESTORE_OPEN;
+    return !r->err && restore_ask_controller(r, in);
 }

@@ -70,7 +70,8 @@ static struct slice adapt_broker_setting(struct restore *r, const struct image_c
         restore_note(r, "The setting %s of broker %.*s is left out.", name, TEXT(c->resource));
         return SLICE_NULL;
     }
-    if (config_is_security(c->name) || strstr(name, "max.connection") || strstr(name, "throttled")) {
+    if (config_is_security(c->name) || strstr(name, "max.connection") || strstr(name, "throttled") ||
+        strstr(name, ".threads")) {
         restore_note(r, "The cluster-wide setting %s is left out: it may not suit these machines.", name);
         return SLICE_NULL;
     }

@@ -50,8 +50,8 @@ static bool run_lanes(struct restore *r, void (*work)(void *lanes, int i), struc
     return !r->err;
 }
 
-static enum err read_catalog(struct bucket_call *c, const struct point_partition *p, struct arena *a,
-                             struct tier_catalog *out)
+enum err restore_read_catalog(struct bucket_call *c, const struct point_partition *p, struct arena *a,
+                              struct tier_catalog *out)
 {
     const enum err err = tier_catalog_read(c, &p->catalog, a, out);
 
@@ -61,12 +61,22 @@ static enum err read_catalog(struct bucket_call *c, const struct point_partition
     return err;
 }
 
-/* ---- the plan ---- */
-
-static bool has_catalog(const struct restored_partition *p)
+static enum err read_usable_catalog(const struct restore *r, struct bucket_call *c,
+                                    const struct restored_partition *p, struct arena *a,
+                                    struct tier_catalog *out)
 {
-    return p->saved.start < p->saved.runs_from;
+    const enum err err = restore_read_catalog(c, &p->saved, a, out);
+
+    if (err || !r->o.skips_damaged)
+        return err;
+    out->pages.n = out->tail.n = 0;
+    for (int i = 0; i < p->tiered_runs.n; i++)
+        *vector_add(a, &out->tail) = p->tiered_runs.v[i];
+    out->start = p->saved.start;
+    return E_OK;
 }
+
+/* ---- the plan ---- */
 
 static bool note_oldest_run(void *partition, const struct run *run)
 {
@@ -80,7 +90,7 @@ static void measure_tier(void *lanes, int i)
     struct restored_partition *p = l->partition;
     struct tier_catalog catalog;
 
-    if (!check_lane(l, &l->from, read_catalog(&l->from, &p->saved, &l->arena, &catalog)))
+    if (!check_lane(l, &l->from, read_usable_catalog(l->restore, &l->from, p, &l->arena, &catalog)))
         return;
     p->tiered_end = catalog.end;
     p->tiered_bytes = tier_catalog_bytes(&catalog);
@@ -119,7 +129,7 @@ bool restore_add_tiered_runs(struct restore *r, struct restored_partition *p)
     if (!has_catalog(p) || r->err)
         return !r->err;
     arena_reset(&r->scratch);
-    if (!restore_check_bucket(r, &r->source, read_catalog(&r->source, &p->saved, &r->scratch, &catalog)) ||
+    if (!restore_check_bucket(r, &r->source, read_usable_catalog(r, &r->source, p, &r->scratch, &catalog)) ||
         !restore_check_bucket(r, &r->source,
                               tier_catalog_walk(&r->source, &catalog, p->saved.start, add_run, &all)))
         return false;
@@ -132,15 +142,43 @@ bool restore_add_tiered_runs(struct restore *r, struct restored_partition *p)
 
 /* ---- into a cluster with it ---- */
 
-/* The folder has the object already after an interruption, and if it is the source's own. */
+/* Checks the bytes of `ref` in the copy: a whole page, or the index at a pack's end. To check the records too, it would have to download
+ * them all while the clients wait. The folder has the object already after an interruption, and if it is the source's own. */
 static bool copy_object(struct lane *l, const struct object_ref *ref)
 {
-    struct bytes probe = {.heap = l->to.heap};
+    struct bytes bytes = {.heap = l->to.heap};
     char name[BUCKET_NAME_MAX];
-    enum err err = bucket_get(&l->to, object_name(&ref->id, name), 0, 1, &probe);
+    enum err err = object_read(&l->to, ref, &bytes);
 
-    bytes_drop(&probe);
-    return check_lane(l, &l->to, err == E_NOENT ? bucket_copy(&l->to, l->from.bucket, name) : err);
+    if (object_is_lost(err) && check_lane(l, &l->from, object_read(&l->from, ref, &bytes)))
+        err = bucket_copy(&l->to, l->from.bucket, object_name(&ref->id, name))
+                  ?: object_read(&l->to, ref, &bytes);
+    bytes_drop(&bytes);
+    return check_lane(l, &l->to, err);
+}
+
+/* A catalog has no holes, so each gets an empty run. */
+static void fill_holes(struct restore *r, struct restored_partition *p)
+{
+    const struct object_stamp stamp = {.ms = io_wall_ms(r->o.io)};
+    const struct runs intact = p->tiered_runs;
+    struct bucket_call call = {.bucket = r->folder, .heap = r->heap};
+    struct pack_writer *pack = pack_writer_new(r->heap);
+
+    p->tiered_runs = (struct runs){0};
+    for (int i = 0; i <= intact.n && !r->err; i++) {
+        const int64_t first = i > 0 ? intact.v[i - 1].end : p->saved.start,
+                      end = i < intact.n ? intact.v[i].first : p->tiered_end;
+
+        if (first < end) {
+            pack_begin_run(pack, p->topic->wanted.topic_id, p->saved.index, 0, first);
+            pack_end_run(pack, end);
+            restore_check_bucket(r, &call, pack_upload(&call, pack, stamp, &r->arena, &p->tiered_runs));
+        }
+        if (i < intact.n)
+            *vector_add(&r->arena, &p->tiered_runs) = intact.v[i];
+    }
+    pack_writer_drop(pack);
 }
 
 static bool copy_run(void *lane, const struct run *run)
@@ -148,10 +186,11 @@ static bool copy_run(void *lane, const struct run *run)
     struct lane *l = lane;
 
     if (l->runs_seen == 0)
-        l->change = (struct AlterTierRequest_Change){.oldest_end = run->end,
-                                                     .oldest_bytes = run->bytes,
-                                                     .oldest_timestamp = run->max_timestamp,
-                                                     .max_timestamp = -1};
+        l->change =
+            (struct AlterTierRequest_Change){.oldest_end = run->end,
+                                             .oldest_bytes = run->bytes,
+                                             .oldest_timestamp = run->bytes > 0 ? run->max_timestamp : 0,
+                                             .max_timestamp = -1};
     if (l->change.max_timestamp < run->max_timestamp)
         l->change.max_timestamp = run->max_timestamp;
     return l->runs_seen++ % l->n != l->index || copy_object(l, &run->index);
@@ -187,7 +226,8 @@ static void copy_tier(void *lanes, int i)
     struct tier_catalog catalog;
 
     l->to.bucket = l->restore->folder;
-    if (check_lane(l, &l->from, read_catalog(&l->from, &l->partition->saved, &l->arena, &catalog)) &&
+    if (check_lane(l, &l->from,
+                   read_usable_catalog(l->restore, &l->from, l->partition, &l->arena, &catalog)) &&
         check_lane(l, &l->from, tier_catalog_walk(&l->from, &catalog, 0, copy_run, l)) && l->index == 0)
         write_catalog(l, &catalog);
 }
@@ -246,7 +286,9 @@ bool restore_install_tiers(struct restore *r)
             if (!(r->folder = r->o.host.open_folder(r->o.host.arg, r->bucket_url, r->cluster_id, why)))
                 return restore_fail(r, E_INVALID_CONFIG, "%s", why);
         }
-        if (run_lanes(r, copy_tier, lanes, spread_lanes(lanes, n)))
+        for (int i = 0; i < n && r->o.skips_damaged; i++)
+            fill_holes(r, lanes[i].partition);
+        if (!r->err && run_lanes(r, copy_tier, lanes, spread_lanes(lanes, n)))
             send_tiers(r, lanes, n);
     }
     return !r->err;

@@ -19,6 +19,9 @@ static void note_topic_state(struct restore *r, struct restored_topic *t,
     t->wanted.topic_id = now->topic_id;
     if (is_ours)
         t->is_tiered = now->is_tiered;
+    if (is_ours && now->is_damaged && !r->o.skips_damaged)
+        restore_fail(r, E_INVALID_REQUEST,
+                     "This restore has skipped lost records, so it continues only with --skip-damaged.");
     for (int i = 0; i < t->wanted.num_partitions; i++)
         t->partitions[i].leader = i < now->leaders.n ? now->leaders.v[i] : -1;
 }
@@ -58,7 +61,7 @@ static bool send_topics(struct restore *r, enum restore_action action, enum rest
         for (int i = 0; i < n; i++)
             note_topic_state(r, r->topics.v[from + i], &out->topics.v[i]);
     }
-    return true;
+    return !r->err;
 }
 
 bool restore_update_topics(struct restore *r)
@@ -90,22 +93,24 @@ static const struct restored_topic *check_names(struct restore *r)
 
 bool restore_create_topics(struct restore *r)
 {
-    enum { ATTEMPTS = 20, TIMEOUT_MS = 30000 };
+    enum { ATTEMPTS = 20 };
     const struct restored_topic *empty;
 
     restore_begin_step(r, "Creating topics", 0);
     for (int i = 0; send_topics(r, RESTORE_CREATE, RESTORE_CREATING) && (empty = check_names(r)); i++) {
-        struct DeleteTopicsRequest_DeleteTopicState topic = {.topic_id = empty->wanted.topic_id};
-
         if (i == ATTEMPTS)
             return restore_fail(r, E_TOPIC_ALREADY_EXISTS,
                                 "The registry's clients keep creating " REGISTRY_TOPIC ". Stop them.");
-        if (!restore_ask(r, API_DeleteTopics,
-                         &(struct DeleteTopicsRequest){.topics = {&topic, 1}, .timeout_ms = TIMEOUT_MS},
-                         E_UNKNOWN_TOPIC_ID))
+        if (!restore_remove_empty_registry(r, empty))
             return false;
     }
     return !r->err;
+}
+
+/* Whoever continues the restore must know the holes too, or it would change a producer's id within a transaction (download.c). */
+bool restore_mark_damaged_topics(struct restore *r)
+{
+    return r->plan.losses == 0 || send_topics(r, RESTORE_MARK_DAMAGED, RESTORE_FILLING);
 }
 
 bool restore_open_topics(struct restore *r)
@@ -373,7 +378,7 @@ bool restore_plan_topics(struct restore *r)
     for (int i = 0; i < r->topics.n; i++)
         if (is_still_to_do(r, r->topics.v[i]))
             add_partitions(r, r->topics.v[i]);
-    if (r->err || !restore_plan_tiers(r))
+    if (r->err || !restore_find_losses(r, r->partitions.v, r->partitions.n) || !restore_plan_tiers(r))
         return false;
     for (int i = 0; i < r->topics.n && !r->err; i++) {
         arena_reset(&r->scratch);

@@ -71,6 +71,8 @@ struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, stru
 {
     growth.user =
         (struct growth_user){.rank = o->user.rank, .bytes = image_memory_of(tip, o->user.name) + o->reserved};
+    if (o->is_restore) /* its users have shared the memory before, but in another order */
+        growth = (struct growth){.bytes = growth.bytes};
     if (!growth_fits(growth, image_memory(tip) + o->reserved, o->rules->memory_max)) {
         o->no_memory = true;
         return (struct api_error){.err = E_POLICY_VIOLATION, .text = SLICE(NO_MEMORY_TEXT)};

@@ -2,6 +2,7 @@
  * falls, so a late request or a second tool can't repeat what is done. */
 #include "base/crypto.h"
 #include "base/text.h"
+#include "config/topic_config.h"
 #include "metadata/decide/decide.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"
@@ -11,7 +12,9 @@
 typedef struct RestoreMetadataRequest request;
 typedef struct RestoreMetadataResponse response;
 
-enum { TEXT_MAX = 1024 }; /* of a user's name, or a salt */
+#define TO_BE_REPLACED "to be replaced" /* the restore.point of a topic that was closed */
+#define DAMAGED        "damaged "       /* precedes the point once the restore skips lost records */
+enum { TEXT_MAX = 1024 };               /* of a user's name, or a salt */
 static const char *const STAGES[] = {"", "creating", "filling", "finished"};
 
 struct restoring {
@@ -50,7 +53,7 @@ static bool is_valid_request(const request *in)
 {
     int64_t partitions = 0;
     bool ok = in->stage >= 0 && in->stage <= RESTORE_FINISHED && in->action >= 0 &&
-              in->action <= RESTORE_OPEN && in->point.len <= RESTORE_POINT_MAX &&
+              in->action <= RESTORE_MARK_DAMAGED && in->point.len <= RESTORE_POINT_MAX &&
               (slice_trim(in->point).len > 0 || (!in->stage && !in->action)) && in->leader_epoch >= 0 &&
               in->leader_epoch <= PARTITION_EPOCH_MAX && in->owner.len <= TEXT_MAX &&
               in->topics.n <= RESTORE_ITEMS_MAX && in->credentials.n <= RESTORE_ITEMS_MAX &&
@@ -171,6 +174,30 @@ static void add_users(const struct image *tip, const request *in, struct ctl_out
     }
 }
 
+static struct slice point_of_topic(const struct image *tip, const struct image_topic *t, bool *is_damaged)
+{
+    const struct slice value = image_config(tip, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT);
+
+    *is_damaged = slice_starts_with(value, DAMAGED);
+    return *is_damaged ? slice_of(value.p + strlen(DAMAGED), value.len - strlen(DAMAGED)) : value;
+}
+
+/* Only the registry's topic can be closed, because only that is ever replaced. */
+static void change_topic(const struct image *tip, const request *in, const struct image_topic *t,
+                         struct ctl_out *o)
+{
+    bool is_damaged;
+    const struct slice point = point_of_topic(tip, t, &is_damaged);
+    const char *marked = arena_printf(o->work, DAMAGED "%s", arena_str(o->work, in->point));
+
+    if (in->action == RESTORE_OPEN && (slice_eq(point, in->point) || slice_is(point, TO_BE_REPLACED)))
+        emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE_NULL);
+    else if (in->action == RESTORE_CLOSE && point.len == 0 && slice_is(t->name, REGISTRY_TOPIC))
+        emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE(TO_BE_REPLACED));
+    else if (in->action == RESTORE_MARK_DAMAGED && !is_damaged && slice_eq(point, in->point))
+        emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE(marked));
+}
+
 static void begin_changes(const struct image *tip, const request *in, const response *now, struct ctl_out *o)
 {
     if (in->stage > now->stage) {
@@ -187,11 +214,11 @@ static void begin_changes(const struct image *tip, const request *in, const resp
             emit_setting(o, CONFIG_GROUP, q->group_id, SETTING_DEAD_LETTERS, q->topic)->owner =
                 q->owner.len ? q->owner : SLICE_NULL;
     }
-    for (int i = 0; in->action == RESTORE_OPEN && i < in->topics.n; i++) {
+    for (int i = 0; i < in->topics.n; i++) {
         const struct image_topic *t = image_topic_by_id(tip, in->topics.v[i].topic_id);
 
-        if (t && slice_eq(image_config(tip, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT), in->point))
-            emit_setting(o, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT, SLICE_NULL);
+        if (t)
+            change_topic(tip, in, t, o);
     }
     if (in->action == RESTORE_CREATE)
         begin_creating(in, o->state, o);
@@ -202,7 +229,7 @@ static void begin_changes(const struct image *tip, const request *in, const resp
 static void describe_topic(const struct image *tip, const struct image_topic *t,
                            struct RestoreMetadataResponse_Topic *out, struct ctl_out *o)
 {
-    const struct slice point = image_config(tip, CONFIG_TOPIC, t->name, SETTING_RESTORE_POINT);
+    const struct slice point = point_of_topic(tip, t, &out->is_damaged);
     struct image_partitions it = image_partitions_from(t, 0);
 
     out->topic_id = t->id;

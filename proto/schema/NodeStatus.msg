@@ -92,3 +92,6 @@ response
         PointIntervalMs   int64         0+
         HasPoint          bool          0+
         PointAgeMs        int64         0+
+    # How many topics have restore.point, and the first of them.
+    RestoringTopics     int32           0+  tag=26
+    FirstRestoringTopic string          0+  tag=27 entity=topicName

@@ -1,6 +1,6 @@
 # The changes of the metadata that only `weir restore` makes. proto/restore_codes.h has Action and Stage. Each may be repeated.
 # Point is the value of restore.point. Stage is 0 for a single topic. Else it raises the cluster's, and if that is higher, nothing changes.
-# Action applies to Topics: they are created by Name, and opened by TopicId. Owner is the account of new topics.
+# Action applies to Topics: they are created by Name, and otherwise found by TopicId. Owner is the account of new topics.
 # A user that exists and a group that has a dead-letter queue stay as they are.
 # The response describes the cluster after the change. An unknown topic has a zero TopicId.
 api RestoreMetadata key=28689 versions=0 flexible=0+ listeners=broker,controller
@@ -41,4 +41,5 @@ response
         TopicId     uuid     0+
         Point       string   0+
         IsTiered    bool     0+
+        IsDamaged   bool     0+
         Leaders     []int32  0+  entity=brokerId

@@ -1,5 +1,6 @@
 """`weir restore`, with real clients."""
 import json
+import re
 import shutil
 import struct
 import subprocess
@@ -11,7 +12,7 @@ from confluent_kafka import OFFSET_BEGINNING, KafkaError, TopicPartition
 
 from harness import clients, wire
 from harness.cleanup import at_end
-from harness.node import SEVERAL_LOOPS, WEIR, Node
+from harness.node import SEVERAL_LOOPS, WEIR, Node, weir
 from harness.process import Process
 from harness.wait import LIMIT, until
 from real import messages
@@ -259,6 +260,8 @@ def test_a_restore_does_no_harm_by_surprise(start_cluster, bucket):
     clients.create_topic(old, "t")
     write(old, "t", range(3), timestamp=1000)
     commit(old, "g", "t", 2)
+    for threads in (16, 32):  # no cluster takes that in one step
+        old.weir(f"configs --alter --entity-type brokers --entity-default --add-config num.io.threads={threads}")
     old.weir("acls --add --allow-principal User:ann --operation Describe --cluster")
     await_point(bucket, old)
     plan = new.weir("restore --dry-run").stdout
@@ -269,8 +272,11 @@ def test_a_restore_does_no_harm_by_surprise(start_cluster, bucket):
     early.subscribe(["other"])
     until("it has joined", lambda: early.poll(0.05) or early.assignment())
     assert "group g can't get its offsets back" in new.weir("restore --yes --keep-expired", code=1).stderr
+    assert "1 topic is being restored: t." in new.weir("status", code=None).stdout
+    assert "groups: 0" in new.weir("restore --dry-run --skip-groups").stdout
     early.close()
     new.weir("restore --yes")
+    until("the warning has ended", lambda: "being restored" not in new.weir("status", code=None).stdout)
     assert (numbers(new, "t"), committed(new, "g", "t")) == ([0, 1, 2], 2)
     assert "retention.ms=-1" in new.weir("configs --describe --topic t").stdout
     assert "ann" not in new.weir("acls --list").stdout
@@ -318,3 +324,114 @@ def test_a_late_request_repeats_no_stage(node):
     assert create(b"late", 1)["Stage"] == 2
     assert create(b"other", 2, b"q")["ErrorCode"] and create(b"__consumer_offsets", 2)["ErrorCode"]
     assert set(clients.topics(node)) == {"t"}
+
+
+def transact(producer, topic, *values):
+    producer.begin_transaction()
+    for value in values:
+        producer.produce(topic, str(value))
+    assert producer.flush(LIMIT) == 0
+
+
+def transactional_producer(cluster, name="p"):
+    producer = clients.producer(cluster, {"transactional.id": name})
+    producer.init_transactions(LIMIT)
+    return producer
+
+
+def objects_of(bucket, cluster, folder):
+    return {bucket.path / name for name in bucket.objects() if name.startswith(f"{cluster.id}/{folder}/")}
+
+
+def test_a_lost_marker_commits_no_aborted_transaction(start_cluster, bucket):
+    """The restore stops at the missing pack. With --skip-damaged it names the offsets, and the producer's next marker counts only for its own."""
+    old, new = start_cluster(*QUICK, *ALONE, nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    clients.create_topic(old, "t")
+    write(old, "t", [0])
+    producer = transactional_producer(old)
+    transact(producer, "t", -1)
+    await_point(bucket, old)
+    before = objects_of(bucket, old, "packs")
+    producer.abort_transaction(LIMIT)
+    until("the marker is there", lambda: "t:0:3" in old.weir("get-offsets --topic t").stdout)
+    await_point(bucket, old)
+    lost = objects_of(bucket, old, "packs") - before
+    transact(producer, "t", 1)
+    producer.commit_transaction(LIMIT)
+    commit(old, "g", "t", 1)
+    await_point(bucket, old)
+    burn_down(old)
+    for pack in lost:
+        pack.unlink()
+
+    assert "--skip-damaged" in new.weir("restore --yes", code=1).stderr
+    point = call(new.nodes[0], "RestoreMetadata", Topics=[dict(Name=b"t")])
+    call(new.nodes[0], "RestoreMetadata", Point=point["Point"], Action=4, Topics=point["Topics"])  # as if one that skips was interrupted
+    assert "continues only with --skip-damaged" in new.weir("restore --yes", code=1).stderr
+    assert "t-0 loses the offsets 2 to 2." in new.weir("restore --yes --skip-damaged").stdout
+    assert (numbers(new, "t"), committed(new, "g", "t")) == ([0, 1], 1)
+
+
+def test_a_restore_skips_only_the_offsets_that_it_names(start_cluster, bucket):
+    """More and more is lost: the last tiered pack, a byte of the first one, the catalog, and the point's pages."""
+    def restore(name):
+        plan = new.weir("restore --yes --skip-damaged --topic tiered", "--as", name, "--cluster-id", old.id).stdout
+        lost = {n for first, last in re.findall(r"tiered-0 loses the offsets (\d+) to (\d+)", plan) for n in range(int(first), int(last) + 1)}
+        assert read(new, name) == [record for record in records if record[0] not in lost]
+        return len(lost)
+
+    old, new = start_cluster(*QUICK, *ALONE, "backup.interval.ms=0", nodes=1), start_cluster(*QUICK, *ALONE, nodes=1)
+    new.weir("features upgrade --feature weir.version=2 --yes")
+    fill_tiered_topic(old, 1)
+    write(old, "tiered", [1])
+    records, packs = read(old, "tiered"), sorted(objects_of(bucket, old, "packs"), key=lambda pack: pack.stat().st_mtime_ns)
+    old.weir("configs --alter --entity-type brokers --entity-default --add-config backup.interval.ms=200")
+    await_point(bucket, old)
+    burn_down(old)
+
+    packs[-1].write_bytes(packs[-1].read_bytes()[:-1])
+    assert "too short" in new.weir("restore --yes --topic tiered --as last", "--cluster-id", old.id, code=1).stderr
+    losses = [restore("last")]
+    packs[0].write_bytes(packs[0].read_bytes().replace(b"    ", b"   x", 1))
+    losses.append(restore("first"))
+    for folder in ("catalogs", "pages"):
+        shutil.rmtree(bucket.path / old.id / folder)
+        losses.append(restore(folder))
+    assert 0 < losses[0] <= losses[1] <= losses[2] < losses[3]
+
+
+def test_a_restored_cluster_is_restored_again(start_cluster, minio_bucket):
+    """Each cluster hands out the same producer ids, and a client uses a restored one. The server copies the tiered records."""
+    login = [word for setting in minio_bucket.settings for word in ("--set", setting)]
+    cluster = start_cluster(*QUICK, *ALONE, nodes=1, bucket=minio_bucket)
+    fill_tiered_topic(cluster, 1)
+    expected = numbers(cluster, "tiered")
+    for n in (1, 2):
+        producer = transactional_producer(cluster, "t")
+        transact(producer, "tiered", n)
+        producer.commit_transaction(LIMIT)
+        transact(producer, "tiered", -1)
+        with wire.Connection(cluster.bootstrap) as connection:
+            batch = wire.batch(wire.record(0, b"0"), producer=(1 << 62, 100 * n, 0))
+            assert wire.produce_error(connection.exchange(wire.produce("tiered", batch)))[0] == 0
+        expected += [n, 0]
+        await_point(minio_bucket, cluster)
+        burn_down(cluster)
+        old, cluster = cluster, start_cluster(*QUICK, *ALONE, nodes=1, bucket=minio_bucket)
+        assert "Keep the old folder" in cluster.weir("restore --yes", "--cluster-id", old.id, *login).stdout
+        assert numbers(cluster, "tiered") == expected
+    await_point(minio_bucket, cluster)
+    weir("backup", "verify", "--cluster-id", cluster.id, *login)
+
+
+def test_a_registry_is_closed_before_it_is_replaced(start_cluster, bucket):
+    """So a schema that it has acknowledged is never deleted."""
+    old, used, new = (start_cluster(*QUICK, *ALONE, nodes=1, registry=True) for _ in range(3))
+    for cluster in (old, used):
+        Registry(cluster.nodes[0].registry).register("s")
+    await_point(bucket, old)
+    assert "_schemas exists" in used.weir("restore --yes", "--cluster-id", old.id, code=1).stderr
+    new.weir("schemas list")
+    new.weir("restore --yes", "--cluster-id", old.id)
+    assert any(b"to be replaced" in log.read_bytes() for log in new.nodes[0].data.glob("__cluster_metadata-0/*.log"))
+    assert Registry(new.nodes[0].registry).get("/subjects")[1] == ["s"]

@@ -35,12 +35,12 @@ def record(delta, value, key=None):
     return varint(len(body)) + body
 
 
-def batch(records, codec=0, count=None, last=None, crc=None, length=None, magic=2):
+def batch(records, codec=0, count=None, last=None, crc=None, length=None, magic=2, producer=(-1, -1, -1)):
     """records: the bytes after the number of records, compressed or not. None stands for the right value."""
     count = 1 if count is None else count
     last = count - 1 if last is None else last
     now = int(time.time() * 1000)
-    tail = struct.pack(">hiqqqhii", codec, last, now, now, -1, -1, -1, count) + records
+    tail = struct.pack(">hiqqqhii", codec, last, now, now, *producer, count) + records
     head = struct.pack(">ibI", 0, magic, crc32c(tail) if crc is None else crc)
     return struct.pack(">qi", 0, len(head + tail) if length is None else length) + head + tail
 

@@ -18,6 +18,9 @@ const struct flag flags_restore[] = {
     {"as", 0, FLAG_TEXT, "NAME", NULL, NULL, "give that topic another name"},
     {"keep-expired", 0, FLAG_BOOL, NULL, NULL, NULL,
      "set retention.ms=-1 on topics whose records would be deleted at once"},
+    {"skip-damaged", 0, FLAG_BOOL, NULL, NULL, NULL,
+     "read the whole point first, name the records that are lost, and restore all others"},
+    {"skip-groups", 0, FLAG_BOOL, NULL, NULL, NULL, "leave out the groups' offsets"},
     FLAG_POINT,
     FLAGS_BUCKET,
     FLAG_DRY_RUN,
@@ -228,6 +231,7 @@ static void print_plan(struct restore_command *c, const struct restore_plan *pla
     row_int(r, "quotas", plan->quotas);
     row_int(r, "users", plan->users);
     row_int(r, "acls", plan->acls);
+    row_int(r, "losses", plan->losses);
     row_int(r, "localBytes", plan->local_bytes);
     row_int(r, "tieredBytes", plan->tiered_bytes);
     row_label(r, "continues", "%s", plan->has_begun ? "; an earlier restore of it is continued" : "");
@@ -239,6 +243,9 @@ static void print_plan(struct restore_command *c, const struct restore_plan *pla
     if (!flag_given(&t->flags, "topic"))
         row_print(r, "  settings: {settings}, quotas: {quotas}, users: {users}, ACLs: {acls}\n");
     add_notes(t, plan, 0);
+    if (plan->losses > 0)
+        row_print(r, "Transactions that reach into lost offsets may be incomplete. Keys and groups may get "
+                     "older values.\n");
     row_end(r);
     tool_flush(t);
 }
@@ -262,6 +269,7 @@ static bool check_restore(struct restore_command *c, enum err err)
     if (err)
         tool_fail(c->t, "%s%s", restore_why(c->restore),
                   c->step ? "\nThe same command continues the restore." : "");
+    c->step = NULL;
     return !err;
 }
 
@@ -300,6 +308,8 @@ void cmd_restore(struct tool *t)
                                             .topic = flag_text(&t->flags, "topic"),
                                             .new_name = flag_text(&t->flags, "as"),
                                             .keeps_expired = flag_given(&t->flags, "keep-expired"),
+                                            .skips_damaged = flag_given(&t->flags, "skip-damaged"),
+                                            .skips_groups = flag_given(&t->flags, "skip-groups"),
                                             .patience_ms = PATIENCE_MS};
     struct restore_begun begun;
 

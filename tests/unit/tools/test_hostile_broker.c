@@ -1,5 +1,8 @@
 /* Runs commands in the simulator against a broker that sends nonsensical responses (hostile_broker.h). */
+#include "bucket/format/point.h"
+#include "bucket/format/snapshot.h"
 #include "tests/sim/io/sim_impl.h"
+#include "tests/unit/config/config_world.h"
 #include "tests/unit/tools/hostile_broker.h"
 #include "tools/cli/commands.h"
 #include <stdlib.h>
@@ -19,12 +22,13 @@ static const struct {
                 "\"replicas\":[0,1]},{\"partition\":1,\"replicas\":[0,1]}]}]"},
 };
 
-struct run {
+struct command_run {
     struct sim *sim;
     struct hostile_broker *broker;
     struct tool_world world;
     struct tool tool;
     bool terminal;
+    void (*prepare)(struct command_run *r); /* runs before the command; may be NULL */
     int argc;
     char *argv[WORDS_MAX];
     char words[512];
@@ -34,7 +38,7 @@ struct run {
 
 static void on_write(void *arg, int fd, struct slice bytes)
 {
-    struct run *r = arg;
+    struct command_run *r = arg;
 
     if (fd == 1 && r->awaited && bytes.len && memmem(bytes.p, bytes.len, r->awaited, strlen(r->awaited)))
         r->awaited = NULL;
@@ -49,13 +53,13 @@ static ssize_t try_write(void *arg, struct slice bytes)
 
 static int terminal_size(void *arg)
 {
-    return ((struct run *)arg)->terminal ? 100 : 0;
+    return ((struct command_run *)arg)->terminal ? 100 : 0;
 }
 
 static bool read_line(void *arg, char *to, size_t size)
 {
     snprintf(to, size, "y\n");
-    return ((struct run *)arg)->terminal;
+    return ((struct command_run *)arg)->terminal;
 }
 
 static const char *no_variable(void *arg, const char *name)
@@ -67,7 +71,7 @@ static void interruptible(void *arg)
 {
 }
 
-static void check_progress(const struct run *r)
+static void check_progress(const struct command_run *r)
 {
     CHECK(r->broker->responses < RESPONSES_MAX && sim_now(r->sim) < 3600 * NS_PER_S);
 }
@@ -75,7 +79,7 @@ static void check_progress(const struct run *r)
 /* Lets the other loops run. The command runs on a DISK loop, which the simulator suspends during a slow name lookup. */
 static void yield(void *arg)
 {
-    struct run *r = arg;
+    struct command_run *r = arg;
     struct addr found;
     int n;
 
@@ -85,21 +89,23 @@ static void yield(void *arg)
 
 static void command_start(struct loop *loop, void *arg)
 {
-    struct run *r = arg;
+    struct command_run *r = arg;
 
+    if (r->prepare)
+        r->prepare(r);
     command_run(&r->tool, r->argc, r->argv);
 }
 
 static bool loops_have_stopped(void *arg)
 {
-    const struct run *r = arg;
+    const struct command_run *r = arg;
 
     check_progress(r);
     return !r->tool.running || r->tool.net->stopped;
 }
 
 /* Returns the exit code, and checks that the command ends and frees its memory. */
-static int run_command(struct run *r, struct hostile_broker *broker, const char *line)
+static int run_command(struct command_run *r, struct hostile_broker *broker, const char *line)
 {
     struct io *io;
 
@@ -236,6 +242,7 @@ static const struct {
     {"log-dirs --describe" BROKER},
     {"api-versions" BROKER},
     {"metadata dump" CONTROLLER},
+    {"restore --yes --bucket file:///bucket" BROKER},
     {"bucket reattach --yes --bucket file:///bucket" CONTROLLER},
 };
 
@@ -247,7 +254,7 @@ TEST_EACH(hostile_broker, no_response_crashes_a_command, COMMANDS)
 
     for (int seed = 0; seed < SEEDS; seed++) {
         struct hostile_broker broker = {.one_in = one_in[seed % 4]};
-        struct run run = {.terminal = seed % 3 == 1};
+        struct command_run run = {.terminal = seed % 3 == 1};
         char line[256];
 
         test_random_init(&broker.random, (uint64_t)seed);
@@ -257,6 +264,78 @@ TEST_EACH(hostile_broker, no_response_crashes_a_command, COMMANDS)
     }
     if (responses < SEEDS)
         test_fail(__FILE__, __LINE__, "weir %s sends no request", row->line);
+}
+
+static char point_label[2 * BUCKET_NAME_MAX];
+
+/* Its topic t has five offsets, whose records are compacted away. */
+static void write_point(struct command_run *r)
+{
+    const struct ids one = {(int32_t[]){1}, 1};
+    const struct uuid id = {{7}};
+    struct small_world settings = {0};
+    const struct config *config = small_config(&settings, "bucket.url=file:///bucket\n");
+    struct bucket_call c = {.heap = settings.heap};
+    struct restore_point point = {.id = point_id_after(r->tool.io, (struct object_stamp){0}, NULL),
+                                  .cluster_id = SLICE(ID)};
+    struct pack_writer *pack = pack_writer_new(c.heap);
+    struct free_list free_list;
+    struct runs runs = {0};
+
+    CHECK_OK(dir_make(r->tool.io, "/bucket"));
+    c.bucket = bucket_open(r->tool.io, config, ID, c.why);
+    free_list_init(&free_list, c.heap);
+    struct image *image = image_new(&free_list);
+    image_replay(image, &free_list,
+                 &(struct meta_record){.type = RECORD_FEATURE, .feature = {SLICE(FEATURE_METADATA), 25}});
+    image_replay(image, &free_list,
+                 &(struct meta_record){.type = RECORD_TOPIC, .topic = {.name = SLICE("t"), .topic_id = id}});
+    image_replay(image, &free_list,
+                 &(struct meta_record){
+                     .type = RECORD_PARTITION,
+                     .partition = {.topic = id, .replicas = one, .isr = one, .dirs = {&id, 1}, .leader = 1}});
+    image_seal(image);
+    pack_begin_run(pack, id, 0, 9, 0);
+    pack_end_run(pack, 5);
+    *vector_add(c.heap, &point.partitions) = (struct point_partition){.topic = id, .end = 5, .series = 9};
+    CHECK_OK(pack_upload(&c, pack, point.id.stamp, &r->tool.arena, &runs));
+    CHECK_OK(page_write(&c, point.id.stamp, runs.v, 1, vector_add(c.heap, &point.pages)));
+    CHECK_OK(bucket_snapshot_write(&c, point.id.stamp, image, &point.snapshot));
+    CHECK_OK(point_write(&c, &point));
+    snprintf(point_label, sizeof(point_label), ID "/%s", object_name(&point.id, (char[BUCKET_NAME_MAX]){0}));
+    bucket_close(c.bucket);
+    heap_drop(c.heap);
+}
+
+/* Without this, a restore would end at its first requests. */
+static void play_along_with_restore(int16_t key, void *response, struct arena *a)
+{
+    struct RestoreMetadataResponse *metadata = response;
+    struct RestoreRecordsResponse *records = response;
+
+    if (key == API_RestoreMetadata) {
+        metadata->point = SLICE(point_label);
+        for (int i = 0; i < metadata->topics.n; i++)
+            metadata->topics.v[i].point = metadata->point;
+    } else if (key == API_RestoreRecords && records->partitions.n > 0) {
+        records->partitions.v->is_complete |= records->partitions.v->next_offset == 2;
+    }
+}
+
+/* The same holds in every step of a restore. */
+TEST(hostile_broker, no_response_crashes_a_restore)
+{
+    int finished = 0;
+
+    for (int seed = 0; seed < 5 * SEEDS; seed++) {
+        struct hostile_broker broker = {.one_in = 20U << seed % 4, .edit = play_along_with_restore};
+        struct command_run run = {.prepare = write_point, .awaited = "The restore is finished"};
+
+        test_random_init(&broker.random, (uint64_t)seed);
+        run_command(&run, &broker, "restore --yes --bucket file:///bucket" BROKER);
+        finished += !run.awaited;
+    }
+    CHECK(finished > 0);
 }
 
 static void never_the_last_page(int16_t key, void *response, struct arena *a)
@@ -273,7 +352,7 @@ static void never_the_last_page(int16_t key, void *response, struct arena *a)
 TEST(hostile_broker, endless_pagination_is_an_error)
 {
     struct hostile_broker broker = {.edit = never_the_last_page};
-    struct run run = {0};
+    struct command_run run = {0};
 
     CHECK_EQ(run_command(&run, &broker, "topics --describe" BROKER), EXIT_FAILED);
     CHECK(broker.responses < 10);
@@ -309,7 +388,7 @@ static const struct {
 TEST_EACH(hostile_broker, commands_retry_after_a_leader_change, ASK_LEADERS)
 {
     struct hostile_broker broker = {.edit = refuse_as_former_leader};
-    struct run run = {0};
+    struct command_run run = {0};
 
     refusals_left = 2;
     CHECK_EQ(run_command(&run, &broker, row->line), EXIT_OK);
@@ -332,7 +411,7 @@ static void refuse_with_two_partitions(int16_t key, void *response, struct arena
 TEST(hostile_broker, delete_records_repeats_only_the_partitions_that_failed)
 {
     struct hostile_broker broker = {.edit = refuse_with_two_partitions};
-    struct run run = {0};
+    struct command_run run = {0};
 
     refusals_left = 1;
     CHECK_EQ(run_command(&run, &broker, "delete-records --offset-json-file /ends" BROKER), EXIT_OK);
@@ -369,7 +448,7 @@ static void end_the_move(int16_t key, void *response, struct arena *a)
 TEST(hostile_broker, a_plan_counts_the_replicas_of_a_move_that_has_just_ended)
 {
     struct hostile_broker broker = {.edit = end_the_move};
-    struct run run = {0};
+    struct command_run run = {0};
 
     has_move_ended = false;
     CHECK_EQ(run_command(&run, &broker, "drain 1 --dry-run" BROKER), EXIT_OK);
@@ -402,7 +481,7 @@ static const struct {
 TEST_EACH(hostile_broker, a_special_host_name_never_reaches_the_shell, HOSTS)
 {
     struct hostile_broker broker = {.edit = advertise_host};
-    struct run run = {0};
+    struct command_run run = {0};
 
     advertised_host = row->host;
     CHECK_EQ(run_command(&run, &broker, "roll --nodes 77 --exec false{host}" BROKER), EXIT_FAILED);
@@ -447,7 +526,7 @@ static const struct {
 TEST_EACH(hostile_broker, migrate_check_reports_an_extreme_cluster, LIMITS)
 {
     struct hostile_broker broker = {.edit = exceed_limits};
-    struct run run = {.awaited = row->words};
+    struct command_run run = {.awaited = row->words};
 
     CHECK_EQ(run_command(&run, &broker, "migrate check" BROKER), EXIT_FAILED);
     CHECK(!run.awaited);
@@ -463,7 +542,7 @@ static void elect_late(int16_t key, void *response, struct arena *a)
 TEST(hostile_broker, migrate_status_waits_for_an_election)
 {
     struct hostile_broker broker = {.edit = elect_late};
-    struct run run = {.awaited = "Controller 1 leads"};
+    struct command_run run = {.awaited = "Controller 1 leads"};
 
     refusals_left = 3;
     CHECK_EQ(run_command(&run, &broker, "migrate status" CONTROLLER), EXIT_OK);
@@ -483,7 +562,7 @@ static void without_scrub(int16_t key, void *response, struct arena *a)
 TEST(hostile_broker, scrub_needs_weir)
 {
     struct hostile_broker broker = {.edit = without_scrub};
-    struct run run = {0};
+    struct command_run run = {0};
 
     CHECK_EQ(run_command(&run, &broker, "scrub" BROKER), EXIT_FAILED);
     CHECK(strstr(run.error, "needs weir") != NULL);
@@ -507,7 +586,7 @@ static void settings_twice(int16_t key, void *response, struct arena *a)
 TEST(hostile_broker, apply_accepts_duplicate_settings)
 {
     struct hostile_broker broker = {.edit = settings_twice};
-    struct run run = {0};
+    struct command_run run = {0};
 
     CHECK_EQ(run_command(&run, &broker, "apply /topics --yes" BROKER), EXIT_OK);
 }
@@ -517,7 +596,7 @@ TEST(hostile_broker, apply_accepts_duplicate_settings)
 TEST(hostile_broker, oversized_first_response_is_rejected)
 {
     struct hostile_broker broker = {.claimed_len = 500 << 20};
-    struct run run = {0};
+    struct command_run run = {0};
 
     CHECK_EQ(run_command(&run, &broker, "topics --list" BROKER), EXIT_FAILED);
     CHECK(strstr(run.error, "doesn't speak Kafka's protocol"));
@@ -549,7 +628,7 @@ static void fail_each_share_request_once(int16_t key, void *response, struct are
 TEST(hostile_broker, share_consume_recovers)
 {
     struct hostile_broker broker = {.edit = fail_each_share_request_once};
-    struct run run = {0};
+    struct command_run run = {0};
 
     refusals_left = 2;
     acknowledgements = 0;

@@ -144,6 +144,23 @@ TEST_EACH(bucket_store, lists_by_prefix, KINDS)
     end();
 }
 
+/* Callers copy a listed name into BUCKET_NAME_MAX bytes. */
+TEST_EACH(bucket_store, lists_no_overlong_name, KINDS)
+{
+    char path[2 * BUCKET_NAME_MAX];
+
+    begin(*row);
+    for (int len = BUCKET_NAME_MAX - 1; len <= BUCKET_NAME_MAX + 1; len++) {
+        snprintf(path, sizeof(path), "prefix/one/%0*d", len, 0);
+        s3_server_put(w.server, path, SLICE(""));
+        snprintf(path, sizeof(path), "/bucket/one/%0*d", len, 0);
+        CHECK_OK(sim_file_put(w.sim, 1, path, "", 0));
+    }
+    snprintf(path, sizeof(path), "%0*d=0 ", BUCKET_NAME_MAX - 1, 0);
+    CHECK_GOT(path, LIST, "");
+    end();
+}
+
 /* No name leads out of the folder. */
 TEST_EACH(bucket_store, refuses_invalid_names, KINDS)
 {

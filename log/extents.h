@@ -14,5 +14,5 @@ struct extents {
 
 /* Replaces the content of `out` by the segments from the one with `offset` on. The last is the active one. */
 void log_list_extents(const struct log *log, int64_t offset, struct heap *heap, struct extents *out);
-struct extent log_extent_at(const struct log *log,
-                            int64_t offset); /* zeroed if no segment begins that early */
+/* Zeroed if no segment begins that early. */
+struct extent log_extent_at(const struct log *log, int64_t offset);

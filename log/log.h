@@ -128,8 +128,8 @@ int64_t log_recovery_point(const struct log *log);
 /* How often it was truncated or restarted at another offset. */
 uint32_t log_truncations(const struct log *log);
 uint32_t log_rewrites(const struct log *log); /* how often compaction or a repair has replaced segments */
-uint32_t log_amendments(
-    const struct log *log);              /* the repairs among those that may have brought other batches */
+/* The repairs among those that may have brought other batches. */
+uint32_t log_amendments(const struct log *log);
 int64_t log_size(const struct log *log); /* bytes of its .log files */
 /* The last stable offset, for the high watermark `hw`: the first offset of the oldest transaction that is open, or whose marker isn't
  * replicated. `hw` if there is none. Call it whenever the high watermark rises: until then the log remembers each ended transaction. */

@@ -158,8 +158,8 @@ void download_each_record(struct download *d, const struct batch_view *batch, re
 
 /* topics.c */
 struct restored_partition *restore_find_partitions(struct restore *r, const struct image_topic *saved);
-struct restored_topic *restore_find_topic(const struct restore *r,
-                                          struct slice saved_name); /* NULL: it isn't restored */
+/* NULL: it isn't restored. */
+struct restored_topic *restore_find_topic(const struct restore *r, struct slice saved_name);
 bool restore_plan_topics(struct restore *r);
 bool restore_update_topics(struct restore *r); /* their states and leaders */
 bool restore_create_topics(struct restore *r);
@@ -167,8 +167,8 @@ bool restore_mark_damaged_topics(struct restore *r);
 bool restore_open_topics(struct restore *r);
 /* schemas.c */
 bool restore_plan_schemas(struct restore *r, struct restored_topic *t);
-bool restore_is_empty_registry(struct restore *r,
-                               const struct restored_topic *t); /* false also after an error */
+/* False also after an error. */
+bool restore_is_empty_registry(struct restore *r, const struct restored_topic *t);
 bool restore_remove_empty_registry(struct restore *r, const struct restored_topic *t);
 /* losses.c */
 enum err restore_read_surviving_runs(struct restore *r);
@@ -186,7 +186,7 @@ enum err restore_read_catalog(struct bucket_call *c, const struct point_partitio
                               struct tier_catalog *out);
 bool restore_plan_tiers(struct restore *r);
 bool restore_install_tiers(struct restore *r);
-bool restore_add_tiered_runs(struct restore *r,
-                             struct restored_partition *p); /* to p->runs, if they become local records */
+/* To p->runs, if they become local records. */
+bool restore_add_tiered_runs(struct restore *r, struct restored_partition *p);
 /* records.c */
 bool restore_fill_partitions(struct restore *r);

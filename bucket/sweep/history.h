@@ -29,9 +29,9 @@ static inline struct epoch_span span_of_stamp(struct object_stamp s)
 {
     return (struct epoch_span){s.metadata_epoch, s.epoch_mark, s.metadata_offset, s.metadata_offset};
 }
-bool history_add(struct history *h, struct arena *a,
-                 struct epoch_span span); /* true: its epoch or its mark is new */
+/* True: its epoch or its mark is new. */
+bool history_add(struct history *h, struct arena *a, struct epoch_span span);
 bool history_covers(const struct history *h, struct epoch_span span);
-const char *history_find_break(const struct history *h,
-                               struct arena *a); /* of rules 1 to 3, as a clause; NULL: none */
+/* Of rules 1 to 3, as a clause; NULL: none. */
+const char *history_find_break(const struct history *h, struct arena *a);
 bool history_is_ahead_of(const struct history *h, const struct image *image); /* rule 4 */

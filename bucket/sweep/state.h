@@ -14,6 +14,6 @@ struct sweep_state {
     struct history accepted;      /* stamps from before the operator's last release; they are no evidence */
     struct candidates candidates; /* from the arena's heap: the caller drops them */
 };
-enum err sweep_state_read(struct bucket_call *c, struct arena *a,
-                          struct sweep_state *out); /* a damaged one is empty */
+/* A damaged one is empty. */
+enum err sweep_state_read(struct bucket_call *c, struct arena *a, struct sweep_state *out);
 enum err sweep_state_write(struct bucket_call *c, struct sweep_state *state);

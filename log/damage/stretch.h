@@ -16,8 +16,8 @@ struct stretch {
 /* Finds the one with the first batch from `offset` on. E_EOF: there is no such batch. E_OFFSET_NOT_AVAILABLE: its segment has no row yet. */
 enum err log_find_stretch(struct log *log, int64_t offset, struct stretch *out);
 bool stretch_is_short(const struct stretch *s); /* at most STRETCH_BYTES, or one batch */
-bool stretch_has_batches(const struct stretch *s,
-                         struct slice bytes); /* exactly these, with the right CRCs */
+/* Exactly these, with the right CRCs. */
+bool stretch_has_batches(const struct stretch *s, struct slice bytes);
 
 struct survey {
     struct stretch of;

@@ -36,8 +36,8 @@ static inline bool backup_source_open(struct tool *t, struct backup_source *out)
     return backup_source_open_except(t, NULL, out);
 }
 void backup_source_close(struct backup_source *s);
-bool backup_source_check(struct backup_source *s,
-                         enum err err); /* the result of a function that got s->call */
+/* The result of a function that got s->call. */
+bool backup_source_check(struct backup_source *s, enum err err);
 
 bool backup_source_find_point(struct backup_source *s, struct object_id *out);
 const char *backup_time_text(struct arena *a, int64_t ms); /* as --point takes it */

@@ -50,5 +50,5 @@ struct batch_export {
 };
 
 void export_start(struct batch_export *e);
-void export_cancel(
-    struct batch_export *e); /* `done` runs soon, with an error; so it does after later starts */
+/* `done` runs soon, with an error; so it does after later starts. */
+void export_cancel(struct batch_export *e);

@@ -18,7 +18,7 @@ enum {
     COMPACTION_DELAY_MAX_MS = 10000
 };
 
-struct upload {
+struct pack_job {
     struct pool_job job;
     struct copy *copy;
     struct pack_writer *pack;
@@ -48,7 +48,7 @@ struct copy {
     bool is_reading, has_rest;
     struct pack_writer *pack; /* that is being filled; NULL: none */
     int n_uploads, n_uploading;
-    struct upload uploads[COPY_PACKS_MAX];
+    struct pack_job uploads[COPY_PACKS_MAX];
 };
 
 /* ---- on the partition's loop ---- */
@@ -215,7 +215,7 @@ static void read_piece(struct copy *c)
 
 static void upload_pack(struct pool_job *job)
 {
-    struct upload *u = container_of(job, struct upload, job);
+    struct pack_job *u = container_of(job, struct pack_job, job);
 
     u->err = pack_upload(&u->call, u->pack, u->copy->stamp, &u->arena, &u->runs);
     pack_writer_drop(u->pack);
@@ -223,7 +223,7 @@ static void upload_pack(struct pool_job *job)
 
 static void on_pack_uploaded(struct msg *call)
 {
-    struct upload *u = container_of(call, struct upload, job.call);
+    struct pack_job *u = container_of(call, struct pack_job, job.call);
     struct BackupCopyResponse *out = u->copy->request->out;
 
     if (u->err && !out->error_code) {
@@ -238,9 +238,9 @@ static void on_pack_uploaded(struct msg *call)
 static void start_upload(struct copy *c)
 {
     struct net_loop *net = c->request->net;
-    struct upload *u = &c->uploads[c->n_uploads++];
+    struct pack_job *u = &c->uploads[c->n_uploads++];
 
-    *u = (struct upload){
+    *u = (struct pack_job){
         .copy = c,
         .pack = c->pack,
         .call = {.bucket = net->node->bucket, .heap = net->node->heap, .canceled = &c->is_canceled}};
@@ -257,7 +257,7 @@ static void respond(struct copy *c)
     struct bytes encoded = {.heap = r->net->node->heap};
     struct runs runs = {0};
 
-    for (struct upload *u = c->uploads; u < c->uploads + c->n_uploads; u++) {
+    for (struct pack_job *u = c->uploads; u < c->uploads + c->n_uploads; u++) {
         for (int i = 0; i < u->runs.n; i++)
             *vector_add(encoded.heap, &runs) = u->runs.v[i];
         arena_drop(&u->arena);

@@ -3,7 +3,15 @@
 #include "bucket/sweep/state.h"
 #include "tests/unit/bucket/sample_bucket.h"
 
-enum hostile_kind { HOSTILE_INDEX, HOSTILE_PAGE, HOSTILE_CATALOG, HOSTILE_SNAPSHOT, HOSTILE_POINT, HOSTILE_STATE, HOSTILE_KINDS };
+enum hostile_kind {
+    HOSTILE_INDEX,
+    HOSTILE_PAGE,
+    HOSTILE_CATALOG,
+    HOSTILE_SNAPSHOT,
+    HOSTILE_POINT,
+    HOSTILE_STATE,
+    HOSTILE_KINDS
+};
 
 static inline struct slice copy_of(const struct object_ref *ref)
 {
@@ -47,7 +55,8 @@ static inline bool use_run(const struct run *run)
 {
     struct run_index index;
     struct slice batches;
-    const bool is_intact = !run_read_index(&w.call, run, &w.arena, &index) && !run_read_blocks(&w.call, index.blocks.v, index.blocks.n, &w.bytes);
+    const bool is_intact = !run_read_index(&w.call, run, &w.arena, &index) &&
+                           !run_read_blocks(&w.call, index.blocks.v, index.blocks.n, &w.bytes);
 
     ASSERT(!is_intact || w.bytes.len == run->bytes);
     ASSERT(is_intact == !runs_read(&w.call, run, 1, &w.bytes, &batches));
@@ -88,7 +97,8 @@ static inline bool use_point(const struct object_id *id, struct slice fields)
 
         for (int k = 0; k < runs[i].n; k++)
             follow_run(&next, &runs[i].v[k]);
-        ASSERT(next == p->end && p->start >= 0 && p->start <= p->end && point_find_partition(&point, p->topic, p->index) == p);
+        ASSERT(next == p->end && p->start >= 0 && p->start <= p->end &&
+               point_find_partition(&point, p->topic, p->index) == p);
     }
     return true;
 }

@@ -28,8 +28,8 @@ void local_tiers_drop(struct local_tiers *all);
 
 /* Call it when the metadata, the log, its damage or its agreement with the leader may have changed. */
 void local_tier_check(struct partition *p);
-void local_tier_check_soon(
-    struct partition *p);                    /* for callers that can't have the role or the log change now */
+/* For callers that can't have the role or the log change now. */
+void local_tier_check_soon(struct partition *p);
 void local_tier_forget(struct partition *p); /* before the partition is freed */
 
 /* Rule 2: retention may remove the segments up to this offset. If it wants more, the catalog is read, and retention runs again. */

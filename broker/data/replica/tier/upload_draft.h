@@ -51,8 +51,8 @@ enum err tier_draft_open(struct tier_draft *d, struct bucket_call *c);
 void tier_draft_begin_run(struct tier_draft *d);
 void tier_draft_add(struct tier_draft *d, struct slice batches); /* checked ones, in their order */
 void tier_draft_end_run(struct tier_draft *d, int64_t end);
-void tier_draft_find_markers(struct tier_draft *d,
-                             struct slice batches); /* those after the run, while any is undecided */
+/* Those after the run, while any is undecided. */
+void tier_draft_find_markers(struct tier_draft *d, struct slice batches);
 enum err tier_draft_upload_run(struct tier_draft *d, struct bucket_call *c);
 
 /* Leaves out the runs that have expired, or lie before the tier's start. */

@@ -33,6 +33,7 @@ static struct TierRecord changed_tier(const struct image_tier *old, const struct
     now.topic_id = c->topic_id;
     now.partition_id = c->partition_id;
     now.start = start;
+    now.is_first_start = old ? old->is_first_start && start == old->start : c->is_first_start;
     return now;
 }
 
@@ -52,6 +53,8 @@ static enum err alter_one_tier(const struct image *tip, int32_t broker,
         return E_INVALID_CONFIG;
     if (is_of_leader && (broker != p->leader || c->leader_epoch != p->leader_epoch))
         return E_FENCED_LEADER_EPOCH;
+    if (old && c->is_first_start) /* it would delete what a tool has just installed */
+        return E_OK;
     if (old && c->start <= old->start && (c->catalog.len == 0 || slice_eq(c->catalog, old_catalog)))
         return E_OK; /* it was sent before */
     if (c->catalog.len > 0 && !slice_eq(c->old_catalog, old_catalog))

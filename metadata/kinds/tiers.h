@@ -18,6 +18,8 @@ struct image_tier {
     struct uuid topic;
     int32_t index;
     int32_t last_epoch; /* of the last batch; -1: there is no catalog */
+    /* `start` is where the log began when this tier did. If the metadata has gone back, the bucket may have the records before it. */
+    bool is_first_start;
     /* The partition's start, for all replicas. It may be inside a batch, and above the catalog's start. */
     int64_t start;
     int64_t end;          /* the bucket has the records below it */

@@ -12,3 +12,4 @@ data TierRecord metadata=28672 versions=0 flexible=0+
     OldestEnd        int64  0+
     OldestBytes      int64  0+
     OldestTimestamp  int64  0+
+    IsFirstStart     bool   0+

@@ -12,6 +12,8 @@ request
         PartitionId      int32  0+
         LeaderEpoch      int32  0+
         Start            int64  0+
+        # The change counts only if the partition has no tier yet.
+        IsFirstStart     bool   0+
         # If Catalog is empty, only the start rises, and the following fields don't count.
         Catalog          bytes  0+
         OldCatalog       bytes  0+

@@ -113,7 +113,7 @@ def test_restored_metadata_gets_its_tiered_records_back(start_cluster, bucket, t
     weir("quorum", "recover", "--config", node.config, "--give-up-the-other-voters")
     node.start()
     until("there is a hold", lambda: status(node)["hold"])
-    assert "t-0 has records up to" in bucket_command(node, "status").stdout
+    assert "t-0 has the offsets 0 up to" in bucket_command(node, "status").stdout
     assert "the only copy" in bucket_command(node, "release", "--dry-run").stdout
     bucket_command(node, "reattach", "--yes")
     bucket_command(node, "release", "--yes")
@@ -121,3 +121,31 @@ def test_restored_metadata_gets_its_tiered_records_back(start_cluster, bucket, t
     until("all garbage is removed", lambda: status(node)["unneeded"]["objects"] == 0)
     values = cluster.weir("consume", "--topic", "t", "--partition", 0, "--offset", 0, "--max-messages", 700).stdout.split()
     assert values == [str(n) for n in range(700)]
+
+
+def test_metadata_from_before_the_tiering(start_cluster, tmp_path):
+    """The leader begins a second tier at its local start, and offloads more. `weir bucket reattach` joins the two."""
+    def tier(numbers):
+        cluster.weir("configs", "--alter", "--topic", "t", "--add-config", "remote.storage.enable=true,local.retention.bytes=1")
+        produce(cluster, numbers)
+        until("only the last segment is local", lambda: len(list(node.data.glob("t-0/*.log"))) == 1)
+
+    cluster = start_cluster(*QUICK, "backup.interval.ms=0", nodes=1)
+    node = cluster.node(1)
+    metadata = node.data / "__cluster_metadata-0"
+    cluster.weir("features", "upgrade", "--feature", "weir.version=2", "--yes")
+    clients.create_topic(cluster, "t", config={"segment.bytes": str(1 << 20)}, assignment=[[1]])
+    node.stop()
+    shutil.copytree(metadata, tmp_path / "old")
+    node.start()
+    tier(range(300))
+    node.stop()
+    put_back(tmp_path / "old", metadata)
+    weir("quorum", "recover", "--config", node.config, "--give-up-the-other-voters")
+    node.start()
+    tier(range(300, 600))
+    until("there is a hold", lambda: status(node)["hold"])
+    assert "offsets 0 up to" in bucket_command(node, "reattach", "--yes").stdout
+    assert status(node)["forgotten"] == []
+    values = cluster.weir("consume", "--topic", "t", "--partition", 0, "--offset", 0, "--max-messages", 600).stdout.split()
+    assert values == [str(n) for n in range(600)]

@@ -69,6 +69,7 @@ static void begin_tier_row(struct comparison *x, const struct forgotten_tier *f)
     row_int(r, "partition", f->partition);
     row_int(r, "startOffset", f->start);
     row_int(r, "endOffset", f->end);
+    row_int(r, "knownStartOffset", f->known_start);
     row_int(r, "knownEndOffset", f->known_end);
 }
 
@@ -108,9 +109,10 @@ static void add_amount(struct tool *t, const char *key, struct sweep_amount amou
 
 static void show_status(struct comparison *x)
 {
-    static const struct layout layout = {.line = "Forgotten:       {topic}-{partition} has records up to "
-                                                 "offset {endOffset}, the metadata knows them up to "
-                                                 "{knownEndOffset}: {obstacle|run `weir bucket reattach`}\n"};
+    static const struct layout layout = {
+        .line = "Forgotten:       {topic}-{partition} has the offsets "
+                "{startOffset} up to {endOffset}, the metadata knows {knownStartOffset} up to "
+                "{knownEndOffset}: {obstacle|run `weir bucket reattach`}\n"};
     const struct sweep *s = &x->sweep;
     struct rows *r = &x->t->rows;
 
@@ -251,11 +253,11 @@ static void reattach(struct comparison *x)
         return;
     rows_begin(&t->rows, NULL, &layout);
     for (int i = 0; i < x->forgotten.n && !t->ended; i++) {
-        const struct forgotten_tier *f = &x->forgotten.v[i];
+        struct forgotten_tier *f = &x->forgotten.v[i];
         const char *error = find_obstacle(x->image, f);
 
         if (!error)
-            error = install_catalog(x, f);
+            error = forgotten_tier_join(&x->source.call, f) ? x->source.call.why : install_catalog(x, f);
         failed += error && image_topic_by_id(x->image, f->topic);
         begin_tier_row(x, f);
         row_str(&t->rows, "error", error);

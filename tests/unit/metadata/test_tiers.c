@@ -231,3 +231,22 @@ TEST(tiers, the_offset_passes_control_batches)
     CHECK(request(&w, (struct AlterTierRequest){0}).metadata_offset > before);
     ctl_world_stop(&w);
 }
+
+/* A first start changes no existing tier, and is marked as such until records are deleted. */
+TEST(tiers, a_first_start_deletes_nothing)
+{
+    struct ctl_world w;
+
+    start(&w, 1);
+    change first = swap(&w, "", "", 5, 0);
+    first.is_first_start = true;
+    CHECK_OK(alter(&w, LEADER, first));
+    CHECK_OK(alter(&w, LEADER, swap(&w, "", "a", 5, 10)));
+    first.start = 7;
+    CHECK_OK(alter(&w, LEADER, first));
+    CHECK_STR(tier(&w), "5-10a");
+    CHECK(image_tier(ctl_image(w.c), topic(&w), 0)->is_first_start);
+    CHECK_OK(alter(&w, LEADER, swap(&w, "", "", 7, 0)));
+    CHECK(!image_tier(ctl_image(w.c), topic(&w), 0)->is_first_start);
+    ctl_world_stop(&w);
+}

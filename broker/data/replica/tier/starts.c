@@ -1,12 +1,13 @@
 #include "broker/data/replica/tier/starts.h"
 #include "broker/data/replica/partitions_internal.h"
 
-enum { CHANGES_MAX = 1000, BACKOFF_MS = 200 };
+enum { CHANGES_MAX = 1000, PAUSE_MS = 100 };
 
 struct new_start {
     struct list link;
     struct partition_id id;
     int64_t offset;
+    bool is_first;
 };
 
 static void remove_entry(struct tier_starts *s, struct new_start *e)
@@ -25,16 +26,13 @@ static void send_after(struct tier_starts *s, int64_t ms)
 static void on_response(struct msg *m)
 {
     struct tier_starts *s = container_of(m, struct tier_starts, call.report.call);
-    bool has_failed = s->call.err;
 
     for (int i = 0; i < s->call.in.changes.n && !s->call.err; i++) {
         struct new_start *e = list_first(&s->entries, struct new_start, link);
 
         list_remove(&e->link);
         list_add(&s->entries, &e->link);
-        if (s->call.out.results.v[i])
-            has_failed = true;
-        else if (e->offset == s->call.in.changes.v[i].start)
+        if (!s->call.out.results.v[i] && e->offset == s->call.in.changes.v[i].start)
             remove_entry(s, e);
     }
     arena_drop(&s->arena);
@@ -42,7 +40,7 @@ static void on_response(struct msg *m)
     if (s->stopped)
         loop_return(s->stopped);
     else
-        send_after(s, has_failed ? BACKOFF_MS : 0);
+        send_after(s, PAUSE_MS);
 }
 
 static void send_starts(struct timer *t)
@@ -63,6 +61,7 @@ static void send_starts(struct timer *t)
                                                  .partition_id = e->id.index,
                                                  .leader_epoch = p->rep.leader_epoch,
                                                  .start = e->offset,
+                                                 .is_first_start = e->is_first,
                                                  .catalog = SLICE(""),
                                                  .old_catalog = SLICE("")};
         if (changes.n == CHANGES_MAX)
@@ -76,16 +75,18 @@ static void send_starts(struct timer *t)
         report_tier_changes(s->owner->node, s->owner->loop, &s->call, on_response);
 }
 
-void tier_starts_raise(struct tier_starts *s, const struct partition_id *id, int64_t start)
+void tier_starts_raise(struct tier_starts *s, const struct partition_id *id, int64_t start, bool is_first)
 {
     struct new_start *e = map_get(&s->by_id, partition_id_key(id));
 
     if (!e) {
         e = heap_alloc(s->owner->node->heap, sizeof(*e));
         e->id = *id;
+        e->is_first = true;
         map_put(&s->by_id, partition_id_key(&e->id), e);
         list_add(&s->entries, &e->link);
     }
+    e->is_first &= is_first;
     e->offset = start > e->offset ? start : e->offset;
     if (!s->is_busy && !s->stopped)
         send_after(s, 0);

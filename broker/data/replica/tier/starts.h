@@ -1,5 +1,6 @@
 /* Takes the new starts of tiered partitions to the controller, many in one request. It waits neither for the bucket nor for uploads.
  * A start is sent until the controller has committed it, or this broker no longer leads the tiered partition.
+ * A pause follows each request, so no client can flood the metadata log with DeleteRecords.
  *
  * Loop:   the partitions'.
  * Memory: at most one small entry for each partition. */
@@ -20,6 +21,7 @@ struct tier_starts {
 };
 
 void tier_starts_init(struct tier_starts *s, struct serving_loop *owner, uint64_t seed);
-void tier_starts_raise(struct tier_starts *s, const struct partition_id *id, int64_t start);
+/* `is_first`: it deletes nothing, and only begins the partition's tier. */
+void tier_starts_raise(struct tier_starts *s, const struct partition_id *id, int64_t start, bool is_first);
 void tier_starts_stop(struct tier_starts *s, struct msg *call);
 void tier_starts_drop(struct tier_starts *s);

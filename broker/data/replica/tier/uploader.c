@@ -168,7 +168,7 @@ static int64_t look_at_partition(struct uploader *up, const struct partition *p)
         return 0;
     plan = partition_plan_tier(p);
     if (plan.start >= 0)
-        tier_starts_raise(&up->starts, &p->id, plan.start);
+        tier_starts_raise(&up->starts, &p->id, plan.start, !partition_tier(p));
     else if (plan.has_hole || plan.trims || plan.upload_end)
         queue_partition(up, p);
     return plan.lag_bytes;
@@ -230,7 +230,7 @@ void uploader_on_new_image(struct uploader *up, const struct published *old, con
 void tier_delete_before(struct partition *p, int64_t offset)
 {
     if (offset > partition_start(p))
-        tier_starts_raise(&p->all->owner->uploader->starts, &p->id, offset);
+        tier_starts_raise(&p->all->owner->uploader->starts, &p->id, offset, false);
 }
 
 /* ---- start and stop ---- */

@@ -2,6 +2,7 @@
 #include "bucket/sweep/forgotten.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/sweep.h"
+#include "proto/batch.h"
 #include "tests/unit/bucket/sample_bucket.h"
 
 enum { GRACE_MS = 4000, QUARTER_MS = GRACE_MS / 4, MINUTE_MS = 60000, HOUR_MS = 3600000, MANY = 12 };
@@ -343,4 +344,66 @@ BUCKET_TEST(bucket_sweep, finds_forgotten_records)
     CHECK_OK(forgotten_tier_check(&w.call, &found.v[0]));
     s3_server_remove(w.server, key_of(&s.runs[2].index.id));
     CHECK_EQ(forgotten_tier_check(&w.call, &found.v[0]), E_NOENT);
+}
+
+/* Writes a catalog of one run, which has a batch for each offset. */
+static struct tier_catalog write_catalog(int64_t start, int64_t end)
+{
+    struct tier_catalog x = {.topic = TOPIC_ID, .start = start, .end = end};
+    struct pack_writer *pack = pack_writer_new(w.call.heap);
+    struct bytes batches = {.heap = w.call.heap};
+    struct batch_spec spec;
+
+    batch_spec_init(&spec);
+    spec.v = &(struct batch_record){.value = SLICE("v")};
+    spec.n = 1;
+    for (spec.base_offset = start; spec.base_offset < end; spec.base_offset++)
+        batch_build(NULL, &spec, &batches);
+    pack_begin_run(pack, x.topic, 0, 0, start);
+    pack_add_batches(pack, bytes_slice(&batches));
+    pack_end_run(pack, end);
+    CHECK_OK(pack_upload(&w.call, pack, stamp(), &w.arena, &x.tail));
+    CHECK_OK(tier_catalog_write(&w.call, stamp(), &w.arena, &x, &(struct object_ref){0}));
+    pack_writer_drop(pack);
+    bytes_drop(&batches);
+    return x;
+}
+
+static struct forgotten_tier find_for_start(int64_t start, bool is_first)
+{
+    struct forgotten_tiers found;
+
+    REPLAY(.type = RECORD_TIER, .tier = {.topic_id = TOPIC_ID,
+                                         .start = start,
+                                         .end = start,
+                                         .catalog = SLICE(""),
+                                         .is_first_start = is_first});
+    CHECK(!forgotten_tiers_find(&w.call, w.image, &w.arena, &found) && found.n == 1);
+    return found.v[0];
+}
+
+/* Two tiers of a partition are joined inside a run, also at a second attempt. */
+BUCKET_TEST(bucket_sweep, joins_two_tiers)
+{
+    create_topic();
+    const int64_t batch_bytes = write_catalog(0, 5).tail.v->bytes / 5;
+    (void)write_catalog(3, 9);
+    for (int attempt = 0; attempt < 2; attempt++) {
+        struct forgotten_tier f = find_for_start(3, true);
+
+        CHECK(!forgotten_tier_join(&w.call, &f) && !forgotten_tier_check(&w.call, &f));
+        CHECK(f.start == 0 && f.end == 9 && f.bytes == 9 * batch_bytes);
+    }
+}
+
+/* Records don't count as forgotten if the metadata or a later catalog shows that they were deleted. */
+BUCKET_TEST(bucket_sweep, deleted_records_stay_deleted)
+{
+    struct tier_catalog x = write_catalog(0, 5);
+
+    create_topic();
+    CHECK_EQ(find_for_start(3, false).start, 3);
+    x.start = 3;
+    CHECK_OK(tier_catalog_write(&w.call, stamp(), &w.arena, &x, &(struct object_ref){0}));
+    CHECK_EQ(find_for_start(3, true).start, 3);
 }

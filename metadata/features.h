@@ -10,8 +10,8 @@
  *                        (metadata/voters.h), and ctl_rules passes it to decisions. A FEATURE record asks for a
  *                        higher level; the leader of the quorum then raises it
  *
- * To store something of our own: raise WEIR_VERSION, say here what the level adds, write that only from this level
- * on, and name what a downgrade would lose in check_downgrade_losses() (decide/features.c).
+ * To store something of our own: raise WEIR_VERSION, say here what the level adds, and write that only from this level
+ * on. The level is never lowered, because such records stay in the log.
  *
  * A new format of the files weir-quorum-state or weir-log-end needs a new weir.version too.
  *

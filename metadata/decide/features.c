@@ -4,7 +4,6 @@
  * (quorum_upgrade_kraft_version()). */
 #include "base/map.h"
 #include "metadata/decide/change.h"
-#include "metadata/kinds/tiers.h"
 #include "proto_gen.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -131,16 +130,6 @@ static void list_elr_losses(const struct image *tip, struct losses *l)
     }
 }
 
-static void list_tiered_topics(const struct image *tip, struct losses *l)
-{
-    struct image_topics topics = image_topics_from(tip, SLICE_NULL);
-    const struct image_topic *t;
-
-    while ((t = image_topics_next(&topics)))
-        if (topic_is_tiered(tip, t->name))
-            add_loss(l, "the tiered storage of TOPIC %.*s", SLICE_ARG(t->name));
-}
-
 static struct api_error check_downgrade_losses(const struct image *tip, struct slice name, int level,
                                                int type, struct ctl_out *o)
 {
@@ -150,8 +139,6 @@ static struct api_error check_downgrade_losses(const struct image *tip, struct s
     bytes_init(&l.text, o->work->heap);
     if (slice_eq(name, SLICE(FEATURE_ELR)) && type != UNSAFE_DOWNGRADE)
         list_elr_losses(tip, &l);
-    if (slice_eq(name, SLICE(FEATURE_WEIR)) && level < WEIR_VERSION_TIERS)
-        list_tiered_topics(tip, &l);
     if (l.n > LOST_LISTED_MAX)
         bytes_printf(&l.text, " and %d more", l.n - LOST_LISTED_MAX);
     if (l.n)
@@ -174,6 +161,9 @@ static struct api_error check_downgrade(const struct image *tip, struct slice na
     if (slice_eq(name, SLICE(FEATURE_WEIR)) && level == 0)
         return invalid_level_error(
             o, name, level, "Level 0 promises that Kafka can read the metadata log, which is no longer so.");
+    if (slice_eq(name, SLICE(FEATURE_WEIR)))
+        return invalid_level_error(o, name, level,
+                                   "The metadata log may have records that an older weir can't read.");
     if (!slice_eq(name, SLICE(FEATURE_METADATA)))
         return check_downgrade_losses(tip, name, level, type, o);
     if (!metadata_version_downgrade_loses(now, level))

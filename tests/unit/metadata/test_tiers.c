@@ -199,10 +199,8 @@ TEST(tiers, they_need_their_level)
     CHECK(strstr(refusal, "way back to Kafka") &&
           strstr(refusal, "features upgrade --feature weir.version=2"));
     CHECK_OK(set_level(&w, 2));
-    CHECK_OK(set_level(&w, 1));
-    CHECK_OK(set_level(&w, 2));
-    CHECK_STR(set(&w, SETTING_TIERED, "true"), "");
     CHECK_EQ(set_level(&w, 1), E_INVALID_UPDATE_VERSION);
+    CHECK_STR(set(&w, SETTING_TIERED, "true"), "");
     ctl_world_stop(&w);
 }
 

@@ -17,6 +17,7 @@ struct local_tiers {
     struct partitions *ps;
     struct pool_queue queues[NEEDS];
     int n_jobs;
+    int64_t restarted_ns; /* when a log has last got its past by rule 3 */
     struct msg *stopped;
 };
 
@@ -29,6 +30,8 @@ struct local_tier {
     int32_t read_epoch;      /* the leader epoch then; tiering may have been turned off and on since */
     int64_t uncompared_end;
     bool wants_retention, is_held_back, has_lost_patience;
+    bool
+        skips_to_end; /* a follower has been empty below the tier's end, or its leader has offloaded its next record */
     bool lacks_objects; /* the bucket does, by the last attempt to repair */
     bool has_reported;  /* to bucket_health.h */
 };
@@ -83,7 +86,8 @@ static bool must_restart(const struct partition *p, const struct image_tier *tie
     if (ip->leader < 0) /* its log is being compared (leaderless.c) */
         return false;
     if (ip->leader != p->rep.self)
-        return log_end(p->log) < tier->end && has_records(tier);
+        return log_end(p->log) < tier->end && has_records(tier) &&
+               (log_start(p->log) == log_end(p->log) || (p->local_tier && p->local_tier->skips_to_end));
     return log_end(p->log) < tier->end || (!leads_already && has_forked(p, tier));
 }
 
@@ -157,9 +161,21 @@ static void cancel_job(struct local_tier *t)
 
 /* ---- changing the log ---- */
 
+static void renew_patience(struct local_tier *t)
+{
+    timer_stop(&t->patience);
+    t->has_lost_patience = false;
+}
+
 static void on_restarted(struct msg *call)
 {
-    end_job(container_of(call, struct catalog_job, pool.call));
+    struct catalog_job *job = container_of(call, struct catalog_job, pool.call);
+
+    if (job->owner && !job->err) {
+        job->all->restarted_ns = loop_now(job->all->ps->owner->loop);
+        renew_patience(job->owner);
+    }
+    end_job(job);
 }
 
 static void restart_log(struct catalog_job *job, struct partition *p)
@@ -315,10 +331,22 @@ static void on_backoff_ended(struct timer *timer)
     local_tier_check(container_of(timer, struct local_tier, backoff.timer)->partition);
 }
 
+static int64_t patience_ns(const struct local_tier *t)
+{
+    return (t->backoff.max_ms < PATIENCE_MAX_MS ? t->backoff.max_ms : PATIENCE_MAX_MS) * NS_PER_MS;
+}
+
+/* A broker that comes back has a long queue of jobs. While that moves, the bucket isn't down. */
 static void on_patience_ended(struct timer *timer)
 {
     struct local_tier *t = container_of(timer, struct local_tier, patience);
+    const struct partitions *ps = t->partition->all;
+    const int64_t until = ps->local_tiers->restarted_ns + patience_ns(t);
 
+    if (t->job && t->backoff.failures == 0 && until > loop_now(ps->owner->loop)) {
+        timer_set(ps->owner->loop, timer, until);
+        return;
+    }
     t->has_lost_patience = true;
     local_tier_check(t->partition);
 }
@@ -389,10 +417,9 @@ void local_tier_check(struct partition *p)
     }
     if (lacks_past(p, tier) && !log_is_verified(p->log)) /* it has gone with the manifest */
         log_note_past_missing(p->log);
-    if (partition_agrees_with_leader(p) && p->rep.in_isr) {
-        timer_stop(&t->patience);
-        t->has_lost_patience = false;
-    }
+    if (partition_agrees_with_leader(p) && p->rep.in_isr)
+        renew_patience(t);
+    t->skips_to_end &= log_end(p->log) < tier->end;
     start_job_if_needed(t, tier);
 }
 
@@ -429,12 +456,14 @@ bool local_tier_awaits_past(struct partition *p)
     struct loop *loop = p->all->owner->loop;
     struct local_tier *t = find_or_add(p);
 
-    if (t && !t->has_lost_patience && list_empty(&t->patience.link))
-        timer_set(loop, &t->patience,
-                  loop_now(loop) +
-                      (t->backoff.max_ms < PATIENCE_MAX_MS ? t->backoff.max_ms : PATIENCE_MAX_MS) *
-                          NS_PER_MS);
-    return !t || !t->has_lost_patience;
+    if (!t)
+        return true;
+    if (!t->skips_to_end)
+        local_tier_check_soon(p);
+    t->skips_to_end = true;
+    if (!t->has_lost_patience && list_empty(&t->patience.link))
+        timer_set(loop, &t->patience, loop_now(loop) + patience_ns(t));
+    return !t->has_lost_patience;
 }
 
 bool local_tier_holds_back(struct partition *p)

@@ -343,3 +343,24 @@ TEST(local_tier, older_metadata_deletes_nothing)
     check_past(&w, 1, 3 * TIERED);
     end(&w);
 }
+
+static const struct {
+    const char *local_bytes;
+    int64_t local_start;
+} ABSENCES[] = {{"1000000", 0}, {"1000", 2 * TIERED}};
+
+/* A follower that has missed an upload keeps its records if its leader still has the next ones. */
+TEST_EACH(local_tier, restarted_follower_keeps_its_records, ABSENCES)
+{
+    struct world w;
+
+    begin(&w, 3);
+    three_nodes_stop(&w.nodes, 1);
+    set(&w, "local.retention.bytes", row->local_bytes);
+    produce(&w, 0, TIERED);
+    start(&w, 1);
+    CHECK_EQ(partition_hw(replica(&w, 1)), BATCHES + TIERED);
+    CHECK_EQ(partition_local_start(replica(&w, 1)), row->local_start);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 1, TR_tier_restarts_log), row->local_start > 0);
+    end(&w);
+}

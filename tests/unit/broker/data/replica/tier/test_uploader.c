@@ -290,3 +290,25 @@ TEST(uploader, a_long_upload_commits_in_steps)
     CHECK_EQ(tier(&w, 0)->end, 30 * PER_SEGMENT);
     end(&w);
 }
+
+/* A broker that comes back waits for the catalogs of all its partitions, and doesn't set their old records aside. */
+TEST(uploader, many_followers_wait_for_a_working_bucket)
+{
+    enum { PARTITIONS = 90 };
+    struct world w;
+
+    begin(&w, PARTITIONS, 3, "log.retention.check.interval.ms=200");
+    for (int p = 0; p < PARTITIONS; p++)
+        three_nodes_produce(&w.nodes, 0, w.topic, p, 2);
+    three_nodes_stop(&w.nodes, 1);
+    set(&w, "local.retention.ms", "1");
+    for (int p = 0; p < PARTITIONS; p++)
+        three_nodes_produce(&w.nodes, 0, w.topic, p, 2);
+    set(&w, SETTING_TIERED, "true");
+    three_nodes_run(&w.nodes, 5 * SETTLE_MS);
+    s3_server_faults(w.server)->latency = (struct sim_range){50 * NS_PER_MS, 50 * NS_PER_MS};
+    weir_node_start(w.nodes.v[1]);
+    three_nodes_run(&w.nodes, 5 * SETTLE_MS);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 1, TR_tier_restarts_log), PARTITIONS);
+    end(&w);
+}

@@ -34,20 +34,12 @@ static bool may_lack_sequence(const struct partitions *ps, const struct partitio
     return !known || producer_last_offset(known) < damage->v[damage->n - 1].first;
 }
 
-static bool may_have_offloaded_sequence(const struct partition *p, const struct log_append *a)
-{
-    struct batch_view v;
-
-    return local_tier_awaits_producers(p) && !batch_head(a->bytes, &v) && v.producer_id >= 0 &&
-           v.base_sequence >= 0 && !producers_get(log_producers(p->log), v.producer_id);
-}
-
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a)
 {
     enum err err = partition_check_prepared(ps, p);
 
     ASSERT(p->rep.role == ROLE_LEADER && p->n_truncations == 0 && a->origin != LOG_FROM_LEADER);
-    if (!err && (may_lack_sequence(ps, p, a) || may_have_offloaded_sequence(p, a)))
+    if (!err && (may_lack_sequence(ps, p, a) || local_tier_may_hide_duplicate(p, a->bytes)))
         err = E_KAFKA_STORAGE_ERROR;
     /* Requests wait for descriptors in scatter.c, but a transaction's first batch is appended later. Its producer retries. */
     if (!err && a->origin == LOG_FROM_CLIENT && store_lacks_files(ps->store, p->open, 0))

@@ -500,18 +500,34 @@ bool local_tier_may_repair(const struct partition *p)
            !p->local_tier->lacks_objects;
 }
 
-bool local_tier_awaits_producers(const struct partition *p)
+static bool expects_past(const struct partition *p)
 {
     return log_past_state(p->log) == PAST_MISSING && p->local_tier && !p->local_tier->lacks_objects &&
            may_offload(p, partition_tier(p));
+}
+
+/* A batch that is sent again has the same timestamps. */
+static bool is_of_new_producer(const struct partition *p, const struct batch_view *v)
+{
+    const struct image_tier *tier = partition_tier(p);
+
+    return v->base_sequence == 0 && !log_settings(p->log)->append_time && tier->oldest_end > 0 &&
+           v->max_timestamp > tier->max_timestamp;
+}
+
+bool local_tier_may_hide_duplicate(const struct partition *p, struct slice batch)
+{
+    struct batch_view v;
+
+    return expects_past(p) && !batch_head(batch, &v) && v.producer_id >= 0 && v.base_sequence >= 0 &&
+           !producers_get(log_producers(p->log), v.producer_id) && !is_of_new_producer(p, &v);
 }
 
 bool local_tier_awaits_epoch(const struct partition *p, int32_t epoch)
 {
     const struct epochs *known = log_epochs(p->log);
 
-    return local_tier_awaits_producers(p) &&
-           epoch < (known->n > 0 ? known->v[0].epoch : p->rep.leader_epoch) &&
+    return expects_past(p) && epoch < (known->n > 0 ? known->v[0].epoch : p->rep.leader_epoch) &&
            epoch < partition_tier(p)->last_epoch;
 }
 

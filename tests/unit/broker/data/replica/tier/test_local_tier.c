@@ -11,7 +11,7 @@ struct world {
     struct three_nodes nodes;
     struct s3_server *server;
     struct uuid topic;
-    int64_t producers;
+    int64_t producers, timestamp;
 };
 
 static struct partition *replica(const struct world *w, int i)
@@ -28,7 +28,7 @@ static int64_t send_batch(struct world *w, int i, int64_t producer)
 {
     static uint8_t value[220];
     struct ProduceRequest *in = three_nodes_produce_in(&w->nodes, i, w->topic, 0, 1, 1);
-    const struct batch_record record = {.value = slice_of(value, sizeof(value))};
+    const struct batch_record record = {.value = slice_of(value, sizeof(value)), .timestamp = w->timestamp};
     struct bytes batch = {.heap = io_heap(w->nodes.client)};
     const struct ProduceResponse *out;
     struct batch_spec spec;
@@ -362,5 +362,22 @@ TEST_EACH(local_tier, restarted_follower_keeps_its_records, ABSENCES)
     CHECK_EQ(partition_hw(replica(&w, 1)), BATCHES + TIERED);
     CHECK_EQ(partition_local_start(replica(&w, 1)), row->local_start);
     CHECK_EQ(three_nodes_log_count(&w.nodes, 1, TR_tier_restarts_log), row->local_start > 0);
+    end(&w);
+}
+
+/* A leader without its past and without the bucket takes a producer whose first batch is newer than all tiered ones. */
+TEST(local_tier, new_producers_need_no_past)
+{
+    struct world w;
+
+    begin(&w, 1);
+    set(&w, "local.retention.bytes", "1000");
+    set(&w, "message.timestamp.type", "CreateTime");
+    set_bucket(&w, S3_REFUSES);
+    move_to_node_1(&w);
+    w.timestamp = partition_tier(replica(&w, 1))->max_timestamp;
+    CHECK_EQ(send_batch(&w, 1, BATCHES), -1);
+    w.timestamp++;
+    CHECK_EQ(send_batch(&w, 1, BATCHES), BATCHES);
     end(&w);
 }

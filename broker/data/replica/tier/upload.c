@@ -272,6 +272,7 @@ static void add_step(struct upload *u, struct slice batches)
 {
     if (u->seeks_markers) {
         tier_draft_find_markers(&u->draft, batches);
+        u->turn_bytes += batches.len;
     } else {
         tier_draft_add(&u->draft, batches);
         u->run_bytes += batches.len;

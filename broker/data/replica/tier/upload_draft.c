@@ -38,13 +38,8 @@ void tier_draft_drop(struct tier_draft *d)
 
 static bool load_producers(struct tier_draft *d)
 {
-    if (d->catalog.producers.len > 0 && snapshot_decode(&d->producers, d->catalog.producers))
-        return false;
-    for (uint32_t i = 0; i < d->producers.n; i++)
-        if (MAX(producer_last_offset(&d->producers.rows[i]), d->producers.rows[i].txn_first) >=
-            d->catalog.end)
-            return false;
-    return true;
+    return d->catalog.producers.len == 0 ||
+           !snapshot_decode_at(&d->producers, d->catalog.producers, d->catalog.end);
 }
 
 enum err tier_draft_open(struct tier_draft *d, struct bucket_call *c)
@@ -88,6 +83,8 @@ void tier_draft_add(struct tier_draft *d, struct slice batches)
         producer_batch_from_view(&v, &b);
         if (producers_describe_abort(&d->producers, &b, &aborted))
             pack_add_aborted(d->pack, &aborted);
+        if (d->producers.n >= CATALOG_PRODUCERS_MAX + 4 * d->producers.open_n)
+            producers_evict_older_half(&d->producers);
         producers_apply(&d->producers, &b);
         (void)producers_last_stable_offset(&d->producers, d->producers.end); /* forgets what has ended */
     }

@@ -13,6 +13,10 @@
 #include "broker/data/replica/tier/upload_rules.h"
 #include "bucket/format/catalog.h"
 
+/* Clients can invent producer ids, and every reader of a catalog pays for them. So it keeps only the latest ones, and more for each open
+ * transaction, since those are never evicted. */
+enum { CATALOG_PRODUCERS_MAX = 10000 };
+
 /* How a transaction ends that is open at the end of a run. */
 struct outcome {
     int64_t producer_id, first;

@@ -1,0 +1,31 @@
+/* The next catalog of a partition. */
+#include "broker/data/replica/tier/upload_draft.h"
+#include "tests/check.h"
+
+/* Among very many producers it keeps the latest, and the first, whose transaction is open. */
+TEST(upload_draft, producers_are_limited)
+{
+    enum { PRODUCERS = 3 * CATALOG_PRODUCERS_MAX };
+    struct heap *heap = heap_new(false);
+    struct bytes batches = {.heap = heap};
+    struct batch_spec spec;
+    struct tier_draft d;
+
+    batch_spec_init(&spec);
+    spec.v = &(struct batch_record){.value = SLICE("v")};
+    spec.n = 1;
+    spec.base_sequence = spec.producer_epoch = 0;
+    for (int i = 0; i < PRODUCERS; i++) {
+        spec.base_offset = spec.producer_id = i;
+        spec.attributes = i == 0 ? BATCH_TRANSACTIONAL : 0;
+        batch_build(NULL, &spec, &batches);
+    }
+    tier_draft_init(&d, heap, 1, &(struct image_tier){0}, &(struct outcomes){0});
+    tier_draft_begin_run(&d);
+    tier_draft_add(&d, bytes_slice(&batches));
+    CHECK(d.producers.n < PRODUCERS / 2);
+    CHECK(producers_get(&d.producers, 0) && producers_get(&d.producers, PRODUCERS - 1000));
+    tier_draft_drop(&d);
+    bytes_drop(&batches);
+    heap_drop(heap);
+}

@@ -50,12 +50,12 @@ bool stretch_is_short(const struct stretch *s)
     return len <= STRETCH_BYTES || len == s->after.last_len;
 }
 
-bool stretch_has_batches(const struct stretch *s, struct slice bytes)
+bool stretch_has_batches(const struct stretch *s, struct slice bytes, int64_t from)
 {
     struct manifest_row seen = s->before;
     struct batch_view v;
 
-    while (!batch_next(&bytes, &v) && batch_crc_ok(&v))
+    while (!batch_next(&bytes, &v) && (v.last_offset < from || batch_crc_ok(&v)))
         manifest_row_add(&seen, &v);
     return manifest_rows_match(&seen, &s->after);
 }

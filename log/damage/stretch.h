@@ -16,8 +16,8 @@ struct stretch {
 /* Finds the one with the first batch from `offset` on. E_EOF: there is no such batch. E_OFFSET_NOT_AVAILABLE: its segment has no row yet. */
 enum err log_find_stretch(struct log *log, int64_t offset, struct stretch *out);
 bool stretch_is_short(const struct stretch *s); /* at most STRETCH_BYTES, or one batch */
-/* Exactly these, with the right CRCs. */
-bool stretch_has_batches(const struct stretch *s, struct slice bytes);
+/* True if it has exactly these headers, and the CRCs hold from the offset `from` on. Damage in deleted records is never repaired. */
+bool stretch_has_batches(const struct stretch *s, struct slice bytes, int64_t from);
 
 struct survey {
     struct stretch of;

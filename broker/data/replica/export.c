@@ -66,7 +66,7 @@ static enum err read_stretch(struct read_job *job)
 
     if (!err && !stretch_is_short(&e->survey.of)) {
         e->has_differed = !survey_add(&e->survey, heap, bytes);
-    } else if (!err && stretch_has_batches(&e->survey.of, bytes)) {
+    } else if (!err && stretch_has_batches(&e->survey.of, bytes, e->offset)) {
         take_batches(e, bytes);
         e->has_stretch = false;
     } else {
@@ -142,6 +142,9 @@ static enum err locate_damage(struct batch_export *e, const struct partition *p)
         records_find(&e->reader, p, MAX(e->survey.of.before.end, log_start(p->log)), &limits);
 
     bytes_drop(&digests);
+    if (!err && log_damage(p->log)->n == 0 && e->survey.of.before.end < log_start(p->log))
+        e->why = "its first segment is damaged among deleted records, so the rest can't be checked; delete "
+                 "that too";
     return err ? err : E_CORRUPT_MESSAGE;
 }
 

@@ -42,7 +42,7 @@ static bool is_confirmed(struct stretch all, const struct bytes *file)
         part = (struct stretch){part.after, survey.rows.v[i]};
         CHECK(stretch_is_short(&part));
         ok = stretch_has_batches(
-            &part, slice_of(file->p + part.before.size, (size_t)(part.after.size - part.before.size)));
+            &part, slice_of(file->p + part.before.size, (size_t)(part.after.size - part.before.size)), 0);
     }
     vector_drop(file->heap, &survey.rows);
     return ok && part.after.size == all.after.size;

@@ -312,3 +312,30 @@ TEST(uploader, many_followers_wait_for_a_working_bucket)
     CHECK_EQ(three_nodes_log_count(&w.nodes, 1, TR_tier_restarts_log), PARTITIONS);
     end(&w);
 }
+
+static const int DAMAGED_BYTES[] = {BATCH_HEAD + 20, BATCH_MAGIC_AT};
+
+/* A single replica uploads again once its damaged records are deleted. After a damaged header it asks for the segment's deletion. */
+TEST_EACH(uploader, deleted_damage_is_passed, DAMAGED_BYTES)
+{
+    uint8_t bytes[1000];
+    struct world w;
+    size_t len;
+
+    begin(&w, 1, 1, NULL);
+    produce(&w, 0, 3);
+    CHECK_OK(sim_file_read(w.nodes.sim, 1, FIRST_SEGMENT, 0, bytes, sizeof(bytes), &len));
+    bytes[*row] ^= 0x40;
+    CHECK_OK(sim_file_put(w.nodes.sim, 1, FIRST_SEGMENT, bytes, len));
+    set(&w, SETTING_TIERED, "true");
+    CHECK_EQ(tier(&w, 0)->end, 0);
+    CHECK_OK(delete_before(&w, 2));
+    three_nodes_run(&w.nodes, SETTLE_MS);
+    if (*row < BATCH_HEAD) {
+        CHECK(strstr(health(&w)->problems[BUCKET_UPLOADS].text, "delete that too"));
+        CHECK_OK(delete_before(&w, PER_SEGMENT));
+        three_nodes_run(&w.nodes, SETTLE_MS);
+    }
+    CHECK_EQ(tier(&w, 0)->end, 2 * PER_SEGMENT);
+    end(&w);
+}

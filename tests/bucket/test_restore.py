@@ -217,11 +217,25 @@ def test_a_deleted_topic_comes_back(tmp_path, start_cluster, bucket):
     await_point(bucket, cluster)
 
     assert "--yes" in cluster.weir("restore --topic t", code=1).stderr
-    cluster.weir("restore --yes --topic t")
+    point = re.search(r"Point (\d+)", cluster.weir("restore --yes --topic t").stdout)[1]
     write(cluster, "t", [21])
-    assert "overwrites no topic" in cluster.weir("restore --yes --topic t", code=1).stderr
+    assert "overwrites no topic" in cluster.weir("restore --yes --topic t", "--point", point, code=1).stderr
     assert numbers(cluster, "t") == list(range(13, 22))
     assert committed(cluster, "g", "t") == 15
+
+
+def test_a_topic_that_was_created_again_hides_no_older_one(start_cluster, bucket):
+    """The command names the last point of the deleted topic."""
+    cluster = start_cluster(*QUICK, *ALONE, nodes=1)
+    for values in ([1, 2], [3]):
+        clients.create_topic(cluster, "t")
+        for value in values:
+            write(cluster, "t", [value])
+            await_point(bucket, cluster)
+        cluster.weir("topics --delete --topic t")
+    older = re.search(r"--point \d+", cluster.weir("restore --yes --topic t", code=1).stderr)[0]
+    cluster.weir(f"restore --yes --topic t {older}")
+    assert numbers(cluster, "t") == [1, 2]
 
 
 def test_a_killed_restore_continues_with_its_point(start_cluster, bucket):

@@ -143,21 +143,24 @@ static bool open_source(struct restore_command *c, const struct restore_begun *b
     return !t->ended;
 }
 
-static enum err point_has_topic(struct bucket_call *call, const struct object_id *id, const char *name,
-                                bool *out)
+/* *out is zero if the point lacks the topic, and after an error. */
+static enum err read_topic_id(struct bucket_call *call, const struct object_id *id, const char *name,
+                              struct uuid *out)
 {
     struct restore_point point;
     struct free_list free_list;
     struct image *image;
     struct arena a;
 
+    *out = (struct uuid){0};
     arena_init(&a, call->heap, SIZE_MAX);
     free_list_init(&free_list, call->heap);
     enum err err = point_read(call, id, &a, &point);
     if (!err && !(err = bucket_snapshot_read(call, &point.snapshot, &free_list, &image))) {
         const struct image_topic *topic = image_topic_by_name(image, SLICE(name));
 
-        *out = topic && point_find_partition(&point, topic->id, 0);
+        if (topic && point_find_partition(&point, topic->id, 0))
+            *out = topic->id;
         image_unref(image, &free_list);
     }
     free_list_drain(&free_list);
@@ -165,22 +168,55 @@ static enum err point_has_topic(struct bucket_call *call, const struct object_id
     return err;
 }
 
+/* Returns the last point of an earlier topic with this name, or -1. It only takes samples, because a week has 10,000 points. */
+static int find_namesake(struct bucket_call *call, const struct object_id *points, int newest,
+                         const char *name, struct uuid newest_id)
+{
+    struct uuid older = {0}, id;
+    int low = newest, high = newest;
+
+    for (int back = 1; uuid_is_zero(older) || uuid_eq(older, newest_id); back *= 2) {
+        if (low == 0)
+            return -1;
+        low = newest > back ? newest - back : 0;
+        (void)read_topic_id(call, &points[low], name, &older);
+    }
+    while (high - low > 1) {
+        const int middle = low + (high - low) / 2;
+
+        (void)read_topic_id(call, &points[middle], name, &id);
+        *(uuid_eq(id, older) ? &low : &high) = middle;
+    }
+    return low;
+}
+
+/* A running producer may have created the deleted topic again. Only the operator knows which of the two is meant. */
 static bool find_point_with_topic(struct restore_command *c, const char *name)
 {
+    struct bucket_call *call = &c->source.call;
     struct point_ids points = {0};
-    enum err err = points_list(&c->source.call, &c->t->arena, &points);
-    bool found = false;
+    enum err err = points_list(call, &c->t->arena, &points);
+    struct uuid id = {0};
+    int at = points.n;
 
-    for (int i = points.n - 1; i >= 0 && !found && !err; i--) {
-        c->point = points.v[i];
+    while (at > 0 && uuid_is_zero(id) && !err) {
+        c->point = points.v[--at];
         screen_progress(c->t, "Looking for %s in point %u", name, point_number(&c->point));
-        err = point_has_topic(&c->source.call, &c->point, name, &found);
+        err = read_topic_id(call, &c->point, name, &id);
     }
     screen_progress_end(c->t);
-    if (backup_source_check(&c->source, err) && !found)
+    if (!backup_source_check(&c->source, err))
+        return false;
+    if (uuid_is_zero(id))
         tool_fail(c->t, "no restore point in %s has the topic %s; --cluster-id names another cluster",
-                  bucket_url(c->source.call.bucket), name);
-    return found;
+                  bucket_url(call->bucket), name);
+    else if ((at = find_namesake(call, points.v, at, name, id)) >= 0)
+        tool_fail(c->t,
+                  "%s was deleted and created again. --point %u has the topic that existed until %s, and "
+                  "--point %u the newest one",
+                  name, point_number(&points.v[at]), backup_time_text(&c->t->arena, points.v[at].stamp.ms),
+                  point_number(&c->point));
+    return !c->t->ended;
 }
 
 /* A time such as 15m would mean another point at each attempt, so only a number can contradict the point that has begun. */

@@ -130,6 +130,10 @@ static void replay_record(struct download *d, const struct batch_view *batch, co
                                                                                           record, &o) ||
         !o.topic || o.partition < 0 || o.partition >= o.topic->wanted.num_partitions)
         return;
+    /* With backup.enable=false the point may have an older end. The group must not skip what is written there next. */
+    const struct point_partition *saved = &o.topic->partitions[o.partition].saved;
+    if (saved->start == saved->end && o.offset > saved->end)
+        o.offset = saved->end;
     o.at = record->offset;
     if (batch->attributes & BATCH_TRANSACTIONAL) {
         struct transaction *t = open_transaction(x, batch->producer_id);

@@ -33,7 +33,8 @@ enum err partitions_mark(struct partitions *ps, const struct image_topic *topic,
     if (!partition_find_loaded(ps, &id) && current && image_partition(current, id.index) == ip) {
         if (store_load_for_locate(ps->store, current, id.index))
             return E_LEADER_NOT_AVAILABLE;
-        if (ip->n_replicas == 1 && !partition_find_loaded(ps, &id) &&
+        /* Only its own replica can have had records, and that has no files. */
+        if ((ip->n_replicas == 1 || ip->leader_epoch == 0) && !partition_find_loaded(ps, &id) &&
             !image_tier(ps->owner->image, id.topic_id, id.index) &&
             store_locate(ps->store, current, id.index, &location))
             return E_OK;

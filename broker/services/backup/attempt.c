@@ -17,6 +17,13 @@ enum {
     COPY_TIMEOUT_MS = 600000
 };
 
+/* Of a partition that the image lacks. It may be new. */
+struct early_mark {
+    int32_t leader;
+    enum cut_step step;
+    struct BackupCutResponse_Partition mark;
+};
+
 #define each_entry(e, a)                                                                                     \
     for (struct draft_entry *e = (a)->draft->entries.v;                                                      \
          e && e < (a)->draft->entries.v + (a)->draft->entries.n; e++)
@@ -56,11 +63,19 @@ static struct slice topic_name(const struct attempt *a, struct uuid id)
     return t ? t->name : SLICE("?");
 }
 
+/* Any other partition stops no point. */
+static bool is_needed(const struct draft_entry *e)
+{
+    return e->keeps_records || e->step == CUT_HOLD;
+}
+
 static void fail_partition(struct attempt *a, struct draft_entry *e, struct slice why)
 {
     const struct slice topic = topic_name(a, e->series.saved.topic);
 
-    e->has_failed = true;
+    e->may_copy = false;
+    if (!is_needed(e))
+        return;
     if (e->leader < 0)
         fail(a, "%.*s-%d has no leader", (int)topic.len, (const char *)topic.p, e->series.saved.index);
     else
@@ -106,16 +121,27 @@ static struct attempt_leader *find_leader(const struct attempt *a, int32_t id)
     return NULL;
 }
 
-static void list_leaders(struct attempt *a)
+static void add_leader(struct attempt *a, int32_t id)
 {
-    each_entry (e, a) {
-        if (e->leader < 0 || find_leader(a, e->leader))
-            continue;
-        struct attempt_leader *l = vector_add(a->node->heap, &a->leaders);
-        *l = (struct attempt_leader){
-            .attempt = a, .call.to = to_node(e->leader), .shares_bucket = e->leader == a->node->id};
-        arena_init(&l->arena, a->node->heap, SIZE_MAX);
-    }
+    if (id < 0 || find_leader(a, id))
+        return;
+    struct attempt_leader *l = vector_add(a->node->heap, &a->leaders);
+    *l = (struct attempt_leader){.attempt = a, .call.to = to_node(id), .shares_bucket = id == a->node->id};
+    arena_init(&l->arena, a->node->heap, SIZE_MAX);
+}
+
+/* A broker that leads nothing takes part too, because it may get a new partition. */
+static void follow_image(struct attempt *a)
+{
+    struct image_brokers brokers = image_brokers_all(a->metadata->image);
+
+    attempt_drop(a);
+    draft_follow_image(a->draft, a->metadata);
+    each_entry (e, a)
+        add_leader(a, e->leader);
+    for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
+        if (!b->reg.fenced)
+            add_leader(a, b->reg.id);
 }
 
 static void reset_call(struct attempt_leader *l, int16_t api_key, int64_t timeout_ms)
@@ -165,12 +191,17 @@ static const char *explain_mark(const struct draft_entry *e, const struct Backup
     return m->leader_epoch == e->leader_epoch ? NULL : "its leader is changing";
 }
 
+static const struct image_tier *find_tier(const struct attempt *a, const struct draft_entry *e)
+{
+    return e->keeps_records ? image_tier(a->metadata->image, e->series.saved.topic, e->series.saved.index)
+                            : NULL;
+}
+
 /* The image is older than the mark, so tiered storage has lost nothing that was there at the cut, and has nothing beyond it. */
 static const char *set_goal(struct attempt *a, struct draft_entry *e, const struct log_mark *mark)
 {
     struct series *s = &e->series;
-    const struct image_tier *tier =
-        e->keeps_records ? image_tier(a->metadata->image, s->saved.topic, s->saved.index) : NULL;
+    const struct image_tier *tier = find_tier(a, e);
     const int64_t start = e->keeps_records ? mark->start : mark->end;
     const struct series_goal goal = {
         .log = *mark, .start = tier ? tier->start : start, .runs_from = tier ? tier->end : start};
@@ -191,10 +222,11 @@ static const char *set_goal(struct attempt *a, struct draft_entry *e, const stru
     return s->saved.end < mark->start ? "its log starts after the end of its tiered records" : NULL;
 }
 
-static void take_mark(struct attempt *a, struct draft_entry *e, const struct BackupCutResponse_Partition *m)
+static void take_mark(struct attempt *a, struct draft_entry *e, enum cut_step step,
+                      const struct BackupCutResponse_Partition *m)
 {
     /* The start stays that of CUT_KEEP, from before the groups' offsets were cut. */
-    const struct log_mark mark = {.start = a->step > CUT_KEEP ? e->series.goal.log.start : m->start_offset,
+    const struct log_mark mark = {.start = step > CUT_KEEP ? e->series.goal.log.start : m->start_offset,
                                   .end = m->end_offset,
                                   .bytes = m->bytes,
                                   .leader_epoch = m->leader_epoch,
@@ -203,15 +235,22 @@ static void take_mark(struct attempt *a, struct draft_entry *e, const struct Bac
                                   .is_trusted = m->is_trusted};
     const char *why = explain_mark(e, m);
 
-    e->is_marked = true;
+    e->may_copy = true;
     if (why || (why = set_goal(a, e, &mark)))
         fail_partition(a, e, SLICE(why));
+    else
+        e->is_cut = step == e->step && is_needed(e);
 }
 
+/* A missing mark is no problem yet: the topic may be new or deleted, which the next image shows. */
 static void take_marks(struct attempt *a)
 {
-    each_entry (e, a)
-        e->has_failed = e->is_marked = false;
+    each_entry (e, a) {
+        if (a->step <= CUT_KEEP)
+            e->may_copy = e->is_cut = false;
+        if (e->leader < 0)
+            fail_partition(a, e, SLICE_NULL);
+    }
     each_leader (l, a) {
         const struct BackupCutResponse *out = l->call.out;
 
@@ -223,38 +262,52 @@ static void take_marks(struct attempt *a)
             const struct BackupCutResponse_Partition *m = &out->partitions.v[i];
             struct draft_entry *e = draft_find(a->draft, m->topic_id, m->index);
 
+            if (err_of_wire(m->error_code) == E_UNKNOWN_TOPIC_OR_PARTITION)
+                continue;
             if (e && e->leader == l->call.to.node)
-                take_mark(a, e, m);
+                take_mark(a, e, a->step, m);
             else if (e && m->leader_epoch > e->leader_epoch)
                 fail_partition(a, e, SLICE("its leader has changed"));
-            else if (!e && m->end_offset > 0)
-                fail_broker(a, l, SLICE("a topic was created or deleted meanwhile"));
+            else if (!e && a->step >= CUT_KEEP)
+                *vector_add(a->node->heap, &a->early_marks) =
+                    (struct early_mark){l->call.to.node, a->step, *m};
         }
     }
-    each_entry (e, a)
-        if (!e->is_marked && (a->step <= CUT_KEEP || a->step == e->step))
-            fail_partition(a, e, SLICE("its leader is changing"));
 }
 
-/* Compares the cut with the image that was confirmed after it. */
-static void confirm_topic(struct attempt *a, const struct image_topic *t)
+/* ---- comparing the cut with the image that was confirmed after it ---- */
+
+static void take_early_marks(struct attempt *a)
 {
-    const struct image_partition *ip;
+    for (int i = 0; i < a->early_marks.n; i++) {
+        const struct early_mark *m = &a->early_marks.v[i];
+        struct draft_entry *e = draft_find(a->draft, m->mark.topic_id, m->mark.index);
 
-    for (struct image_partitions it = image_partitions_from(t, 0); (ip = image_partitions_next(&it));) {
-        struct draft_entry *e = draft_find(a->draft, t->id, partition_index(ip));
-        const struct image_tier *tier = image_tier(a->metadata->image, t->id, partition_index(ip));
+        if (e && e->leader == m->leader && !find_tier(a, e)) /* a tier would be newer than the mark */
+            take_mark(a, e, m->step, &m->mark);
+        else if (m->step > CUT_KEEP && m->mark.end_offset > 0)
+            fail(a, "broker %d: a topic was created or deleted meanwhile", m->leader);
+    }
+    a->early_marks.n = 0;
+}
 
-        /* A new partition was empty if its first leader took part, and has marked no record. */
-        if (!e && (ip->leader_epoch > 0 || !find_leader(a, ip->leader)))
-            fail(a, "%.*s-%d was created meanwhile", (int)t->name.len, (const char *)t->name.p,
-                 partition_index(ip));
-        else if (e && (e->leader != ip->leader || e->leader_epoch != ip->leader_epoch))
-            fail_partition(a, e, SLICE("its leader has changed"));
-        else if (e && e->keeps_records && tier && tier->start < e->series.goal.start)
-            fail_partition(a, e, SLICE("its first records were tiered meanwhile"));
-        else if (e && e->keeps_records != topic_has_backup(a->metadata->image, t->name))
-            fail_partition(a, e, SLICE("backup.enable has changed"));
+static void confirm_entry(struct attempt *a, struct draft_entry *e)
+{
+    const struct series *s = &e->series;
+    const struct image_tier *tier = find_tier(a, e);
+    const int64_t end = MAX(s->saved.end, s->goal.log.end);
+    /* Its first leader took part, and didn't know it yet. */
+    const bool is_new = !e->is_cut && end == 0 && !tier && e->leader_epoch == 0 && find_leader(a, e->leader);
+
+    if (is_new || !is_needed(e)) {
+        e->is_cut = false;
+        set_goal(a, e, &(struct log_mark){.start = end, .end = end, .leader_epoch = e->leader_epoch});
+    } else if (!e->is_cut) {
+        fail_partition(a, e, SLICE("its leader or its backup.enable has changed"));
+    } else if (s->goal.log.leader_epoch != e->leader_epoch) {
+        fail_partition(a, e, SLICE("its leader has changed"));
+    } else if (tier && tier->start < s->goal.start) {
+        fail_partition(a, e, SLICE("its first records were tiered meanwhile"));
     }
 }
 
@@ -287,7 +340,7 @@ static void prepare_copy(struct attempt *a, struct attempt_leader *l)
         each_entry (e, a) {
             const struct series *s = renewals ? e->renewal : &e->series;
 
-            if (e->leader != l->call.to.node || e->has_failed || !s || series_is_complete(s))
+            if (e->leader != l->call.to.node || !e->may_copy || !s || series_is_complete(s))
                 continue;
             if (ranges.n < COPY_RANGES_MAX)
                 *vector_add(&l->arena, &ranges) = make_range(s, a->step > CUT_SURVEY);
@@ -340,8 +393,11 @@ static void take_result(struct attempt *a, const struct BackupCopyRequest_Range 
         if (a->step > CUT_SURVEY && series_backlog_bytes(s) > SMALL_BACKLOG_BYTES)
             fail_partition(a, e, error_text(result->error_code, result->error_message));
     } else if (a->step == CUT_SURVEY && (err == E_OFFSET_OUT_OF_RANGE || err == E_LOG_CHANGED)) {
-        e->has_failed = true; /* nothing holds removals yet, and the next mark shows what is left */
+        e->may_copy = false; /* nothing holds removals yet, and the next mark shows what is left */
         a->has_skipped_backlog |= series_backlog_bytes(s) > SMALL_BACKLOG_BYTES;
+    } else if (err == E_UNKNOWN_TOPIC_OR_PARTITION) {
+        a->suspects_deletion = true;
+        e->may_copy = e->is_cut = false;
     } else if (err) {
         fail_partition(a, e, error_text(result->error_code, result->error_message));
     }
@@ -400,7 +456,7 @@ static bool begin_renewals(struct attempt *a)
     limits.runs_max = draft_count_runs(d) > POINT_RUNS_MAX / 4 ? POINT_RUNS_MAX / 4 / n_growing : INT64_MAX;
     each_entry (e, a) {
         const enum renewal renewal =
-            e->has_failed ? RENEWAL_NONE : series_renewal(&e->series, e->is_compacted, &limits);
+            e->may_copy ? series_renewal(&e->series, e->is_compacted, &limits) : RENEWAL_NONE;
 
         if (renewal == RENEWAL_OVERDUE) {
             draft_drop_renewal(d, e);
@@ -460,6 +516,8 @@ static enum attempt_need end_holds(struct attempt *a)
     return send_step(a, CUT_END, publish);
 }
 
+static enum attempt_need on_cut_confirmed(struct attempt *a);
+
 static enum attempt_need on_rest_copied(struct attempt *a)
 {
     each_leader (l, a)
@@ -468,24 +526,27 @@ static enum attempt_need on_rest_copied(struct attempt *a)
     const struct attempt_leader *busiest = prepare_copies(a);
     if (busiest && ms_since(a, a->phase_began_ns) > MIN(grace_ms(a) / 4, COPY_TIMEOUT_MS))
         fail_broker(a, busiest, SLICE("its upload takes too long"));
-    return busiest && !a->problem[0] ? NEED_RESPONSES : end_holds(a);
+    if (a->problem[0] || !(busiest || a->suspects_deletion))
+        return end_holds(a);
+    if (busiest)
+        return NEED_RESPONSES;
+    a->stage = on_cut_confirmed; /* the point gets metadata without that topic */
+    return NEED_IMAGE;
 }
 
 static enum attempt_need on_cut_confirmed(struct attempt *a)
 {
-    const struct image_topic *t;
-
     if (!a->is_metadata_fresh) {
         fail(a, "the controller hasn't confirmed who leads the partitions");
         return end_holds(a);
     }
-    for (struct image_topics it = image_topics_from(a->metadata->image, SLICE_NULL);
-         (t = image_topics_next(&it));)
-        if (!topic_is_being_restored(a->metadata->image, t->name))
-            confirm_topic(a, t);
+    draft_follow_image(a->draft, a->metadata);
+    take_early_marks(a);
+    each_entry (e, a)
+        confirm_entry(a, e);
     if (a->problem[0])
         return end_holds(a);
-    draft_follow_image(a->draft, a->metadata);
+    a->suspects_deletion = false;
     const int64_t began_ms = a->stamp.ms;
     a->stamp = object_stamp_now(a->node->io, a->node->cluster_id, a->metadata->image);
     a->stamp.ms = began_ms;
@@ -514,6 +575,13 @@ static enum attempt_need begin_cut(struct attempt *a)
     return send_step(a, CUT_KEEP, on_step_taken);
 }
 
+/* Leaders may have changed during the upload, and records may have been tiered. */
+static enum attempt_need on_image_renewed(struct attempt *a)
+{
+    follow_image(a);
+    return begin_cut(a);
+}
+
 static enum attempt_need on_backlog_copied(struct attempt *a)
 {
     each_leader (l, a)
@@ -532,7 +600,8 @@ static enum attempt_need on_backlog_copied(struct attempt *a)
     if (is_behind && a->n_catching_up >= CATCH_UPS_MAX)
         fail(a, "broker %d has about %lld MiB left to upload", busiest->call.to.node,
              (long long)(busiest->backlog_bytes >> 20));
-    return begin_cut(a);
+    a->stage = on_image_renewed;
+    return NEED_IMAGE;
 }
 
 static enum attempt_need on_surveyed(struct attempt *a)
@@ -572,8 +641,7 @@ static enum attempt_need begin(struct attempt *a)
     io_random(a->node->io, &a->id, sizeof(a->id));
     a->id |= 1;
     a->stamp = object_stamp_now(a->node->io, a->node->cluster_id, a->metadata->image);
-    draft_follow_image(a->draft, a->metadata);
-    list_leaders(a);
+    follow_image(a);
     return send_step(a, CUT_SURVEY, on_surveyed);
 }
 
@@ -587,4 +655,5 @@ void attempt_drop(struct attempt *a)
     each_leader (l, a)
         arena_drop(&l->arena);
     vector_drop(a->node->heap, &a->leaders);
+    vector_drop(a->node->heap, &a->early_marks);
 }

@@ -1,7 +1,7 @@
 /* One attempt to write a restore point, as a sequence of stages. It has no socket and no timer: between two stages, owner.c gets it an
  * image, or sends its requests.
  *
- *     image ─► CUT_SURVEY ─► [copy the backlog] ─► CUT_KEEP ─► CUT_HOLD … CUT_RELEASE ─► image ─► copy the rest ─► CUT_END ─► publish
+ *     image ─► CUT_SURVEY ─► [copy the backlog ─► image] ─► CUT_KEEP ─► CUT_HOLD … CUT_RELEASE ─► image ─► copy the rest ─► CUT_END ─► publish
  *
  * Loop:   a thread of the pool, because stages walk all partitions, and wait for the bucket.
  * Always: 1. commits are held only if nothing is known that would make the attempt fail
@@ -55,6 +55,8 @@ struct attempt {
     struct object_stamp stamp;
     bool renews;
     bool has_broker_failed, has_skipped_backlog;
+    bool suspects_deletion; /* a leader no longer knows a partition that it should copy */
+    VECTOR(struct early_mark) early_marks;
     int n_new_bases; /* after a loss */
     struct partition_id new_base;
 };

@@ -50,7 +50,7 @@ static void drop_deleted_entries(struct draft *d, const struct image *image)
     d->entries.n = n;
 }
 
-bool topic_has_backup(const struct image *image, struct slice topic)
+static bool topic_has_backup(const struct image *image, struct slice topic)
 {
     const struct slice enabled = image_config(image, CONFIG_TOPIC, topic, "backup.enable");
 

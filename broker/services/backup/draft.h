@@ -18,7 +18,8 @@ struct draft_entry {
     bool is_compacted;
     bool keeps_records; /* backup.enable */
     /* For attempt.c. */
-    bool is_marked, has_failed;
+    bool may_copy; /* it was marked, and nothing has failed since */
+    bool is_cut;   /* its goal is that of the cut, with its records */
 };
 
 struct draft {
@@ -42,7 +43,6 @@ enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation);
 enum err draft_close_if_overtaken(struct draft *d, struct bucket_call *c); /* by another owner's point */
 void draft_close(struct draft *d); /* forgets what isn't published, and frees all memory */
 
-bool topic_has_backup(const struct image *image, struct slice topic); /* backup.enable */
 /* Gives it an entry for each partition that a cut marks, and no other. A new one is empty. */
 void draft_follow_image(struct draft *d, const struct published *p);
 struct draft_entry *draft_find(const struct draft *d, struct uuid topic, int32_t index); /* or NULL */

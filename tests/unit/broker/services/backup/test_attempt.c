@@ -16,6 +16,7 @@ static struct {
     enum err copy_err;
     bool has_other_bucket;
     void (*on_step)(enum cut_step step, struct BackupCutResponse *out); /* before it marks */
+    void (*on_copy)(void);
     int n_holds;
     int64_t n_copied; /* offsets */
     struct draft draft;
@@ -75,6 +76,8 @@ static void *serve_copy(const struct BackupCopyRequest *in, struct arena *a)
     struct pack_writer *pack = pack_writer_new(w.call.heap);
     struct runs runs = {0};
 
+    if (x.on_copy)
+        x.on_copy();
     PROTO_ARRAY_NEW(a, BackupCopyResponse_Result, out->results, in->ranges.n);
     for (int i = 0; i < in->ranges.n; i++) {
         const struct BackupCopyRequest_Range *r = &in->ranges.v[i];
@@ -84,6 +87,8 @@ static void *serve_copy(const struct BackupCopyRequest *in, struct arena *a)
         out->results.v[i].last_digest = x.digest;
         out->results.v[i].error_code =
             err_wire(r->last_digest >= 0 && r->last_digest != x.digest ? E_SERIES_BROKEN : x.copy_err);
+        if (!image_topic_by_id(w.image, r->topic_id))
+            out->results.v[i].error_code = err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);
         if (out->results.v[i].error_code || n == 0)
             continue;
         pack_begin_run(pack, r->topic_id, r->index, (uint64_t)r->series, r->start_offset);
@@ -209,13 +214,83 @@ static void create_topic(enum cut_step step, struct BackupCutResponse *out)
         add_topic(x.n_holds == 1 ? "empty" : "written", 1, x.n_holds - 1);
 }
 
-/* A topic that is created during the cut spoils it only if it has records. */
+/* A topic that is created during the cut is in the point, with its records. */
 BUCKET_TEST(backup_attempt, misses_no_new_topic)
 {
     add_topic("t", 1, 10);
     x.on_step = create_topic;
     CHECK_EQ(expect_point().partitions.n, 2);
-    expect_problem("a topic was created");
+    CHECK_EQ(expect_point().partitions.v[2].end, 1);
+    end_owner();
+}
+
+static void delete_last_topic(void)
+{
+    replay((struct meta_record){RECORD_REMOVE_TOPIC, .remove_topic = {x.marks[--x.n_topics].topic_id}});
+}
+
+static void delete_until_data(enum cut_step step, struct BackupCutResponse *out)
+{
+    if (step <= CUT_DATA)
+        delete_last_topic();
+}
+
+/* A topic may be deleted at any step, and during the copy. But a leader's word isn't enough to leave it out. */
+BUCKET_TEST(backup_attempt, leaves_out_deleted_topics)
+{
+    for (int i = 0; i < 7; i++)
+        add_topic(arena_printf(&w.arena, "t%d", i), 1, 10);
+    x.on_step = delete_until_data;
+    x.on_copy = delete_last_topic;
+    CHECK_EQ(expect_point().partitions.n, 1);
+    x.on_step = NULL;
+    x.on_copy = NULL;
+    x.marks[0].end_offset++;
+    x.copy_err = E_UNKNOWN_TOPIC_OR_PARTITION;
+    expect_problem("t0-0");
+    x.marks[0].error_code = err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);
+    expect_problem("t0-0");
+    end_owner();
+}
+
+static void change_leader_once(void)
+{
+    raise_leader_epoch();
+    x.on_copy = NULL;
+}
+
+/* A change of leaders during a long upload doesn't spoil the cut after it. */
+BUCKET_TEST(backup_attempt, cuts_by_a_recent_image)
+{
+    add_topic("idle", 1, 0);
+    add_topic("busy", 1, 10);
+    x.marks[1].bytes = 1 << 30;
+    x.on_copy = change_leader_once;
+    expect_point();
+    end_owner();
+}
+
+static void disable_backup(const char *topic)
+{
+    replay((struct meta_record){RECORD_CONFIG, .config = {.resource_type = CONFIG_TOPIC,
+                                                          .resource_name = SLICE(topic),
+                                                          .name = SLICE("backup.enable"),
+                                                          .value = SLICE("false")}});
+}
+
+/* backup.enable=false lets points go on without a partition's leader. Its offsets stay. */
+BUCKET_TEST(backup_attempt, needs_no_leader_of_what_it_leaves_out)
+{
+    add_topic("lost", 1, 10);
+    add_topic("t", 1, 10);
+    expect_point();
+    struct record_partition_change change = partition_unchanged(x.marks[0].topic_id, 0);
+    change.leader = -1;
+    replay((struct meta_record){RECORD_PARTITION_CHANGE, .partition_change = change});
+    expect_problem("lost-0 has no leader");
+    disable_backup("lost");
+    const struct point_partition *p = expect_point().partitions.v;
+    CHECK(p[0].start == 10 && p[0].end == 10);
     end_owner();
 }
 
@@ -339,10 +414,7 @@ BUCKET_TEST(backup_attempt, leaves_out_records)
     replay((struct meta_record){
         RECORD_TIER,
         .tier = {.topic_id = x.marks[0].topic_id, .end = 4, .catalog = slice_of(encoded, sizeof(encoded))}});
-    replay((struct meta_record){RECORD_CONFIG, .config = {.resource_type = CONFIG_TOPIC,
-                                                          .resource_name = SLICE("off"),
-                                                          .name = SLICE("backup.enable"),
-                                                          .value = SLICE("false")}});
+    disable_backup("off");
     const struct point_partition *p = expect_point().partitions.v;
     CHECK(p[0].start == 0 && p[0].runs_from == 4 && object_id_eq(&p[0].catalog.id, &catalog.id));
     CHECK(p[1].start == 10 && p[1].end == 10);

@@ -20,7 +20,8 @@ def produce(cluster, numbers):
 
 
 def bucket_command(node, *words, **options):
-    return weir("bucket", *words, "--config", node.config, "--bootstrap-controller", node.controller_address, **options)
+    return weir("bucket", *words, "--config", node.config, "--bootstrap-controller", node.controller_address,
+                "--bootstrap-server", node.bootstrap, **options)
 
 
 def status(node):
@@ -149,3 +150,24 @@ def test_metadata_from_before_the_tiering(start_cluster, tmp_path):
     assert status(node)["forgotten"] == []
     values = cluster.weir("consume", "--topic", "t", "--partition", 0, "--offset", 0, "--max-messages", 600).stdout.split()
     assert values == [str(n) for n in range(600)]
+
+
+def test_reattach_replaces_no_newer_records(start_cluster, tmp_path):
+    """The log has gone back with the metadata. That is no obstacle, until a producer uses the forgotten offsets again."""
+    cluster = start_cluster(*QUICK, "backup.interval.ms=0", nodes=1)
+    node = cluster.node(1)
+    cluster.weir("features", "upgrade", "--feature", "weir.version=2", "--yes")
+    clients.create_topic(cluster, "t", config=TIERED, assignment=[[1]])
+    produce(cluster, [0])
+    node.stop()
+    shutil.copytree(node.data, tmp_path / "old")
+    node.start()
+    until("a segment is tiered", lambda: produce(cluster, [1] * 50) or not (node.data / f"t-0/{0:020}.log").exists())
+    node.stop()
+    put_back(tmp_path / "old", node.data)
+    weir("quorum", "recover", "--config", node.config, "--give-up-the-other-voters")
+    node.start()
+    until("it could be reattached", lambda: "Partitions (1)" in bucket_command(node, "reattach", "--dry-run", code=None).stdout)
+    produce(cluster, [2])
+    assert "producers have written other records" in bucket_command(node, "reattach", "--yes", code=1).stdout
+    assert "reattached" in bucket_command(node, "reattach", "--yes", "--replace").stdout

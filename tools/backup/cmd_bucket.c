@@ -7,7 +7,7 @@
 #include "bucket/sweep/sweep.h"
 #include "metadata/kinds/tiers.h"
 #include "tools/admin/cmd_cluster.h"
-#include "tools/backup/source.h"
+#include "tools/backup/overlap.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/metadata/live.h"
@@ -21,7 +21,8 @@ const struct flag flags_bucket[] = {
     ACTION("hold", "remove nothing and let no restore point expire, until `release`"),
     ACTION("release", "end a hold"),
     {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", "localhost:9093", NULL, "one or more controllers of the cluster"},
-    {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "a file with settings of the client, such as TLS and SASL"},
+    FLAGS_CONNECTION,
+    {"replace", 0, FLAG_BOOL, NULL, NULL, NULL, "reattach without asking the brokers, even if that deletes records which were produced since"},
     FLAGS_BUCKET,
     FLAG_DRY_RUN,
     FLAG_YES,
@@ -231,6 +232,28 @@ static const char *install_catalog(struct comparison *x, const struct forgotten_
     return code ? tool_error_text(t, code, SLICE_NULL) : NULL;
 }
 
+/* Returns for each forgotten tier why it isn't reattached, or NULL. */
+static const char **find_refusals(struct comparison *x)
+{
+    struct tool *t = x->t;
+    const char **refusals = arena_alloc(&t->arena, (size_t)x->forgotten.n * sizeof(*refusals));
+    const char *controllers = t->options.bootstrap, *why;
+
+    if (!session_move(t, flag_text(&t->flags, "bootstrap-server"), false))
+        return NULL;
+    for (int i = 0; i < x->forgotten.n; i++) {
+        refusals[i] = find_obstacle(x->image, &x->forgotten.v[i]);
+        if (refusals[i] || flag_given(&t->flags, "replace"))
+            continue;
+        if (!session_list_brokers(t)) /* a wrong address fails only once */
+            return NULL;
+        if ((why = overlap_find(&x->source, x->image, &x->forgotten.v[i])))
+            refusals[i] =
+                arena_printf(&t->arena, "%s; copy what you need of the partition, and add --replace", why);
+    }
+    return session_move(t, controllers, true) ? refusals : NULL;
+}
+
 static void reattach(struct comparison *x)
 {
     static const struct layout layout = {
@@ -238,23 +261,25 @@ static void reattach(struct comparison *x)
         .empty = "The metadata knows all tiered records.\n"};
     struct tool *t = x->t;
     int possible = 0, failed = 0;
+    const char **refusals = find_forgotten(x) ? find_refusals(x) : NULL;
 
-    if (!find_forgotten(x))
+    if (t->ended)
         return;
     for (int i = 0; i < x->forgotten.n; i++)
-        possible += !find_obstacle(x->image, &x->forgotten.v[i]);
+        possible += !refusals[i];
     if (possible && (!screen_confirm(t, CONFIRM_REQUIRED,
                                      "Partitions (%d) will get the newest tiered records that the bucket has "
-                                     "of them. If their logs have gone back in time "
-                                     "too, these replace what was produced at the same offsets since. The "
-                                     "bucket is then on hold until `weir bucket release`.",
-                                     possible) ||
+                                     "of them. %s The bucket is then on hold until `weir bucket release`.",
+                                     possible,
+                                     flag_given(&t->flags, "replace")
+                                         ? "These replace what was produced at the same offsets since."
+                                         : "Their producers must be stopped.") ||
                      !ensure_hold(&x->source, "an operator has run `weir bucket reattach`")))
         return;
     rows_begin(&t->rows, NULL, &layout);
     for (int i = 0; i < x->forgotten.n && !t->ended; i++) {
         struct forgotten_tier *f = &x->forgotten.v[i];
-        const char *error = find_obstacle(x->image, f);
+        const char *error = refusals[i];
 
         if (!error)
             error = forgotten_tier_join(&x->source.call, f) ? x->source.call.why : install_catalog(x, f);

@@ -90,6 +90,7 @@ static void reconnect_on_loop(struct msg *msg)
 
     s->closing++;
     client_close(s->t->client, on_client_closed, s);
+    s->t->client = NULL;
     create_client_on_loop(msg);
 }
 
@@ -236,6 +237,16 @@ bool session_begin(struct tool *t)
     if (!session_open(t))
         tool_usage(t, "--%s takes host:port, or several of them separated by commas, not \"%s\"", flag,
                    t->options.bootstrap);
+    return !t->ended;
+}
+
+bool session_move(struct tool *t, const char *servers, bool to_controllers)
+{
+    t->options.bootstrap = servers;
+    t->to_controllers = to_controllers;
+    run_on_loop(t->session, reconnect_on_loop);
+    if (t->session->err)
+        tool_usage(t, "\"%s\" isn't host:port, or several of them separated by commas", servers);
     return !t->ended;
 }
 

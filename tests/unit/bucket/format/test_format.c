@@ -1,4 +1,6 @@
 /* The objects of a bucket: their bytes, their round trips, and damaged or hostile ones. */
+#include "bucket/sweep/hold.h"
+#include "bucket/sweep/state.h"
 #include "tests/unit/bucket/hostile_objects.h"
 #include "tools/backup/verify.h"
 
@@ -33,6 +35,9 @@ static struct object_ref fixed_ref(enum object_kind kind)
 #define GOLDEN_CATALOG "0100" TOPIC_HEX I4(06) I8(01) I8(04) I4(01) SUMMARY_HEX I4(01) RUN_HEX I4(01) I4(08) I8(01) I4(01) "70"
 #define GOLDEN_POINT "7765697200010005" "0100" ID(05) I4(01) "63" I4(01) "64" I4(09) REF(04) \
     I4(01) TOPIC_HEX I4(06) I8(01) I8(04) I8(05) REF(03) I8(41) I8(42) I8(43) I4(44) I4(45) I4(01) SUMMARY_HEX "89e773cff2f65f8b"
+#define SPANS_HEX(epoch) I4(01) I4(epoch) I4(52) I8(53) I8(54)
+#define GOLDEN_STATE I8(01) I8(02) I8(03) ID(05) SPANS_HEX(50) SPANS_HEX(51) I4(01) I8(61)
+#define GOLDEN_HOLD "7765697200010000" "0100" I4(01) "68" "4dc1e24164d7b83e"
 /* clang-format on */
 
 /* Buckets outlive releases, so these bytes never change. */
@@ -58,6 +63,27 @@ BUCKET_TEST(bucket_format, writes_golden_bytes)
     CHECK_STR(hex(copy_of(&ref)), GOLDEN_CATALOG);
     CHECK_STR(hex(copy_of(&packed.index)), GOLDEN_INDEX);
     CHECK_STR(hex(stored(&id)), GOLDEN_POINT);
+}
+
+/* So do the sweeper's. Its state has a random version, which also changes its seal. */
+BUCKET_TEST(bucket_format, sweeper_writes_golden_bytes)
+{
+    enum { UP_TO_VERSION = 18, SEAL = 8 };
+    struct epoch_span spans[] = {{0x50, 0x52, 0x53, 0x54}, {0x51, 0x52, 0x53, 0x54}};
+    struct sweep_state state = {0,
+                                1,
+                                2,
+                                3,
+                                fixed_ref(OBJECT_POINT).id,
+                                {{spans, 1, 1}},
+                                {{spans + 1, 1, 1}},
+                                {{&(uint64_t){0x61}, 1, 1}, 1}};
+
+    CHECK_OK(sweep_state_write(&w.call, &state));
+    CHECK_OK(sweep_hold(&w.call, "h"));
+    const struct slice bytes = s3_server_find(w.server, CLUSTER "/sweep/state")->content;
+    CHECK_STR(hex(slice_of(bytes.p + UP_TO_VERSION, bytes.len - UP_TO_VERSION - SEAL)), GOLDEN_STATE);
+    CHECK_STR(hex(s3_server_find(w.server, CLUSTER "/sweep/hold")->content), GOLDEN_HOLD);
 }
 
 /* No name with a flipped bit counts as an object. */

@@ -102,6 +102,19 @@ def test_delete_records_waits_for_the_copy(lone_node):
     assert mark(lone_node)["StartOffset"] == 1
 
 
+@pytest.mark.soak
+def test_a_slow_upload_gets_a_longer_hold(lone_node):
+    """Otherwise an application that keeps deleting records would spoil each cut of a busy cluster."""
+    def time_held_deletion():
+        began = time.monotonic()
+        cut(lone_node, KEEP)
+        call(lone_node, "DeleteRecords", TimeoutMs=60000, Topics=[dict(Name=b"t", Partitions=[dict(PartitionIndex=0, Offset=0)])])
+        cut(lone_node, END)
+        return time.monotonic() - began
+    clients.create_topic(lone_node, "t")
+    assert time_held_deletion() > 9.9 and time_held_deletion() > 19.9
+
+
 @pytest.mark.basic
 def test_a_copy_is_the_log_as_of_the_cut(lone_node):
     """Compaction waits for a copy. After it, neither that cut can be copied, nor a series be continued that lacks a purged tombstone."""
@@ -150,6 +163,19 @@ def test_another_broker_continues_the_backup(start_cluster, bucket):
     cluster.node(1).settings += FileBucket(bucket.path.with_name("other")).settings
     cluster.start()
     until("the status names it", lambda: "broker 1 can't see what broker" in " ".join(cluster.weir("status", code=None).stdout.split()))
+
+
+@pytest.mark.soak
+def test_an_owner_that_was_paused_continues_the_newest_point(start_cluster, bucket):
+    """Otherwise its points would get old numbers, and a restore would pass them over."""
+    cluster = start_cluster("backup.interval.ms=200", *SMALL)
+    await_points(bucket)
+    cluster.node(1).pause()
+    await_points(bucket, 20)
+    cluster.node(1).resume()
+    await_points(bucket, 20)
+    numbers = [path.name[:10] for path in bucket.path.glob("*/points/[0-9]*")]
+    assert len(numbers) - len(set(numbers)) <= 3
 
 
 def test_a_new_generation_mends_a_damaged_backup(start_cluster, bucket):

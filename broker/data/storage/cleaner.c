@@ -435,9 +435,10 @@ struct compaction_backlog store_compaction_backlog(struct store *st, const struc
 void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms)
 {
     struct cleaned *row = map_get(&st->cleaner->rows, o->stored->name);
+    const int64_t until = loop_now(st->owner->loop) + ms * NS_PER_MS;
 
-    if (row)
-        row->held_until = loop_now(st->owner->loop) + ms * NS_PER_MS;
+    if (row && row->held_until < until)
+        row->held_until = until;
 }
 
 void cleaner_forget(struct cleaner *c, const struct stored_partition *s)

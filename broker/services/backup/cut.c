@@ -6,6 +6,7 @@
 #include "broker/services/transaction/commit_hold.h"
 #include "config/topic_config.h"
 #include "proto_gen.h"
+#include <sys/param.h>
 
 enum { PARTITIONS_PER_STEP = 1024, COMMITS_POLL_NS = NS_PER_MS, ID_SHOWN_MAX = 100 };
 
@@ -14,11 +15,13 @@ struct hold {
     void (*set)(struct serving_loop *owner, bool is_on);
     struct timer timer;
     int64_t attempt; /* the last one that has asked for it */
+    int64_t began_ns;
     bool is_on;
 };
 
 struct cut_holds {
     struct hold commits, removals;
+    int64_t upload_ms; /* what recent cuts have needed from CUT_KEEP to CUT_END */
     /* For this attempt no commit was under way, and so many had begun. */
     int64_t quiet_attempt;
     uint64_t n_commits;
@@ -63,8 +66,9 @@ static void hold_begin(struct hold *h, int64_t attempt, int64_t ms)
     if (h->is_on || h->owner->cut_holds->is_stopped)
         return;
     h->is_on = true;
+    h->began_ns = loop_now(h->owner->loop);
     h->set(h->owner, true);
-    timer_set(h->owner->loop, &h->timer, loop_now(h->owner->loop) + ms * NS_PER_MS);
+    timer_set(h->owner->loop, &h->timer, h->began_ns + ms * NS_PER_MS);
 }
 
 static void hold_end(struct hold *h, int64_t attempt)
@@ -222,7 +226,8 @@ static void take_step(struct shard *shard)
             mark_partitions(s);
         break;
     case CUT_KEEP:
-        hold_begin(&holds->removals, in->attempt, REMOVAL_HOLD_MS);
+        hold_begin(&holds->removals, in->attempt,
+                   MIN(MAX(2 * holds->upload_ms, REMOVAL_HOLD_MS), REMOVAL_HOLD_MAX_MS));
         mark_partitions(s);
         break;
     case CUT_HOLD:
@@ -236,6 +241,9 @@ static void take_step(struct shard *shard)
         shard_return(shard);
         break;
     case CUT_END:
+        if (in->attempt == holds->removals.attempt)
+            holds->upload_ms = MAX(holds->upload_ms / 2,
+                                   (loop_now(shard->owner->loop) - holds->removals.began_ns) / NS_PER_MS);
         hold_end(&holds->commits, in->attempt);
         hold_end(&holds->removals, in->attempt);
         shard_return(shard);

@@ -16,7 +16,9 @@ enum cut_step {
     CUT_RELEASE, /* lets commits go on, and fails if one has begun since CUT_HOLD */
     CUT_END      /* ends both holds */
 };
-enum { COMMIT_HOLD_MS = 900, REMOVAL_HOLD_MS = 10000 };
+/* Within these limits, removals may be held twice as long as the last cut has needed. So a slow upload succeeds after a few attempts. */
+enum { REMOVAL_HOLD_MS = 10000, REMOVAL_HOLD_MAX_MS = 120000 };
+enum { COMMIT_HOLD_MS = 900 };
 
 enum cut_step cut_step_of(struct slice topic);
 bool topic_is_being_restored(const struct image *image, struct slice topic); /* no step marks it */

@@ -228,11 +228,26 @@ struct backup_owner *backup_owner_new(struct serving_loop *serving)
     return o;
 }
 
+/* A broker that was paused or cut off may find in one image that it was fenced and is back. Its points must follow those that another
+ * has written meanwhile, or a restore would take them for older. A broker that hasn't changed is shared by both images. */
+static bool may_have_had_other_owner(const struct image *old, const struct image *now, int32_t self)
+{
+    struct image_brokers it = image_brokers_all(now);
+
+    for (const struct image_broker *b; (b = image_brokers_next(&it)) && b->reg.id <= self;)
+        if (b != image_broker(old, b->reg.id))
+            return true;
+    return false;
+}
+
 void backup_owner_on_new_image(struct backup_owner *o, const struct published *old,
                                const struct published *now)
 {
-    if (o)
-        schedule(o);
+    if (!o)
+        return;
+    o->was_deposed |=
+        o->owns_since_ns && may_have_had_other_owner(old->image, now->image, o->serving->node->id);
+    schedule(o);
 }
 
 void backup_owner_stop(struct backup_owner *o, struct msg *call)

@@ -151,10 +151,11 @@ static void resign(struct sweeper *s)
 /* A restore may copy an object again that this round has doomed. And the operator may have raised backup.retention.ms to save a point. */
 static void cancel_if_outdated(void *arg, const struct image_config *before, const struct image_config *after)
 {
+    const struct image_config *c = after ? after : before;
     struct sweeper *s = arg;
 
     if ((after && setting_marks_restore(after)) ||
-        slice_starts_with((after ? after : before)->name, "backup."))
+        (c->type == CONFIG_BROKER && slice_starts_with(c->name, "backup.")))
         atomic_store(&s->canceled, true);
 }
 

@@ -1,8 +1,34 @@
 /* Gives groups their saved offsets, with Kafka's ordinary requests. An offset that a group has already stays: so a repeated restore
  * rewinds nobody, and isn't refused by the members that have joined since. Offsets get no leader epoch, because the old ones are gone. */
+#include "base/map.h"
 #include "bucket/restore/internal.h"
 
 enum { COMMITS_AT_ONCE = 64, COMMIT_OFFSETS_MAX = 200 };
+
+/* This is only a warning for the plan, so a broker that doesn't respond is passed over. */
+void restore_note_busy_groups(struct restore *r)
+{
+    struct client_call call;
+    struct map saved;
+
+    map_init(&saved, r->heap, r->seed);
+    for (int i = 0; i < r->offsets.n; i++)
+        map_put(&saved, r->offsets.v[i].group, &r->offsets.v[i]);
+    for (int i = 0; i < r->running_brokers.n; i++) {
+        arena_reset(&r->scratch);
+        restore_init_call(r, &call, client_node(r->running_brokers.v[i]), API_ListGroups,
+                          proto_new(&ListGroupsRequest_type, &r->scratch, 1));
+        r->o.host.send(r->o.host.arg, &call, 1);
+        const struct ListGroupsResponse *out = call.out;
+
+        for (int k = 0; !call.err && k < out->groups.n; k++)
+            if (!slice_is(out->groups.v[k].group_state, "Empty") &&
+                map_get(&saved, out->groups.v[k].group_id))
+                restore_note(r, "The group %.*s has members. Stop them first, or it gets no offsets back.",
+                             TEXT(out->groups.v[k].group_id));
+    }
+    map_drop(&saved);
+}
 
 /* Offsets of one group in one topic. */
 struct commit {

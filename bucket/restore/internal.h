@@ -73,6 +73,7 @@ struct restore {
     /* The cluster. */
     const char *cluster_id;
     int32_t n_brokers;
+    VECTOR(int32_t) running_brokers;
     int64_t offsets_replicas, shares_replicas; /* that its coordinators' topics need */
     enum restore_stage stage;
     struct slice begun_label, user;
@@ -175,6 +176,7 @@ enum err restore_read_surviving_runs(struct restore *r);
 bool restore_find_losses(struct restore *r, struct restored_partition *const *v, int n);
 /* saved_offsets.c, groups.c */
 bool restore_plan_groups(struct restore *r);
+void restore_note_busy_groups(struct restore *r);
 bool restore_commit_offsets(struct restore *r);
 /* settings.c */
 bool restore_plan_features(struct restore *r);

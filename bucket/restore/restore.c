@@ -105,6 +105,9 @@ static bool read_brokers(struct restore *r)
     r->stalled_since = 0;
     r->cluster_id = arena_str(&r->arena, out->cluster_id);
     r->n_brokers = out->brokers.n;
+    for (int i = 0; i < out->brokers.n; i++)
+        if (!out->brokers.v[i].is_fenced)
+            *vector_add(&r->arena, &r->running_brokers) = out->brokers.v[i].broker_id;
     return !r->err;
 }
 

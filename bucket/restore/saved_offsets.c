@@ -218,6 +218,7 @@ bool restore_plan_groups(struct restore *r)
     qsort(r->offsets.v, (size_t)r->offsets.n, sizeof(*r->offsets.v), compare_offsets);
     for (int i = 0; i < r->offsets.n; i++)
         r->plan.groups += i == 0 || !slice_eq(r->offsets.v[i].group, r->offsets.v[i - 1].group);
+    restore_note_busy_groups(r);
     return check_brokers(r, C_offsets_topic_replication_factor, r->offsets_replicas) &&
            (!r->offsets.v[r->offsets.n - 1].is_share ||
             check_brokers(r, C_share_coordinator_state_topic_replication_factor, r->shares_replicas));

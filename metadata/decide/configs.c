@@ -126,7 +126,7 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
                              SLICE_ARG(v[i].name), v[i].value.len);
         if (type == CONFIG_TOPIC && slice_is(v[i].name, SETTING_RESTORE_POINT) && v[i].value.p &&
             !o->is_restore && !slice_eq(v[i].value, image_config_slice(tip, type, resource, v[i].name)))
-            return api_error(o, E_INVALID_CONFIG, "Only `weir restore` sets " SETTING_RESTORE_POINT ".");
+            return api_error(o, E_INVALID_CONFIG, "Only `weir restore` sets " SETTING_RESTORE_POINT);
         /* A stored setting can always be deleted, even one that only a newer version knows. */
         if (!v[i].value.p && image_config_slice(tip, type, resource, v[i].name).p)
             continue;

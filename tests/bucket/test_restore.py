@@ -285,6 +285,8 @@ def test_a_restore_does_no_harm_by_surprise(start_cluster, bucket):
     early = clients.consumer(new, {"group.id": "g"})
     early.subscribe(["other"])
     until("it has joined", lambda: early.poll(0.05) or early.assignment())
+    (bucket.path / ("A" * 21 + "Q")).mkdir()  # a cluster without a point is no choice
+    assert "group g has members" in new.weir("restore --dry-run").stdout
     assert "group g can't get its offsets back" in new.weir("restore --yes --keep-expired", code=1).stderr
     assert "1 topic is being restored: t." in new.weir("status", code=None).stdout
     assert "groups: 0" in new.weir("restore --dry-run --skip-groups").stdout
@@ -308,6 +310,8 @@ def test_a_leader_takes_only_what_continues_a_closed_topic(start_cluster):
 
     cluster, start = start_cluster(SEVERAL_LOOPS, bucket=None), 10 ** 12
     assert "Only `weir restore`" in cluster.weir("topics --create --topic t --config restore.point=p", code=1).stderr
+    clients.create_topic(cluster, "open")
+    assert "did you mean" not in cluster.weir("configs --alter --topic open --add-config restore.point=p", code=1).stderr
     topic = dict(Name=b"t", NumPartitions=1, ReplicationFactor=3, Configs=[dict(Name=b"retention.ms", Value=b"-1")])
     topic["TopicId"] = call(cluster.nodes[0], "RestoreMetadata", Point=b"p", Action=1, LeaderEpoch=7, Topics=[topic])["Topics"][0]["TopicId"]
     clients.wait_known(cluster, "t")

@@ -205,6 +205,8 @@ static bool find_point_with_topic(struct restore_command *c, const char *name)
         err = read_topic_id(call, &c->point, name, &id);
     }
     screen_progress_end(c->t);
+    if (object_is_lost(err))
+        err = bucket_fail(call, err, "%s; try an older point with --point", call->why);
     if (!backup_source_check(&c->source, err))
         return false;
     if (uuid_is_zero(id))
@@ -349,8 +351,9 @@ void cmd_restore(struct tool *t)
                                             .patience_ms = PATIENCE_MS};
     struct restore_begun begun;
 
-    if (options.new_name && (!options.topic || !topic_name_ok(SLICE(options.new_name)) ||
-                             topic_is_internal(SLICE(options.new_name)))) {
+    if (options.new_name &&
+        (!options.topic || !topic_name_ok(SLICE(options.new_name)) ||
+         topic_is_internal(SLICE(options.new_name)) || strcmp(options.new_name, METADATA_TOPIC) == 0)) {
         tool_usage(t, "--as takes a valid name for the topic of --topic");
         return;
     }

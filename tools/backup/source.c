@@ -98,15 +98,28 @@ static void ask_for_cluster(struct backup_source *s, const struct folders *f)
     tool_usage(s->t, "the bucket has several clusters; choose one:%s", lines);
 }
 
+/* Leaves out the target of a restore, and clusters without a point. The last one stays, so that the error can name it. */
+static bool keep_restorable(struct backup_source *s, struct folders *f, const char *target)
+{
+    struct point_ids points;
+
+    for (int i = f->n - 1; i >= 0 && f->n > 1; i--) {
+        if (!open_folder(s, f->v[i]) || !backup_source_check(s, points_list(&s->call, f->arena, &points)))
+            return false;
+        if (points.n == 0 || strcmp(f->v[i], target) == 0)
+            vector_remove(f, i, 1);
+    }
+    return true;
+}
+
 static bool find_cluster(struct backup_source *s, const char *unlikely)
 {
     struct folders f = {.arena = &s->t->arena};
 
     if (!open_folder(s, "") || !backup_source_check(s, bucket_list_folders(&s->call, add_folder, &f)))
         return false;
-    for (int i = 0; unlikely && f.n == 2 && i < f.n; i++)
-        if (strcmp(f.v[i], unlikely) == 0)
-            vector_remove(&f, i, 1);
+    if (unlikely && !keep_restorable(s, &f, unlikely))
+        return false;
     if (f.n == 0)
         tool_fail(s->t,
                   "no cluster has written to %s; give the URL as bucket.url has it, without a cluster's id",

@@ -28,7 +28,7 @@ struct backup_source {
     const char *cluster_id;
     struct bucket_call call; /* for that cluster's folder */
 };
-/* Without --cluster-id it takes the only folder. `unlikely` (may be NULL) is a cluster that counts only if there is no other. After a
+/* Without --cluster-id it takes the only folder. If `unlikely` names a cluster, that one and those without a point are passed over. After a
  * failure there is nothing to close. */
 bool backup_source_open_except(struct tool *t, const char *unlikely, struct backup_source *out);
 static inline bool backup_source_open(struct tool *t, struct backup_source *out)

@@ -1,5 +1,6 @@
 /* Compares the catalogs in the bucket with those of an image. */
 #include "bucket/sweep/forgotten.h"
+#include "log/digests.h"
 #include "metadata/kinds/tiers.h"
 #include "proto/batch.h"
 #include "proto/order.h"
@@ -105,6 +106,88 @@ static bool choose_catalog(const struct image *image, const struct forgotten_tie
            (out->end > out->known_end || ((is_lost || older) && out->end == out->known_end));
 }
 
+/* ---- forks: if the logs have gone back too, producers may have used the same offsets again ---- */
+
+static bool take_run(void *out, const struct run *run)
+{
+    *(struct run *)out = *run;
+    return false;
+}
+
+/* *digest is that of the batch with `offset`; 0: there is none. */
+static enum err read_digest(struct bucket_call *c, const struct run *run, int64_t offset, struct arena *a,
+                            uint32_t *digest)
+{
+    struct bytes batches = {.heap = c->heap};
+    struct run_index index;
+    struct batch_view v;
+    enum err err = run_read_index(c, run, a, &index);
+
+    *digest = 0;
+    for (int i = 0; i < index.blocks.n; i++)
+        if (index.blocks.v[i].first <= offset && offset < index.blocks.v[i].end)
+            err = run_read_blocks(c, &index.blocks.v[i], 1, &batches);
+    for (struct slice rest = bytes_slice(&batches); !err && rest.len > 0 && !batch_next(&rest, &v);)
+        if (v.base_offset <= offset && offset <= v.last_offset)
+            *digest = batch_digest(&v);
+    bytes_drop(&batches);
+    return err;
+}
+
+/* Compares the last record that both have. Their packs also differ after an upload that was repeated. */
+static enum err check_for_fork(struct bucket_call *c, const struct tier_catalog *known,
+                               struct forgotten_tier *f)
+{
+    const int64_t last = MIN(known->end, f->end) - 1;
+    struct tier_catalog other;
+    struct run runs[2] = {0};
+    uint32_t digests[2];
+    struct arena a;
+    enum err err;
+
+    if (last < MAX(known->start, f->start))
+        return E_OK;
+    arena_init(&a, c->heap, SIZE_MAX);
+    if (!(err = tier_catalog_walk(c, known, last, take_run, &runs[0])) &&
+        !object_id_eq(&runs[0].index.id, &f->last_pack) &&
+        !(err = tier_catalog_read(c, &f->catalog, &a, &other)) &&
+        !(err = tier_catalog_walk(c, &other, last, take_run, &runs[1])) &&
+        !object_id_eq(&runs[0].index.id, &runs[1].index.id) &&
+        !(err = read_digest(c, &runs[0], last, &a, &digests[0])) &&
+        !(err = read_digest(c, &runs[1], last, &a, &digests[1])))
+        f->has_forked = digests[0] != digests[1];
+    arena_drop(&a);
+    return object_is_lost(err) ? E_OK : err;
+}
+
+/* Replaces *out by the longest catalog that contradicts the image's, if there is one. */
+static enum err find_fork(struct bucket_call *c, const struct image *image, const struct forgotten_tier *v,
+                          int n, struct forgotten_tier *out)
+{
+    const struct image_tier *tier = image_tier(image, v->topic, v->partition);
+    struct tier_catalog known;
+    struct object_ref ref;
+    struct arena a;
+
+    if (!tier || !object_ref_decode(tier->catalog, &ref) || !ref.id.kind)
+        return E_OK;
+    arena_init(&a, c->heap, SIZE_MAX);
+    enum err err = tier_catalog_read(c, &ref, &a, &known);
+    for (int i = 0; i < n && !err && !out->has_forked; i++) {
+        struct forgotten_tier f = v[i];
+
+        f.known_start = tier->start;
+        f.known_end = tier->end;
+        err = check_for_fork(c, &known, &f);
+        if (f.has_forked)
+            *out = f;
+    }
+    arena_drop(&a);
+    return object_is_lost(err) ? E_OK : err;
+}
+
+/* ---- the search ---- */
+
 enum err forgotten_tiers_find(struct bucket_call *c, const struct image *image, struct arena *a,
                               struct forgotten_tiers *out)
 {
@@ -124,7 +207,10 @@ enum err forgotten_tiers_find(struct bucket_call *c, const struct image *image, 
 
         while (end < l.all.n && compare_partitions(&l.all.v[first], &l.all.v[end]) == 0)
             end++;
-        if (choose_catalog(image, l.all.v + first, end - first, &chosen))
+        const bool adds_records = choose_catalog(image, l.all.v + first, end - first, &chosen);
+        if ((err = find_fork(c, image, l.all.v + first, end - first, &chosen)))
+            return err;
+        if (adds_records || chosen.has_forked)
             *vector_add(a, out) = chosen;
     }
     return E_OK;

@@ -14,6 +14,7 @@ struct forgotten_tier {
     struct object_ref catalog;
     struct object_ref older; /* has the records from `start` up to those of `catalog`; no object as a rule */
     struct object_id last_pack;
+    bool has_forked; /* the image's catalog has other records at some of these offsets, so it must stay */
 };
 struct forgotten_tiers {
     VECTOR(struct forgotten_tier); /* by topic id and partition */

@@ -115,7 +115,7 @@ def test_restored_metadata_gets_its_tiered_records_back(start_cluster, bucket, t
     node.start()
     until("there is a hold", lambda: status(node)["hold"])
     assert "t-0 has the offsets 0 up to" in bucket_command(node, "status").stdout
-    assert "the only copy" in bucket_command(node, "release", "--dry-run").stdout
+    assert "the only copy" in bucket_command(node, "release", "--yes", code=1).stderr
     bucket_command(node, "reattach", "--yes")
     bucket_command(node, "release", "--yes")
     fill(range(500, 700))
@@ -171,3 +171,38 @@ def test_reattach_replaces_no_newer_records(start_cluster, tmp_path):
     produce(cluster, [2])
     assert "producers have written other records" in bucket_command(node, "reattach", "--yes", code=1).stdout
     assert "reattached" in bucket_command(node, "reattach", "--yes", "--replace").stdout
+
+
+@pytest.mark.parametrize("written", [False, pytest.param(True, marks=pytest.mark.soak)])
+def test_an_old_disk_gets_its_tiered_records_back(start_cluster, tmp_path, written):
+    """The documented steps bring them back. If their offsets were used again, they stay until the operator gives them up."""
+    def fill(numbers):
+        produce(cluster, numbers)
+        until("only the last segment is local", lambda: len(list(node.data.glob("t-0/*.log"))) == 1)
+
+    cluster = start_cluster(*QUICK, "bucket.grace.ms=600000", "backup.interval.ms=0", nodes=1)
+    node = cluster.node(1)
+    cluster.weir("features", "upgrade", "--feature", "weir.version=2", "--yes")
+    clients.create_topic(cluster, "t", config=TIERED, assignment=[[1]])
+    fill(range(150))
+    node.stop()
+    shutil.copytree(node.data, tmp_path / "old")
+    node.start()
+    fill(range(150, 450))
+    node.stop()
+    put_back(tmp_path / "old", node.data)
+    node.start()
+    until("there is a hold", lambda: status(node)["hold"])
+    node.stop()
+    weir("quorum", "recover", "--config", node.config, "--give-up-the-other-voters")
+    node.start()
+    if written:
+        fill(range(1000, 1500))
+        assert "other records" in bucket_command(node, "reattach", "--yes", code=1).stdout
+        bucket_command(node, "release", "--yes", code=1)
+        bucket_command(node, "release", "--yes", "--give-up-forgotten")
+    else:
+        bucket_command(node, "reattach", "--yes")
+        bucket_command(node, "release", "--yes")
+        values = cluster.weir("consume", "--topic", "t", "--partition", 0, "--offset", 0, "--max-messages", 300).stdout.split()
+        assert values == [str(n) for n in range(300)]

@@ -23,6 +23,7 @@ const struct flag flags_bucket[] = {
     {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", "localhost:9093", NULL, "one or more controllers of the cluster"},
     FLAGS_CONNECTION,
     {"replace", 0, FLAG_BOOL, NULL, NULL, NULL, "reattach without asking the brokers, even if that deletes records which were produced since"},
+    {"give-up-forgotten", 0, FLAG_BOOL, NULL, NULL, NULL, "release: also if `status` lists forgotten records, which are then removed"},
     FLAGS_BUCKET,
     FLAG_DRY_RUN,
     FLAG_YES,
@@ -52,6 +53,9 @@ static const char *find_obstacle(const struct image *image, const struct forgott
         return "the topic has fewer partitions now; add them first";
     if (!topic_is_tiered(image, topic->name))
         return "the topic isn't tiered now; set remote.storage.enable first";
+    if (f->has_forked)
+        return "other records have taken some of these offsets since; `weir restore --topic --as --point` "
+               "makes a copy of the former ones";
     if (p->leader_epoch <= f->last_epoch && f->end > f->known_end)
         return "they aren't older than the leader's epoch; if the metadata has gone back, run `weir quorum "
                "recover` first";
@@ -183,15 +187,18 @@ static bool confirm_release(struct comparison *x)
     const char *amount = s->roots_err ? "unknown"
                                       : arena_printf(a, "%" PRId64 ", with %s", s->unneeded.objects,
                                                      text_of_bytes(a, s->unneeded.bytes));
-    const char *warning = arena_printf(a,
-                                       " That may be the only copy of tiered records which the metadata has "
-                                       "forgotten (partitions: %d); see `weir bucket status`.",
-                                       x->forgotten.n);
 
+    if (x->forgotten.n > 0 && !flag_given(&x->t->flags, "give-up-forgotten")) {
+        tool_fail(x->t,
+                  "the bucket may have the only copy of records that the metadata has forgotten (partitions: "
+                  "%d). Bring them back as `weir bucket status` says, or add --give-up-forgotten",
+                  x->forgotten.n);
+        return false;
+    }
     return screen_confirm(x->t, CONFIRM_REQUIRED,
                           "The bucket is on hold because %s. Expired restore points (%d) will be removed, "
-                          "and after the grace period all objects that nothing needs (%s).%s",
-                          s->hold, s->n_expired, amount, x->forgotten.n ? warning : "");
+                          "and after the grace period all objects that nothing needs (%s).",
+                          s->hold, s->n_expired, amount);
 }
 
 static void release(struct comparison *x)

@@ -347,7 +347,7 @@ BUCKET_TEST(bucket_sweep, finds_forgotten_records)
 }
 
 /* Writes a catalog of one run, which has a batch for each offset. */
-static struct tier_catalog write_catalog(int64_t start, int64_t end)
+static struct tier_catalog write_catalog(int64_t start, int64_t end, const char *value)
 {
     struct tier_catalog x = {.topic = TOPIC_ID, .start = start, .end = end};
     struct pack_writer *pack = pack_writer_new(w.call.heap);
@@ -355,7 +355,7 @@ static struct tier_catalog write_catalog(int64_t start, int64_t end)
     struct batch_spec spec;
 
     batch_spec_init(&spec);
-    spec.v = &(struct batch_record){.value = SLICE("v")};
+    spec.v = &(struct batch_record){.value = SLICE(value)};
     spec.n = 1;
     for (spec.base_offset = start; spec.base_offset < end; spec.base_offset++)
         batch_build(NULL, &spec, &batches);
@@ -386,8 +386,8 @@ static struct forgotten_tier find_for_start(int64_t start, bool is_first)
 BUCKET_TEST(bucket_sweep, joins_two_tiers)
 {
     create_topic();
-    const int64_t batch_bytes = write_catalog(0, 5).tail.v->bytes / 5;
-    (void)write_catalog(3, 9);
+    const int64_t batch_bytes = write_catalog(0, 5, "v").tail.v->bytes / 5;
+    (void)write_catalog(3, 9, "v");
     for (int attempt = 0; attempt < 2; attempt++) {
         struct forgotten_tier f = find_for_start(3, true);
 
@@ -399,11 +399,28 @@ BUCKET_TEST(bucket_sweep, joins_two_tiers)
 /* Records don't count as forgotten if the metadata or a later catalog shows that they were deleted. */
 BUCKET_TEST(bucket_sweep, deleted_records_stay_deleted)
 {
-    struct tier_catalog x = write_catalog(0, 5);
+    struct tier_catalog x = write_catalog(0, 5, "v");
 
     create_topic();
     CHECK_EQ(find_for_start(3, false).start, 3);
     x.start = 3;
     CHECK_OK(tier_catalog_write(&w.call, stamp(), &w.arena, &x, &(struct object_ref){0}));
     CHECK_EQ(find_for_start(3, true).start, 3);
+}
+
+/* A shorter catalog in other packs is listed only if its records differ. */
+BUCKET_TEST(bucket_sweep, finds_a_fork)
+{
+    struct tier_catalog x = write_catalog(0, 9, "v");
+    struct forgotten_tiers found;
+    struct object_ref ref;
+
+    create_topic();
+    CHECK_OK(tier_catalog_write(&w.call, stamp(), &w.arena, &x, &ref));
+    set_tier(&ref, 9);
+    (void)write_catalog(0, 7, "v");
+    CHECK(!forgotten_tiers_find(&w.call, w.image, &w.arena, &found) && found.n == 0);
+    (void)write_catalog(0, 5, "w");
+    CHECK(!forgotten_tiers_find(&w.call, w.image, &w.arena, &found) && found.n == 1);
+    CHECK(found.v->has_forked && found.v->end == 5);
 }

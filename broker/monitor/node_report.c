@@ -134,12 +134,15 @@ static void add_state_use(struct node_report *r, const struct state_use use[STOR
             .largest_bytes = (int64_t)use[kind].largest.bytes};
 }
 
-static void add_bucket(struct node_report *r, const struct node *node, const struct config *config)
+static void add_bucket(struct node_report *r, const struct node *node, const struct config *config,
+                       const struct image *image)
 {
     const struct bucket_numbers *bucket = bucket_numbers_read(node, config, &r->arena);
 
     if (bucket)
         bucket_numbers_report(bucket, &r->out);
+    else if (!node->bucket && config_is_broker(node->config) && image && image->tiers.count > 0)
+        r->out.bucket.failure = SLICE("it has no bucket.url, but the cluster has tiered topics");
 }
 
 /* `image` may be NULL. */
@@ -161,7 +164,7 @@ void node_report_add_health(struct node_report *r, const struct node *node)
 
     state_use_read(node, control_image(node->control), &r->arena, use);
     add_state_use(r, use);
-    add_bucket(r, node, control_config(node->control));
+    add_bucket(r, node, control_config(node->control), control_image(node->control));
     add_restoring_topics(r, control_image(node->control));
     add_problems(r, node, loop_now(control_loop(node->control)), &health);
     log_reports_describe(node->log_reports, control_image(node->control), &r->arena, &r->out);
@@ -245,7 +248,7 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
     add_quorum(r, &n->quorum, n->lacks_quorum);
     add_disks_and_threads(r, n);
     add_state_use(r, n->state);
-    add_bucket(r, net->node, n->image ? n->config : NULL);
+    add_bucket(r, net->node, n->image ? n->config : NULL, n->image);
     add_restoring_topics(r, n->image);
     if (!offsets || offsets->leader != n->node_id) {
         add_json_and_finish(r, NULL, NULL);

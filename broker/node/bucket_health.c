@@ -12,6 +12,8 @@ static const char *const TASK_NAMES[BUCKET_TASKS] = {
 
 void bucket_problem_set(struct node *node, enum bucket_task task, const char *text)
 {
+    if (!node->bucket_health)
+        return;
     struct bucket_problem *problem = &node->bucket_health->problems[task];
     int64_t now_ms = io_wall_ms(node->io);
 

@@ -28,6 +28,6 @@ struct bucket_health {
 };
 
 struct node;
-/* Logs when a problem begins and ends. A NULL text ends it. */
+/* Logs when a problem begins and ends. A NULL text ends it. A node without a bucket ignores the call. */
 void bucket_problem_set(struct node *node, enum bucket_task task, const char *text);
 struct bucket_problem bucket_problem_get(const struct node *node, enum bucket_task task);

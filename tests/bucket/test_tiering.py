@@ -1,5 +1,6 @@
 """Real clients read the records that only the bucket has."""
 import re
+import shutil
 
 import pytest
 from confluent_kafka import TopicPartition
@@ -77,3 +78,16 @@ def test_a_follower_serves_them_over_tls(start_cluster, tmp_path):
     address = re.search(r"TLS://([\d.:]+)", cluster.node(1).config.read_text())[1]
     check_all_records(cluster, {"bootstrap.servers": address, "security.protocol": "SSL", "ssl.ca.location": authority.file,
                                 "client.rack": "rack2"})
+
+
+def test_a_broker_without_the_bucket_is_named(start_cluster):
+    """It needs a catalog for a lost log, keeps running, and `weir status` says what it lacks."""
+    cluster = start_cluster(*QUICK, nodes=1)
+    node = cluster.node(1)
+    fill(cluster)
+    node.stop()
+    shutil.rmtree(node.data / "t-0")
+    node.settings.append("bucket.url=")
+    node.start()
+    until("it has missed the catalog", lambda: "this node has no bucket.url" in node.output())
+    assert "it has no bucket.url" in cluster.weir("status", code=None).stdout

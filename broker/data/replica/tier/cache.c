@@ -6,6 +6,7 @@
 #include "broker/data/storage/throttle.h"
 #include "broker/node/bucket_health.h"
 #include <stdio.h>
+#include <sys/param.h>
 
 enum {
     MEMORY_BYTES_MIN = 2 << 20,
@@ -16,13 +17,15 @@ enum {
     DOWNLOAD_BYTES = 4 << 20, /* each thread has this much in memory */
     AHEAD_FACTOR = 4,
     AHEAD_BYTES = 64 << 20,
-    AHEAD_SPANS = 128
+    AHEAD_SPANS = 128,
+    BEHIND_BYTES = 16 << 20
 };
 enum {
     TICK_MS = 100,
     RETRY_MS = 1000,
     HOLD_MS = 2000, /* after a reader has last asked */
     UNUSED_MS = 300000,
+    CROWDED_UNUSED_MS = 30000,
     PROBLEM_BEGINS_MS = 2000, /* after the first failure */
     PROBLEM_ENDS_MS = 120000  /* after the last one */
 };
@@ -31,12 +34,14 @@ struct tier_downloads {
     struct heap *heap;
     struct pool_queue queue;
     struct throttle quota;
-    atomic_int loops_with_problem;
+    atomic_int loops_with_items, loops_with_problem;
+    _Atomic int64_t cost; /* pinned or evictable, in all loops */
 };
 
 /* A block is in its partition's log directory, so a slow disk delays no other. */
 struct cache_dir {
     struct range_origin origin;
+    struct pool_queue closings;
     struct heap *heap;
     const struct log_dir *log_dir;
     int64_t bytes;
@@ -69,9 +74,11 @@ struct item {
     struct list link; /* in the list for its state */
     struct cached_partition *partition;
     struct cache_dir *dir;
+    uint64_t catalog;        /* the checksum of the one that has led to it */
     int64_t first;           /* the span's, or the beginning of a gap before it */
     struct cache_user *user; /* who waits for it; NULL: nobody */
     int64_t next_offset;     /* the span with this offset is wanted next; -1: none */
+    int64_t asked_offset;    /* where a gap before that begins */
     int64_t used_ms;
     bool is_unused; /* it was read ahead, and nobody has asked for it */
     int64_t streak; /* the bytes that were read in sequence up to its end; 0: it wasn't read */
@@ -86,6 +93,13 @@ struct download {
     int n;
     int64_t bytes;
     enum err err;
+};
+
+/* Closing a block's file frees its pages and its space, which may wait for the disk. */
+struct closing {
+    struct pool_job job;
+    struct tier_cache *cache;
+    struct file *file;
 };
 
 struct waiter {
@@ -111,11 +125,12 @@ struct tier_cache {
     struct turns wanted;
     struct list ahead, held, failed;
     struct list cached_blocks, cached_lists; /* the least recently used first */
+    struct list passed;                      /* cached blocks that their reader has left behind */
     struct list waiters;
     /* Sums of item_cost(). Items that are LOADING or HELD are pinned. */
     int64_t pinned, evictable, unused;
     int64_t file_cost; /* the least for a block */
-    int n_pinned, n_downloads;
+    int n_pinned, n_downloads, n_closings;
     int64_t download_bytes;
     struct problem problem;
     struct timer timer;
@@ -136,9 +151,26 @@ static void run_after(struct tier_cache *c, int64_t ms)
 
 /* ---- limits ---- */
 
+/* The loops that have any item divide each limit. */
+static int64_t part_of(const struct tier_cache *c, int64_t limit)
+{
+    const int loops = c->owner->node->tier_downloads->loops_with_items;
+
+    return limit / MAX(loops, 1);
+}
+
 static int64_t cost_max(const struct tier_cache *c)
 {
-    return config_int(c->owner->node->config, C_bucket_cache_bytes) / c->owner->node->serving->n;
+    return part_of(c, config_int(c->owner->node->config, C_bucket_cache_bytes));
+}
+
+/* Beside the pinned items. Other loops may have more than their parts until their next timers. */
+static bool has_room(const struct tier_cache *c, int64_t cost)
+{
+    const struct node *node = c->owner->node;
+    const int64_t of_others = node->tier_downloads->cost - c->pinned - c->evictable;
+
+    return c->pinned + cost <= MIN(cost_max(c), config_int(node->config, C_bucket_cache_bytes) - of_others);
 }
 
 /* A small block costs more than its bytes, so that one limit covers the descriptors too. */
@@ -169,6 +201,7 @@ static void count_item(struct tier_cache *c, const struct item *it, int sign)
     c->n_pinned += is_pinned && cost ? sign : 0;
     c->pinned += is_pinned ? cost : 0;
     c->evictable += it->state == CACHED ? cost : 0;
+    c->owner->node->tier_downloads->cost += is_pinned || it->state == CACHED ? cost : 0;
     c->unused += it->is_unused && it->state != GONE ? cost : 0;
     if (cost && (it->state == HELD || it->state == CACHED)) {
         it->dir->bytes += sign * it->content.span.bytes;
@@ -230,6 +263,36 @@ static struct item *find_item(const struct cached_partition *cp, enum span_kind 
     return NULL;
 }
 
+static void continue_stop(struct tier_cache *c);
+
+static void run_closing(struct pool_job *job)
+{
+    file_unref(container_of(job, struct closing, job)->file);
+}
+
+static void on_closed(struct msg *call)
+{
+    struct closing *closing = container_of(call, struct closing, job.call);
+    struct tier_cache *c = closing->cache;
+
+    heap_free(c->owner->node->heap, closing);
+    c->n_closings--;
+    continue_stop(c);
+}
+
+static void drop_content(struct tier_cache *c, struct item *it)
+{
+    if (it->content.file && !c->is_stopping) {
+        struct closing *closing = heap_alloc(c->owner->node->heap, sizeof(*closing));
+
+        *closing = (struct closing){.cache = c, .file = it->content.file};
+        it->content.file = NULL;
+        c->n_closings++;
+        pool_call(c->owner->loop, &it->dir->closings, &closing->job, run_closing, on_closed);
+    }
+    span_content_drop(&it->content);
+}
+
 static void remove_item(struct tier_cache *c, struct item *it)
 {
     struct cached_partition *cp = it->partition;
@@ -243,8 +306,9 @@ static void remove_item(struct tier_cache *c, struct item *it)
         vector_drop(c->heap, &cp->items[kind]);
     if (--cp->n_items == 0)
         heap_free(c->heap, map_remove(&c->partitions, slice_of(&cp->key, sizeof(cp->key))));
+    c->owner->node->tier_downloads->loops_with_items -= c->partitions.count == 0;
     set_state(c, it, GONE);
-    span_content_drop(&it->content);
+    drop_content(c, it);
     heap_free(c->heap, it);
 }
 
@@ -269,6 +333,7 @@ static struct cache_dir *dir_of(struct tier_cache *c, const struct partition *p)
             return c->dirs.v[i];
     dir = heap_alloc(c->heap, sizeof(*dir));
     dir->origin = (struct range_origin){open_log_origin(p->open)->queue, check_range, note_damage};
+    pool_queue_init(&dir->closings, c->owner->node->pool, 1);
     dir->heap = c->owner->node->heap;
     dir->log_dir = log_directory(p->log);
     return *vector_add(c->heap, &c->dirs) = dir;
@@ -406,6 +471,7 @@ static void add_item(struct place *at)
     struct item *it = at->item = heap_alloc(c->heap, sizeof(*it));
     const enum span_kind kind = at->span.kind;
 
+    c->owner->node->tier_downloads->loops_with_items += c->partitions.count == 0;
     if (!cp) {
         cp = heap_alloc(c->heap, sizeof(*cp));
         cp->key = at->key;
@@ -414,6 +480,7 @@ static void add_item(struct place *at)
     *it = (struct item){.state = GONE,
                         .partition = cp,
                         .dir = dir_of(c, at->partition),
+                        .catalog = at->parent ? at->parent->catalog : at->span.catalog.checksum,
                         .first = at->span.first,
                         .next_offset = -1,
                         .is_unused = true};
@@ -506,20 +573,36 @@ static enum err obtain(struct place *at, const struct read_terms *terms)
     return E_OK;
 }
 
-/* The more is read ahead and unused, the less each reader gets. So they share half of the cache. */
-static int64_t window_after(const struct tier_cache *c, struct item *block)
+/* A long sequence would fill the cache, push recent records out of the page cache, and be written to the disk, mostly for nobody. */
+static void leave_behind(struct tier_cache *c, const struct item *block)
 {
-    const struct span *span = &block->content.span;
-    int64_t bytes, room = cost_max(c) / 2 - c->unused;
+    struct item *const *v = block->partition->items[SPAN_BLOCK].v;
+    int i = count_ending_by(block->partition, SPAN_BLOCK, block->content.span.first) - 1;
 
-    if (block->streak == 0) {
-        const struct item *before = find_item(block->partition, SPAN_BLOCK, span->first - 1);
-
-        block->streak = span->bytes + (before ? before->streak : 0);
+    for (int64_t streak = block->streak - block->content.span.bytes;
+         i >= 0 && streak > 0 && v[i]->streak == streak; streak -= v[i--]->content.span.bytes) {
+        if (block->streak - streak < BEHIND_BYTES || v[i]->state != CACHED)
+            continue;
+        list_remove(&v[i]->link);
+        list_add(&c->passed, &v[i]->link);
+        run_after(c, 0);
     }
-    bytes = AHEAD_FACTOR * (block->streak - span->bytes);
-    room = room < AHEAD_BYTES ? room : AHEAD_BYTES;
-    return bytes < room ? bytes : room;
+}
+
+static void extend_sequence(struct tier_cache *c, struct item *block)
+{
+    const struct item *before = find_item(block->partition, SPAN_BLOCK, block->content.span.first - 1);
+
+    block->streak = block->content.span.bytes + (before ? before->streak : 0);
+    leave_behind(c, block);
+}
+
+/* The more is read ahead and unused, the less each reader gets. So they share half of the cache. */
+static int64_t window_after(const struct tier_cache *c, const struct item *block)
+{
+    const int64_t room = MIN(cost_max(c) / 2 - c->unused, AHEAD_BYTES);
+
+    return MIN(AHEAD_FACTOR * (block->streak - block->content.span.bytes), room);
 }
 
 /* The window is filled in steps of a whole download, because each request has its price. */
@@ -546,6 +629,18 @@ static void read_ahead(const struct partition *p, struct item *block)
     }
 }
 
+/* A reader has found no batch from `asked` up to `next`, which is in the item. The next block takes over that gap, because a small cache
+ * may not have room for the blocks on both sides of it. */
+static void note_reader(struct item *it, int64_t asked, int64_t next)
+{
+    if (it->content.span.kind == SPAN_BLOCK) {
+        it->first = MIN(it->first, asked);
+    } else if (it->next_offset < 0) {
+        it->asked_offset = asked;
+        it->next_offset = next;
+    }
+}
+
 enum err tier_cache_find_block(const struct partition *p, const struct read_terms *terms, int64_t offset,
                                const struct span_content **out)
 {
@@ -554,14 +649,13 @@ enum err tier_cache_find_block(const struct partition *p, const struct read_term
     for (int64_t next = offset; next < partition_local_start(p); next = at.span.end) {
         const enum err err = locate(p, next, &at) ? obtain(&at, terms) : report_hole(&at, terms, next);
 
-        /* A small cache may not have room for the blocks on both sides of a gap. */
-        if (at.item && at.span.kind == SPAN_BLOCK && offset < at.item->first)
-            at.item->first = offset;
-        else if (at.item && at.span.kind != SPAN_BLOCK && at.item->next_offset < 0)
-            at.item->next_offset = next;
+        if (at.item)
+            note_reader(at.item, offset, next);
         if (err)
             return err;
         if (next < at.item->content.batches_end) {
+            if (at.item->streak == 0)
+                extend_sequence(at.cache, at.item);
             read_ahead(p, at.item);
             *out = &at.item->content;
             return E_OK;
@@ -603,7 +697,7 @@ static void want_next_span(struct tier_cache *c, struct item *it)
     if (!p || it->next_offset < 0 || !locate(p, it->next_offset, &at) || at.parent != it)
         return;
     if (obtain(&at, &(struct read_terms){.user = it->user->id}) == E_REMOTE && at.item) {
-        at.item->next_offset = it->next_offset;
+        note_reader(at.item, it->asked_offset, it->next_offset);
         at.item->used_ms = asked_ms;
     }
 }
@@ -620,22 +714,33 @@ static void finish_item(struct tier_cache *c, struct item *it)
         want_next_span(c, it);
 }
 
-/* A page may be gone because a newer catalog has replaced it. */
-static void fail_item(struct tier_cache *c, struct item *it, const char *why)
+/* The current catalog may name other objects for the same offsets. The failed item keeps `cp` alive. */
+static void forget_older_catalogs(struct tier_cache *c, const struct cached_partition *cp)
 {
-    const struct cached_partition *cp = it->partition;
+    const struct image_tier *tier = image_tier(c->owner->image, cp->key.id.topic_id, cp->key.id.index);
+    struct object_ref current;
 
-    if (it->user && !c->is_stopping)
-        note_problem(c, &cp->key.id, &it->content.span, why);
-    span_content_drop(&it->content);
-    set_state(c, it, FAILED);
-    for (int i = cp->items[SPAN_CATALOG].n - 1; it->content.span.kind == SPAN_PAGE && i >= 0; i--)
-        if (is_loaded(cp->items[SPAN_CATALOG].v[i]))
-            remove_item(c, cp->items[SPAN_CATALOG].v[i]);
+    if (!tier || !object_ref_decode(tier->catalog, &current))
+        return;
+    for (enum span_kind kind = SPAN_RUN; kind < SPAN_KINDS; kind++)
+        for (int i = cp->items[kind].n - 1; i >= 0; i--)
+            if (is_loaded(cp->items[kind].v[i]) && cp->items[kind].v[i]->catalog != current.checksum)
+                remove_item(c, cp->items[kind].v[i]);
 }
 
-static void finish_stop(struct tier_cache *c)
+static void fail_item(struct tier_cache *c, struct item *it, const char *why)
 {
+    if (it->user && !c->is_stopping)
+        note_problem(c, &it->partition->key.id, &it->content.span, why);
+    drop_content(c, it);
+    set_state(c, it, FAILED);
+    forget_older_catalogs(c, it->partition);
+}
+
+static void continue_stop(struct tier_cache *c)
+{
+    if (!c->stop || c->n_downloads > 0 || c->n_closings > 0)
+        return;
     map_each (struct cached_partition, cp, &c->partitions)
         for (int n = cp->n_items, kind = 0; n > 0; n--) {
             while (cp->items[kind].n == 0)
@@ -663,8 +768,8 @@ static void on_downloaded(struct msg *call)
     c->download_bytes -= d->bytes;
     heap_free(c->owner->node->heap, d);
     run_after(c, 0);
-    if (--c->n_downloads == 0 && c->stop)
-        finish_stop(c);
+    c->n_downloads--;
+    continue_stop(c);
 }
 
 /* ---- the beginning of a download ---- */
@@ -682,11 +787,6 @@ static void run_download(struct pool_job *job)
     struct download *d = container_of(job, struct download, job);
 
     d->err = spans_load(&d->call, d->dir, d->contents, d->n);
-}
-
-static bool has_room(const struct tier_cache *c, int64_t cost)
-{
-    return c->pinned + cost <= cost_max(c);
 }
 
 static bool may_join(const struct download *d, const struct item *it)
@@ -778,7 +878,7 @@ static void check_dir(struct tier_cache *c, struct cache_dir *dir)
         evict_from_dir(c, &c->held, dir, 0);
         evict_from_dir(c, &c->cached_blocks, dir, 0);
     } else if (dir->bytes > 0 && !path_space(node->io, dir->log_dir->path, &bytes_free, &bytes)) {
-        evict_from_dir(c, &c->cached_blocks, dir, bytes_free / FREE_SPACE_PART / node->serving->n);
+        evict_from_dir(c, &c->cached_blocks, dir, part_of(c, bytes_free / FREE_SPACE_PART));
     }
 }
 
@@ -788,6 +888,30 @@ static struct item *least_recently_used(const struct tier_cache *c)
     struct item *list = list_first(&c->cached_lists, struct item, link);
 
     return !block || (list && list->used_ms <= block->used_ms) ? list : block;
+}
+
+static bool must_evict(const struct tier_cache *c, const struct item *oldest)
+{
+    /* What was read ahead for readers who have left must not keep the others from reading ahead. */
+    const int64_t keep_ms = c->unused > cost_max(c) / 4 ? CROWDED_UNUSED_MS : UNUSED_MS;
+
+    return heap_used(c->heap) > memory_max(c) / 2 || now_ms(c) - oldest->used_ms >= keep_ms;
+}
+
+static void evict(struct tier_cache *c)
+{
+    struct item *it;
+
+    while ((it = list_first(&c->passed, struct item, link)))
+        remove_item(c, it);
+    for (int i = 0; i < c->dirs.n; i++)
+        check_dir(c, c->dirs.v[i]);
+    while ((it = least_recently_used(c)) && must_evict(c, it))
+        remove_item(c, it);
+    /* Its part may have shrunk. The newest block stays, because its reader may need it again. */
+    while ((it = list_first(&c->cached_blocks, struct item, link)) && c->evictable > item_cost(c, it) &&
+           c->pinned + c->evictable > cost_max(c))
+        remove_item(c, it);
 }
 
 static void end_expired(struct tier_cache *c)
@@ -813,14 +937,9 @@ static void end_expired(struct tier_cache *c)
 static void on_timer(struct timer *timer)
 {
     struct tier_cache *c = container_of(timer, struct tier_cache, timer);
-    struct item *it;
 
     end_expired(c);
-    for (int i = 0; i < c->dirs.n; i++)
-        check_dir(c, c->dirs.v[i]);
-    while ((it = least_recently_used(c)) &&
-           (heap_used(c->heap) > memory_max(c) / 2 || now_ms(c) - it->used_ms >= UNUSED_MS))
-        remove_item(c, it);
+    evict(c);
     begin_downloads(c);
     if (c->partitions.count > 0 || !list_empty(&c->waiters) || c->problem.exists)
         run_after(c, c->users.count > 0 ? TICK_MS : RETRY_MS);
@@ -861,6 +980,7 @@ struct tier_cache *tier_cache_new(struct serving_loop *owner)
     list_init(&c->failed);
     list_init(&c->cached_blocks);
     list_init(&c->cached_lists);
+    list_init(&c->passed);
     list_init(&c->waiters);
     list_init(&c->timer.link);
     c->timer.fire = on_timer;
@@ -874,8 +994,7 @@ void tier_cache_stop(struct tier_cache *c, struct msg *call)
     timer_stop(&c->timer);
     list_each_safe (link, &c->waiters)
         return_waiter(c, container_of(link, struct waiter, link));
-    if (c->n_downloads == 0)
-        finish_stop(c);
+    continue_stop(c);
 }
 
 void tier_cache_drop(struct tier_cache *c)

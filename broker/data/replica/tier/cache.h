@@ -6,11 +6,12 @@
  *
  * Loop:   the partitions'. Nothing waits. The end of a download wakes the partition's watchers, and the calls of tier_cache_await().
  * Memory: a content is valid until the callback returns.
- * Always: 1. each loop has an equal part of bucket.cache.bytes, and of 1/32 of the descriptors. Its memory is 2 MiB and 1/128 of that part
+ * Always: 1. the loops that have items divide bucket.cache.bytes, and 1/32 of the descriptors. Each has 2 MiB of memory, and 1/128 of its part
  *         2. even beyond that, a few users may have one download each. So all readers go on, however small the cache is
  *         3. users take turns, and one user's downloads and held blocks take at most half of the room that the others leave
  *         4. it reads ahead about four times as much as was read in sequence, and only while no reader waits for that thread
- *         5. blocks take at most a quarter of the space that is free on their disk */
+ *         5. blocks take at most a quarter of the space that is free on their disk
+ *         6. of the blocks that were read in sequence, it keeps the last 16 MiB */
 #pragma once
 #include "broker/data/replica/sources/source.h"
 #include "broker/data/replica/tier/span.h"

@@ -50,7 +50,6 @@ static void begin(struct world *w, int partitions, const char *setting)
                                            "log.segment.bytes=8000000",
                                            "remote.log.manager.task.interval.ms=100",
                                            "log.retention.check.interval.ms=100",
-
                                            "log.segment.delete.delay.ms=0"};
     struct UpdateFeaturesRequest_FeatureUpdateKey level = {
         .feature = SLICE("weir.version"), .max_version_level = 2, .upgrade_type = 1};
@@ -211,6 +210,54 @@ TEST(tier_reading, only_a_sequence_is_read_ahead)
     began = now_ms(&w);
     read_records(&w, 0, BLOCKS * PER_BLOCK);
     CHECK(now_ms(&w) - began < BLOCKS / 3 * ROUND_TRIP_MS);
+    end(&w);
+}
+
+/* A long sequence leaves only its last blocks in the cache. */
+TEST(tier_reading, a_sequence_does_not_fill_the_cache)
+{
+    enum { BLOCKS = 30 };
+    struct world w;
+
+    begin_with_blocks(&w, BLOCKS, NULL);
+    read_records(&w, 0, BLOCKS * PER_BLOCK);
+    CHECK(cache_bytes(&w) <= 17 * BLOCK_BYTES);
+    w.gets = 0;
+    read_records(&w, BLOCKS / 2 * PER_BLOCK, BLOCKS * PER_BLOCK);
+    CHECK_EQ(w.gets, 0);
+    end(&w);
+}
+
+/* If much was read ahead for a reader who has left, others soon get that room. */
+TEST(tier_reading, unused_blocks_make_way)
+{
+    struct world w;
+
+    begin_with_blocks(&w, 7, "bucket.cache.bytes=7000000");
+    read_records(&w, 0, 2 * PER_BLOCK);
+    node_run(w.node, 20000);
+    CHECK(cache_bytes(&w) > 3 * BLOCK_BYTES);
+    node_run(w.node, 20000);
+    CHECK(cache_bytes(&w) < 3 * BLOCK_BYTES);
+    end(&w);
+}
+
+/* One serving loop may use the whole cache, until another one needs its part. */
+TEST(tier_reading, only_loops_with_readers_divide_the_cache)
+{
+    enum { BLOCKS = 7 };
+    struct world w;
+
+    begin(&w, 2, "bucket.cache.bytes=8000000");
+    produce(&w, 0, BLOCKS * PER_BLOCK, LARGE);
+    produce(&w, 1, 1, 100);
+    move_to_bucket(&w);
+    restart_with(&w, "num.serving.threads=4");
+    read_records(&w, 0, BLOCKS * PER_BLOCK);
+    CHECK(cache_bytes(&w) > BLOCKS * PER_BLOCK * LARGE);
+    CHECK_EQ(node_offset(w.node, "t", 1, 0), 0);
+    node_run(w.node, 1100);
+    CHECK(cache_bytes(&w) <= 4000000);
     end(&w);
 }
 
@@ -600,6 +647,33 @@ TEST(tier_reading, aborted_transactions_stay_aborted)
     end(&w);
 }
 
+/* So they do if the first record is in the bucket, and the marker only in the log. */
+TEST(tier_reading, an_abort_reaches_across_the_local_start)
+{
+    enum { MARKER = 2 * PER_BLOCK + 1 };
+    struct world w;
+
+    begin(&w, 1, NULL);
+    share_set_for_topic(&w.share, "segment.bytes", "1048576");
+    share_set_for_topic(&w.share, "remote.storage.enable", "true");
+    share_set_for_topic(&w.share, "local.retention.bytes", "1");
+    produce_around_aborted(&w);
+    CHECK(partition_local_start(first_partition(&w)) > 0);
+    CHECK(partition_tier(first_partition(&w))->end < MARKER);
+    node_world_stop(w.node);
+    start_node(&w);
+    for (int offset = 0; offset <= MARKER; offset++) {
+        struct FetchRequest *in = node_fetch_in(w.node, 0, "t", 0, offset, 0, 0);
+        const struct FetchResponse_PartitionData *got;
+
+        in->isolation_level = 1;
+        got = node_fetched(node_request(w.node, 0, VERSION, in));
+        CHECK_EQ(got->aborted_transactions.n, 1);
+        CHECK_EQ(got->aborted_transactions.v->first_offset, 0);
+    }
+    end(&w);
+}
+
 /* A dead letter gets the copy of its record, even if that has to wait for the bucket. */
 TEST(tier_reading, a_dead_letter_copies_a_tiered_record)
 {
@@ -646,5 +720,123 @@ TEST(tier_reading, gaps_of_compaction_are_passed)
         CHECK_EQ(first.base_offset,
                  offset / PER_BLOCK * PER_BLOCK + PER_BLOCK - 1); /* the last of its segment */
     }
+    end(&w);
+}
+
+struct rewrite {
+    struct msg msg;
+    struct pool_job job;
+    struct pool_queue queue;
+    struct node *node;
+    struct slice catalog; /* in the image */
+    const char *layout;
+};
+
+static void write_runs(struct pack_writer *pack, const struct tier_catalog *catalog, struct slice batches,
+                       const char *layout)
+{
+    struct batch_view v = {.last_offset = -1};
+
+    for (; *layout; layout++) {
+        if (*layout == '[')
+            pack_begin_run(pack, catalog->topic, 0, 0, v.last_offset + 1);
+        else if (*layout == ']')
+            pack_end_run(pack, v.last_offset + 1);
+        else
+            CHECK_OK(batch_next(&batches, &v));
+        if (*layout == 'x')
+            pack_add_batches(pack, slice_of(v.p, v.len));
+    }
+}
+
+static void run_rewrite(struct pool_job *job)
+{
+    struct rewrite *r = container_of(job, struct rewrite, job);
+    struct bucket_call call = {.bucket = r->node->bucket, .heap = r->node->heap};
+    struct pack_writer *pack = pack_writer_new(call.heap);
+    struct bytes buffer = {.heap = call.heap};
+    char name[BUCKET_NAME_MAX];
+    struct tier_catalog catalog;
+    struct object_ref ref;
+    struct slice batches;
+    struct arena a;
+
+    arena_init(&a, call.heap, SIZE_MAX);
+    CHECK(object_ref_decode(r->catalog, &ref));
+    CHECK_OK(tier_catalog_read(&call, &ref, &a, &catalog));
+    CHECK_OK(runs_read(&call, catalog.tail.v, 1, &buffer, &batches));
+    CHECK_OK(bucket_remove(&call, object_name(&catalog.tail.v->index.id, name)));
+    write_runs(pack, &catalog, batches, r->layout);
+    catalog.tail.n = 0;
+    CHECK_OK(pack_upload(&call, pack, ref.id.stamp, &a, &catalog.tail));
+    CHECK_OK(tier_catalog_write(&call, ref.id.stamp, &a, &catalog, &ref));
+    object_ref_encode(&ref, r->catalog.p);
+    pack_writer_drop(pack);
+    bytes_drop(&buffer);
+    arena_drop(&a);
+}
+
+static void end_rewrite(struct msg *call)
+{
+    container_of(call, struct rewrite, job.call)->layout = NULL;
+}
+
+static void begin_rewrite(struct msg *msg)
+{
+    struct rewrite *r = container_of(msg, struct rewrite, msg);
+
+    pool_queue_init(&r->queue, r->node->pool, 1);
+    pool_call(r->node->serving->v[0]->loop, &r->queue, &r->job, run_rewrite, end_rewrite);
+}
+
+/* Replaces the only run of t-0, and removes its pack. In `layout`, brackets enclose a run, x keeps a batch, and a dot leaves one out. */
+static void rewrite_tier(struct world *w, const char *layout)
+{
+    struct rewrite r = {.node = w->node->whole->node,
+                        .catalog = partition_tier(first_partition(w))->catalog,
+                        .layout = layout};
+
+    loop_post(r.node->serving->v[0]->loop, &r.msg, begin_rewrite);
+    while (r.layout)
+        node_run(w->node, 100);
+}
+
+/* A gap may end a block, be a whole run, or reach up to the log. Fetches, searches and share groups all pass it. */
+TEST(tier_reading, gaps_at_the_end_of_a_run_are_passed)
+{
+    static const int NEXT[] = {1, 1, 6, 6, 6, 6, 6, 9, 9};
+    enum { TIERED = sizeof(NEXT) / sizeof(*NEXT) };
+
+    for (int is_tiny = 0; is_tiny < 2; is_tiny++) {
+        int64_t times[TIERED];
+        struct batch_view first;
+        struct world w;
+
+        begin(&w, 1, is_tiny ? "bucket.cache.bytes=0" : NULL);
+        for (int i = 0; i < TIERED; i++)
+            times[i] = produce(&w, 0, 1, 100);
+        move_to_bucket(&w);
+        produce(&w, 0, 1, 100);
+        rewrite_tier(&w, "[.][x.][..][.x.][.]");
+        for (int offset = 0; offset < TIERED; offset++) {
+            CHECK_OK(batch_view(fetch_once(&w, offset)->records, &first));
+            CHECK_EQ(first.base_offset, NEXT[offset]);
+            CHECK_EQ(node_offset(w.node, "t", 0, times[offset]), NEXT[offset]);
+        }
+        for (int i = 0; !strstr(share_fetch_next(&w.share, 1), "9x1"); i++)
+            CHECK(i < 2);
+        end(&w);
+    }
+}
+
+/* If an operator installs a catalog with other objects for the same offsets, no reader goes on waiting for the old ones. */
+TEST(tier_reading, a_replaced_pack_is_found)
+{
+    struct world w;
+
+    begin_with_blocks(&w, 2, NULL);
+    read_records(&w, 0, PER_BLOCK);
+    rewrite_tier(&w, "[xxxxxxxx]");
+    read_records(&w, PER_BLOCK, 2 * PER_BLOCK);
     end(&w);
 }

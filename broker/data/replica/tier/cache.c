@@ -2,10 +2,10 @@
 #include "broker/data/replica/tier/cache.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/data/replica/tier/cache_file.h"
+#include "broker/data/replica/tier/read_problem.h"
 #include "broker/data/replica/tier/tier.h"
 #include "broker/data/storage/throttle.h"
 #include "broker/node/bucket_health.h"
-#include <stdio.h>
 #include <sys/param.h>
 
 enum {
@@ -25,9 +25,7 @@ enum {
     RETRY_MS = 1000,
     HOLD_MS = 2000, /* after a reader has last asked */
     UNUSED_MS = 300000,
-    CROWDED_UNUSED_MS = 30000,
-    PROBLEM_BEGINS_MS = 2000, /* after the first failure */
-    PROBLEM_ENDS_MS = 120000  /* after the last one */
+    CROWDED_UNUSED_MS = 30000
 };
 
 struct tier_downloads {
@@ -109,14 +107,6 @@ struct waiter {
     struct msg *call;
 };
 
-/* The last failure, until it is over. */
-struct problem {
-    bool exists, is_reported;
-    int64_t since_ms, last_ms;
-    struct partition_id id;
-    struct span span;
-};
-
 struct tier_cache {
     struct serving_loop *owner;
     struct heap *heap; /* counts its memory */
@@ -132,7 +122,7 @@ struct tier_cache {
     int64_t file_cost; /* the least for a block */
     int n_pinned, n_downloads, n_closings;
     int64_t download_bytes;
-    struct problem problem;
+    struct read_problem problem;
     struct timer timer;
     atomic_bool is_stopping;
     struct msg *stop;
@@ -344,7 +334,7 @@ struct range_origin *tier_cache_origin(const struct span_content *block)
     return &container_of(block, struct item, content)->dir->origin;
 }
 
-/* ---- telling readers and the operator ---- */
+/* ---- telling readers ---- */
 
 static void return_waiter(struct tier_cache *c, struct waiter *w)
 {
@@ -375,52 +365,6 @@ void tier_cache_await(const struct partition *p, struct msg *call)
     *w = (struct waiter){.id = p->id, .since_ms = now_ms(c), .call = call};
     list_add(&c->waiters, &w->link);
     run_after(c, 0);
-}
-
-static void note_problem(struct tier_cache *c, const struct partition_id *id, const struct span *span,
-                         const char *why)
-{
-    const struct image_topic *topic = image_topic_by_id(c->owner->image, id->topic_id);
-    struct node *node = c->owner->node;
-    struct problem *problem = &c->problem;
-    char text[BUCKET_PROBLEM_MAX];
-
-    if (!topic)
-        return;
-    if (!problem->exists)
-        *problem = (struct problem){.exists = true, .since_ms = now_ms(c)};
-    problem->last_ms = now_ms(c);
-    problem->id = *id;
-    problem->span = *span;
-    if (problem->last_ms - problem->since_ms < PROBLEM_BEGINS_MS)
-        return;
-    snprintf(text, sizeof(text), "offsets %lld to %lld of %.*s-%d can't be read: %.500s",
-             (long long)span->first, (long long)span->end - 1, (int)topic->name.len, topic->name.p, id->index,
-             why);
-    if (node->bucket_health)
-        bucket_problem_set(node, BUCKET_READS, text);
-    else if (!problem->is_reported)
-        TRACE(node->io, bucket_problem_began, "reading", text);
-    node->tier_downloads->loops_with_problem += !problem->is_reported;
-    problem->is_reported = true;
-}
-
-static void end_problem(struct tier_cache *c)
-{
-    struct node *node = c->owner->node;
-
-    if (c->problem.is_reported && --node->tier_downloads->loops_with_problem == 0 && node->bucket_health)
-        bucket_problem_set(node, BUCKET_READS, NULL);
-    c->problem = (struct problem){0};
-}
-
-static bool solves_problem(const struct problem *problem, const struct item *it)
-{
-    const struct span *span = &it->content.span;
-
-    return slice_eq(partition_id_key(&problem->id), partition_id_key(&it->partition->key.id)) &&
-           span->kind == problem->span.kind && span->first < problem->span.end &&
-           span->end > problem->span.first;
 }
 
 /* ---- finding the span of an offset ---- */
@@ -537,7 +481,8 @@ static enum err report_hole(const struct place *at, const struct read_terms *ter
 {
     const struct span hole = {.first = offset, .end = partition_local_start(at->partition)};
 
-    note_problem(at->cache, &at->key.id, &hole, "neither this broker nor the bucket's catalog has them");
+    read_problem_note_failure(&at->cache->problem, &at->key.id, &hole,
+                              "neither this broker nor the bucket's catalog has them");
     run_after(at->cache, 0);
     return failure_for(at->cache, terms);
 }
@@ -706,8 +651,7 @@ static void finish_item(struct tier_cache *c, struct item *it)
 {
     const int64_t briefly_held = now_ms(c) - HOLD_MS + TICK_MS;
 
-    if (solves_problem(&c->problem, it))
-        end_problem(c);
+    read_problem_note_success(&c->problem, &it->partition->key.id, &it->content.span);
     set_state(c, it, it->user ? HELD : CACHED);
     it->used_ms = it->used_ms > briefly_held ? it->used_ms : briefly_held;
     if (it->user)
@@ -731,7 +675,7 @@ static void forget_older_catalogs(struct tier_cache *c, const struct cached_part
 static void fail_item(struct tier_cache *c, struct item *it, const char *why)
 {
     if (it->user && !c->is_stopping)
-        note_problem(c, &it->partition->key.id, &it->content.span, why);
+        read_problem_note_failure(&c->problem, &it->partition->key.id, &it->content.span, why);
     drop_content(c, it);
     set_state(c, it, FAILED);
     forget_older_catalogs(c, it->partition);
@@ -930,8 +874,7 @@ static void end_expired(struct tier_cache *c)
     }
     while ((w = list_first(&c->waiters, struct waiter, link)) && now_ms(c) - w->since_ms >= RETRY_MS)
         return_waiter(c, w);
-    if (now_ms(c) - c->problem.last_ms >= PROBLEM_ENDS_MS)
-        end_problem(c);
+    read_problem_expire(&c->problem);
 }
 
 static void on_timer(struct timer *timer)
@@ -970,6 +913,8 @@ struct tier_cache *tier_cache_new(struct serving_loop *owner)
     struct tier_cache *c = heap_alloc(node->heap, sizeof(*c));
 
     c->owner = owner;
+    c->problem =
+        (struct read_problem){.owner = owner, .loops_reporting = &node->tier_downloads->loops_with_problem};
     c->heap = heap_part(node->heap);
     c->file_cost = config_int(node->config, C_bucket_cache_bytes) / (io_files_max(node->io) / FILES_PART + 1);
     map_init(&c->partitions, node->heap, 0); /* no client chooses a topic's id or a user's hash */

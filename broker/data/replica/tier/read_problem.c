@@ -1,6 +1,7 @@
 #include "broker/data/replica/tier/read_problem.h"
 #include "broker/data/replica/partitions_internal.h"
 #include "broker/node/bucket_health.h"
+#include "metadata/kinds/tiers.h"
 #include <stdio.h>
 
 enum {
@@ -55,6 +56,10 @@ void read_problem_note_success(struct read_problem *problem, const struct partit
 
 void read_problem_expire(struct read_problem *problem)
 {
-    if (loop_now(problem->owner->loop) / NS_PER_MS - problem->last_ms >= ENDS_MS)
+    const struct image_tier *tier =
+        image_tier(problem->owner->image, problem->id.topic_id, problem->id.index);
+
+    if (!tier || tier->start >= problem->span.end ||
+        loop_now(problem->owner->loop) / NS_PER_MS - problem->last_ms >= ENDS_MS)
         end_problem(problem);
 }

@@ -1,5 +1,5 @@
 /* A serving loop's last failure to read tiered records. If failures go on, the operator is told (node/bucket_health.h), until those records
- * are read or nobody asks for them any more.
+ * are read or deleted, or nobody asks for them any more.
  *
  * Loop: its owner's. */
 #pragma once

@@ -450,6 +450,27 @@ TEST(tier_reading, a_hole_below_the_local_start_is_not_skipped)
     end(&w);
 }
 
+/* The report of unreadable records ends when the operator gives them up. */
+TEST(tier_reading, deleted_records_are_no_problem)
+{
+    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = PER_BLOCK};
+    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"),
+                                                            .partitions = {&partition, 1}};
+    struct DeleteRecordsRequest *in;
+    struct world w;
+
+    begin_with_blocks(&w, 2, NULL);
+    flip_packs(&w);
+    check_fetches_stay_empty(&w);
+    CHECK(*problem(&w));
+    in = node_in(w.node, 0, API_DeleteRecords);
+    *in = (struct DeleteRecordsRequest){.topics = {&topic, 1}, .timeout_ms = 1000};
+    (void)node_request(w.node, 0, 2, in);
+    node_run(w.node, 1500);
+    CHECK_STR(problem(&w), "");
+    end(&w);
+}
+
 /* Readers of many partitions all get their records from a cache of one block, and from one with few descriptors. */
 TEST(tier_reading, many_readers_share_a_tiny_cache)
 {

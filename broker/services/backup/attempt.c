@@ -625,19 +625,12 @@ static enum attempt_need on_surveyed(struct attempt *a)
 
 static enum attempt_need begin(struct attempt *a)
 {
-    /* A broker that was paused or cut off may never see an image in which it is fenced. */
-    const bool was_away =
-        a->draft->base.kind && a->is_metadata_fresh &&
-        ms_since(a, a->draft->owned_ns) / 2 > config_int(a->metadata->config, C_backup_interval_ms);
-
-    if ((was_away && draft_close_if_overtaken(a->draft, &a->bucket)) ||
-        draft_open(a->draft, &a->bucket, (int32_t)config_int(a->metadata->config, C_backup_generation)))
+    if (draft_open(a->draft, &a->bucket, (int32_t)config_int(a->metadata->config, C_backup_generation)))
         fail(a, "%s", a->bucket.why);
     if (!a->is_metadata_fresh)
         fail(a, "the controller doesn't respond");
     if (a->problem[0])
         return NEED_NOTHING;
-    a->draft->owned_ns = a->began_ns;
     io_random(a->node->io, &a->id, sizeof(a->id));
     a->id |= 1;
     a->stamp = object_stamp_now(a->node->io, a->node->cluster_id, a->metadata->image);

@@ -162,19 +162,6 @@ static enum err check_base(const struct draft *d, struct bucket_call *c)
     return err;
 }
 
-enum err draft_close_if_overtaken(struct draft *d, struct bucket_call *c)
-{
-    struct point_ids ids;
-    struct arena a;
-
-    arena_init(&a, d->heap, SIZE_MAX);
-    const enum err err = points_list(c, &a, &ids);
-    if (!err && ids.n > 0 && point_ids_compare(&ids.v[ids.n - 1], &d->newest) > 0)
-        draft_close(d);
-    arena_drop(&a);
-    return err;
-}
-
 enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation)
 {
     struct io *io = bucket_io(c->bucket);

@@ -24,7 +24,6 @@ struct draft_entry {
 
 struct draft {
     struct heap *heap;
-    int64_t owned_ns; /* when an attempt last began with a fresh image */
     struct series_source source;
     int n_page_failures; /* publications in a row that have met a damaged page; after a few, draft_open() continues nothing */
     struct object_id base; /* the last point or draft that was read or written; no object: none */
@@ -40,7 +39,6 @@ struct draft {
 /* Makes sure that its base still exists, or else continues the newest point or draft that can be read. Begins anew if that has another
  * backup.generation. A draft that is zeroed but for its heap is closed. */
 enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation);
-enum err draft_close_if_overtaken(struct draft *d, struct bucket_call *c); /* by another owner's point */
 void draft_close(struct draft *d); /* forgets what isn't published, and frees all memory */
 
 /* Gives it an entry for each partition that a cut marks, and no other. A new one is empty. */

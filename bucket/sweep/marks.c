@@ -18,14 +18,18 @@ void marks_init(struct marks *m, struct bucket_call *c, struct candidates *candi
     const size_t bytes =
         (size_t)MIN(MAX(expected_objects, FILTER_OBJECTS_MIN), FILTER_OBJECTS_MAX) * FILTER_BYTES_PER_OBJECT;
 
-    *m = (struct marks){
-        .call = c, .candidates = candidates, .filter = heap_alloc(c->heap, bytes), .filter_bits = 8 * bytes};
+    *m = (struct marks){.call = c,
+                        .candidates = candidates,
+                        .filter = heap_alloc(c->heap, bytes),
+                        .listed = heap_alloc(c->heap, bytes),
+                        .filter_bits = 8 * bytes};
     io_random(bucket_io(c->bucket), &m->seed, sizeof(m->seed));
 }
 
 void marks_drop(struct marks *m)
 {
     heap_free(m->call->heap, m->filter);
+    heap_free(m->call->heap, m->listed);
     heap_free(m->call->heap, m->visited.slots);
 }
 
@@ -37,23 +41,43 @@ static void find_bits(const struct marks *m, uint64_t key, uint64_t bits[2])
     bits[1] = (uint32_t)hash % m->filter_bits;
 }
 
-bool marks_may_have(const struct marks *m, uint64_t key)
+static bool filter_may_have(const struct marks *m, const uint8_t *filter, uint64_t key)
 {
     uint64_t bits[2];
 
     find_bits(m, key, bits);
-    return (m->filter[bits[0] / 8] >> bits[0] % 8) & (m->filter[bits[1] / 8] >> bits[1] % 8) & 1;
+    return (filter[bits[0] / 8] >> bits[0] % 8) & (filter[bits[1] / 8] >> bits[1] % 8) & 1;
+}
+
+static void filter_add(const struct marks *m, uint8_t *filter, uint64_t key)
+{
+    uint64_t bits[2];
+
+    find_bits(m, key, bits);
+    for (int i = 0; i < 2; i++)
+        filter[bits[i] / 8] |= (uint8_t)(1 << bits[i] % 8);
+}
+
+bool marks_may_have(const struct marks *m, uint64_t key)
+{
+    return filter_may_have(m, m->filter, key);
+}
+
+void marks_note_listed(struct marks *m, uint64_t key)
+{
+    filter_add(m, m->listed, key);
 }
 
 static void mark_object(struct marks *m, const struct object_id *id)
 {
     const uint64_t key = object_key(id);
-    uint64_t bits[2];
 
-    find_bits(m, key, bits);
-    for (int i = 0; i < 2; i++)
-        m->filter[bits[i] / 8] |= (uint8_t)(1 << bits[i] % 8);
-    candidates_spare(m->candidates, key);
+    if (!m->seeks_missing) {
+        filter_add(m, m->filter, key);
+        candidates_spare(m->candidates, key);
+    } else if (!filter_may_have(m, m->listed, key)) {
+        m->unlisted = *id;
+    }
 }
 
 /* Returns false if it was there. */
@@ -172,7 +196,8 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
     enum err err = point_read(m->call, id, &a, &point);
     if (!err) {
         *previous = point.previous;
-        mark_object(m, &point.snapshot.id);
+        if (point.snapshot.id.kind)
+            mark_object(m, &point.snapshot.id);
         err = mark_pages(m, point.pages.v, point.pages.n);
     }
     for (int i = 0; !err && i < point.partitions.n; i++)
@@ -185,4 +210,38 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
         m->call, err,
         "restore point %u can't be read (if that lasts, `weir backup delete --point %u` gives it up): %s",
         point_number(id), point_number(id), cause);
+}
+
+/* ---- missing objects ---- */
+
+/* A list may leave out an object that exists. */
+static enum err check_unlisted(struct marks *m, const char *loss)
+{
+    struct bytes first = {.heap = m->call->heap};
+    char name[BUCKET_NAME_MAX];
+    const enum err err =
+        m->unlisted.kind ? bucket_get(m->call, object_name(&m->unlisted, name), 0, 1, &first) : E_OK;
+
+    bytes_drop(&first);
+    return err == E_NOENT ? bucket_fail(m->call, err, "%s; one is %s", loss, name) : err;
+}
+
+enum err marks_find_missing(struct marks *m, const struct image *image, const struct object_id *point)
+{
+    struct object_id previous;
+    enum err err;
+
+    for (size_t i = 0; i < m->filter_bits / 8; i++)
+        m->seeks_missing |= (m->filter[i] & ~m->listed[i]) != 0;
+    if (!m->seeks_missing)
+        return E_OK;
+    heap_free(m->call->heap, m->visited.slots);
+    m->visited = (struct key_set){0};
+    if ((err = mark_tiers(m, image)) ||
+        (err = check_unlisted(m, "objects with tiered records are missing (`weir backup verify` names the "
+                                 "offsets; put them back, or delete those records)")) ||
+        (point->kind && (err = mark_point(m, point, &previous))))
+        return err;
+    return check_unlisted(m, "objects of the newest restore point are missing (raise backup.generation, or "
+                             "later points lack them too)");
 }

@@ -79,7 +79,7 @@ static enum err mark_roots(struct sweep *s, struct marks *m, const struct image 
 
 struct listing {
     struct sweep *sweep;
-    const struct marks *marks; /* NULL: only the stamps are of interest */
+    struct marks *marks; /* NULL: only the stamps are of interest */
     uint32_t cluster;
 };
 
@@ -104,6 +104,7 @@ static bool note_object(void *arg, const char *name, int64_t size)
         return true;
     const uint64_t key = object_key(&id);
     const bool is_unneeded = !marks_may_have(l->marks, key);
+    marks_note_listed(l->marks, key);
     if (is_unneeded)
         add_to_amount(&s->unneeded, size);
     if (candidates_count(&s->state.candidates, s->call->heap, key, is_unneeded) && s->doomed.n < DOOMED_MAX)
@@ -111,7 +112,7 @@ static bool note_object(void *arg, const char *name, int64_t size)
     return true;
 }
 
-static enum err list_objects(struct sweep *s, const struct image *image, const struct marks *marks)
+static enum err list_objects(struct sweep *s, const struct image *image, struct marks *marks)
 {
     struct listing l = {s, marks, object_stamp_now(io_of(s), s->cluster_id, image).cluster};
     const enum err err = bucket_list(s->call, "", note_object, &l);
@@ -131,6 +132,10 @@ static enum err mark_and_list(struct sweep *s, const struct image *image)
     s->roots_err = mark_roots(s, &m, image);
     memcpy(s->roots_why, s->call->why, sizeof(s->roots_why));
     const enum err err = list_objects(s, image, s->roots_err ? NULL : &m);
+    if (!err && !s->roots_err && (s->roots_err = marks_find_missing(&m, image, &s->state.newest_point))) {
+        memcpy(s->roots_why, s->call->why, sizeof(s->roots_why));
+        s->state.candidates.n = s->state.candidates.n_sorted = 0; /* they were counted already */
+    }
     marks_drop(&m);
     return err;
 }

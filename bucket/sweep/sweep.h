@@ -7,7 +7,7 @@
  *
  * Loop:   these functions wait (store/bucket.h).
  * Always: 1. an object goes only by the rule of rules.h. So no single image or list decides that, and no wall clock has a say
- *         2. a sweep that can't read a root, or doubts the list of points, doesn't count and removes nothing
+ *         2. a sweep that can't read a root, misses an object, or doubts the list of points, doesn't count and removes nothing
  *         3. nothing goes during a hold (hold.h) or a restore. A break in the history (history.h) sets a hold
  *         4. time counts only while a sweeper sees that the state stays the same. So two sweepers are no faster than one
  *         5. no writer may refer to a doomed object again, so a sweeper may pause for any time

@@ -153,7 +153,8 @@ static void verify(struct backup_source *s)
     if (backup_source_check(s, err) && x.losses)
         tool_fail(t,
                   "restore point %u is damaged; put these objects back if the bucket keeps versions, or try "
-                  "an older point. `weir restore --skip-damaged` restores the rest",
+                  "an older point. Later points share objects with it: if the cluster runs, raise "
+                  "backup.generation to upload its records again",
                   point_number(&id));
 }
 

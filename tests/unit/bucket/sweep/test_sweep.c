@@ -114,6 +114,25 @@ BUCKET_TEST(bucket_sweep, removes_only_garbage_and_only_in_time)
           !exists(of_tier.point.snapshot.id));
 }
 
+/* A sweep reports a pack that a tier or the newest point has lost, and removes nothing until neither needs it. */
+BUCKET_TEST(bucket_sweep, notices_missing_packs)
+{
+    const struct sample damaged = sample_objects();
+    struct sample fresh = sample_objects();
+    const struct object_id garbage = write_garbage();
+
+    CHECK_OK(point_write(&w.call, &damaged.point));
+    s3_server_remove(w.server, key_of(&damaged.runs[2].index.id));
+    CHECK(sweep_times(MANY) == E_NOENT && strstr(w.call.why, "backup.generation") && exists(garbage));
+    write_point_after(&fresh.point, damaged.point.id, 1);
+    CHECK(!sweep_times(6) && exists(garbage));
+    CHECK(!sweep_times(1) && !exists(garbage));
+    create_topic();
+    set_tier(&fresh.catalog_ref, 4);
+    s3_server_remove(w.server, key_of(&fresh.runs[0].index.id));
+    CHECK(sweep_times(1) == E_NOENT && strstr(w.call.why, "tiered records"));
+}
+
 /* An object that was needed in between gets a whole new grace period. */
 BUCKET_TEST(bucket_sweep, begins_anew_after_a_reference)
 {

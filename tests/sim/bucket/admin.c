@@ -1,4 +1,4 @@
-/* The administrator: he creates and deletes topics, deletes records, turns tiering on and off, and moves replicas. */
+/* The administrator creates and deletes topics, deletes records, turns tiering on and off, and moves replicas. */
 #include "clients.h"
 #include "tests/sim/tally.h"
 
@@ -123,6 +123,20 @@ static void move_replicas(struct bucket_client *c, const struct known_log *log)
     tally_add(TALLY_bucket_moves_of_tiered_partitions, client_ask_any(c, -1, in) && log->tier_end > 0);
 }
 
+/* Plays a leader's request that was stuck on its way. By chance, that is too rare. */
+static void repeat_upload(struct bucket_client *c, const struct known_log *log)
+{
+    struct past_upload upload = log->uploads.v[client_below(c, log->uploads.n)];
+    struct AlterTierRequest *in = caller_in(&c->caller, API_AlterTier);
+
+    in->broker_id = upload.leader;
+    in->changes.v = &upload.change;
+    in->changes.n = 1;
+    history_tell(c->history, log->name, "the request to tier up to %" PRId64 " comes again",
+                 upload.change.end);
+    (void)client_ask_any(c, -1, in);
+}
+
 static void set_up(struct bucket_client *c)
 {
     struct bucket_clients *all = c->all;
@@ -160,6 +174,8 @@ void client_administer(struct bucket_client *c)
         const int topic = client_below(c, ALL_TOPICS);
         struct known_log *log = h->current[topic][client_below(c, history_partitions(topic))];
 
+        if (log && log->uploads.n > 0 && client_below(c, 4) == 0)
+            repeat_upload(c, log);
         if (!log || topic == RISKY)
             continue;
         if (c->all->moves_replicas && client_below(c, 3) == 0)

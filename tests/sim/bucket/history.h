@@ -57,6 +57,12 @@ struct known_offset {
     int32_t epoch;                    /* -1: unknown */
 };
 
+/* What a leader has sent to the controller. */
+struct past_upload {
+    int32_t leader;
+    struct AlterTierRequest_Change change;
+};
+
 /* A partition of the original cluster. A topic that is created again has a new one. */
 struct known_log {
     int number, topic, index;
@@ -69,6 +75,7 @@ struct known_log {
     int32_t leader, epoch;
     int64_t created_ns, elected_ns, deleted_ns;
     int64_t tier_start, tier_end;
+    VECTOR(struct past_upload) uploads;
 };
 
 struct story_line {

@@ -70,6 +70,8 @@ static void read_tier(struct bucket_judge *j, const struct image_tier *now)
     const char *name = arena_printf(&h->arena, "the catalog of %s up to %" PRId64,
                                     log ? log->name : "a restored topic", now->end);
 
+    const struct slice old_ref = t->ref.len ? t->ref : SLICE("");
+
     count_needs(j, &t->root, -1);
     *t = (struct judged_tier){now->topic,
                               now->index,
@@ -80,6 +82,15 @@ static void read_tier(struct bucket_judge *j, const struct image_tier *now)
     count_needs(j, &t->root, 1);
     if (log)
         check_tiered_records(h, log, t);
+    if (log && t->ref.len > 0 && log->leader > 0)
+        *vector_add(&h->arena, &log->uploads) = (struct past_upload){log->leader,
+                                                                     {.topic_id = t->topic,
+                                                                      .partition_id = t->index,
+                                                                      .leader_epoch = log->epoch,
+                                                                      .old_catalog = old_ref,
+                                                                      .catalog = t->ref,
+                                                                      .start = t->start,
+                                                                      .end = t->end}};
 }
 
 static void forget_tier(struct bucket_judge *j, int i)

@@ -177,6 +177,15 @@ void bucket_faults_force_unclean_election(struct bucket_world *w)
     heal(w);
 }
 
+/* Tombstones come and go while nothing can be uploaded. */
+void bucket_faults_let_cleaner_overtake(struct bucket_world *w)
+{
+    history_tell(w->history, "", "FAULT: nobody can reach the bucket");
+    s3_server_outage(w->server, S3_ALL_NODES, S3_REFUSES);
+    bucket_world_run(w, 4000 + below(w, 6000));
+    heal(w);
+}
+
 void bucket_faults_end(struct bucket_world *w)
 {
     const int64_t late_ns = s3_server_calm(w->server);

@@ -148,6 +148,8 @@ void scenario_bucket(struct sim *s)
     for (int rounds = 2 + bucket_world_below(&w, 2); rounds > 0; rounds--)
         if (w.clients.topics & TOPIC_BIT(RISKY) && rounds == 2)
             bucket_faults_force_unclean_election(&w);
+        else if (w.clients.topics & TOPIC_BIT(KEYED) && one_in(&w, 8))
+            bucket_faults_let_cleaner_overtake(&w);
         else
             bucket_faults_run_round(&w);
     await_healing(&w);

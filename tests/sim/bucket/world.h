@@ -40,6 +40,7 @@ void bucket_world_await_sweep(struct bucket_world *w);
 void bucket_faults_draw(struct bucket_world *w); /* how the bucket behaves from now on */
 void bucket_faults_run_round(struct bucket_world *w);
 void bucket_faults_force_unclean_election(struct bucket_world *w);
+void bucket_faults_let_cleaner_overtake(struct bucket_world *w);
 void bucket_faults_end(struct bucket_world *w);
 
 /* ---- restores.c; each restores a random point, and judges the result ---- */

@@ -3,6 +3,7 @@
  * A new row is tested by itself. If only some kind of work needs it, add that to WORK. */
 #include "config/rows.h"
 #include "proto/scrub_codes.h"
+#include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/services/share/share_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 #include "tests/unit/config/setting_reads.h"
@@ -11,8 +12,9 @@
 struct world {
     struct share_world share;
     struct node_world *node;
-    struct weir_node *other; /* broker 2; may be NULL */
-    int round;               /* 0 before the change, 1 after it */
+    struct weir_node *other;  /* broker 2; may be NULL */
+    struct s3_server *server; /* may be NULL */
+    int round;                /* 0 before the change, 1 after it */
     int32_t member_epoch;
 };
 
@@ -152,6 +154,57 @@ static void consume(struct world *w)
     (void)node_request(w->node, 0, 12, node_fetch_in(w->node, 0, "t", 0, 1, 0, 0));
 }
 
+/* ---- the bucket ---- */
+
+static void add_bucket(struct world *w)
+{
+    static const char *const SETTINGS[] = {S3_SERVER_SETTINGS, "backup.interval.ms=1000",
+                                           "remote.log.manager.task.interval.ms=100",
+                                           "log.retention.check.interval.ms=100"};
+
+    w->server = s3_server_new(w->node->sim);
+    node_world_stop(w->node);
+    for (size_t i = 0; i < sizeof(SETTINGS) / sizeof(*SETTINGS); i++)
+        weir_node_set(w->node->whole, SETTINGS[i]);
+    node_world_start(w->node);
+    produce(w);
+}
+
+static void make_tiered(struct world *w)
+{
+    struct UpdateFeaturesRequest_FeatureUpdateKey level = {
+        .feature = SLICE("weir.version"), .max_version_level = 2, .upgrade_type = 1};
+    struct UpdateFeaturesRequest *in;
+
+    add_bucket(w);
+    in = node_in(w->node, 0, API_UpdateFeatures);
+    in->feature_updates.v = &level;
+    in->feature_updates.n = 1;
+    (void)node_request(w->node, 0, 2, in);
+    share_set_for_topic(&w->share, "remote.storage.enable", "true");
+    share_set_for_topic(&w->share, "message.timestamp.type", "LogAppendTime");
+    share_set_for_topic(&w->share, "retention.ms", "-1");
+    share_set_for_topic(&w->share, "local.retention.ms", "1");
+}
+
+static void tier_and_read(struct world *w)
+{
+    produce(w);
+    await_periodic_work(w);
+    (void)node_request(w->node, 0, 12, node_fetch_in(w->node, 0, "t", 0, 1 + w->round, 0, 0));
+    (void)node_offset(w->node, "t", 0, 0);
+}
+
+static void try_to_end_tiering(struct world *w)
+{
+    CHECK(node_alter(w->node, 0, CONFIG_TOPIC, "t", "remote.storage.enable", "false") != 0);
+}
+
+static void ask_for_restore(struct world *w)
+{
+    (void)node_request(w->node, 0, -1, node_in(w->node, 0, API_RestoreMetadata));
+}
+
 /* ---- groups ---- */
 
 static void load_coordinator(struct world *w)
@@ -274,6 +327,10 @@ static const struct work {
     {"C_log_repair_", replicate, damage_and_scrub, NULL},
     {"C_log_verification_", make_unverified, consume, NULL},
     {"C_log_set_aside_", set_records_aside, await_periodic_work, NULL},
+    {"_backup_", add_bucket, await_periodic_work, NULL},
+    {"C_remote_", make_tiered, tier_and_read, NULL},
+    {"_delete_on_disable", make_tiered, try_to_end_tiering, NULL},
+    {"C_restore_", NULL, ask_for_restore, NULL},
     {"_alter_log_dirs_", add_directory, move_to_other_directory, NULL},
     {"_throttled_rate", replicate, move_away_and_back, NULL},
     {"_leader_election_", replicate, move_away_and_back, NULL},
@@ -345,6 +402,8 @@ static void check_change_is_read(const struct setting *setting)
     if (w.other)
         weir_node_drop(w.other);
     node_world_drop(w.node);
+    if (w.server)
+        s3_server_drop(w.server);
 }
 
 /* A node reads each setting that a client has changed, unless its row says that no accepted value makes a difference. */

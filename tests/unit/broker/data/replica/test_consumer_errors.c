@@ -7,7 +7,9 @@ static void damage_the_last_offset(struct run *r, struct log_world *w)
 {
     run_checkpoint_at(r, 10);
     const int64_t last = log_end(w->log) - 1;
-    struct partition p = {.log = w->log, .rep = {.role = ROLE_LEADER, .hw = last}};
+    struct serving_loop owner = {.image = &(struct image){0}};
+    struct partitions all = {.owner = &owner};
+    struct partition p = {.all = &all, .log = w->log, .rep = {.role = ROLE_LEADER, .hw = last}};
 
     log_note_damage(w->log, (struct offset_range){last, last + 1});
     CHECK_EQ(partition_error_for_consumer(&p, E_CORRUPT_MESSAGE), E_KAFKA_STORAGE_ERROR);

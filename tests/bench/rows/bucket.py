@@ -101,6 +101,12 @@ def download_rate(bucket, names):
     return sum(map(int, sizes.split())) / 1e6 / (time.monotonic() - began)
 
 
+def consume_rate(site, topic, records):
+    consumed = site.load("consume", topic, partitions=1, records=records, group_id="cold", queued_min_messages=10_000_000,
+                         queued_max_messages_kbytes=2_000_000)
+    return consumed["bytes"] / 1e6 / consumed["seconds"]
+
+
 def cold_reads(site):
     def turn(seconds):
         node, size = site.nodes[0], 100e6 * seconds
@@ -111,11 +117,15 @@ def cold_reads(site):
         cold_records = int(site.local_segments(large)[0].stem) // 1000 * 1000  # the consumer takes a thousand at a time
         sync_data()
         plain = download_rate(site.bucket, [name for name in site.bucket.objects() - before if "/packs/" in name])
-        consumed = site.load("consume", large, partitions=1, records=cold_records, group_id="cold", queued_min_messages=10_000_000,
-                             queued_max_messages_kbytes=2_000_000)
-        rate, first_ms = consumed["bytes"] / 1e6 / consumed["seconds"], first_record_ms(node, small)
+        rate = consume_rate(site, large, cold_records)
+        first_ms = first_record_ms(node, small)
         site.delete_topics()
-        return {"plain": plain, "consumer": rate, "ratio": plain / rate, "first_ms": first_ms}
+        local = site.new_topic(NO_BACKUP, only_on=node)
+        site.fill(local, size)
+        sync_data()
+        local_rate = consume_rate(site, local, cold_records)
+        site.delete_topics()
+        return {"plain": plain, "consumer": rate, "local": local_rate, "ratio": plain / rate, "first_ms": first_ms}
     yield turn
 
 
@@ -181,6 +191,7 @@ ROWS = [
     row("bucket_cold", "500 MB of one partition in the bucket", cold_reads,
         Figure("plain", "MB/s", f"{DOWNLOADS} downloads at a time by curl"),
         Figure("consumer", "MB/s", "a consumer"),
+        Figure("local", "MB/s", "the same consumer, with local records"),
         Figure("ratio", "×", "the consumer's time, as a multiple of curl's", Target(1 / 0.7)),
         Figure("first_ms", "ms", "time to the first record", Target(5 * DISTANCE_MS))),
     row("bucket_memory", "tiering, the backup and a cold consumer at full speed", memory,

@@ -155,7 +155,10 @@ static void on_image_confirmed(struct msg *call)
 
     release_image(o);
     o->attempt.metadata = o->held = slot_hold(&o->serving->net->slot);
-    o->attempt.is_metadata_fresh = !o->fresh.err;
+    /* Another owner may have written points meanwhile, and a later cut must not get a lower number than theirs. */
+    if (o->was_deposed && !o->attempt.stage)
+        draft_close(&o->draft);
+    o->attempt.is_metadata_fresh = !o->fresh.err && !(o->was_deposed && o->attempt.stage);
     start_stage(o);
 }
 

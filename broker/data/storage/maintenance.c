@@ -1,6 +1,6 @@
 #include "broker/data/storage/store_internal.h"
-
 #include <sys/param.h>
+
 enum {
     STEP_NS = 5 * NS_PER_MS,
     STEP_PARTITIONS = 50,

@@ -453,3 +453,18 @@ def test_a_registry_is_closed_before_it_is_replaced(start_cluster, bucket):
     new.weir("restore --yes", "--cluster-id", old.id)
     assert any(b"to be replaced" in log.read_bytes() for log in new.nodes[0].data.glob("__cluster_metadata-0/*.log"))
     assert Registry(new.nodes[0].registry).get("/subjects")[1] == ["s"]
+
+
+def test_no_group_is_beyond_a_topic_that_was_left_out(start_cluster, bucket):
+    """With backup.enable=false a point may have an end that the group has passed. The group must not skip the next records."""
+    cluster = start_cluster(*QUICK, *ALONE, nodes=1)
+    clients.create_topic(cluster, "t", 1, 1, {"backup.enable": "false"})
+    write(cluster, "t", range(3))
+    consumer = clients.consumer(cluster, {"group.id": "g"})
+    consumer.commit(offsets=[TopicPartition("t", 0, 7)], asynchronous=False)
+    consumer.close()
+    await_point(bucket, cluster)
+    cluster.weir("topics --delete --topic t")
+    cluster.weir("restore --yes --topic t")
+    write(cluster, "t", [3])
+    assert [record[0] for record in read(cluster, "t")] == [committed(cluster, "g", "t")] == [3]

@@ -2,6 +2,7 @@
 #include "broker/data/replica/partitions.h"
 #include "broker/data/replica/tier/tier.h"
 #include "log/past.h"
+#include "proto/scrub_codes.h"
 #include "tests/sim/bucket/s3_server.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
@@ -379,5 +380,91 @@ TEST(local_tier, new_producers_need_no_past)
     CHECK_EQ(send_batch(&w, 1, BATCHES), -1);
     w.timestamp++;
     CHECK_EQ(send_batch(&w, 1, BATCHES), BATCHES);
+    end(&w);
+}
+
+static bool node_1_restarts_its_log(void *arg)
+{
+    return three_nodes_log_count(arg, 1, TR_tier_restarts_log) > 0;
+}
+
+/* A follower rejoins if tiering is turned off while it starts anew at the tiered end. */
+TEST(local_tier, follower_rejoins_if_it_is_turned_off_during_a_restart)
+{
+    struct world w;
+
+    begin(&w, 3);
+    set(&w, "local.retention.bytes", "1");
+    set(&w, "remote.log.delete.on.disable", "true");
+    three_nodes_stop(&w.nodes, 1);
+    produce(&w, 0, TIERED);
+    weir_node_start(w.nodes.v[1]);
+    CHECK(sim_run(w.nodes.sim, node_1_restarts_its_log, &w.nodes, RETRIES_MS * NS_PER_MS));
+    sim_disk_hang(w.nodes.sim, 2, "/data/0", true);
+    set(&w, SETTING_TIERED, "false");
+    CHECK(!partition_tier(replica(&w, 1)));
+    sim_disk_hang(w.nodes.sim, 2, NULL, true);
+    produce(&w, 0, 1);
+    CHECK_EQ(partition_hw(replica(&w, 1)), w.producers);
+    CHECK_EQ(replication_isr_size(partition_replication(replica(&w, 0))), N);
+    end(&w);
+}
+
+/* Returns a hash of the batches that a consumer gets from node 1. */
+static uint64_t fetch_hash(struct world *w, int64_t offset)
+{
+    struct FetchRequest *in = wire_in(&w->nodes.requests[1], API_Fetch);
+    struct arena *a = &w->nodes.requests[1].arena;
+
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v->partitions, 1);
+    in->min_bytes = 1;
+    in->max_wait_ms = SETTLE_MS;
+    in->topics.v->topic_id = w->topic;
+    in->topics.v->partitions.v->fetch_offset = offset;
+    in->topics.v->partitions.v->partition_max_bytes = 1;
+    const struct FetchResponse *out = three_nodes_request(&w->nodes, 1, in);
+    CHECK(out->responses.v->partitions.v->records.len > 0);
+    return sim_hash(out->responses.v->partitions.v->records);
+}
+
+/* Byte 200 of a batch is in its record, and byte 10 in its length. A wrong length hides the next batches too, so those above the tiered end
+ * need another replica. That one has offloaded the damaged batch. */
+static const struct {
+    int byte, replicas;
+} FLIPS[] = {{200, 1}, {200, 2}, {10, 2}};
+
+/* Damage in a segment that straddles the tiered end heals, and no batch above that end is lost. */
+TEST_EACH(local_tier, bucket_repairs_a_segment_that_straddles_the_end, FLIPS)
+{
+    enum { IN_SEGMENT = 5 };
+    const char *segment = "/data/0/t-0/00000000000000000012.log";
+    uint64_t hashes[IN_SEGMENT];
+    struct world w;
+
+    begin(&w, 3);
+    const int64_t batch_bytes = sim_file_size(w.nodes.sim, 2, segment);
+    three_nodes_stop(&w.nodes, 1);
+    produce(&w, 0, IN_SEGMENT - 1);
+    set(&w, "internal.segment.bytes", "100000");
+    start(&w, 1);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(int32_t[]){2, 3}, row->replicas}), 0);
+    three_nodes_wait_reassigned(&w.nodes, 0);
+    set(&w, "local.retention.bytes", "1");
+    CHECK_EQ(partition_tier(replica(&w, 1))->end, TIERED + 3);
+    CHECK_EQ(sim_file_size(w.nodes.sim, 2, segment), IN_SEGMENT * batch_bytes);
+    for (int i = 0; i < IN_SEGMENT; i++)
+        hashes[i] = fetch_hash(&w, TIERED + i);
+
+    CHECK_OK(sim_file_flip(w.nodes.sim, 2, segment, batch_bytes + row->byte, 1));
+    struct ScrubRequest *in = wire_in(&w.nodes.requests[1], API_Scrub);
+    in->action = SCRUB_START;
+    (void)three_nodes_request(&w.nodes, 1, in);
+    three_nodes_run(&w.nodes, RETRIES_MS);
+    CHECK_EQ(partition_damage(replica(&w, 1))->n, 0);
+    CHECK(three_nodes_log_count(&w.nodes, 1, TR_tier_repairs_log) > 0);
+    for (int i = 0; i < IN_SEGMENT; i++)
+        CHECK(fetch_hash(&w, TIERED + i) == hashes[i]);
+    CHECK_EQ(send_batch(&w, 1, w.producers), TIERED + IN_SEGMENT);
     end(&w);
 }

@@ -4,8 +4,8 @@
 #include "config/config.h"
 #include "log/log.h"
 #include "metadata/image.h"
+#include "metadata/topic_name.h"
 
-#define REGISTRY_TOPIC "_schemas"
 bool registry_is_enabled(const struct config *c);
 /* True if the topic's cleanup.policy says so. A broker with a registry doesn't obey that: no record can be decoded without its schema. */
 bool registry_topic_asks_for_deletion(const struct config *config, const struct image *image);

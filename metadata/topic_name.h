@@ -3,6 +3,8 @@
 #include "base/mem.h"
 #include <stdbool.h>
 
+#define REGISTRY_TOPIC "_schemas"
+
 enum { TOPIC_NAME_MAX = 249 };
 
 enum topic_name_fault {

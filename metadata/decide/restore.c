@@ -2,7 +2,6 @@
  * falls, so a late request or a second tool can't repeat what is done. */
 #include "base/crypto.h"
 #include "base/text.h"
-#include "config/topic_config.h"
 #include "metadata/decide/decide.h"
 #include "metadata/kinds/tiers.h"
 #include "metadata/topic_name.h"

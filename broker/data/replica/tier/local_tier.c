@@ -30,8 +30,8 @@ struct local_tier {
     int32_t read_epoch;      /* the leader epoch then; tiering may have been turned off and on since */
     int64_t uncompared_end;
     bool wants_retention, is_held_back, has_lost_patience;
-    bool
-        skips_to_end; /* a follower has been empty below the tier's end, or its leader has offloaded its next record */
+    /* A follower has been empty below the tier's end, or its leader has offloaded its next record. */
+    bool skips_to_end;
     bool lacks_objects; /* the bucket does, by the last attempt to repair */
     bool has_reported;  /* to bucket_health.h */
 };

@@ -1,6 +1,7 @@
 /* The state is an object with one document (format/encoding.h):
  *
- *     state  version 8, waited 8, idle 8, objects 8, id of the newest point, list of spans, list of accepted spans, list of candidates 8
+ *     state  version 8, cluster 4, waited 8, idle 8, objects 8, id of the newest point, list of spans, list of accepted spans,
+ *            list of candidates 8
  *     span   epoch 4, mark 4, first offset 8, last offset 8 */
 #include "bucket/sweep/state.h"
 #include "bucket/format/encoding.h"
@@ -25,6 +26,7 @@ enum err sweep_state_write(struct bucket_call *c, struct sweep_state *state)
 
     io_random(bucket_io(c->bucket), &state->version, sizeof(state->version));
     encode_int(&b, 8, state->version);
+    encode_int(&b, 4, state->cluster);
     encode_int(&b, 8, state->waited_ms);
     encode_int(&b, 8, state->idle_ms);
     encode_int(&b, 8, state->n_objects);
@@ -59,6 +61,7 @@ static void decode_state(struct decoder *d, void *out)
     struct sweep_state *s = out;
 
     s->version = decode_int(d, 8);
+    decode_require(d, decode_int(d, 4) == s->cluster);
     s->waited_ms = decode_natural(d, 8);
     s->idle_ms = decode_natural(d, 8);
     s->n_objects = decode_natural(d, 8);
@@ -73,14 +76,14 @@ static void decode_state(struct decoder *d, void *out)
     decode_require(d, candidates_are_valid(&s->candidates));
 }
 
-enum err sweep_state_read(struct bucket_call *c, struct arena *a, struct sweep_state *out)
+enum err sweep_state_read(struct bucket_call *c, uint32_t cluster, struct arena *a, struct sweep_state *out)
 {
-    *out = (struct sweep_state){0};
+    *out = (struct sweep_state){.cluster = cluster};
     const enum err err = sealed_read(c, STATE_NAME, a, decode_state, out);
 
     if (err) {
         vector_drop(a->heap, &out->candidates);
-        *out = (struct sweep_state){0};
+        *out = (struct sweep_state){.cluster = cluster};
     }
     return object_is_lost(err) ? E_OK : err;
 }

@@ -13,7 +13,8 @@ struct sweep_state {
     struct history history;
     struct history accepted;      /* stamps from before the operator's last release; they are no evidence */
     struct candidates candidates; /* from the arena's heap: the caller drops them */
+    uint32_t cluster;             /* as in a stamp; the state has the same name in every folder */
 };
-/* A damaged one is empty. */
-enum err sweep_state_read(struct bucket_call *c, struct arena *a, struct sweep_state *out);
+/* One that is damaged, or another cluster's, is empty. */
+enum err sweep_state_read(struct bucket_call *c, uint32_t cluster, struct arena *a, struct sweep_state *out);
 enum err sweep_state_write(struct bucket_call *c, struct sweep_state *state);

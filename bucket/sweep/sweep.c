@@ -80,7 +80,6 @@ static enum err mark_roots(struct sweep *s, struct marks *m, const struct image 
 struct listing {
     struct sweep *sweep;
     struct marks *marks; /* NULL: only the stamps are of interest */
-    uint32_t cluster;
 };
 
 static void add_to_amount(struct sweep_amount *amount, int64_t size)
@@ -98,7 +97,7 @@ static bool note_object(void *arg, const char *name, int64_t size)
     if (!object_name_parse(name, &id))
         return true;
     add_to_amount(&s->all, size);
-    if (id.stamp.cluster == l->cluster && !history_covers(&s->state.accepted, span_of_stamp(id.stamp)))
+    if (id.stamp.cluster == s->state.cluster && !history_covers(&s->state.accepted, span_of_stamp(id.stamp)))
         history_add(&s->state.history, &s->arena, span_of_stamp(id.stamp));
     if (!l->marks || id.kind == OBJECT_POINT || id.kind == OBJECT_DRAFT)
         return true;
@@ -112,9 +111,9 @@ static bool note_object(void *arg, const char *name, int64_t size)
     return true;
 }
 
-static enum err list_objects(struct sweep *s, const struct image *image, struct marks *marks)
+static enum err list_objects(struct sweep *s, struct marks *marks)
 {
-    struct listing l = {s, marks, object_stamp_now(io_of(s), s->cluster_id, image).cluster};
+    struct listing l = {s, marks};
     const enum err err = bucket_list(s->call, "", note_object, &l);
 
     s->state.n_objects = s->all.objects;
@@ -131,7 +130,7 @@ static enum err mark_and_list(struct sweep *s, const struct image *image)
     marks_init(&m, s->call, &s->state.candidates, s->state.n_objects);
     s->roots_err = mark_roots(s, &m, image);
     memcpy(s->roots_why, s->call->why, sizeof(s->roots_why));
-    const enum err err = list_objects(s, image, s->roots_err ? NULL : &m);
+    const enum err err = list_objects(s, s->roots_err ? NULL : &m);
     if (!err && !s->roots_err && (s->roots_err = marks_find_missing(&m, image, &s->state.newest_point))) {
         memcpy(s->roots_why, s->call->why, sizeof(s->roots_why));
         s->state.candidates.n = s->state.candidates.n_sorted = 0; /* they were counted already */
@@ -141,6 +140,12 @@ static enum err mark_and_list(struct sweep *s, const struct image *image)
 }
 
 /* ---- a round ---- */
+
+static enum err read_state(struct sweep *s, const struct image *image)
+{
+    return sweep_state_read(s->call, object_stamp_now(io_of(s), s->cluster_id, image).cluster, &s->arena,
+                            &s->state);
+}
 
 static void watch_state(struct sweep *s)
 {
@@ -153,8 +158,7 @@ enum err sweep_survey(struct sweep *s, const struct image *image)
     enum err err;
 
     arena_init(&s->arena, s->call->heap, SIZE_MAX);
-    if ((err = sweep_read_hold(s->call, s->hold)) || s->hold[0] ||
-        (err = sweep_state_read(s->call, &s->arena, state)))
+    if ((err = sweep_read_hold(s->call, s->hold)) || s->hold[0] || (err = read_state(s, image)))
         return err;
     const bool is_watched = state->version && state->version == s->watch->version;
     const bool is_new_epoch = note_image(s, image);
@@ -167,7 +171,7 @@ enum err sweep_survey(struct sweep *s, const struct image *image)
     s->has_news = is_watched || is_new_epoch;
     s->is_due =
         is_watched && state->waited_ms >= s->settings.grace_ms / SWEEPS_PER_GRACE && !is_restoring(image);
-    return s->is_due ? mark_and_list(s, image) : is_new_epoch ? list_objects(s, image, NULL) : E_OK;
+    return s->is_due ? mark_and_list(s, image) : is_new_epoch ? list_objects(s, NULL) : E_OK;
 }
 
 /* Stops at a hold, which may have been set while this sweeper was paused. */
@@ -244,7 +248,7 @@ enum err sweep_preview(struct sweep *s, const struct image *image)
     enum err err;
 
     arena_init(&s->arena, s->call->heap, SIZE_MAX);
-    if ((err = sweep_read_hold(s->call, s->hold)) || (err = sweep_state_read(s->call, &s->arena, &s->state)))
+    if ((err = sweep_read_hold(s->call, s->hold)) || (err = read_state(s, image)))
         return err;
     s->state.n_objects = INT64_MAX; /* for the most exact filter */
     return mark_and_list(s, image);

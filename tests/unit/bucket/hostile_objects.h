@@ -107,7 +107,8 @@ static inline bool use_state(struct slice fields)
 {
     struct sweep_state state;
 
-    ASSERT(!sealed_write(&w.call, "sweep/state", 0, fields) && !sweep_state_read(&w.call, &w.arena, &state));
+    ASSERT(!sealed_write(&w.call, "sweep/state", 0, fields) &&
+           !sweep_state_read(&w.call, 0, &w.arena, &state));
     history_find_break(&state.history, &w.arena);
     candidates_count(&state.candidates, w.call.heap, 0x20, true);
     candidates_end_sweep(&state.candidates);

@@ -36,7 +36,7 @@ static struct object_ref fixed_ref(enum object_kind kind)
 #define GOLDEN_POINT "7765697200010005" "0100" ID(05) I4(01) "63" I4(01) "64" I4(09) REF(04) \
     I4(01) TOPIC_HEX I4(06) I8(01) I8(04) I8(05) REF(03) I8(41) I8(42) I8(43) I4(44) I4(45) I4(01) SUMMARY_HEX "89e773cff2f65f8b"
 #define SPANS_HEX(epoch) I4(01) I4(epoch) I4(52) I8(53) I8(54)
-#define GOLDEN_STATE I8(01) I8(02) I8(03) ID(05) SPANS_HEX(50) SPANS_HEX(51) I4(01) I8(61)
+#define GOLDEN_STATE I4(07) I8(01) I8(02) I8(03) ID(05) SPANS_HEX(50) SPANS_HEX(51) I4(01) I8(61)
 #define GOLDEN_HOLD "7765697200010000" "0100" I4(01) "68" "4dc1e24164d7b83e"
 /* clang-format on */
 
@@ -77,13 +77,26 @@ BUCKET_TEST(bucket_format, sweeper_writes_golden_bytes)
                                 fixed_ref(OBJECT_POINT).id,
                                 {{spans, 1, 1}},
                                 {{spans + 1, 1, 1}},
-                                {{&(uint64_t){0x61}, 1, 1}, 1}};
+                                {{&(uint64_t){0x61}, 1, 1}, 1},
+                                7};
 
     CHECK_OK(sweep_state_write(&w.call, &state));
     CHECK_OK(sweep_hold(&w.call, "h"));
     const struct slice bytes = s3_server_find(w.server, CLUSTER "/sweep/state")->content;
     CHECK_STR(hex(slice_of(bytes.p + UP_TO_VERSION, bytes.len - UP_TO_VERSION - SEAL)), GOLDEN_STATE);
     CHECK_STR(hex(s3_server_find(w.server, CLUSTER "/sweep/hold")->content), GOLDEN_HOLD);
+}
+
+/* A misdirected response doesn't give a sweeper the history or the candidates of another cluster. */
+BUCKET_TEST(bucket_format, ignores_the_state_of_another_cluster)
+{
+    struct sweep_state state = {.cluster = 7, .waited_ms = 5};
+
+    CHECK_OK(sweep_state_write(&w.call, &state));
+    CHECK_OK(sweep_state_read(&w.call, 7, &w.arena, &state));
+    CHECK_EQ(state.waited_ms, 5);
+    CHECK_OK(sweep_state_read(&w.call, 9, &w.arena, &state));
+    CHECK_EQ(state.waited_ms, 0);
 }
 
 /* No name with a flipped bit counts as an object. */

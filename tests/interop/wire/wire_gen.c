@@ -117,6 +117,9 @@ static bool ours(const struct proto_type *t)
     for (int i = 0; i < proto_apis_n; i++)
         if (t == proto_apis[i].request || t == proto_apis[i].response)
             return proto_apis[i].key >= OWN_API_FIRST;
+    for (int i = 0; i < proto_metadata_n; i++)
+        if (t == proto_metadata[i].type)
+            return proto_metadata[i].key >= OWN_API_FIRST;
     return false;
 }
 

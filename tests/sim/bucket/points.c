@@ -1,5 +1,6 @@
 /* Reads a restore point from the bucket as a consumer would read it after a restore. So each point is judged, and not only the one
  * that a seed restores. */
+#include "base/check.h"
 #include "judge.h"
 #include "log/producers/marker.h"
 #include "proto/bigend.h"
@@ -50,7 +51,7 @@ static enum visibility find_visibility(const struct stored_batches *batches, int
 }
 
 /* In Kafka's format, the key of a committed offset begins with the type 1 and ends with the partition. Its value has a version first. */
-static void read_group_offsets(const struct stored_batches *batches, struct cut *cut)
+static void read_group_offsets(const struct stored_batches *batches, int64_t offsets[PARTS])
 {
     for (int i = 0; i < batches->n; i++) {
         struct record_iter it;
@@ -59,9 +60,14 @@ static void read_group_offsets(const struct stored_batches *batches, struct cut 
         if (batches->v[i].attributes & BATCH_CONTROL || find_visibility(batches, i) != VISIBLE)
             continue;
         record_iter_open(&it, NULL, NULL, &batches->v[i], batches->v[i].len);
-        while (record_next(&it, &r) == E_OK)
-            if (get_be16(r.key.p) == 1)
-                cut->group_offsets[r.key.p[r.key.len - 1]] = r.value.p ? (int64_t)get_be64(r.value.p + 2) : 0;
+        while (record_next(&it, &r) == E_OK) {
+            const int32_t partition =
+                get_be16(r.key.p) == 1 ? (int32_t)get_be32(r.key.p + r.key.len - 4) : -1;
+
+            ASSERT(partition < PARTS);
+            if (partition >= 0) /* the record of a group's owner has -1 too */
+                offsets[partition] = r.value.p ? (int64_t)get_be64(r.value.p + 2) : 0;
+        }
         record_iter_close(&it);
     }
 }
@@ -93,7 +99,7 @@ void bucket_judge_check_point(struct bucket_judge *j, const struct judged_point 
     }
     if ((in = find_partition(p, j->offsets_topic, 0))) {
         batches = read_batches(h, p, in, "__consumer_offsets-0", &a);
-        read_group_offsets(&batches, &cut);
+        read_group_offsets(&batches, cut.group_offsets);
     }
     cut.has_group = true;
     history_check_cut(h, &cut);

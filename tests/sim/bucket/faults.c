@@ -133,8 +133,8 @@ void bucket_faults_run_round(struct bucket_world *w)
         const int node = choose_node(w);
         bool may_last = false;
         const char *fault = cause_fault(w, node, &may_last);
-        const bool is_long = below(w, may_last ? 2 : 16) == 0;
-        const int ms = below(w, is_long ? 4 * w->judge.grace_ms : 2000);
+        const bool is_long = below(w, may_last ? 2 : 8) == 0;
+        const int ms = below(w, is_long ? 4 * w->judge.grace_ms : 2500);
 
         history_tell(w->history, "", "FAULT on node %d: %s", node, fault);
         tally_add(TALLY_bucket_pauses_beyond_the_grace_period,

@@ -145,7 +145,7 @@ void scenario_bucket(struct sim *s)
     bucket_world_await(&w, find_flaw);
     bucket_faults_draw(&w);
     bucket_world_run(&w, bucket_world_below(&w, 4000));
-    for (int rounds = 2 + bucket_world_below(&w, 2); rounds > 0; rounds--)
+    for (int rounds = 2 + bucket_world_below(&w, 3); rounds > 0; rounds--)
         if (w.clients.topics & TOPIC_BIT(RISKY) && rounds == 2)
             bucket_faults_force_unclean_election(&w);
         else if (w.clients.topics & TOPIC_BIT(KEYED) && one_in(&w, 8))

@@ -1,5 +1,5 @@
 /* A catalog lists the runs of one tiered partition. Older runs are in pages, so that an upload rewrites little. Every catalog has only
- * committed records, even one that the controller has refused.
+ * committed records. That also holds for a catalog that the controller has refused.
  *
  * Memory: all parts of a catalog are in the arena that is passed along.
  * Always: the runs follow each other without a gap, from `start` or before it up to `end`. */

@@ -46,7 +46,7 @@ void decode_runs(struct decoder *d, struct runs *out);
 enum { PAGE_SUMMARY_BYTES = OBJECT_REF_BYTES + 36 };
 struct run_page decode_page_summary(struct decoder *d);
 
-/* Reads the count of a list, and gives an empty vector that many zeroed elements. */
+/* Reads the length of a list, and allocates that many zeroed elements for `vec`, which must be empty. */
 #define decode_vector(d, vec, element_size)                                                                  \
     ((vec)->n = (vec)->capacity = decode_count(d, element_size),                                             \
      (vec)->v = arena_alloc((d)->arena, (size_t)(vec)->n * sizeof(*(vec)->v)))

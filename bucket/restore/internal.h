@@ -114,7 +114,7 @@ void restore_begin_step(struct restore *r, const char *step, int64_t bytes);
 void restore_count_bytes(struct restore *r, int64_t bytes);
 void restore_run_jobs(struct restore *r, void (*work)(void *state, int i), void *state, int n);
 
-/* The error of a call, or else the first one in its response. */
+/* Why a request has failed: the error of its connection, or else the first error code in its response. */
 struct refusal {
     enum err err;
     bool is_temporary;

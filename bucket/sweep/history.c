@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-/* Returns where the span of this epoch and mark is, or belongs. */
+/* Returns the index of the span with the key's epoch and mark. If there is none, returns the index at which to insert it. */
 static int find_span(const struct history *h, struct epoch_span key, bool *found)
 {
     int low = 0, high = h->n;

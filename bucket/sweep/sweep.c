@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "bucket/sweep/hold.h"
 #include "bucket/sweep/marks.h"
+#include "proto/restore_codes.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,7 +16,7 @@ static struct io *io_of(const struct sweep *s)
 
 bool setting_marks_restore(const struct image_config *c)
 {
-    return c->type == CONFIG_TOPIC && c->value.len > 0 && slice_is(c->name, "restore.point");
+    return c->type == CONFIG_TOPIC && c->value.len > 0 && slice_is(c->name, SETTING_RESTORE_POINT);
 }
 
 static bool is_restoring(const struct image *image)

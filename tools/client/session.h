@@ -20,7 +20,7 @@
 bool session_begin(struct tool *t);
 /* Starts a session with t->options. false: options.bootstrap isn't a list of host:port. */
 bool session_open(struct tool *t);
-/* Continues with other nodes, and the same login. Returns false if it has reported an error. */
+/* Connects the session to other servers, with the same login. On an error it prints a message, and returns false. */
 bool session_move(struct tool *t, const char *servers, bool to_controllers);
 
 /* Returns the route for a request that changes metadata. Any broker forwards such a request, but of the controllers only the

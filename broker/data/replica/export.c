@@ -129,7 +129,7 @@ static enum err choose_stretch(struct batch_export *e, struct log *log)
 }
 
 /* The log's own scan notes just where the damage is. If all of that lies before its start, only a follower's read has the segment repaired
- * (log/digests.h). So it reads like one, if there is a replica to repair from. */
+ * (log/digests.h). So this function reads as a follower would, if there is a replica to repair from. */
 static enum err locate_damage(struct batch_export *e, const struct partition *p)
 {
     struct bytes digests = {.heap = e->owner->node->heap};

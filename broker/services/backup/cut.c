@@ -5,6 +5,7 @@
 #include "broker/services/coordinator/coordinator.h"
 #include "broker/services/transaction/commit_hold.h"
 #include "config/topic_config.h"
+#include "proto/restore_codes.h"
 #include "proto_gen.h"
 #include <sys/param.h>
 
@@ -53,7 +54,7 @@ enum cut_step cut_step_of(struct slice topic)
 
 bool topic_is_being_restored(const struct image *image, struct slice topic)
 {
-    const struct slice point = image_config(image, CONFIG_TOPIC, topic, "restore.point");
+    const struct slice point = image_config(image, CONFIG_TOPIC, topic, SETTING_RESTORE_POINT);
 
     return point.p && slice_trim(point).len > 0;
 }

@@ -41,7 +41,7 @@ struct draft {
 enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation);
 void draft_close(struct draft *d); /* forgets what isn't published, and frees all memory */
 
-/* Gives it an entry for each partition that a cut marks, and no other. A new one is empty. */
+/* Adds an empty entry for each new partition that a cut covers, and removes the entries of partitions that it no longer covers. */
 void draft_follow_image(struct draft *d, const struct published *p);
 struct draft_entry *draft_find(const struct draft *d, struct uuid topic, int32_t index); /* or NULL */
 void draft_drop_renewal(struct draft *d, struct draft_entry *e);

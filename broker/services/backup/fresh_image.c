@@ -1,4 +1,4 @@
-/* Asks the controller for its offset by an AlterTier without changes. */
+/* Sends the controller an empty AlterTier request. The response has the committed offset of the metadata log. */
 #include "broker/services/backup/fresh_image.h"
 #include "base/call.h"
 

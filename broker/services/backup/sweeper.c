@@ -20,7 +20,7 @@ struct sweeper {
     struct msg *stop;
     struct sweep_watch watch;
     bool is_owner;
-    bool sweep_has_failed; /* so only another sweep ends the problem */
+    bool sweep_has_failed; /* the problem is reported until a whole sweep succeeds */
 
     /* The round. */
     enum { IDLE, SURVEYING, CONCLUDING } step;

@@ -415,7 +415,8 @@ void local_tier_check(struct partition *p)
             local_tier_forget(p);
         return;
     }
-    if (lacks_past(p, tier) && !log_is_verified(p->log)) /* it has gone with the manifest */
+    /* A log that has lost its manifest has also lost the leader epochs of its offloaded records. */
+    if (lacks_past(p, tier) && !log_is_verified(p->log))
         log_note_past_missing(p->log);
     if (partition_agrees_with_leader(p) && p->rep.in_isr)
         renew_patience(t);

@@ -93,7 +93,7 @@ struct object_id decode_id(struct decoder *d)
 {
     struct object_id id = {.kind = (uint8_t)decode_int(d, 1)};
 
-    decode_require(d, id.kind <= OBJECT_DRAFT);
+    decode_require(d, id.kind <= OBJECT_RECEIPT);
     id.stamp.ms = decode_natural(d, 8);
     id.stamp.metadata_offset = (int64_t)decode_int(d, 8);
     id.stamp.metadata_epoch = (int32_t)decode_int(d, 4);

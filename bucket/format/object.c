@@ -1,6 +1,6 @@
 /* Names, and checked reads. A name ends with the id (encoding.h) and its CRC32C in hex, so a damaged list invents no object:
  *
- *     packs/5f/01000001a6…                                  5f ends the random part; likewise pages, catalogs, snapshots and drafts
+ *     packs/5f/01000001a6…                                  5f ends the random part; likewise all kinds but points
  *     points/0000000042-2027-01-01T17-24-05Z-05000001a6…    the point's number, and its time in UTC */
 #include "base/calendar.h"
 #include "base/codec.h"
@@ -55,8 +55,8 @@ bool object_id_eq(const struct object_id *a, const struct object_id *b)
 
 const char *object_folder(enum object_kind kind)
 {
-    static const char *const FOLDERS[] = {"none/",      "packs/",  "pages/", "catalogs/",
-                                          "snapshots/", "points/", "drafts/"};
+    static const char *const FOLDERS[] = {"none/",      "packs/",  "pages/",  "catalogs/",
+                                          "snapshots/", "points/", "drafts/", "receipts/"};
 
     return FOLDERS[kind];
 }
@@ -132,4 +132,14 @@ enum err object_read(struct bucket_call *c, const struct object_ref *ref, struct
             return err;
     }
     return object_fail_damaged(c, &ref->id, to->len < ref->len ? "it is too short" : "its checksum is wrong");
+}
+
+enum err object_check_exists(struct bucket_call *c, const struct object_id *id)
+{
+    struct bytes first = {.heap = c->heap};
+    char name[BUCKET_NAME_MAX];
+    const enum err err = bucket_get(c, object_name(id, name), 0, 1, &first);
+
+    bytes_drop(&first);
+    return err;
 }

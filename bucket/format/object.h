@@ -18,7 +18,8 @@ enum object_kind {
     OBJECT_CATALOG,
     OBJECT_SNAPSHOT,
     OBJECT_POINT,
-    OBJECT_DRAFT
+    OBJECT_DRAFT,
+    OBJECT_RECEIPT
 };
 enum { OBJECT_BYTES_MAX = 256 << 20 };
 
@@ -60,6 +61,7 @@ enum err object_write(struct bucket_call *c, enum object_kind kind, struct objec
 /* Finds that reference again, by a checksum at the object's end. */
 enum err object_find_ref(struct bucket_call *c, const struct object_id *id, struct object_ref *out);
 enum err object_read(struct bucket_call *c, const struct object_ref *ref, struct bytes *to); /* replaces */
+enum err object_check_exists(struct bucket_call *c, const struct object_id *id);
 
 /* True if the error of a read is about the object, and not about the way to the bucket. */
 static inline bool object_is_lost(enum err err)

@@ -3,7 +3,9 @@
  *     point      id of the previous one, list of the bytes of the cluster's id, the same of the topics' defaults, generation 4,
  *                ref of the snapshot, list of partitions, list of summaries
  *     partition  topic id 16, index 4, start 8, runs from 8, end 8, ref of the catalog, series 8, time of the base 8, bytes 8,
- *                number of runs 4, last digest 4 */
+ *                number of runs 4, last digest 4
+ *
+ * Only the name of a receipt matters. Its document is empty. */
 #include "bucket/format/point.h"
 #include "bucket/format/encoding.h"
 #include "proto/order.h"
@@ -96,7 +98,7 @@ static void decode_point(struct decoder *d, void *out)
         x->pages.v[i] = decode_page_summary(d);
 }
 
-enum err point_write(struct bucket_call *c, const struct restore_point *point)
+static enum err write_once(struct bucket_call *c, const struct restore_point *point)
 {
     struct bytes b = {.heap = c->heap};
     char name[BUCKET_NAME_MAX];
@@ -111,10 +113,31 @@ enum err point_write(struct bucket_call *c, const struct restore_point *point)
         encode_partition(&b, &point->partitions.v[i]);
     encode_pages(&b, point->pages.v, point->pages.n);
     enum err err = document_check(c, bytes_slice(&b), decode_point, &(struct restore_point){.id = point->id});
+    c->never_repeats = true; /* a late copy would bring an expired point back */
     if (!err)
         err = sealed_write(c, object_name(&point->id, name), point->id.kind, bytes_slice(&b));
+    c->never_repeats = false;
     bytes_drop(&b);
     return err;
+}
+
+static enum err check_deadline(struct bucket_call *c, int64_t deadline)
+{
+    if (io_clock(bucket_io(c->bucket)) > deadline)
+        return bucket_fail(c, E_TIMEOUT, "the upload has taken more than half of bucket.grace.ms");
+    return E_OK;
+}
+
+enum err point_write(struct bucket_call *c, const struct restore_point *point, int64_t deadline)
+{
+    const struct object_id receipt = point_receipt(&point->id);
+    char name[BUCKET_NAME_MAX];
+    enum err err;
+
+    if ((err = check_deadline(c, deadline)) || (err = write_once(c, point)) ||
+        (err = check_deadline(c, deadline)))
+        return err;
+    return sealed_write(c, object_name(&receipt, name), OBJECT_RECEIPT, SLICE(""));
 }
 
 enum err point_read(struct bucket_call *c, const struct object_id *id, struct arena *a,
@@ -174,14 +197,42 @@ static enum err list_kind(struct bucket_call *c, enum object_kind kind, struct a
     return E_OK;
 }
 
+/* Moves the ids without a receipt to `unconfirmed`. A list may leave out a receipt, so the others are asked for. */
+static enum err sort_out_unconfirmed(struct bucket_call *c, const struct point_ids *listed, struct arena *a,
+                                     struct point_ids *ids)
+{
+    int n = 0;
+
+    for (int i = 0; i < ids->n; i++) {
+        const struct object_id receipt = point_receipt(&ids->v[i]);
+        const bool is_listed = listed->n > 0 && bsearch(&receipt, listed->v, (size_t)listed->n,
+                                                        sizeof(receipt), point_ids_compare);
+        const enum err err = is_listed ? E_OK : object_check_exists(c, &receipt);
+
+        if (err == E_NOENT)
+            *vector_add(a, &ids->unconfirmed) = ids->v[i];
+        else if (err)
+            return err;
+        else
+            ids->v[n++] = ids->v[i];
+    }
+    ids->n = n;
+    return E_OK;
+}
+
 enum err points_list(struct bucket_call *c, struct arena *a, struct point_ids *out)
 {
-    return list_kind(c, OBJECT_POINT, a, out);
+    struct point_ids receipts;
+    enum err err;
+
+    if ((err = list_kind(c, OBJECT_POINT, a, out)) || (err = list_kind(c, OBJECT_RECEIPT, a, &receipts)))
+        return err;
+    return sort_out_unconfirmed(c, &receipts, a, out);
 }
 
 enum err drafts_list(struct bucket_call *c, struct arena *a, struct point_ids *out)
 {
-    return list_kind(c, OBJECT_DRAFT, a, out);
+    return list_kind(c, OBJECT_DRAFT, a, out) ?: sort_out_unconfirmed(c, &(struct point_ids){0}, a, out);
 }
 
 /* ---- the runs of each partition ---- */

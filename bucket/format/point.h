@@ -1,6 +1,9 @@
 /* A restore point is a whole cluster at one moment. It is written after all objects that it needs, and needs no other point.
  * Nothing refers to it, so it has its own checksum.
  *
+ * A request may take effect at any later time, when those objects are gone. So a point or a draft counts only with its receipt: an object
+ * that the writer adds once it knows that the point has arrived in time. Without the point, a late receipt means nothing.
+ *
  * Memory: all parts of a point are in the arena that is passed along. */
 #pragma once
 #include "bucket/format/catalog.h"
@@ -38,8 +41,12 @@ static inline uint32_t point_number(const struct object_id *id)
 }
 
 /* With an id of the kind OBJECT_DRAFT it can't be restored, and any part may be missing. A draft expires when a point or
- * another draft follows it. */
-enum err point_write(struct bucket_call *c, const struct restore_point *point);
+ * another draft follows it. `deadline` is by io_clock(). E_IO: try again, but with a new id. */
+enum err point_write(struct bucket_call *c, const struct restore_point *point, int64_t deadline);
+static inline struct object_id point_receipt(const struct object_id *point)
+{
+    return (struct object_id){OBJECT_RECEIPT, point->stamp, point->random};
+}
 enum err point_read(struct bucket_call *c, const struct object_id *id, struct arena *a,
                     struct restore_point *out);
 struct point_partition *point_find_partition(const struct restore_point *point, struct uuid topic,
@@ -47,6 +54,7 @@ struct point_partition *point_find_partition(const struct restore_point *point, 
 
 struct point_ids {
     VECTOR(struct object_id);
+    VECTOR(struct object_id) unconfirmed; /* these have no receipt, and concern only the sweeper */
 };
 enum err points_list(struct bucket_call *c, struct arena *a, struct point_ids *out); /* the oldest first */
 enum err drafts_list(struct bucket_call *c, struct arena *a, struct point_ids *out);

@@ -20,6 +20,7 @@ struct bucket_call {
     struct heap *heap;
     const atomic_bool *canceled; /* may be NULL */
     char why[BUCKET_WHY_MAX];    /* after an error: a sentence for the operator, without secrets */
+    bool never_repeats;          /* so after a success, no copy of the request is still on its way */
 };
 /* Sets c->why, and returns `err`. */
 enum err bucket_fail(struct bucket_call *c, enum err err, const char *format, ...)

@@ -259,7 +259,7 @@ static enum err send_request(struct bucket_call *c, struct request r)
     enum err err = attempt(c, &a, &r, head);
     if (err == E_ACCESS && credentials_expire(b->io, &b->s3->credentials))
         err = attempt(c, &a, &r, head);
-    for (int retries = 0; err == E_IO && retries < ATTEMPTS - 1; retries++)
+    for (int retries = 0; err == E_IO && !c->never_repeats && retries < ATTEMPTS - 1; retries++)
         err = back_off(c, retries) ?: attempt(c, &a, &r, head);
     bytes_drop(&unneeded);
     arena_drop(&a);

@@ -188,6 +188,7 @@ enum err mark_tiers(struct marks *m, const struct image *image)
 
 enum err mark_point(struct marks *m, const struct object_id *id, struct object_id *previous)
 {
+    const struct object_id receipt = point_receipt(id);
     struct restore_point point;
     char cause[BUCKET_WHY_MAX];
     struct arena a;
@@ -196,6 +197,7 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
     enum err err = point_read(m->call, id, &a, &point);
     if (!err) {
         *previous = point.previous;
+        mark_object(m, &receipt);
         if (point.snapshot.id.kind)
             mark_object(m, &point.snapshot.id);
         err = mark_pages(m, point.pages.v, point.pages.n);
@@ -217,13 +219,11 @@ enum err mark_point(struct marks *m, const struct object_id *id, struct object_i
 /* A list may leave out an object that exists. */
 static enum err check_unlisted(struct marks *m, const char *loss)
 {
-    struct bytes first = {.heap = m->call->heap};
+    const enum err err = m->unlisted.kind ? object_check_exists(m->call, &m->unlisted) : E_OK;
     char name[BUCKET_NAME_MAX];
-    const enum err err =
-        m->unlisted.kind ? bucket_get(m->call, object_name(&m->unlisted, name), 0, 1, &first) : E_OK;
 
-    bytes_drop(&first);
-    return err == E_NOENT ? bucket_fail(m->call, err, "%s; one is %s", loss, name) : err;
+    return err == E_NOENT ? bucket_fail(m->call, err, "%s; one is %s", loss, object_name(&m->unlisted, name))
+                          : err;
 }
 
 enum err marks_find_missing(struct marks *m, const struct image *image, const struct object_id *point)

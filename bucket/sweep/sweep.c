@@ -56,6 +56,23 @@ static enum err check_listed(struct sweep *s, const struct object_id *id)
     return err == E_NOENT ? E_OK : err;
 }
 
+/* A receipt may still come, so these points stay as long as the next one that has its own. One that lacks an object has come too late. */
+static enum err mark_unconfirmed(struct sweep *s, struct marks *m)
+{
+    for (int i = 0; i < s->points.unconfirmed.n; i++) {
+        const struct object_id *id = &s->points.unconfirmed.v[i];
+        struct object_id previous;
+        enum err err;
+
+        if (s->state.idle_ms >= s->settings.retention_ms ||
+            (s->n_expired > 0 && point_ids_compare(id, &s->points.v[s->n_expired - 1]) < 0))
+            *vector_add(&s->arena, &s->old_drafts) = *id;
+        else if ((err = mark_point(m, id, &previous)) && err != E_NOENT)
+            return err;
+    }
+    return E_OK;
+}
+
 static enum err mark_roots(struct sweep *s, struct marks *m, const struct image *image)
 {
     struct object_id previous, *newest = &s->state.newest_point;
@@ -73,7 +90,9 @@ static enum err mark_roots(struct sweep *s, struct marks *m, const struct image 
     if (drafts->n > 0 && s->state.idle_ms < s->settings.retention_ms &&
         point_ids_compare(&drafts->v[drafts->n - 1], newest) > 0)
         err = mark_point(m, &drafts->v[--drafts->n], &previous);
-    return err ? err : mark_tiers(m, image);
+    for (int i = 0; i < drafts->unconfirmed.n; i++)
+        *vector_add(&s->arena, drafts) = drafts->unconfirmed.v[i];
+    return err ?: mark_tiers(m, image) ?: mark_unconfirmed(s, m);
 }
 
 /* ---- the list of all objects ---- */

@@ -45,8 +45,8 @@ struct sweep {
 
     /* Only sweep.c uses these. */
     struct arena arena;
-    struct point_ids old_drafts;
-    bool has_news; /* for the state */
+    struct point_ids old_drafts; /* and expired points without a receipt */
+    bool has_news;               /* for the state */
     VECTOR(struct object_id) doomed;
 };
 

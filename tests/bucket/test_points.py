@@ -51,7 +51,7 @@ def count_objects(bucket):
 
 def await_points(bucket, n=2):
     """The next point may have been cut before this call, but not the one after it."""
-    before = count_objects(bucket)["points"]
+    before = count_objects(bucket)["points"] + 1  # the newest may still lack its receipt
     until(f"{n} more restore points", lambda: count_objects(bucket)["points"] >= before + n)
 
 
@@ -147,7 +147,7 @@ def test_requests_follow_brokers_and_not_partitions(start_cluster, bucket):
     before = count_objects(bucket)
     assert before["packs"] <= 6 and before["pages"] <= 2 and verify(bucket)["bytes"] == 1000 * 70
     await_points(bucket, 3)
-    assert set(count_objects(bucket) - before) <= {"points", "sweep"}
+    assert set(count_objects(bucket) - before) <= {"points", "receipts", "sweep"}
 
 
 def test_another_broker_continues_the_backup(start_cluster, bucket):

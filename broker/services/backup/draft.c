@@ -7,7 +7,7 @@
 #include "proto/order.h"
 #include <stdlib.h>
 
-enum { BASES_TRIED_MAX = 4, PAGE_FAILURES_MAX = 3, SMALL_PAGE_RUNS = 256 };
+enum { BASES_TRIED_MAX = 4, PAGE_FAILURES_MAX = 3, WRITES_TRIED_MAX = 3, SMALL_PAGE_RUNS = 256 };
 
 /* ---- entries ---- */
 
@@ -152,20 +152,10 @@ static enum err find_base(struct draft *d, struct bucket_call *c, struct arena *
     return E_OK;
 }
 
-static enum err check_base(const struct draft *d, struct bucket_call *c)
-{
-    struct bytes first = {.heap = d->heap};
-    char name[BUCKET_NAME_MAX];
-    const enum err err = bucket_get(c, object_name(&d->base, name), 0, 1, &first);
-
-    bytes_drop(&first);
-    return err;
-}
-
 enum err draft_open(struct draft *d, struct bucket_call *c, int32_t generation)
 {
     struct io *io = bucket_io(c->bucket);
-    enum err err = d->base.kind && d->generation == generation ? check_base(d, c) : E_NOENT;
+    enum err err = d->base.kind && d->generation == generation ? object_check_exists(c, &d->base) : E_NOENT;
     struct arena a;
 
     if (err == E_NOENT) {
@@ -341,16 +331,17 @@ static struct restore_point make_point(const struct draft *d, const struct publi
 static enum err write_point(struct draft *d, struct bucket_call *c, const struct publication *p)
 {
     struct io *io = bucket_io(c->bucket);
+    enum err err = E_IO;
     struct arena a;
 
-    if (io_clock(io) > p->deadline)
-        return bucket_fail(c, E_TIMEOUT, "the upload has taken more than half of bucket.grace.ms");
     arena_init(&a, d->heap, SIZE_MAX);
     struct restore_point point = make_point(d, p, &a);
-    point.id = point_id_after(io, p->stamp, d->newest.kind ? &d->newest : NULL);
-    point.id.kind = p->kind;
-    d->base = d->newest = point.id;
-    const enum err err = point_write(c, &point);
+    for (int i = 0; i < WRITES_TRIED_MAX && err == E_IO; i++) {
+        point.id = point_id_after(io, p->stamp, d->newest.kind ? &d->newest : NULL);
+        point.id.kind = p->kind;
+        d->base = d->newest = point.id;
+        err = point_write(c, &point, p->deadline);
+    }
     arena_drop(&a);
     return err;
 }

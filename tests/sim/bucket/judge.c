@@ -17,10 +17,6 @@ static void count_needs(struct bucket_judge *j, const struct stored_root *root, 
     for (int i = 0; i < root->objects.n; i++) {
         struct stored_object *o = root->objects.v[i];
 
-        if (root->is_late) {
-            o->late_needs += change;
-            continue;
-        }
         DEMAND(j->history, "points", o->removed_ns == NEVER,
                "%s needs %s, which was written at %.3f, last needed at %.3f, and removed at %.3f", root->name,
                o->key, SECONDS(o->written_ns), SECONDS(o->needed_ns), SECONDS(o->removed_ns));
@@ -199,17 +195,26 @@ static struct judged_point *find_point(const struct bucket_judge *j, const struc
     return NULL;
 }
 
+static void count_unconfirmed_needs(struct bucket_judge *j, const struct stored_object *point, int change)
+{
+    const struct stored_root root = stored_point_read(&j->objects, point->key, point);
+
+    for (int i = 0; i < root.objects.n; i++) {
+        root.objects.v[i]->unconfirmed_needs += change;
+        root.objects.v[i]->spared_ns = now_ns(j);
+    }
+}
+
 static void add_point(struct bucket_judge *j, const struct stored_object *o)
 {
     struct bucket_history *h = j->history;
-    struct judged_point *p = find_point(j, o) ?: vector_add(&h->arena, &j->points);
+    struct judged_point *p = vector_add(&h->arena, &j->points);
     const int64_t began_ns = find_stamp_ns(j, o);
     const char *name = arena_printf(&h->arena, "the point of %.3f", SECONDS(began_ns));
 
     history_tell(h, "points", "node %d writes %s, %.31s", o->writer, name, strrchr(o->key, '/') + 1);
-    *p = (struct judged_point){o, stored_point_read(&j->objects, name, o), began_ns};
-    p->root.is_late = now_ns(j) - began_ns > j->grace_ms / 2 * NS_PER_MS;
-    tally_add(TALLY_bucket_points_that_come_late, p->root.is_late);
+    *p = (struct judged_point){o, now_ns(j), stored_point_read(&j->objects, name, o), began_ns};
+    *vector_add(&h->arena, &p->root.objects) = o->receipt;
     count_needs(j, &p->root, 1);
 }
 
@@ -220,7 +225,7 @@ static bool has_newer_point(const struct bucket_judge *j, const struct judged_po
     for (int i = 0; i < j->points.n; i++) {
         const struct stored_object *o = j->points.v[i].object;
 
-        if (o->written_ns <= at_ns &&
+        if (j->points.v[i].confirmed_ns <= at_ns &&
             j->points.v[i].began_ns / NS_PER_MS >= p->began_ns / NS_PER_MS + by_ms &&
             strcmp(o->key, p->object->key) > 0)
             return true;
@@ -239,15 +244,28 @@ static void on_put(struct bucket_judge *j, int node, struct stored_object *o, st
     o->content = arena_copy(&j->history->arena, content);
     o->writer = node;
     o->removed_ns = NEVER;
-    if (o->kind == STORED_POINT)
-        add_point(j, o);
+    if (o->kind == STORED_POINT) {
+        DEMAND(j->history, "points", !o->receipt, "a late request brings back %s", o->key);
+        tally_add(TALLY_bucket_points_that_come_late,
+                  now_ns(j) - find_stamp_ns(j, o) > j->grace_ms / 2 * NS_PER_MS);
+        count_unconfirmed_needs(j, o, 1);
+    }
+    struct stored_object *point = o->kind == STORED_RECEIPT ? stored_point_of_receipt(&j->objects, o) : NULL;
+
+    if (point && point->removed_ns == NEVER) {
+        point->receipt = o;
+        count_unconfirmed_needs(j, point, -1);
+        add_point(j, point);
+    }
 }
 
 static void on_removal(struct bucket_judge *j, int node, struct stored_object *o)
 {
     struct bucket_history *h = j->history;
 
-    if (o->kind == STORED_POINT) {
+    if (o->kind == STORED_POINT && !o->receipt) {
+        count_unconfirmed_needs(j, o, -1);
+    } else if (o->kind == STORED_POINT) {
         const struct judged_point *p = find_point(j, o);
 
         history_tell(h, "points", "node %d removes %s", node, p->root.name);
@@ -285,16 +303,23 @@ static void on_request(void *arg, int node, enum s3_action action, const char *k
         on_removal(j, node, o);
 }
 
+static bool is_garbage(const struct bucket_judge *j, const struct stored_object *o, int64_t since_ns)
+{
+    if (o->kind != STORED_POINT)
+        return o->needs + o->unconfirmed_needs == 0 && MAX(o->needed_ns, o->spared_ns) <= since_ns;
+    if (o->receipt)
+        return has_newer_point(j, find_point(j, o), j->retention_ms, since_ns);
+    for (int i = 0; i < j->points.n; i++)
+        if (j->points.v[i].object->removed_ns <= since_ns && strcmp(j->points.v[i].object->key, o->key) > 0)
+            return true;
+    return false;
+}
+
 const char *bucket_judge_find_garbage(const struct bucket_judge *j, int64_t since_ns)
 {
-    for (int i = 0; i < j->objects.n; i++) {
-        const struct stored_object *o = j->objects.v[i];
-
-        if (o->removed_ns == NEVER &&
-            (o->kind == STORED_POINT ? has_newer_point(j, find_point(j, o), j->retention_ms, since_ns)
-                                     : o->needs + o->late_needs == 0 && o->needed_ns <= since_ns))
-            return o->key;
-    }
+    for (int i = 0; i < j->objects.n; i++)
+        if (j->objects.v[i]->removed_ns == NEVER && is_garbage(j, j->objects.v[i], since_ns))
+            return j->objects.v[i]->key;
     return NULL;
 }
 

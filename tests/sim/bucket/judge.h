@@ -7,8 +7,7 @@
  *          5. a tier's start and end never fall, it goes only if a user says so, and its catalog has the records (history.h)
  *          6. each point has each partition, and is a right cut (history.h)
  *
- * One exception: a point whose PUT takes effect more than half a grace period after the cut may lack objects. A request may be delayed, or
- * its sender paused, for any time, and no server need refuse it. Such a point must harm neither later points nor the sweeper. */
+ * A point exists while both its object and its receipt do. Without a receipt it may stay, with its objects, until a later point has expired. */
 #pragma once
 #include "objects.h"
 #include "s3_server.h"
@@ -23,6 +22,7 @@ struct judged_tier {
 
 struct judged_point {
     const struct stored_object *object;
+    int64_t confirmed_ns;
     struct stored_root root;
     int64_t began_ns; /* the time in its name, on the simulation's clock */
 };

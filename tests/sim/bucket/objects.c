@@ -27,6 +27,17 @@ struct stored_object *stored_object_named(struct stored_objects *all, const char
     return o;
 }
 
+struct stored_object *stored_point_of_receipt(struct stored_objects *all, const struct stored_object *receipt)
+{
+    const char *id = receipt->key + strlen(receipt->key) - NAME_DIGITS + 2; /* after the kind */
+
+    for (int i = all->n; i-- > 0;)
+        if (all->v[i]->kind == STORED_POINT &&
+            memmem(all->v[i]->key, strlen(all->v[i]->key), id, 2 * (ID_BYTES - 1)))
+            return all->v[i];
+    return NULL;
+}
+
 /* ---- documents ---- */
 
 struct document {

@@ -6,7 +6,7 @@
 #include "base/map.h"
 #include "history.h"
 
-enum { STORED_POINT = 5, STORED_DRAFT }; /* kinds */
+enum { STORED_POINT = 5, STORED_DRAFT, STORED_RECEIPT }; /* kinds */
 
 struct stored_object {
     const char *key;
@@ -16,7 +16,9 @@ struct stored_object {
     int writer;
     int64_t written_ns, removed_ns; /* NEVER: it is there */
     int needs;                      /* by how many references the roots lead to it */
-    int late_needs;                 /* likewise of late points, for which it may stay */
+    int unconfirmed_needs;          /* likewise from points without a receipt */
+    int64_t spared_ns;              /* when that number has last changed */
+    struct stored_object *receipt;  /* of a point, once it has one */
     int64_t needed_ns;              /* last, or else when it was written */
     const char *needed_by;
 };
@@ -52,7 +54,6 @@ struct stored_partition {
 /* A committed catalog or a restore point, with all that it leads to. */
 struct stored_root {
     const char *name;
-    bool is_late; /* the exception of judge.h */
     VECTOR(struct stored_object *) objects;
     struct stored_runs runs;
     VECTOR(struct stored_partition) partitions; /* of a point */
@@ -67,3 +68,5 @@ struct stored_batches {
 /* Adds the batches between two offsets. Returns `end`, or the first offset that no run of the series has. */
 int64_t stored_runs_read(const struct stored_runs *runs, uint64_t series, int64_t first, int64_t end,
                          struct arena *a, struct stored_batches *out);
+struct stored_object *stored_point_of_receipt(
+    struct stored_objects *all, const struct stored_object *receipt); /* NULL: it is a draft's */

@@ -26,12 +26,7 @@ struct rehearsal {
 
 static struct judged_point draw_point(const struct bucket_world *w)
 {
-    for (;;) {
-        const struct judged_point *p = &w->judge.points.v[bucket_world_below(w, w->judge.points.n)];
-
-        if (!p->root.is_late)
-            return *p;
-    }
+    return w->judge.points.v[bucket_world_below(w, w->judge.points.n)];
 }
 
 /* ---- the tool ---- */
@@ -221,7 +216,7 @@ void bucket_restore_cluster(const struct bucket_world *ended)
                              .retention_ms = ended->retention_ms};
     struct rehearsal r = {&w, draw_point(ended), .topic = ALL_TOPICS};
 
-    put_folder_back(ended, r.point.object->written_ns);
+    put_folder_back(ended, r.point.confirmed_ns);
     w.n = bucket_world_below(&w, 4) ? 1 : 3;
     w.clients.tiers = ended->clients.tiers && bucket_world_below(&w, 4);
     bucket_world_begin(&w);

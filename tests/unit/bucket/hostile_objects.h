@@ -31,7 +31,7 @@ static inline void make_originals(const struct sample *s, struct slice out[HOSTI
     struct sweep_state state = {.candidates = {.v = (uint64_t[]){0x11, 0x22}, .n = 2}};
 
     history_add(&state.history, &w.arena, span_of_stamp(stamp()));
-    ASSERT(!point_write(&w.call, &s->point) && !sweep_state_write(&w.call, &state));
+    ASSERT(!point_write(&w.call, &s->point, INT64_MAX) && !sweep_state_write(&w.call, &state));
     out[HOSTILE_INDEX] = copy_of(&s->runs[0].index);
     out[HOSTILE_PAGE] = copy_of(&s->catalog.pages.v[0].ref);
     out[HOSTILE_CATALOG] = copy_of(&s->catalog_ref);

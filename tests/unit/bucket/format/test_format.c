@@ -56,7 +56,7 @@ BUCKET_TEST(bucket_format, writes_golden_bytes)
 
     CHECK_OK(page_write(&w.call, stamp(), &run, 1, &page));
     CHECK_OK(tier_catalog_write(&w.call, stamp(), &w.arena, &catalog, &ref));
-    CHECK_OK(point_write(&w.call, &point));
+    CHECK_OK(point_write(&w.call, &point, INT64_MAX));
     CHECK_STR(key_of(&run.index.id), CLUSTER "/" GOLDEN_PACK_NAME);
     CHECK_STR(key_of(&id), CLUSTER "/" GOLDEN_POINT_NAME);
     CHECK_STR(hex(copy_of(&page.ref)), GOLDEN_PAGE);
@@ -172,7 +172,7 @@ BUCKET_TEST(bucket_format, orders_points_without_a_clock)
     struct point_ids ids;
 
     for (int i = 0; i < 5; i++) {
-        CHECK_OK(point_write(&w.call, &point));
+        CHECK_OK(point_write(&w.call, &point, INT64_MAX));
         sim_wall_jump(w.sim, 1, -100000);
         point.id = point_id_after(w.io, stamp(), &point.id);
     }

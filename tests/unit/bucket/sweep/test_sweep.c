@@ -91,7 +91,7 @@ static void write_point_after(struct restore_point *point, struct object_id prev
     point->previous = previous;
     point->id = point_id_after(w.io, previous.stamp, &previous);
     point->id.stamp.ms += later_ms;
-    CHECK_OK(point_write(&w.call, point));
+    CHECK_OK(point_write(&w.call, point, INT64_MAX));
 }
 
 /* Garbage goes at the seventh sweep, in spite of restarts and a clock that jumps. Needed and foreign objects stay. */
@@ -99,7 +99,7 @@ BUCKET_TEST(bucket_sweep, removes_only_garbage_and_only_in_time)
 {
     const struct sample of_point = sample_objects(), of_tier = sample_objects();
 
-    CHECK_OK(point_write(&w.call, &of_point.point));
+    CHECK_OK(point_write(&w.call, &of_point.point, INT64_MAX));
     create_topic();
     set_tier(&of_tier.catalog_ref, 4);
     s3_server_put(w.server, CLUSTER "/packs/00/notes", SLICE("mine"));
@@ -121,7 +121,7 @@ BUCKET_TEST(bucket_sweep, notices_missing_packs)
     struct sample fresh = sample_objects();
     const struct object_id garbage = write_garbage();
 
-    CHECK_OK(point_write(&w.call, &damaged.point));
+    CHECK_OK(point_write(&w.call, &damaged.point, INT64_MAX));
     s3_server_remove(w.server, key_of(&damaged.runs[2].index.id));
     CHECK(sweep_times(MANY) == E_NOENT && strstr(w.call.why, "backup.generation") && exists(garbage));
     write_point_after(&fresh.point, damaged.point.id, 1);
@@ -139,7 +139,7 @@ BUCKET_TEST(bucket_sweep, begins_anew_after_a_reference)
     const struct sample s = sample_objects();
 
     CHECK_OK(sweep_times(6));
-    CHECK_OK(point_write(&w.call, &s.point));
+    CHECK_OK(point_write(&w.call, &s.point, INT64_MAX));
     CHECK_OK(sweep_times(1));
     s3_server_remove(w.server, key_of(&s.point.id));
     CHECK(!sweep_times(6) && exists(s.runs[0].index.id));
@@ -187,7 +187,7 @@ BUCKET_TEST(bucket_sweep, stops_at_a_damaged_root)
                            roots[] = {s.catalog.pages.v[0].ref.id, s.catalog_ref.id,
                                       s.point.pages.v[0].ref.id, s.point.id};
 
-    CHECK_OK(point_write(&w.call, &s.point));
+    CHECK_OK(point_write(&w.call, &s.point, INT64_MAX));
     for (int i = 0; i < 4; i++) {
         stored(&roots[i]).p[20] ^= 1;
         CHECK_EQ(sweep_times(MANY), E_CORRUPT_MESSAGE);
@@ -227,7 +227,7 @@ BUCKET_TEST(bucket_sweep, expires_points)
     struct sample old = sample_objects(), newest = sample_objects();
 
     settings.retention_ms = 3 * QUARTER_MS;
-    CHECK_OK(point_write(&w.call, &old.point));
+    CHECK_OK(point_write(&w.call, &old.point, INT64_MAX));
     write_point_after(&newest.point, old.point.id, MINUTE_MS);
     CHECK(!sweep_times(1) && !exists(old.point.id));
     CHECK(!sweep_times(5) && exists(old.runs[2].index.id));
@@ -258,7 +258,7 @@ BUCKET_TEST(bucket_sweep, keeps_the_newest_draft)
     struct sample draft = sample_objects();
 
     draft.point.id.kind = OBJECT_DRAFT;
-    CHECK_OK(point_write(&w.call, &draft.point));
+    CHECK_OK(point_write(&w.call, &draft.point, INT64_MAX));
     CHECK(!sweep_times(MANY) && exists(draft.point.id) && exists(draft.runs[2].index.id));
     struct sample next = sample_objects();
     write_point_after(&next.point, draft.point.id, 1);

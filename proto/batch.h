@@ -201,6 +201,8 @@ struct batch_spec {
     int32_t n;
 };
 void batch_spec_init(struct batch_spec *s);
+/* For a sparse batch with the header of `v`, but without its codec and its delete horizon. */
+void batch_spec_init_from(struct batch_spec *s, const struct batch_view *v);
 /* Adds one batch to `out`. cache may be NULL for CODEC_NONE. */
 void batch_build(struct codec_cache *cache, const struct batch_spec *s, struct bytes *out);
 

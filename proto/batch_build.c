@@ -28,6 +28,20 @@ static uint8_t *bytes_field_write(uint8_t *to, struct slice s)
     return to + s.len;
 }
 
+void batch_spec_init_from(struct batch_spec *s, const struct batch_view *v)
+{
+    batch_spec_init(s);
+    s->base_offset = v->base_offset;
+    s->producer_id = v->producer_id;
+    s->leader_epoch = v->leader_epoch;
+    s->base_sequence = v->base_sequence;
+    s->last_offset_delta = v->last_offset_delta;
+    s->producer_epoch = v->producer_epoch;
+    s->attributes = v->attributes & (BATCH_APPEND_TIME | BATCH_TRANSACTIONAL | BATCH_CONTROL);
+    s->sparse = true;
+    s->max_timestamp = v->max_timestamp;
+}
+
 void batch_builder_open(struct batch_builder *b, const struct batch_spec *s, struct bytes *out)
 {
     *b = (struct batch_builder){.spec = s,

@@ -3,12 +3,7 @@
 #include "bucket/restore/internal.h"
 #include <stdlib.h>
 
-enum {
-    WAVE_BYTES = 48 << 20,
-    WAVE_SPANS = 8 * JOBS_MAX,
-    SKIPPED_BYTES_MAX = 256 << 10,
-    RECORD_BYTES_MAX = 128 << 20
-};
+enum { WAVE_BYTES = 48 << 20, WAVE_SPANS = 8 * JOBS_MAX, SKIPPED_BYTES_MAX = 256 << 10 };
 
 /* Runs that lie close to each other in one pack. */
 struct span {

@@ -5,6 +5,8 @@
 #include "config/topic_config.h"
 #include "proto_gen.h"
 
+enum { RECORD_BYTES_MAX = 128 << 20 }; /* unpacked; Produce takes no larger batch */
+
 #define TEXT(s) (int)(s).len, (const char *)(s).p /* for "%.*s" */
 
 enum { JOBS_MAX = 16 }; /* calls to the bucket at a time */

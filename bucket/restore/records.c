@@ -1,6 +1,7 @@
 /* Sends the point's batches to the leaders. A pass asks each leader where its log ends, and sends what follows. A partition that loses
  * records meanwhile waits for the next pass. The work is done when one round of questions finds all partitions complete. */
 #include "bucket/restore/internal.h"
+#include "log/producers/producers.h"
 
 enum { REQUEST_BYTES = 2 << 20, REQUEST_PARTITIONS = 500, LEADER_REQUESTS = 4 };
 enum { FILLER_OFFSETS = 1 << 30, FILLERS_MAX = 1 << 16 };
@@ -201,11 +202,49 @@ static bool fill_gap(struct restore *r, struct restored_partition *p, int64_t en
     return true;
 }
 
+/* DeleteRecords may have left the start within a batch. The deleted records stay out of the log, so no crash can show them again. */
+static void queue_from_start(struct restore *r, struct restored_partition *p, const struct batch_view *batch)
+{
+    const int32_t deleted = (int32_t)(p->saved.start - batch->base_offset);
+    struct batch_builder builder;
+    struct batch_spec spec;
+    struct record_iter it;
+    struct record record;
+    enum err err;
+
+    batch_spec_init_from(&spec, batch);
+    spec.codec = batch_codec(batch);
+    spec.base_offset += deleted;
+    spec.last_offset_delta -= deleted;
+    spec.base_sequence = producer_sequence_add(spec.base_sequence, deleted);
+    batch_builder_open(&builder, &spec, &p->queue);
+    record_iter_open(&it, r->heap, r->codecs, batch, RECORD_BYTES_MAX);
+    for (size_t bytes = 0; !(err = record_next(&it, &record)) && (bytes += record.size) <= RECORD_BYTES_MAX;)
+        if (record.offset_delta >= deleted) {
+            record.offset_delta -= deleted;
+            batch_builder_copy(&builder, &record);
+        }
+    record_iter_close(&it);
+    if (err == E_EOF && builder.count > 0) {
+        batch_builder_close(&builder, r->codecs);
+        return;
+    }
+    batch_builder_cancel(&builder);
+    if (err == E_EOF)
+        fill_gap(r, p, batch->last_offset + 1);
+    else
+        restore_fail(r, E_CORRUPT_MESSAGE, "%s begins with a batch that can't be read.",
+                     partition_name(r, p));
+}
+
 static void queue_batch(struct download *d, struct restored_partition *p, struct batch_view *batch)
 {
     if (p->is_behind || batch->last_offset < p->queued_end || !fill_gap(d->restore, p, batch->base_offset))
         return;
-    bytes_add(&p->queue, batch->p, batch->len);
+    if (batch->base_offset < p->saved.start)
+        queue_from_start(d->restore, p, batch);
+    else
+        bytes_add(&p->queue, batch->p, batch->len);
     p->queued_end = batch->last_offset + 1;
     p->is_due = true;
 }

@@ -77,21 +77,6 @@ static enum err find_change(const struct clean_rules *rules, const struct batch_
     return err;
 }
 
-/* Copies the header fields that compaction never changes into a batch spec. */
-static void copy_header_to_spec(const struct batch_view *v, struct batch_spec *s)
-{
-    batch_spec_init(s);
-    s->base_offset = v->base_offset;
-    s->producer_id = v->producer_id;
-    s->leader_epoch = v->leader_epoch;
-    s->base_sequence = v->base_sequence;
-    s->last_offset_delta = v->last_offset_delta;
-    s->producer_epoch = v->producer_epoch;
-    s->attributes = v->attributes & (BATCH_APPEND_TIME | BATCH_TRANSACTIONAL | BATCH_CONTROL);
-    s->sparse = true;
-    s->max_timestamp = v->max_timestamp;
-}
-
 /* Writes nothing if no record is kept. Timestamps count from the delete horizon, so a record that needs one makes it start over. */
 static enum err write_kept_records(const struct clean_rules *rules, const struct batch_view *v,
                                    bool new_horizon, struct bytes *out, int32_t *records)
@@ -102,7 +87,7 @@ static enum err write_kept_records(const struct clean_rules *rules, const struct
     struct record r;
     enum err err;
 
-    copy_header_to_spec(v, &spec);
+    batch_spec_init_from(&spec, v);
     spec.codec = batch_codec(v);
     if (v->attributes & BATCH_DELETE_HORIZON)
         spec.delete_horizon = v->base_timestamp;
@@ -168,7 +153,7 @@ static enum err write_header(const struct clean_rules *rules, const struct batch
     struct record first;
     enum err err;
 
-    copy_header_to_spec(v, &spec);
+    batch_spec_init_from(&spec, v);
     if (!rules->no_empty_batches || v->count == 0) {
         batch_build(NULL, &spec, out);
         return E_OK;

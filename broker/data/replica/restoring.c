@@ -32,18 +32,6 @@ static enum err restart_at(struct partitions *ps, struct partition *p, int64_t o
     return E_NOT_LEADER_OR_FOLLOWER;
 }
 
-/* Where a log must begin for these batches. DeleteRecords may have left the start within a batch. -1: they don't tell. */
-static int64_t first_offset(struct offset_range goal, struct slice batches)
-{
-    struct batch_view v;
-
-    if (goal.first == goal.end)
-        return goal.first;
-    return batch_view(batches, &v) == E_OK && v.base_offset <= goal.first && goal.first <= v.last_offset
-               ? v.base_offset
-               : -1;
-}
-
 /* Finds the batches that continue a log which ends at missing.first. */
 static enum err find_next_batches(struct slice rest, struct offset_range missing, struct slice *out)
 {
@@ -94,17 +82,13 @@ static enum err abort_open_transactions(struct partitions *ps, struct partition 
     return err;
 }
 
-static enum err finish(struct partitions *ps, struct partition *p, int64_t start)
+static enum err finish(struct partitions *ps, struct partition *p)
 {
     enum err err;
 
     if (log_damage(p->log)->n > 0) /* it may hide a transaction, or its marker */
         return E_KAFKA_STORAGE_ERROR;
     err = abort_open_transactions(ps, p);
-    if (!err && log_start(p->log) < start && start <= p->rep.hw) {
-        err = partition_delete_local_records(p, start);
-        watchers_wake_all(p);
-    }
     if (!err && log_synced(p->log) < log_end(p->log))
         partition_flush(ps, p, NULL);
     return err;
@@ -113,7 +97,7 @@ static enum err finish(struct partitions *ps, struct partition *p, int64_t start
 enum err partition_restore(struct partitions *ps, struct partition *p, struct offset_range goal,
                            struct slice batches)
 {
-    const int64_t end = log_end(p->log), first = first_offset(goal, batches);
+    const int64_t end = log_end(p->log);
     enum err err;
 
     if (goal.first < 0 || goal.end < goal.first || goal.end > GOAL_MAX)
@@ -122,12 +106,12 @@ enum err partition_restore(struct partitions *ps, struct partition *p, struct of
         return end >= goal.end ? E_OK : E_POLICY_VIOLATION;
     if (!replication_enough(&p->rep))
         return E_NOT_ENOUGH_REPLICAS;
-    if (log_start(p->log) == end && end < first)
-        return restart_at(ps, p, first);
+    if (log_start(p->log) == end && end < goal.first)
+        return restart_at(ps, p, goal.first);
     err = find_next_batches(batches, (struct offset_range){end, goal.end}, &batches);
     if (!err)
         err = append_batches(ps, p, batches);
-    return !err && log_end(p->log) >= goal.end ? finish(ps, p, goal.first) : err;
+    return !err && log_end(p->log) >= goal.end ? finish(ps, p) : err;
 }
 
 bool partition_is_restored(const struct partition *p, struct offset_range goal)

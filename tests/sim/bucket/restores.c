@@ -13,7 +13,6 @@ struct rehearsal {
     struct judged_point point;
     int topic; /* ALL_TOPICS: the cluster */
     int attempts;
-    bool had_node_faults;
     /* One run of the tool. Its thread leaves calls here for the courier. */
     struct io *io;
     struct msg start;
@@ -96,13 +95,8 @@ static void start_tool(struct rehearsal *r)
     struct bucket_world *w = r->world;
 
     history_tell(w->history, "", "OPERATOR restores %s", r->point.root.name);
-    *r = (struct rehearsal){w,
-                            r->point,
-                            r->topic,
-                            r->attempts + 1,
-                            r->had_node_faults,
-                            .io = sim_node(w->s, TOOL_NODE),
-                            .failure = "it doesn't end"};
+    *r = (struct rehearsal){
+        w, r->point, r->topic, r->attempts + 1, .io = sim_node(w->s, TOOL_NODE), .failure = "it doesn't end"};
     caller_start(&r->courier, w->s, r->io, loop_start(r->io, LOOP_NET, "courier"), w->n, deliver_calls);
     loop_post(loop_start(r->io, LOOP_DISK, "restore"), &r->start, run_tool);
 }
@@ -125,10 +119,8 @@ static void restore_point(struct rehearsal *r)
         bucket_faults_draw(w);
         start_tool(r);
         bucket_world_run(w, bucket_world_below(w, 1 + bucket_world_below(w, 600)));
-        if (w->n > 1 && bucket_world_below(w, 2)) {
-            r->had_node_faults = true;
+        if (w->n > 1 && bucket_world_below(w, 2))
             bucket_faults_run_round(w);
-        }
         end_tool_within(r, bucket_world_below(w, 3) ? 0 : bucket_world_below(w, 1500));
     }
     bucket_faults_end(w);
@@ -156,11 +148,9 @@ static void check_result(struct bucket_client *c)
             continue;
         client_read_whole(c, log, &cut, true);
         const struct cut_log got = cut.logs[i];
-        /* A start inside a batch is only in the next checkpoint, as after DeleteRecords. */
-        const int64_t lowest_start = r->had_node_faults ? in->start - (BATCH_MAX - 1) : in->start;
 
         DEMAND(h, log->name,
-               (got.start == in->start || (got.start >= lowest_start && log->topic == TRIMMED)) &&
+               (got.start == in->start || (got.start > in->start && log->topic == TRIMMED)) &&
                    (got.end == in->end || (got.end > in->end && log->topic < TOPICS)),
                "%s has the offsets %" PRId64 " to %" PRId64, cut.name, got.start, got.end);
         DEMAND(h, log->name, client_write_probe(c, log) == got.end, "%s doesn't continue at %" PRId64,

@@ -266,6 +266,23 @@ BUCKET_TEST(bucket_sweep, keeps_the_newest_draft)
     CHECK(!sweep_times(6) && !exists(draft.runs[2].index.id));
 }
 
+/* A point that arrives after its objects have gone is no point. It doesn't stop the sweeper, and expires no other. */
+BUCKET_TEST(bucket_sweep, ignores_a_late_point)
+{
+    struct sample old = sample_objects(), late = sample_objects();
+    struct point_ids listed;
+
+    CHECK_OK(point_write(&w.call, &old.point, INT64_MAX));
+    CHECK(!sweep_times(MANY) && !exists(late.runs[2].index.id));
+    late.point.id = point_id_after(w.io, old.point.id.stamp, &old.point.id);
+    late.point.id.stamp.ms += YEAR_MS;
+    s3_server_faults(w.server)->latency.min = s3_server_faults(w.server)->latency.max = 20 * NS_PER_MS;
+    CHECK_EQ(point_write(&w.call, &late.point, io_clock(w.io) + 10 * NS_PER_MS), E_TIMEOUT);
+    CHECK(exists(late.point.id) && !sweep_times(MANY));
+    CHECK_OK(points_list(&w.call, &w.arena, &listed));
+    CHECK(listed.n == 1 && object_id_eq(&listed.v[0], &old.point.id));
+}
+
 /* Nothing goes while a topic is being restored, and the stamps of the other cluster cause no hold. */
 BUCKET_TEST(bucket_sweep, waits_for_a_restore)
 {

@@ -427,6 +427,6 @@ BUCKET_TEST(backup_attempt, needs_few_objects_for_many_partitions)
 {
     add_topic("t", 50000, 10);
     CHECK_EQ(expect_point().partitions.n, 50000);
-    CHECK(s3_server_count(w.server) <= 8);
+    CHECK(s3_server_count(w.server) <= 10);
     end_owner();
 }

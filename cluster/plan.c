@@ -438,8 +438,9 @@ static bool is_only_copy_offline(const struct draft *d, const struct planned *p,
     return candidate && candidate->broker->fenced;
 }
 
-struct plan plan_drain(struct arena *a, const struct view *v, int32_t broker)
+struct plan plan_drain(struct arena *a, const struct view *v, struct ids brokers)
 {
+    int32_t broker = brokers.v[0];
     struct draft d = draft_begin(a, v);
 
     for (int i = 0; i < d.n_parts; i++) {

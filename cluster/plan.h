@@ -19,8 +19,8 @@ struct plan {
 /* Gives all brokers an equal share of bytes, replicas and leaders, and copies as few bytes as possible. Partitions that are
  * being moved already don't change. */
 struct plan plan_balance(struct arena *a, const struct view *v);
-/* Moves every replica off a broker. Fails if there are too few other brokers, or if their disks are too small. */
-struct plan plan_drain(struct arena *a, const struct view *v, int32_t broker);
+/* Moves every replica off these brokers. Fails if there are too few other brokers, or if their disks are too small. */
+struct plan plan_drain(struct arena *a, const struct view *v, struct ids brokers);
 /* Gives every partition of these topics this number of replicas; n_topics = 0: of all topics. Fails like plan_drain(). */
 struct plan plan_replicas(struct arena *a, const struct view *v, int replicas, const char *const *topics,
                           int n_topics);

@@ -134,7 +134,7 @@ static bool start_moves_and_wait(struct tool *t, struct view *v, const struct as
 
 static void drain_broker(struct tool *t, struct view *v, struct view_broker b)
 {
-    struct plan plan = plan_drain(&t->arena, v, b.id);
+    struct plan plan = plan_drain(&t->arena, v, (struct ids){&b.id, 1});
 
     if (!plan.why)
         rows_printf(&t->rows,
@@ -158,7 +158,7 @@ static void drain_broker(struct tool *t, struct view *v, struct view_broker b)
     while (!plan.why) {
         if ((plan.moves.n && !start_moves_and_wait(t, v, &plan.moves)) || !view_read(t, v))
             return;
-        plan = plan_drain(&t->arena, v, b.id);
+        plan = plan_drain(&t->arena, v, (struct ids){&b.id, 1});
         if (!plan.why && plan.moves.n == 0)
             break;
         if (!plan.why && !confirmed) {

@@ -139,7 +139,7 @@ TEST(plan, drain_leaves_nothing_on_the_broker)
 
     for (int i = 0; i < 12; i++)
         ADD(w, 10, 1 + i % 4, 1 + (i + 2) % 4);
-    struct plan plan = plan_drain(&w->arena, &w->view, 3);
+    struct plan plan = plan_drain(&w->arena, &w->view, (struct ids){(int32_t[]){3}, 1});
     CHECK(!plan.why);
     CHECK_EQ(plan.moves.n, 6);
     CHECK_EQ(load_of(w, &plan, 3)->replicas, 0);
@@ -155,7 +155,7 @@ TEST(plan, drain_resumes_moves_in_progress)
     struct view_partition *p = ADD(w, 10, 1, 3);
 
     p->v[0].removing = p->v[1].adding = true;
-    struct plan plan = plan_drain(&w->arena, &w->view, 1);
+    struct plan plan = plan_drain(&w->arena, &w->view, (struct ids){(int32_t[]){1}, 1});
     CHECK_EQ(plan.moves.n, 1);
     CHECK_EQ(plan.moves.v[0].n, 1);
     CHECK_EQ(plan.moves.v[0].replicas[0], 3);
@@ -168,13 +168,14 @@ TEST(plan, impossible_drain_is_refused)
     struct world *w = world_new(2, NULL);
 
     ADD(w, 10, 1, 2);
-    CHECK(strstr(plan_drain(&w->arena, &w->view, 1).why,
+    CHECK(strstr(plan_drain(&w->arena, &w->view, (struct ids){(int32_t[]){1}, 1}).why,
                  "needs 2 replicas, and only 1 other broker can take one"));
     w->view.n_partitions = 0;
     ADD(w, 600000, 1);
-    CHECK(strstr(plan_drain(&w->arena, &w->view, 1).why, "600 KB, and no other broker has more than 500 KB"));
+    CHECK(strstr(plan_drain(&w->arena, &w->view, (struct ids){(int32_t[]){1}, 1}).why,
+                 "600 KB, and no other broker has more than 500 KB"));
     w->view.brokers[0].fenced = true;
-    CHECK(strstr(plan_drain(&w->arena, &w->view, 1).why,
+    CHECK(strstr(plan_drain(&w->arena, &w->view, (struct ids){(int32_t[]){1}, 1}).why,
                  "has the only replica in sync of t-0: start it first"));
     world_drop(w);
 }

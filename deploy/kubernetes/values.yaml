@@ -1,0 +1,135 @@
+# The values of weir's chart. docs/kubernetes.md is its manual. A Secret that you name must be in the release's namespace.
+
+# The number of brokers: 1, or 3 and more. The first three are also the controllers, so there is no way back to 1.
+replicas: 3
+
+image:
+  repository: weir
+  tag: "" # empty: the chart's version. It may end in @sha256:DIGEST
+  pullPolicy: IfNotPresent
+imagePullSecrets: [] # [{name: my-registry}]
+
+# Each broker's volume. Kubernetes refuses a later change of these.
+storage:
+  size: 20Gi
+  className: "" # empty: the default class
+
+# Of each broker. Without a request for CPU, or with a limit on it, late heartbeats cause elections.
+# weir sizes its buffers by the limit on memory, which also bounds the page cache.
+resources:
+  requests: {cpu: 250m, memory: 1Gi}
+  limits: {memory: 2Gi}
+
+# Settings of all brokers, from docs/settings.md: {log.retention.hours: 72}. A change restarts one broker after the other.
+# Put a secret into `env`, and write ${env:NAME} here.
+settings: {}
+
+# TLS, passwords and ACLs. The chart generates the Secrets that you don't name.
+security:
+  enabled: true # choose it when you install
+  authoritySecret: "" # has tls.crt and tls.key of a certificate authority that serves only this cluster
+  adminSecret: "" # has the `password` of the user admin
+  hostNames: [] # further names and addresses for the brokers' certificates
+
+# Users of SCRAM-SHA-512. Each entry of `acls` has flags of `weir acls --add`. What you remove here stays in the cluster.
+#   - name: billing
+#     passwordSecret: billing # has the key `password`
+#     acls: [--producer --topic orders, --consumer --topic orders --group billing]
+users: []
+
+# The file of `weir apply`. A topic that you remove here stays in the cluster.
+#   - {topic: orders, partitions: 6, replicationFactor: 3, configs: {retention.ms: 86400000}}
+topics: []
+
+# Access from outside Kubernetes, by a Service for each broker. {ordinal} in `host` and `annotations` is the number of its pod.
+external:
+  enabled: false
+  type: NodePort # or LoadBalancer, with the port 9094
+  host: "" # what clients connect to. LoadBalancer needs a name with {ordinal}. Empty: the address of the pod's node
+  firstNodePort: 30000 # for NodePort: that of pod 0. The next pod has the next port
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# The schema registry, on port 8081 of the brokers.
+registry:
+  enabled: false
+
+# Backup and tiered storage.
+bucket:
+  url: "" # s3://BUCKET/PREFIX
+  endpoint: "" # empty: Amazon's S3
+  region: ""
+  credentialsSecret: "" # has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Empty: the identity of the service account
+
+# `weir sql server`, on port 8088. Callers log in as users of the cluster, and have their own rights.
+sql:
+  enabled: false
+  replicas: 1
+  tlsSecret: "" # has tls.crt and tls.key for the name of their Service. It is needed with security.authoritySecret
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 2Gi}
+
+# `weir ui`: topics, records and SQL in a browser. It acts as admin, so only `kubectl port-forward` reaches it.
+ui:
+  enabled: false
+  readOnly: true
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+    limits: {memory: 1Gi}
+
+# The status page and the metrics, on port 9404. With security they need a login.
+monitoring:
+  statusPage: false # whether the clients' Service has that port
+  passwordSecret: "" # has `password`, and `username` with the value weir-monitoring. That user may read no records
+  serviceMonitor: # for the Prometheus Operator
+    enabled: false
+    interval: 30s
+    labels: {}
+
+# The jobs that run before and after a change, and the pod of `helm test`.
+jobs:
+  drain: true # whether brokers are emptied before they go. Turn it off only for the first sync of Argo CD
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+    limits: {memory: 512Mi}
+
+# ---- only for the brokers ----
+
+# The pod's label that becomes broker.rack. Kubernetes 1.35 copies this one from the node. Empty: no racks.
+rackLabel: topology.kubernetes.io/zone
+# Brokers on different nodes and in different zones. DoNotSchedule insists on it. The chart adds the labelSelector.
+topologySpreadConstraints:
+  - {topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
+  - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway}
+affinity: {}
+podDisruptionBudget:
+  enabled: true # evictions take one broker at a time
+terminationGracePeriodSeconds: 120
+serviceAccount: # it has no rights on Kubernetes' API
+  annotations: {}
+podAnnotations: {}
+env: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# ---- for all pods ----
+
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podLabels: {}
+# Any user works. Where the platform chooses the ids, set the three numbers to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+# ---- for all objects ----
+
+commonLabels: {}
+fullnameOverride: "" # begins all names. Empty: the release's name, and -weir unless it has that word
+clusterDomain: cluster.local

@@ -9,6 +9,7 @@
 #include "metadata/program.h"
 #include "metadata/record.h"
 
+struct BalancerStatus;
 struct NodeStatusResponse;
 struct NodeStatusResponse_BucketStatus;
 struct NodeStatusResponse_StateUse;
@@ -128,7 +129,8 @@ struct view {
     int n_brokers;
     struct view_partition *partitions;
     int n_partitions;
-    int moving;            /* partitions that are being reassigned */
+    const struct BalancerStatus *balancer; /* NULL: not read, or the controllers have none */
+    int moving;                            /* partitions that are being reassigned */
     bool forbidden;        /* the user may not describe the cluster, so most of the view is missing */
     int unlisted_replicas; /* on disks, of partitions that the view lacks: the user may not describe them */
     VECTOR(struct view_loss) lost; /* these four are empty if not requested */

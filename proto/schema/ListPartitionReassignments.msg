@@ -1,3 +1,4 @@
+# WithBalancer and Balancer are ours: they ask for a BalancerStatus, and return it.
 api ListPartitionReassignments key=46 versions=0 flexible=0+ listeners=broker,controller
 
 request
@@ -5,6 +6,7 @@ request
     Topics                []ListPartitionReassignmentsTopics?  0+  default=null
         Name              string                               0+  entity=topicName
         PartitionIndexes  []int32                              0+
+    WithBalancer          bool                                 0+  tag=0x7000
 
 response
     ThrottleTimeMs            int32                           0+
@@ -17,3 +19,4 @@ response
             Replicas          []int32                         0+  entity=brokerId
             AddingReplicas    []int32                         0+  entity=brokerId
             RemovingReplicas  []int32                         0+  entity=brokerId
+    Balancer                  bytes                           0+  tag=0x7000

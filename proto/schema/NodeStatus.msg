@@ -95,3 +95,5 @@ response
     # How many topics have restore.point, and the first of them.
     RestoringTopics     int32           0+  tag=26
     FirstRestoringTopic string          0+  tag=27 entity=topicName
+    # A BalancerStatus. Brief leaves it out, and so does weir 0.2.0.
+    Balancer            bytes           0+  tag=28

@@ -28,10 +28,11 @@ settings: {}
 security:
   enabled: true # choose it when you install
   authoritySecret: "" # has tls.crt and tls.key of a certificate authority that serves only this cluster
+  intermediate: false # true: that Secret also has ca.crt, the root that has signed the authority
   adminSecret: "" # has the `password` of the user admin
   hostNames: [] # further names and addresses for the brokers' certificates
 
-# Users of SCRAM-SHA-512. Each entry of `acls` has flags of `weir acls --add`. What you remove here stays in the cluster.
+# Users of SCRAM-SHA-512. Each entry of `acls` has flags of `weir acls --add`, without quotes. What you remove here stays in the cluster.
 #   - name: billing
 #     passwordSecret: billing # has the key `password`
 #     acls: [--producer --topic orders, --consumer --topic orders --group billing]
@@ -90,6 +91,7 @@ monitoring:
 # The jobs that run before and after a change, and the pod of `helm test`.
 jobs:
   drain: true # whether brokers are emptied before they go. Turn it off only for the first sync of Argo CD
+  timeoutSeconds: 3600 # how long a job waits for the brokers
   resources:
     requests: {cpu: 10m, memory: 64Mi}
     limits: {memory: 512Mi}

@@ -1,0 +1,36 @@
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "weir.metadata" (list . "" "broker") | nindent 2 }}
+data:
+  server.properties: | {{- include "weir.settings" . | nindent 4 }}
+---
+{{- $topics := deepCopy .Values.topics }}
+{{- range $topic := $topics }}
+{{- range $key, $value := .configs }}
+{{- $_ := set $topic.configs $key (include "weir.text" $value) }}
+{{- end }}
+{{- end }}
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "weir.metadata" (list . "-clients" "client") | nindent 2 }}
+data:
+  topics.json: | {{- toPrettyJson $topics | nindent 4 }}
+  {{- if .Values.security.enabled }}
+  client.properties: |
+    config.providers=dir
+    config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
+    security.protocol=SASL_SSL
+    ssl.truststore.type=PEM
+    ssl.truststore.location=/etc/weir/ca.crt
+    sasl.mechanism=PLAIN
+    sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="${dir:/etc/weir:password}";
+  sql-tls.properties: |
+    config.providers=dir
+    config.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider
+    ssl.keystore.type=PEM
+    ssl.keystore.key=${dir:/etc/weir:sql.key}
+    ssl.keystore.certificate.chain=${dir:/etc/weir:sql.crt}
+  {{- else }}
+  client.properties: |
+    security.protocol=PLAINTEXT
+  {{- end }}

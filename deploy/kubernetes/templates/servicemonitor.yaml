@@ -1,0 +1,21 @@
+{{- if .Values.monitoring.serviceMonitor.enabled }}
+apiVersion: monitoring.coreos.com/v1
+kind: ServiceMonitor
+metadata: {{- include "weir.metadata" (list . "" "monitoring" .Values.monitoring.serviceMonitor.labels) | nindent 2 }}
+spec:
+  jobLabel: app.kubernetes.io/name # the alerts and the dashboard need the job weir
+  selector:
+    matchLabels: {{- include "weir.selector" (list . "nodes") | nindent 6 }}
+  endpoints:
+    - port: metrics
+      interval: {{ .Values.monitoring.serviceMonitor.interval }}
+      {{- with include "weir.monitoringSecret" . }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "weir.name" $ }}
+        ca: {secret: {name: {{ include "weir.authoritySecret" $ | quote }}, key: {{ include "weir.rootKey" $ }}}}
+      basicAuth:
+        username: {name: {{ quote . }}, key: username}
+        password: {name: {{ quote . }}, key: password}
+      {{- end }}
+{{- end }}

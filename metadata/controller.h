@@ -263,6 +263,7 @@ void decide_fence_broker(const struct image *tip, const void *in, void *out, str
 struct balance {
     int32_t max;
     int32_t percent;
+    int64_t new_from_epoch; /* brokers with this epoch or a later one get no leaderships yet; 0: all do */
 };
 struct balance_done {
     int32_t elected;

@@ -28,3 +28,10 @@ void host_lookup_start(struct loop *here, struct pool_queue *dialing, struct loo
     l->err = E_CANCELED;
     pool_call(here, dialing, &l->job, resolve_host, on_resolved);
 }
+
+bool host_may_move(struct slice host)
+{
+    uint8_t ip[IP_BYTES];
+
+    return !ip_parse(host, ip) && !slice_eq(host, SLICE("localhost"));
+}

@@ -25,3 +25,4 @@ struct lookup {
 };
 
 void host_lookup_start(struct loop *here, struct pool_queue *dialing, struct lookup *l);
+bool host_may_move(struct slice host); /* false for an IP address and for localhost */

@@ -27,11 +27,17 @@ static bool is_valid_software_name(struct slice s)
     return true;
 }
 
-static void add_apis(struct request *r, struct ApiVersionsResponse *out)
+static bool is_from_weir(const struct request *r)
 {
     const struct ApiVersionsRequest *in = r->in;
+
+    return r->version >= 3 && slice_eq(in->client_software_name, SLICE("weir"));
+}
+
+static void add_apis(struct request *r, struct ApiVersionsResponse *out)
+{
     const enum served_on here = r->listener && r->listener->controller ? ON_CONTROLLER : ON_BROKER;
-    const bool is_weir = r->version >= 3 && slice_eq(in->client_software_name, SLICE("weir"));
+    const bool is_weir = is_from_weir(r);
     int n = 0;
 
     for (const struct handler *h = handler_next(NULL); h; h = handler_next(h))
@@ -100,7 +106,7 @@ static void respond_unsupported_version(struct request *r)
 }
 
 /* A client may name the cluster and the broker that it means to reach, because an address can pass to another broker (KIP-1242). As in
- * Kafka, a controller's listener doesn't compare them. */
+ * Kafka, a controller's listener doesn't compare them, except for weir's nodes. */
 static enum err check_request(const struct request *r)
 {
     const struct ApiVersionsRequest *in = r->in;
@@ -113,7 +119,7 @@ static enum err check_request(const struct request *r)
         return E_OK;
     if (!in->cluster_id.p || in->node_id == -1)
         return E_INVALID_REQUEST;
-    if (r->listener && r->listener->controller)
+    if (r->listener && r->listener->controller && !is_from_weir(r))
         return E_OK;
     return in->node_id == node->id && slice_eq(in->cluster_id, SLICE(node->cluster_id))
                ? E_OK

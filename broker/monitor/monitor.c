@@ -30,7 +30,9 @@ struct monitor {
     struct health health;
     struct timer recount;
     _Atomic enum node_stage stage;
-    bool has_caught_up, vote_is_settled; /* at some time since the start */
+    int64_t name_is_known_at; /* dns.cache.ms after the start */
+    bool has_caught_up;       /* at some time since then, and since it was last fenced */
+    bool vote_is_settled;     /* at some time since the start */
     bool stopping;
     struct collector *collector; /* for /metrics and the status page */
     struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
@@ -173,10 +175,15 @@ static void serve_liveness(struct http_request *r)
     begin_health_check(monitor_of(r), r, on_liveness_collected);
 }
 
+static bool awaits_dns_caches(const struct monitor *m)
+{
+    return config_is_broker(m->node->config) && loop_now(m->loop) < m->name_is_known_at;
+}
+
 /* Once is enough. Otherwise one slow leader would make all its followers unready. */
 static void note_if_caught_up(struct monitor *m)
 {
-    if (!m->has_caught_up && m->slot.now)
+    if (!m->has_caught_up && m->slot.now && !awaits_dns_caches(m))
         m->has_caught_up = broker_is_caught_up(m->slot.now->image, m->node->id, m->node->incarnation);
 }
 
@@ -206,6 +213,8 @@ static const char *not_ready_reason(const struct monitor *m)
     if (control_lacks_quorum(m->node->control, m->loop))
         return "This node has no quorum: more than half of the controllers are down, or it can't reach "
                "them.\n";
+    if (awaits_dns_caches(m))
+        return "This broker has just started: clients may still have its old address (dns.cache.ms).\n";
     if (config_is_broker(m->node->config) && !m->has_caught_up)
         return "This broker is catching up: some of its replicas aren't in sync yet.\n";
     if (awaits_vote(m))
@@ -559,6 +568,7 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     struct monitor *m = heap_alloc(node->heap, sizeof(*m));
 
     *m = (struct monitor){.node = node, .failed = failed, .failed_arg = arg};
+    m->name_is_known_at = loop_now(control) + config_int(node->config, C_dns_cache_ms) * NS_PER_MS;
     m->loop = loop_start(node->io, LOOP_NET, "monitor");
     m->net = (struct net_loop){.node = node, .loop = m->loop, .config = node->config};
     pool_queue_init(&m->net.dialing, node->pool, DIALING_JOBS);
@@ -580,8 +590,10 @@ struct http_port *monitor_http_port(struct monitor *m)
 static void on_new_image(struct image_slot *slot, const struct published *old, const struct published *now)
 {
     struct monitor *m = container_of(slot, struct monitor, slot);
+    const struct image_broker *self = image_broker(now->image, m->node->id);
 
     m->net.image = now->image;
+    m->has_caught_up &= self && !self->reg.fenced;
     if (!old)
         health_update(&m->health, now->image, io_wall_ms(m->node->io));
     else if (list_empty(&m->recount.link) && !m->stopping)

@@ -165,6 +165,7 @@ struct node {
     struct client_security *to_controllers; /* peer/dial.h; NULL: plain text */
     struct leader_apis *leader_apis;        /* peer/leader_apis.h */
     struct lost_brokers *lost_brokers;      /* node/lost_brokers.h */
+    struct seen_addresses *seen_addresses;  /* net/seen_addresses.h */
     struct state_memory state_memory;       /* node/state_memory.h */
     struct log_reports *log_reports;        /* the control loop's */
     struct report_inbox isr_inbox, directory_inbox, log_inbox; /* node/reports.h */

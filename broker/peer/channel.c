@@ -39,6 +39,8 @@ static void client_open(struct channel *ch)
         .timeout_ns = ch->o.timeout_ms * NS_PER_MS,
         .setup_ns = config_int(node->config, C_socket_connection_setup_timeout_ms) * NS_PER_MS,
         .setup_max_ns = config_int(node->config, C_socket_connection_setup_timeout_max_ms) * NS_PER_MS,
+        .cluster_id = node->cluster_id,
+        .seen = node->seen_addresses,
         .ready = ch->o.ready,
         .ready_arg = ch->o.ready_arg,
         .ended = ch->o.ended,
@@ -175,6 +177,11 @@ static void stop_on_net_loop(struct msg *call)
 const struct ApiVersionsResponse *node_call_versions(const struct node_call *call)
 {
     return client_call_versions(&call->client_call);
+}
+
+void node_call_disconnect(const struct node_call *call)
+{
+    client_call_disconnect(&call->client_call);
 }
 
 const char *node_call_error_text(const struct node_call *call)

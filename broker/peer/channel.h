@@ -15,7 +15,7 @@
  * Order:  calls to one node leave in the order given. `done` runs once for each call, never inside a function of this header.
  * Self:   a call to this node as a broker takes no socket and has no login. So a call that may go there sets either
  *         `as_user` or `as_broker`. Otherwise it fails with E_CLUSTER_AUTHORIZATION_FAILED, even without ACLs.
- * Errors: `err` is E_OK if a response came, whatever it says. E_BROKER_NOT_AVAILABLE: the node's address is unknown.
+ * Errors: `err` is E_OK if a response came, whatever it says. E_BROKER_NOT_AVAILABLE: the node's address is unknown, or another node has it.
  *         E_INVALID_REQUEST: the given address is malformed. E_CANCELED: channel_cancel(), channel_stop() or
  *         channels_disconnect_broker(). client.h has the others. */
 #pragma once
@@ -39,7 +39,7 @@ struct channel_options {
 
 /* The node that a call goes to. */
 struct target {
-    int32_t node;        /* -1: whichever node listens at the address */
+    int32_t node;        /* negative: whichever node listens at the address */
     const char *address; /* host:port or [v6]:port; NULL: from the settings or the image */
 };
 
@@ -106,8 +106,10 @@ void channel_stop(struct channel *ch, struct msg *call);
  * that vanishes closes no connections, so calls to it would wait for their timeouts, even after it is back. */
 void channels_disconnect_broker(struct serving_loop *loop, int32_t broker);
 
-/* These two are for inspect(), or for done() if `home` is the loop of `net`. Their results are lent for that callback.
- * The first needs a response that came from another node. */
+/* These are for inspect(), or for done() if `home` is the loop of `net`. Their results are lent for that callback.
+ * The first two need a response that came from another node. */
 const struct ApiVersionsResponse *node_call_versions(const struct node_call *call);
+/* Closes the connection, so that the next call looks up the name again. For a call by address that has reached the wrong node. */
+void node_call_disconnect(const struct node_call *call);
 /* Returns the reason for E_TLS or for an error of SASL. */
 const char *node_call_error_text(const struct node_call *call);

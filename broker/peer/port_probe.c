@@ -1,6 +1,7 @@
 #include "broker/peer/port_probe.h"
 #include "base/call.h"
 #include "base/check.h"
+#include "net/seen_addresses.h"
 
 struct port_prober {
     struct node *node;
@@ -54,14 +55,22 @@ static void socket_close(struct sock *s)
     sock_close(s);
 }
 
+static void dial_address(struct port_probe *probe);
+
 static void on_socket_closed(struct sock *s, enum err why)
 {
     struct port_probe *probe = container_of(s, struct port_probe, sock);
+    const struct port_prober *k = probe->prober;
 
     probe->refused = why == E_REFUSED;
     timer_stop(&probe->timer);
     list_remove(&probe->link);
-    loop_return(&probe->msg);
+    if (probe->refused && !k->closing && host_may_move(SLICE(probe->host)) &&
+        seen_addresses_find_other(k->node->seen_addresses, probe->node, loop_now(k->net), &probe->at, 1,
+                                  probe->at.ip))
+        dial_address(probe);
+    else
+        loop_return(&probe->msg);
 }
 
 static void on_timeout(struct timer *timer)
@@ -74,19 +83,24 @@ static const struct sock_ops ops = {.open = socket_close,
                                     .received = socket_received,
                                     .closed = on_socket_closed};
 
-static void dial_resolved_address(struct lookup *l)
+static void dial_address(struct port_probe *probe)
 {
-    struct port_probe *probe = container_of(l, struct port_probe, lookup);
     struct port_prober *k = probe->prober;
 
-    if (k->closing || l->n == 0) {
-        loop_return(&probe->msg);
-        return;
-    }
     list_add(&k->dialling, &probe->link);
     probe->timer.fire = on_timeout;
     timer_set(k->net, &probe->timer, loop_now(k->net) + probe->timeout_ms * NS_PER_MS);
     sock_dial(k->net, &probe->sock, &ops, &probe->at);
+}
+
+static void dial_resolved_address(struct lookup *l)
+{
+    struct port_probe *probe = container_of(l, struct port_probe, lookup);
+
+    if (probe->prober->closing || l->n == 0)
+        loop_return(&probe->msg);
+    else
+        dial_address(probe);
 }
 
 static void start_host_lookup(struct msg *msg)

@@ -1,5 +1,6 @@
 /* Finds out whether a port refuses connections, because no process listens on it. If the port accepts the
- * connection, the probe closes it at once.
+ * connection, the probe closes it at once. A host name may lead to an address that the node has left, so if the node was last seen
+ * elsewhere (net/seen_addresses.h), the port must refuse there too.
  * Loop:    called on the control loop; `done` runs there, never inside a call. The connection lives on a NET
  *          loop.
  * Memory:  the caller keeps its struct port_probe until `done`, which may free it.
@@ -10,6 +11,7 @@
 struct port_prober;
 
 struct port_probe {
+    int32_t node;
     const char *host;
     uint16_t port;
     int64_t timeout_ms;

@@ -29,6 +29,7 @@ static bool is_node_request(const struct request *r)
         return ((const struct FetchSnapshotRequest *)r->in)->replica_id >= 0;
     case API_RaftHello:
     case API_Raft:
+    case API_NodeAddresses:
     case API_UpdateRaftVoter:
     case API_ControllerRegistration:
     case API_BrokerRegistration:

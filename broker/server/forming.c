@@ -206,6 +206,13 @@ static void mark_incompatible(struct identity_query *a, const char *why)
     a->machine->problem = a->text;
 }
 
+/* A DNS cache may give an address that has passed to a pod of another cluster. That pod doesn't have the name among its voters. */
+static bool is_foreign_pod(struct identity_query *a, const struct NodeIdentityResponse *out)
+{
+    return *config_str(a->forming->node.config, C_cluster_pods) &&
+           !strstr(arena_str(&a->arena, out->voters), arena_printf(&a->arena, "@%s", a->name));
+}
+
 static void read_identity(struct identity_query *a, const struct NodeIdentityResponse *out)
 {
     const struct forming *f = a->forming;
@@ -221,6 +228,8 @@ static void read_identity(struct identity_query *a, const struct NodeIdentityRes
     if (out->error_code) {
         snprintf(why, sizeof(why), "refuses this node: %s", err_wire_name(out->error_code));
         mark_incompatible(a, why);
+    } else if (is_foreign_pod(a, out)) {
+        mark_incompatible(a, "has other cluster.pods; a DNS cache may have an old address");
     } else if (a->node >= 0 && out->node_id != a->node) {
         snprintf(why, sizeof(why), "is node %d, not node %d: start all machines with the same list",
                  out->node_id, a->node);
@@ -262,6 +271,8 @@ static void on_response(struct node_call *call)
         a->machine->state = MACHINE_SILENT;
     } else {
         read_identity(a, call->out);
+        if (a->machine->state == MACHINE_INCOMPATIBLE)
+            node_call_disconnect(call);
     }
     decide_and_act(a->forming);
 }

@@ -5,6 +5,7 @@
 #include "broker/api/transactions/init_producer_id.h"
 #include "broker/data/replica/tier/cache.h"
 #include "broker/data/replica/tier/uploader.h"
+#include "broker/peer/address_exchange.h"
 #include "broker/server/server_internal.h"
 #include "broker/services/backup/cut.h"
 #include "broker/services/backup/owner.h"

@@ -19,6 +19,7 @@
 #include "broker/server/server_internal.h"
 #include "bucket/store/bucket.h"
 #include "net/client/client_security.h"
+#include "net/seen_addresses.h"
 #include <stdio.h>
 
 #define COPY_METADATA_ADVICE                                                                                 \
@@ -609,6 +610,7 @@ struct node *server_start(struct io *io, const struct server_options *options)
     s->directory_reports = directory_reports_new(
         n, s->control_loop,
         &(struct directory_reports_ops){.failed = on_dir_failed, .flushed = on_dirs_reported, .arg = s});
+    n->seen_addresses = heap_alloc(n->heap, sizeof(*n->seen_addresses));
     n->lost_brokers = lost_brokers_new(n->heap);
     s->isr_changes = isr_changes_new(n, s->control_loop);
     n->tier_inbox = tier_changes_inbox(n, s->control_loop);

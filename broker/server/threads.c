@@ -128,6 +128,7 @@ void loops_free(struct server *s)
         net_shared_drop(n->net_shared);
     isr_changes_drop(s->isr_changes);
     heap_free(n->heap, n->lost_brokers);
+    heap_free(n->heap, n->seen_addresses);
     directory_reports_drop(s->directory_reports);
     health_reports_drop(n->health);
     log_reports_drop(n->log_reports);

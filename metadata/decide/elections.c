@@ -240,6 +240,14 @@ static bool out_of_balance(const struct elections *s, const struct image_partiti
            (int64_t)share->missed * 100 > (int64_t)percent * share->preferred;
 }
 
+static bool prefers_new_broker(const struct image *tip, const struct image_partition *p,
+                               const struct balance *b)
+{
+    const struct image_broker *preferred = image_broker(tip, partition_replicas(p).v[0]);
+
+    return b->new_from_epoch > 0 && preferred && preferred->reg.epoch >= b->new_from_epoch;
+}
+
 /* Elects at most b->max leaders: preferred leaders of unbalanced brokers, or unclean leaders. */
 static void elect_up_to_limit(struct elections *s, struct changer *c, const struct balance *b,
                               enum election type)
@@ -248,7 +256,8 @@ static void elect_up_to_limit(struct elections *s, struct changer *c, const stru
 
     walk_resume(&s->electing, c->tip, c->out);
     while ((p = walk_next(&s->electing))) {
-        if (type == ELECT_PREFERRED ? !out_of_balance(s, p, b->percent) : p->leader != NOBODY)
+        if (type == ELECT_PREFERRED ? !out_of_balance(s, p, b->percent) || prefers_new_broker(c->tip, p, b)
+                                    : p->leader != NOBODY)
             continue;
         changer_set_topic(c, s->electing.topic);
         if (type == ELECT_UNCLEAN && !c->unclean_allowed)

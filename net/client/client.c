@@ -155,6 +155,11 @@ void client_disconnect(struct client *c, int32_t node)
         peer_cancel(p);
 }
 
+void client_call_disconnect(const struct client_call *call)
+{
+    peer_cancel(call->peer);
+}
+
 void client_disconnect_all(struct client *c)
 {
     list_each (it, &c->peers)

@@ -8,6 +8,10 @@
  *         `response_more` of the call and of the client. That holds for its frame, and again for what is decoded from it.
  *         The frame may also have the call's `records_max`.
  * Order:  calls to one node leave in the order given. `done` runs once for each, never inside client_send().
+ * Names:  between nodes, a host name may lead to an address that its node has left. So the other end must confirm its node id and
+ *         cluster id before the login, if it has version 5 of ApiVersions; else E_BROKER_NOT_AVAILABLE. If the name fails, or is silent
+ *         for a moment, the address at which the node was last seen is tried. TLS checks the name there too, the confirmation is
+ *         required, and a failure there proves nothing: calls get the name's error.
  * Errors: call->err is E_OK if a response came, whatever it says. Else E_REFUSED, E_RESET, E_EOF or E_TIMEOUT;
  *         E_TLS, or an error of SASL (client_error_text() has the reason); E_NOENT (no such host); E_UNSUPPORTED_VERSION (no
  *         common version, or none that can express the request); E_UNKNOWN_TOPIC_OR_PARTITION or
@@ -25,6 +29,7 @@ struct client;
 struct client_security;
 struct local_call;
 struct peer;
+struct seen_addresses;
 
 enum { RESPONSE_SMALL_MAX = 16 * 1024, RESPONSE_USUAL_MAX = 256 * 1024, CLIENT_PORTION = 5000 };
 
@@ -50,6 +55,9 @@ struct client_options {
     void (*ended)(void *arg, int32_t node);
     void *ended_arg;
     struct local_server local; /* in a broker: calls to its own node id take no socket */
+    /* In a node, for "Names" above; both are lent. Otherwise NULL. */
+    const char *cluster_id;
+    const struct seen_addresses *seen;
 };
 
 enum client_target { CLIENT_ANY, CLIENT_NODE, CLIENT_ADDRESS, CLIENT_LEADER };
@@ -159,6 +167,8 @@ enum err client_decode(const struct proto_api *api, int version, struct slice fr
 void client_set_address(struct client *c, int32_t node, struct slice host, uint16_t port);
 /* Closes the connection to a node; its calls end with E_CANCELED. */
 void client_disconnect(struct client *c, int32_t node);
+/* In `done`, after a response: closes the connection on which it came. */
+void client_call_disconnect(const struct client_call *call);
 void client_disconnect_all(struct client *c);
 /* True if a call to that node needs no address: a connection is open or being opened, or it is this node. */
 bool client_has_connection(struct client *c, int32_t node);

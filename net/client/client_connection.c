@@ -2,13 +2,21 @@
  * ApiVersions, then pipelined calls. If the connection fails before it is ready, the host's next address is tried.
  * If the last one fails too, the waiting calls end with the error. */
 #include "net/client/client_connection.h"
+#include "base/trace.h"
 #include "metadata/program.h"
 #include "net/backoff.h"
+#include "net/seen_addresses.h"
 #include "proto/bigend.h"
 #include <stdio.h>
 
 enum { TLS_ALERT = 0x1503 }; /* the first two bytes of one */
-enum { SKIP_ADDRESS_MS = 1000 };
+enum { SKIP_ADDRESS_MS = 1000, SKIP_NAME_MS = 200, SKIP_NAME_MAX_MS = 3200 };
+
+/* True if "Names" in client.h applies. */
+static bool is_named_node(const struct peer *p)
+{
+    return p->client->o.seen && p->node >= 0 && host_may_move(SLICE(p->host));
+}
 
 /* ---- Sending ---- */
 
@@ -129,8 +137,8 @@ void peer_record_error(struct peer *p, enum err err, struct slice detail)
 
 /* ---- ApiVersions ---- */
 
-/* Version 5 only adds ids that this client doesn't send, and would cost a second request to every older node. */
-enum { API_VERSIONS_ASKED = 4 };
+/* Version 5 only adds the ids of the expected node, and costs a second request to every older one. */
+enum { API_VERSIONS_PLAIN = 4, API_VERSIONS_WITH_IDS = 5 };
 
 static void versions_done(struct client_call *call);
 
@@ -141,6 +149,10 @@ static void peer_request_versions(struct peer *p, int16_t version)
     proto_defaults(&ApiVersionsRequest_type, &p->versions_request);
     p->versions_request.client_software_name = SLICE("weir");
     p->versions_request.client_software_version = SLICE(p->client->software_version);
+    if (version >= API_VERSIONS_WITH_IDS) {
+        p->versions_request.cluster_id = SLICE(p->client->o.cluster_id);
+        p->versions_request.node_id = p->node;
+    }
     *call = (struct client_call){.api = proto_api(API_ApiVersions),
                                  .in = &p->versions_request,
                                  .arena = &p->arena,
@@ -163,14 +175,19 @@ static void versions_done(struct client_call *call)
 
     if (p->state != PEER_VERSIONS)
         return;
-    if (err == E_UNSUPPORTED_VERSION && !call->err && call->version > 0 && response->api_keys.n == 1) {
+    if (err == E_UNSUPPORTED_VERSION && !call->err && call->version > 0 && response->api_keys.n == 1 &&
+        !p->seen.dialled) {
         int16_t max = response->api_keys.v[0].max_version;
 
         peer_request_versions(p, max < call->version ? max : 0);
         return;
     }
+    if (err == E_REBOOTSTRAP_REQUIRED && is_named_node(p) && !p->seen.dialled && !p->logged_other_node) {
+        p->logged_other_node = true;
+        TRACE(p->client->o.io, name_leads_elsewhere, p->host, p->port, p->node, p->client->o.cluster_id);
+    }
     if (err) {
-        peer_fail(p, err);
+        peer_fail(p, err == E_REBOOTSTRAP_REQUIRED ? E_BROKER_NOT_AVAILABLE : err);
         return;
     }
     timer_stop(&p->skip_address);
@@ -187,7 +204,7 @@ void peer_set_ready(struct peer *p)
     if (!p->was_ready && p->client->o.ready)
         p->client->o.ready(p->client->o.ready_arg, p->node, p->versions);
     p->was_ready = true;
-    p->has_error = false;
+    p->has_error = p->logged_other_node = false;
     if (p->racing)
         bootstrap_on_ready(p);
     while (p->state == PEER_READY && !list_empty(&p->waiting))
@@ -371,7 +388,7 @@ static void on_socket_open(struct sock *s)
         return;
     timer_stop(&p->setup);
     p->silent = 0;
-    peer_request_versions(p, API_VERSIONS_ASKED);
+    peer_request_versions(p, is_named_node(p) ? API_VERSIONS_WITH_IDS : API_VERSIONS_PLAIN);
 }
 
 static void on_setup_timeout(struct timer *timer)
@@ -379,6 +396,38 @@ static void on_setup_timeout(struct timer *timer)
     struct peer *p = container_of(timer, struct peer, setup);
 
     p->silent++;
+    peer_fail(p, E_TIMEOUT);
+}
+
+static bool find_seen_address(struct peer *p)
+{
+    const struct client_options *o = &p->client->o;
+
+    p->seen.addr.port = p->port;
+    return is_named_node(p) && seen_addresses_find_other(o->seen, p->node, loop_now(o->net), p->addrs,
+                                                         p->n_addrs, p->seen.addr.ip);
+}
+
+/* Each round waits twice as long as the one before, because the node may only be far away. */
+static void limit_wait_for_node(struct peer *p)
+{
+    struct loop *net = p->client->o.net;
+
+    timer_set(net, &p->skip_address,
+              loop_now(net) + backoff_ms(p->seen.rounds, SKIP_NAME_MS, SKIP_NAME_MAX_MS) * NS_PER_MS);
+}
+
+static void on_node_slow(struct timer *timer)
+{
+    struct peer *p = container_of(timer, struct peer, skip_address);
+
+    if (p->stream.sock.sent > 0) /* the address has accepted the connection */
+        return;
+    if (!p->seen.dialled && !find_seen_address(p)) {
+        limit_wait_for_node(p); /* it may be seen later */
+        return;
+    }
+    p->has_skipped |= !p->seen.dialled;
     peer_fail(p, E_TIMEOUT);
 }
 
@@ -397,7 +446,7 @@ static const struct sock_ops peer_ops = {.open = on_socket_open,
                                          .received = on_bytes_received,
                                          .closed = on_socket_closed};
 
-static void peer_dial(struct peer *p)
+static void peer_dial(struct peer *p, const struct addr *to)
 {
     const struct client_options *o = &p->client->o;
     int64_t timeout_ns =
@@ -407,14 +456,16 @@ static void peer_dial(struct peer *p)
     p->state = PEER_DIALING;
     if (timeout_ns > 0)
         timer_set(o->net, &p->setup, loop_now(o->net) + timeout_ns);
-    if (p->racing && !p->second_round && p->addr + 1 < p->n_addrs)
+    if (p->racing && !p->second_round && p->addr < p->n_addrs)
         timer_set(o->net, &p->skip_address, loop_now(o->net) + SKIP_ADDRESS_MS * NS_PER_MS);
+    if (is_named_node(p))
+        limit_wait_for_node(p);
     tls = (struct stream_tls){.context = client_security_tls(o->security),
                               .host = p->host,
                               .io = o->io,
                               .buffers = &p->client->tls_buffers,
                               .handshakes = o->dialing};
-    stream_dial(&p->stream, o->net, &peer_ops, &p->addrs[p->addr++], &tls);
+    stream_dial(&p->stream, o->net, &peer_ops, to, &tls);
 }
 
 static void lookup_done(struct lookup *l);
@@ -434,14 +485,28 @@ static void peer_lookup(struct peer *p)
 
 static void forget_attempt(struct peer *p)
 {
-    p->resolved = p->has_error = p->has_skipped = p->second_round = false;
-    p->addr = p->n_addrs = 0;
+    p->resolved = p->has_error = p->has_skipped = p->second_round = p->seen.dialled = false;
+    p->addr = p->n_addrs = p->seen.rounds = 0;
+}
+
+/* Call it when all addresses have failed. One that was skipped may only be slow. */
+static void repeat_if_skipped(struct peer *p)
+{
+    if (p->has_skipped && p->seen.dialled) {
+        p->resolved = p->has_skipped = p->seen.dialled = false;
+        p->seen.rounds++;
+    } else if (p->has_skipped && p->is_bootstrap && !p->second_round &&
+               !connect_problem_is_lasting(p->error.problem)) {
+        p->second_round = true;
+        p->addr = 0;
+    }
 }
 
 /* Looks up the host, tries its next address, or gives up. */
 static void try_next_address(struct peer *p)
 {
     struct client *c = p->client;
+    const bool canceled = p->why == E_CANCELED;
 
     p->versions = NULL;
     p->was_ready = false;
@@ -450,19 +515,20 @@ static void try_next_address(struct peer *p)
     p->got = 0;
     p->skip = 0;
     p->why = E_OK;
-    if (p->addr == p->n_addrs && p->has_skipped && !p->second_round &&
-        !connect_problem_is_lasting(p->error.problem)) {
-        p->second_round = true; /* a skipped address may only be slow */
-        p->addr = 0;
-    }
+    if (p->addr == p->n_addrs && !canceled)
+        repeat_if_skipped(p);
     if (c->closing || (list_empty(&p->waiting) && !p->racing)) {
         p->state = PEER_IDLE;
     } else if (p->addr < p->n_addrs) {
-        peer_dial(p);
+        peer_dial(p, &p->addrs[p->addr++]);
         return;
     } else if (!p->resolved) {
         p->state = PEER_LOOKUP;
         peer_lookup(p);
+        return;
+    } else if (!canceled && !p->seen.dialled && find_seen_address(p)) {
+        p->seen.dialled = true;
+        peer_dial(p, &p->seen.addr);
         return;
     } else {
         p->state = PEER_IDLE;
@@ -495,7 +561,8 @@ static void on_socket_closed(struct sock *s, enum err why)
     struct peer *p = container_of(s, struct peer, stream.sock);
 
     p->why = p->why ? p->why : why;
-    if (p->racing || !list_empty(&p->waiting) || !list_empty(&p->pending))
+    const bool was_wrong_hint = p->seen.dialled && !p->versions && p->why != E_CANCELED;
+    if (!was_wrong_hint && (p->racing || !list_empty(&p->waiting) || !list_empty(&p->pending)))
         peer_record_error(p, p->why, p->why == E_TLS ? SLICE(stream_error_text(&p->stream)) : SLICE_NULL);
     p->state = PEER_CLOSING;
     timer_stop(&p->setup);
@@ -545,7 +612,7 @@ struct peer *peer_new(struct client *c, int32_t node, struct slice host, uint16_
     p->host = heap_str(c->heap, host);
     p->port = port;
     p->setup.fire = on_setup_timeout;
-    p->skip_address.fire = on_address_slow;
+    p->skip_address.fire = node < 0 ? on_address_slow : on_node_slow;
     list_init(&p->waiting);
     list_init(&p->pending);
     arena_init(&p->arena, c->heap, SIZE_MAX);

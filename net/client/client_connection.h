@@ -31,11 +31,17 @@ struct peer {
     struct stream stream;
     struct lookup lookup;
     struct addr addrs[PEER_ADDRS_MAX];
-    int n_addrs, addr;          /* tried in order */
-    struct timer setup;         /* for the connection setup */
-    struct timer skip_address;  /* in a race, limits the wait for ApiVersions if more addresses remain */
-    bool has_skipped;           /* that timer has fired in this attempt */
-    bool second_round;          /* no address has worked, so each is tried again without that timer */
+    int n_addrs, addr;         /* tried in order */
+    struct timer setup;        /* for the connection setup */
+    struct timer skip_address; /* limits the wait for an address if another one remains */
+    bool has_skipped;          /* that timer has fired in this attempt */
+    bool second_round;         /* no address has worked, so each is tried again without that timer */
+    struct {                   /* the address at which the node was last seen: "Names" in client.h */
+        struct addr addr;
+        bool dialled; /* it comes last in a round */
+        int rounds;   /* of this attempt, in which an address of the name was skipped */
+    } seen;
+    bool logged_other_node;     /* since it was last ready */
     int silent;                 /* addresses in a row that didn't respond in time */
     enum err why;               /* why this side closes the connection */
     struct connect_error error; /* the last one; calls point to it */

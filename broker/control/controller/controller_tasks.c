@@ -30,6 +30,7 @@ struct periodic_task {
     struct timer timer;
     struct controller_tasks *tasks;
     int64_t every_ms; /* 0: it runs once */
+    int64_t delay_ms; /* each run waits this long, and leaves out the brokers that register meanwhile */
     bool in_flight;
 };
 
@@ -44,6 +45,7 @@ struct controller_tasks {
     struct timer check_brokers;
     struct periodic_task periodic[PERIODIC_TASKS];
     struct token_index tokens;
+    int64_t next_offset; /* after the newest image; a broker that registers later has at least this epoch */
     bool open, leads, ended;
     bool logged_token_level; /* logged once, because any client can cause it */
 };
@@ -143,7 +145,8 @@ static void start_port_probe(void *arg, const struct image_broker *b)
     d->id = b->reg.id;
     d->epoch = b->reg.epoch;
     memcpy(d->host, e->host.p, e->host.len);
-    d->probe = (struct port_probe){.host = d->host,
+    d->probe = (struct port_probe){.node = d->id,
+                                   .host = d->host,
                                    .port = e->port,
                                    .timeout_ms = liveness_rules_of(t->node->config).session_min_ms,
                                    .done = on_port_probe_done};
@@ -169,6 +172,7 @@ static void on_check_timer(struct timer *timer)
 
 void controller_tasks_set_image(struct controller_tasks *t, const struct image *image)
 {
+    t->next_offset = image->offset + 1;
     broker_liveness_set_image(t->liveness, image);
     give_way_set_image(t->give_way, image);
     log_elections_set_image(t->log_elections, image);
@@ -368,6 +372,7 @@ static void periodic_schedule(struct periodic_task *r)
 {
     struct controller_tasks *t = r->tasks;
 
+    r->in.new_from_epoch = 0;
     if (t->leads && !t->ended && r->every_ms > 0)
         timer_set(t->loop, &r->timer, loop_now(t->loop) + r->every_ms * NS_PER_MS);
 }
@@ -402,7 +407,15 @@ static void periodic_submit(struct periodic_task *r)
 
 static void on_periodic_timer(struct timer *timer)
 {
-    periodic_submit(container_of(timer, struct periodic_task, timer));
+    struct periodic_task *r = container_of(timer, struct periodic_task, timer);
+    const struct controller_tasks *t = r->tasks;
+
+    if (r->delay_ms > 0 && r->in.new_from_epoch == 0) {
+        r->in.new_from_epoch = t->next_offset;
+        timer_set(t->loop, timer, loop_now(t->loop) + r->delay_ms * NS_PER_MS);
+    } else {
+        periodic_submit(r);
+    }
 }
 
 static void periodic_init(struct controller_tasks *t, struct periodic_task *r, ctl_decide_fn decide,
@@ -477,6 +490,7 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
     t->prober = port_prober_new(node, control);
     periodic_init(t, &t->periodic[ELECT_PREFERRED], decide_balance_leaders, "preferred replicas",
                   config_bool(c, C_auto_leader_rebalance_enable) ? every_ms : 0);
+    t->periodic[ELECT_PREFERRED].delay_ms = config_int(c, C_dns_cache_ms);
     periodic_init(t, &t->periodic[ELECT_UNCLEAN], decide_unclean_leaders,
                   "unclean, for partitions without a leader", every_ms);
     periodic_init(t, &t->periodic[ELECT_LEADERLESS], decide_stranded_leaders,

@@ -261,7 +261,7 @@ static void fetch_send(struct metadata_fetch_client *f)
     }
     f->at = at;
     arena_reset(&q->arena);
-    q->call = (struct node_call){.to = to_address(f->sources[at].at),
+    q->call = (struct node_call){.to = to_node_at(f->sources[at].node, f->sources[at].at),
                                  .api_key = API_Fetch,
                                  .version_min = VERSION_MIN,
                                  .in = build_fetch_request(f),
@@ -370,6 +370,8 @@ static void fetch_done(struct node_call *call)
 
     if (f->ending)
         return;
+    if (!call->err && err == E_INCONSISTENT_CLUSTER_ID)
+        node_call_disconnect(call);
     if (err ? f->sources[f->at].epoch != sent_epoch : f->log_fetch.awaits_commit) {
         backoff_wait(&f->repeat, f->net);
         return;
@@ -455,7 +457,7 @@ static void start_snapshot_fetch(struct msg *msg)
         return;
     }
     in->topics.v[0].partitions.v[0].current_leader_epoch = f->sources[at].epoch;
-    p->call = (struct node_call){.to = to_address(f->sources[at].at),
+    p->call = (struct node_call){.to = to_node_at(f->sources[at].node, f->sources[at].at),
                                  .api_key = API_FetchSnapshot,
                                  .in = in,
                                  .arena = &p->arena,

@@ -46,13 +46,15 @@ PARTS = {
     "mixed": Part("opt", ["integration-build"], 0, [MIXED_FAULTS]),
     "applications": Part("opt", ["integration-build"], 2, ["tests/applications", "-m", "soak and not kafka"]),
     "deploy": Part("opt", ["integration-build", "dist"], 1, ["tests/deploy", "-m", "soak"]),
+    "kubernetes": Part("opt", ["integration-build", "image"], 0, ["tests/kubernetes", "-m", "soak"]),
     "clang": Part("opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),  # these two build for themselves
     "arm64": Part("opt", ["requirements"], 2, ["tests/toolchain/test_arm64.py"]),
     "faults": Part("opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
     "sweep": Part("opt", ["integration-build"], 0, [SWEEP, "-m", "soak"]),  # measures processor time: run nothing beside it
     "long": Part("opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka", "--ignore=tests/sim", "--ignore=tests/fuzz",
                                                    "--ignore=tests/applications", "--ignore=tests/deploy", "--ignore=tests/model",
-                                                   "--ignore=tests/toolchain", f"--ignore={RANDOM_FAULTS}", f"--ignore={SWEEP}"]),
+                                                   "--ignore=tests/toolchain", "--ignore=tests/kubernetes", f"--ignore={RANDOM_FAULTS}",
+                                                   f"--ignore={SWEEP}"]),
 }
 
 

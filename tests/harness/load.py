@@ -93,9 +93,9 @@ class Load(Worker):
         assert not self.failed, f"{self.name}: {self.failed[:3]}"
 
 
-def reader_of(brokers, topic):
+def reader_of(brokers, topic, partitions=PARTITIONS):
     consumer = clients.consumer(brokers)
-    consumer.assign([TopicPartition(topic, p, 0) for p in range(PARTITIONS)])
+    consumer.assign([TopicPartition(topic, p, 0) for p in range(partitions)])
     return consumer
 
 
@@ -116,12 +116,12 @@ def read_more(consumer, stored, on_disconnect=lambda error: None):
     return ends
 
 
-def read_all(brokers, topic):
+def read_all(brokers, topic, partitions=PARTITIONS):
     """The records that Loads have written, for each partition in order: (name of the load, number of the record)."""
-    consumer, stored, ends = reader_of(brokers, topic), [[] for _ in range(PARTITIONS)], set()
+    consumer, stored, ends = reader_of(brokers, topic, partitions), [[] for _ in range(partitions)], set()
     limit = time.monotonic() + LIMIT
     try:
-        while len(ends) < PARTITIONS:
+        while len(ends) < partitions:
             assert time.monotonic() < limit, f"{topic} wasn't read to its end in {LIMIT} s"
             ends |= read_more(consumer, stored)
     finally:

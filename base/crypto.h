@@ -35,11 +35,14 @@ bool signature_is_valid(const struct public_key *k, struct slice algorithm, stru
 
 /* Creates a self-signed certificate authority (crypto_certificate.c) as PEM text: a private key and a certificate. */
 void authority_create(const char *name, int64_t now_s, struct bytes *pem);
-/* Issues a new key and a certificate for it, which is valid for ten years. hosts: "DNS:a.example,IP:10.0.0.1". False: the authority
- * or a host isn't valid. */
+/* For the functions below, the text may also have the certificates of the authorities above this one, in any order. */
+/* Issues a new key and a certificate for it, which is valid for ten years. Those of intermediate authorities follow it.
+ * hosts: "DNS:a.example,IP:10.0.0.1". False: the authority or a host isn't valid. */
 bool authority_issue(struct slice authority, const char *name, const char *hosts, int64_t now_s,
                      struct bytes *key, struct bytes *certificate);
 /* Extracts the authority's public certificate. False: the authority isn't valid. */
 bool authority_certificate(struct slice authority, struct bytes *certificate);
+/* The same, followed by those above it. Nothing if the authority isn't valid. */
+void authority_chain(struct slice authority, struct bytes *certificates);
 /* Derives a secret of digest_len(DIGEST_SHA256) bytes from the authority's private key. False: the authority isn't valid. */
 bool authority_derive_secret(struct slice authority, const char *purpose, uint8_t to[DIGEST_MAX]);

@@ -1,4 +1,4 @@
-/* Issues certificates for a small authority of our own: P-256 keys, X.509 version 3, everything as PEM text. */
+/* Issues certificates for a small authority of our own, or for the operator's: P-256 keys, X.509 version 3, everything as PEM text. */
 #include "check.h"
 #include "crypto.h"
 #include <openssl/err.h>
@@ -8,7 +8,8 @@
 enum { DAY_S = 24 * 3600, VALID_DAYS = 3650 };
 
 struct issuer {
-    X509 *certificate;
+    STACK_OF(X509) * all;
+    X509 *certificate; /* the one of them that has the key */
     EVP_PKEY *key;
 };
 
@@ -21,7 +22,7 @@ static int refuse_password_prompt(char *to, int capacity, int writing, void *arg
 
 static void issuer_drop(struct issuer *i)
 {
-    X509_free(i->certificate);
+    sk_X509_pop_free(i->all, X509_free);
     EVP_PKEY_free(i->key);
     ERR_clear_error();
 }
@@ -30,12 +31,17 @@ static bool issuer_read(struct slice pem, struct issuer *out)
 {
     BIO *in = BIO_new_mem_buf(pem.p, (int)pem.len);
 
+    *out = (struct issuer){.all = sk_X509_new_null()};
     out->key = PEM_read_bio_PrivateKey(in, NULL, refuse_password_prompt, NULL);
     BIO_free(in);
     in = BIO_new_mem_buf(pem.p, (int)pem.len);
-    out->certificate = PEM_read_bio_X509(in, NULL, refuse_password_prompt, NULL);
+    for (X509 *x; out->key && (x = PEM_read_bio_X509(in, NULL, refuse_password_prompt, NULL));) {
+        ASSERT(sk_X509_push(out->all, x));
+        if (!out->certificate && X509_check_private_key(x, out->key) == 1 && X509_check_ca(x))
+            out->certificate = x;
+    }
     BIO_free(in);
-    return out->key && out->certificate && X509_check_private_key(out->certificate, out->key) == 1;
+    return out->certificate != NULL;
 }
 
 static void copy_and_free_bio(BIO *from, struct bytes *to)
@@ -45,6 +51,39 @@ static void copy_and_free_bio(BIO *from, struct bytes *to)
 
     bytes_add(to, text, (size_t)len);
     BIO_free(from);
+}
+
+static void write_certificate(X509 *x, struct bytes *to)
+{
+    BIO *out = BIO_new(BIO_s_mem());
+
+    ASSERT(PEM_write_bio_X509(out, x));
+    copy_and_free_bio(out, to);
+}
+
+/* NULL: it isn't there. A root is its own parent. */
+static X509 *find_parent(const struct issuer *by, X509 *x)
+{
+    if (X509_check_issued(x, x) == X509_V_OK)
+        return x;
+    for (int i = 0; i < sk_X509_num(by->all); i++)
+        if (X509_check_issued(sk_X509_value(by->all, i), x) == X509_V_OK)
+            return sk_X509_value(by->all, i);
+    return NULL;
+}
+
+/* Writes the issuer's certificate, and those above it in order. The count ends a circle of authorities. */
+static void write_chain(const struct issuer *by, bool with_root, struct bytes *to)
+{
+    X509 *x = by->certificate;
+
+    for (int left = sk_X509_num(by->all); x && left > 0; left--) {
+        X509 *parent = find_parent(by, x);
+
+        if (parent != x || with_root)
+            write_certificate(x, to);
+        x = parent != x ? parent : NULL;
+    }
 }
 
 static bool extension_add(X509V3_CTX *ctx, X509 *x, int nid, const char *value)
@@ -67,7 +106,8 @@ static bool extensions_add(X509 *x, X509 *issuer, const char *hosts)
     if (!hosts)
         return extension_add(&ctx, x, NID_basic_constraints, "critical,CA:TRUE") &&
                extension_add(&ctx, x, NID_key_usage, "critical,keyCertSign,cRLSign");
-    return extension_add(&ctx, x, NID_authority_key_identifier, "keyid:always") &&
+    return (!X509_get0_subject_key_id(issuer) ||
+            extension_add(&ctx, x, NID_authority_key_identifier, "keyid:always")) &&
            extension_add(&ctx, x, NID_basic_constraints, "critical,CA:FALSE") &&
            extension_add(&ctx, x, NID_key_usage, "critical,digitalSignature") &&
            extension_add(&ctx, x, NID_ext_key_usage, "serverAuth,clientAuth") &&
@@ -102,14 +142,12 @@ static bool issue_certificate(const char *name, const char *hosts, int64_t now_s
     ok = X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_UTF8, (const uint8_t *)name, -1,
                                     -1, 0) &&
          X509_set_issuer_name(x, X509_get_subject_name(issuer)) && extensions_add(x, issuer, hosts) &&
-         X509_sign(x, by ? by->key : key, EVP_sha256()) > 0;
+         X509_sign(x, by ? by->key : key, NULL) > 0; /* the key's own digest: SHA-256, or none for Ed25519 */
     if (ok) {
         out = BIO_new(BIO_s_mem());
         ASSERT(PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL));
         copy_and_free_bio(out, key_to);
-        out = BIO_new(BIO_s_mem());
-        ASSERT(PEM_write_bio_X509(out, x));
-        copy_and_free_bio(out, certificate_to);
+        write_certificate(x, certificate_to);
     }
     X509_free(x);
     EVP_PKEY_free(key);
@@ -133,6 +171,8 @@ bool authority_issue(struct slice authority, const char *name, const char *hosts
     struct issuer by;
     bool ok = issuer_read(authority, &by) && issue_certificate(name, hosts, now_s, &by, key, certificate);
 
+    if (ok)
+        write_chain(&by, false, certificate);
     issuer_drop(&by);
     return ok;
 }
@@ -141,12 +181,20 @@ bool authority_certificate(struct slice authority, struct bytes *certificate)
 {
     struct issuer by;
     bool ok = issuer_read(authority, &by);
-    BIO *out = BIO_new(BIO_s_mem());
 
-    ASSERT(!ok || PEM_write_bio_X509(out, by.certificate));
-    copy_and_free_bio(out, certificate);
+    if (ok)
+        write_certificate(by.certificate, certificate);
     issuer_drop(&by);
     return ok;
+}
+
+void authority_chain(struct slice authority, struct bytes *certificates)
+{
+    struct issuer by;
+
+    if (issuer_read(authority, &by))
+        write_chain(&by, true, certificates);
+    issuer_drop(&by);
 }
 
 bool authority_derive_secret(struct slice authority, const char *purpose, uint8_t to[DIGEST_MAX])

@@ -6,6 +6,7 @@
  *
  * As in Kafka, a reference to a provider that nothing defines is plain text, except in a password while config.providers is set.
  * Unlike in Kafka, any other reference that can't be resolved is an error: left as it is, it might become a password. */
+#include "config/providers.h"
 #include "base/regex.h"
 #include "config/rows.h"
 
@@ -21,6 +22,7 @@ struct lookup {
     struct arena *arena;
     const char *path, *key;
     const char *allowed; /* the value of the provider's parameter; NULL: everything is allowed */
+    bool drops_line_end;
     const char *why;
 };
 
@@ -259,22 +261,57 @@ static const char *resolve(struct lookup *l, const struct properties *settings, 
                                 (int)r->provider.len, r->provider.p));
 }
 
-const char *config_expand(const struct config_world *w, const struct properties *settings, const char *text,
-                          struct arena *a, const char **why)
+struct slice config_without_line_end(struct slice secret)
 {
-    struct lookup l = {.world = w, .arena = a};
+    while (secret.len > 0 && (secret.p[secret.len - 1] == '\n' || secret.p[secret.len - 1] == '\r'))
+        secret.len--;
+    return secret;
+}
+
+static const char *expand(struct lookup *l, const struct properties *settings, const char *text)
+{
     const char *done = "";
     struct reference r;
 
     while (find_reference(SLICE(text), &r)) {
-        const char *begin = (const char *)r.all.p, *value = resolve(&l, settings, &r);
+        const char *begin = (const char *)r.all.p, *value = resolve(l, settings, &r);
 
-        if (!value) {
-            *why = l.why;
+        if (!value)
             return NULL;
-        }
-        done = arena_printf(a, "%s%.*s%s", done, (int)(begin - text), text, value);
+        if (l->drops_line_end)
+            value = arena_str(l->arena, config_without_line_end(SLICE(value)));
+        done = arena_printf(l->arena, "%s%.*s%s", done, (int)(begin - text), text, value);
         text = begin + r.all.len;
     }
-    return *done ? arena_printf(a, "%s%s", done, text) : text;
+    return *done ? arena_printf(l->arena, "%s%s", done, text) : text;
+}
+
+const char *config_expand(const struct config_world *w, const struct properties *settings, const char *text,
+                          struct arena *a, const char **why)
+{
+    struct lookup l = {.world = w, .arena = a};
+    const char *value = expand(&l, settings, text);
+
+    if (!value)
+        *why = l.why;
+    return value;
+}
+
+const char *config_expand_client(const struct config_world *w, struct properties *settings, struct arena *a)
+{
+    struct lookup l = {.world = w, .arena = a, .drops_line_end = true};
+    struct properties expanded = {0};
+
+    for (int i = 0; i < settings->n; i++) {
+        struct property p = settings->v[i];
+
+        if (slice_starts_with(SLICE(p.name), config_row(C_config_providers)->name))
+            continue;
+        p.value = expand(&l, settings, p.value);
+        if (!p.value)
+            return arena_printf(a, "%s: %s", p.name, l.why);
+        *vector_add(a, &expanded) = p;
+    }
+    *settings = expanded;
+    return NULL;
 }

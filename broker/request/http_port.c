@@ -11,6 +11,7 @@ static bool is_own_host(const struct http_port *p, struct slice host, struct con
     int n_listeners, n_voters;
     const struct config_listener *listeners = config_listeners(p->net->node->config, &n_listeners);
     const struct config_voter *voters = config_voters(p->net->node->config, &n_voters);
+    const struct config_list certified = config_list(p->net->node->config, C_secure_host_names);
     bool own = host.len == 0 || ip_parse(host, ip) || slice_is_caseless(host, "localhost") ||
                slice_is_caseless(host, p->machine) || slice_is_caseless(host, p->host);
 
@@ -19,6 +20,8 @@ static bool is_own_host(const struct http_port *p, struct slice host, struct con
               slice_is_caseless(host, listeners[i].advertised_host);
     for (int i = 0; i < n_voters; i++)
         own = own || slice_is_caseless(host, voters[i].host);
+    for (int i = 0; i < certified.n; i++)
+        own = own || slice_is_caseless(host, certified.v[i]);
     for (int i = 0; i < further.n; i++)
         own = own || slice_is_caseless(host, further.v[i]);
     return own;

@@ -364,7 +364,8 @@ static void machine_add(struct forming *f, int32_t node, const char *name)
     proto_defaults(&NodeIdentityRequest_type, &a->in);
     a->in.node_id = f->node.id;
     a->in.voters = SLICE(config_is_controller(c) ? f->voters : "");
-    for (int i = 0; i < n; i++)
+    /* The first listener counts: in a pod, a later one may have the address of the machine, which changes. */
+    for (int i = n - 1; i >= 0; i--)
         if (l[i].advertised) {
             a->in.host = SLICE(config_advertised_host(c, &l[i]));
             a->in.port = l[i].advertised_port;

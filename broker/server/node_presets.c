@@ -4,6 +4,7 @@
 #include "base/properties.h"
 #include "base/whole_file.h"
 #include "broker/peer/dial.h"
+#include "broker/server/ordinal.h"
 #include "config/rows.h"
 #include "log/dir/dir.h"
 #include "net/own_address.h"
@@ -68,15 +69,21 @@ static void set_arguments_read(struct presets_builder *f)
             *vector_add(f->arena, &f->given) = p;
 }
 
-/* The value of a setting in the arguments or the file, parsed as the node will parse it. NULL: neither has it, or it is invalid,
+/* The text of a setting in the arguments or the file, after the config providers. NULL: neither has it, or a provider has failed,
  * which config_load() reports. */
-static const char *given_value(const struct presets_builder *f, enum config_id id)
+static const char *given_text(const struct presets_builder *f, enum config_id id)
 {
     const char *text = properties_get(&f->given, config_row(id)->name), *fault;
+
+    return text ? config_expand(f->world, &f->given, text, f->arena, &fault) : NULL;
+}
+
+/* The same, parsed as the node will parse it. NULL also if it is invalid. */
+static const char *given_value(const struct presets_builder *f, enum config_id id)
+{
+    const char *text = given_text(f, id);
     char why[512];
 
-    if (text)
-        text = config_expand(f->world, &f->given, text, f->arena, &fault);
     return text ? config_normalize(config_row(id), SLICE(text), f->arena, why, sizeof(why)) : NULL;
 }
 
@@ -85,6 +92,29 @@ static bool is_given(const struct presets_builder *f, enum config_id id)
     const char *value = given_value(f, id);
 
     return value && *value;
+}
+
+/* The elements of a list, for slice_cut(). */
+static struct slice given_list(const struct presets_builder *f, enum config_id id)
+{
+    return is_given(f, id) ? SLICE(given_value(f, id)) : SLICE_NULL;
+}
+
+/* Without its value, such a setting would seem to be absent, and the node would write files for other settings. */
+static bool check_providers(struct presets_builder *f)
+{
+    static const enum config_id needed[] = {C_cluster_pods, C_listeners, C_advertised_listeners,
+                                            C_secure_authority_files, C_secure_admin_password_file};
+
+    for (size_t i = 0; i < sizeof(needed) / sizeof(needed[0]); i++) {
+        const char *name = config_row(needed[i])->name, *text = properties_get(&f->given, name), *fault;
+
+        if (text && !config_expand(f->world, &f->given, text, f->arena, &fault)) {
+            set_error(f, "%s: %s", name, fault);
+            return false;
+        }
+    }
+    return true;
 }
 
 static void add_preset(struct presets_builder *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -100,34 +130,40 @@ static void add_preset(struct presets_builder *f, const char *fmt, ...)
     f->out->v[f->out->n++] = arena_str(f->arena, SLICE(text));
 }
 
-/* Reads a list of host, host:port or [v6]:port, separated by commas. */
+/* Reads host, host:port or [v6]:port, which is a part of the setting `id`. */
+static bool read_machine(struct presets_builder *f, enum config_id id, struct slice text, struct entry *e)
+{
+    struct slice host;
+
+    e->port = CONTROLLER_PORT;
+    if (!config_parse_host_port(text, &host, &e->port))
+        host = text;
+    if (host.len > 2 && host.p[0] == '[' && host.p[host.len - 1] == ']')
+        host = slice_of(host.p + 1, host.len - 2);
+    if (host.len == 0 || host.len > DIAL_HOST_MAX || e->port == 0 || memchr(host.p, '/', host.len)) {
+        set_error(
+            f,
+            "%s must be host names or addresses, separated by commas, each with :PORT if the controller "
+            "there doesn't listen on %d; \"%.*s\" is neither",
+            config_row(id)->name, CONTROLLER_PORT, (int)text.len, (const char *)text.p);
+        return false;
+    }
+    e->host = arena_str(f->arena, host);
+    return true;
+}
+
 static bool read_machine_list(struct presets_builder *f, enum config_id id)
 {
-    struct slice rest = SLICE(given_value(f, id)), one, host;
+    struct slice rest = given_list(f, id), one;
 
     while (slice_cut(&rest, ',', &one)) {
-        struct entry *e = &f->v[f->n];
-
-        one = slice_trim(one);
-        e->port = CONTROLLER_PORT;
-        if (!config_parse_host_port(one, &host, &e->port))
-            host = one;
-        if (host.len > 2 && host.p[0] == '[' && host.p[host.len - 1] == ']')
-            host = slice_of(host.p + 1, host.len - 2);
-        if (host.len == 0 || host.len > DIAL_HOST_MAX || e->port == 0 || memchr(host.p, '/', host.len)) {
-            set_error(
-                f,
-                "%s must be host names or addresses, separated by commas, each with :PORT if the controller "
-                "there doesn't listen on %d; \"%.*s\" is neither",
-                config_row(id)->name, CONTROLLER_PORT, (int)one.len, (const char *)one.p);
+        if (!read_machine(f, id, slice_trim(one), &f->v[f->n]))
             return false;
-        }
         if (++f->n == MACHINES_MAX) {
             set_error(f, "%s can have at most %d machines; others join the cluster with cluster.join",
                       config_row(id)->name, MACHINES_MAX - 1);
             return false;
         }
-        e->host = arena_str(f->arena, host);
     }
     return true;
 }
@@ -307,10 +343,40 @@ static void add_single_node_presets(struct presets_builder *f)
     add_replication_presets(f, 1);
 }
 
+static void add_topic_presets(struct presets_builder *f)
+{
+    add_preset(f, "default.replication.factor=%d", f->n < 3 ? f->n : 3);
+    if (f->n >= 3)
+        add_preset(f, "min.insync.replicas=2");
+    add_replication_presets(f, f->n);
+}
+
+static void add_voter_presets(struct presets_builder *f)
+{
+    const char *voters = "";
+
+    for (int i = 0; i < f->n; i++)
+        voters = arena_printf(f->arena, "%s%s%d@%s", voters, i ? "," : "", i + 1,
+                              host_port(f, f->v[i].host, f->v[i].port));
+    add_preset(f, "process.roles=broker,controller");
+    add_preset(f, "controller.quorum.voters=%s", voters);
+    add_preset(f, "controller.quorum.auto.join.enable=true");
+}
+
+static void add_observer_presets(struct presets_builder *f)
+{
+    const char *servers = "";
+
+    for (int i = 0; i < f->n; i++)
+        servers =
+            arena_printf(f->arena, "%s%s%s", servers, i ? "," : "", host_port(f, f->v[i].host, f->v[i].port));
+    add_preset(f, "process.roles=broker");
+    add_preset(f, "controller.quorum.bootstrap.servers=%s", servers);
+}
+
 static bool add_cluster_presets(struct presets_builder *f)
 {
     const struct entry *self;
-    const char *voters = "";
     int32_t id;
 
     if (!read_machine_list(f, C_cluster_nodes) || !(id = find_node_id(f)))
@@ -323,22 +389,14 @@ static bool add_cluster_presets(struct presets_builder *f)
                   self->port);
         return false;
     }
-    for (int i = 0; i < f->n; i++)
-        voters = arena_printf(f->arena, "%s%s%d@%s", voters, i ? "," : "", i + 1,
-                              host_port(f, f->v[i].host, f->v[i].port));
-    add_preset(f, "process.roles=broker,controller");
+    add_voter_presets(f);
     add_preset(f, "node.id=%d", id);
-    add_preset(f, "controller.quorum.voters=%s", voters);
-    add_preset(f, "controller.quorum.auto.join.enable=true");
     add_preset(f, "listeners=%s://:%u,CONTROLLER://:%u", f->protocol, (unsigned)f->from->port, self->port);
     f->out->host = self->host;
     if (!is_given(f, C_listeners))
         add_preset(f, "advertised.listeners=%s://%s,CONTROLLER://%s", f->protocol,
                    host_port(f, self->host, (unsigned)f->from->port), host_port(f, self->host, self->port));
-    add_preset(f, "default.replication.factor=%d", f->n < 3 ? f->n : 3);
-    if (f->n >= 3)
-        add_preset(f, "min.insync.replicas=2");
-    add_replication_presets(f, f->n);
+    add_topic_presets(f);
     return true;
 }
 
@@ -360,7 +418,7 @@ static const char *own_address(struct presets_builder *f)
 
 static bool add_join_presets(struct presets_builder *f)
 {
-    const char *servers = "", *own;
+    const char *own;
 
     if (!read_machine_list(f, C_cluster_join))
         return false;
@@ -368,11 +426,7 @@ static bool add_join_presets(struct presets_builder *f)
         set_error(f, "a node that joins a cluster needs an id that no other node has: --node-id N");
         return false;
     }
-    for (int i = 0; i < f->n; i++)
-        servers =
-            arena_printf(f->arena, "%s%s%s", servers, i ? "," : "", host_port(f, f->v[i].host, f->v[i].port));
-    add_preset(f, "process.roles=broker");
-    add_preset(f, "controller.quorum.bootstrap.servers=%s", servers);
+    add_observer_presets(f);
     add_preset(f, "listeners=%s://:%u", f->protocol, (unsigned)f->from->port);
     add_preset(f, "default.replication.factor=3");
     if (is_given(f, C_listeners) || is_given(f, C_advertised_listeners))
@@ -383,6 +437,118 @@ static bool add_join_presets(struct presets_builder *f)
         add_preset(f, "advertised.listeners=%s://%s", f->protocol,
                    host_port(f, own, (unsigned)f->from->port));
     return own != NULL;
+}
+
+/* ---- cluster.pods ---- */
+
+static void override(struct presets_builder *f, enum config_id id, const char *value)
+{
+    *vector_add(f->arena, &f->given) = (struct property){.name = config_row(id)->name, .value = value};
+    *vector_add(f->arena, &f->out->overrides) = arena_printf(f->arena, "%s=%s", config_row(id)->name, value);
+}
+
+static bool read_pod(struct presets_builder *f, int ordinal, struct entry *e)
+{
+    const char *pattern = given_value(f, C_cluster_pods), *text = ordinal_expand(f->arena, pattern, ordinal);
+
+    if (text && strcmp(text, pattern) != 0 && !strchr(text, ','))
+        return read_machine(f, C_cluster_pods, SLICE(text), e);
+    set_error(f,
+              "cluster.pods must be one host name with {ordinal} in it, such as weir-{ordinal}.weir-nodes");
+    return false;
+}
+
+/* Returns this pod's ordinal; -1 after set_error(). The host name must fit, because that of a machine may end with a number too. */
+static int find_ordinal(struct presets_builder *f, struct entry *self)
+{
+    const char *id = given_value(f, C_node_id) ?: given_value(f, C_broker_id);
+    char own[256];
+
+    host_name(f->io, own, sizeof(own));
+    own[strcspn(own, ".")] = '\0';
+    const int64_t ordinal = id ? atoll(id) - 1 : ordinal_of_host(own);
+    if (ordinal >= 0 && ordinal <= ORDINAL_MAX && read_pod(f, (int)ordinal, self) &&
+        (id || host_names_match(own, self->host)))
+        return (int)ordinal;
+    if (id)
+        set_error(f, "with cluster.pods, node.id is the pod's ordinal plus one, so it can't be %s", id);
+    else
+        set_error(f,
+                  "the host name %s isn't one of cluster.pods, %s; set node.id to the pod's ordinal plus one",
+                  own, given_value(f, C_cluster_pods));
+    return -1;
+}
+
+static bool insert_ordinal(struct presets_builder *f, int ordinal)
+{
+    static const enum config_id ids[] = {C_listeners, C_advertised_listeners,
+                                         C_schema_registry_advertised_listener, C_secure_host_names};
+
+    for (size_t i = 0; i < sizeof(ids) / sizeof(ids[0]); i++) {
+        const char *text = given_text(f, ids[i]);
+
+        if (text && !(text = ordinal_expand(f->arena, text, ordinal))) {
+            set_error(f, "%s: only {ordinal} and {NUMBER+ordinal} may be in braces",
+                      config_row(ids[i])->name);
+            return false;
+        }
+        if (text)
+            override(f, ids[i], text);
+    }
+    return true;
+}
+
+/* Puts a listener at the front of the list `id`, unless that has one of this name. Returns the port of the one in the list. */
+static unsigned complete_listeners(struct presets_builder *f, enum config_id id, const char *name,
+                                   const char *host, unsigned port)
+{
+    const char *others = given_text(f, id) ?: "";
+    struct slice rest = SLICE(others), one;
+    struct config_endpoint ep;
+
+    while (slice_cut(&rest, ',', &one))
+        if (config_parse_endpoint(slice_trim(one), &ep) && slice_is_caseless(ep.name, name))
+            return ep.port;
+    override(
+        f, id,
+        arena_printf(f->arena, "%s://%s%s%s", name, host_port(f, host, port), *others ? "," : "", others));
+    return port;
+}
+
+static void add_pod_listener(struct presets_builder *f, const char *name, unsigned port)
+{
+    port = complete_listeners(f, C_listeners, name, "", port);
+    (void)complete_listeners(f, C_advertised_listeners, name, f->out->host, port);
+}
+
+static bool add_pod_presets(struct presets_builder *f)
+{
+    const int voters = atoi(given_value(f, C_cluster_voters) ?: config_row(C_cluster_voters)->preset);
+    struct entry self;
+
+    if (is_given(f, C_cluster_nodes) || is_given(f, C_cluster_join)) {
+        set_error(f, "cluster.pods can't be combined with cluster.nodes or cluster.join");
+        return false;
+    }
+    for (; f->n < voters; f->n++)
+        if (!read_pod(f, f->n, &f->v[f->n]))
+            return false;
+    const int ordinal = find_ordinal(f, &self);
+    if (ordinal < 0 || !insert_ordinal(f, ordinal))
+        return false;
+    f->out->host = self.host;
+    if (ordinal < voters) {
+        f->out->place = ordinal + 1;
+        add_voter_presets(f);
+        add_pod_listener(f, "CONTROLLER", self.port);
+    } else {
+        f->out->kind = NODE_JOINS;
+        add_observer_presets(f);
+    }
+    add_preset(f, "node.id=%d", ordinal + 1);
+    add_pod_listener(f, f->protocol, (unsigned)f->from->port);
+    add_topic_presets(f);
+    return true;
 }
 
 /* ---- secure=true ---- */
@@ -409,9 +575,10 @@ static const char *certificate_host_names(struct presets_builder *f)
     host_add(f, &list, SLICE(own));
     if (f->out->host)
         host_add(f, &list, SLICE(f->out->host));
+    for (struct slice rest = given_list(f, C_secure_host_names), one; slice_cut(&rest, ',', &one);)
+        host_add(f, &list, slice_trim(one));
     for (int i = 0; i < 2; i++) {
-        const char *value = given_value(f, named[i]);
-        struct slice rest = SLICE(value ? value : ""), one;
+        struct slice rest = given_list(f, named[i]), one;
         struct config_endpoint ep;
 
         while (slice_cut(&rest, ',', &one))
@@ -450,6 +617,10 @@ static bool add_security_presets(struct presets_builder *f)
                                       .dir = dir ? dir : config_row(C_log_dir)->preset,
                                       .creator = creates ? NULL : f->v[0].host,
                                       .hosts = certificate_host_names(f),
+                                      .authority_files = given_list(f, C_secure_authority_files),
+                                      .password_file = is_given(f, C_secure_admin_password_file)
+                                                           ? given_value(f, C_secure_admin_password_file)
+                                                           : NULL,
                                       .writes = f->from->starts};
     struct secured *s = &f->out->secured;
 
@@ -463,11 +634,36 @@ static bool add_security_presets(struct presets_builder *f)
     return true;
 }
 
+/* Whoever names these files expects a login, so the node must not start without one. */
+static bool has_secret_files(const struct presets_builder *f)
+{
+    return is_given(f, C_secure_authority_files) || is_given(f, C_secure_admin_password_file);
+}
+
 static bool wants_security(const struct presets_builder *f)
 {
     const char *value = given_value(f, C_secure);
 
     return value && strcmp(value, "true") == 0;
+}
+
+/* Each listener that isn't named after a protocol gets that of the node. */
+static void add_protocol_map(struct presets_builder *f)
+{
+    const char *map = arena_printf(
+        f->arena,
+        ",PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:%s",
+        f->protocol);
+    struct slice rest = given_list(f, C_listeners), one;
+    struct config_endpoint ep;
+
+    while (slice_cut(&rest, ',', &one) && config_parse_endpoint(slice_trim(one), &ep)) {
+        const char *key = arena_printf(f->arena, ",%s:", arena_str(f->arena, ep.name));
+
+        if (!strcasestr(map, key))
+            map = arena_printf(f->arena, "%s%s%s", map, key, f->protocol);
+    }
+    add_preset(f, "listener.security.protocol.map=%s", map + 1);
 }
 
 static bool add_presets_for_kind(struct presets_builder *f)
@@ -477,7 +673,7 @@ static bool add_presets_for_kind(struct presets_builder *f)
         add_single_node_presets(f);
         return true;
     case NODE_CLUSTER:
-        return add_cluster_presets(f);
+        return is_given(f, C_cluster_pods) ? add_pod_presets(f) : add_cluster_presets(f);
     default:
         return add_join_presets(f);
     }
@@ -492,7 +688,7 @@ bool node_presets_find(struct io *io, const struct config_world *world, struct a
     if (from->path && !settings_file_read(&f, from->path))
         return false;
     set_arguments_read(&f);
-    if (is_given(&f, C_cluster_nodes))
+    if (is_given(&f, C_cluster_nodes) || is_given(&f, C_cluster_pods))
         out->kind = NODE_CLUSTER;
     else if (is_given(&f, C_cluster_join))
         out->kind = NODE_JOINS;
@@ -501,8 +697,12 @@ bool node_presets_find(struct io *io, const struct config_world *world, struct a
     if (out->kind == NODE_GIVEN && wants_security(&f))
         set_error(&f, "secure=true chooses the listeners itself: leave out process.roles, or set "
                       "listeners, ssl.* and sasl.* instead");
-    if (out->kind == NODE_GIVEN)
+    if (has_secret_files(&f) && !is_given(&f, C_secure))
+        set_error(&f, "secure.authority.files and secure.admin.password.file need secure=true");
+    if (out->kind == NODE_GIVEN || out->error.text)
         return !out->error.text;
+    if (!check_providers(&f))
+        return false;
     f.protocol = wants_security(&f) ? "SASL_SSL" : "PLAINTEXT";
     add_preset(&f, "controller.listener.names=CONTROLLER");
     if (from->data)
@@ -510,5 +710,9 @@ bool node_presets_find(struct io *io, const struct config_world *world, struct a
     /* A node on a non-default port is probably a second node on this machine, where the first already has the status page's port. */
     if (from->data && from->port == NODE_PORT)
         add_preset(&f, "metrics.listener=127.0.0.1:%d", PAGE_PORT);
-    return add_presets_for_kind(&f) && (!wants_security(&f) || add_security_presets(&f));
+    if (!add_presets_for_kind(&f))
+        return false;
+    if (wants_security(&f) || is_given(&f, C_cluster_pods))
+        add_protocol_map(&f);
+    return !wants_security(&f) || add_security_presets(&f);
 }

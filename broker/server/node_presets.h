@@ -1,8 +1,11 @@
-/* Settings that a node gets if its operator hasn't set them. They follow from cluster.nodes or cluster.join. Without these and
- * without process.roles, the node is a single node on 127.0.0.1.
+/* Settings that a node gets if its operator hasn't set them. They follow from cluster.nodes, cluster.join or cluster.pods.
+ * Without these and without process.roles, the node is a single node on 127.0.0.1.
+ * All pods have the same settings. So for a pod, some of the operator's settings are also overridden: they get its ordinal
+ * (ordinal.h) and its own listeners. No name is resolved for that, because the names of new pods don't exist yet.
  * Loop:   the main thread, before any loop; it may ask a name server.
  * Memory: from the arena. */
 #pragma once
+#include "base/vector.h"
 #include "broker/server/secured.h"
 #include "config/config.h"
 
@@ -11,8 +14,8 @@ enum { NODE_PORT = 9092 }; /* for clients */
 enum node_kind {
     NODE_GIVEN,   /* the settings are complete, as in Kafka: there are no presets */
     NODE_ALONE,   /* a single node */
-    NODE_CLUSTER, /* one of cluster.nodes */
-    NODE_JOINS,   /* a broker that joins the cluster in cluster.join */
+    NODE_CLUSTER, /* one of cluster.nodes, or a pod that votes */
+    NODE_JOINS,   /* a broker that joins the cluster in cluster.join, or any other pod */
 };
 struct node_source {
     const char *path;        /* server.properties; NULL: none */
@@ -27,9 +30,10 @@ struct node_presets {
     enum node_kind kind;
     const char *v[38]; /* "name=value" */
     int n;
-    int place;              /* the position in cluster.nodes, counted from 1 */
-    const char *host;       /* the advertised host, if the presets set it */
-    struct secured secured; /* with secure=true; else empty */
+    VECTOR(const char *) overrides; /* "name=value"; these replace the operator's values */
+    int place;                      /* the position in cluster.nodes, counted from 1 */
+    const char *host;               /* the advertised host, if the presets set it */
+    struct secured secured;         /* with secure=true; else empty */
     struct presets_error error;
 };
 /* `world` serves the config providers. false: out->error says why. */

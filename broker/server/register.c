@@ -30,7 +30,7 @@ static void build_broker_registration(struct server *s)
     r->incarnation_id = s->node.incarnation;
     r->previous_broker_epoch = log_storage_previous_epoch(s->storage);
     r->has_read_metadata = true;
-    r->rack = rack ? SLICE(rack) : SLICE_NULL;
+    r->rack = rack && *rack ? SLICE(rack) : SLICE_NULL; /* a pod without a zone has an empty one */
     PROTO_ARRAY_NEW(&s->arena, BrokerRegistrationRequest_Listener, r->listeners, s->n_listeners);
     for (int i = 0; i < s->n_listeners; i++) {
         const struct config_listener *l = s->listeners[i].config;

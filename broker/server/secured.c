@@ -1,6 +1,8 @@
 #include "broker/server/secured.h"
 #include "base/crypto.h"
+#include "base/text.h"
 #include "base/whole_file.h"
+#include "config/providers.h"
 #include "config/rows.h"
 #include "log/dir/dir.h"
 #include <stdio.h>
@@ -69,6 +71,67 @@ static bool authority_read(const struct secured_node *node, struct bytes *to)
     authority_make(node, to);
     return !node->writes || write_file(node, SECURED_AUTHORITY_FILE, bytes_slice(to));
 }
+
+/* ---- files that the operator supplies ---- */
+
+static bool has_supplied_files(const struct secured_node *node)
+{
+    return node->authority_files.p || node->password_file;
+}
+
+/* Appends the file and a line end. */
+static bool read_supplied_file(const struct secured_node *node, enum config_id setting, const char *path,
+                               struct bytes *to)
+{
+    const enum err err = whole_file_read(node->io, path, FILE_MAX, to);
+
+    if (err)
+        node->error->text =
+            arena_printf(node->arena, "%s: %s can't be read: %s%s", config_row(setting)->name, path,
+                         err_text(err), err == E_ACCESS ? ". In a pod, set securityContext.fsGroup" : "");
+    bytes_printf(to, "\n");
+    return !err;
+}
+
+static bool read_supplied_authority(const struct secured_node *node, struct bytes *to)
+{
+    struct slice rest = node->authority_files, path;
+
+    while (slice_cut(&rest, ',', &path))
+        if (!read_supplied_file(node, C_secure_authority_files, arena_str(node->arena, slice_trim(path)), to))
+            return false;
+    return true;
+}
+
+/* True if the password means the same in the settings of every client, where it is inserted as it is. */
+static bool needs_no_escapes(struct slice password)
+{
+    for (size_t i = 0; i < password.len; i++)
+        if (password.p[i] < ' ' || password.p[i] > '~' || strchr("\"\\", password.p[i]))
+            return false;
+    return slice_trim(password).len == password.len && !config_has_reference(password);
+}
+
+static const char *read_supplied_password(const struct secured_node *node)
+{
+    struct bytes text;
+
+    bytes_init(&text, io_heap(node->io));
+    const bool ok = read_supplied_file(node, C_secure_admin_password_file, node->password_file, &text);
+    const struct slice password = arena_copy(node->arena, config_without_line_end(bytes_slice(&text)));
+    bytes_drop(&text);
+    if (!ok)
+        return NULL;
+    if (password.len > 0 && needs_no_escapes(password))
+        return arena_str(node->arena, password);
+    node->error->text = arena_printf(node->arena,
+                                     "secure.admin.password.file: %s must have one line of printable ASCII, "
+                                     "without \", \\, ${...} and blanks at its ends",
+                                     node->password_file);
+    return NULL;
+}
+
+/* ---- what follows from the authority ---- */
 
 /* Derives a user's password from the authority, so all nodes of the cluster have the same one. */
 static const char *derive_password(struct arena *a, struct slice authority, const char *user)
@@ -143,22 +206,21 @@ static void print_certificate(const struct admin_login *login, struct bytes *to)
     bytes_add(to, login->certificate.p, login->certificate.len);
 }
 
-/* True if the files for clients were written for another authority. */
-static bool is_authority_replaced(const struct secured_node *node, struct slice certificate)
+/* True if the file exists and has another text. */
+static bool file_differs(const struct secured_node *node, const char *name, struct slice text)
 {
-    const char *path = arena_printf(node->arena, "%s/" SECURED_CA_FILE, node->dir);
+    const char *path = arena_printf(node->arena, "%s/%s", node->dir, name);
     struct bytes old;
-    bool replaced;
+    bool differs;
 
     bytes_init(&old, io_heap(node->io));
-    replaced =
-        whole_file_read(node->io, path, FILE_MAX, &old) == E_OK && !slice_eq(bytes_slice(&old), certificate);
+    differs = whole_file_read(node->io, path, FILE_MAX, &old) == E_OK && !slice_eq(bytes_slice(&old), text);
     bytes_drop(&old);
-    return replaced;
+    return differs;
 }
 
-/* As long as the authority stays, an existing file isn't changed, because somebody may have edited it. The certificate is written last,
- * so that the next start completes an interrupted replacement. */
+/* As long as the login can't have changed, an existing file stays, because somebody may have edited it. The certificate is written last,
+ * so that the next start completes an interrupted replacement. A usual start writes nothing, so it works on a full disk. */
 static bool write_client_files(const struct secured_node *node, const struct admin_login *login)
 {
     static const struct {
@@ -167,7 +229,8 @@ static bool write_client_files(const struct secured_node *node, const struct adm
     } files[] = {{SECURED_CLIENT_FILE, print_java_properties},
                  {SECURED_LIBRDKAFKA_FILE, print_librdkafka_properties},
                  {SECURED_CA_FILE, print_certificate}};
-    const bool replaced = is_authority_replaced(node, login->certificate);
+    const bool may_be_stale =
+        has_supplied_files(node) || file_differs(node, SECURED_CA_FILE, login->certificate);
     bool ok = true;
 
     for (size_t i = 0; ok && i < sizeof(files) / sizeof(files[0]); i++) {
@@ -180,11 +243,12 @@ static bool write_client_files(const struct secured_node *node, const struct adm
             return fail_with_file_error(node, files[i].name, err);
         if (!err)
             file_unref(had);
-        if (!node->writes || (!err && !replaced))
+        if (!node->writes || (!err && !may_be_stale))
             continue;
         bytes_init(&text, io_heap(node->io));
         files[i].print(login, &text);
-        ok = write_file(node, files[i].name, bytes_slice(&text));
+        if (err || file_differs(node, files[i].name, bytes_slice(&text)))
+            ok = write_file(node, files[i].name, bytes_slice(&text));
         bytes_drop(&text);
     }
     return ok;
@@ -200,14 +264,10 @@ static const char *bytes_to_string(struct arena *a, const struct bytes *b)
     return arena_str(a, bytes_slice(b));
 }
 
-static void add_sasl_and_acl_settings(struct arena *a, struct secured *out, const char *node_password,
-                                      bool scram)
+static void add_sasl_and_acl_settings(struct arena *a, struct secured *out, const char *node_password)
 {
-    const char *admin = scram ? "" : arena_printf(a, " user_" SECURED_ADMIN "=\"%s\"", out->password);
+    const char *admin = out->scram ? "" : arena_printf(a, " user_" SECURED_ADMIN "=\"%s\"", out->password);
 
-    add_setting(
-        a, out, "listener.security.protocol.map",
-        "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL");
     add_setting(a, out, "sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN");
     add_setting(a, out, "sasl.mechanism.inter.broker.protocol", "PLAIN");
     add_setting(a, out, "sasl.mechanism.controller.protocol", "PLAIN");
@@ -220,44 +280,67 @@ static void add_sasl_and_acl_settings(struct arena *a, struct secured *out, cons
     add_setting(a, out, "super.users", "User:" SECURED_ADMIN ";User:" SECURED_NODE);
 }
 
+/* Nodes send their password to whomever they trust. So they trust only their own authority, and none above it. */
+static bool add_tls_settings(const struct secured_node *node, struct slice authority, struct secured *out)
+{
+    struct arena *a = node->arena;
+    struct bytes key, chain, trusted;
+
+    bytes_init(&key, io_heap(node->io));
+    bytes_init(&chain, io_heap(node->io));
+    bytes_init(&trusted, io_heap(node->io));
+    const bool is_valid = authority_certificate(authority, &trusted);
+    const bool ok = is_valid && authority_issue(authority, SECURED_NODE, node->hosts,
+                                                io_wall_ms(node->io) / 1000, &key, &chain);
+    if (ok) {
+        add_setting(a, out, "ssl.keystore.key", bytes_to_string(a, &key));
+        add_setting(a, out, "ssl.keystore.certificate.chain", bytes_to_string(a, &chain));
+        add_setting(a, out, "ssl.truststore.certificates", bytes_to_string(a, &trusted));
+    } else if (is_valid) {
+        node->error->text =
+            arena_printf(a, "the authority can't issue a certificate for %s: a name is invalid", node->hosts);
+    } else if (node->authority_files.p) {
+        node->error->text = "secure.authority.files must have a private key without a password, and its "
+                            "certificate, which must be that of an authority (CA:TRUE), both as PEM";
+    } else {
+        node->error->text = arena_printf(
+            a, "%s/" SECURED_AUTHORITY_FILE " can't issue a certificate: the file is damaged", node->dir);
+    }
+    bytes_drop(&key);
+    bytes_drop(&chain);
+    bytes_drop(&trusted);
+    return ok;
+}
+
+static bool add_logins(const struct secured_node *node, struct slice authority, struct secured *out)
+{
+    struct bytes certificates;
+
+    out->password = node->password_file ? read_supplied_password(node)
+                                        : derive_password(node->arena, authority, SECURED_ADMIN);
+    if (!out->password)
+        return false;
+    out->scram = !has_supplied_files(node) &&
+                 !memmem(authority.p, authority.len, ADMIN_IS_PLAIN, strlen(ADMIN_IS_PLAIN));
+    add_sasl_and_acl_settings(node->arena, out, derive_password(node->arena, authority, SECURED_NODE));
+    bytes_init(&certificates, io_heap(node->io));
+    authority_chain(authority, &certificates);
+    const bool ok = write_client_files(
+        node, &(struct admin_login){out->password, out->scram, bytes_slice(&certificates)});
+    bytes_drop(&certificates);
+    return ok;
+}
+
 bool secured_prepare(const struct secured_node *node, struct secured *out)
 {
-    struct bytes authority, key, certificate, trusted;
-    const char *node_password;
-    bool ok, scram;
+    struct bytes authority;
 
     *out = (struct secured){.client = arena_printf(node->arena, "%s/" SECURED_CLIENT_FILE, node->dir)};
     bytes_init(&authority, io_heap(node->io));
-    bytes_init(&key, io_heap(node->io));
-    bytes_init(&certificate, io_heap(node->io));
-    bytes_init(&trusted, io_heap(node->io));
-    ok = authority_read(node, &authority);
-    if (ok && !(authority_certificate(bytes_slice(&authority), &trusted) &&
-                authority_issue(bytes_slice(&authority), SECURED_NODE, node->hosts,
-                                io_wall_ms(node->io) / 1000, &key, &certificate))) {
-        node->error->text =
-            arena_printf(node->arena,
-                         "%s/" SECURED_AUTHORITY_FILE
-                         " can't issue a certificate for %s: the file is damaged, or a name is invalid",
-                         node->dir, node->hosts);
-        ok = false;
-    }
-    if (ok) {
-        out->password = derive_password(node->arena, bytes_slice(&authority), SECURED_ADMIN);
-        node_password = derive_password(node->arena, bytes_slice(&authority), SECURED_NODE);
-        scram = !memmem(authority.p, authority.len, ADMIN_IS_PLAIN, strlen(ADMIN_IS_PLAIN));
-        ok = write_client_files(node, &(struct admin_login){out->password, scram, bytes_slice(&trusted)});
-    }
-    if (ok) {
-        add_setting(node->arena, out, "ssl.keystore.key", bytes_to_string(node->arena, &key));
-        add_setting(node->arena, out, "ssl.keystore.certificate.chain",
-                    bytes_to_string(node->arena, &certificate));
-        add_setting(node->arena, out, "ssl.truststore.certificates", bytes_to_string(node->arena, &trusted));
-        add_sasl_and_acl_settings(node->arena, out, node_password, scram);
-    }
+    bool ok = node->authority_files.p ? read_supplied_authority(node, &authority)
+                                      : authority_read(node, &authority);
+    ok = ok && add_tls_settings(node, bytes_slice(&authority), out) &&
+         add_logins(node, bytes_slice(&authority), out);
     bytes_drop(&authority);
-    bytes_drop(&key);
-    bytes_drop(&certificate);
-    bytes_drop(&trusted);
     return ok;
 }

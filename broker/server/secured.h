@@ -9,6 +9,10 @@
  * The last three are written again if they are missing, or if the authority has been replaced.
  * The rest follows from the authority at each start: a certificate for the names that the machine has then, and the password by
  * which nodes know each other. So a machine may change its address, and there is nothing to renew.
+ *
+ * The operator may supply the authority and the password of admin in files, which are only read. Then admin is no user in the
+ * metadata, but one in each node's settings, who logs in by PLAIN. So a new password replaces the old one as the nodes restart,
+ * and the last three files always follow it.
  * Loop:   the main thread, before any loop.
  * Memory: from the arena. */
 #pragma once
@@ -32,16 +36,19 @@ struct secured_node {
     struct io *io;
     struct arena *arena;
     struct presets_error *error;
-    const char *dir;     /* the metadata directory */
-    const char *creator; /* the machine that creates the cluster's authority; NULL: this one */
-    const char *hosts;   /* how others reach this node: "DNS:a.example,IP:10.0.0.1" */
-    bool writes;         /* false: only compute the settings, and create no file */
+    const char *dir;              /* the metadata directory */
+    const char *creator;          /* the machine that creates the cluster's authority; NULL: this one */
+    const char *hosts;            /* how others reach this node: "DNS:a.example,IP:10.0.0.1" */
+    struct slice authority_files; /* paths, separated by commas; null: authority.pem */
+    const char *password_file;    /* of admin; NULL: the password follows from the authority */
+    bool writes;                  /* false: only compute the settings, and create no file */
 };
 struct secured {
     const char *v[12]; /* "name=value" */
     int n;
     const char *client;   /* the path of client.properties */
     const char *password; /* of the user admin */
+    bool scram;           /* a new cluster needs admin in its metadata; false: the settings have that user */
 };
 /* false: node->error says why. */
 bool secured_prepare(const struct secured_node *node, struct secured *out);

@@ -170,7 +170,7 @@ add_scram_users() {
         for i in "${!client_users[@]}"; do add_scram_user $mechanism "${client_users[i]}" "${client_passwords[i]}"; done
     done
     if [ ${#format_flags[@]} != 0 ] && [ -z "$cluster_id" ]; then
-        is_only_controller && ! is_set cluster.nodes || fail "SCRAM's users are created with the cluster: give all containers the same KAFKA_CLUSTER_ID." \
+        is_only_controller && ! names_machines || fail "SCRAM's users are created with the cluster: give all containers the same KAFKA_CLUSTER_ID." \
             "\`weir random-uuid\` prints one"
         choose_cluster_id
     fi

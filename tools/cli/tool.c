@@ -9,6 +9,7 @@
 #include "net/client/client_security.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/connect_advice.h"
+#include "tools/cli/settings.h"
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -174,7 +175,7 @@ bool tool_read_flag_properties(struct tool *t, const char *file_flag, const char
             tool_usage(t, "--%s takes NAME=VALUE, not \"%s\"", list_flag, pairs->list[i]);
             return false;
         }
-    return true;
+    return tool_expand_settings(t, out);
 }
 
 static const char *property_find(const void *properties, const char *name)
@@ -245,7 +246,8 @@ bool tool_read_client_options(struct tool *t, const char *servers)
 
 bool tool_read_client_file(struct tool *t, const char *path)
 {
-    return tool_read_properties(t, path, &t->client_settings) && properties_apply(t, NULL, path);
+    return tool_read_properties(t, path, &t->client_settings) &&
+           tool_expand_settings(t, &t->client_settings) && properties_apply(t, NULL, path);
 }
 
 void tool_start_net_loop(struct tool *t)

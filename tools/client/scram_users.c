@@ -1,6 +1,7 @@
 #include "tools/client/scram_users.h"
 #include "base/crypto.h"
 #include "metadata/record.h"
+#include "tools/cli/settings.h"
 #include "tools/client/session.h"
 #include <stdlib.h>
 
@@ -41,6 +42,18 @@ struct salted_password {
     int iterations;
 };
 
+/* A password that comes as ${env:NAME} may have any character, and no list of processes shows it. */
+static bool expand_password(struct tool *t, struct slice *password)
+{
+    struct property one = {.name = "password", .value = arena_str(&t->arena, *password)};
+    struct properties all = {.v = &one, .n = 1};
+
+    if (!tool_expand_settings(t, &all))
+        return false;
+    *password = SLICE(all.v[0].value);
+    return true;
+}
+
 /* Hashes the password here, so that it is never sent to the cluster. */
 static bool password_read(struct tool *t, const char *mechanism, const char *list, struct arena *a,
                           struct salted_password *out)
@@ -50,6 +63,8 @@ static bool password_read(struct tool *t, const char *mechanism, const char *lis
                  iterations = find_list_value(list, "iterations"), salt = find_list_value(list, "salt"),
                  salted = find_list_value(list, "saltedpassword");
 
+    if (password.p && !expand_password(t, &password))
+        return false;
     out->iterations = iterations.p ? atoi((char *)iterations.p) : ITERATIONS;
     out->salt = salt.p ? base64_read(a, salt) : slice_of(arena_alloc(a, SALT), SALT);
     if (!salt.p)

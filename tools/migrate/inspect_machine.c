@@ -1,6 +1,7 @@
 #include "base/text.h"
 #include "broker/server/server.h"
 #include "log/dir/old_format.h"
+#include "tools/cli/settings.h"
 #include "tools/migrate/inspect.h"
 #include "tools/node/local_nodes.h"
 #include "tools/node/storage.h"
@@ -17,7 +18,7 @@ static void ignore_warning(void *arg, const char *line)
 /* Returns NULL if weir wouldn't start with these settings. */
 static struct config *inspect_settings(struct tool *t, const char *path, struct obstacles *o)
 {
-    struct config_world world = storage_config_world(t);
+    struct config_world world = tool_config_world(t);
     struct config *c = NULL;
     struct bytes why;
 

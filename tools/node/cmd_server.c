@@ -148,7 +148,7 @@ static enum forming_way forming_way_of(const struct server *s)
 static bool admin_make(struct server *s, struct initial_users *out)
 {
     const char *user =
-        s->presets.secured.client
+        s->presets.secured.scram
             ? arena_printf(&s->tool->arena, "SCRAM-SHA-512=[name=" SECURED_ADMIN ",password=%s]",
                            s->presets.secured.password)
             : NULL;

@@ -5,6 +5,7 @@
 #include "metadata/features.h"
 #include "quorum/quorum.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/settings.h"
 #include "tools/node/storage.h"
 #include <limits.h>
 #include <stdlib.h>
@@ -12,47 +13,12 @@
 
 /* ---- Settings ---- */
 
-static enum err read_file_for_config(void *arg, const char *path, struct bytes *to)
-{
-    return whole_file_read(((struct tool *)arg)->io, path, SIZE_MAX, to);
-}
-
-static const char *getenv_for_config(void *arg, const char *name)
-{
-    struct tool *t = arg;
-
-    return t->world->env(t->world->arg, name);
-}
-
-static void print_config_warning(void *arg, const char *line)
-{
-    tool_warn(arg, "%s", line);
-}
-
-static void name_machine_for_config(void *arg, char *to, size_t capacity)
-{
-    host_full_name(((struct tool *)arg)->io, to, capacity);
-}
-
-struct config_world storage_config_world(struct tool *t)
-{
-    return (struct config_world){.env = getenv_for_config,
-                                 .read = read_file_for_config,
-                                 .warn = print_config_warning,
-                                 .machine_name = name_machine_for_config,
-                                 .working_dir = getcwd(arena_alloc(&t->arena, PATH_MAX), PATH_MAX),
-                                 .arg = t};
-}
-
 struct config *storage_load_node_config(struct tool *t, const struct node_source *node,
                                         struct node_presets *presets)
 {
-    struct config_world world = storage_config_world(t);
-    struct config_load from = {.world = &world,
-                               .path = node->path,
-                               .sets = node->sets,
-                               .n_sets = node->n_sets,
-                               .strict = node->strict};
+    struct config_world world = tool_config_world(t);
+    struct config_load from = {.world = &world, .path = node->path, .strict = node->strict};
+    VECTOR(const char *) sets = {0};
     struct config *c = NULL;
     struct bytes why;
 
@@ -62,6 +28,12 @@ struct config *storage_load_node_config(struct tool *t, const struct node_source
             t->exit = EXIT_AGAIN;
         return NULL;
     }
+    for (int i = 0; i < node->n_sets; i++)
+        *vector_add(&t->arena, &sets) = node->sets[i];
+    for (int i = 0; i < presets->overrides.n; i++)
+        *vector_add(&t->arena, &sets) = presets->overrides.v[i];
+    from.sets = sets.v;
+    from.n_sets = sets.n;
     from.presets = presets->v;
     from.n_presets = presets->n;
     bytes_init(&why, t->heap);

@@ -7,8 +7,6 @@
 #include "quorum/formatted.h"
 #include "tools/cli/tool.h"
 
-/* Lets config_load() read real files and environment variables, and print its warnings to stderr. */
-struct config_world storage_config_world(struct tool *t);
 /* Loads the settings of a node, and fills in its presets (node_presets.h), which are also returned in `presets`. NULL after
  * tool_fail(). */
 struct config *storage_load_node_config(struct tool *t, const struct node_source *from,

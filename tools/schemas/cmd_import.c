@@ -4,6 +4,7 @@
 #include "base/map.h"
 #include "base/text.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/settings.h"
 #include "tools/schemas/versions.h"
 #include <signal.h>
 
@@ -343,7 +344,7 @@ static bool import_registry(struct registry_client *target)
     const char *path = flag_text(&t->flags, "from-config");
     struct properties settings = {0};
 
-    if (path && !tool_read_properties(t, path, &settings))
+    if (path && !(tool_read_properties(t, path, &settings) && tool_expand_settings(t, &settings)))
         return false;
     registry_client_init(&im.source, t, flag_text(&t->flags, "from"), &settings);
     map_init(&im.items, t->heap, target->seed);

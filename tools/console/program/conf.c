@@ -1,6 +1,6 @@
 /* Translates Kafka's client settings into those of librdkafka. */
 #include "base/text.h"
-#include "config/config.h"
+#include "config/providers.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>
 
@@ -129,6 +129,31 @@ bool console_read_properties(struct console *c, const char *file_flag, const cha
     return (!older_list_flag || properties_add(c, older_list_flag, out)) && properties_add(c, list_flag, out);
 }
 
+static const char *get_variable(void *arg, const char *name)
+{
+    return getenv(name);
+}
+
+static enum err read_for_provider(void *arg, const char *path, struct bytes *to)
+{
+    struct slice text;
+
+    if (!console_read_file(arg, path, &text))
+        return E_NOENT;
+    bytes_add(to, text.p, text.len);
+    return E_OK;
+}
+
+static bool expand_settings(struct console *c)
+{
+    const struct config_world world = {.env = get_variable, .read = read_for_provider, .arg = c};
+    const char *fault = config_expand_client(&world, &c->settings, &c->arena);
+
+    if (fault && !c->failed)
+        console_usage(c, "%s", fault);
+    return !fault;
+}
+
 bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
                       const char *list_flag, const char *older_list_flag)
 {
@@ -141,6 +166,8 @@ bool console_conf_end(struct console *c, const char *file_flag, const char *olde
         return false;
     for (int i = 0; i < p.n; i++)
         *vector_add(&c->arena, all) = p.v[i];
+    if (!expand_settings(c))
+        return false;
     for (int i = 0; i < all->n; i++)
         if (!registry_is_client_setting(all->v[i].name) &&
             !console_conf_set(c, all->v[i].name, all->v[i].value))

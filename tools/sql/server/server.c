@@ -7,6 +7,7 @@
 #include "metadata/image.h"
 #include "net/client/client_security.h"
 #include "tools/cli/connect_advice.h"
+#include "tools/cli/settings.h"
 #include "tools/client/session.h"
 #include "tools/sql/common/report.h"
 #include "tools/sql/server/commands.h"
@@ -292,7 +293,7 @@ static bool read_listener_flags(struct server *s)
         tool_usage(t, "--port takes a number up to %d", UINT16_MAX);
     else if (!ip_parse(SLICE(host), s->at.ip))
         tool_usage(t, "--host takes an IP address, such as 0.0.0.0, not \"%s\"", host);
-    else if (tls_path && tool_read_properties(t, tls_path, &tls) &&
+    else if (tls_path && tool_read_properties(t, tls_path, &tls) && tool_expand_settings(t, &tls) &&
              tls_context_new(t->io, &(struct security_settings){.get = get_setting, .arg = &tls}, true, why,
                              sizeof(why), &s->tls))
         tool_usage(t, "%s: %s", tls_path, why);

@@ -1,0 +1,35 @@
+#include "broker/server/ordinal.h"
+#include "base/text.h"
+#include <ctype.h>
+
+const char *ordinal_expand(struct arena *a, const char *text, int ordinal)
+{
+    struct slice rest = SLICE(text), plain, inside, number;
+    const char *done = "";
+
+    while (slice_cut(&rest, '{', &plain)) {
+        int64_t base = 0;
+
+        done = arena_printf(a, "%s%.*s", done, (int)plain.len, (const char *)plain.p);
+        if (!slice_cut(&rest, '}', &inside))
+            break;
+        if (memchr(inside.p, '+', inside.len) && slice_cut(&inside, '+', &number) &&
+            !slice_int(number, 0, UINT16_MAX, &base))
+            return NULL;
+        if (!rest.p || !slice_is(inside, "ordinal"))
+            return NULL;
+        done = arena_printf(a, "%s%d", done, (int)base + ordinal);
+    }
+    return strchr(done, '}') ? NULL : done;
+}
+
+int ordinal_of_host(const char *host)
+{
+    const size_t end = strcspn(host, ".");
+    size_t begin = end;
+    int64_t ordinal;
+
+    while (begin > 0 && isdigit((unsigned char)host[begin - 1]))
+        begin--;
+    return slice_int(slice_of(host + begin, end - begin), 0, ORDINAL_MAX, &ordinal) ? (int)ordinal : -1;
+}

@@ -130,7 +130,8 @@ const char *tool_error_text(struct tool *t, int16_t code, struct slice message);
 /* These read a file into t->arena. Only on the main thread. They return false if they have reported an error. */
 bool tool_read_file(struct tool *t, const char *path, struct slice *out);
 bool tool_read_properties(struct tool *t, const char *path, struct properties *out);
-/* Reads the file of `file_flag`, if it has one, and then the NAME=VALUE pairs of `list_flag`, if the command has that flag. */
+/* Reads the file of `file_flag`, if it has one, and then the NAME=VALUE pairs of `list_flag`, if the command has that flag.
+ * Config providers apply to both. */
 bool tool_read_flag_properties(struct tool *t, const char *file_flag, const char *list_flag,
                                struct properties *out);
 /* Creates a file that doesn't exist yet, with FILE_MODE. NULL: errno says why. */

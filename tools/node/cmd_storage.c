@@ -1,15 +1,12 @@
 /* `weir storage`: info about the directories of a node, version-mapping, feature-dependencies and random-uuid.
  * `format` is in cmd_format.c. This file also loads the settings file for other commands. */
-#include "base/whole_file.h"
 #include "log/dir/dir.h"
 #include "metadata/features.h"
 #include "quorum/quorum.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/settings.h"
 #include "tools/node/storage.h"
-#include <limits.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 /* ---- Settings ---- */
 

@@ -1,5 +1,5 @@
-/* Settings that follow from cluster.nodes or cluster.join. The tests run on node 1 of the simulator, which has the name node1 and the
- * address 10.0.0.1. */
+/* Settings that follow from cluster.nodes, cluster.join or cluster.pods. The tests run on node 1 of the simulator, which has the name
+ * node1 and the address 10.0.0.1. */
 #include "broker/server/node_presets.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
@@ -34,6 +34,8 @@ static void run(struct loop *loop, void *arg)
     const char *message = found ? "" : out.error.text;
     for (int i = 0; found && i < out.n; i++)
         has |= x->wanted && strcmp(out.v[i], x->wanted) == 0;
+    for (int i = 0; found && i < out.overrides.n; i++)
+        has |= x->wanted && strcmp(out.overrides.v[i], x->wanted) == 0;
     if (found != (x->wanted != NULL) || (found && !has) || (x->message && !strstr(message, x->message)))
         test_fail(__FILE__, __LINE__, "%s: wanted %s, it said: %s", x->sets[0],
                   x->wanted ? x->wanted : "none", message);
@@ -128,6 +130,61 @@ TEST(node_presets, secure_node_requires_a_login)
          .temporary = true},
         {.sets = {"secure=true", "super.users=User:alice"}, .message = "User:weir-node"},
         {.sets = {"secure=false"}, .wanted = "listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:0"},
+    };
+
+    run_trials(v, sizeof(v) / sizeof(*v));
+}
+
+#define PODS "cluster.pods=node{ordinal}.svc"
+
+/* A pod takes its id and its role from its host name, although no name can be resolved yet. */
+TEST(node_presets, the_first_pods_vote_and_the_others_join)
+{
+    struct trial v[] = {
+        {.sets = {PODS}, .wanted = "node.id=2"},
+        {.sets = {PODS},
+         .wanted = "controller.quorum.voters=1@node0.svc:9093,2@node1.svc:9093,3@node2.svc:9093"},
+        {.sets = {PODS, "cluster.voters=1"}, .wanted = "controller.quorum.bootstrap.servers=node0.svc:9093"},
+        {.sets = {PODS, "node.id=4"}, .wanted = "process.roles=broker"},
+        {.sets = {PODS, "node.id=4"}, .wanted = "min.insync.replicas=2"},
+        {.sets = {PODS, "node.id=12"}, .wanted = "advertised.listeners=PLAINTEXT://node11.svc:9092"},
+    };
+
+    run_trials(v, sizeof(v) / sizeof(*v));
+}
+
+/* The operator's listeners get the ordinal and the node's protocol. They add to the pod's own, or replace one of the same name. */
+TEST(node_presets, a_pod_keeps_its_own_listeners)
+{
+    struct trial v[] = {
+        {.sets = {PODS, "listeners=OUT://:9094"},
+         .wanted = "listeners=PLAINTEXT://:9092,CONTROLLER://:9093,OUT://:9094"},
+        {.sets = {PODS, "node.id=5", "advertised.listeners=OUT://b{ordinal}.example:{30000+ordinal}"},
+         .wanted = "advertised.listeners=PLAINTEXT://node4.svc:9092,OUT://b4.example:30004"},
+        {.sets = {PODS, "listeners=plaintext://:19092"},
+         .wanted = "advertised.listeners=PLAINTEXT://node1.svc:19092,CONTROLLER://node1.svc:9093"},
+        {.sets = {"secure=true", "listeners=SASL_SSL://:9092,OUT://:9094"},
+         .wanted = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,"
+                   "SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL,OUT:SASL_SSL"},
+    };
+
+    run_trials(v, sizeof(v) / sizeof(*v));
+}
+
+/* A pod never guesses its id or an address, and makes no secret in place of one that is missing. */
+TEST(node_presets, wrong_settings_of_a_pod_are_named)
+{
+    struct trial v[] = {
+        {.sets = {"cluster.pods=weir-{ordinal}.svc"}, .message = "node1 isn't one of cluster.pods"},
+        {.sets = {"cluster.pods=node1.svc"}, .message = "with {ordinal} in it"},
+        {.sets = {PODS, "node.id=0"}, .message = "can't be 0"},
+        {.sets = {PODS, "cluster.nodes=node1"}, .message = "can't be combined"},
+        {.sets = {PODS, "listeners=OUT://:{ordinal+1}"}, .message = "may be in braces"},
+        {.sets = {PODS, "secure.host.names=a{ordinal"}, .message = "may be in braces"},
+        {.sets = {PODS, "listeners=${env:a:b}"}, .message = "listeners: a variable"},
+        {.sets = {"secure=true", "secure.authority.files=none"}, .message = "none can't be read"},
+        {.sets = {"secure=true", "secure.admin.password.file=none"}, .message = "none can't be read"},
+        {.sets = {PODS, "secure.authority.files=none"}, .message = "need secure=true"},
     };
 
     run_trials(v, sizeof(v) / sizeof(*v));

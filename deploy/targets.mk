@@ -72,7 +72,7 @@ $(B)/relocatable:
 
 DIST = build/dist/weir-$(VERSION)
 ARCH = $(shell dpkg --print-architecture)
-dist: deb image ## a release in build/dist: source, package, image, programs for any Linux, checksums (needs root)
+dist: deb image ## a release in build/dist: source, package, image, chart, programs for any Linux, checksums (needs root)
 	@$(INSTALL) git libsasl2-modules-gssapi-mit
 	@$(BUILD) V=deb SYSTEM_RAFT= $(addprefix build/deb/,$(RELOCATABLE))
 	rm -rf build/dist
@@ -81,6 +81,8 @@ dist: deb image ## a release in build/dist: source, package, image, programs for
 	deploy/dist/programs.sh $(DIST)-linux-$(ARCH).tar.gz $(addprefix build/deb/,$(RELOCATABLE))
 	cp build/package/weir_*.deb build/dist
 	cp build/weir-image.tar $(DIST)-image-$(ARCH).tar
+	cp -r deploy/kubernetes build/dist/weir && cp LICENSE build/dist/weir
+	deploy/dist/pack.sh build/dist/weir $(DIST)-chart.tgz && rm -r build/dist/weir
 	cd build/dist && sha256sum weir* | tee SHA256SUMS
 	@[ -z "$$(git status --porcelain)" ] || echo "warning: built from changes that aren't committed" >&2
 

@@ -5,11 +5,9 @@ import ssl
 import urllib.request
 from pathlib import Path
 
-import pytest
-
-from harness.cache import cached
+from harness.cache import conda_programs
 from harness.ports import free_port
-from harness.process import Process, run
+from harness.process import Process
 
 MINIO_PACKAGE = "minio-server=2025.01.20.14.49.07"
 
@@ -35,11 +33,7 @@ class MinioBucket(Process):
 
     @staticmethod
     def program():
-        def install(directory):
-            if not shutil.which("micromamba"):
-                pytest.skip("needs minio, or micromamba to install it")
-            run("micromamba", "create", "--yes", "--prefix", directory / "env", "--channel", "conda-forge", MINIO_PACKAGE, timeout=600)
-        return shutil.which("minio") or cached("minio", [MINIO_PACKAGE], install) / "env/bin/minio"
+        return shutil.which("minio") or conda_programs("minio", MINIO_PACKAGE) / "minio"
 
     def __init__(self, directory, authority=None, region="us-east-1", host="127.0.0.1", prefix=()):
         address = f"{host}:{free_port()}"

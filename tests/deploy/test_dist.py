@@ -14,6 +14,7 @@ from harness.certificates import Authority
 from harness.kdc import Realm
 from harness.ports import free_port
 from harness.process import Process, run
+from kubernetes.chart import helm
 
 pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap"),
               pytest.mark.timeout(2400)]
@@ -72,7 +73,11 @@ def linux(tmp_path):
 
 def test_there_are_four_files_with_their_checksums():
     checked = run("sha256sum", "--check", "SHA256SUMS", cwd=DIST).stdout.splitlines()
-    assert len(checked) == len(os.listdir(DIST)) - 1 == 4
+    assert len(checked) == len(os.listdir(DIST)) - 1 == 5
+
+
+def test_helm_renders_the_chart_with_the_image_of_the_release():
+    assert f'image: "weir:{VERSION}"' in helm("template", DIST / f"weir-{VERSION}-chart.tgz").stdout
 
 
 @pytest.mark.parametrize("archive", [SOURCE, PROGRAMS], ids=["source", "programs"])

@@ -4,7 +4,10 @@ import hashlib
 import shutil
 from pathlib import Path
 
+import pytest
+
 from harness import BUILD
+from harness.process import run
 
 
 def cached(name, sources, make):
@@ -23,3 +26,12 @@ def cached(name, sources, make):
             make(directory)
             made.write(digest)
     return directory
+
+
+def conda_programs(name, *packages):
+    """Returns the directory with the programs of these packages of conda-forge."""
+    def install(directory):
+        if not shutil.which("micromamba"):
+            pytest.skip(f"needs micromamba to install {name}")
+        run("micromamba", "create", "--yes", "--prefix", directory / "env", "--channel", "conda-forge", *packages, timeout=900)
+    return cached(name, packages, install) / "env/bin"

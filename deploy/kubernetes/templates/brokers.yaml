@@ -51,6 +51,11 @@ spec:
             {{- if .Values.registry.enabled }}
             - {name: registry, containerPort: 8081}
             {{- end }}
+          startupProbe:
+            httpGet: {path: /health/live, port: metrics, scheme: {{ include "weir.scheme" . }}}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 150
           readinessProbe:
             httpGet: {path: /health/ready, port: metrics, scheme: {{ include "weir.scheme" . }}}
             periodSeconds: 2

@@ -40,11 +40,13 @@ struct balance_step {
     enum balance_reason reason;
 };
 
+enum { BALANCE_STEPS_MAX = 512 }; /* changes of order fill a round up to this */
+
 struct balance_round {
-    VECTOR(struct balance_step) steps;
-    int steps_left; /* of the whole plan, with these */
+    VECTOR(struct balance_step) steps; /* the most urgent first, and at most one for a partition */
+    int steps_left;                    /* of the whole plan, with these */
     int64_t bytes_left;
-    const char *pause;    /* what it waits for, as a clause; NULL: nothing */
+    const char *pause;    /* what it waits for, as a clause; NULL: nothing. Urgent steps may go on */
     const char *obstacle; /* what only the operator can solve, such as too few brokers; NULL: nothing */
 };
 struct balance_round balance_next(struct arena *a, const struct balance_input *in);

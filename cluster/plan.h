@@ -13,7 +13,8 @@ struct plan {
     struct assignments before; /* their present assignment, to revert the plan */
     int64_t bytes;             /* the number of bytes to copy */
     int copies;                /* replicas that get a new broker */
-    const char *why;           /* NULL, or why there is no plan */
+    int fewer_racks; /* copies that cost their partition a rack. Only a drain has them, and the balancer makes none */
+    const char *why; /* NULL, or why there is no plan */
 };
 
 /* Gives all brokers an equal share of bytes, replicas and leaders, and copies as few bytes as possible. Partitions that are

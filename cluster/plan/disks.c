@@ -1,0 +1,126 @@
+/* Finds the disks behind the brokers' log directories, and accounts for their space. A broker itself chooses the directory of a new
+ * replica, so the replica must fit into each one that the broker might choose. */
+#include "cluster/plan/draft.h"
+#include <stdlib.h>
+
+enum { DIRS_MAX = 256 }; /* of one broker; more are ignored */
+#define DISK_BYTES_MAX (INT64_MAX / 128)
+
+struct disk *disk_of_replica(const struct candidate *c, const struct view_replica *r)
+{
+    for (int i = 0; i < c->n_dirs; i++)
+        if (c->n_dirs == 1 || slice_eq(c->broker->dirs[i].path, r->dir))
+            return c->disk_of_dir[i];
+    return NULL;
+}
+
+static void add_disk_for_each_dir(struct draft *d, struct candidate *c)
+{
+    const struct view_broker *b = c->broker;
+
+    c->n_dirs = b->n_dirs < DIRS_MAX ? b->n_dirs : DIRS_MAX;
+    c->disk_of_dir = arena_alloc(d->a, ((size_t)c->n_dirs + 1) * sizeof(struct disk *));
+    for (int i = 0; i < c->n_dirs; i++) {
+        const struct view_dir *dir = &b->dirs[i];
+
+        if (dir->error || dir->usable < 0 || dir->total <= 0)
+            continue;
+        const int64_t total = dir->total < DISK_BYTES_MAX ? dir->total : DISK_BYTES_MAX;
+        c->disk_of_dir[i] = arena_alloc(d->a, sizeof(struct disk));
+        *c->disk_of_dir[i] =
+            (struct disk){.total = total, .used = dir->usable < total ? total - dir->usable : 0};
+    }
+}
+
+/* Nothing names a file system. Two directories of a host are on one if they report the same, and that covers the logs of both. */
+static bool is_same_disk(const struct disk *x, const struct disk *y)
+{
+    return x->total == y->total && llabs(x->used - y->used) <= x->total / 1000 &&
+           x->logs + y->logs <= x->used + x->used / 16;
+}
+
+static struct disk *find_earlier_disk(const struct draft *d, const struct candidate *c, int dir)
+{
+    for (const struct candidate *other = d->candidates; other <= c; other++) {
+        if (other < c && (c->broker->host.len == 0 || !slice_eq(c->broker->host, other->broker->host)))
+            continue;
+        for (int i = 0; i < (other < c ? other->n_dirs : dir); i++)
+            if (other->disk_of_dir[i] && is_same_disk(other->disk_of_dir[i], c->disk_of_dir[dir]))
+                return other->disk_of_dir[i];
+    }
+    return NULL;
+}
+
+static void merge_disks(struct draft *d, struct candidate *c)
+{
+    for (int i = 0; i < c->n_dirs; i++) {
+        if (!c->disk_of_dir[i])
+            continue;
+        struct disk *same = find_earlier_disk(d, c, i);
+        if (same) {
+            same->logs += c->disk_of_dir[i]->logs;
+            c->disk_of_dir[i] = same;
+        }
+        if (!c->broker->dirs[i].cordoned)
+            *vector_add(d->a, &c->open_disks) = c->disk_of_dir[i];
+    }
+}
+
+static void count_move_in_progress(struct draft *d, const struct planned *p)
+{
+    for (const struct view_replica *r = p->seen->v; r < p->seen->v + p->seen->n; r++) {
+        struct candidate *c = draft_candidate(d, r->broker);
+        struct disk *disk = disk_of_replica(c, r);
+
+        if (r->adding)
+            disks_reserve(c, p->size - draft_limit_size(d, r->size));
+        if (r->removing && disk)
+            disk->outgoing += draft_limit_size(d, r->size);
+    }
+}
+
+void disks_find(struct draft *d)
+{
+    for (int i = 0; i < d->n_candidates; i++)
+        add_disk_for_each_dir(d, &d->candidates[i]);
+    for (const struct planned *p = d->parts; p < d->parts + d->n_parts; p++)
+        for (int i = 0; i < p->n; i++) {
+            struct disk *disk = disk_of_replica(p->v[i].on, p->v[i].seen);
+
+            if (disk)
+                disk->logs += draft_limit_size(d, p->v[i].seen->size);
+        }
+    for (int i = 0; i < d->n_candidates; i++)
+        merge_disks(d, &d->candidates[i]);
+    for (int i = 0; i < d->n_parts; i++)
+        if (d->parts[i].is_moving)
+            count_move_in_progress(d, &d->parts[i]);
+}
+
+int64_t disks_room(const struct candidate *c, enum fill_limit limit)
+{
+    int64_t least = c->broker->full_dirs.n > 0 || c->broker->hanging_dirs.n > 0 ? -1 : INT64_MAX;
+
+    for (int i = 0; i < c->open_disks.n; i++) {
+        const struct disk *disk = c->open_disks.v[i];
+        const int64_t room = disk->total * limit / 100 - disk->used - disk->incoming;
+
+        if (room < least)
+            least = room;
+    }
+    return least;
+}
+
+bool disks_reserve(struct candidate *c, int64_t bytes)
+{
+    bool surely_fits = true;
+
+    c->incoming += bytes;
+    for (int i = 0; i < c->open_disks.n; i++) {
+        struct disk *disk = c->open_disks.v[i];
+
+        disk->incoming += bytes / c->open_disks.n;
+        surely_fits &= disk->used + c->incoming <= disk->total * FILL_TO_EMPTY / 100;
+    }
+    return surely_fits;
+}

@@ -1,0 +1,141 @@
+/* The planner's copy of an assignment. Each goal changes the draft in turn, the most urgent one first. plan.c returns the result, and
+ * balance.c the first changes. README.md has the rules.
+ *
+ * Loop:   any.
+ * Memory: from the draft's arena.
+ * Always: 1. a move in progress counts as finished
+ *         2. sizes are limited, so that a hundred times their sum doesn't overflow
+ *         3. no move counts on space that another move has yet to free */
+#pragma once
+#include "cluster/balance.h"
+
+/* How full a move may make a disk, in percent. The gaps keep one goal from undoing the work of another. */
+enum fill_limit { FILL_TO_SHARE = 75, FILL_TO_MEND = 80, FILL_TO_EMPTY = 90 };
+
+/* A file system. It may have several log directories, also of several brokers. */
+struct disk {
+    int64_t total, used;
+    int64_t logs;               /* the part of `used` that replicas explain */
+    int64_t incoming, outgoing; /* bytes that are yet to move */
+};
+
+enum measure { BYTES, REPLICAS, MEASURES };
+
+/* A broker. */
+struct candidate {
+    const struct view_broker *broker;
+    int index;
+    int rack;       /* a broker without broker.rack counts as a rack of its own. -1: it isn't registered */
+    bool is_up;     /* unfenced, and it has responded */
+    bool is_usable; /* it may get replicas and leaders */
+    bool leaves, is_gone;
+    bool keeps_replicas;       /* for now, even if it should be emptied */
+    bool has_given, has_taken; /* a replica, in this draft */
+    int64_t load[MEASURES];    /* the bytes are those of planned.weight */
+    int leaders;
+    int copies;       /* in progress, which it sends or receives */
+    int64_t incoming; /* bytes that it has yet to receive */
+    int n_dirs;
+    struct disk **disk_of_dir;        /* NULL for a directory of unknown size */
+    VECTOR(struct disk *) open_disks; /* of the directories in which it may put a new replica */
+};
+
+struct planned_replica {
+    struct candidate *on;
+    const struct view_replica *seen; /* NULL: the draft has put it there */
+};
+
+struct planned_topic {
+    struct planned *parts;
+    int n_parts, n_replicas;
+    int *replicas_on; /* see draft_topic_counts() */
+    bool is_copied;   /* the draft moves one of its replicas */
+};
+
+/* Which goals may change a partition. */
+enum freedom { FOR_NO_GOAL, FOR_EMPTYING, FOR_MENDING, FOR_ALL_GOALS };
+
+/* A partition. */
+struct planned {
+    const struct view_partition *seen;
+    struct planned_topic *topic;
+    struct planned_replica *v; /* the preferred leader first */
+    int64_t size;
+    int64_t weight; /* its size, or 0 if that is negligible */
+    int n;
+    enum freedom freedom;
+    bool is_moving, is_changed;
+};
+
+struct planned_move {
+    struct planned *part;
+    struct candidate *to;
+    int at; /* the index of the replica */
+    enum balance_reason reason;
+    bool is_ready; /* it is right even if the moves before it never happen */
+};
+
+struct draft {
+    struct arena *a;
+    const struct view *view;
+    struct candidate *candidates; /* as in the view. One more stands for all brokers that aren't registered */
+    struct planned *parts;        /* as in the view */
+    struct planned **by_size;     /* roughly sorted, the largest first */
+    int n_candidates, n_usable, n_parts, n_racks;
+    VECTOR(struct planned_topic *) topics;
+    VECTOR(struct planned_move) moves;
+    int64_t size_max;
+    int64_t negligible_size;
+    int64_t mean[MEASURES]; /* of the usable brokers, if they had everything; at least 1 */
+    bool may_lose_racks;    /* to empty a broker */
+    int fewer_racks;        /* how often that has happened */
+    const char *obstacle;   /* the first thing that a goal couldn't do */
+};
+
+/* For printf(). */
+#define PARTITION_FORMAT  "%.*s-%d"
+#define PARTITION_ARGS(x) (int)(x)->seen->topic.len, (x)->seen->topic.p, (x)->seen->id
+
+/* ---- draft.c ---- */
+
+/* Partitions weigh nothing if they are so small that a broker's share of them is below `negligible_bytes`. */
+struct draft draft_begin(struct arena *a, const struct view *v, struct ids leaving, int64_t negligible_bytes);
+struct candidate *draft_candidate(const struct draft *d, int32_t broker); /* never NULL */
+int64_t draft_limit_size(const struct draft *d, int64_t reported);
+const int *draft_topic_counts(const struct draft *d,
+                              struct planned_topic *t); /* its replicas on each candidate */
+int32_t *draft_replica_ids(const struct draft *d, const struct planned *p);
+void draft_move(struct draft *d, struct planned *p, int at, struct candidate *to, enum balance_reason reason);
+void planned_count(struct planned *p, int sign); /* adds it to its brokers' loads (1), or subtracts it (-1) */
+bool planned_is_on(const struct planned *p, const struct candidate *c);
+bool planned_adds_rack(const struct planned *p, int at,
+                       const struct candidate *c); /* if replica `at` were on c */
+
+/* ---- disks.c ---- */
+
+void disks_find(struct draft *d);
+struct disk *disk_of_replica(const struct candidate *c, const struct view_replica *r); /* NULL: unknown */
+int64_t disks_room(const struct candidate *c,
+                   enum fill_limit limit); /* for one more replica; may be negative */
+bool disks_reserve(struct candidate *c,
+                   int64_t bytes); /* false: it fits only if the broker uses its disks evenly */
+
+/* ---- the goals: mend.c, share.c, leaders.c ---- */
+
+/* Finds another broker for a replica. If there is none, the draft gets an obstacle. */
+void mend_replace_replica(struct draft *d, struct planned *p, int at);
+void mend_empty_brokers(struct draft *d); /* those that leave or are gone */
+void mend_racks(struct draft *d);
+void mend_full_disks(struct draft *d, bool is_under_way);
+
+/* Differences between two brokers that are no reason to move anything. */
+struct tolerance {
+    int percent; /* of the mean */
+    int64_t bytes;
+    double chance[MEASURES]; /* a multiple of the variance that comes about by chance */
+};
+/* Does nothing unless a difference exceeds `begin`, and then goes on until `end`. false: nothing has moved. */
+bool share_even_out(struct draft *d, const struct tolerance *begin, const struct tolerance *end);
+
+/* `rack` is preferred, unless it is empty. false: nothing has changed. Otherwise another call may find more. */
+bool leaders_even_out(struct draft *d, struct slice rack, bool in_total);

@@ -94,6 +94,46 @@ int view_count_in_sync(const struct view_partition *p)
     return n;
 }
 
+static void add_sizes(struct view *v, int32_t broker,
+                      const struct DescribeLogDirsResponse_DescribeLogDirsResult *d)
+{
+    for (int i = 0; i < d->topics.n; i++)
+        for (int k = 0; k < d->topics.v[i].partitions.n; k++) {
+            const struct DescribeLogDirsResponse_DescribeLogDirsPartition *from =
+                &d->topics.v[i].partitions.v[k];
+            const struct view_partition *p = view_partition(v, d->topics.v[i].name, from->partition_index);
+            struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
+
+            v->unlisted_replicas += !p;
+            if (r && from->is_future_key) {
+                r->next = d->log_dir;
+            } else if (r) {
+                r->dir = d->log_dir;
+                r->size = from->partition_size;
+            }
+        }
+}
+
+void view_add_dirs(struct arena *a, struct view *v, struct view_broker *b,
+                   const struct DescribeLogDirsResponse *out)
+{
+    b->silent = !out || out->error_code;
+    if (!out)
+        return;
+    v->forbidden |= out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
+    b->dirs = arena_alloc(a, ((size_t)out->results.n + 1) * sizeof(*b->dirs));
+    for (int k = 0; k < out->results.n; k++) {
+        const struct DescribeLogDirsResponse_DescribeLogDirsResult *d = &out->results.v[k];
+
+        b->dirs[b->n_dirs++] = (struct view_dir){.path = d->log_dir,
+                                                 .error = d->error_code,
+                                                 .total = d->total_bytes,
+                                                 .usable = d->usable_bytes,
+                                                 .cordoned = d->is_cordoned};
+        add_sizes(v, b->id, d);
+    }
+}
+
 static void add_share_group(struct arena *a, struct view *v, const struct NodeStatusResponse_ShareGroup *from)
 {
     int at = 0;

@@ -10,6 +10,7 @@
 #include "metadata/record.h"
 
 struct BalancerStatus;
+struct DescribeLogDirsResponse;
 struct NodeStatusResponse;
 struct NodeStatusResponse_BucketStatus;
 struct NodeStatusResponse_StateUse;
@@ -149,6 +150,9 @@ const struct view_replica *view_replica(const struct view_partition *p, int32_t 
 /* True if that broker reports an error in the replica's files. It needs view_add_status(). */
 bool view_replica_is_offline(const struct view *v, const struct view_partition *p, int32_t broker);
 int view_count_in_sync(const struct view_partition *p); /* the size of its ISR */
+/* Adds a broker's directories and the sizes of its replicas. The view points into `out` afterwards. NULL: the broker is silent. */
+void view_add_dirs(struct arena *a, struct view *v, struct view_broker *b,
+                   const struct DescribeLogDirsResponse *out);
 /* Adds what a node has reported about itself. The view points into `status` afterwards. */
 void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                      const struct NodeStatusResponse *status);

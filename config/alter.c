@@ -141,6 +141,9 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
     if (row->update == CONFIG_PER_BROKER && resource.len == 0 && !config_is_throttle_rate(id))
         return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
                                 row->name);
+    if (resource.len > 0 && slice_starts_with(name, "balancer.") && id != C_balancer_bytes_per_second)
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can be changed for all brokers only",
+                                row->name);
     verdict = config_judge_change(row, value, a);
     if (!is_accepted(verdict))
         fault = verdict.why;

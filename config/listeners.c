@@ -429,6 +429,8 @@ static bool choose_peer_listeners(struct config *c, char *why, size_t why_size)
     for (int i = 0; i < c->n_listeners; i++)
         if (c->brokers.listener && strcmp(c->listeners[i].name, c->brokers.listener) == 0)
             c->brokers.protocol = c->listeners[i].protocol;
+    if (name && !config_is_broker(c) && listener_protocol(c, c->brokers.listener, &c->arena))
+        c->brokers.protocol = listener_protocol(c, c->brokers.listener, &c->arena);
     if (!c->brokers.listener && config_is_broker(c))
         return fail_with_reason(why, why_size,
                                 "security.inter.broker.protocol: no advertised listener has the name %s",

@@ -24,6 +24,7 @@ enum config_rule {
     OR_EMPTY = 1 << 13,         /* one of the words, or nothing */
     PRINCIPALS = 1 << 14,       /* type:name;type:name */
     SMALL_IN_KAFKA_3 = 1 << 15, /* a segment size; the row's minimum applies only to changes */
+    BROKER_IDS = 1 << 16,
 };
 
 enum { CONFIG_VOTERS_MAX = 7 };

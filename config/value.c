@@ -3,6 +3,7 @@
 #include "base/regex.h"
 #include "config/offset_reset.h"
 #include "config/rows.h"
+#include "metadata/balancing.h"
 #include <ctype.h>
 #include <limits.h>
 #include <math.h>
@@ -133,6 +134,8 @@ static const char *element_fault(const struct config_row *row, struct slice s, i
         return row->rules & OR_EMPTY ? "it must be empty or" : "it must be one of";
     if ((row->rules & THROTTLED) && !is_pair_of_numbers(s) && !(n == 1 && slice_is(s, "*")))
         return "it must be a list of partition:broker, or * alone";
+    if ((row->rules & BROKER_IDS) && (n > LEAVING_BROKERS_MAX || !slice_int(s, 0, INT32_MAX, &(int64_t){0})))
+        return "it must be a list of at most 256 broker ids";
     if ((row->rules & LISTENERS) && !config_parse_endpoint(s, &ep))
         return "it must be a list of name://host:port";
     if ((row->rules & VOTERS) && !is_voter(s))

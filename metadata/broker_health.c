@@ -12,12 +12,6 @@ struct set {
     int n;
 };
 
-struct listed_replica {
-    struct uuid topic;
-    int32_t index;
-    enum replica_health health;
-};
-
 struct broker_report {
     int32_t id;
     int64_t epoch;
@@ -297,6 +291,15 @@ bool health_is_whole(const struct broker_health *a, const struct record_partitio
 
     return !b || (b->state == REPORT_RECEIVED && b->damaged.n < DAMAGED_REPLICAS_MAX &&
                   !find_replica(b->damaged, p));
+}
+
+struct listed_replicas health_copy_damaged(const struct broker_health *a, int32_t broker, struct arena *arena)
+{
+    const struct broker_report *b = find_report(a, broker);
+    const struct set s = b ? b->damaged : (struct set){0};
+
+    return (struct listed_replicas){
+        (const void *)arena_copy(arena, slice_of(s.v, (size_t)s.n * REPLICAS.size)).p, s.n};
 }
 
 bool health_is_unverified(const struct broker_health *a, const struct record_partition *p, int32_t broker)

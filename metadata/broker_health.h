@@ -25,6 +25,17 @@ enum replica_health {
     HEALTH_UNWRITABLE /* it is offline, its log directory is full or hangs, or its broker's first report is overdue */
 };
 
+struct listed_replica {
+    struct uuid topic;
+    int32_t index;
+    enum replica_health health;
+};
+
+struct listed_replicas {
+    const struct listed_replica *v;
+    int n;
+};
+
 struct BrokerHeartbeatRequest;
 struct broker_health;
 
@@ -56,6 +67,9 @@ enum replica_health health_of_replica(const struct broker_health *a, const struc
                                       int32_t broker, struct uuid dir);
 /* True if the broker has reported, and no damage of this replica. A full list stands for all replicas of the broker, here and below. */
 bool health_is_whole(const struct broker_health *a, const struct record_partition *p, int32_t broker);
+/* The broker's damaged and offline replicas, for another loop. */
+struct listed_replicas health_copy_damaged(const struct broker_health *a, int32_t broker,
+                                           struct arena *arena);
 /* That is no problem: after an upgrade all replicas are unverified. */
 bool health_is_unverified(const struct broker_health *a, const struct record_partition *p, int32_t broker);
 /* True if `follower` reports that it can't fetch from `leader`. */

@@ -294,6 +294,7 @@ struct initial_users {
 struct bootstrap {
     struct initial_features features;
     struct initial_users users;
+    bool balances; /* balancer.initial.mode is on */
 };
 /* The first records of a new cluster. in: struct bootstrap; out: unused. Writes nothing if metadata.version is set. */
 void decide_bootstrap(const struct image *tip, const void *in, void *out, struct ctl_out *o);

@@ -3,6 +3,7 @@
 #include "broker/monitor/cluster_health.h"
 #include "broker/peer/dial.h"
 #include "cluster/diagnosis.h"
+#include "cluster/image_view.h"
 #include "config/topic_config.h"
 #include <proto_gen.h>
 
@@ -22,19 +23,11 @@ static void nodes_fill(struct arena *a, struct view *v, const struct image *imag
 {
     v->brokers = arena_alloc(a, (size_t)n_nodes * sizeof(*v->brokers));
     for (const struct node_response *r = nodes; r < nodes + n_nodes; r++) {
-        const struct image_broker *registered = image_broker(image, r->node);
         struct view_broker *b = &v->brokers[v->n_brokers++];
 
-        *b = (struct view_broker){.id = r->node,
-                                  .host = SLICE(""),
-                                  .epoch = -1,
-                                  .fenced = registered && registered->reg.fenced,
-                                  .silent = r->err != E_OK,
-                                  .controller_only = !registered};
-        if (registered && registered->reg.n_endpoints > 0) {
-            b->host = registered->reg.endpoints[0].host;
-            b->port = registered->reg.endpoints[0].port;
-        }
+        *b = image_view_broker(image, r->node);
+        b->silent = r->err != E_OK;
+        b->controller_only = !image_broker(image, r->node);
         if (r->err)
             continue;
         b->status_error = node_response_error(r);
@@ -70,24 +63,6 @@ static bool is_as_it_should_be(const struct view *v, const struct image_partitio
     return p->leader == p->ids[0] && p->n_isr == p->n_replicas;
 }
 
-static struct view_replica *replicas_of(struct arena *a, const struct image_topic *t,
-                                        const struct image_partition *p)
-{
-    struct view_replica *v = arena_alloc(a, p->n_replicas * sizeof(*v));
-    struct meta_record record;
-    const struct record_partition *r = &record.partition;
-
-    partition_record(t, p, &record);
-    for (int i = 0; i < p->n_replicas; i++)
-        v[i] = (struct view_replica){
-            .broker = p->ids[i],
-            .in_sync = ids_has(r->isr, p->ids[i]),
-            .adding = ids_has(r->adding, p->ids[i]),
-            .eligible = p->leader < 0 && (ids_has(r->elr, p->ids[i]) || ids_has(r->last_elr, p->ids[i])),
-            .size = -1};
-    return v;
-}
-
 static void partitions_fill(struct arena *a, struct view *v, const struct numbers *n)
 {
     struct image_topics topics = image_topics_from(n->image, SLICE_NULL);
@@ -105,12 +80,7 @@ static void partitions_fill(struct arena *a, struct view *v, const struct number
                 continue;
             if (!min_isr)
                 min_isr = (int)topic_min_isr(n->config, n->image, t->name, a->heap);
-            *vector_add(a, &all) = (struct view_partition){.topic = t->name,
-                                                           .id = partition_index(p),
-                                                           .leader = p->leader,
-                                                           .v = replicas_of(a, t, p),
-                                                           .n = p->n_replicas,
-                                                           .min_isr = min_isr};
+            *vector_add(a, &all) = image_view_partition(a, t, p, min_isr);
         }
     }
     v->partitions = all.v;

@@ -3,6 +3,7 @@
 #include "base/trace.h"
 #include "base/vector.h"
 #include "config/rows.h"
+#include "metadata/balancing.h"
 #include <stdio.h>
 
 /* An idle loop is woken for new images at most this often. That is safe because a request is posted after any image that it needs. Only
@@ -138,10 +139,16 @@ static void slot_adopt(struct msg *msg)
 
 /* ---- settings ---- */
 
+/* The balancer's list changes with each move, and new settings make a broker reconfigure all its partitions. */
+static bool is_broker_setting(const struct image_config *c)
+{
+    return c->type == CONFIG_BROKER && !slice_is(c->name, SETTING_BALANCER_MOVES);
+}
+
 static void note_broker_config_change(void *arg, const struct image_config *before,
                                       const struct image_config *after)
 {
-    if ((before ? before : after)->type == CONFIG_BROKER)
+    if (is_broker_setting(before ? before : after))
         *(bool *)arg = true;
 }
 
@@ -151,15 +158,13 @@ static struct config_entry *collect_broker_settings(const struct image *image, s
 {
     struct image_configs walk = image_configs_of(image, CONFIG_BROKER, resource);
     const struct image_config *c;
-    struct config_entry *out;
+    VECTOR(struct config_entry) all = {0};
 
-    for (*n = 0; image_configs_next(&walk);)
-        ++*n;
-    out = arena_alloc(a, ((size_t)*n + 1) * sizeof(*out));
-    walk = image_configs_of(image, CONFIG_BROKER, resource);
-    for (int i = 0; (c = image_configs_next(&walk)); i++)
-        out[i] = (struct config_entry){.name = c->name, .value = c->value};
-    return out;
+    while ((c = image_configs_next(&walk)))
+        if (is_broker_setting(c))
+            *vector_add(a, &all) = (struct config_entry){.name = c->name, .value = c->value};
+    *n = all.n;
+    return all.v;
 }
 
 /* config_with_dynamic() skips these values. */

@@ -33,7 +33,14 @@ enum err dial_load_credentials(struct node *node, const struct config *c, char *
 {
     enum err err = dial_read_credentials(node, c, DIAL_CONTROLLERS, why, why_size, &node->to_controllers);
 
-    return err ? err : dial_read_credentials(node, c, DIAL_BROKERS, why, why_size, &node->to_brokers);
+    if (err)
+        return err;
+    err = dial_read_credentials(node, c, DIAL_BROKERS, why, why_size, &node->to_brokers);
+    if (!err || config_is_broker(c))
+        return err;
+    node->to_brokers = NULL;
+    TRACE(node->io, controller_lacks_login, why);
+    return E_OK;
 }
 
 void dial_renew_credentials(struct node *node, const struct config *c, enum dial_to to)

@@ -1,6 +1,7 @@
 /* What a whole cluster has beside its topics and groups: feature levels, settings, ACLs, quotas and users. Whatever could lock out the
  * new cluster's nodes or its administrator is left out, and named in the plan. */
 #include "bucket/restore/internal.h"
+#include "metadata/balancing.h"
 #include "metadata/kinds/tiers.h"
 
 enum { FEATURE_UPGRADE = 1, TIMEOUT_MS = 30000 };
@@ -64,14 +65,14 @@ static struct slice adapt_broker_setting(struct restore *r, const struct image_c
     const char *name = arena_str(&r->scratch, c->name);
     int64_t n;
 
-    if (slice_is(c->name, SETTING_RESTORE_PROGRESS))
+    if (slice_is(c->name, SETTING_RESTORE_PROGRESS) || setting_is_balancer_state(c->name))
         return SLICE_NULL;
     if (c->resource.len > 0) {
         restore_note(r, "The setting %s of broker %.*s is left out.", name, TEXT(c->resource));
         return SLICE_NULL;
     }
     if (config_is_security(c->name) || strstr(name, "max.connection") || strstr(name, "throttled") ||
-        strstr(name, ".threads")) {
+        strstr(name, ".threads") || strstr(name, "leader.rack")) {
         restore_note(r, "The cluster-wide setting %s is left out: it may not suit these machines.", name);
         return SLICE_NULL;
     }

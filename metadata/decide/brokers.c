@@ -1,6 +1,7 @@
 /* Decides BrokerRegistration, UnregisterBroker, ControllerRegistration, UnregisterController and AllocateProducerIds,
  * and the first records of a cluster. */
 #include "base/check.h"
+#include "metadata/balancing.h"
 #include "metadata/decide/change.h"
 #include "proto_gen.h"
 
@@ -26,6 +27,12 @@ void decide_bootstrap(const struct image *tip, const void *in, void *out, struct
     }
     for (int i = 0; i < b->users.n; i++)
         ctl_emit(o, RECORD_SCRAM, true)->scram = b->users.v[i];
+    if (b->balances)
+        ctl_emit(o, RECORD_CONFIG, true)->config =
+            (struct ConfigRecord){.resource_type = CONFIG_BROKER,
+                                  .resource_name = SLICE(""),
+                                  .name = SLICE(SETTING_BALANCER_INITIAL_MODE),
+                                  .value = SLICE("on")};
 }
 
 /* ---- BrokerRegistration ---- */

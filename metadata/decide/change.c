@@ -1,6 +1,7 @@
 #include "metadata/decide/change.h"
 #include "base/check.h"
 #include "base/text.h"
+#include "metadata/balancing.h"
 #include "metadata/election/reported_logs.h"
 #include "metadata/election/witnesses.h"
 #include "metadata/invariant.h"
@@ -79,6 +80,11 @@ static bool is_replica_list(const struct changer *c, const char *setting)
     return v.len > 0 && !slice_eq(v, SLICE("*"));
 }
 
+static bool is_moved_by_operator(const struct changer *c, const struct record_partition *p)
+{
+    return partition_is_reassigning(p) && !own_move_find(c->tip, p);
+}
+
 static int count_throttled_reassignments(const struct changer *c)
 {
     struct image_partitions w = image_partitions_from(c->topic, 0);
@@ -87,8 +93,14 @@ static int count_throttled_reassignments(const struct changer *c)
 
     if (!is_replica_list(c, throttles[0]) && !is_replica_list(c, throttles[1]))
         return 0;
-    while ((p = image_partitions_next(&w)))
-        n += p->n_adding + p->n_removing > 0;
+    while ((p = image_partitions_next(&w))) {
+        struct meta_record r;
+
+        if (p->n_adding + p->n_removing == 0)
+            continue;
+        partition_record(c->topic, p, &r);
+        n += is_moved_by_operator(c, &r.partition);
+    }
     return n;
 }
 
@@ -97,12 +109,12 @@ bool partition_is_reassigning(const struct record_partition *p)
     return p->adding.n + p->removing.n > 0;
 }
 
-/* When the topic's last reassignment ends, the controller removes the throttles, because the tool that set them may have exited. */
+/* When the operator's last move in a topic ends, the controller removes the throttles, because the tool that set them may have exited. */
 static void remove_finished_throttles(struct changer *c, const struct change *ch)
 {
-    if (partition_is_reassigning(&ch->old) == partition_is_reassigning(&ch->now))
+    if (is_moved_by_operator(c, &ch->old) == is_moved_by_operator(c, &ch->now))
         return;
-    c->moving += partition_is_reassigning(&ch->now) ? 1 : -1;
+    c->moving += is_moved_by_operator(c, &ch->now) ? 1 : -1;
     for (int i = 0; i < 2 && c->moving == 0; i++)
         if (is_replica_list(c, throttles[i]))
             ctl_emit(c->out, RECORD_CONFIG, false)->config =
@@ -264,6 +276,20 @@ bool changer_may_remove(const struct changer *c, const struct change *ch, struct
     return staying.n > 0 && (ch->is_proposal || is_witness_of(&ch->old, staying.v[0]));
 }
 
+/* Nobody has asked for a move of the balancer. So it doesn't give up a member of the ISR for a worse one, even if enough others stay. */
+static bool is_bad_exchange(const struct changer *c, const struct change *ch)
+{
+    const struct broker_health *a = c->out->rules->health;
+
+    if (!ids_equal(ch->adding, ch->old.adding) || !ids_equal(ch->removing, ch->old.removing) ||
+        !own_move_find(c->tip, &ch->old))
+        return false;
+    const int32_t from = ch->removing.v[0], to = ch->adding.v[0];
+    return ids_has(ch->isr, from) &&
+           (!health_is_whole(a, &ch->old, to) || health_is_unverified(a, &ch->old, to) ||
+            changer_health(c, ch, to, NOBODY) > changer_health(c, ch, from, NOBODY));
+}
+
 /* A reassignment is complete when all added replicas are in sync. If it reduces the number of replicas, all remaining
  * ones must be in sync, because the removed ones may be most of the ISR. */
 static void complete_reassignment(struct changer *c, struct change *ch)
@@ -276,7 +302,7 @@ static void complete_reassignment(struct changer *c, struct change *ch)
     replicas = ids_without(c->out, ch->replicas, ch->removing);
     /* If Kafka has changed the target of a reassignment, a replica may be in both lists. */
     awaited = ch->adding.n < ch->removing.n ? replicas : ids_without(c->out, ch->adding, ch->removing);
-    if (!ids_is_subset(awaited, isr) || !changer_may_remove(c, ch, ch->removing))
+    if (!ids_is_subset(awaited, isr) || !changer_may_remove(c, ch, ch->removing) || is_bad_exchange(c, ch))
         return;
     ch->isr = isr;
     ch->replicas = replicas;

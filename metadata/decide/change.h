@@ -55,7 +55,7 @@ struct changer {
     int min_isr;          /* of that topic; a partition may have fewer replicas */
     bool unclean_allowed; /* unclean.leader.election.enable of that topic */
     bool durable;         /* its log.durable: replicated records are on disk */
-    int moving; /* how many of its partitions are being reassigned; counted only if the topic has throttles */
+    int moving; /* how many of its partitions the operator moves; counted only if the topic has throttles */
 };
 
 enum election {
@@ -115,6 +115,9 @@ bool changer_walk(struct changer *c, struct walk *w, enum change_walk what);
 /* The same for partitions whose replica on c->removed is in one of these directories. */
 bool changer_walk_dirs(struct changer *c, struct walk *w, struct uuids dirs);
 
+/* These two emit the change (reassign.c). The caller has checked `target`. */
+void reassignment_start(struct changer *c, struct change *ch, struct ids target, enum election election);
+struct api_error reassignment_cancel(struct changer *c, struct change *ch);
 bool partition_is_reassigning(const struct record_partition *p);
 struct ids ids_without(struct ctl_out *o, struct ids from, struct ids gone);
 

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/map.h"
 #include "base/text.h"
+#include "metadata/balancing.h"
 #include "metadata/decide/decide.h"
 #include "metadata/decide/walk.h"
 #include "metadata/election/witnesses.h"
@@ -127,6 +128,10 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
         if (type == CONFIG_TOPIC && slice_is(v[i].name, SETTING_RESTORE_POINT) && v[i].value.p &&
             !o->is_restore && !slice_eq(v[i].value, image_config_slice(tip, type, resource, v[i].name)))
             return api_error(o, E_INVALID_CONFIG, "Only `weir restore` sets " SETTING_RESTORE_POINT);
+        if (type == CONFIG_BROKER && resource.len == 0 && slice_is(v[i].name, SETTING_BALANCER_MOVES) &&
+            !slice_eq(v[i].value, own_moves_text(tip)))
+            return api_error(o, E_INVALID_CONFIG,
+                             "Only the active controller changes " SETTING_BALANCER_MOVES);
         /* A stored setting can always be deleted, even one that only a newer version knows. */
         if (!v[i].value.p && image_config_slice(tip, type, resource, v[i].name).p)
             continue;
@@ -507,8 +512,9 @@ static struct api_error check_legacy_resource(const struct image *tip, const leg
         return e;
     map_changes_by_name(o, t->v, t->n, &named);
     w = image_configs_of(tip, t->type, t->name);
-    while ((c = image_configs_next(&w)))
-        if (!map_get(&named, c->name) && !slice_starts_with(c->name, "restore.")) /* a restore goes on */
+    while ((c = image_configs_next(&w))) /* a restore and the balancer go on */
+        if (!map_get(&named, c->name) && !slice_starts_with(c->name, "restore.") &&
+            !setting_is_balancer_state(c->name))
             t->v[t->n++] = (struct config_change){.name = arena_copy(o->arena, c->name)};
     map_drop(&named);
     return check_resource(tip, o, t);

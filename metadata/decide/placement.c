@@ -12,6 +12,7 @@
  *  6. A broker that is fenced or shuts down gets followers, after the active ones of its rack. So a rolling
  *     restart never makes a creation fail. A rack without an active broker is left out if there are enough others. */
 #include "base/check.h"
+#include "metadata/balancing.h"
 #include "metadata/decide/change.h"
 #include "metadata/election/witnesses.h"
 #include "proto/order.h"
@@ -124,6 +125,11 @@ static bool all_cordoned(const struct image_broker *b)
     return n > 0 && n >= b->reg.dirs.n;
 }
 
+bool broker_takes_replicas(const struct image *tip, const struct image_broker *b)
+{
+    return !all_cordoned(b) && !broker_is_leaving(tip, b->reg.id);
+}
+
 static bool is_active(const struct image_broker *b)
 {
     return !b->reg.fenced && !b->reg.in_controlled_shutdown;
@@ -135,7 +141,7 @@ static bool has_writable_broker(const struct image *tip, const struct broker_hea
     const struct image_broker *b;
 
     while ((b = image_brokers_next(&w)))
-        if (!all_cordoned(b) && is_active(b) && health_has_writable_dir(a, b->reg.id))
+        if (broker_takes_replicas(tip, b) && is_active(b) && health_has_writable_dir(a, b->reg.id))
             return true;
     return false;
 }
@@ -157,6 +163,8 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
     struct placer *p = *out = arena_alloc(o->work, sizeof(*p));
     struct image_brokers w = image_brokers_all(tip);
     const struct broker_health *health = has_writable_broker(tip, o->rules->health) ? o->rules->health : NULL;
+    const bool has_leaving = image_config(tip, CONFIG_BROKER, SLICE(""), SETTING_BALANCER_LEAVING).len > 0;
+    const char *hint = has_leaving ? " Those in " SETTING_BALANCER_LEAVING " don't count." : "";
     const struct image_broker *b;
 
     p->out = o;
@@ -167,7 +175,7 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
         struct rack *r;
         struct ring *ring;
 
-        if (all_cordoned(b))
+        if (!broker_takes_replicas(tip, b))
             continue;
         r = find_or_add_rack(p, b->reg.rack, tip->brokers.count);
         ring = is_up ? &r->up : &r->down;
@@ -180,13 +188,14 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
                          "Invalid replication factor %d: the replication factor must be positive.", replicas);
     if (p->n_up == 0)
         return api_error(o, E_INVALID_REPLICATION_FACTOR,
-                         "All brokers are currently fenced, or have all their log directories cordoned.");
+                         "All brokers are currently fenced, or have all their log directories cordoned.%s",
+                         hint);
     if (p->n_all < replicas)
         return api_error(
             o, E_INVALID_REPLICATION_FACTOR,
             "The target replication factor of %d cannot be reached because only %d broker(s) are "
-            "registered or some brokers have all their log directories cordoned.",
-            replicas, p->n_all);
+            "registered or some brokers have all their log directories cordoned.%s",
+            replicas, p->n_all, hint);
     leave_out_inactive_racks(p);
     placer_shuffle(p);
     return API_OK;
@@ -313,6 +322,10 @@ struct api_error check_manual_assignment(const struct image *tip, struct ctl_out
             return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
                              "Broker %d takes no new replicas, because all its log directories are cordoned.",
                              v[i]);
+        if (!ids_has(current, v[i]) && broker_is_leaving(tip, v[i]))
+            return api_error(
+                o, E_INVALID_REPLICA_ASSIGNMENT,
+                "Broker %d takes no new replicas, because it is in " SETTING_BALANCER_LEAVING ".", v[i]);
         if (i > 0 && v[i] == v[i - 1])
             return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
                              "The manual partition assignment includes the broker %d more than once.", v[i]);

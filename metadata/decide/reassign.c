@@ -49,10 +49,20 @@ static struct ids drop_unwanted_new_replicas(struct changer *c, struct change *c
     return ids_without(c->out, ch->old.replicas, unwanted);
 }
 
-static struct api_error start_reassignment(struct changer *c, struct change *ch, struct ids target,
-                                           bool any_factor)
+void reassignment_start(struct changer *c, struct change *ch, struct ids target, enum election election)
 {
-    struct ids had, removing;
+    const struct ids had = drop_unwanted_new_replicas(c, ch, target);
+
+    ch->removing = sorted_difference(c->out, had, target);
+    ch->replicas = concat_ids(c->out, target, ch->removing);
+    ch->adding = sorted_difference(c->out, target, ids_without(c->out, had, ch->old.adding));
+    ch->election = election;
+    (void)changer_emit_change(c, ch);
+}
+
+static struct api_error check_and_start(struct changer *c, struct change *ch, struct ids target,
+                                        bool any_factor)
+{
     struct api_error e = check_manual_assignment(c->tip, c->out, target, ch->old.replicas, -1);
     int factor = replication_factor(&ch->old, c->out);
 
@@ -61,13 +71,7 @@ static struct api_error start_reassignment(struct changer *c, struct change *ch,
     if (!any_factor && factor != target.n)
         return api_error(c->out, E_INVALID_REPLICATION_FACTOR,
                          "The replication factor is changed from %d to %d", factor, target.n);
-    had = drop_unwanted_new_replicas(c, ch, target);
-    removing = sorted_difference(c->out, had, target);
-    ch->replicas = concat_ids(c->out, target, removing);
-    ch->removing = removing;
-    ch->adding = sorted_difference(c->out, target, ids_without(c->out, had, ch->old.adding));
-    ch->election = ELECT_ONLINE;
-    (void)changer_emit_change(c, ch);
+    reassignment_start(c, ch, target, ELECT_ONLINE);
     return API_OK;
 }
 
@@ -81,7 +85,7 @@ static bool may_cancel_uncleanly(const struct changer *c, const struct change *c
 }
 
 /* Returns to the replicas from before the reassignment. If none of them is in sync, that is an unclean election. */
-static struct api_error cancel_reassignment(struct changer *c, struct change *ch)
+struct api_error reassignment_cancel(struct changer *c, struct change *ch)
 {
     struct slice name = c->topic->name;
 
@@ -122,8 +126,8 @@ static struct api_error reassign_partition(struct changer *c, const struct image
         return api_error(c->out, E_UNKNOWN_TOPIC_OR_PARTITION, "Unable to find partition %.*s:%d.",
                          SLICE_ARG(name), m->partition_index);
     if (m->replicas.n < 0)
-        return cancel_reassignment(c, &ch);
-    return start_reassignment(c, &ch, (struct ids){m->replicas.v, m->replicas.n}, any_factor);
+        return reassignment_cancel(c, &ch);
+    return check_and_start(c, &ch, (struct ids){m->replicas.v, m->replicas.n}, any_factor);
 }
 
 void decide_alter_reassignments(const struct image *tip, const void *in, void *out, struct ctl_out *o)

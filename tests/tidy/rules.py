@@ -14,7 +14,7 @@ ORDER = {
     "net": ". sasl client|http",
     "bucket": "store format sweep|restore",
     "broker": "node security request peer control data services monitor api server",
-    "broker/control": "voters liveness controller registration",
+    "broker/control": "voters liveness balancer controller registration",
     "broker/data": "storage replica",
     "broker/services": "step coordinator transaction|telemetry|registry group share backup",
     "broker/services/share": "state leader|group",

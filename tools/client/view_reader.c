@@ -215,26 +215,6 @@ static void moves_fill(struct view *v, const struct ListPartitionReassignmentsRe
         }
 }
 
-static void replicas_fill(struct view *v, int32_t broker,
-                          const struct DescribeLogDirsResponse_DescribeLogDirsResult *d)
-{
-    for (int i = 0; i < d->topics.n; i++)
-        for (int k = 0; k < d->topics.v[i].partitions.n; k++) {
-            const struct DescribeLogDirsResponse_DescribeLogDirsPartition *from =
-                &d->topics.v[i].partitions.v[k];
-            const struct view_partition *p = view_partition(v, d->topics.v[i].name, from->partition_index);
-            struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
-
-            v->unlisted_replicas += !p;
-            if (r && from->is_future_key) {
-                r->next = d->log_dir;
-            } else if (r) {
-                r->dir = d->log_dir;
-                r->size = from->partition_size;
-            }
-        }
-}
-
 static void dirs_read(struct tool *t, struct view *v)
 {
     struct client_call **calls =
@@ -248,26 +228,8 @@ static void dirs_read(struct tool *t, struct view *v)
             calls[i] = session_queue_call(t, client_node(v->brokers[i].id), API_DescribeLogDirs, in);
     }
     session_wait(t);
-    for (int i = 0; i < v->n_brokers; i++) {
-        const struct DescribeLogDirsResponse *out = calls[i] && !calls[i]->err ? calls[i]->out : NULL;
-        struct view_broker *b = &v->brokers[i];
-
-        b->silent = !out || out->error_code;
-        if (!out)
-            continue;
-        v->forbidden |= out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-        b->dirs = arena_alloc(session_arena(t), ((size_t)out->results.n + 1) * sizeof(*b->dirs));
-        for (int k = 0; k < out->results.n; k++) {
-            const struct DescribeLogDirsResponse_DescribeLogDirsResult *d = &out->results.v[k];
-
-            b->dirs[b->n_dirs++] = (struct view_dir){.path = d->log_dir,
-                                                     .error = d->error_code,
-                                                     .total = d->total_bytes,
-                                                     .usable = d->usable_bytes,
-                                                     .cordoned = d->is_cordoned};
-            replicas_fill(v, b->id, d);
-        }
-    }
+    for (int i = 0; i < v->n_brokers; i++)
+        view_add_dirs(session_arena(t), v, &v->brokers[i], calls[i] && !calls[i]->err ? calls[i]->out : NULL);
 }
 
 static bool check_reassignments_response(struct tool *t, const struct ListPartitionReassignmentsResponse *out)

@@ -54,7 +54,7 @@ static bool try_to_respond(struct fetch *f, bool is_urgent)
     if (d.has_cold && !(skips_cold(f) && (d.bytes > 0 || is_urgent)))
         return false;
     fetch_build_response(f->r, f->session, &f->reader,
-                         f->reader.kind->charge(f->r, d.bytes, d.throttled_bytes));
+                         f->reader.kind->charge(f->r, d.bytes, d.throttled_bytes, d.backlog_bytes));
     end_fetch(f);
     return true;
 }

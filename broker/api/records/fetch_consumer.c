@@ -47,7 +47,7 @@ static bool consumer_authorize(struct request *r, const struct fetch_reader *rea
 }
 
 /* A consumer that exceeds consumer_byte_rate gets no records, and waits for r->throttle_ms. */
-static bool consumer_charge(struct request *r, int64_t bytes, int64_t throttled_bytes)
+static bool consumer_charge(struct request *r, int64_t bytes, int64_t throttled_bytes, int64_t backlog_bytes)
 {
     const struct quota_client c = {r->principal->name, r->client_id};
 

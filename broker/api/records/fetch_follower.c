@@ -11,11 +11,6 @@
 /* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */
 enum { STAGGER_NS = 7 * NS_PER_MS };
 
-static struct throttle_rate leader_rate(const struct config *config)
-{
-    return throttle_rate(config, C_leader_replication_throttled_rate);
-}
-
 /* ---- on the request's loop ---- */
 
 static void follower_begin(struct request *r, struct fetch_reader *reader)
@@ -43,21 +38,30 @@ static bool follower_authorize(struct request *r, const struct fetch_reader *rea
     return reader->is_broker;
 }
 
-static bool follower_charge(struct request *r, int64_t bytes, int64_t throttled_bytes)
+static void charge_throttle(const struct net_loop *net, struct throttle *t, enum config_id setting,
+                            int64_t bytes)
 {
-    struct throttle_rate rate = leader_rate(r->net->config);
+    const struct throttle_rate rate = throttle_rate(net->config, setting);
 
-    throttle_add(&r->net->node->throttles->leader, &rate, throttled_bytes, loop_now(r->net->loop));
+    throttle_add(t, &rate, bytes, loop_now(net->loop));
+}
+
+static bool follower_charge(struct request *r, int64_t bytes, int64_t throttled_bytes, int64_t backlog_bytes)
+{
+    struct throttles *all = r->net->node->throttles;
+
+    charge_throttle(r->net, &all->leader, C_leader_replication_throttled_rate, throttled_bytes);
+    charge_throttle(r->net, &all->backlog_out, C_balancer_bytes_per_second, backlog_bytes);
     return true;
 }
 
 /* ---- on the partition's loop ---- */
 
-static bool is_throttle_exceeded(const struct serving_loop *owner)
+static bool is_throttle_exceeded(const struct serving_loop *owner, struct throttle *t, enum config_id setting)
 {
-    struct throttle_rate rate = leader_rate(owner->config);
+    const struct throttle_rate rate = throttle_rate(owner->config, setting);
 
-    return throttle_exceeded(&owner->node->throttles->leader, &rate, loop_now(owner->loop));
+    return throttle_exceeded(t, &rate, loop_now(owner->loop));
 }
 
 /* Consumers see a follower's high watermark if they read from followers. They also do if it takes over from this broker with an ISR
@@ -144,6 +148,8 @@ static enum err follower_read(const struct fetch_read *read)
     const int64_t acknowledged =
         part->owes_epoch ? replication_unacknowledged_offset(rep, part->offset) : part->offset;
     int64_t end = partition_end(p);
+    struct throttles *throttles = read->owner->node->throttles;
+    const bool is_backlog = partition_is_backlog(p, reader->replica, part->offset);
     bool is_throttled, is_urgent;
     enum err err = compare_logs(read);
 
@@ -163,13 +169,17 @@ static enum err follower_read(const struct fetch_read *read)
     part->is_idle = follower->in_isr && follower->end == end && part->offset == end && !is_urgent;
     is_throttled = partition_leader_throttled(p) && !follower->in_isr;
     if (part->offset == end || holds_enough_files(read) ||
-        (is_throttled && is_throttle_exceeded(read->owner)))
+        (is_throttled &&
+         is_throttle_exceeded(read->owner, &throttles->leader, C_leader_replication_throttled_rate)) ||
+        (is_backlog &&
+         is_throttle_exceeded(read->owner, &throttles->backlog_out, C_balancer_bytes_per_second)))
         return E_OK;
     err = fetch_part_find_records(read, end, max_bytes_to_send(read));
     if (err == E_CORRUPT_MESSAGE)
         partition_blocks_follower(read->owner->partitions, p, reader->replica, part->offset);
     if (part->records) {
         part->records->is_throttled = is_throttled;
+        part->records->is_backlog = is_backlog;
         part->records->may_be_purged = reader->wants_digests && part->offset < partition_purged_below(p);
         mark_or_withhold_suspect(read, follower);
     }

@@ -16,6 +16,7 @@ struct fetch_records {
     bool may_be_purged;          /* for a follower: log/clean/purges.h */
     bool is_search;    /* `range` isn't the records yet, but what the log needs in memory to find them */
     bool is_throttled; /* they count against leader.replication.throttled.rate */
+    bool is_backlog;   /* they count against balancer.bytes.per.second */
     size_t len;        /* how much of the range the response has */
 };
 
@@ -90,7 +91,7 @@ struct fetch_kind {
     void (*begin)(struct request *r, struct fetch_reader *reader); /* completes the reader */
     bool (*authorize)(struct request *r, const struct fetch_reader *reader, struct slice topic);
     /* Counts a response against quotas and throttles. false: it must go without records. */
-    bool (*charge)(struct request *r, int64_t bytes, int64_t throttled_bytes);
+    bool (*charge)(struct request *r, int64_t bytes, int64_t throttled_bytes, int64_t backlog_bytes);
     /* On the partition's loop, after the checks of fetch_part_read(). */
     enum err (*read)(const struct fetch_read *read);
 };

@@ -67,6 +67,7 @@ struct fetch_division fetch_divide_max_bytes(struct fetch_session *session, int6
         records->len = warm > 0 ? take_space(&space, part, warm) : 0;
         d.bytes += (int64_t)records->len;
         d.throttled_bytes += records->is_throttled ? (int64_t)records->len : 0;
+        d.backlog_bytes += records->is_backlog ? (int64_t)records->len : 0;
         cold = warm > 0 ? 0 : take_cold_space(skips_cold ? &later : &space, part);
         if (cold > 0)
             fetch_set_warm(&session->set, part, cold);

@@ -3,8 +3,8 @@
 #include "broker/api/records/fetch_session.h"
 
 struct fetch_division {
-    int64_t bytes, throttled_bytes; /* to send, all of them in memory */
-    bool has_cold;                  /* the pool is reading more */
+    int64_t bytes, throttled_bytes, backlog_bytes; /* to send, all of them in memory */
+    bool has_cold;                                 /* the pool is reading more */
 };
 
 /* Divides max.bytes among the parts in their order, and sets each one's records->len. A part whose share isn't in memory gets none, and

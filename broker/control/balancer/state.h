@@ -6,7 +6,7 @@
 #pragma once
 #include "cluster/balance.h"
 
-struct control;
+struct balancer; /* control_balancer() */
 
 enum balancer_mode { BALANCER_OFF, BALANCER_PROPOSE, BALANCER_ON };
 
@@ -30,4 +30,4 @@ struct balancer_state {
     const char *pause, *obstacle; /* as in struct balance_round */
 };
 
-struct balancer_state balancer_state(const struct control *c, struct arena *a);
+struct balancer_state balancer_state(const struct balancer *b, struct arena *a);

@@ -44,6 +44,7 @@ static void publish_to_loops(struct control *c)
     publisher_publish(c->publisher, ctl_image(c->ctl));
     if (!list_empty(&c->waiting_for_image))
         publisher_wake_now(c->publisher);
+    balancer_set_image(c->balancer, ctl_image(c->ctl), publisher_config(c->publisher));
     c->ops.published(c->ops.arg, ctl_image(c->ctl));
 }
 
@@ -87,6 +88,8 @@ void control_bootstrap(struct control *c)
     c->bootstrapping = true;
     c->bootstrap.features = c->settings.features;
     c->bootstrap.users = c->settings.users;
+    c->bootstrap.balances =
+        config_list(c->node->config, C_cluster_nodes).n > 0 || *config_str(c->node->config, C_cluster_pods);
     arena_reset(&c->bootstrap_arena);
     c->bootstrap_request = (struct ctl_request){.decide = decide_bootstrap,
                                                 .in = &c->bootstrap,
@@ -143,6 +146,12 @@ struct control *control_start(struct node *node, const struct control_settings *
     c->tasks = controller_tasks_new(node, c->loop, &tasks_ops);
     c->rules.health = controller_tasks_health(c->tasks);
     c->rules.logs = controller_tasks_logs(c->tasks);
+    c->balancer = balancer_new(&(struct balancer_options){.node = node,
+                                                          .loop = c->loop,
+                                                          .free_list = ctl_free_list(c->ctl),
+                                                          .health = c->rules.health,
+                                                          .submit = on_submit,
+                                                          .arg = c});
     control_quorum_start(c);
     if (config_is_controller(cfg) && config_bool(cfg, C_controller_quorum_auto_join_enable))
         c->auto_join = auto_join_new(node, c->loop, c->forwarding, &c->settings.metadata_dir_id);
@@ -188,6 +197,11 @@ struct controller_tasks *control_tasks(const struct control *c)
     return c->tasks;
 }
 
+struct balancer *control_balancer(const struct control *c)
+{
+    return c->balancer;
+}
+
 void control_set_broker_epoch(struct control *c, int64_t epoch)
 {
     controller_tasks_set_own_epoch(c->tasks, epoch);
@@ -224,6 +238,7 @@ static void on_quorum_stopped(struct msg *msg)
     controller_channel_drop(c->channel);
     controller_channel_drop(c->forwarding);
     liveness_client_drop(c->liveness);
+    balancer_drop(c->balancer);
     controller_tasks_drop(c->tasks);
     observers_drop(c->observers);
     image_trace_end(&c->image_trace);
@@ -278,6 +293,7 @@ void control_end_calls(struct control *c, struct msg *call)
     controller_channel_stop(c->channel, call_group_add(g, NULL));
     controller_channel_stop(c->forwarding, call_group_add(g, NULL));
     controller_tasks_stop(c->tasks, call_group_add(g, NULL));
+    balancer_stop(c->balancer, call_group_add(g, NULL));
     liveness_client_stop(c->liveness, call_group_add(g, NULL));
     observers_stop(c->observers);
     control_release_held(c, E_NOT_CONTROLLER);

@@ -144,6 +144,7 @@ void control_change_voters(struct control *c, struct quorum_change *change);
 void control_read_log(struct control *c, struct quorum_read *r);
 /* Parts of the control loop, for messages that other loops send to them. */
 struct controller_tasks *control_tasks(const struct control *c);
+struct balancer *control_balancer(const struct control *c);
 struct observers *control_observers(const struct control *c);
 /* NULL: this node has no connections to other voters, or c is NULL. */
 struct raft_transport *control_transport(const struct control *c);

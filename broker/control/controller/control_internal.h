@@ -6,6 +6,7 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "base/trace.h"
+#include "broker/control/balancer/balancer.h"
 #include "broker/control/controller/auto_join.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/controller/controller_tasks.h"
@@ -35,6 +36,7 @@ struct control {
     struct controller_channel *forwarding; /* for the APIs of clients */
     struct auto_join *auto_join;           /* NULL: controller.quorum.auto.join.enable is off */
     struct controller_tasks *tasks;
+    struct balancer *balancer;
     struct liveness_client *liveness;
     struct raft_transport *transport; /* NULL: this node is the only voter, or no voter */
     struct observers *observers;

@@ -75,6 +75,7 @@ static void give_up_leadership(struct control *c)
         ctl_on_leadership_lost(c->ctl);
     c->leads = false;
     controller_tasks_set_active(c->tasks, false);
+    balancer_set_active(c->balancer, false);
     c->ops.leader(c->ops.arg, false);
 }
 
@@ -118,6 +119,7 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
     control_schedule_turn(c);
     control_bootstrap(c);
     controller_tasks_set_active(c->tasks, true);
+    balancer_set_active(c->balancer, true);
     c->ops.leader(c->ops.arg, true);
     send_visible_responses(c);
 }

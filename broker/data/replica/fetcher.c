@@ -23,7 +23,14 @@ enum {
         2 * (sizeof(struct FetchResponse_FetchableTopicResponse) + sizeof(struct FetchResponse_PartitionData))
 };
 
-enum stream_kind { STREAM_STEADY, STREAM_FRESH, STREAM_LAGGING, STREAM_THROTTLED, STREAM_KINDS };
+enum stream_kind {
+    STREAM_STEADY,
+    STREAM_FRESH,
+    STREAM_LAGGING,
+    STREAM_THROTTLED,
+    STREAM_BACKLOG,
+    STREAM_KINDS
+};
 
 struct fetch_stream {
     struct leader *leader;
@@ -130,15 +137,22 @@ static void join_stream(struct fetch_stream *s, struct partition *p)
     p->following.stream = s;
 }
 
+static bool is_throttled(const struct fetch_stream *s)
+{
+    return s->kind == STREAM_THROTTLED || s->kind == STREAM_BACKLOG;
+}
+
 static bool is_catching_up(const struct fetch_stream *s)
 {
-    return s->kind == STREAM_LAGGING || s->kind == STREAM_THROTTLED;
+    return s->kind == STREAM_LAGGING || is_throttled(s);
 }
 
 static struct fetch_stream *entry_stream(const struct partition *p)
 {
     struct fetch_stream *streams = p->following.leader->streams;
 
+    if (follower_lags(p) && partition_is_backlog(p, p->rep.self, log_end(p->log)))
+        return &streams[STREAM_BACKLOG];
     if (follower_lags(p) && p->throttled_follower)
         return &streams[STREAM_THROTTLED];
     return &streams[follower_lags(p) && !p->rep.in_isr ? STREAM_LAGGING : STREAM_FRESH];
@@ -282,7 +296,7 @@ static void start_due_flushes(struct fetch_stream *s)
     list_take(&unchecked, &s->changed);
     while ((p = first_partition(&unchecked))) {
         move_to_end(&s->changed, p);
-        if (log_flush_due(p->log))
+        if (follower_must_flush(p))
             job_start(s->ps, p, (struct follower_work){.kind = WORK_FLUSH}, NULL);
     }
 }
@@ -335,7 +349,16 @@ static void on_job_ended(struct msg *call)
 
 static struct throttle_rate follower_rate(const struct fetch_stream *s)
 {
-    return throttle_rate(s->ps->owner->config, C_follower_replication_throttled_rate);
+    return throttle_rate(s->ps->owner->config, s->kind == STREAM_BACKLOG
+                                                   ? C_balancer_bytes_per_second
+                                                   : C_follower_replication_throttled_rate);
+}
+
+static struct throttle *follower_throttle(const struct fetch_stream *s)
+{
+    struct throttles *all = s->ps->owner->node->throttles;
+
+    return s->kind == STREAM_BACKLOG ? &all->backlog_in : &all->follower;
 }
 
 static void charge_throttle(const struct fetch_stream *s, struct slice records)
@@ -343,7 +366,7 @@ static void charge_throttle(const struct fetch_stream *s, struct slice records)
     const struct serving_loop *owner = s->ps->owner;
     struct throttle_rate rate = follower_rate(s);
 
-    throttle_add(&owner->node->throttles->follower, &rate, (int64_t)records.len, loop_now(owner->loop));
+    throttle_add(follower_throttle(s), &rate, (int64_t)records.len, loop_now(owner->loop));
 }
 
 static void on_partition_response(struct fetch_stream *s, const struct uuid *topic,
@@ -351,7 +374,7 @@ static void on_partition_response(struct fetch_stream *s, const struct uuid *top
 {
     struct partition *p = partition_find_loaded(s->ps, &(struct partition_id){*topic, in->partition_index});
 
-    if (s->kind == STREAM_THROTTLED)
+    if (is_throttled(s))
         charge_throttle(s, in->records);
     if (!p || p->following.stream != s)
         return;
@@ -488,7 +511,7 @@ static void add_forgotten_partitions(struct fetch_stream *s, struct FetchRequest
 static int32_t response_bytes_max(const struct fetch_stream *s)
 {
     int64_t max = config_int(s->ps->owner->config, C_replica_fetch_response_max_bytes);
-    int64_t part = s->kind == STREAM_THROTTLED ? follower_rate(s).bytes / THROTTLE_PARTS : max;
+    int64_t part = is_throttled(s) ? follower_rate(s).bytes / THROTTLE_PARTS : max;
 
     return fetch_pool_limit(s->buffer.pool, part < max ? part : max);
 }
@@ -498,7 +521,7 @@ static int32_t wait_ms(const struct fetch_stream *s)
 {
     if (s->kind == STREAM_FRESH)
         return FRESH_WAIT_MS;
-    if (s->kind == STREAM_LAGGING)
+    if (s->kind == STREAM_LAGGING || s->kind == STREAM_BACKLOG)
         list_each (it, &s->changed)
             if (!container_of(it, struct following, link)->ready)
                 return FRESH_WAIT_MS;
@@ -578,7 +601,7 @@ static bool wait_if_throttled(struct fetch_stream *s)
 {
     const struct serving_loop *owner = s->ps->owner;
     struct throttle_rate rate = follower_rate(s);
-    int64_t ns = throttle_wait(&owner->node->throttles->follower, &rate, loop_now(owner->loop));
+    int64_t ns = throttle_wait(follower_throttle(s), &rate, loop_now(owner->loop));
 
     if (ns > 0)
         stream_wait(s, ns < THROTTLE_POLL_MS * NS_PER_MS ? ns : THROTTLE_POLL_MS * NS_PER_MS);
@@ -619,7 +642,7 @@ static void stream_continue(struct fetch_stream *s)
         fetch_buffer_drop(&s->buffer);
         return;
     }
-    if (s->kind == STREAM_THROTTLED && wait_if_throttled(s))
+    if (is_throttled(s) && wait_if_throttled(s))
         return;
     send_request(s);
 }

@@ -1,7 +1,7 @@
 /* Copies records from the leaders to the follower replicas of one serving loop. follower.h applies them, and leader_watch.h notices
  * a leader that doesn't answer.
  *
- * For each leader there are four streams. Each has a connection of its own, because responses leave a connection in order:
+ * For each leader there are five streams. Each has a connection of its own, because responses leave a connection in order:
  *   steady     waits at the leader until there are records (replica.fetch.wait.max.ms). It has a fetch session (KIP-227): a request
  *              names only the partitions that were in the last response, or that have joined or left the stream
  *   fresh      has the partitions that begin or resume fetching, and hardly waits (FRESH_WAIT_MS). Before its next request, the steady
@@ -9,6 +9,7 @@
  *   lagging    has the partitions that lag and aren't in the ISR
  *   throttled  has the partitions that lag and are in follower.replication.throttled.replicas. It asks for no more than
  *              follower.replication.throttled.rate allows
+ *   backlog    likewise for the balancer's moves, and balancer.bytes.per.second (move.c)
  * So a partition in the ISR never waits behind a long poll or behind one that catches up, and none waits behind a throttled one.
  *
  *     request ─► response ─► append ─► the pool syncs, truncates or creates logs, if needed ─► next request

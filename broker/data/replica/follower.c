@@ -51,6 +51,15 @@ bool follower_lags(const struct partition *p)
     return p->follower.lags;
 }
 
+/* The fetch with which a new replica joins the ISR makes the old one go, whose records have long been on its disk. */
+bool follower_must_flush(const struct partition *p)
+{
+    const int64_t end = log_end(p->log);
+
+    return log_flush_due(p->log) ||
+           (move_is_joining(p) && end >= p->follower.leader_hw && log_synced(p->log) < end);
+}
+
 bool follower_agrees_with_leader(const struct partition *p)
 {
     return p->follower.agrees;
@@ -233,6 +242,7 @@ static enum err apply_records(struct partitions *ps, struct partition *p,
         return E_FULL; /* they are fetched again after a back-off */
     if (may_append && (err = append_records(ps, p, in, work)))
         return err;
+    move_note_leader_end(p, p->follower.leader_hw);
     p->follower.lags = p->follower.leader_hw > log_end(p->log);
     return follow_leader_offsets(ps, p);
 }
@@ -390,7 +400,7 @@ enum err follower_work_end(struct partitions *ps, struct partition *p, const str
     if (work->kind == WORK_TRUNCATE && work->err)
         return work->err;
     if ((work->kind == WORK_PREPARE && !partition_is_ready(ps, &p->id, FOR_APPENDING)) ||
-        (work->kind == WORK_FLUSH && log_flush_due(p->log)))
+        (work->kind == WORK_FLUSH && follower_must_flush(p)))
         return log_directory(p->log)->full ? E_FULL : E_KAFKA_STORAGE_ERROR;
     return follow_leader_offsets(ps, p);
 }

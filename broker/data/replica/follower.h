@@ -47,3 +47,4 @@ void follower_work_start(struct partitions *ps, struct partition *p, struct foll
                          struct channel *to_leader, struct msg *call);
 /* Call it when `call` has returned, if the partition is still there and has the same leader epoch. Returns the work's result. */
 enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work);
+bool follower_must_flush(const struct partition *p); /* before its next fetch */

@@ -111,6 +111,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     if (p->rep.hw < log_start(p->log))
         p->rep.hw = log_start(p->log);
     followed_epoch_load(ps, p);
+    move_init_partition(p);
     waits_init_partition(p);
     watchers_init_partition(p);
     verifications_init_partition(p);

@@ -72,6 +72,8 @@ int64_t partition_hw(const struct partition *p);
  * isolation.level=read_committed read only up to there. */
 int64_t partition_last_stable(const struct partition *p);
 bool partition_leader_throttled(const struct partition *p); /* by leader.replication.throttled.replicas */
+/* True if balancer.bytes.per.second applies to that follower's fetch (move.c). */
+bool partition_is_backlog(const struct partition *p, int32_t follower, int64_t offset);
 /* Compares the leader epoch that a client sent, or -1, with the partition's.
  * E_FENCED_LEADER_EPOCH: older than ours; E_UNKNOWN_LEADER_EPOCH: newer */
 enum err partition_epoch_check(const struct partition *p, int32_t current_leader_epoch);

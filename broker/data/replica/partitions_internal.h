@@ -92,6 +92,13 @@ struct loop_follower {
     uint64_t replicated_bytes;
 };
 
+struct partition_move {
+    /* ---- move.c's own ---- */
+    int64_t backlog_end; /* INT64_MAX: not known yet */
+    int32_t target;      /* of the balancer's move; -1: there is none */
+    bool is_throttled, is_joining;
+};
+
 struct loop_leaderless {
     /* ---- leaderless.c's own ---- */
     struct map ids;      /* struct partition_id: those that had no leader at the last look */
@@ -131,6 +138,7 @@ struct partition {
     struct partition_resignation resignation;
     struct partition_verification verification;
     struct partition_follower follower;
+    struct partition_move move;
     struct following following;      /* fetcher.c */
     struct damaged_replica *damaged; /* repair.c; NULL as a rule */
     struct local_tier *local_tier;   /* NULL unless it is tiered */
@@ -255,3 +263,12 @@ void verifications_appended(struct partitions *ps, struct partition *p, const st
 /* Call it in a new leader epoch, and when the partition is unloaded. */
 void verifications_end(struct partition *p, enum err err);
 int verifications_count(const struct partitions *ps);
+
+/* ---- move.c ---- */
+void move_init_partition(struct partition *p);
+void move_apply_metadata(struct partition *p, const struct image_topic *topic,
+                         const struct image_partition *ip, int32_t min_isr);
+void move_note_leader_end(struct partition *p, int64_t end);
+bool move_is_joining(
+    const struct partition *p); /* a reassignment adds this replica, and it isn't in the ISR */
+bool move_is_balancers_copy(const struct partition *p); /* a move of the balancer adds this replica */

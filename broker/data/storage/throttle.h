@@ -24,13 +24,14 @@ struct fetch_reserve {
 
 /* The throttles of a broker. */
 struct throttles {
-    struct throttle leader;      /* for followers that copy from this broker */
-    struct throttle follower;    /* for copying from leaders */
-    struct throttle directories; /* for copying between log directories */
-    struct throttle cleaner;     /* for compaction */
-    struct throttle scrubber;    /* for the search for damage */
-    struct throttle repairs;     /* for replacing damaged segments */
-    struct throttle uploads;     /* for tiered storage */
+    struct throttle leader;                  /* for followers that copy from this broker */
+    struct throttle follower;                /* for copying from leaders */
+    struct throttle backlog_out, backlog_in; /* the same two for the balancer's moves */
+    struct throttle directories;             /* for copying between log directories */
+    struct throttle cleaner;                 /* for compaction */
+    struct throttle scrubber;                /* for the search for damage */
+    struct throttle repairs;                 /* for replacing damaged segments */
+    struct throttle uploads;                 /* for tiered storage */
     struct fetch_reserve fetch_reserve;
 };
 

@@ -342,6 +342,12 @@ void repair_forget(struct partitions *ps, struct partition *p)
     p->damaged = NULL;
 }
 
+/* A suspect copy must not end the balancer's move: the old replica may be the one with the right batches. */
+static bool is_confirmed(const struct partition *p)
+{
+    return log_is_verified(p->log) && !(move_is_balancers_copy(p) && has_suspect_batches(p));
+}
+
 /* Reports the replica's state, and frees the struct if there is nothing left to do. */
 static void update_replica(struct damaged_replica *d)
 {
@@ -354,7 +360,7 @@ static void update_replica(struct damaged_replica *d)
     if (!is_damaged(p)) {
         d->state = REPAIR_NONE;
         d->deposed_ms = 0;
-        report(d, log_is_verified(p->log) ? REPLICA_WHOLE : REPLICA_UNVERIFIED);
+        report(d, is_confirmed(p) ? REPLICA_WHOLE : REPLICA_UNVERIFIED);
     } else if (d->reported != REPLICA_BLOCKS_FOLLOWER || p->rep.role != ROLE_LEADER) {
         if (d->reported == REPLICA_BLOCKS_FOLLOWER)
             d->deposed_ms = partitions_now_ms(d->repairer->ps);

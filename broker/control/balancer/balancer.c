@@ -1,0 +1,462 @@
+#include "broker/control/balancer/balancer.h"
+#include "base/check.h"
+#include "base/trace.h"
+#include "broker/control/balancer/round.h"
+#include "broker/peer/channel.h"
+#include "proto_gen.h"
+
+enum {
+    SURVEY_TIMEOUT_MS = 5000,
+    REPLICA_BYTES = 512, /* in a response to DescribeLogDirs, with a topic of its own */
+    SETTLE_MAX_MS = 60000
+};
+
+struct survey_call {
+    struct node_call call;
+    struct arena arena; /* the loop of the connections fills it */
+    struct round *round;
+};
+
+struct round {
+    struct balancer *balancer;
+    struct arena arena;
+    struct DescribeLogDirsRequest ask_dirs;
+    struct NodeStatusRequest ask_status;
+    struct survey_call *calls;
+    int n_calls, n_pending;
+    struct image *image; /* a reference, while the pool plans */
+    struct round_input input;
+    struct pool_job job;
+    bool is_outdated; /* invariant 2 */
+    int64_t began_planning_ms;
+    struct round_plan plan;
+    struct ctl_request ctl;
+    struct balancing_done done;
+};
+
+struct balancer {
+    struct balancer_options o;
+    struct image *image; /* NULL before the first one */
+    const struct config *config;
+    bool leads, is_stopping;
+    struct msg *stopped; /* waits for the pool */
+    struct broker_watch watch;
+    struct channel *channel; /* NULL before the first round */
+    struct pool_queue queue;
+    struct round *current, *last; /* each may be NULL */
+    struct timer next;
+    enum round_urgency urgency;
+    int64_t ended_ms, planning_ms; /* of the last round */
+};
+
+static int64_t now_ms(const struct balancer *b)
+{
+    return loop_now(b->o.loop) / NS_PER_MS;
+}
+
+static enum balancer_mode mode_of(const struct config *c)
+{
+    const char *mode = config_str(c, C_balancer_mode);
+
+    if (strcmp(mode, "auto") == 0)
+        mode = config_str(c, C_balancer_initial_mode);
+    return strcmp(mode, "on") == 0        ? BALANCER_ON
+           : strcmp(mode, "propose") == 0 ? BALANCER_PROPOSE
+                                          : BALANCER_OFF;
+}
+
+static bool has_work(const struct balancer *b)
+{
+    return b->leads && !b->is_stopping && b->image &&
+           ((mode_of(b->config) != BALANCER_OFF && b->image->brokers.count > 1) ||
+            own_moves_text(b->image).len > 0);
+}
+
+/* ---- between rounds ---- */
+
+static void drop_responses(struct round *r)
+{
+    for (; r->n_calls > 0; r->n_calls--)
+        arena_drop(&r->calls[r->n_calls - 1].arena);
+}
+
+static void drop_round(struct round **r)
+{
+    if (!*r)
+        return;
+    drop_responses(*r);
+    arena_drop(&(*r)->arena);
+    heap_free((*r)->balancer->o.node->heap, *r);
+    *r = NULL;
+}
+
+static void schedule_round(struct balancer *b, enum round_urgency urgency)
+{
+    b->urgency = urgency > b->urgency ? urgency : b->urgency;
+    if (!has_work(b)) {
+        timer_stop(&b->next);
+        drop_round(&b->last);
+    } else if (!b->current) {
+        const int64_t rest_ms =
+            watch_rest_ms(b->urgency, config_int(b->config, C_balancer_interval_ms), b->planning_ms);
+
+        timer_set(b->o.loop, &b->next, (b->ended_ms + rest_ms) * NS_PER_MS);
+    }
+}
+
+static void end_round(struct balancer *b, enum round_urgency next)
+{
+    drop_round(&b->current);
+    b->ended_ms = now_ms(b);
+    schedule_round(b, next);
+}
+
+/* ---- the log ---- */
+
+static const char *partition_name(struct round *r, const struct own_move *m)
+{
+    const struct image_topic *t = image_topic_by_id(r->balancer->image, m->topic);
+
+    return t ? arena_printf(&r->arena, "%.*s-%d", (int)t->name.len, t->name.p, m->index)
+             : "a deleted partition";
+}
+
+static void log_decision(struct round *r)
+{
+    struct io *io = r->balancer->o.node->io;
+    const struct balancing_done *d = &r->done;
+
+    for (int i = 0; i < d->finished.n; i++)
+        TRACE(io, balancer_moved, partition_name(r, &d->finished.v[i]), d->finished.v[i].from,
+              d->finished.v[i].to);
+    for (int i = 0; i < d->cancelled.n; i++)
+        TRACE(io, balancer_cancelled, partition_name(r, &d->cancelled.v[i]), d->cancelled.v[i].to);
+    for (int i = 0; i < d->begun.n; i++)
+        TRACE(io, balancer_moves, partition_name(r, &d->begun.v[i]), d->begun.v[i].from, d->begun.v[i].to,
+              balance_reason_text((enum balance_reason)d->begun.v[i].reason));
+    if (d->reordered > 0)
+        TRACE(io, balancer_reordered, d->reordered);
+    if (d->has_unregistered)
+        TRACE(io, balancer_unregistered, r->plan.decision.retired);
+}
+
+static bool is_new_text(const char *old, const char *now)
+{
+    return now && (!old || strcmp(old, now) != 0);
+}
+
+static void log_changes(struct io *io, const struct round_plan *old, const struct round_plan *now)
+{
+    if (now->is_under_way && is_new_text(old->state.pause, now->state.pause))
+        TRACE(io, balancer_pauses, now->state.pause);
+    if (now->state.obstacle && !old->state.obstacle)
+        TRACE(io, balancer_obstacle, now->state.obstacle);
+    if (now->state.proposals.n > 0 && old->state.proposals.n == 0)
+        TRACE(io, balancer_proposes, now->state.steps_left);
+    if (old->is_under_way && !now->is_under_way)
+        TRACE(io, balancer_rests);
+}
+
+/* ---- 3. decide ---- */
+
+static void on_decided(struct ctl_request *ctl, enum err err)
+{
+    struct round *r = container_of(ctl, struct round, ctl);
+    struct balancer *b = r->balancer;
+    struct balancer_state *s = &r->plan.state;
+
+    if (err) {
+        end_round(b, ROUND_POLL);
+        return;
+    }
+    if (r->done.stuck.n > 0 && !s->obstacle)
+        s->obstacle = arena_printf(
+            &r->arena,
+            "the move of %s can't be cancelled, because too few of its other replicas are in sync and whole",
+            partition_name(r, &r->done.stuck.v[0]));
+    log_decision(r);
+    log_changes(b->o.node->io, b->last ? &b->last->plan : &(struct round_plan){0}, &r->plan);
+    b->current = b->last; /* it is dropped in place of this one */
+    b->last = r;
+    if (r->done.reordered > 0 || r->done.has_unregistered)
+        end_round(b, ROUND_SOON);
+    else
+        end_round(b, r->plan.is_under_way || s->pause ? ROUND_POLL : ROUND_IDLE);
+}
+
+static void on_planned(struct msg *call)
+{
+    struct round *r = container_of(call, struct round, job.call);
+    struct balancer *b = r->balancer;
+
+    image_unref(r->image, b->o.free_list);
+    r->image = NULL;
+    b->planning_ms = now_ms(b) - r->began_planning_ms;
+    if (b->stopped)
+        loop_return(b->stopped);
+    if (r->is_outdated || !has_work(b)) {
+        end_round(b, ROUND_SOON);
+        return;
+    }
+    r->ctl = (struct ctl_request){.decide = decide_balancing,
+                                  .in = &r->plan.decision,
+                                  .out = &r->done,
+                                  .arena = &r->arena,
+                                  .done = on_decided};
+    b->o.submit(b->o.arg, &r->ctl);
+}
+
+/* ---- 2. plan ---- */
+
+/* A controller that is no broker needs no login at the brokers for anything else, so it may lack one. */
+static bool is_locked_out(const struct round *r)
+{
+    for (int i = 0; i < r->input.brokers.n; i++)
+        if (r->input.brokers.v[i].dirs && !r->input.brokers.v[i].dirs->error_code)
+            return false;
+    return r->n_calls > 0 && !r->balancer->o.node->serving;
+}
+
+static void plan_in_pool(struct pool_job *job)
+{
+    struct round *r = container_of(job, struct round, job);
+
+    r->plan = round_plan(&r->arena, &r->input);
+    if (is_locked_out(r))
+        r->plan.state.obstacle =
+            "no broker tells the active controller its sizes: give the controllers "
+            "inter.broker.listener.name, and the brokers' certificates and login for that listener";
+    drop_responses(r);
+}
+
+static const void *find_response(const struct round *r, int32_t broker, int16_t api_key)
+{
+    for (int i = 0; i < r->n_calls; i++)
+        if (r->calls[i].call.to.node == broker && r->calls[i].call.api_key == api_key &&
+            !r->calls[i].call.err)
+            return r->calls[i].call.out;
+    return NULL;
+}
+
+/* For so long a broker has only just started. That bridges the gaps of a rolling restart, which itself waits for dns.cache.ms. */
+static int64_t settle_ms(const struct config *c)
+{
+    const int64_t interval_ms = config_int(c, C_balancer_interval_ms);
+
+    return config_int(c, C_dns_cache_ms) + (interval_ms < SETTLE_MAX_MS ? interval_ms : SETTLE_MAX_MS);
+}
+
+static void begin_planning(struct round *r)
+{
+    struct balancer *b = r->balancer;
+    const struct config *c = b->config;
+    const int64_t replace_after_ms = config_int(c, C_balancer_replace_after_ms);
+
+    r->image = image_ref(b->image);
+    r->is_outdated = false;
+    r->began_planning_ms = now_ms(b);
+    r->input = (struct round_input){.image = r->image,
+                                    .mode = mode_of(c),
+                                    .moves_max = (int)config_int(c, C_balancer_max_moves),
+                                    .default_min_isr = (int)config_int(c, C_min_insync_replicas),
+                                    .leader_rack =
+                                        arena_copy(&r->arena, SLICE(config_str(c, C_balancer_leader_rack))),
+                                    .is_under_way = b->last && b->last->plan.is_under_way};
+    for (int i = 0; i < b->watch.n; i++) {
+        const int32_t id = b->watch.v[i].id;
+
+        *vector_add(&r->arena, &r->input.brokers) = (struct round_broker){
+            .id = id,
+            .phase = watch_phase(&b->watch.v[i], settle_ms(c), replace_after_ms, now_ms(b)),
+            .dirs = find_response(r, id, API_DescribeLogDirs),
+            .status = find_response(r, id, API_NodeStatus),
+            .damaged = health_copy_damaged(b->o.health, id, &r->arena)};
+    }
+    pool_call(b->o.loop, &b->queue, &r->job, plan_in_pool, on_planned);
+}
+
+/* ---- 1. ask the brokers ---- */
+
+static void on_response(struct node_call *call)
+{
+    struct round *r = container_of(call, struct survey_call, call)->round;
+
+    if (--r->n_pending > 0)
+        return;
+    if (has_work(r->balancer))
+        begin_planning(r);
+    else
+        end_round(r->balancer, ROUND_SOON);
+}
+
+static void ask_broker(struct round *r, int32_t id, int16_t api_key, const void *in)
+{
+    const struct balancer *b = r->balancer;
+    struct survey_call *s = &r->calls[r->n_calls++];
+
+    s->round = r;
+    arena_init(&s->arena, b->o.node->heap, SIZE_MAX);
+    s->call = (struct node_call){.to = to_node(id),
+                                 .api_key = api_key,
+                                 .only_to_weir = true,
+                                 .as_broker = true,
+                                 .in = in,
+                                 .arena = &s->arena,
+                                 .response_more = (size_t)b->image->n_partitions * REPLICA_BYTES,
+                                 .done = on_response};
+    r->n_pending++;
+    channel_send(b->channel, &s->call);
+}
+
+/* The responses may be large, so they stay off the loop that carries Raft. */
+static void prepare_first_round(struct balancer *b)
+{
+    const struct node *node = b->o.node;
+    const struct channel_options o = {.home = b->o.loop,
+                                      .net = node->net[node->serving ? FIRST_SERVING_LOOP : ACCEPTOR_LOOP],
+                                      .to = DIAL_BROKERS,
+                                      .timeout_ms = SURVEY_TIMEOUT_MS};
+
+    b->channel = channel_new(&o, "broker-%d-balancer", node->id);
+    pool_queue_init(&b->queue, node->pool, 1);
+}
+
+static void begin_round(struct timer *timer)
+{
+    struct balancer *b = container_of(timer, struct balancer, next);
+    struct round *r = heap_alloc(b->o.node->heap, sizeof(*r));
+
+    ASSERT(!b->current && has_work(b));
+    if (!b->channel)
+        prepare_first_round(b);
+    b->current = r;
+    b->urgency = ROUND_IDLE;
+    r->balancer = b;
+    arena_init(&r->arena, b->o.node->heap, SIZE_MAX);
+    r->ask_dirs.topics.n = -1;
+    proto_defaults(&NodeStatusRequest_type, &r->ask_status);
+    r->ask_status.brief = true;
+    r->calls = arena_alloc(&r->arena, 2 * (size_t)b->watch.n * sizeof(*r->calls));
+    for (int i = 0; i < b->watch.n; i++)
+        if (!b->watch.v[i].fenced) {
+            ask_broker(r, b->watch.v[i].id, API_DescribeLogDirs, &r->ask_dirs);
+            ask_broker(r, b->watch.v[i].id, API_NodeStatus, &r->ask_status);
+        }
+    if (r->n_pending == 0)
+        begin_planning(r);
+}
+
+/* ---- events ---- */
+
+static bool has_ended_move(const struct balancer *b)
+{
+    struct arena a;
+    bool has_ended = false;
+
+    arena_init(&a, b->o.node->heap, SIZE_MAX);
+    const struct own_moves listed = own_moves_decode(&a, own_moves_text(b->image));
+    for (int i = 0; i < listed.n; i++)
+        has_ended |= !own_move_is_running(b->image, &listed.v[i]);
+    arena_drop(&a);
+    return has_ended;
+}
+
+static void look_again(struct balancer *b, bool is_outdated)
+{
+    if (b->leads && b->image)
+        is_outdated |= watch_set_image(&b->watch, b->o.node->heap, b->image, now_ms(b));
+    if (b->current && is_outdated)
+        b->current->is_outdated = true;
+    schedule_round(b, is_outdated || (has_work(b) && has_ended_move(b)) ? ROUND_SOON : ROUND_IDLE);
+}
+
+void balancer_set_image(struct balancer *b, struct image *image, const struct config *config)
+{
+    const bool has_new_settings = config != b->config;
+
+    image_ref(image);
+    if (b->image)
+        image_unref(b->image, b->o.free_list);
+    b->image = image;
+    b->config = config;
+    look_again(b, has_new_settings);
+}
+
+void balancer_set_active(struct balancer *b, bool leads)
+{
+    b->leads = leads;
+    b->ended_ms = now_ms(b);
+    watch_clear(&b->watch, b->o.node->heap);
+    look_again(b, true);
+}
+
+/* ---- the state ---- */
+
+static void add_sizes(struct balancer_move *m, const struct balancer_state *planned)
+{
+    for (int i = 0; i < planned->moves.n; i++)
+        if (planned->moves.v[i].partition == m->partition && slice_eq(planned->moves.v[i].topic, m->topic)) {
+            m->bytes = planned->moves.v[i].bytes;
+            m->copied = planned->moves.v[i].copied;
+        }
+}
+
+struct balancer_state balancer_state(const struct balancer *b, struct arena *a)
+{
+    struct balancer_state s = {0};
+
+    if (!b->image)
+        return s;
+    s.mode = mode_of(b->config);
+    const struct own_moves listed = own_moves_decode(a, own_moves_text(b->image));
+    for (int i = 0; i < listed.n; i++)
+        if (own_move_is_running(b->image, &listed.v[i]))
+            *vector_add(a, &s.moves) = round_describe_move(a, b->image, &listed.v[i]);
+    if (!b->last || b->last->plan.state.mode != s.mode)
+        return s;
+    const struct balancer_state *planned = &b->last->plan.state;
+    for (int i = 0; i < s.moves.n; i++)
+        add_sizes(&s.moves.v[i], planned);
+    for (int i = 0; i < planned->proposals.n; i++) {
+        *vector_add(a, &s.proposals) = planned->proposals.v[i];
+        s.proposals.v[i].topic = arena_copy(a, planned->proposals.v[i].topic);
+    }
+    s.has_plan = true;
+    s.steps_left = planned->steps_left;
+    s.bytes_left = planned->bytes_left;
+    s.pause = planned->pause ? arena_str(a, SLICE(planned->pause)) : NULL;
+    s.obstacle = planned->obstacle ? arena_str(a, SLICE(planned->obstacle)) : NULL;
+    return s;
+}
+
+/* ---- start and stop ---- */
+
+struct balancer *balancer_new(const struct balancer_options *options)
+{
+    struct balancer *b = heap_alloc(options->node->heap, sizeof(*b));
+
+    b->o = *options;
+    b->next.fire = begin_round;
+    return b;
+}
+
+void balancer_stop(struct balancer *b, struct msg *call)
+{
+    struct call_group *g = call_group_new(b->o.node->heap, b->o.loop, call);
+
+    b->is_stopping = true;
+    look_again(b, true);
+    if (b->current && b->current->image)
+        b->stopped = call_group_add(g, NULL);
+    channel_stop(b->channel, call_group_add(g, NULL));
+    call_group_close(g);
+}
+
+void balancer_drop(struct balancer *b)
+{
+    ASSERT(!b->current && !b->last);
+    if (b->image)
+        image_unref(b->image, b->o.free_list);
+    watch_clear(&b->watch, b->o.node->heap);
+    heap_free(b->o.node->heap, b);
+}

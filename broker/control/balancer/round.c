@@ -1,0 +1,276 @@
+#include "broker/control/balancer/round.h"
+#include "base/text.h"
+#include "cluster/findings.h"
+#include "cluster/image_view.h"
+#include "metadata/decide/change.h"
+#include "proto_gen.h"
+
+struct planning {
+    const struct round_input *in;
+    struct arena *result, *work;
+    struct view view;
+    VECTOR(struct slice) pinned;
+    VECTOR(int32_t) leaving, gone, unsettled;
+    struct round_plan plan;
+};
+
+#define IDS(vector) ((struct ids){(vector).v, (vector).n})
+
+/* ---- the view ---- */
+
+static void add_topic(struct planning *x, const struct image_topic *t)
+{
+    const struct image *image = x->in->image;
+    const struct slice enable = image_config(image, CONFIG_TOPIC, t->name, "balancer.enable");
+    const struct slice own_min_isr = image_config(image, CONFIG_TOPIC, t->name, SETTING_MIN_ISR);
+    struct image_partitions partitions = image_partitions_from(t, 0);
+    bool is_pinned = enable.p && !slice_is_true(enable);
+    int64_t min_isr;
+
+    if (!own_min_isr.p || !slice_int(slice_trim(own_min_isr), 1, INT32_MAX, &min_isr))
+        min_isr = x->in->default_min_isr;
+    for (const struct image_partition *p; (p = image_partitions_next(&partitions));) {
+        x->view.partitions[x->view.n_partitions++] = image_view_partition(x->work, t, p, (int)min_isr);
+        x->view.moving += p->n_adding + p->n_removing > 0;
+        is_pinned |= p->n_replicas - p->n_adding < min_isr;
+    }
+    if (is_pinned)
+        *vector_add(x->work, &x->pinned) = t->name;
+}
+
+static const struct view_partition *find_partition(const struct planning *x, struct uuid topic, int32_t index)
+{
+    const struct image_topic *t = image_topic_by_id(x->in->image, topic);
+
+    return t ? view_partition(&x->view, t->name, index) : NULL;
+}
+
+static void add_broker(struct planning *x, const struct round_broker *from)
+{
+    struct view_broker *b = &x->view.brokers[x->view.n_brokers++];
+
+    *b = image_view_broker(x->in->image, from->id);
+    if (b->fenced)
+        return;
+    b->program = program_of_node(x->in->image, b->id);
+    view_add_dirs(x->work, &x->view, b, from->dirs);
+    if (from->status && !from->status->error_code)
+        view_add_status(x->work, &x->view, b, from->status);
+    else
+        b->silent = true;
+    for (int i = 0; i < from->damaged.n; i++) {
+        const struct listed_replica *d = &from->damaged.v[i];
+        const struct view_partition *p = find_partition(x, d->topic, d->index);
+        struct view_replica *r = p ? (struct view_replica *)view_replica(p, b->id) : NULL;
+
+        if (r && d->health != HEALTH_UNWRITABLE) /* an offline replica isn't repaired */
+            r->in_repair = true;
+    }
+}
+
+static void build_view(struct planning *x)
+{
+    struct image_topics topics = image_topics_from(x->in->image, SLICE_NULL);
+    struct view *v = &x->view;
+
+    v->controllers_program = PROGRAM_WEIR;
+    v->partitions = arena_alloc(x->work, (x->in->image->n_partitions + 1) * sizeof(*v->partitions));
+    for (const struct image_topic *t; (t = image_topics_next(&topics));)
+        add_topic(x, t);
+    view_sort(v);
+    v->brokers = arena_alloc(x->work, (size_t)x->in->brokers.n * sizeof(*v->brokers));
+    for (int i = 0; i < x->in->brokers.n; i++)
+        add_broker(x, &x->in->brokers.v[i]);
+}
+
+/* ---- brokers ---- */
+
+static bool is_empty(const struct view *v, int32_t broker)
+{
+    for (int i = 0; i < v->n_partitions; i++)
+        if (view_replica(&v->partitions[i], broker))
+            return false;
+    return true;
+}
+
+static void classify_broker(struct planning *x, const struct round_broker *b)
+{
+    if (b->phase == PHASE_UNSETTLED)
+        *vector_add(x->work, &x->unsettled) = b->id;
+    if (b->phase == PHASE_GONE)
+        *vector_add(x->work, &x->gone) = b->id;
+    if (!broker_is_leaving(x->in->image, b->id))
+        return;
+    *vector_add(x->work, &x->leaving) = b->id;
+    if (x->in->mode == BALANCER_ON && b->phase >= PHASE_DOWN && is_empty(&x->view, b->id))
+        x->plan.decision.retired = b->id;
+}
+
+/* The balancer has come with the same release as this level. */
+static bool knows_balancer(const struct image_broker *b)
+{
+    for (int i = 0; i < b->reg.n_features; i++)
+        if (slice_is(b->reg.features[i].name, FEATURE_WEIR))
+            return b->reg.features[i].max >= WEIR_VERSION_TIERS;
+    return false;
+}
+
+/* Invariant 3. */
+static const char *pause_for_older_broker(const struct planning *x)
+{
+    struct image_brokers brokers = image_brokers_all(x->in->image);
+
+    for (const struct image_broker *b; (b = image_brokers_next(&brokers));)
+        if (!b->reg.fenced && !knows_balancer(b))
+            return arena_printf(x->result, "broker %d runs %s", b->reg.id,
+                                program_of_node(x->in->image, b->reg.id) == PROGRAM_KAFKA
+                                    ? "Kafka"
+                                    : "an older version of weir");
+    return NULL;
+}
+
+/* ---- moves in progress ---- */
+
+struct balancer_move round_describe_move(struct arena *a, const struct image *image, const struct own_move *m)
+{
+    return (struct balancer_move){.topic = arena_copy(a, image_topic_by_id(image, m->topic)->name),
+                                  .partition = m->index,
+                                  .from = m->from,
+                                  .to = m->to,
+                                  .reason = m->reason < BALANCE_REASONS ? (enum balance_reason)m->reason
+                                                                        : BALANCE_SHARE,
+                                  .begin_ms = m->begin_ms,
+                                  .bytes = -1,
+                                  .copied = -1};
+}
+
+static const struct image_partition *partition_of_move(const struct planning *x, const struct own_move *m)
+{
+    return image_partition(image_topic_by_id(x->in->image, m->topic), m->index);
+}
+
+static void add_step(struct planning *x, const struct own_move *m, struct ids replicas)
+{
+    if (x->plan.decision.steps.n < BALANCING_STEPS_MAX)
+        *vector_add(x->result, &x->plan.decision.steps) = (struct balancing_step){
+            .move = *m, .partition_epoch = partition_of_move(x, m)->partition_epoch, .replicas = replicas};
+}
+
+static bool is_given_up(const struct planning *x, int32_t id)
+{
+    return ids_has(IDS(x->gone), id) || !image_broker(x->in->image, id) ||
+           (ids_has(IDS(x->leaving), id) && !broker_is_unfenced(x->in->image, id));
+}
+
+static bool is_target_unwritable(const struct planning *x, const struct own_move *m,
+                                 const struct view_partition *p)
+{
+    const struct view_broker *b = view_broker(&x->view, m->to);
+    const struct view_replica *r = view_replica(p, m->to);
+
+    if (!b || !r || b->fenced)
+        return false;
+    for (int i = 0; i < b->full_dirs.n; i++)
+        if (slice_eq(b->full_dirs.v[i], r->dir) || b->full_dirs.n == b->n_dirs)
+            return true;
+    return view_replica_is_offline(&x->view, p, m->to) ||
+           !directory_is_online(image_broker(x->in->image, m->to),
+                                partition_dir_of(partition_of_move(x, m), m->to));
+}
+
+/* Invariant 2. */
+static bool must_cancel(const struct planning *x, const struct own_move *m, const struct view_partition *p)
+{
+    const bool is_urgent = m->reason != BALANCE_RACKS && m->reason != BALANCE_SHARE;
+
+    for (int i = 0; i < p->n; i++)
+        if (is_given_up(x, p->v[i].broker) && p->v[i].broker != m->from && !is_urgent)
+            return true;
+    return is_given_up(x, m->to) || ids_has(IDS(x->leaving), m->to) || is_target_unwritable(x, m, p);
+}
+
+static void review_move(struct planning *x, const struct own_move *m)
+{
+    const struct view_partition *p = find_partition(x, m->topic, m->index);
+    const struct view_replica *copy = view_replica(p, m->to);
+    struct balancer_state *s = &x->plan.state;
+    struct balancer_move *shown = vector_add(x->result, &s->moves);
+
+    *shown = round_describe_move(x->result, x->in->image, m);
+    shown->bytes = view_partition_size(p);
+    shown->copied = copy && copy->size > 0 ? copy->size : 0;
+    s->steps_left++;
+    s->bytes_left = count_add(s->bytes_left, shown->bytes - shown->copied);
+    if (must_cancel(x, m, p))
+        add_step(x, m, (struct ids){0});
+}
+
+/* ---- new steps ---- */
+
+static void take_or_propose(struct planning *x, const struct balance_step *step)
+{
+    const struct own_move m = {.topic = image_topic_by_name(x->in->image, step->partition->topic)->id,
+                               .index = step->partition->id,
+                               .from = step->from,
+                               .to = step->to,
+                               .reason = (int8_t)step->reason};
+    struct balancer_move shown = round_describe_move(x->result, x->in->image, &m);
+
+    shown.bytes = step->bytes;
+    shown.copied = 0;
+    if (x->in->mode == BALANCER_PROPOSE) {
+        shown.to = step->to < 0 ? step->replicas[0] : step->to;
+        *vector_add(x->result, &x->plan.state.proposals) = shown;
+        return;
+    }
+    add_step(x, &m, ids_copy(x->result, (struct ids){step->replicas, step->partition->n}));
+    if (step->to >= 0)
+        *vector_add(x->result, &x->plan.state.moves) = shown;
+}
+
+static void plan_steps(struct planning *x)
+{
+    struct balancer_state *s = &x->plan.state;
+    const struct balance_input in = {.view = &x->view,
+                                     .leaving = IDS(x->leaving),
+                                     .gone = IDS(x->gone),
+                                     .unsettled = IDS(x->unsettled),
+                                     .pinned = {x->pinned.v, x->pinned.n},
+                                     .leader_rack = x->in->leader_rack,
+                                     .copies_max =
+                                         x->in->moves_max > s->moves.n ? x->in->moves_max - s->moves.n : 0,
+                                     .is_under_way = x->plan.is_under_way};
+    const struct balance_round next = balance_next(x->work, &in);
+
+    for (int i = 0; i < next.steps.n && i < BALANCING_STEPS_MAX; i++)
+        take_or_propose(x, &next.steps.v[i]);
+    s->steps_left += next.steps_left;
+    s->bytes_left = count_add(s->bytes_left, next.bytes_left);
+    s->pause = next.pause ? arena_str(x->result, SLICE(next.pause)) : NULL;
+    s->obstacle = next.obstacle ? arena_str(x->result, SLICE(next.obstacle)) : NULL;
+    x->plan.is_under_way =
+        x->plan.decision.steps.n > 0 || (in.is_under_way && (s->steps_left > 0 || s->pause));
+}
+
+struct round_plan round_plan(struct arena *a, const struct round_input *in)
+{
+    struct arena work;
+    struct planning x = {.in = in,
+                         .result = a,
+                         .work = &work,
+                         .plan = {.decision.retired = -1, .state = {.mode = in->mode, .has_plan = true}}};
+
+    arena_init(&work, a->heap, SIZE_MAX);
+    build_view(&x);
+    for (int i = 0; i < in->brokers.n; i++)
+        classify_broker(&x, &in->brokers.v[i]);
+    const struct own_moves listed = own_moves_decode(&work, own_moves_text(in->image));
+    for (int i = 0; i < listed.n; i++)
+        if (own_move_is_running(in->image, &listed.v[i]))
+            review_move(&x, &listed.v[i]);
+    x.plan.is_under_way = in->is_under_way || listed.n > 0;
+    if (in->mode != BALANCER_OFF && !(x.plan.state.pause = pause_for_older_broker(&x)))
+        plan_steps(&x);
+    arena_drop(&work);
+    return x.plan;
+}

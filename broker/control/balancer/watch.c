@@ -1,0 +1,58 @@
+#include "broker/control/balancer/watch.h"
+
+enum { POLL_SHARE = 20 }; /* polling takes at most 1/20 of a core */
+
+void watch_clear(struct broker_watch *w, struct heap *heap)
+{
+    vector_drop(heap, w);
+}
+
+bool watch_set_image(struct broker_watch *w, struct heap *heap, const struct image *image, int64_t now_ms)
+{
+    struct image_brokers brokers = image_brokers_all(image);
+    const struct image_broker *in;
+    bool changed = false;
+
+    for (int i = w->n - 1; i >= 0; i--)
+        if (!image_broker(image, w->v[i].id)) {
+            vector_remove(w, i, 1);
+            changed = true;
+        }
+    for (int i = 0; (in = image_brokers_next(&brokers)); i++) {
+        const bool is_new = i == w->n || w->v[i].id != in->reg.id;
+        struct watched_broker *b = is_new ? vector_insert(heap, w, i) : &w->v[i];
+
+        if (!is_new && b->epoch == in->reg.epoch && b->fenced == in->reg.fenced &&
+            b->stopping == in->reg.in_controlled_shutdown)
+            continue;
+        *b = (struct watched_broker){.id = in->reg.id,
+                                     .epoch = in->reg.epoch,
+                                     .fenced = in->reg.fenced,
+                                     .stopping = in->reg.in_controlled_shutdown,
+                                     .changed_ms = now_ms,
+                                     .fenced_ms = b->fenced ? b->fenced_ms : now_ms};
+        changed = true;
+    }
+    return changed;
+}
+
+enum broker_phase watch_phase(const struct watched_broker *b, int64_t settle_ms, int64_t replace_after_ms,
+                              int64_t now_ms)
+{
+    const bool is_recent = now_ms - b->changed_ms < settle_ms;
+
+    if (!b->fenced)
+        return is_recent || b->stopping ? PHASE_UNSETTLED : PHASE_RUNNING;
+    if (is_recent)
+        return PHASE_JUST_DOWN;
+    return replace_after_ms >= 0 && now_ms - b->fenced_ms >= replace_after_ms ? PHASE_GONE : PHASE_DOWN;
+}
+
+int64_t watch_rest_ms(enum round_urgency urgency, int64_t interval_ms, int64_t planning_ms)
+{
+    const int64_t ms = urgency == ROUND_SOON   ? ROUND_SOON_MS + planning_ms
+                       : urgency == ROUND_POLL ? ROUND_POLL_MS + POLL_SHARE * planning_ms
+                                               : INT32_MAX; /* a deadline must fit into nanoseconds */
+
+    return ms < interval_ms ? ms : interval_ms;
+}

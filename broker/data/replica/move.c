@@ -1,0 +1,51 @@
+/* What a reassignment changes for the replicas of its partition.
+ *
+ * balancer.bytes.per.second applies to the *backlog* of a move that the balancer has begun (metadata/balancing.h): the records that
+ * existed when this broker learned of the move. Later ones are copied at full speed, or a busy partition's move would never end. Nothing
+ * is backlog for a member of the ISR, or while producers wait for the new replica. */
+#include "broker/data/replica/partitions_internal.h"
+#include "metadata/balancing.h"
+
+void move_init_partition(struct partition *p)
+{
+    p->move.target = -1;
+}
+
+void move_apply_metadata(struct partition *p, const struct image_topic *topic,
+                         const struct image_partition *ip, int32_t min_isr)
+{
+    struct partition_move *m = &p->move;
+    const int32_t old_target = m->target;
+    struct meta_record record;
+    const struct record_partition *r = &record.partition;
+
+    partition_record(topic, ip, &record);
+    m->is_joining = ids_has(r->adding, p->rep.self) && !ids_has(r->isr, p->rep.self);
+    m->target = own_move_find(p->all->owner->image, r) ? r->adding.v[0] : -1;
+    m->is_throttled = m->target >= 0 && !ids_has(r->isr, m->target) && r->isr.n >= min_isr;
+    if (m->target != old_target)
+        m->backlog_end = INT64_MAX;
+    if (r->leader == p->rep.self)
+        move_note_leader_end(p, log_end(p->log));
+}
+
+void move_note_leader_end(struct partition *p, int64_t end)
+{
+    if (p->move.backlog_end == INT64_MAX)
+        p->move.backlog_end = end;
+}
+
+bool move_is_joining(const struct partition *p)
+{
+    return p->move.is_joining;
+}
+
+bool move_is_balancers_copy(const struct partition *p)
+{
+    return p->move.target == p->rep.self;
+}
+
+bool partition_is_backlog(const struct partition *p, int32_t follower, int64_t offset)
+{
+    return p->move.is_throttled && follower == p->move.target && offset < p->move.backlog_end;
+}

@@ -1,0 +1,141 @@
+/* Decides a round of the balancer (metadata/balancing.h). It writes the same records as an operator's requests would. */
+#include "metadata/balancing.h"
+#include "base/check.h"
+#include "metadata/decide/change.h"
+
+/* A change of a partition has at most two records. */
+_Static_assert(2 * (OWN_MOVES_MAX + BALANCING_STEPS_MAX) + 2 <= CTL_BATCH_MAX, "a round fits into one batch");
+
+/* Works in steps: if o->more is set, the answer isn't known yet. */
+static bool may_unregister(const struct image *tip, int32_t id, struct ctl_out *o)
+{
+    const struct image_broker *b = image_broker(tip, id);
+    struct walk *w = walk_get_state(o);
+    const struct image_partition *p;
+
+    if (!b || !b->reg.fenced || !broker_is_leaving(tip, id))
+        return false;
+    walk_resume(w, tip, o);
+    while ((p = walk_next(w)))
+        if (ids_has(partition_replicas(p), id))
+            return false;
+    return w->over;
+}
+
+/* False: the partition is deleted, or has no leader. */
+static bool begin_change(struct changer *c, const struct own_move *m, struct change *ch)
+{
+    const struct image_topic *t = image_topic_by_id(c->tip, m->topic);
+
+    if (!t)
+        return false;
+    changer_set_topic(c, t);
+    return changer_begin_change(c, m->index, ch) && ch->old.leader != NOBODY;
+}
+
+static void elect_if_finished(struct changer *c, const struct own_move *m, struct balancing_done *done)
+{
+    struct change ch;
+
+    if (!begin_change(c, m, &ch) || partition_is_reassigning(&ch.old) || !ids_has(ch.replicas, m->to) ||
+        ids_has(ch.replicas, m->from))
+        return;
+    *vector_add(c->out->arena, &done->finished) = *m;
+    ch.election = ELECT_PREFERRED;
+    (void)changer_emit_change(c, &ch);
+}
+
+/* Health may have changed since the plan, without a trace in the metadata. */
+static bool is_still_safe(const struct changer *c, const struct change *ch, int32_t to)
+{
+    const struct broker_health *health = c->out->rules->health;
+
+    for (int i = 0; i < ch->isr.n; i++)
+        if (!health_is_whole(health, &ch->old, ch->isr.v[i]))
+            return false;
+    return !partition_is_reassigning(&ch->old) &&
+           (to == NOBODY || (broker_is_active(c->tip, to) && health_has_writable_dir(health, to) &&
+                             broker_takes_replicas(c->tip, image_broker(c->tip, to))));
+}
+
+static void cancel_move(struct changer *c, struct change *ch, struct own_moves *running,
+                        struct balancing_done *done)
+{
+    for (int i = 0; i < running->n; i++) {
+        if (!uuid_eq(running->v[i].topic, ch->old.topic) || running->v[i].index != ch->old.index)
+            continue;
+        if (changer_may_remove(c, ch, ch->old.adding) && !reassignment_cancel(c, ch).err) {
+            *vector_add(c->out->arena, &done->cancelled) = running->v[i];
+            vector_remove(running, i, 1);
+        } else {
+            *vector_add(c->out->arena, &done->stuck) = running->v[i];
+        }
+        return;
+    }
+}
+
+static void take_step(struct changer *c, const struct balancing_step *step, struct own_moves *running,
+                      struct balancing_done *done)
+{
+    struct own_move m = step->move;
+    struct change ch;
+
+    if (!begin_change(c, &m, &ch) || ch.old.partition_epoch != step->partition_epoch)
+        return;
+    if (step->replicas.n == 0) {
+        cancel_move(c, &ch, running, done);
+        return;
+    }
+    if (!is_still_safe(c, &ch, m.to) || (m.to != NOBODY && running->n == OWN_MOVES_MAX))
+        return;
+    reassignment_start(c, &ch, step->replicas, m.to == NOBODY ? ELECT_PREFERRED : ELECT_ONLINE);
+    if (m.to == NOBODY) {
+        done->reordered += ch.now.partition_epoch != ch.old.partition_epoch;
+        return;
+    }
+    m.begin_ms = c->out->now_ms > 0 ? c->out->now_ms : 0;
+    *vector_add(c->out->work, running) = m;
+    *vector_add(c->out->arena, &done->begun) = m;
+}
+
+static void change_partitions(const struct image *tip, const struct balancing *round,
+                              struct balancing_done *done, struct ctl_out *o)
+{
+    const struct own_moves listed = own_moves_decode(o->work, own_moves_text(tip));
+    struct own_moves running = {0};
+    struct changer c;
+
+    changer_init(&c, tip, o, true);
+    for (int i = 0; i < listed.n; i++)
+        if (own_move_is_running(tip, &listed.v[i]))
+            *vector_add(o->work, &running) = listed.v[i];
+        else
+            elect_if_finished(&c, &listed.v[i], done);
+    for (int i = 0; i < round->steps.n; i++)
+        take_step(&c, &round->steps.v[i], &running, done);
+    changer_end(&c);
+    const struct slice text = own_moves_encode(o->work, running);
+    if (!slice_eq(text, own_moves_text(tip)))
+        ctl_emit(o, RECORD_CONFIG, false)->config =
+            (struct ConfigRecord){.resource_type = CONFIG_BROKER,
+                                  .resource_name = SLICE(""),
+                                  .name = SLICE(SETTING_BALANCER_MOVES),
+                                  .value = text};
+    for (int i = 1; i < o->records.n; i++) /* invariant 1 */
+        o->records.v[i].glued = true;
+}
+
+void decide_balancing(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    const struct balancing *round = in;
+    struct balancing_done *done = out;
+
+    ASSERT(round->steps.n <= BALANCING_STEPS_MAX);
+    done->has_unregistered = may_unregister(tip, round->retired, o);
+    if (o->more)
+        return;
+    change_partitions(tip, round, done, o);
+    if (done->has_unregistered)
+        ctl_emit(o, RECORD_UNREGISTER_BROKER, false)->unregister_broker = (struct UnregisterBrokerRecord){
+            .broker_id = round->retired, .broker_epoch = image_broker(tip, round->retired)->reg.epoch};
+}

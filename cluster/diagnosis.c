@@ -2,6 +2,7 @@
 #include "base/account.h"
 #include "base/text.h"
 #include "base/units.h"
+#include "cluster/balancer_status.h"
 #include "proto_gen.h"
 
 enum {
@@ -265,6 +266,10 @@ static void disks_check(struct examination *x)
     add_cause(x, FINDING_DISK_FAILED, &failed, NULL);
     add_cause(x, FINDING_DISK_FULL, &full, NULL);
     add_cause(x, FINDING_DISK_ALMOST_FULL, &almost_full, NULL);
+    if (almost_full.n > 0)
+        add_advice(x, FINDING_DISK_ALMOST_FULL,
+                   view_balances_itself(x->view) ? FINDING_MAY_AWAIT_RELIEF : FINDING_MAY_BALANCE,
+                   (struct values){0});
 }
 
 /* The network is blamed only if nothing else is known to be wrong with the leader. */
@@ -615,8 +620,8 @@ static void partitions_check(struct examination *x)
     }
     for (int i = 0; i < all.n; i++)
         affected_report(x, &all.v[i]);
-    if (v->moving > 0 && v->controller >= 0)
-        add_finding(x, NO_FINDING, FINDING_MOVING, (struct values){.n = v->moving});
+    if (view_count_operator_moves(v) > 0 && v->controller >= 0)
+        add_finding(x, NO_FINDING, FINDING_MOVING, (struct values){.n = view_count_operator_moves(v)});
     if (not_preferred > 0 && v->controller >= 0)
         add_finding(x, NO_FINDING, FINDING_NOT_PREFERRED, (struct values){.n = not_preferred});
 }
@@ -629,7 +634,7 @@ static bool can_drain(const struct view *v, int32_t broker)
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
         up += !b->controller_only && !b->fenced;
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
-        if (view_replica(p, broker) && (p->leader < 0 || p->n > up))
+        if (view_replica(p, broker) && (p->leader < 0 || view_count_settled(p) > up))
             return false;
     return v->controller >= 0;
 }
@@ -652,10 +657,29 @@ static void advise_removal(struct examination *x)
     if (b == end || !can_drain(x->view, b->id))
         return;
     const struct values broker = {.n = 1, .detail = arena_printf(x->arena, "%d", b->id)};
-    if (may_have_replicas(x->view, b->id))
+    if (may_have_replicas(x->view, b->id)) {
         add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_DRAIN, broker);
-    else if (!view_voter(x->view, b->id))
+        if (view_balances_itself(x->view))
+            add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_AWAIT_REPLACEMENT, broker);
+    } else if (!view_voter(x->view, b->id)) {
         add_advice(x, FINDING_BROKER_DOWN, FINDING_MAY_UNREGISTER, broker);
+    }
+}
+
+/* Moves and pauses are the balancer's ordinary work, and no findings. */
+static void balancer_check(struct examination *x)
+{
+    const struct view *v = x->view;
+    struct subjects leaving = {0};
+
+    if (view_balances_itself(v) && v->balancer->obstacle.len > 0)
+        add_finding(x, NO_FINDING, FINDING_BALANCER_BLOCKED,
+                    (struct values){.n = 1, .detail = arena_str(x->arena, v->balancer->obstacle)});
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (!b->controller_only && ids_has(view_leaving_brokers(v), b->id))
+            SUBJECT_PRINTF(x, &leaving, "%d", b->id);
+    if (leaving.n > 0)
+        add_cause(x, FINDING_BROKERS_LEAVING, &leaving, arena_str(x->arena, leaving.v[0]));
 }
 
 /* Reports throttles that are set although no move is in progress. A tool that was killed during a move leaves its throttle behind,
@@ -665,7 +689,8 @@ static void throttles_check(struct examination *x)
     const struct view *v = x->view;
     struct subjects s = {0};
     const char *detail = NULL;
-    bool may_move = v->moving > 0 || v->controller < 0; /* only a controller knows of moves */
+    bool may_move =
+        view_count_operator_moves(v) > 0 || v->controller < 0; /* only a controller knows of moves */
 
     for (int i = 0; i < v->n_partitions; i++)
         for (int k = 0; k < v->partitions[i].n; k++)
@@ -871,6 +896,7 @@ static void examine(struct examination *x)
     quorum_check(x);
     partitions_check(x);
     advise_removal(x);
+    balancer_check(x);
     versions_check(x);
     orphans_check(x);
     throttles_check(x);

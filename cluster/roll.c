@@ -13,9 +13,17 @@ static int32_t effective_min_isr(const struct view_partition *p)
     return p->min_isr > 1 ? p->min_isr : 1;
 }
 
+/* Nothing depends on such a replica yet, and a throttled copy may take hours. */
+static bool is_being_copied(const struct view_replica *r)
+{
+    return r->adding && !r->in_sync;
+}
+
 bool roll_makes_unavailable(const struct view_partition *p, int32_t node)
 {
-    return view_replica(p, node) && p->n - 1 < effective_min_isr(p);
+    const struct view_replica *own = view_replica(p, node);
+
+    return own && !own->adding && view_count_settled(p) - 1 < effective_min_isr(p);
 }
 
 static bool is_half_replaced(const struct roll *r, const struct view *v, int32_t id)
@@ -106,7 +114,7 @@ static bool partitions_allow_restart(const struct view *v, int32_t id, struct ro
         const struct view_replica *own = view_replica(p, id);
         int32_t others = view_count_in_sync(p) - (own && own->in_sync);
 
-        if (!own || roll_makes_unavailable(p, id) || others >= effective_min_isr(p))
+        if (!own || is_being_copied(own) || roll_makes_unavailable(p, id) || others >= effective_min_isr(p))
             continue;
         snprintf(out->why, sizeof(out->why),
                  "partition %.*s-%d has %d in-sync replicas without node %d, and needs %d", (int)p->topic.len,
@@ -185,7 +193,7 @@ static bool is_restarted_node_ready(const struct roll *r, const struct view *v, 
         const struct view_partition *p = &v->partitions[i];
         const struct view_replica *own = view_replica(p, r->restarting);
 
-        if (!own || own->in_sync)
+        if (!own || own->in_sync || is_being_copied(own))
             continue;
         snprintf(out->why, sizeof(out->why), "the replica of %.*s-%d on node %d isn't in the ISR yet",
                  (int)p->topic.len, p->topic.p, p->id, r->restarting);

@@ -85,6 +85,15 @@ int64_t view_partition_size(const struct view_partition *p)
     return size;
 }
 
+int view_count_settled(const struct view_partition *p)
+{
+    int n = 0;
+
+    for (int i = 0; i < p->n; i++)
+        n += !p->v[i].adding;
+    return n;
+}
+
 int view_count_in_sync(const struct view_partition *p)
 {
     int n = 0;

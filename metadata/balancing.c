@@ -110,19 +110,28 @@ bool own_move_find(const struct image *image, const struct record_partition *p)
 
 /* ---- the other settings ---- */
 
+struct ids leaving_brokers_decode(struct slice text, int32_t to[LEAVING_BROKERS_MAX])
+{
+    struct slice one;
+    int64_t id;
+    int n = 0;
+
+    for (int i = 0; i < LEAVING_BROKERS_MAX && slice_cut(&text, ',', &one); i++)
+        if (slice_int(slice_trim(one), 0, INT32_MAX, &id))
+            to[n++] = (int32_t)id;
+    return (struct ids){to, n};
+}
+
 bool broker_is_leaving(const struct image *image, int32_t id)
 {
-    struct slice rest = image_config(image, CONFIG_BROKER, SLICE(""), SETTING_BALANCER_LEAVING), one;
-    int64_t listed;
+    const struct slice text = image_config(image, CONFIG_BROKER, SLICE(""), SETTING_BALANCER_LEAVING);
+    int32_t ids[LEAVING_BROKERS_MAX];
 
-    for (int i = 0; i < LEAVING_BROKERS_MAX && slice_cut(&rest, ',', &one); i++)
-        if (slice_int(slice_trim(one), 0, INT32_MAX, &listed) && listed == id)
-            return true;
-    return false;
+    return ids_has(leaving_brokers_decode(text, ids), id);
 }
 
 bool setting_is_balancer_state(struct slice name)
 {
     return slice_is(name, SETTING_BALANCER_MOVES) || slice_is(name, SETTING_BALANCER_LEAVING) ||
-           slice_is(name, SETTING_BALANCER_INITIAL_MODE);
+           slice_is(name, SETTING_BALANCER_INITIAL_MODE) || slice_is(name, SETTING_CLUSTER_GROWING);
 }

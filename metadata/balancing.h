@@ -16,6 +16,7 @@
 #define SETTING_BALANCER_MOVES        "balancer.moves"
 #define SETTING_BALANCER_LEAVING      "balancer.leaving.brokers"
 #define SETTING_BALANCER_INITIAL_MODE "balancer.initial.mode"
+#define SETTING_CLUSTER_GROWING       "cluster.growing"
 
 enum { OWN_MOVES_MAX = 256, BALANCING_STEPS_MAX = 128, LEAVING_BROKERS_MAX = 256 };
 
@@ -37,8 +38,9 @@ bool own_move_is_running(const struct image *image, const struct own_move *m); /
 /* True if p's reassignment has an entry. */
 bool own_move_find(const struct image *image, const struct record_partition *p);
 
+struct ids leaving_brokers_decode(struct slice text, int32_t to[LEAVING_BROKERS_MAX]);
 bool broker_is_leaving(const struct image *image, int32_t id);
-/* True for the three settings above. They record the state of this one cluster, and mean nothing in another. */
+/* True for the four settings above. They record the state of this one cluster, and mean nothing in another. */
 bool setting_is_balancer_state(struct slice name);
 
 /* ---- the decision (decide/balancing.c) ---- */

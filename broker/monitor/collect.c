@@ -10,10 +10,13 @@
 #include "broker/data/storage/scrubber.h"
 #include "broker/data/storage/store.h"
 #include "broker/data/storage/write_back.h"
+#include "broker/monitor/balancer_report.h"
 #include "broker/monitor/group_lag.h"
 #include "broker/monitor/node_report.h"
 #include "broker/monitor/system.h"
 #include "broker/request/net.h"
+#include "cluster/balancer_status.h"
+#include "cluster/findings.h"
 #include <stdio.h>
 
 enum {
@@ -46,6 +49,7 @@ struct share {
     struct quorum_view quorum;
     bool lacks_quorum, lacks_vote;
     struct health_summary health;
+    struct slice balancer_report;
 
     /* filled in by a loop with connections */
     struct net_counts counts; /* without the topics */
@@ -119,6 +123,7 @@ static void collect_on_control_loop(struct msg *msg)
     s->quorum = node_report_quorum(n);
     s->lacks_vote = control_lacks_vote(n->control);
     s->lacks_quorum = control_lacks_quorum(n->control, s->loop);
+    s->balancer_report = balancer_report(n, &s->arena);
     s->health = health_reports_summary(n->health, &s->arena);
     loop_return(&s->msg);
 }
@@ -346,6 +351,14 @@ static void merge_replicas(struct numbers *n, const struct share *s)
     }
 }
 
+static int count_adding(const struct image *image, const struct partition_numbers *p)
+{
+    const struct image_topic *t = image ? image_topic_by_name(image, p->topic) : NULL;
+    const struct image_partition *ip = t ? image_partition(t, p->index) : NULL;
+
+    return ip ? ip->n_adding : 0;
+}
+
 static void add_partition_to_totals(struct numbers *n, struct topic_numbers *t, struct partition_numbers *p)
 {
     p->next = t->replicas ? t->first : -1;
@@ -354,13 +367,14 @@ static void add_partition_to_totals(struct numbers *n, struct topic_numbers *t, 
     t->size += p->size;
     if (!p->leads)
         return;
+    const bool is_behind = p->isr < p->n && is_under_replicated(p->isr, p->n, count_adding(n->image, p));
     t->led++;
-    t->under_replicated += p->isr < p->n;
+    t->under_replicated += is_behind;
     t->lag = p->lag > t->lag ? p->lag : t->lag;
     t->received_bytes += p->received_bytes;
     t->received_records += p->received_records;
     n->led++;
-    n->under_replicated += p->isr < p->n;
+    n->under_replicated += is_behind;
     n->under_min_isr += p->isr < p->min;
     n->at_min_isr += p->isr == p->min;
 }
@@ -531,6 +545,8 @@ static void merge_shares(struct collection *c)
     }
     if (control) {
         n->quorum = control->quorum;
+        n->balancer_report = control->balancer_report;
+        n->balancer = balancer_status_decode(&c->arena, control->balancer_report);
         n->vote_is_settled = !control->lacks_vote;
         n->lacks_quorum = control->lacks_quorum;
     }

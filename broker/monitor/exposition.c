@@ -1,5 +1,6 @@
 #include "broker/monitor/exposition.h"
 #include "base/prometheus.h"
+#include "base/text.h"
 #include "base/version.h"
 #include "proto/wire.h"
 #include "proto_gen.h"
@@ -11,6 +12,7 @@ enum metric_type { COUNTER, GAUGE, HISTOGRAM };
 enum metric_scope {
     NODE,
     BUCKET,
+    BALANCER,
     BUILD,
     API,
     PHASE,
@@ -55,6 +57,7 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
     const struct numbers *n = e->numbers;
     const int counts[] = {[NODE] = 1,
                           [BUCKET] = n->bucket != NULL,
+                          [BALANCER] = n->balancer && n->balancer->has_plan,
                           [BUILD] = 1,
                           [API] = n->n_apis,
                           [PHASE] = n->n_apis * REQUEST_PHASES,
@@ -178,6 +181,7 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
     switch (scope) {
     case NODE:
     case BUCKET:
+    case BALANCER:
         break;
     case BUILD:
         prometheus_write_label(to, "version", SLICE(WEIR_VERSION_TEXT));

@@ -4,6 +4,7 @@
 #include "base/version.h"
 #include "broker/control/controller/control.h"
 #include "broker/control/registration/log_reports.h"
+#include "broker/monitor/balancer_report.h"
 #include "broker/monitor/status.h"
 #include "broker/request/net.h"
 #include "broker/services/coordinator/coordinator.h"
@@ -167,6 +168,8 @@ void node_report_add_health(struct node_report *r, const struct node *node)
     add_bucket(r, node, control_config(node->control), control_image(node->control));
     add_restoring_topics(r, control_image(node->control));
     add_problems(r, node, loop_now(control_loop(node->control)), &health);
+    if (!r->in->brief)
+        r->out.balancer = balancer_report(node, &r->arena);
     log_reports_describe(node->log_reports, control_image(node->control), &r->arena, &r->out);
     r->out.expected_voters = expected_voters(node, control_image(node->control));
     add_quorum(r, &quorum, control_lacks_quorum(node->control, control_loop(node->control)));
@@ -247,6 +250,8 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
     r->out.expected_voters = expected_voters(net->node, n->image);
     add_quorum(r, &n->quorum, n->lacks_quorum);
     add_disks_and_threads(r, n);
+    if (n->balancer)
+        r->out.balancer = arena_copy(&r->arena, n->balancer_report);
     add_state_use(r, n->state);
     add_bucket(r, net->node, n->image ? n->config : NULL, n->image);
     add_restoring_topics(r, n->image);

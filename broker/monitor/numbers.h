@@ -163,7 +163,9 @@ struct numbers {
     struct backlog_numbers backlog;
     int64_t set_aside_bytes, set_aside_committed_bytes;
     struct health_summary health;
-    const struct bucket_numbers *bucket; /* NULL: it has none */
+    struct slice balancer_report;          /* balancer_report.h; empty: the control loop is late */
+    const struct BalancerStatus *balancer; /* the same, decoded; may be NULL */
+    const struct bucket_numbers *bucket;   /* NULL: it has none */
 
     struct group_numbers *groups;
     int n_groups;

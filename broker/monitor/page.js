@@ -2,7 +2,7 @@
 // or else the overview. Names come from the cluster and are never taken as HTML: everything is built of text nodes.
 'use strict';
 
-const EVERY_MS = 2000, TOPICS_SHOWN = 100;
+const EVERY_MS = 2000, TOPICS_SHOWN = 100, MOVES_SHOWN = 20;
 const POINTS = 150, POINTS_WIDE = 20; // a graph shows the last 150 values; fewer than 20 don't fill its whole width
 const $ = id => document.getElementById(id);
 
@@ -281,11 +281,23 @@ function brokersSection(s) {
     el('div', {className: 'cards'}, [...s.brokers, ...controllers].sort((a, b) => a.id - b.id).map(b => brokerCard(s, b))));
 }
 
+const partitionLink = m => link({topic: m.topic}, `${m.topic}-${m.partition}`);
+
+function balancerSection({balancer: b}) {
+  const size = m => m.from < 0 || m.bytes < 0 ? '–' : `${m.proposed || m.copied < 0 ? '' : `${text(bytes(m.copied))} of `}${text(bytes(m.bytes))}`;
+  return el('div', {}, b && section('Balancer', `${b.mode}: ${b.summary}`, b.moves.length > 0 && table([
+    ['Partition', '', partitionLink], ['Brokers', '', m => m.from < 0 ? `${m.to} leads` : `${m.from} → ${m.to}`],
+    ['Why', 'quiet wraps', m => m.reason], ['Size', 'wide', size],
+    ['Began', '', m => m.proposed ? tag('plain', 'proposed') : `${span(m.age)} ago`]], b.moves.slice(0, MOVES_SHOWN))));
+}
+
+// The moves that an operator has begun.
 function movesSection(s) {
-  const ids = v => v.length ? list(v.map(String)) : '–';
-  return el('div', {}, s.moveCount > 0 && section('Moves', `${many(s.moveCount, 'partition')} on the way to other brokers`, table([
-    ['Partition', '', m => link({topic: m.topic}, `${m.topic}-${m.partition}`)], ['From broker', '', m => ids(m.from)],
-    ['To broker', '', m => ids(m.to)]], s.moves)));
+  const ids = v => v.length ? list(v.map(String)) : '–', own = s.balancer?.moves.filter(m => !m.proposed) ?? [];
+  const rows = (s.moves ?? []).filter(m => !own.some(o => o.topic === m.topic && o.partition === m.partition));
+  const n = s.moveCount - own.length;
+  return el('div', {}, n > 0 && section('Moves', `${many(n, 'partition')} on the way to other brokers`, table([
+    ['Partition', '', partitionLink], ['From broker', '', m => ids(m.from)], ['To broker', '', m => ids(m.to)]], rows)));
 }
 
 // The node lists only some topics of a large cluster, so the search also offers the page of the name that was typed.
@@ -329,7 +341,7 @@ const shareGroupsSection = s => el('div', {}, s.shareGroups.length > 0 && groups
 
 function overview(s) {
   return [el('section', {className: 'tiles'}, trafficTiles(s.speed, ''), rateTile('Requests', s.speed.requests, count, 'requests')),
-    brokersSection(s), movesSection(s), topicsSection(s),
+    brokersSection(s), balancerSection(s), movesSection(s), topicsSection(s),
     groupsSection(s, 'Consumer groups', s.groups, [], noGroups(s, 'yet')), shareGroupsSection(s), clientsSection(s)];
 }
 

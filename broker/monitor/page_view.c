@@ -2,6 +2,7 @@
 #include "base/text.h"
 #include "broker/monitor/cluster_health.h"
 #include "broker/peer/dial.h"
+#include "cluster/balancer_status.h"
 #include "cluster/diagnosis.h"
 #include "cluster/image_view.h"
 #include "config/topic_config.h"
@@ -87,6 +88,16 @@ static void partitions_fill(struct arena *a, struct view *v, const struct number
     v->n_partitions = all.n;
 }
 
+/* Only the active controller knows the plan. Without its report, this node's has at least the mode and the moves. */
+static const struct BalancerStatus *balancer_of(struct arena *a, const struct numbers *n,
+                                                const struct node_response *nodes, int n_nodes)
+{
+    for (const struct node_response *r = nodes; r < nodes + n_nodes; r++)
+        if (r->node == n->quorum.leader && !r->err)
+            return balancer_status_decode(a, r->status->balancer);
+    return n->balancer;
+}
+
 struct view page_view(struct arena *a, const struct numbers *n, const struct node_response *nodes,
                       int n_nodes)
 {
@@ -95,6 +106,7 @@ struct view page_view(struct arena *a, const struct numbers *n, const struct nod
     v.controllers_program = n->quorum.leader_program == PROGRAM_KAFKA ? PROGRAM_KAFKA : PROGRAM_WEIR;
     nodes_fill(a, &v, n->image, nodes, n_nodes);
     voters_fill(a, &v, n);
+    v.balancer = balancer_of(a, n, nodes, n_nodes);
     partitions_fill(a, &v, n);
     return v;
 }

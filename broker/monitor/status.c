@@ -2,6 +2,7 @@
 #include "base/version.h"
 #include "broker/monitor/share_survey.h"
 #include "broker/services/coordinator/coordinator.h"
+#include "cluster/balancer_status.h"
 #include "cluster/diagnosis.h"
 #include "config/topic_config.h"
 #include "metadata/program.h"
@@ -211,6 +212,31 @@ static void moves_write(struct json *j, const struct image *image)
     json_close(j, ']');
 }
 
+static void balancer_write(struct json *j, struct arena *a, const struct BalancerStatus *s)
+{
+    json_open(j, "balancer", '{');
+    json_text(j, "mode", s->mode);
+    json_str(j, "summary", balancer_status_summary(a, s));
+    json_open(j, "moves", '[');
+    for (int i = 0; i < s->moves.n; i++) {
+        const struct BalancerStatus_Move *m = &s->moves.v[i];
+
+        json_open(j, NULL, '{');
+        json_text(j, "topic", m->topic);
+        json_int(j, "partition", m->partition);
+        json_int(j, "from", m->from);
+        json_int(j, "to", m->to);
+        json_text(j, "reason", m->reason);
+        json_bool(j, "proposed", m->is_proposal);
+        json_int(j, "age", m->age_ms);
+        json_int(j, "bytes", m->bytes);
+        json_int(j, "copied", m->copied);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+    json_close(j, '}');
+}
+
 /* ---- one topic ---- */
 
 static void settings_write(struct json *j, struct arena *a, const struct numbers *n, struct slice topic)
@@ -309,6 +335,8 @@ static void cluster_write(struct json *j, const struct numbers *n, const struct 
     topics_write(j, n->image, &v);
     if (v.moving)
         moves_write(j, n->image);
+    if (v.balancer && n->image->brokers.count > 1)
+        balancer_write(j, &a, v.balancer);
     if (wanted->topic.p)
         topic_write(j, &a, n, &v, wanted);
     if (wanted->group.p) {

@@ -6,6 +6,8 @@
  *    "brokers":[{"id":1, "host":"a", "port":9092, "rack":null, "down":false, "leaving":false}],
  *    "topics":[{"name":"a", "partitions":3, "replicas":3, "offline":0, "refusing":0, "behind":0}], "topicCount":1, "partitionCount":3,
  *    "moves":[{"topic":"a", "partition":0, "to":[4], "from":[1]}], "moveCount":1,
+ *    "balancer":{"mode":"on", "summary":"…", "moves":[{"topic":"a", "partition":0, "from":1, "to":4, "reason":"…",
+ *                "proposed":false, "age":MS, "bytes":9, "copied":1}]},                             BalancerStatus.msg; may be missing
  *    "nodes":[{"id":1, …}]}                  from status_write_node(); {"id":2, "error":"…", "kafka":false}: the node doesn't respond
  *
  * A voter's lag is -1 except on the active controller. A node that hasn't loaded the metadata writes only the first line.

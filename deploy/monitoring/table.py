@@ -7,7 +7,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 TABLE = os.path.join(HERE, "../../broker/monitor/metrics.def")
 FINDINGS = os.path.join(HERE, "../../cluster/findings.def")
 STRINGS = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
-LABELS = {"NODE": "", "BUCKET": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
+LABELS = {"NODE": "", "BUCKET": "", "BALANCER": "",
+          "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
           "VOTER": "node", "FOLLOWER": "broker", "LEADER": "broker", "LOST": "topic, partition, offsets", "TOPIC": "topic",
           "STATE": "kind", "PHASE": "api, phase", "LISTENER": "listener",
           "GROUP": "group, topic", "SHARE_GROUP": "group, topic", "DELIVERY": "group, topic", "PARTITION": "topic, partition"}
@@ -62,6 +63,7 @@ ALERTS = [
     ("WeirWritesRefused", "UNDER_MIN_ISR", "sum(weir_partitions_under_min_isr) > 0", "3m", PARTITIONS),
     ("WeirUnderReplicated", "UNDER_REPLICATED", "max(weir_cluster_partitions_under_replicated) > 0", "10m",
      {"n": VALUE, "names": "weir_follower_lag_records shows the broker"}),
+    ("WeirBalancerBlocked", "BALANCER_BLOCKED", "max(weir_balancer_blocked) == 1", "15m", SEE_STATUS),
     ("WeirDiskFailed", "DISK_FAILED", "weir_log_dir_offline == 1", None, {"names": DISK}),
     ("WeirReplicasOffline", "REPLICAS_OFFLINE", "weir_replicas_offline > 0", None, {"n": VALUE, "names": f"on {NODE}"}),
     ("WeirDiskAlmostFull", "DISK_ALMOST_FULL", DISK_USED, "5m", {"names": f"{DISK}, {VALUE} %"}),

@@ -15,7 +15,7 @@ from harness.cleanup import at_end
 from harness.wait import until
 from real.recipes import AFTER_A_FAULT
 
-pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn", "kcat", "script")]
+pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn", "kcat")]
 
 MANUAL = documents.sections((ROOT / "docs/manual.md").read_text())
 # The sections of the manual that a reader with one machine follows, and those that need no cluster of three to begin with.
@@ -23,8 +23,9 @@ ONE_MACHINE = ("On one machine", "Connect an application", "Kill a node of the l
 SINGLE_NODE = ("Run a single node", "Grow from one node to three")
 THREE_MACHINES = [heading for heading in MANUAL if heading == "Connect an application"
                   or heading not in ONE_MACHINE + SINGLE_NODE + AFTER_A_FAULT]
-# The files test_guide.py in sql/, schemas/ and bucket/ run their own pages.
-OTHER_PAGES = sorted(page for page in (ROOT / "docs").glob("*.md") if page.stem not in ("manual", "sql", "schemas", "bucket"))
+# The files test_guide.py in sql/, schemas/ and bucket/ run their own pages, and so do real/test_resize.py and kubernetes/.
+OTHER_PAGES = sorted(page for page in (ROOT / "docs").glob("*.md")
+                     if page.stem not in ("manual", "sql", "schemas", "bucket", "balancing", "kubernetes"))
 # test_from_kafka.py runs the other sections of from-kafka.md.
 WITHOUT_KAFKA = ("Move the applications", "Use weir's tools with Kafka")
 ORDERS = ["first order", "second order"]
@@ -54,8 +55,6 @@ class Operator:
             self.exports.append(command)
         elif command == "weir status":
             self.shell("weir status || [ $? = 1 ]")  # a warning, as after a kill
-        elif command.startswith("weir reassign-partitions"):
-            self.shell(f"script -qec {shlex.quote(command)} /dev/null", input="y\n")  # it asks, on a terminal
         else:
             self.shell(command)
 

@@ -160,8 +160,8 @@ def test_leader_election_with_dry_run_shows_which_leaders_would_change(tmp_path)
 
 def test_a_drained_broker_has_no_replicas_and_gets_no_new_ones(cluster):
     """`weir drain` also prints how to remove the broker."""
-    def settings_of_broker():
-        return cluster.weir("configs --describe --broker 3").stdout
+    def can_place_on_3():
+        return cluster.weir("topics --create --topic everywhere --replication-factor 3", code=None).returncode == 0
 
     create_topic(cluster, "drained", "--replica-assignment", "3:1,2:3,3:2")
     assert "3 partitions have a replica on broker 3" in cluster.weir("drain 3 --dry-run").stdout
@@ -170,9 +170,10 @@ def test_a_drained_broker_has_no_replicas_and_gets_no_new_ones(cluster):
     output = cluster.weir("drain 3 --yes").stdout
     assert "Broker 3 has no replicas any more" in output and "weir cluster unregister --id 3" in output and "votes" in output
     assert [sorted(brokers) for brokers in replicas(cluster, "drained")] == [[1, 2]] * 3
-    until("broker 3 is cordoned", lambda: "cordoned.log.dirs=*" in settings_of_broker())
+    assert not can_place_on_3()
     assert "no replicas any more" in cluster.weir("drain 3").stdout
     assert "needs 2 replicas, and only 1 other broker can take one" in cluster.weir("drain 2", code=1).stderr
     assert "may have new replicas again" in cluster.weir("drain 3 --cancel").stdout
-    until("broker 3 isn't cordoned", lambda: "cordoned.log.dirs" not in settings_of_broker())
+    assert can_place_on_3()
+    cluster.weir("topics --delete --topic everywhere")
     assert "there is no broker 9" in cluster.weir("drain 9", code=1).stderr

@@ -1,8 +1,10 @@
 /* `weir cluster`: prints the id, the endpoints and the APIs of a cluster, and unregisters a node that won't come back. */
 #include "tools/admin/cmd_cluster.h"
+#include "cluster/balancer_status.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
-#include "tools/client/session.h"
+#include "tools/client/membership.h"
+#include "tools/client/view_reader.h"
 
 /* clang-format off */
 const struct flag flags_cluster[] = {
@@ -109,7 +111,6 @@ static void print_api_versions(struct tool *t)
 
 static void unregister_broker(struct tool *t)
 {
-    struct UnregisterBrokerRequest *in = session_request(t, API_UnregisterBroker);
     int id = (int)flag_number(&t->flags, "id");
 
     if (!screen_confirm(
@@ -118,18 +119,9 @@ static void unregister_broker(struct tool *t)
             "broker %d starts again or they are reassigned.",
             id, id))
         return;
-    in->broker_id = id;
-    const struct UnregisterBrokerResponse *out = session_send(t, client_any(), API_UnregisterBroker, in);
-    if (!out)
+    const struct view v = view_read_balancer(t);
+    if (!membership_unregister(t, id, ids_has(view_leaving_brokers(&v), id)))
         return;
-    if (out->error_code) {
-        tool_fail(
-            t,
-            "broker %d stays registered: %s; `weir cluster list-endpoints --include-fenced-brokers` shows "
-            "the brokers",
-            id, tool_error_text(t, out->error_code, out->error_message));
-        return;
-    }
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "unregistered", id);
     row_print(&t->rows, "Broker {unregistered} is no longer registered.\n");
@@ -185,6 +177,6 @@ void cmd_cluster(struct tool *t)
             actions[i].run(t);
         return;
     }
-    tool_usage(t, "cluster needs one of cluster-id, list-endpoints, api-versions, unregister and "
+    tool_usage(t, "cluster needs one of cluster-id, list-endpoints, api-versions, resize, unregister and "
                   "unregister-controller");
 }

@@ -1,6 +1,7 @@
 #include "tools/client/view_reader.h"
 #include "base/text.h"
 #include "base/version.h"
+#include "cluster/balancer_status.h"
 #include "metadata/image.h"
 #include "metadata/topic_name.h"
 
@@ -76,11 +77,23 @@ static void add_unlisted_brokers(struct tool *t, struct view *v)
             broker_add(v, p->v[r].broker, true);
 }
 
-/* Returns NULL, or the call that got no response. */
+/* These two return NULL, or the call that got no response. */
+static const struct client_call *partitions_read(struct tool *t, struct client_route from, struct view *v)
+{
+    struct MetadataRequest *in = session_request(t, API_Metadata);
+
+    in->topics.n = -1;
+    in->allow_auto_topic_creation = false;
+    const struct client_call *call = session_try(t, from, API_Metadata, in);
+    if (call->err)
+        return call;
+    partitions_fill(t, v, call->out);
+    return NULL;
+}
+
 static const struct client_call *cluster_read(struct tool *t, struct client_route from, struct view *v)
 {
     struct DescribeClusterRequest *brokers = session_request(t, API_DescribeCluster);
-    struct MetadataRequest *topics = session_request(t, API_Metadata);
     const struct client_call *call;
 
     brokers->include_fenced_brokers = true;
@@ -92,12 +105,8 @@ static const struct client_call *cluster_read(struct tool *t, struct client_rout
     if (call->err)
         return call;
     brokers_fill(t, v, call->out);
-    topics->topics.n = -1;
-    topics->allow_auto_topic_creation = false;
-    call = session_try(t, from, API_Metadata, topics);
-    if (call->err)
+    if ((call = partitions_read(t, from, v)))
         return call;
-    partitions_fill(t, v, call->out);
     if (!brokers->include_fenced_brokers)
         add_unlisted_brokers(t, v);
     return NULL;
@@ -194,11 +203,27 @@ static struct client_call *list_reassignments(struct tool *t, struct client_rout
     struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
 
     in->topics.n = -1;
+    in->with_balancer = true;
     return session_try(t, to, API_ListPartitionReassignments, in);
 }
 
-static void moves_fill(struct view *v, const struct ListPartitionReassignmentsResponse *out)
+/* Gives a partition other replicas. What is known of those that it has already is kept. */
+static void set_replicas(struct tool *t, struct view_partition *p, struct ids brokers)
 {
+    struct view_replica *v = arena_alloc(session_arena(t), ((size_t)brokers.n + 1) * sizeof(*v));
+
+    for (int i = 0; i < brokers.n; i++) {
+        const struct view_replica *known = view_replica(p, brokers.v[i]);
+
+        v[i] = known ? *known : (struct view_replica){.broker = brokers.v[i], .size = -1};
+    }
+    p->v = v;
+    p->n = brokers.n;
+}
+
+static void moves_fill(struct tool *t, struct view *v, const struct ListPartitionReassignmentsResponse *out)
+{
+    v->balancer = balancer_status_decode(session_arena(t), out->balancer);
     for (int i = 0; i < out->topics.n; i++)
         for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
             const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *m =
@@ -206,6 +231,8 @@ static void moves_fill(struct view *v, const struct ListPartitionReassignmentsRe
             struct view_partition *p = view_partition(v, out->topics.v[i].name, m->partition_index);
 
             v->moving++;
+            if (p)
+                set_replicas(t, p, (struct ids){m->replicas.v, m->replicas.n});
             for (int r = 0; p && r < p->n; r++) {
                 p->v[r].adding =
                     ids_has((struct ids){m->adding_replicas.v, m->adding_replicas.n}, p->v[r].broker);
@@ -213,6 +240,30 @@ static void moves_fill(struct view *v, const struct ListPartitionReassignmentsRe
                     ids_has((struct ids){m->removing_replicas.v, m->removing_replicas.n}, p->v[r].broker);
             }
         }
+}
+
+/* Adds the moves to a view that has its partitions, and returns the last call. A move that ends between the two requests isn't listed,
+ * and its partition would seem to have an extra replica out of sync. So the partitions are read once more. */
+static const struct client_call *moves_read(struct tool *t, struct client_route from, struct view *v)
+{
+    const struct client_call *call = list_reassignments(t, from);
+    struct view later = {0};
+    const struct client_call *failed = call->err ? call : partitions_read(t, from, &later);
+
+    if (failed)
+        return failed;
+    for (const struct view_partition *now = later.partitions; now < later.partitions + later.n_partitions;
+         now++) {
+        struct view_partition *p = view_partition(v, now->topic, now->id);
+
+        if (!p || p->n <= now->n)
+            continue;
+        p->leader = now->leader;
+        p->v = now->v;
+        p->n = now->n;
+    }
+    moves_fill(t, v, call->out);
+    return call;
 }
 
 static void dirs_read(struct tool *t, struct view *v)
@@ -270,7 +321,7 @@ static bool read_view_from_controllers(struct tool *t, struct view *v)
             }
         }
     view_sort(v);
-    moves_fill(v, out);
+    moves_fill(t, v, out);
     return true;
 }
 
@@ -365,10 +416,7 @@ static void controller_read(struct tool *t, struct view *v)
     if (!status || !status->lacks_quorum)
         (void)voters_read(t, client_any(), v);
     if (v->controller >= 0) {
-        const struct client_call *call = list_reassignments(t, client_any());
-
-        if (!call->err)
-            moves_fill(v, call->out);
+        (void)moves_read(t, client_any(), v);
         if (status && status->follows_kafka) /* weir may have taken over while the requests were held back */
             status = status_read(t, v);
     } else if (status && status->voters.n > 0) {
@@ -432,13 +480,13 @@ bool view_read(struct tool *t, struct view *v)
     *v = (struct view){.controller = -1};
     if (t->to_controllers)
         return read_view_from_controllers(t, v);
-    /* The moves come first. Otherwise one that ends between the two requests would leave its partition with too many replicas. */
-    const struct ListPartitionReassignmentsResponse *moves =
-        tool_response_or_fail(t, list_reassignments(t, client_any()));
-    if (!check_reassignments_response(t, moves) || !view_read_replicas(t, v))
+    if (!view_read_replicas(t, v) ||
+        !check_reassignments_response(t, tool_response_or_fail(t, moves_read(t, client_any(), v))))
         return false;
-    moves_fill(v, moves);
     dirs_read(t, v);
+    for (struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        for (int i = 0; i < b->n_dirs; i++)
+            b->dirs[i].cordoned |= ids_has(view_leaving_brokers(v), b->id);
     return true;
 }
 
@@ -453,6 +501,16 @@ bool view_read_all(struct tool *t, struct view *v)
     return true;
 }
 
+struct view view_read_balancer(struct tool *t)
+{
+    const struct client_call *call = list_reassignments(t, session_controller_route(t));
+    struct view v = {.controller = -1};
+
+    if (!call->err)
+        moves_fill(t, &v, call->out);
+    return v;
+}
+
 const char *view_poll(struct tool *t, struct client_route from, struct view *v)
 {
     *v = (struct view){.controller = -1};
@@ -462,6 +520,7 @@ const char *view_poll(struct tool *t, struct client_route from, struct view *v)
     const struct client_call *failed = cluster_read(t, from, v);
     if (failed)
         return tool_call_error_text(t, failed);
+    (void)moves_read(t, from, v);
     programs_read(t, v, false);
     return v->n_brokers ? min_isr_read(t, from, v) : "the response lists no brokers";
 }

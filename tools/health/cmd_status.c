@@ -2,6 +2,7 @@
 #include "base/account.h"
 #include "base/text.h"
 #include "base/units.h"
+#include "cluster/balancer_status.h"
 #include "cluster/diagnosis.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -17,7 +18,7 @@ const struct flag flags_status[] = {
 };
 /* clang-format on */
 
-enum { WATCH_MS = 2000, TIMEOUT_MS = 5000, LABEL_WIDTH = 10, SHARE_GROUPS_SHOWN = 5 };
+enum { WATCH_MS = 2000, TIMEOUT_MS = 5000, LABEL_WIDTH = 10, SHARE_GROUPS_SHOWN = 5, MOVES_SHOWN = 8 };
 
 static const char *cluster_summary_text(struct tool *t, const struct view *v)
 {
@@ -178,6 +179,77 @@ static void backup_print(struct tool *t, const struct view *v)
         rows_printf(&t->rows, "no restore point is known yet\n");
 }
 
+static const char *move_text(struct arena *a, const struct BalancerStatus_Move *m)
+{
+    const char *text = arena_printf(a, "%s-%d", arena_str(a, m->topic), m->partition);
+
+    if (m->from < 0)
+        text = arena_printf(a, "%s would be led by broker %d", text, m->to);
+    else
+        text = arena_printf(a, "%s %s from broker %d to %d", text, m->is_proposal ? "would move" : "moves",
+                            m->from, m->to);
+    text = arena_printf(a, "%s: %s", text, arena_str(a, m->reason));
+    if (m->is_proposal)
+        return text;
+    text = arena_printf(a, "%s; began %s ago", text, text_of_duration(a, m->age_ms / 1000));
+    if (m->bytes < 0 || m->copied < 0)
+        return text;
+    return arena_printf(a, "%s, %s of %s copied", text, text_of_bytes(a, m->copied),
+                        text_of_bytes(a, m->bytes));
+}
+
+static void moves_print(struct tool *t, const struct BalancerStatus *s, const char *key, bool proposals)
+{
+    struct rows *r = &t->rows;
+
+    rows_begin(r, key, NULL);
+    for (int i = 0; i < s->moves.n; i++) {
+        const struct BalancerStatus_Move *m = &s->moves.v[i];
+
+        if (m->is_proposal != proposals)
+            continue;
+        row_begin(r, NULL);
+        row_text(r, "topic", m->topic);
+        row_int(r, "partition", m->partition);
+        row_optional(r, "from", m->from >= 0, m->from);
+        row_int(r, "to", m->to);
+        row_text(r, "reason", m->reason);
+        row_optional(r, "ageMs", !proposals, m->age_ms);
+        row_optional(r, "bytes", m->bytes >= 0, m->bytes);
+        row_optional(r, "copied", !proposals && m->copied >= 0, m->copied);
+        row_end(r);
+        if (i < MOVES_SHOWN)
+            screen_print_item(t, 2, "-", move_text(session_arena(t), m));
+    }
+    rows_end(r);
+}
+
+static void balancer_print(struct tool *t, const struct view *v)
+{
+    const struct BalancerStatus *s = v->balancer;
+    struct arena *a = session_arena(t);
+    struct rows *r = &t->rows;
+
+    if (!s || v->n_brokers < 2)
+        return;
+    const int64_t seconds = balancer_status_seconds_left(s);
+    screen_print_labeled(
+        t, "", 0, arena_printf(a, "balancer (%s): %s", arena_str(a, s->mode), balancer_status_summary(a, s)));
+    row_begin(r, "balancer");
+    row_text(r, "mode", s->mode);
+    row_ids(r, "leavingBrokers", s->leaving.v, s->leaving.n);
+    row_optional(r, "stepsLeft", s->has_plan, s->steps_left);
+    row_optional(r, "bytesLeft", s->has_plan, s->bytes_left);
+    row_optional(r, "secondsLeft", seconds >= 0, seconds);
+    row_text(r, "pause", s->pause.len > 0 ? s->pause : SLICE_NULL);
+    row_text(r, "obstacle", s->obstacle.len > 0 ? s->obstacle : SLICE_NULL);
+    moves_print(t, s, "moves", false);
+    moves_print(t, s, "proposals", true);
+    row_end(r);
+    if (s->moves.n > MOVES_SHOWN)
+        rows_printf(r, "--json shows %d more\n", s->moves.n - MOVES_SHOWN);
+}
+
 /* The first line begins with the verdict and says the most important thing, because a monitoring system shows only that line. */
 static void findings_print(struct tool *t, struct view *v, const struct diagnosis *d,
                            const struct sql_reports *queries)
@@ -198,6 +270,7 @@ static void findings_print(struct tool *t, struct view *v, const struct diagnosi
     rows_end(r);
     if (worst == VERDICT_WARNING || worst == VERDICT_CRITICAL)
         screen_print_wrapped(t, summary);
+    balancer_print(t, v);
     backup_print(t, v);
     largest_user_print(t, v);
     programs_print(t, v);

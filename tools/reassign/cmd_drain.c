@@ -1,15 +1,18 @@
-/* `weir drain`: moves all replicas off a broker, so that it can be removed. The cluster stores the progress, as the broker's
- * cordoned.log.dirs and the moves in progress. So if the command is interrupted, running it again continues. */
+/* `weir drain`: moves all replicas off a broker, so that it can be removed. The cluster stores the progress, as balancer.leaving.brokers
+ * and the moves in progress. Under Kafka's controllers, the broker's cordoned.log.dirs stands in for that setting.
+ * So if the command is interrupted, running it again continues. */
 #include "base/units.h"
+#include "cluster/balancer_status.h"
 #include "cluster/plan.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
-#include "tools/reassign/moves.h"
+#include "tools/client/membership.h"
+#include "tools/reassign/drain.h"
 #include <stdlib.h>
 
 /* clang-format off */
 const struct flag flags_drain[] = {
-    {"throttle", 0, FLAG_NUMBER, "BYTES", "-1", NULL, "the maximum rate at which each broker copies, in bytes per second"},
+    FLAG_DRAIN_THROTTLE,
     {"cancel", 0, FLAG_BOOL, NULL, NULL, NULL, "stop the drain, and let the broker have new replicas again"},
     FLAG_DRY_RUN,
     FLAG_YES,
@@ -44,11 +47,13 @@ static struct assignments moves_off_broker(struct tool *t, const struct view *v,
     return out;
 }
 
-static void cancel_drain(struct tool *t, const struct view *v, const struct view_broker *b)
+/* The few moves that the balancer has begun go on. */
+static void cancel_drain(struct tool *t, struct view *v, const struct view_broker *b)
 {
+    view_undo_balancer_moves(v);
     struct assignments moves = moves_off_broker(t, v, b->id);
 
-    if (b->fenced) {
+    if (b->fenced && !v->balancer) {
         tool_fail(
             t,
             "broker %d isn't running, so its cordoned.log.dirs can't be changed: start it, and run this "
@@ -56,9 +61,11 @@ static void cancel_drain(struct tool *t, const struct view *v, const struct view
             b->id);
         return;
     }
+    if (v->balancer && !membership_set_leaving(t, (struct ids){&b->id, 1}, false))
+        return;
     if (moves.n && (!moves_cancel(t, &moves) || !moves_unthrottle(t, v, &moves)))
         return;
-    const char *why = set_cordoned(t, b->id, false);
+    const char *why = b->fenced ? NULL : set_cordoned(t, b->id, false);
     if (why) {
         tool_fail(t, "%s", why);
         return;
@@ -122,56 +129,45 @@ static struct view_broker broker_copy(struct tool *t, const struct view_broker *
     return copy;
 }
 
-static bool start_moves_and_wait(struct tool *t, struct view *v, const struct assignments *moves)
+static bool forbid_new_replicas(struct tool *t, const struct view *v, const struct view_broker *b)
 {
-    int64_t rate = flag_number(&t->flags, "throttle");
-
-    if ((rate >= 0 && !moves_throttle(t, v, moves, rate)) || !moves_start(t, moves, false))
-        return false;
-    tool_flush(t);
-    return moves_wait_until_done(t, moves);
+    if (v->balancer)
+        return membership_set_leaving(t, (struct ids){&b->id, 1}, true);
+    const char *why = b->fenced ? "it isn't running" : set_cordoned(t, b->id, true);
+    if (why)
+        tool_warn(t, "The replicas are moved, but broker %d can't be cordoned, so it may get new ones: %s",
+                  b->id, why);
+    return true;
 }
 
 static void drain_broker(struct tool *t, struct view *v, struct view_broker b)
 {
-    struct plan plan = plan_drain(&t->arena, v, (struct ids){&b.id, 1});
+    const struct ids brokers = {&b.id, 1};
+    const struct plan plan = plan_drain(&t->arena, v, brokers);
+    struct waiting waiting = {.deadline = INT64_MAX};
 
-    if (!plan.why)
-        rows_printf(&t->rows,
-                    "%d partitions have a replica on broker %d. %s will be copied to other brokers.\n",
-                    plan.moves.n, b.id, text_of_bytes(&t->arena, plan.bytes));
-    if (!plan.why && flag_given(&t->flags, "dry-run"))
+    if (plan.why) {
+        tool_fail(t, "broker %d can't be drained: %s", b.id, plan.why);
+        return;
+    }
+    rows_printf(&t->rows, "%d partitions have a replica on broker %d. %s will be copied to other brokers.\n",
+                plan.moves.n, b.id, text_of_bytes(&t->arena, plan.bytes));
+    if (plan.fewer_racks > 0)
+        tool_warn(t, "%d partitions will be in fewer racks than now.", plan.fewer_racks);
+    if (flag_given(&t->flags, "dry-run"))
         return;
     if (plan.moves.n &&
         !screen_confirm(t, CONFIRM_REQUIRED,
                         "All replicas will be moved off broker %d, and it will get no new ones.", b.id))
         return;
-    const bool confirmed = plan.moves.n || flag_given(&t->flags, "yes");
-    const char *why = plan.why ? NULL : b.fenced ? "it isn't running" : set_cordoned(t, b.id, true);
-    if (why)
-        tool_warn(t, "The replicas are moved, but broker %d can't be cordoned, so it may get new ones: %s",
-                  b.id, why);
     if (plan.moves.n && screen_is_terminal(t))
         rows_printf(&t->rows,
                     "Ctrl-C ends this display, not the moves. `weir drain %d --cancel` stops them.\n", b.id);
-    /* Topics that were created before the broker was cordoned may have replicas on it, too. */
-    while (!plan.why) {
-        if ((plan.moves.n && !start_moves_and_wait(t, v, &plan.moves)) || !view_read(t, v))
-            return;
-        plan = plan_drain(&t->arena, v, (struct ids){&b.id, 1});
-        if (!plan.why && plan.moves.n == 0)
-            break;
-        if (!plan.why && !confirmed) {
-            tool_fail(t, "broker %d has just got new replicas; run this command again to move them", b.id);
-            return;
-        }
-    }
-    if (plan.why) {
-        tool_fail(t, "broker %d can't be drained: %s", b.id, plan.why);
+    if (!forbid_new_replicas(t, v, &b) || !drain_until_empty(t, brokers, plan.fewer_racks > 0, &waiting) ||
+        !view_read(t, v))
         return;
-    }
-    if (!moves_unthrottle(
-            t, v, &plan.moves)) /* an earlier run may have been killed before it removed its throttle */
+    /* An earlier run may have been killed before it removed its throttle. */
+    if (view_count_operator_moves(v) == 0 && !moves_unthrottle(t, v, &(struct assignments){0}))
         return;
     const struct DescribeQuorumResponse *q = view_describe_quorum(t, NULL);
     next_steps_print(t, &b, find_voter(q ? &q->topics.v[0].partitions.v[0] : NULL, b.id));

@@ -1,5 +1,6 @@
 /* `weir reassign-partitions --balance` and `--replication-factor`: show which replicas would change, and then change them. */
 #include "base/units.h"
+#include "cluster/balancer_status.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/cmd_reassign.h"
 #include <errno.h>
@@ -128,11 +129,10 @@ static const char *rollback_write(struct tool *t, const struct assignments *befo
 
 static void execute_plan(struct tool *t, const struct view *v, const struct plan *plan)
 {
-    int64_t rate = flag_number(&t->flags, "throttle");
+    struct waiting waiting = {.deadline = INT64_MAX};
     const char *path = rollback_write(t, &plan->before);
 
-    if (!path || (rate >= 0 && !moves_throttle(t, v, &plan->moves, rate)) ||
-        !moves_start(t, &plan->moves, flag_given(&t->flags, "balance")))
+    if (!path || !moves_throttle_and_start(t, v, &plan->moves, flag_given(&t->flags, "balance")))
         return;
     rows_printf(&t->rows,
                 "The moves have begun. The first command stops them, the second reverts them after they "
@@ -143,7 +143,7 @@ static void execute_plan(struct tool *t, const struct view *v, const struct plan
     if (!screen_is_terminal(t))
         return;
     rows_printf(&t->rows, "Ctrl-C ends this display, not the moves.\n");
-    if (moves_wait_until_done(t, &plan->moves))
+    if (moves_wait_until_done(t, &plan->moves, &waiting))
         rows_printf(&t->rows, "All replicas are in place.\n");
 }
 
@@ -168,12 +168,20 @@ void reassign_plan_and_execute(struct tool *t)
 
     if (!view_read(t, &v))
         return;
-    if (v.moving) {
-        tool_fail(
-            t, "%d partitions are being moved already; try again when the moves that --list shows are done",
-            v.moving);
+    if (flag_given(&t->flags, "balance") && view_balances_itself(&v)) {
+        row_begin(&t->rows, NULL);
+        row_str(&t->rows, "balancer", balancer_status_summary(&t->arena, v.balancer));
+        row_print(&t->rows, "This cluster balances itself: {balancer}. `weir status` shows its moves.\n");
+        row_end(&t->rows);
         return;
     }
+    if (view_count_operator_moves(&v) > 0) {
+        tool_fail(
+            t, "%d partitions are being moved already; try again when the moves that --list shows are done",
+            view_count_operator_moves(&v));
+        return;
+    }
+    view_undo_balancer_moves(&v);
     struct plan plan = plan_from_flags(t, &v);
     if (plan.why) {
         tool_fail(t, "%s", plan.why);

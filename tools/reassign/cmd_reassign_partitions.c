@@ -1,6 +1,7 @@
 /* `weir reassign-partitions`: moves replicas to other brokers and directories. A file has the new assignment, or
  * --balance or --replication-factor plans it. The brokers copy the replicas, so the moves continue if this command ends or is killed. */
 #include "base/units.h"
+#include "cluster/balancer_status.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/cmd_reassign.h"
@@ -279,13 +280,17 @@ static void execute_reassignment(struct tool *t)
 
     if (!read_target_assignment(t, &target) || !view_read(t, &v))
         return;
-    if (v.moving && !flag_given(&t->flags, "additional")) {
+    if (view_count_operator_moves(&v) > 0 && !flag_given(&t->flags, "additional")) {
         tool_fail(t,
                   "%d partitions are being moved already; --list shows these moves, --cancel stops them, and "
                   "--additional starts the new ones nevertheless",
-                  v.moving);
+                  view_count_operator_moves(&v));
         return;
     }
+    if (view_balances_itself(&v))
+        tool_warn(t, "The balancer may move these partitions again later, unless their topics have "
+                     "balancer.enable=false.");
+    view_undo_balancer_moves(&v);
     if (!check_target_brokers(t, &v, &target) || !(now = current_assignments(t, &v, &target)))
         return;
     rows_printf(&t->rows,
@@ -308,7 +313,7 @@ static void execute_reassignment(struct tool *t)
     if (!dirs_start_moves(t, &target) || !screen_is_terminal(t))
         return;
     rows_printf(&t->rows, "Ctrl-C ends this display, not the moves.\n");
-    if (moves_wait_until_done(t, &target))
+    if (moves_wait_until_done(t, &target, &(struct waiting){.deadline = INT64_MAX}))
         rows_printf(&t->rows, "All replicas are in place.\n");
 }
 
@@ -390,7 +395,7 @@ static void verify_reassignment(struct tool *t)
         print_reassignment_state(t, view_partition(&v, to->topic, to->partition), to);
     rows_end(r);
     dirs_moving = dirs_report_moves(t, &v, &target);
-    if (!v.moving && !dirs_moving)
+    if (view_count_operator_moves(&v) == 0 && !dirs_moving)
         throttles_clear(t, &v, &target);
 }
 

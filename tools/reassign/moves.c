@@ -1,73 +1,40 @@
 #include "tools/reassign/moves.h"
 #include "base/time.h"
 #include "base/units.h"
+#include "cluster/balancer_status.h"
 #include "tools/cli/screen.h"
 #include <inttypes.h>
-#include <stdlib.h>
 
-enum { TIMEOUT_MS = 60000, POLL_MS = 500, OP_SET = 0, OP_DELETE = 1 };
+enum { TIMEOUT_MS = 60000, POLL_MS = 500, LOG_SECONDS = 10 };
 
-/* ---- settings ---- */
+/* ---- waiting ---- */
 
-static struct client_call *queue_setting_changes(struct tool *t, const struct setting_change *v, int n,
-                                                 bool validate_only)
+bool waiting_continue(struct tool *t, struct waiting *w, const char *what)
 {
-    struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
-    /* Only the broker itself can validate its settings. With --bootstrap-controller, all changes go to the active controller. */
-    struct client_route to = v->type == SETTING_BROKER && !t->to_controllers
-                                 ? client_node(atoi(arena_str(&t->arena, v->of)))
-                                 : session_controller_route(t);
+    const int64_t now = session_now(t);
 
-    PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->validate_only = validate_only;
-    in->resources.v[0].resource_type = (int8_t)v->type;
-    in->resources.v[0].resource_name = v->of;
-    PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterableConfig,
-                    in->resources.v[0].configs, n);
-    for (int i = 0; i < n; i++) {
-        in->resources.v[0].configs.v[i].name = v[i].name;
-        in->resources.v[0].configs.v[i].value = v[i].value;
-        in->resources.v[0].configs.v[i].config_operation = v[i].value.p ? OP_SET : OP_DELETE;
+    if (now >= w->deadline) {
+        waiting_end(t, w);
+        tool_fail(t, "--timeout is over: %s", what);
+        return false;
     }
-    return session_queue_call(t, to, API_IncrementalAlterConfigs, in);
+    tool_flush(t);
+    screen_progress(t, "%s", what);
+    w->is_shown = true;
+    if (!screen_is_terminal(t) && now >= w->log_at) {
+        tool_warn(t, "%s", what);
+        w->log_at = now + LOG_SECONDS * NS_PER_S;
+    }
+    session_pause(t, POLL_MS);
+    session_reset_arena(t);
+    return true;
 }
 
-const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool validate_only)
+void waiting_end(struct tool *t, struct waiting *w)
 {
-    struct client_call **calls =
-        arena_alloc(session_arena(t), ((size_t)n + 1) * sizeof(struct client_call *));
-    const char *why = NULL;
-    int n_calls = 0;
-
-    for (int i = 0, next; i < n; i = next) {
-        for (next = i + 1; next < n && v[next].type == v[i].type && slice_eq(v[next].of, v[i].of); next++)
-            ;
-        calls[n_calls++] = queue_setting_changes(t, v + i, next - i, validate_only);
-    }
-    session_wait(t);
-    for (int i = 0; i < n_calls && !why; i++) {
-        const struct IncrementalAlterConfigsResponse *out = calls[i]->err ? NULL : calls[i]->out;
-
-        if (!out)
-            why = arena_printf(&t->arena, "the cluster doesn't respond: %s", err_text(calls[i]->err));
-        for (int k = 0; out && k < out->responses.n; k++)
-            if (out->responses.v[k].error_code)
-                why = arena_printf(
-                    &t->arena, "the settings of %s %.*s can't be changed: %s",
-                    out->responses.v[k].resource_type == SETTING_TOPIC ? "topic" : "broker",
-                    (int)out->responses.v[k].resource_name.len, out->responses.v[k].resource_name.p,
-                    tool_error_text(t, out->responses.v[k].error_code, out->responses.v[k].error_message));
-    }
-    return why;
-}
-
-bool settings_change(struct tool *t, const struct setting_change *v, int n, bool validate_only)
-{
-    const char *why = settings_try_change(t, v, n, validate_only);
-
-    if (why)
-        tool_fail(t, "%s", why);
-    return !why;
+    if (w->is_shown)
+        screen_progress_end(t);
+    w->is_shown = false;
 }
 
 /* ---- throttles ---- */
@@ -226,9 +193,17 @@ bool moves_start(struct tool *t, const struct assignments *target, bool keep_fac
 
     if (alter_reassignments(t, target, keep_factor, false))
         return true;
-    if (flag_number(&t->flags, "throttle") >= 0 && view_read(t, &v) && !v.moving)
+    if (flag_number(&t->flags, "throttle") >= 0 && view_read(t, &v) && view_count_operator_moves(&v) == 0)
         (void)moves_unthrottle(t, &v, target);
     return false;
+}
+
+bool moves_throttle_and_start(struct tool *t, const struct view *v, const struct assignments *target,
+                              bool keep_factor)
+{
+    const int64_t rate = flag_number(&t->flags, "throttle");
+
+    return (rate < 0 || moves_throttle(t, v, target, rate)) && moves_start(t, target, keep_factor);
 }
 
 bool moves_cancel(struct tool *t, const struct assignments *target)
@@ -269,6 +244,7 @@ static const struct view_partition *progress_read(const struct view *v, const st
                                                   int *left)
 {
     const struct view_partition *stalled = NULL;
+    const bool have_ended = view_count_operator_moves(v) == 0;
 
     *left = 0;
     for (int i = 0; i < target->n; i++) {
@@ -276,14 +252,16 @@ static const struct view_partition *progress_read(const struct view *v, const st
 
         if (!p || moves_are_done(p, &target->v[i]))
             continue; /* a topic that was deleted meanwhile has nothing to move */
+        if (have_ended && view_balances_itself(v) && view_count_settled(p) == target->v[i].n)
+            continue; /* the balancer may have moved it again */
         ++*left;
-        if (v->moving == 0)
+        if (have_ended)
             stalled = p;
     }
     return stalled;
 }
 
-bool moves_wait_until_done(struct tool *t, const struct assignments *target)
+bool moves_wait_until_done(struct tool *t, const struct assignments *target, struct waiting *w)
 {
     int64_t began = session_now(t), first = -1;
     int left = 1;
@@ -303,7 +281,7 @@ bool moves_wait_until_done(struct tool *t, const struct assignments *target)
          * show it. */
         const struct view_partition *stalled = progress_read(&v, target, &left);
         if (stalled && was_stalled) {
-            screen_progress_end(t);
+            waiting_end(t, w);
             tool_fail(t, "%.*s-%d didn't reach its new brokers, because its move was cancelled",
                       (int)stalled->topic.len, stalled->topic.p, stalled->id);
             (void)moves_unthrottle(t, &v, target);
@@ -318,11 +296,14 @@ bool moves_wait_until_done(struct tool *t, const struct assignments *target)
                 ? arena_printf(session_arena(t), ", about %s left",
                                text_of_duration(session_arena(t), bytes * seconds / (first - bytes)))
                 : "";
-        screen_progress(t, "%d of %d partitions are in place; %s left to copy%s", target->n - left, target->n,
-                        text_of_bytes(session_arena(t), bytes), rest);
-        if (left)
-            session_pause(t, POLL_MS);
+        const char *what =
+            arena_printf(session_arena(t), "%d of %d partitions are in place; %s left to copy%s",
+                         target->n - left, target->n, text_of_bytes(session_arena(t), bytes), rest);
+        if (left == 0 && w->is_shown)
+            screen_progress(t, "%s", what);
+        if (left > 0 && !waiting_continue(t, w, what))
+            return false;
     }
-    screen_progress_end(t);
+    waiting_end(t, w);
     return moves_unthrottle(t, &v, target);
 }

@@ -4,19 +4,19 @@
  * Memory: arguments must be allocated from t->arena, because moves_wait_until_done() calls session_reset_arena().
  * Errors: each function returns false if it has reported an error. */
 #pragma once
+#include "tools/client/settings.h"
 #include "tools/client/view_reader.h"
 #include "tools/reassign/assignment_text.h"
 
-/* A new value for a setting of a topic or broker. A null value resets the setting to its default. */
-struct setting_change {
-    enum { SETTING_TOPIC = 2, SETTING_BROKER = 4 } type;
-    struct slice of; /* the name of the topic, or the id of the broker */
-    struct slice name, value;
+/* A long wait that shows its progress: on one line at a terminal, and otherwise by a line on stderr now and then. */
+struct waiting {
+    int64_t deadline; /* by session_now(); INT64_MAX: none */
+    int64_t log_at;
+    bool is_shown;
 };
-/* Applies the changes, or only validates them if `validate_only` is true. Changes of the same topic or broker must be adjacent. */
-bool settings_change(struct tool *t, const struct setting_change *v, int n, bool validate_only);
-/* Like settings_change(), but doesn't call tool_fail(). Returns NULL, or a message that says which change was refused and why. */
-const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool validate_only);
+/* Shows what is awaited, pauses, and resets the arena of the session. Fails if the deadline has passed. */
+bool waiting_continue(struct tool *t, struct waiting *w, const char *what);
+void waiting_end(struct tool *t, struct waiting *w); /* before other output */
 
 /* Returns, for each partition of the target, the brokers that send and those that receive its records. */
 struct copy *moves_list_copies(struct tool *t, const struct view *v, const struct assignments *target,
@@ -31,10 +31,13 @@ bool moves_unthrottle(struct tool *t, const struct view *v, const struct assignm
 
 /* keep_factor: fail if a move would change the number of replicas. If no move starts, the throttles of --throttle are removed. */
 bool moves_start(struct tool *t, const struct assignments *target, bool keep_factor);
+/* The same, after moves_throttle() if --throttle is given. */
+bool moves_throttle_and_start(struct tool *t, const struct view *v, const struct assignments *target,
+                              bool keep_factor);
 bool moves_cancel(struct tool *t, const struct assignments *target);
 /* Waits until all replicas are on the brokers that `target` names, and shows the progress. Then it removes the throttles, also if
  * the moves were cancelled. */
-bool moves_wait_until_done(struct tool *t, const struct assignments *target);
+bool moves_wait_until_done(struct tool *t, const struct assignments *target, struct waiting *w);
 
 /* True if the partition has the replicas of the target in the same order, and none is being moved. */
 bool moves_are_done(const struct view_partition *p, const struct assignment *target);

@@ -3,6 +3,8 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/control/controller/control.h"
+#include "broker/monitor/balancer_report.h"
+#include "broker/request/net.h"
 #include "proto_gen.h"
 
 /* Version 0 has no top-level error; each partition gets it. */
@@ -58,7 +60,27 @@ static void set_list_error(struct request *r, enum err err)
     out->topics.n = 0;
 }
 
+struct listing {
+    const struct ListPartitionReassignmentsRequest *request;
+    const struct node *node;
+};
+
+static void list_with_balancer(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    const struct listing *listing = in;
+    struct ListPartitionReassignmentsResponse *response = out;
+
+    decide_list_reassignments(tip, listing->request, response, o);
+    if (listing->request->with_balancer)
+        response->balancer = balancer_report(listing->node, o->arena);
+}
+
+/* As in Kafka, Describe on the cluster shows the names of all topics: here, and with their sizes in DescribeLogDirs. */
 void list_partition_reassignments(struct request *r)
 {
-    cluster_authorize_and_decide(r, OP_DESCRIBE, decide_list_reassignments, set_list_error);
+    if (!cluster_authorize_or_respond(r, OP_DESCRIBE, set_list_error))
+        return;
+    struct listing *listing = arena_alloc(&r->arena, sizeof(*listing));
+    *listing = (struct listing){r->in, r->net->node};
+    control_decide_with_input(r, list_with_balancer, listing, set_list_error);
 }

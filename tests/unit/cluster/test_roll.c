@@ -246,3 +246,16 @@ TEST(tools_roll, waits_for_a_broker_that_an_earlier_run_has_replaced)
     isr_set(&c, COPIES);
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 2);
 }
+
+/* A replica that is still being copied to a node holds up no restart, and makes no other replica dispensable. */
+TEST(tools_roll, does_not_count_a_replica_that_is_being_added)
+{
+    struct cluster c;
+
+    cluster_init(&c);
+    c.replicas[1] = (struct view_replica){.broker = 2, .adding = true};
+    CHECK(roll_makes_unavailable(&c.partition, 1) && !roll_makes_unavailable(&c.partition, 2));
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 2);
+    restart_finish(&c, 2);
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
+}

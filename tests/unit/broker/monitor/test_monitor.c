@@ -164,6 +164,7 @@ TEST(monitor, metrics_count_what_clients_did)
 #define TOPIC       0
 #define GROUP       0
 #define SHARE_GROUP 0
+#define BALANCER    0
 #define DELIVERY    0
 #define PARTITION   0
 #define METRIC(name, type, scope, ...)                                                                       \

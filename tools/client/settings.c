@@ -1,0 +1,109 @@
+#include "tools/client/settings.h"
+#include <stdlib.h>
+
+enum operation { OP_SET, OP_DELETE, OP_APPEND, OP_SUBTRACT };
+
+static const char *owner_text(struct tool *t, int type, struct slice of)
+{
+    if (of.len == 0)
+        return "the cluster";
+    return arena_printf(&t->arena, "%s %.*s", type == SETTING_TOPIC ? "topic" : "broker", (int)of.len, of.p);
+}
+
+static struct client_call *queue_setting_changes(struct tool *t, const struct setting_change *v, int n,
+                                                 enum operation op, bool validate_only)
+{
+    struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
+    /* Only the broker itself can validate its settings. With --bootstrap-controller, all changes go to the active controller. */
+    struct client_route to = v->type == SETTING_BROKER && v->of.len > 0 && !t->to_controllers
+                                 ? client_node(atoi(arena_str(&t->arena, v->of)))
+                                 : session_controller_route(t);
+
+    PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->validate_only = validate_only;
+    in->resources.v[0].resource_type = (int8_t)v->type;
+    in->resources.v[0].resource_name = v->of;
+    PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterableConfig,
+                    in->resources.v[0].configs, n);
+    for (int i = 0; i < n; i++) {
+        in->resources.v[0].configs.v[i].name = v[i].name;
+        in->resources.v[0].configs.v[i].value = v[i].value;
+        in->resources.v[0].configs.v[i].config_operation = (int8_t)(v[i].value.p ? op : OP_DELETE);
+    }
+    return session_queue_call(t, to, API_IncrementalAlterConfigs, in);
+}
+
+static const char *send_changes(struct tool *t, const struct setting_change *v, int n, enum operation op,
+                                bool validate_only)
+{
+    struct client_call **calls =
+        arena_alloc(session_arena(t), ((size_t)n + 1) * sizeof(struct client_call *));
+    const char *why = NULL;
+    int n_calls = 0;
+
+    for (int i = 0, next; i < n; i = next) {
+        for (next = i + 1; next < n && v[next].type == v[i].type && slice_eq(v[next].of, v[i].of); next++)
+            ;
+        calls[n_calls++] = queue_setting_changes(t, v + i, next - i, op, validate_only);
+    }
+    session_wait(t);
+    for (int i = 0; i < n_calls && !why; i++) {
+        const struct IncrementalAlterConfigsResponse *out = calls[i]->err ? NULL : calls[i]->out;
+
+        if (!out)
+            why = arena_printf(&t->arena, "the cluster doesn't respond: %s", err_text(calls[i]->err));
+        for (int k = 0; out && k < out->responses.n; k++)
+            if (out->responses.v[k].error_code)
+                why = arena_printf(
+                    &t->arena, "the settings of %s can't be changed: %s",
+                    owner_text(t, out->responses.v[k].resource_type, out->responses.v[k].resource_name),
+                    tool_error_text(t, out->responses.v[k].error_code, out->responses.v[k].error_message));
+    }
+    return why;
+}
+
+const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool validate_only)
+{
+    return send_changes(t, v, n, OP_SET, validate_only);
+}
+
+bool settings_change(struct tool *t, const struct setting_change *v, int n, bool validate_only)
+{
+    const char *why = settings_try_change(t, v, n, validate_only);
+
+    if (why)
+        tool_fail(t, "%s", why);
+    return !why;
+}
+
+bool setting_change_list(struct tool *t, const struct setting_change *c, bool adds)
+{
+    const char *why = send_changes(t, c, 1, adds ? OP_APPEND : OP_SUBTRACT, false);
+
+    if (why)
+        tool_fail(t, "%s", why);
+    return !why;
+}
+
+bool setting_read(struct tool *t, enum setting_owner type, struct slice of, const char *name,
+                  struct slice *value)
+{
+    struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+    struct slice key = SLICE(name);
+
+    PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = (int8_t)type;
+    in->resources.v[0].resource_name = of;
+    in->resources.v[0].configuration_keys.v = &key;
+    in->resources.v[0].configuration_keys.n = 1;
+    const struct client_call *call = session_try(t, client_any(), API_DescribeConfigs, in);
+    const struct DescribeConfigsResponse *out = tool_response_or_fail(t, call);
+    if (!out || !tool_response_check(t, call, out->results.n == 1))
+        return false;
+    const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[0];
+    if (r->error_code)
+        tool_fail(t, "the settings of %s can't be read: %s", owner_text(t, type, of),
+                  tool_error_text(t, r->error_code, r->error_message));
+    *value = r->configs.n == 1 ? r->configs.v[0].value : SLICE_NULL;
+    return !r->error_code;
+}

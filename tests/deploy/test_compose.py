@@ -230,11 +230,13 @@ def test_variables_become_settings(engine):
         KAFKA_LISTENER_NAME_A___B__C_SSL_CLIENT_AUTH=required KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required
         KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9092,A-B://kafka:9093,A-B_C://kafka:9094,SASL_SSL://kafka:9096
         KAFKA_ZOOKEEPER_CONNECT=localhost:2181
+        KAFKA_PORT=tcp://10.96.0.7:9092 KAFKA_PORT_9092_TCP_ADDR=10.96.0.7 KAFKA_TLS_SERVICE_HOST=10.96.0.7 KAFKA_SERVICE_PORT_A=9092
         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,A-B:PLAINTEXT,A-B_C:PLAINTEXT,SASL_SSL:PLAINTEXT,CONTROLLER:PLAINTEXT
         KAFKA_LOG_DIRS= KAFKA_AUTHORIZER_CLASS_NAME= KAFKA_CLIENT_PASSWORDS=a KAFKA_HEAP_OPTS=-Xmx1g KAFKA_OPTS=-Dtoken=secret""")})
     assert {"num.partitions=3", "log.dirs=/var/lib/kafka/data", "listener.name.a-b.ssl.client.auth=required",
             "listener.name.a-b_c.ssl.client.auth=required", "listener.name.sasl_ssl.ssl.client.auth=required"} <= set(node.settings())
     assert "authorizer.class.name=" not in node.settings()
+    assert not [line for line in node.settings() if line.startswith(("port", "service"))], "Kubernetes' variables for a service"
     assert "These have no effect in weir: -Dtoken in KAFKA_OPTS, KAFKA_HEAP_OPTS, zookeeper.connect (" in node.output()
     assert "Nobody is asked for a password" in node.output()
 

@@ -86,7 +86,7 @@ def login(directory, password, user="admin", scram=False):
 
 def test_pods_stay_one_cluster_as_they_come_and_go(tmp_path):
     """One pod grows to four, in the order of a StatefulSet. The first loses its volume, and the last returns with its old one."""
-    first, *others = pods = make_pods(tmp_path, 4)
+    first, *others = pods = make_pods(tmp_path, 4, "broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500")
     first.settings.append("cluster.voters=1")
     cluster = stored(first.start(), "cluster.id")
     start(others)
@@ -112,7 +112,7 @@ def test_pods_stay_one_cluster_as_they_come_and_go(tmp_path):
     assert {stored(pod, "cluster.id") for pod in pods} == {cluster}
     assert first.weir("consume --topic kept --from-beginning --max-messages 1").stdout == "a record\n"
     until("the old replica is gone", lambda: not (pods[3].data / "deleted-0").exists())
-    assert first.weir("broker-api-versions").stdout.count("rack: null") == 4
+    assert first.weir("api-versions").stdout.count("rack: null") == 4
 
 
 def test_clients_reach_a_pod_by_each_name_with_mounted_secrets(tmp_path):

@@ -28,7 +28,7 @@ def fill(cluster, *replicas):
 
 
 def configure(cluster, settings):
-    cluster.weir("configs --alter --broker-defaults --add-config", settings)
+    cluster.weir("configs --alter --broker-defaults", "--add-config", settings)
 
 
 def follow(cluster, heading):
@@ -54,7 +54,7 @@ def wait_for_balancer(cluster, what, condition):
 
 
 def check_records(node):
-    assert len(node.weir("consume --topic orders --from-beginning --max-messages", RECORDS).stdout.splitlines()) == RECORDS
+    assert len(node.weir("consume --topic orders --from-beginning", "--max-messages", RECORDS).stdout.splitlines()) == RECORDS
 
 
 def test_the_guide_works_and_the_status_shows_the_moves_without_a_warning(tmp_path):

@@ -546,6 +546,8 @@ static bool add_pod_presets(struct presets_builder *f)
         add_observer_presets(f);
     }
     add_preset(f, "node.id=%d", ordinal + 1);
+    if (voters > 1) /* a single pod has no other that could serve its clients meanwhile */
+        add_preset(f, "dns.cache.ms=30000");
     add_pod_listener(f, f->protocol, (unsigned)f->from->port);
     add_topic_presets(f);
     return true;

@@ -358,7 +358,7 @@ TEST(change, an_unclean_election_gives_a_missing_directory_up)
 }
 
 /* Leader balancing moves partitions back to preferred leaders that lead too few of them. One run changes at most the given number of
- * leaders. */
+ * leaders, and leaves out a broker that has just registered. */
 TEST(change, balancing_moves_a_limited_number_of_leaders)
 {
     struct balance b = {.max = 4, .percent = 10};
@@ -394,6 +394,10 @@ TEST(change, balancing_moves_a_limited_number_of_leaders)
             CHECK_EQ(resp.topics.v[0].partitions.v[0].error_code, 0);
         }
     }
+    b.new_from_epoch = image_broker(ctl_image(c.w.c), 2)->reg.epoch;
+    cluster_call(&c, decide_balance_leaders, &b, &done, 0);
+    CHECK_EQ(done.elected, 0);
+    b.new_from_epoch++;
     do {
         cluster_call(&c, decide_balance_leaders, &b, &done, 0);
         CHECK(done.elected <= 4);

@@ -104,6 +104,22 @@ TEST(host_lookup, controllers_retry_failed_lookups)
     }
 }
 
+/* A restarted voter is back at once, although the others can't resolve its name. */
+TEST(host_lookup, a_restarted_voter_is_reached_where_it_calls_from)
+{
+    for (int formatted = 0; formatted < 2; formatted++) {
+        struct three_nodes w;
+
+        begin(&w, 5, formatted);
+        sim_name(w.sim, 1, E_NOENT, 0);
+        weir_node_crash(w.v[0], SIM_PROCESS);
+        three_nodes_run(&w, LONG_MS);
+        weir_node_start(w.v[0]);
+        CHECK(sim_run(w.sim, three_nodes_is_voter, w.v[0], SOON_MS * NS_PER_MS));
+        end(&w);
+    }
+}
+
 /* If a node can't start more threads, it logs that and still finds the other nodes. */
 TEST(host_lookup, lookups_need_no_further_threads)
 {

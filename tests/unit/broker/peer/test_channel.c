@@ -2,6 +2,7 @@
  * a DISK loop. */
 #include "base/call.h"
 #include "broker/peer/channel.h"
+#include "net/seen_addresses.h"
 #include "tests/unit/broker/support/net_world.h"
 
 enum { SELF = 1, UNKNOWN = 9, TIMEOUT_MS = 1000, ALLOWED = 41 };
@@ -291,4 +292,42 @@ TEST(channel, stopping_cancels_pending_requests_first)
             net_world_respond(c.w, 0);
         caller_drop(&c);
     }
+}
+
+static const struct stale_name {
+    const char *address; /* this node listens at node1; node2 refuses, and node3 is silent */
+    int32_t node;
+    int seen_at;
+    enum err err;
+} STALE_NAMES[] = {
+    {"node2:9092", SELF, 1, E_OK},
+    {"node3:9092", SELF, 1, E_OK},
+    {"unknown:9092", SELF, 1, E_OK},
+    {"node1:9092", SELF, 3, E_OK}, /* behind NAT */
+    {"node2:9092", SELF, 3, E_REFUSED},
+    {"node3:9092", SELF, 2, E_TIMEOUT}, /* a gateway's refusal isn't the node's death */
+    {"node1:9092", UNKNOWN, 1, E_BROKER_NOT_AVAILABLE},
+    {"node2:9092", UNKNOWN, 1, E_REFUSED},
+    {"10.0.0.2:9092", SELF, 1, E_REFUSED},
+};
+
+/* If a host name fails, a call goes to where its node was last seen. It reaches no other node, and otherwise has the name's error. */
+TEST_EACH(channel, a_failing_name_gives_way_to_the_seen_address, STALE_NAMES)
+{
+    struct caller c;
+    struct seen_addresses seen = {0};
+    const struct addr at = sim_addr(row->seen_at, 0);
+
+    caller_init(&c, respond);
+    (void)sim_node(c.w->sim, 2);
+    struct seen_address a = {.node = row->node, .at = io_clock(c.w->io)};
+    memcpy(a.ip, at.ip, IP_BYTES);
+    seen_addresses_add(&seen, &a);
+    c.w->node.seen_addresses = &seen;
+    c.options.to = DIAL_CONTROLLERS;
+    send_to(&c, to_node_at(row->node, row->address));
+    net_world_run(c.w, TIMEOUT_MS);
+    CHECK_EQ(c.n_done, 1);
+    CHECK_EQ(c.call.err, row->err);
+    caller_drop(&c);
 }

@@ -156,7 +156,7 @@ static void topic_summary_write(struct json *j, const struct image_topic *t, con
 
     json_text(j, "name", t->name);
     json_int(j, "partitions", t->partitions.count);
-    json_int(j, "replicas", first ? first->n_replicas : 0);
+    json_int(j, "replicas", first ? first->n_replicas - first->n_adding : 0);
     for (int i = 0; i < HEALTHY; i++)
         json_int(j, trouble_names[i], troubles->partitions[i]);
 }

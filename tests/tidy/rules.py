@@ -66,7 +66,7 @@ ALLOWED_AT = [(r"base/mem", r"malloc|calloc|realloc|free|aligned_alloc|posix_mem
               (r"base/ip", r"inet_pton"),
               (r"base/regex", r"pcre2_\w+"),
               (r"proto/protobuf|build/gen/\w+\.pb-c", r"protobuf_c_\w+"),
-              (r"base/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1)_\w+|HMAC|i2d_\w+"),
+              (r"base/crypto\w*", r"(EVP|PKCS5|BN|OSSL|ECDSA|ERR|CRYPTO|X509|X509V3|BIO|PEM|ASN1|OPENSSL_sk)_\w+|HMAC|i2d_\w+"),
               (r"net/tls\w*", r"(SSL|TLS|BIO|X509|EVP|ERR|PEM|PKCS\d+|ASN1|OBJ|OPENSSL|X509V3|CRYPTO)_\w+|[id]2[id]_\w+|"
                                      r"(a2i|OSSL|X509at|PBE2?PARAM|PBKDF2PARAM)_\w+"),
               (r"net/sasl/jwt|schema/document", r"json_(loadb|delete|(integer|object|array|string|number)_\w+)"),

@@ -66,7 +66,8 @@ def test_broker_accepts_its_settings(tmp_path, variant, ordinal):
     run("mount", "--bind", tmp_path / "hosts", "/etc/hosts")
     run("hostname", f"weir-{ordinal}")
     done = run("env", "RACK=", "HOST_IP=192.0.2.1", BIN / "weir", "server", "--config", tmp_path / "server.properties", "--check")
-    print(done.stdout, done.stderr)
+    assert "The settings are valid" in done.stdout
+    assert ("WARN" in done.stderr) == (variant == "open"), done.stderr
 
 
 def test_commands_have_the_flags_that_the_pods_give_them():

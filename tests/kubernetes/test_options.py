@@ -88,10 +88,10 @@ def space(kubernetes, tmp_path):
 
 
 def check_registry(space):
-    url = f"https://weir.{DOMAIN}:8081/subjects/orders-value/versions"
+    url = f"https://weir.{DOMAIN}:8081/subjects/notes-value/versions"
     statuses = [space.http(url, "--json", json.dumps({"schema": '"string"'}), user=user)[0] for user in (None, "stranger", "billing")]
     assert statuses == [401, 403, 200]
-    assert "orders-value" in space.weir("schemas list", pod="deployment/weir-sql")
+    assert "notes-value" in space.weir("schemas list", pod="deployment/weir-sql")
 
 
 def check_sql(space):
@@ -139,7 +139,7 @@ def test_each_service_works_and_gives_callers_only_their_own_rights(space):
     space.create_secret("users", {"password": PASSWORD})
     space.deploy(**SERVICES, replicas=1, topics=[{"topic": "orders"}], settings={"backup.interval.ms": 5000},
                  bucket={"url": bucket.url, "endpoint": bucket.endpoint, "credentialsSecret": "bucket"},
-                 users=[{"name": "billing", "passwordSecret": "users", "acls": ["--topic orders --topic doubles"]},
+                 users=[{"name": "billing", "passwordSecret": "users", "acls": ["--topic orders --topic doubles --topic notes"]},
                         {"name": "stranger", "passwordSecret": "users"}])
     (space.dir / "ca.pem").write_text(space.secret("weir-authority", "tls.crt"))
     for check in check_registry, check_sql, check_ui, check_monitoring:
